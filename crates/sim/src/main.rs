@@ -5,6 +5,9 @@ use std::process::ExitCode;
 use std::time::Instant;
 use tanist_sim::{Batch, Report, Stage, Tracing, run_plan};
 
+#[global_allocator]
+static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
+
 /// Run the cluster simulator for many seeds or for one
 #[derive(Parser)]
 #[command(name = "tanist-sim", version)]

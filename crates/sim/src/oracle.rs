@@ -167,7 +167,7 @@ impl Oracle {
         } else if number < done && self.disrupted.is_none() {
             ("W8", "older than the last acknowledged write, and no fault justifies a loss")
         } else {
-            self.tally.lost += r.done.saturating_sub(number);
+            self.tally.lost += done.saturating_sub(number);
             return;
         };
         let state = format!("last {} done {} confirmed {}", r.last, r.done, r.confirmed);
