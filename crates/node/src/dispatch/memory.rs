@@ -56,7 +56,7 @@ impl Node {
         if expires {
             memory.local_expiries.expire(&mut remover, now.wall());
         }
-        if memory.eviction.more {
+        if memory.eviction.more || memory.eviction.is_stuck {
             let mut slice = Slice { now, watch, paused, running: None, evicted: Vec::new() };
             memory.evict_slice(&mut remover, &mut slice);
         }
@@ -66,8 +66,9 @@ impl Node {
     /// data.
     #[inline]
     pub(crate) fn schedule_eviction(&mut self) {
-        self.memory.eviction.more |=
-            self.is_short_of_memory() && self.config.maxmemory_policy != MaxmemoryPolicy::NoEviction;
+        self.memory.eviction.more |= self.is_short_of_memory()
+            && self.config.maxmemory_policy != MaxmemoryPolicy::NoEviction
+            && !self.memory.eviction.is_stuck;
     }
 }
 

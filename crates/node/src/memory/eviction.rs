@@ -84,6 +84,8 @@ pub(crate) struct Eviction {
     next_db: u16,
     /// Whether another slice must follow at once.
     pub(crate) more: bool,
+    /// Nothing could be evicted. The next attempt waits for the timer or a write.
+    pub(crate) is_stuck: bool,
     /// Since when memory has been above the limit, if it is.
     since: Option<Mono>,
     /// Total time above the limit before `since`.
@@ -158,6 +160,7 @@ impl Memory {
             remover.note_latency("eviction-cycle", now, watch.read().since(began));
         }
         self.eviction.more = outcome == EvictOutcome::More;
+        self.eviction.is_stuck = outcome == EvictOutcome::None || slice.paused;
         if outcome == EvictOutcome::Enough {
             if let Some(since) = self.eviction.since.take() {
                 self.eviction.exceeded += now.mono.since(since);

@@ -245,3 +245,16 @@ fn tracking_table_counts_toward_maxmemory() {
     w.run(c, "CONFIG SET tracking-table-max-keys 1");
     assert_eq!(w.run(c, "SET k v"), "OK");
 }
+
+#[test]
+fn node_sleeps_while_nothing_can_be_evicted() {
+    let mut w = World::new();
+    let id = w.connect();
+    w.run(id, "SET a 1");
+    w.run(id, "CONFIG SET maxmemory 1 maxmemory-policy volatile-lru");
+    w.advance_ms(1);
+    assert!(w.node.next_deadline() > w.now.mono);
+    w.run(id, "EXPIRE a 100");
+    w.advance_ms(100);
+    assert_eq!(w.run(id, "DBSIZE"), ":0");
+}
