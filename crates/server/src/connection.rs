@@ -61,8 +61,16 @@ enum Closing {
 impl Handle {
     /// Appends to the connection's output.
     pub(crate) fn send(&self, bytes: Vec<u8>) {
-        append(&mut self.inbox.borrow_mut(), bytes);
-        self.wake();
+        if !self.is_aborted() {
+            append(&mut self.inbox.borrow_mut(), bytes);
+            self.wake();
+        }
+    }
+
+    /// Whether the node has closed the connection without its output. It may have dropped replies, so the client would
+    /// take any later one for that of another command.
+    fn is_aborted(&self) -> bool {
+        self.closing.get() == Closing::Now
     }
 
     /// Closes the connection; with `flush`, after its output has been sent.
@@ -313,7 +321,7 @@ impl Connection {
         };
         self.stash_input(buffer, halted);
         self.report_buffered(usage);
-        if self.handle.closing.get() == Closing::Now { Err(Closed) } else { Ok(()) }
+        if self.handle.is_aborted() { Err(Closed) } else { Ok(()) }
     }
 
     /// Logs a failed TLS handshake. After a successful one the client may be a certain user.
@@ -414,6 +422,9 @@ impl Connection {
             // Output that was sent to this connection earlier must precede the replies of this batch.
             io.deliver();
             append(out, handle.inbox.take());
+            if handle.is_aborted() {
+                return BatchResult { done: from, next: Next::Close };
+            }
             let waiting = buffer.waiting();
             let result = node.run(now, *session, &buffer.batch, waiting, from, out, outs, &link);
             // The node has counted this input itself, so it needs no report.
@@ -488,7 +499,7 @@ impl Connection {
         }
         self.output.extend_from_slice(out);
         self.report_buffered(self.reported);
-        if self.handle.closing.get() == Closing::Now { Err(Closed) } else { Ok(()) }
+        if self.handle.is_aborted() { Err(Closed) } else { Ok(()) }
     }
 
     /// Writes pending output. If the socket does not accept all of it, it wakes the task later.
@@ -559,6 +570,15 @@ mod tests {
         fn wake(self: Arc<Self>) {
             self.0.fetch_add(1, Ordering::Relaxed);
         }
+    }
+
+    #[test]
+    fn aborted_connection_gets_no_later_output() {
+        let handle = Handle::default();
+        handle.send(b"+OK".to_vec());
+        handle.close(false);
+        handle.send(b"-UNBLOCKED".to_vec());
+        assert_eq!(handle.inbox.take(), b"+OK");
     }
 
     #[test]
