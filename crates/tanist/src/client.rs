@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::io::{self, Read, Write};
 use std::net::{SocketAddr, TcpStream};
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use anyhow::Result;
@@ -51,20 +51,29 @@ impl TlsOptions {
     }
 }
 
-/// This process connects to the members of one group, which all use TLS or none of them does.
-static TLS: OnceLock<Arc<ClientConfig>> = OnceLock::new();
+/// This process connects to the members of one group at a time, which all use TLS or none of them does.
+fn tls_setting() -> MutexGuard<'static, Option<Arc<ClientConfig>>> {
+    static TLS: Mutex<Option<Arc<ClientConfig>>> = Mutex::new(None);
+    TLS.lock().unwrap_or_else(PoisonError::into_inner)
+}
 
-/// Uses TLS for all later connections. Only the first call counts.
+/// Ends the use of TLS, because this process turns to another group.
+pub(crate) fn forget_tls() {
+    *tls_setting() = None;
+}
+
+/// Uses TLS for all later connections. Only the first call for a group counts.
 pub fn use_tls(files: &ClientFiles) -> Result<()> {
-    if TLS.get().is_none() {
-        let _ = TLS.set(tls::client(files)?);
+    let mut setting = tls_setting();
+    if setting.is_none() {
+        *setting = Some(tls::client(files)?);
     }
     Ok(())
 }
 
 /// Returns how later connections use TLS, if they do.
 pub fn tls() -> Option<Arc<ClientConfig>> {
-    TLS.get().cloned()
+    tls_setting().clone()
 }
 
 /// How a server begins its reply to a client that should use TLS. No reply of RESP begins like this.
@@ -93,7 +102,7 @@ impl Client {
     /// Uses an existing connection; `timeout` applies to each read and write.
     pub fn over(stream: TcpStream, timeout: Duration) -> io::Result<Client> {
         stream.set_nodelay(true)?;
-        let stream = match TLS.get() {
+        let stream = match &tls() {
             Some(config) => BlockingStream::open_tls(stream, config)?,
             None => BlockingStream::Plain(stream),
         };

@@ -1,4 +1,4 @@
-//! A cluster whose connections all use TLS. One test, because a process trusts the authority of one cluster only.
+//! Clusters whose connections all use TLS. Only one test connects by itself, because a process trusts one authority.
 
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
@@ -126,5 +126,18 @@ fn cluster_works_over_tls_alone() {
         let mut reply = Vec::new();
         let _ = stream.read_to_end(&mut reply);
         assert!(!reply.contains(&b'P'), "{reply:?}");
+    }
+}
+
+#[test]
+fn drills_do_not_use_the_certificates_of_earlier_ones() {
+    let dir =
+        ClusterDir(Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("tls-drills-{}", std::process::id())));
+    std::fs::create_dir_all(&dir.0).unwrap();
+    for options in [&["--tls", "--keep", "--runs", "2"][..], &[]] {
+        let mut drill = Command::new(env!("CARGO_BIN_EXE_tanist"));
+        drill.env("TMPDIR", &dir.0).args(["drill", "crash", "--rate", "100"]).args(options);
+        let output = drill.output().unwrap();
+        assert!(output.status.success(), "{}", shown(&output));
     }
 }

@@ -25,7 +25,8 @@ pub fn authority(layout: &Layout) -> PathBuf {
 
 /// Creates the files. The key of the authority is not kept: nothing else needs a certificate.
 pub(super) fn create(layout: &Layout) -> Result<()> {
-    let authority_key = KeyPair::generate()?;
+    // Larger curves make handshakes several times slower, and all clients connect again in a failover.
+    let authority_key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
     let mut authority = CertificateParams::default();
     authority.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
     authority.distinguished_name.push(DnType::CommonName, format!("Authority of {}", layout.name));
@@ -37,7 +38,7 @@ pub(super) fn create(layout: &Layout) -> Result<()> {
     hosts.extend(["127.0.0.1", "::1", "localhost"].map(str::to_owned));
     hosts.sort_unstable();
     hosts.dedup();
-    let key = KeyPair::generate()?;
+    let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
     let mut member = CertificateParams::new(hosts)?;
     member.distinguished_name.push(DnType::CommonName, layout.name.clone());
     member.use_authority_key_identifier_extension = true;

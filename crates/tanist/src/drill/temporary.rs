@@ -245,6 +245,8 @@ impl Throwaway {
     pub fn create(spec: &ClusterSpec, keep: bool) -> Result<Throwaway> {
         let _lock = lock_starts();
         remove_left_over(&std::env::temp_dir());
+        // Those clusters, and that of the previous run, have other certificates.
+        crate::client::forget_tls();
         Ok(Throwaway { cluster: Cluster::create(spec)?, keep })
     }
 
