@@ -31,6 +31,9 @@ impl Node {
         self.clients.count_sent(outs, before, &mut self.stats);
         self.follow_up(outs);
         let revealed = self.log.revealed(&self.config, &self.repl);
+        if let Some(revealed) = revealed {
+            self.clients.recent_changes.committed(revealed.up_to);
+        }
         self.log.gate_outputs(revealed, &self.clients.sessions, before, now, outs);
     }
 

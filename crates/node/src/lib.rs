@@ -51,13 +51,15 @@ pub use input::{BatchResult, DebugLink, Forked, Identity, Input, Next, Peer, Sto
 pub use log::load::{FileEnd, FileError};
 pub use node::{Node, Seeds};
 pub use output::{FileTask, LogLevel, Output, Outputs};
-pub use replication::NodeStatus;
+pub use replication::{NodeStatus, QuorumStatus};
 pub use shutdown::ShutdownRequest;
 pub use snapshot::{Census, DatabaseCensus, LoadError};
 pub use table::check_renames;
 pub use tanist_aof::{BaseFormat, FileEntry, Manifest};
 pub use tanist_keyspace::Garbage;
-pub use tanist_replication::{Address, DurableRole, PersistentState, StateFileError, decode_state};
+pub use tanist_replication::{
+    Address, DurableRole, PersistentState, StateFileError, decode_state, encode_state,
+};
 
 /// Version of Redis with which commands and replies are compatible (`redis_version` in `INFO`, `version` in
 /// `HELLO`).

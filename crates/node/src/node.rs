@@ -59,6 +59,8 @@ pub struct Node {
     pub(crate) debug: DebugSwitches,
     /// A check other than authentication may reject or delay commands (see `gates`).
     pub(crate) gated: bool,
+    /// Quorum commit is the only reason for `gated`.
+    pub(crate) only_quorum_gates: bool,
     next_cron: Mono,
 }
 
@@ -109,6 +111,7 @@ impl Node {
                 cron_paused: false,
             },
             gated: false,
+            only_quorum_gates: false,
             next_cron: now.mono + CRON,
             config,
         };

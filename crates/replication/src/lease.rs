@@ -28,6 +28,17 @@ impl Leases {
         now < self.valid_until
     }
 
+    /// When the leases of the majority end.
+    #[must_use]
+    pub fn valid_until(&self) -> Mono {
+        self.valid_until
+    }
+
+    /// Stops using the leases until the next one is granted: they may be no majority of the new members.
+    pub fn members_changed(&mut self) {
+        self.valid_until = Mono::ZERO;
+    }
+
     /// Whether new leases of this length should be requested: half of the time since the last request is over.
     #[must_use]
     pub fn need_renewal(&self, length: Duration, now: Mono) -> bool {
@@ -96,6 +107,12 @@ impl ElectionState {
         self.grants.until = Mono::ZERO;
     }
 
+    /// When the leases end that this node has granted.
+    #[must_use]
+    pub fn granted_until(&self) -> Mono {
+        self.grants.until
+    }
+
     /// The time for which this node takes part in no election. A primary needs no promise of its own.
     #[must_use]
     pub fn lease_left(&self, now: Mono) -> Duration {
@@ -120,7 +137,7 @@ mod tests {
     }
 
     fn ack(applied: u64) -> Ack {
-        Ack { applied: LogPos(applied), fsynced: None, epoch: None, lease: Some(LEASE) }
+        Ack { applied: LogPos(applied), lease: Some(LEASE), ..Ack::default() }
     }
 
     #[test]

@@ -4,7 +4,7 @@
 //! - [`Replicas`] is the primary's side: one [`ReplicaLink`] per replica, each with a cursor into the log.
 //! - [`PrimaryLink`] is the replica's side, from the connection attempt to the stream.
 //! - [`Rule`] is a condition on acknowledged positions, such as that of `WAIT`.
-//! - [`Members`] are the nodes that count for quorum commit.
+//! - [`Members`] are the nodes that count for quorum commit; the [`Roster`] has their last known processes.
 //! - [`Recovery`] finds the role of a restarted node.
 //! - [`ElectionState`] holds promises, accepted epochs and the right to vote; [`encode_state`] encodes its persistent
 //!   part.
@@ -27,6 +27,7 @@ mod recovery;
 mod replica_info;
 mod replica_link;
 mod replicas;
+mod roster;
 mod state_file;
 mod transfer;
 mod wait_rule;
@@ -55,10 +56,11 @@ pub use replicas::{
     FullSyncReason, ReplicaAction, ReplicaLine, Replicas, ReplicasConfig, Served, SyncDecision, SyncRequest,
     WaitingLimit,
 };
+pub use roster::{LastKnown, Roster};
 pub use state_file::{StateFileError, decode_state, encode_state};
 pub use transfer::Spill;
 pub use wait_rule::{Acked, Count, Local, Rule, enough_replicas, good_replicas};
 pub use wire::{
-    Ack, AckRequest, Marker, PrimaryState, PsyncReply, PsyncRequest, parse_psync, parse_psync_reply, put_ack,
-    put_continue, put_full_sync, put_psync,
+    Ack, AckRequest, Marker, PrimaryState, PsyncReply, PsyncRequest, Sender, parse_psync, parse_psync_reply,
+    put_ack, put_continue, put_full_sync, put_psync,
 };

@@ -99,6 +99,12 @@ impl Lineage {
         LogEnd { epoch: self.current().epoch, pos: end }
     }
 
+    /// The segment of the entry that ends at `pos`, if it is still stored.
+    #[must_use]
+    pub fn segment_before(&self, pos: LogPos) -> Option<Segment> {
+        self.segments.iter().rev().find(|segment| segment.start < pos).copied()
+    }
+
     /// Starts a segment with a new id at `at`, the current end of the log.
     ///
     /// # Panics

@@ -196,12 +196,15 @@ fn filter(value: &[u8]) -> Result<SnapshotFilter, BadReplconf> {
 }
 
 fn ack(applied: &[u8], rest: &[&[u8]]) -> Result<Ack, BadReplconf> {
-    let mut ack = Ack { applied: LogPos(number(applied)?), fsynced: None, epoch: None, lease: None };
+    let mut ack = Ack { applied: LogPos(number(applied)?), ..Ack::default() };
     for pair in rest.chunks(2) {
         match pair {
             [name, value] if name.eq_ignore_ascii_case(b"fack") => ack.fsynced = Some(LogPos(number(value)?)),
             [name, value] if name.eq_ignore_ascii_case(b"epoch") => ack.epoch = Some(Epoch(number(value)?)),
             [name, value] if name.eq_ignore_ascii_case(b"lease") => ack.lease = Some(number(value)?),
+            [name, value] if name.eq_ignore_ascii_case(b"counted") => {
+                ack.counted = Some(LogPos(number(value)?))
+            }
             _ => return Err(syntax()),
         }
     }
@@ -268,6 +271,7 @@ mod tests {
         let mut info = ReplicaInfo::default();
         let ack = |applied, fsynced: Option<u64>, epoch: Option<u64>| {
             Ok(Replconf::Ack(Ack {
+                counted: None,
                 applied: LogPos(applied),
                 fsynced: fsynced.map(LogPos),
                 epoch: epoch.map(Epoch),

@@ -40,7 +40,12 @@ impl Fixture {
 
     fn psync(&mut self, id: LinkId, request: PsyncRequest, now: Mono) -> (SyncDecision, Vec<u8>) {
         let mut out = Vec::new();
-        let log = Served { epoch: Epoch(3), lineage: &self.lineage, backlog: &self.backlog };
+        let log = Served {
+            sender: crate::Sender::Primary,
+            epoch: Epoch(3),
+            lineage: &self.lineage,
+            backlog: &self.backlog,
+        };
         let request = SyncRequest { request, plain: false };
         (self.replicas.psync(id, request, log, now, &mut out), out)
     }
@@ -50,7 +55,12 @@ impl Fixture {
     }
 
     fn begin(&mut self) -> Vec<(LinkId, Vec<u8>)> {
-        let log = Served { epoch: Epoch(3), lineage: &self.lineage, backlog: &self.backlog };
+        let log = Served {
+            sender: crate::Sender::Primary,
+            epoch: Epoch(3),
+            lineage: &self.lineage,
+            backlog: &self.backlog,
+        };
         self.replicas.begin_snapshot(log, true, &mut self.rng).1
     }
 
@@ -61,7 +71,7 @@ impl Fixture {
     }
 
     fn ack(&mut self, id: LinkId, pos: u64) -> Result<(), Fault> {
-        let ack = Ack { applied: LogPos(pos), fsynced: None, epoch: None, lease: None };
+        let ack = Ack { applied: LogPos(pos), ..Ack::default() };
         self.replicas.ack(id, ack, &self.backlog, at(200))
     }
 
@@ -76,7 +86,7 @@ fn replica_with_log_prefix_gets_a_partial_resync() {
     w.replconf(A, "REPLCONF capa psync2 capa tanist");
     let (attached, line) = w.psync(A, w.from(4), at(0));
     assert_eq!(attached, SyncDecision::Partial);
-    let primary = Some(PrimaryState { epoch: Epoch(3), end: LogPos(10) });
+    let primary = Some(PrimaryState { sender: crate::Sender::Primary, epoch: Epoch(3), end: LogPos(10) });
     let id = Some(w.lineage.current().id);
     assert_eq!(parse_psync_reply(line.trim_ascii_end()), wire::PsyncReply::Continue { id, primary });
     assert_eq!(w.fill_output(A), Ok("456789".into()));
@@ -342,7 +352,12 @@ fn sync_clients_need_not_acknowledge() {
     let mut w = Fixture::new();
     for (id, plain) in [(A, true), (B, false)] {
         w.replconf(id, "REPLCONF capa eof");
-        let log = Served { epoch: Epoch(3), lineage: &w.lineage, backlog: &w.backlog };
+        let log = Served {
+            sender: crate::Sender::Primary,
+            epoch: Epoch(3),
+            lineage: &w.lineage,
+            backlog: &w.backlog,
+        };
         let request = SyncRequest { request: PsyncRequest::Full, plain };
         w.replicas.psync(id, request, log, at(0), &mut Vec::new());
     }

@@ -10,6 +10,7 @@ use crate::election::{AckFloor, Address, DurableRole, PersistentState, Promise};
 use crate::lineage::{Lineage, LogEnd};
 use crate::own_snapshots::OwnSnapshots;
 use crate::peers::{KnownSentinel, Peers};
+use crate::roster::Roster;
 use crc_fast::{CrcAlgorithm, checksum};
 use std::fmt::Write;
 use std::str::FromStr;
@@ -84,6 +85,15 @@ pub fn encode_state(state: &PersistentState) -> Vec<u8> {
     if state.lease > 0 {
         let _ = writeln!(text, "lease {}", state.lease);
     }
+    if let Some(LogEnd { epoch, pos }) = state.synced {
+        let _ = writeln!(text, "synced {epoch} {pos}");
+    }
+    if !state.roster.0.is_empty() {
+        let _ = writeln!(text, "roster {}", state.roster);
+    }
+    if let Some(created) = state.created {
+        let _ = writeln!(text, "created {created}");
+    }
     let crc = crc(text.as_bytes());
     let _ = writeln!(text, "checksum {crc}");
     text.into_bytes()
@@ -118,7 +128,7 @@ pub fn decode_state(bytes: &[u8]) -> Result<PersistentState, StateFileError> {
         let value = lines.next().and_then(|l| l.strip_prefix(name)?.strip_prefix(' '));
         value.map(|v| (name, v)).ok_or(StateFileError::Field(name))
     };
-    let durable = PersistentState {
+    let mut durable = PersistentState {
         node: parse(next("node-id")?)?,
         boot: BootCount(parse(next("boot")?)?),
         group: parse_with(next("group")?, parse_group)?,
@@ -134,6 +144,9 @@ pub fn decode_state(bytes: &[u8]) -> Result<PersistentState, StateFileError> {
         majority: false,
         closed: false,
         lease: 0,
+        synced: None,
+        roster: Roster::default(),
+        created: None,
     };
     if head == HEADER_V1 {
         return Ok(durable);
@@ -148,15 +161,17 @@ pub fn decode_state(bytes: &[u8]) -> Result<PersistentState, StateFileError> {
         "?" => Some(None),
         _ => parse_list(v, |sum| u64::from_str_radix(sum, 16).ok()).map(Some),
     })?;
-    let (mut closed, mut lease) = (false, 0);
     for line in lines {
         match line.split_once(' ') {
-            Some(("closed", value)) => closed = value == "yes",
-            Some(("lease", value)) => lease = parse(("lease", value))?,
+            Some(("closed", value)) => durable.closed = value == "yes",
+            Some(("lease", value)) => durable.lease = parse(("lease", value))?,
+            Some(("synced", value)) => durable.synced = Some(parse_with(("synced", value), parse_log_end)?),
+            Some(("roster", value)) => durable.roster = parse_with(("roster", value), Roster::parse)?,
+            Some(("created", value)) => durable.created = Some(parse(("created", value))?),
             _ => {}
         }
     }
-    Ok(PersistentState { peers, majority, snapshots: OwnSnapshots::new(snapshots), closed, lease, ..durable })
+    Ok(PersistentState { peers, majority, snapshots: OwnSnapshots::new(snapshots), ..durable })
 }
 
 /// Encodes the items, separated by spaces; `-` if there are none.
@@ -169,11 +184,11 @@ fn parse_list<T>(value: &str, read: impl Fn(&str) -> Option<T>) -> Option<Vec<T>
 }
 
 /// Encodes `host,port`. An escaped host contains no comma.
-fn encode_address(address: &Address) -> String {
+pub(crate) fn encode_address(address: &Address) -> String {
     format!("{},{}", escape(&address.host), address.port)
 }
 
-fn parse_address(word: &str) -> Option<Address> {
+pub(crate) fn parse_address(word: &str) -> Option<Address> {
     let (host, port) = word.split_once(',')?;
     Some(Address { host: unescape(host)?, port: port.parse().ok()? })
 }
@@ -218,11 +233,12 @@ fn parse_promise(value: &str) -> Option<Promise> {
 }
 
 fn parse_floor(value: &str) -> Option<Option<AckFloor>> {
-    if value == "-" {
-        return Some(None);
-    }
+    if value == "-" { Some(None) } else { Some(Some(AckFloor(parse_log_end(value)?))) }
+}
+
+fn parse_log_end(value: &str) -> Option<LogEnd> {
     let (epoch, pos) = value.split_once(' ')?;
-    Some(Some(AckFloor(LogEnd { epoch: Epoch(epoch.parse().ok()?), pos: LogPos(pos.parse().ok()?) })))
+    Some(LogEnd { epoch: Epoch(epoch.parse().ok()?), pos: LogPos(pos.parse().ok()?) })
 }
 
 fn parse_role(value: &str) -> Option<DurableRole> {
@@ -301,6 +317,9 @@ mod tests {
         durable.majority = true;
         durable.closed = true;
         durable.lease = 900;
+        durable.synced = Some(LogEnd { epoch: Epoch(8), pos: LogPos(600) });
+        durable.roster = crate::roster::tests::random(&mut rng);
+        durable.created = Some(1 << 70);
         durable
     }
 
@@ -371,8 +390,17 @@ mod tests {
         let old = format!("{body}checksum {}\n", crc(body.as_bytes()));
         let fresh = PersistentState::fresh(&mut Rng::from_seed(1));
         let (peers, snapshots) = (fresh.peers, fresh.snapshots);
-        let expected =
-            PersistentState { peers, snapshots, majority: false, closed: false, lease: 0, ..stored };
+        let expected = PersistentState {
+            peers,
+            snapshots,
+            majority: false,
+            closed: false,
+            lease: 0,
+            synced: None,
+            roster: Roster::default(),
+            created: None,
+            ..stored
+        };
         assert_eq!(decode_state(old.as_bytes()), Ok(expected));
     }
 

@@ -14,6 +14,8 @@ pub struct Acked {
     pub received: LogPos,
     /// End of the log that is durable there.
     pub fsynced: LogPos,
+    /// End of the log that counts for a majority, if the replica limits that.
+    pub counted: Option<LogPos>,
     /// When it last sent something.
     pub last_seen: Mono,
 }
@@ -23,6 +25,7 @@ impl Acked {
     pub fn update(&mut self, ack: Ack, now: Mono) {
         self.received = self.received.max(ack.applied);
         self.fsynced = self.fsynced.max(ack.fsynced.unwrap_or_default());
+        self.counted = ack.counted.map(|pos| pos.min(self.received));
         self.last_seen = now;
     }
 }
@@ -124,7 +127,7 @@ mod tests {
 
     fn acked(received: u64, fsynced: u64, heard_s: u64) -> Acked {
         let last_seen = Mono::from_millis(heard_s * 1000);
-        Acked { received: LogPos(received), fsynced: LogPos(fsynced), last_seen }
+        Acked { received: LogPos(received), fsynced: LogPos(fsynced), counted: None, last_seen }
     }
 
     fn met(rule: Rule, fsynced: u64, committed: u64) -> bool {
@@ -158,10 +161,7 @@ mod tests {
     #[test]
     fn acknowledged_positions_never_decrease() {
         let mut a = acked(100, 50, 1);
-        a.update(
-            Ack { applied: LogPos(90), fsynced: None, epoch: None, lease: None },
-            Mono::from_millis(9000),
-        );
+        a.update(Ack { applied: LogPos(90), ..Ack::default() }, Mono::from_millis(9000));
         assert_eq!(a, acked(100, 50, 9));
     }
 

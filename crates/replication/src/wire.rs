@@ -34,6 +34,19 @@ pub struct PrimaryState {
     pub epoch: Epoch,
     /// The primary's log end when it accepted the replica.
     pub end: LogPos,
+    /// Its role.
+    pub sender: Sender,
+}
+
+/// The role of the node that sends the log.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Sender {
+    /// It is the primary of the epoch.
+    Primary,
+    /// It passes on a primary's log, and may be behind.
+    Replica,
+    /// An older version, which sends no role and does not accept [`Ack::counted`].
+    Unknown,
 }
 
 /// The reply to `PSYNC`.
@@ -57,6 +70,8 @@ pub enum PsyncReply {
     },
     /// The primary's epoch is over: a later one has been promised.
     Fenced(Epoch),
+    /// The replica runs with a copy of a member's files (rule B4).
+    Cloned,
     /// Temporary refusal: the primary is loading, or its own link is down.
     NotNow(String),
     /// Any other error or an invalid reply.
@@ -111,8 +126,13 @@ pub fn put_full_sync(out: &mut Vec<u8>, id: ReplId, pos: LogPos, primary: Option
 }
 
 fn put_primary_state(out: &mut Vec<u8>, primary: Option<PrimaryState>) {
-    if let Some(PrimaryState { epoch, end }) = primary {
-        out.extend_from_slice(format!(" tanist {epoch} {end}").as_bytes());
+    if let Some(PrimaryState { epoch, end, sender }) = primary {
+        let role = match sender {
+            Sender::Primary => " primary",
+            Sender::Replica => " replica",
+            Sender::Unknown => "",
+        };
+        out.extend_from_slice(format!(" tanist {epoch} {end}{role}").as_bytes());
     }
 }
 
@@ -135,6 +155,7 @@ pub fn parse_psync_reply(line: &[u8]) -> PsyncReply {
             _ => refused(),
         },
         ["-FENCED", epoch, ..] => epoch.parse().map_or_else(|_| refused(), |e| PsyncReply::Fenced(Epoch(e))),
+        ["-CLONED", ..] => PsyncReply::Cloned,
         ["-NOMASTERLINK" | "-LOADING" | "-MASTERDOWN" | "-NOPRIMARYLINK", ..] => {
             PsyncReply::NotNow(text.into_owned())
         }
@@ -144,15 +165,20 @@ pub fn parse_psync_reply(line: &[u8]) -> PsyncReply {
 
 fn parse_primary_state(words: &[&str]) -> Option<PrimaryState> {
     match words {
-        ["tanist", epoch, end, ..] => {
-            Some(PrimaryState { epoch: Epoch(epoch.parse().ok()?), end: LogPos(end.parse().ok()?) })
+        ["tanist", epoch, end, rest @ ..] => {
+            let sender = match rest {
+                ["primary", ..] => Sender::Primary,
+                ["replica", ..] => Sender::Replica,
+                _ => Sender::Unknown,
+            };
+            Some(PrimaryState { epoch: Epoch(epoch.parse().ok()?), end: LogPos(end.parse().ok()?), sender })
         }
         _ => None,
     }
 }
 
 /// An acknowledgement from a replica.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Ack {
     /// End of the log that it has applied.
     pub applied: LogPos,
@@ -162,28 +188,27 @@ pub struct Ack {
     pub epoch: Option<Epoch>,
     /// Q2: milliseconds for which the replica promises no later epoch, from now on.
     pub lease: Option<u32>,
+    /// B3: only the log up to here counts for a majority, because the replica relies on its disk.
+    pub counted: Option<LogPos>,
 }
 
 /// Appends a `REPLCONF ACK` command.
 pub fn put_ack(out: &mut Vec<u8>, ack: Ack) {
-    let [mut a, mut f, mut e, mut l] = [itoa::Buffer::new(); 4];
-    let mut args: [&[u8]; 9] = [b""; 9];
-    args[..3].copy_from_slice(&[b"REPLCONF", b"ACK", a.format(ack.applied.0).as_bytes()]);
-    let mut n = 3;
-    if let Some(pos) = ack.fsynced {
-        args[n] = b"FACK";
-        args[n + 1] = f.format(pos.0).as_bytes();
-        n += 2;
-    }
-    if let Some(epoch) = ack.epoch {
-        args[n] = b"EPOCH";
-        args[n + 1] = e.format(epoch.0).as_bytes();
-        n += 2;
-    }
-    if let Some(lease) = ack.lease {
-        args[n] = b"LEASE";
-        args[n + 1] = l.format(lease).as_bytes();
-        n += 2;
+    let fields: [(&[u8], Option<u64>); 5] = [
+        (b"ACK", Some(ack.applied.0)),
+        (b"FACK", ack.fsynced.map(|pos| pos.0)),
+        (b"EPOCH", ack.epoch.map(|epoch| epoch.0)),
+        (b"LEASE", ack.lease.map(u64::from)),
+        (b"COUNTED", ack.counted.map(|pos| pos.0)),
+    ];
+    let mut buffers = [itoa::Buffer::new(); 5];
+    let mut args: [&[u8]; 11] = [b"REPLCONF"; 11];
+    let mut n = 1;
+    for ((name, value), digits) in fields.into_iter().zip(&mut buffers) {
+        if let Some(value) = value {
+            (args[n], args[n + 1]) = (name, digits.format(value).as_bytes());
+            n += 2;
+        }
     }
     encode_command(out, &args[..n]);
 }
@@ -282,7 +307,7 @@ mod tests {
 
     #[test]
     fn psync_replies_round_trip() {
-        let primary = Some(PrimaryState { epoch: Epoch(4), end: LogPos(99) });
+        let primary = Some(PrimaryState { epoch: Epoch(4), end: LogPos(99), sender: Sender::Unknown });
         for primary in [primary, None] {
             let mut line = Vec::new();
             put_continue(&mut line, id(), true, primary);
@@ -325,7 +350,7 @@ mod tests {
     #[test]
     fn ack_has_optional_fack_and_epoch() {
         let mut out = Vec::new();
-        let ack = Ack { applied: LogPos(5), fsynced: None, epoch: None, lease: None };
+        let ack = Ack { applied: LogPos(5), ..Ack::default() };
         put_ack(&mut out, ack);
         assert_eq!(out, b"*3\r\n$8\r\nREPLCONF\r\n$3\r\nACK\r\n$1\r\n5\r\n");
         out.clear();

@@ -129,7 +129,12 @@ impl World {
     }
 
     fn served(store: &Store) -> Served<'_> {
-        Served { epoch: Epoch(0), lineage: &store.lineage, backlog: &store.backlog }
+        Served {
+            sender: tanist_replication::Sender::Primary,
+            epoch: Epoch(0),
+            lineage: &store.lineage,
+            backlog: &store.backlog,
+        }
     }
 
     fn begin_snapshot(&mut self) {
@@ -184,7 +189,7 @@ impl World {
 
     fn ack(&mut self, i: usize) {
         let r = &mut self.replicas[i];
-        let ack = Ack { applied: r.store.backlog.end(), fsynced: None, epoch: None, lease: None };
+        let ack = Ack { applied: r.store.backlog.end(), ..Ack::default() };
         r.link.ack(ack, self.now, &mut self.primary.wires[i].up);
     }
 

@@ -12,7 +12,8 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, Sender, channel};
-use tanist_node::{Address, DurableRole, Input, PersistentState, decode_state};
+use std::time::SystemTime;
+use tanist_node::{Address, DurableRole, Input, PersistentState, decode_state, encode_state};
 use tanist_runtime::durable::{self, Lock, Unnamed, is_denied};
 use tanist_runtime::listen::describe;
 use tanist_types::Rng;
@@ -68,7 +69,7 @@ impl StateFile {
                 configured.map(|role| new_node(role, rng))
             }));
         }
-        match self.lock().and_then(|()| rewrite(&self.path)) {
+        match self.lock().and_then(|()| rewrite(&self.path, rng)) {
             Err(error) if is_denied(&error) => {
                 self.disable(&error);
                 Ok(role_from_old_state(&self.path).or(configured).map(|role| new_node(role, rng)))
@@ -98,7 +99,7 @@ impl StateFile {
             return Ok(());
         }
         self.lock()?;
-        durable::write(&self.path, bytes)
+        write(&self.path, bytes)
     }
 
     fn lock(&mut self) -> io::Result<()> {
@@ -118,11 +119,42 @@ impl StateFile {
 
 /// Checks that the state file can be replaced. Otherwise the node would make new promises but read the old ones after
 /// the next start.
-fn rewrite(path: &Path) -> io::Result<()> {
-    match durable::read(path, MAX_FILE_BYTES)? {
-        Some(bytes) => durable::write(path, &bytes),
-        None => Ok(()),
+fn rewrite(path: &Path, rng: &mut Rng) -> io::Result<()> {
+    let Some(bytes) = durable::read(path, MAX_FILE_BYTES)? else { return Ok(()) };
+    match decode_state(&bytes) {
+        Ok(state) if state.created.is_some() => {
+            write(path, &encode_state(&renew_if_copied(path, state, rng)))
+        }
+        _ => durable::write(path, &bytes),
     }
+}
+
+/// Writes a state. That of a member of quorum commit gets the creation time of its file.
+fn write(path: &Path, bytes: &[u8]) -> io::Result<()> {
+    match decode_state(bytes) {
+        Ok(state) if state.lineage.members().is_some() => durable::write_dated(path, |created| {
+            encode_state(&PersistentState { created: created.and_then(nanos), ..state.clone() })
+        }),
+        _ => durable::write(path, bytes),
+    }
+}
+
+/// B4: gives the state a new node id if it was read from a copy of a running member's file.
+fn renew_if_copied(path: &Path, mut state: PersistentState, rng: &mut Rng) -> PersistentState {
+    let created = path.metadata().and_then(|file| file.created()).ok().and_then(nanos);
+    let is_copy = state.created.take().zip(created).is_some_and(|(stored, created)| stored != created);
+    if is_copy && state.note_copied(rng) {
+        tracing::warn!(
+            "The state file {} was copied from a member of quorum commit that was not shut down. This node may lack what \
+             that member has acknowledged, so it joins the group as a new one.",
+            path.display()
+        );
+    }
+    state
+}
+
+fn nanos(time: SystemTime) -> Option<u128> {
+    Some(time.duration_since(SystemTime::UNIX_EPOCH).ok()?.as_nanos())
 }
 
 /// State of a new node with this role.
@@ -145,7 +177,7 @@ fn read(path: &Path, rng: &mut Rng) -> Result<Option<PersistentState>, String> {
     let failed = |e: io::Error| format!("Can't read the state file {}: {}", path.display(), describe(&e));
     let Some(bytes) = durable::read(path, MAX_FILE_BYTES).map_err(failed)? else { return Ok(None) };
     match decode_state(&bytes) {
-        Ok(state) => Ok(Some(state)),
+        Ok(state) => Ok(Some(renew_if_copied(path, state, rng))),
         Err(error) => {
             let damaged_path = path.with_extension("state.damaged");
             std::fs::rename(path, &damaged_path).map_err(failed)?;
@@ -183,6 +215,28 @@ pub(crate) fn start(
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn copy_of_a_running_member_gets_a_new_id() {
+        let dir = std::env::temp_dir().join(format!("tanist-copied-state-{}", std::process::id()));
+        std::fs::create_dir_all(&dir).unwrap();
+        let mut rng = Rng::from_seed(1);
+        let (mut state, other) = (PersistentState::fresh(&mut rng), PersistentState::fresh(&mut rng));
+        state.lineage.set_members(format!("2:{}+{}", state.node, other.node).parse().ok());
+        let mut id = |name| StateFile::new(dir.join(name)).read(None, &mut rng).unwrap().unwrap().node;
+        let has_times = dir.metadata().unwrap().created().is_ok();
+        for closed in [false, true] {
+            state.closed = closed;
+            StateFile::new(dir.join("a")).write(&encode_state(&state)).unwrap();
+            // File times advance in steps.
+            std::thread::sleep(std::time::Duration::from_millis(20));
+            std::fs::copy(dir.join("a"), dir.join("b")).unwrap();
+            assert_eq!([id("a"), id("a")], [state.node; 2]);
+            let copy = id("b");
+            assert_eq!((copy == state.node, id("b")), (closed || !has_times, copy));
+        }
+        std::fs::remove_dir_all(&dir).unwrap();
+    }
 
     #[test]
     fn only_one_process_can_use_a_state_file() {

@@ -5,6 +5,7 @@
 //! the old one. A replacement that was reported as failed may have taken effect.
 
 use crate::files::Directory;
+use crate::node::STATE;
 use tanist_types::Rng;
 
 /// How a process or host ends, which decides what remains on disk.
@@ -16,6 +17,10 @@ pub(crate) enum StopKind {
     Power,
     /// The disk was lost.
     Wipe,
+    /// The append-only file was deleted.
+    LoseLog,
+    /// All files were replaced by those of the backup.
+    Restore,
 }
 
 /// The current fault of a disk.
@@ -47,6 +52,10 @@ pub(crate) struct Disk {
     /// The directory of the append-only file.
     pub(crate) log_files: Directory,
     pub(crate) trouble: DiskFault,
+    /// A copy of both directories.
+    backup: Option<(Directory, Directory)>,
+    /// The state file that came from the backup. The real shell recognises it by its creation time.
+    pub(crate) copied_state: Option<Vec<u8>>,
 }
 
 impl Disk {
@@ -77,6 +86,13 @@ impl Disk {
         }
     }
 
+    /// Copies all files, unless there is a backup already. Returns whether it did.
+    pub(crate) fn back_up(&mut self) -> bool {
+        let is_new = self.backup.is_none();
+        self.backup.get_or_insert_with(|| (self.files.clone(), self.log_files.clone()));
+        is_new
+    }
+
     /// Applies the end of the process or host.
     pub(crate) fn end(&mut self, how: StopKind, rng: &mut Rng) {
         match how {
@@ -85,6 +101,12 @@ impl Disk {
             StopKind::Power => {
                 self.files.power_off(rng);
                 self.log_files.power_off(rng);
+            }
+            StopKind::LoseLog => self.log_files.wipe(),
+            StopKind::Restore => {
+                (self.files, self.log_files) = self.backup.take().unwrap_or_default();
+                self.files.sync_names();
+                self.copied_state = self.read(STATE).map(<[u8]>::to_vec);
             }
             StopKind::Wipe => {
                 self.files.wipe();

@@ -22,6 +22,8 @@ pub(crate) enum ActiveFault {
     Cut(Vec<(HostId, HostId)>),
     /// Links of a primary are cut; after their repair, the new primary will be killed.
     Relapse(HostId, Vec<(HostId, HostId)>),
+    /// A data node has restarted, and will lose power.
+    Aftershock(HostId),
     /// A disk is faulty.
     Disk(HostId),
     /// The network is slow.
@@ -89,7 +91,7 @@ impl World {
 
     /// The time in which a failure of the primary is detected and a new one is elected.
     fn failover(&self) -> Duration {
-        ms(self.plan.settings.down_after + 200)
+        if self.plan.schedules > 0 { ms(3) } else { ms(self.plan.settings.down_after + 200) }
     }
 
     fn schedule_repair(&mut self, ailment: ActiveFault, lasts: Duration) {
@@ -113,9 +115,36 @@ impl World {
                 let primary = self.primary()?;
                 self.end_process(primary, StopKind::Process)
             }
-            FaultKind::Wipe => {
-                let id = HostId::node(self.fault_rng.below(self.plan.nodes as u64) as usize);
-                self.end_process(id, StopKind::Wipe)
+            FaultKind::Wipe | FaultKind::LoseLog => {
+                let id = self.any_node();
+                self.end_process(id, if kind == FaultKind::Wipe { StopKind::Wipe } else { StopKind::LoseLog })
+            }
+            FaultKind::Rollback => {
+                let id = self.any_node();
+                if self.hosts.get_mut(id)?.disk.back_up() {
+                    None
+                } else {
+                    self.end_process(id, StopKind::Restore)
+                }
+            }
+            FaultKind::Aftershock => {
+                let id = self.any_node();
+                self.end_process(id, StopKind::Process)?;
+                self.start(id);
+                Some(ActiveFault::Aftershock(id))
+            }
+            FaultKind::Outage => {
+                for id in self.nodes() {
+                    if let Some(ailment) = self.end_process(id, StopKind::Power) {
+                        self.start_fault(ailment);
+                    }
+                }
+                None
+            }
+            FaultKind::ChangeFsync => {
+                let (node, policy) = (self.any_node(), *choose(&mut self.fault_rng, &["always", "everysec"]));
+                self.order(node, &[b"CONFIG", b"SET", b"appendfsync", policy.as_bytes()]);
+                None
             }
             FaultKind::Pause => {
                 let id = self.any_server()?;
@@ -138,7 +167,7 @@ impl World {
                 self.cut_off_primary()
             }
             FaultKind::Impostor => {
-                let node = HostId::node(self.fault_rng.below(self.plan.nodes as u64) as usize);
+                let node = self.any_node();
                 self.send_forged_order(node);
                 None
             }
@@ -189,7 +218,7 @@ impl World {
                 None
             }
             FaultKind::Save => {
-                let node = HostId::node(self.fault_rng.below(self.plan.nodes as u64) as usize);
+                let node = self.any_node();
                 self.order(node, &[b"BGSAVE"]);
                 None
             }
@@ -248,6 +277,10 @@ impl World {
         Some(ActiveFault::Cut(links))
     }
 
+    fn any_node(&mut self) -> HostId {
+        HostId::node(self.fault_rng.below(self.plan.nodes as u64) as usize)
+    }
+
     /// Draws a data node or sentinel; the primary is more likely than others.
     fn any_server(&mut self) -> Option<HostId> {
         if self.fault_rng.chance(1, 3)
@@ -268,6 +301,12 @@ impl World {
         }
         match ailment {
             ActiveFault::Ended(id) => self.start(id),
+            ActiveFault::Aftershock(id) => {
+                if self.faults_enabled {
+                    self.end(id, StopKind::Power);
+                    self.start(id);
+                }
+            }
             ActiveFault::Paused(id) => self.resume(id),
             ActiveFault::Cut(links) => self.heal_links(links),
             ActiveFault::Relapse(primary, links) => {
@@ -276,6 +315,9 @@ impl World {
                 if let Some(ailment) = successor.and_then(|id| self.end_process(id, StopKind::Process)) {
                     let lasts = self.failover() + self.duration();
                     self.schedule_repair(ailment, lasts);
+                    if self.plan.schedules > 0 {
+                        self.elect(Reach::NotPrimary);
+                    }
                 }
             }
             ActiveFault::Disk(id) => {

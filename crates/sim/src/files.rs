@@ -42,7 +42,7 @@ enum Change {
 type Names = BTreeMap<String, FileId>;
 
 /// See the module comment.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Directory {
     files: BTreeMap<FileId, File>,
     last: u64,

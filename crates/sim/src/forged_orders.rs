@@ -48,12 +48,17 @@ impl World {
         }
     }
 
-    /// Sends a promotion with a wrong leader, run or log position to a node that waits for one.
+    /// Sends a promotion with a wrong leader, run or log position to a node that waits for one, or any to a node that
+    /// has no vote or is the primary already.
     fn send_forged_promotion(&mut self, node: HostId, wrong: u64, other_run: &str) {
-        let Some(s) = self.node_status(node).filter(|s| s.role == "idle" && s.accepted < s.promised.epoch)
-        else {
+        let Some(s) = self.node_status(node) else { return };
+        // Then even the right details must be rejected. Files may return a vote before the order arrives.
+        let has_lost_log = !s.voting && s.accepted > Epoch::ZERO && self.plan.settings.fsync.is_empty();
+        let may_be_new = self.plan.faults.kinds.contains(&FaultKind::Wipe);
+        let is_unfit = s.role == "primary" || s.role == "idle" && has_lost_log && !may_be_new;
+        if !is_unfit && (s.role != "idle" || s.accepted >= s.promised.epoch) {
             return;
-        };
+        }
         let (epoch, run, key) = (s.promised.epoch.to_string(), s.run.to_string(), s.key);
         let Some(leader) = s.promised.leader.map(|l| l.to_string()) else { return };
         let status = self.observe(node, &[b"TANIST", b"STATUS"]);
@@ -64,6 +69,7 @@ impl World {
         let (last, end) = (key.epoch.to_string(), key.pos.0.to_string());
         let wrong_end = (key.pos.0 + extra).to_string();
         let (leader, run, end) = match wrong {
+            _ if is_unfit => (leader.as_str(), run.as_str(), end),
             3 => (other_run, run.as_str(), end),
             4 => (leader.as_str(), other_run, end),
             _ => (leader.as_str(), run.as_str(), wrong_end),

@@ -4,14 +4,16 @@
 //! only a comparison.
 
 mod claims;
+mod commits;
 mod data_history;
 
 use crate::net::{ConnId, HostId};
 use claims::Claims;
+use commits::Commits;
 use data_history::DataHistory;
 use std::collections::BTreeMap;
 use std::time::Duration;
-use tanist_node::NodeStatus;
+use tanist_node::{NodeStatus, QuorumStatus};
 use tanist_replication::{LogEnd, Promise};
 use tanist_types::{Epoch, LogPos, Mono, ReplId, RunId};
 
@@ -75,6 +77,8 @@ pub(crate) struct InvariantChecker {
     resumed_at: BTreeMap<HostId, Mono>,
     /// Acknowledgements, votes and claims.
     claims: Claims,
+    /// Set while no committed entry may be lost.
+    pub(crate) commits: Option<Commits>,
     /// The data of a node without replicas that writes an append-only file.
     pub(crate) data: Option<DataHistory>,
     /// The data node that has just answered a fence; cleared by the reader.
@@ -174,6 +178,20 @@ impl InvariantChecker {
         }
     }
 
+    /// Records the end of a member's log that counts for a majority, if only synced entries do.
+    pub(crate) fn counts_synced(&mut self, id: HostId, s: &QuorumStatus<'_>) {
+        if let Some(pos) = s.counted
+            && let Some(segment) = s.lineage.segment_before(pos)
+        {
+            self.claims.counts(id, LogEnd { epoch: segment.epoch, pos });
+        }
+    }
+
+    /// Records that a data node has lost its data files, but not its state file.
+    pub(crate) fn lost_data(&mut self, id: HostId) {
+        self.claims.lost_data(id);
+    }
+
     /// The epoch that a data node has promised in an answer.
     pub(crate) fn promised(&self, id: HostId) -> Epoch {
         self.commitments.get(&id).map_or(Epoch::ZERO, |(promised, _)| *promised)
@@ -193,6 +211,7 @@ impl InvariantChecker {
     /// The group uses quorum commit.
     pub(crate) fn expect_commits(&mut self) {
         self.claims.commits = true;
+        self.commits = Some(Commits::default());
     }
 
     /// Allows the loss of acknowledged writes: the operator has accepted it.
@@ -200,7 +219,7 @@ impl InvariantChecker {
         self.claims.loss_allowed = true;
     }
 
-    fn fail_on_error(&mut self, result: Result<(), String>) {
+    pub(crate) fn fail_on_error(&mut self, result: Result<(), String>) {
         if let Err(problem) = result {
             self.fail(problem);
         }
@@ -227,6 +246,20 @@ impl InvariantChecker {
     /// The run of the latest epoch's primary, even if it has ended.
     pub(crate) fn latest(&self) -> Option<RunId> {
         self.primaries_by_epoch.last_key_value().map(|(_, (run, _))| *run)
+    }
+
+    /// The latest epoch that has a primary.
+    pub(crate) fn latest_epoch(&self) -> Epoch {
+        self.primaries_by_epoch.last_key_value().map_or(Epoch::ZERO, |(epoch, _)| *epoch)
+    }
+
+    /// W26: a data node has completed a command that was sent when `epoch` had a primary.
+    pub(crate) fn served(&mut self, id: HostId, epoch: Epoch) {
+        if self.commits.is_some() && self.last.get(&id).is_some_and(|s| s.leads && s.accepted < epoch) {
+            self.fail(format!(
+                "W26: {id} served a client although the primary of epoch {epoch} had replaced it"
+            ));
+        }
     }
 
     /// W1: an epoch has one primary, and a history belongs to one epoch.

@@ -77,7 +77,7 @@ fn batch(options: &Options) -> Batch {
         start: options.start,
         seeds: options.seeds,
         threads: options.threads.unwrap_or(cores),
-        twice_every: 50,
+        twice_every: (options.seeds / 100).max(50),
         max_failures: options.failures,
     }
 }

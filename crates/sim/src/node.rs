@@ -12,20 +12,24 @@ use crate::world::NODE_PORT;
 use std::collections::BTreeMap;
 use tanist_config::ServerConfig;
 use tanist_node::{
-    FileTask, Identity, Input, LogLevel, Next, Node, Output, Outputs, Peer, Seeds, SessionId, Stopwatch,
+    FileTask, Identity, Input, LogLevel, Next, Node, Output, Outputs, Peer, QuorumStatus, Seeds, SessionId,
+    Stopwatch,
 };
 use tanist_replication::{DurableRole, PersistentState, decode_state};
 use tanist_resp::{Batch, Decoder, Limits, Value, encode_command};
 use tanist_types::{Epoch, LogPos, Mono, NodeId, Now, Rng, RunId};
 
 /// The node's state file.
-const STATE: &str = "tanist.state";
+pub(crate) const STATE: &str = "tanist.state";
 /// Token for writes of the snapshot file; writes of the state file count from one.
 const SNAPSHOT_TOKEN: u64 = u64::MAX;
 /// Parts of an acknowledgement that occur in no other message of a replica: before the position of its log, and before
 /// that up to which the log is durable.
 const ACK: &[u8] = b"\r\nACK\r\n";
 const DURABLE_ACK: &[u8] = b"\r\nFACK\r\n";
+/// The same for the position that counts for a majority, and for the end of the log in the reply to a fence.
+const COUNTED: &[u8] = b"\r\nCOUNTED\r\n";
+const OFFSET: &[u8] = b"\r\noffset\r\n";
 /// Maximum number of commands per batch.
 const MAX_BATCH: usize = 128;
 
@@ -85,6 +89,9 @@ impl NodeProcess {
                 decode_state(bytes).unwrap_or_else(|e| panic!("n{index} cannot read its state: {e}"));
             if plan.canary {
                 drop_group(&mut durable);
+            }
+            if disk.copied_state.as_deref() == Some(bytes) {
+                durable.note_copied(rng);
             }
             node.restore_state(durable);
         }
@@ -351,7 +358,12 @@ impl NodeProcess {
         match output {
             Output::Send { session, bytes } => {
                 if is_promise(&bytes) {
-                    ctx.watch.answered_fence(ctx.me, &self.node.node_status());
+                    let status = self.node.node_status();
+                    ctx.watch.answered_fence(ctx.me, &status);
+                    if status.role == "idle" && position_after(OFFSET, &bytes) != Some(status.key.pos) {
+                        ctx.watch
+                            .fail(format!("W23: {} does not report its log's end, {:?}", ctx.me, status.key));
+                    }
                 }
                 if let Some(&conn) = self.conns.get(&session) {
                     ctx.send(conn, Side::Accepter, bytes);
@@ -388,6 +400,14 @@ impl NodeProcess {
                 {
                     if let Some(to) = position_after(ACK, &bytes) {
                         let durable = position_after(DURABLE_ACK, &bytes);
+                        // The synced part may end in an earlier epoch, so it is recorded separately.
+                        let quorum = self.node.quorum_status();
+                        let is_limited = quorum.counted.is_some() && quorum.lineage.members().is_some();
+                        if is_limited {
+                            let counted = position_after(COUNTED, &bytes).or(Some(to));
+                            ctx.watch.counts_synced(ctx.me, &QuorumStatus { counted, ..quorum });
+                        }
+                        let to = if is_limited { LogPos::ZERO } else { to };
                         ctx.watch.acknowledges(ctx.me, &self.node.node_status(), to, durable);
                     }
                     ctx.send(conn, Side::Opener, bytes);
@@ -484,7 +504,7 @@ fn describe(task: &FileTask) -> String {
 
 /// Returns the position after `name` in a replica's acknowledgement.
 fn position_after(name: &[u8], bytes: &[u8]) -> Option<LogPos> {
-    let at = bytes.windows(name.len()).position(|w| w == name).filter(|_| bytes.starts_with(b"*"))?;
+    let at = memchr::memmem::find(bytes, name).filter(|_| bytes.starts_with(b"*"))?;
     let mut lines = bytes[at + name.len()..].split(|b| *b == b'\r');
     let digits = lines.nth(1)?.trim_ascii();
     std::str::from_utf8(digits).ok()?.parse().ok().map(LogPos)
@@ -493,7 +513,7 @@ fn position_after(name: &[u8], bytes: &[u8]) -> Option<LogPos> {
 /// Whether this is the reply to a fence: the only deferred reply that contains a node's status.
 fn is_promise(bytes: &[u8]) -> bool {
     const FIELD: &[u8] = b"promised-epoch";
-    bytes.len() < 2_000 && bytes.starts_with(b"*") && bytes.windows(FIELD.len()).any(|w| w == FIELD)
+    bytes.len() < 2_000 && bytes.starts_with(b"*") && memchr::memmem::find(bytes, FIELD).is_some()
 }
 
 /// Whether a replica requests the log or acknowledges a position.

@@ -6,6 +6,10 @@
 //! not refused. It must not be older than the last write that was done, unless a fault justifies the loss:
 //! replication is asynchronous, so an unplanned failover does. With `pick-policy majority`, a write that
 //! `WAIT` confirmed on enough replicas is never lost.
+//!
+//! With quorum commit no fault justifies a loss, and a read must also not be older than any read that had ended before it
+//! began. For a register with one writer and distinct values, these conditions are linearizability; and a history is
+//! linearizable if that of each register is.
 
 use crate::client::is_pair;
 use std::collections::{BTreeMap, BTreeSet};
@@ -67,6 +71,8 @@ impl Tally {
 #[derive(Debug, Default)]
 pub(crate) struct Oracle {
     registers: BTreeMap<String, Register>,
+    /// The keys of single registers, oldest first.
+    singles: Vec<String>,
     pub(crate) tally: Tally,
     /// Time of the last fault that justifies losses.
     disrupted: Option<Mono>,
@@ -94,6 +100,9 @@ impl Oracle {
     /// Returns the number for the next write to `key`.
     pub(crate) fn next(&mut self, key: &str) -> u64 {
         let r = self.registers.entry(key.to_owned()).or_default();
+        if r.last == 0 && !is_pair(key) {
+            self.singles.push(key.to_owned());
+        }
         r.last += 1;
         r.last
     }
@@ -109,6 +118,9 @@ impl Oracle {
             Outcome::Refused => {
                 self.tally.refused += 1;
                 r.refused.insert(number);
+                if r.seen == number {
+                    self.fail(format!("W7: {key} had {number}, whose write was refused"));
+                }
             }
             Outcome::Unknown => self.tally.unknown += 1,
         }
@@ -140,11 +152,10 @@ impl Oracle {
         self.registers.get(key).map_or(0, |r| r.done.max(r.seen))
     }
 
-    /// A register of any client.
+    /// A register of any client, usually one that is still being written.
     pub(crate) fn any_key(&self, rng: &mut Rng) -> Option<&str> {
-        let singles = self.keys().filter(|key| !is_pair(key));
-        let n = rng.below(singles.clone().count().max(1) as u64) as usize;
-        self.keys().filter(|key| !is_pair(key)).nth(n)
+        let recent = if rng.chance(3, 4) { self.singles.len().min(3) } else { self.singles.len() };
+        self.singles.iter().rev().nth(rng.below(recent.max(1) as u64) as usize).map(String::as_str)
     }
 
     /// Checks the final value of a register.
@@ -162,7 +173,7 @@ impl Oracle {
             ("W7", "whose write was refused")
         } else if !strict {
             return;
-        } else if number < r.confirmed && self.confirmed_are_safe {
+        } else if number < r.confirmed.min(done) && self.confirmed_are_safe {
             ("W9", "older than a write that enough replicas had confirmed")
         } else if number < done && self.disrupted.is_none() {
             ("W8", "older than the last acknowledged write, and no fault justifies a loss")

@@ -125,6 +125,16 @@ pub enum FaultKind {
     Restart,
     /// A leader begins an election.
     Elect,
+    /// All data nodes lose power at once.
+    Outage,
+    /// A data node is killed, and loses power just after its restart.
+    Aftershock,
+    /// A data node restarts without its append-only file.
+    LoseLog,
+    /// The files of a running data node are copied; the next time, it restarts with that copy.
+    Rollback,
+    /// The operator changes `appendfsync` of a data node.
+    ChangeFsync,
 }
 
 impl FaultKind {
@@ -304,6 +314,14 @@ impl Plan {
     /// is durable.
     pub(crate) fn keeps_acknowledged(&self) -> bool {
         self.settings.commits || self.nodes == 1 && self.settings.fsync == "always"
+    }
+
+    /// Whether the group must recover without an operator: its members sync every entry, and lose no files.
+    pub(crate) fn keeps_votes(&self) -> bool {
+        use FaultKind::{ChangeFsync, LoseLog, Rollback, Wipe};
+        let loses_entries =
+            self.faults.kinds.iter().any(|kind| matches!(kind, Wipe | LoseLog | Rollback | ChangeFsync));
+        self.settings.commits && self.settings.fsync == "always" && !loses_entries
     }
 
     /// Turns on append-only files, in some plans with faulty disks.

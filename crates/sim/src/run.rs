@@ -62,7 +62,8 @@ impl World {
         self.boot()?;
         if self.plan.schedules > 0 {
             self.run_schedules()?;
-            return if self.loss_accepted { Ok(()) } else { self.finish() };
+            // A primary can also lose its majority for good after its election.
+            return if self.loss_accepted { Ok(()) } else { self.finish_unless_stuck() };
         }
         if self.plan.work.shared_data {
             self.order_all(HostId::node(0), &fill());
@@ -100,16 +101,19 @@ impl World {
             self.completed += 1;
             self.recover_by_election()?;
         }
-        // Late commands of leaders may still arrive.
-        self.run_for(ms(10))?;
-        self.recover_by_election()
+        Ok(())
     }
 
     /// Waits for a primary that all nodes follow, and starts elections until there is one.
     fn recover_by_election(&mut self) -> Result<(), Failure> {
-        let mut next = self.now;
+        // Links that were cut, and elections that have begun, get a moment.
+        let (mut next, hopeless) = (self.now + ms(2), self.now + ms(100));
         let recovered = self.wait_until("the cluster has recovered", ms(5_000), |w| {
             if w.has_one_primary() {
+                return true;
+            }
+            if w.now >= hopeless && w.needs_operator() {
+                w.loss_accepted = true;
                 return true;
             }
             if w.now >= next {
@@ -119,20 +123,25 @@ impl World {
             false
         });
         self.dismiss_leaders();
-        if recovered.is_err() && self.needs_operator() {
-            self.loss_accepted = true;
-            return Ok(());
-        }
+
         recovered
     }
 
     /// Whether all nodes follow the latest primary.
     fn has_one_primary(&self) -> bool {
-        let Some(primary) = self.latest_primary() else { return false };
+        let Some(primary) = self.primary() else { return false };
         let address = Address { host: primary.address(), port: NODE_PORT };
         let follows =
             |s: NodeStatus<'_>| s.role == "replica" && s.link == "up" && s.primary == Some(&address);
         self.nodes().all(|id| id == primary || self.node_status(id).is_some_and(follows))
+    }
+
+    /// Like [`World::finish`], but accepts a cluster that rightly waits for the operator.
+    fn finish_unless_stuck(&mut self) -> Result<(), Failure> {
+        // Late commands of leaders may still arrive.
+        self.run_for(ms(10))?;
+        self.recover_by_election()?;
+        if self.needs_operator() { Ok(()) } else { self.finish() }
     }
 
     /// Ends a run in a repaired cluster.
@@ -155,6 +164,8 @@ impl World {
         if self.plan.settings.commits {
             self.order(HostId::node(0), &[b"CONFIG", b"SET", b"quorum-commit", b"yes"]);
             self.wait_until("quorum commit counts all nodes", ms(20_000), |w| w.has_all_members())?;
+            // The members record that they rely on their disks.
+            self.run_for(ms(if self.plan.schedules > 0 { 20 } else { 2_000 }))?;
         }
         let rest: Vec<HostId> = self.hosts.ids().filter(|h| h.0 >= 10).collect();
         for id in rest {
@@ -167,7 +178,7 @@ impl World {
     /// loss.
     fn recover(&mut self) -> Result<(), Failure> {
         let timeout = self.recovery_timeout();
-        let result = self.wait_until("the cluster has recovered", timeout, |w| w.is_settled());
+        let result = self.wait_until("the cluster has recovered", timeout, |w| w.has_recovered());
         if result.is_ok() || !self.needs_operator() {
             return result;
         }
@@ -175,9 +186,10 @@ impl World {
         self.oracle.disrupt(self.now);
         self.oracle.allow_confirmed_loss();
         self.watch.allow_loss();
+        self.watch.commits = None;
         let mut next = self.now;
         self.wait_until("the cluster has recovered with the operator's help", timeout, move |w| {
-            if w.is_settled() {
+            if w.has_recovered() {
                 return true;
             }
             if w.now >= next && w.needs_operator() {
@@ -199,6 +211,9 @@ impl World {
     /// primary by its configuration helps only if a sentinel names it and no other node has promised a later
     /// epoch.
     fn needs_operator(&self) -> bool {
+        if self.plan.keeps_votes() {
+            return false;
+        }
         // With quorum commit, a new node that has replaced a lost one does not count before the others have added it.
         let counts = |s: &NodeStatus<'_>| s.voting && (s.is_member || !self.plan.settings.commits);
         let voting = self.nodes().filter_map(|id| self.node_status(id)).filter(counts).count();
@@ -210,6 +225,7 @@ impl World {
             self.nodes().filter_map(|id| self.node_status(id)).map(|s| s.promised.epoch).max();
         let is_primary = |id: HostId| {
             self.node_status(id).is_some_and(|s| s.role == "primary" && Some(s.accepted) >= latest_promise)
+                && !self.plan.settings.commits
         };
         let primary = (0..self.plan.sentinels).filter_map(|i| self.view(HostId::sentinel(i))).any(is_primary);
         voting < needed && !primary
@@ -234,7 +250,7 @@ impl World {
                 let views = self.views();
                 return Err(Failure { what: format!("W10: not within {timeout:?}: {what}\n{views}") });
             }
-            self.run_for(if self.plan.schedules > 0 { ms(5) } else { ms(100) })?;
+            self.run_for(if self.plan.schedules > 0 { ms(1) } else { ms(100) })?;
             self.compare()?;
         }
         Ok(())
@@ -353,6 +369,11 @@ impl World {
         })
     }
 
+    /// With quorum commit, a primary that all nodes follow may still lack a majority of its members.
+    fn has_recovered(&self) -> bool {
+        self.is_settled() && !(self.plan.settings.commits && self.needs_operator())
+    }
+
     /// Whether the first primary counts all nodes for quorum commit.
     fn has_all_members(&self) -> bool {
         self.node_status(HostId::node(0)).is_some_and(|s| s.members == self.plan.nodes)
@@ -414,5 +435,27 @@ impl World {
             Some(Process::Node(n)) => n.observe(clock, words),
             _ => None,
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::stage::Stage;
+
+    #[test]
+    fn primary_that_only_the_sentinels_reach_is_replaced() {
+        let mut w = World::new(Stage::Quorum.plan(1), Tracing::Off);
+        w.boot().unwrap();
+        w.run_for(ms(3_000)).unwrap();
+        let old = HostId::node(0);
+        for (from, to) in w.nodes().skip(1).flat_map(|replica| [(old, replica), (replica, old)]) {
+            w.net.set_cut(w.now, from, to, true, &mut w.queue);
+        }
+        w.wait_until("a failover", ms(7_000), |w| w.primary() != Some(old)).unwrap();
+        let (done, epoch) = (w.oracle.tally.done, w.watch.latest_epoch());
+        w.run_for(ms(20_000)).unwrap();
+        assert!(w.oracle.tally.done > done + 100);
+        assert_eq!(w.watch.latest_epoch(), epoch, "one failover is enough");
     }
 }

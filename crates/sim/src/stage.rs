@@ -5,6 +5,7 @@ use crate::clock::ms;
 use crate::plan::{FaultKind, Plan};
 use clap::ValueEnum;
 use std::time::Duration;
+use tanist_types::Rng;
 
 /// A kind of fault.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, ValueEnum)]
@@ -148,35 +149,13 @@ impl Stage {
                 plan.work.reads_all = true;
                 if seed.is_multiple_of(4) {
                     plan.write_append_only();
+                    plan.faults.kinds.push(FaultKind::Outage);
                 }
                 if seed.is_multiple_of(5) {
                     plan.faults.kinds.extend([FaultKind::Wipe, FaultKind::Power]);
                 }
             }
-            Stage::QuorumShort => {
-                (plan.schedules, plan.trouble) = (200, ms(20));
-                (plan.settings.commits, plan.work.confirming, plan.work.wait) = (true, false, 0);
-                (plan.clients, plan.work.keys, plan.work.padding, plan.work.reads_all) = (2, 1, 0, true);
-                (plan.work.think, plan.work.timeout) = (ms(4), ms(5));
-                (plan.net.latency, plan.net.jitter) = (Duration::from_micros(50), Duration::from_micros(500));
-                (plan.disk.fsync, plan.disk.jitter) =
-                    (Duration::from_micros(100), Duration::from_micros(500));
-                (plan.disk.slow_ppm, plan.net.split_ppm) = (0, [0, 300_000][seed as usize / 16 % 2]);
-                plan.net.resend = ms(10);
-                (plan.faults.lasts, plan.faults.at_once) = (ms(20), 1 + usize::from(seed.is_multiple_of(4)));
-                plan.sentinels = 0;
-                if seed / 32 % 2 == 1 {
-                    plan.faults.kinds.push(FaultKind::Wipe);
-                }
-                if seed / 8 % 2 == 1 {
-                    // One client reads from a primary that has been replaced.
-                    (plan.settings.lease, plan.clients, plan.work.first_reader) = (40, 3, 2);
-                }
-                if seed / 64 % 2 == 1 {
-                    plan.settings.fsync = "always";
-                }
-                plan.nodes = [3, 3, 3, 3, 3, 3, 5, 4][seed as usize % 8];
-            }
+            Stage::QuorumShort => shorten(&mut plan),
             Stage::Restarts => {
                 (plan.sentinels, plan.settings.resumes, plan.faults.at_once) = (0, true, 1);
                 plan.work.timeout = ms(500);
@@ -204,5 +183,39 @@ impl Stage {
             }
         }
         plan
+    }
+}
+
+/// Turns a plan into short schedules of quorum commit. Each run has only some of the settings and rarer faults.
+fn shorten(plan: &mut Plan) {
+    use FaultKind::{Aftershock, ChangeFsync, Impostor, LoseLog, Outage, Power, Rollback, Wipe};
+    let (mut rng, us) = (Rng::from_seed(plan.seed ^ 0x5407), Duration::from_micros);
+    (plan.schedules, plan.trouble, plan.sentinels) = (100, ms(4), 0);
+    (plan.settings.commits, plan.work.confirming, plan.work.wait) = (true, false, 0);
+    (plan.clients, plan.work.keys, plan.work.padding, plan.work.reads_all) = (2, 1, 0, true);
+    (plan.work.think, plan.work.timeout) = (ms(3), ms(5));
+    (plan.net.latency, plan.net.jitter, plan.net.resend) = (us(20), us(200), ms(4));
+    (plan.disk.fsync, plan.disk.jitter, plan.disk.slow_ppm) = (us(50), us(300), 0);
+    plan.net.split_ppm = if rng.chance(1, 4) { 300_000 } else { 0 };
+    (plan.faults.lasts, plan.faults.at_once) = (ms(10), 1 + rng.below(2) as usize);
+    plan.nodes = if rng.chance(1, 5) { [2, 4, 4, 5][rng.below(4) as usize] } else { 3 };
+    if rng.chance(1, 4) {
+        plan.faults.kinds.extend(if rng.chance(1, 2) { &[Wipe][..] } else { &[Rollback; 3] });
+    } else if rng.chance(1, 10) {
+        plan.faults.kinds.push(Impostor);
+    }
+    if rng.chance(1, 5) {
+        // One client reads from a primary that has been replaced.
+        (plan.settings.lease, plan.clients, plan.work.first_reader) = (8, 3, 2);
+        (plan.clocks.drift_ppm, plan.trouble) = (45_000, ms(10));
+    }
+    if rng.chance(1, 5) {
+        plan.settings.fsync = "always";
+        // The files grow, and each start loads them.
+        plan.schedules = 30;
+        plan.faults.kinds.extend([Aftershock, Power, Outage]);
+        if rng.chance(1, 3) {
+            plan.faults.kinds.extend([LoseLog, ChangeFsync]);
+        }
     }
 }

@@ -276,6 +276,12 @@ impl World {
         };
         process.handle(input, &mut ctx);
         let mut actions = ctx.actions;
+        if let (Process::Node(node), Some(commits)) = (&process, &mut self.watch.commits) {
+            let status = node.node.quorum_status();
+            let result = commits.check(id, &status, &host.clock, self.now);
+            self.watch.fail_on_error(result);
+            self.watch.counts_synced(id, &status);
+        }
         host.process = Some(process);
         self.perform(id, actions.drain(..));
         self.actions = actions;
@@ -394,7 +400,7 @@ impl World {
 
     /// Starts the process of a host.
     pub(crate) fn start(&mut self, id: HostId) {
-        let plan = self.plan.clone();
+        let plan = &self.plan;
         let Some(host) = self.hosts.get_mut(id) else { return };
         if host.is_up() {
             return;
@@ -407,10 +413,10 @@ impl World {
         let now = host.clock.read(self.now);
         let index = id.0 % 10;
         host.process = Some(match id.0 / 10 {
-            0 => Process::Node(Box::new(NodeProcess::start(index, &plan, &host.disk, &mut host.rng, now))),
+            0 => Process::Node(Box::new(NodeProcess::start(index, plan, &host.disk, &mut host.rng, now))),
             1 => Process::Sentinel(Box::new(SentinelProcess::start(
                 index,
-                &plan,
+                plan,
                 &host.disk,
                 &mut host.rng,
                 now,
@@ -447,12 +453,14 @@ impl World {
         }
         host.power = if how == StopKind::Power { Power::Off } else { Power::Down };
         self.trace.line(self.now, format_args!("{id} ends: {how:?}"));
-        if how == StopKind::Wipe {
-            self.watch.wiped(id);
+        match how {
+            StopKind::Wipe | StopKind::Restore => self.watch.wiped(id),
+            StopKind::LoseLog => self.watch.lost_data(id),
+            StopKind::Process | StopKind::Power => {}
         }
         match how {
             StopKind::Power => self.net.power_off(id),
-            StopKind::Process | StopKind::Wipe => self.net.reset_all(self.now, id, &mut self.queue),
+            _ => self.net.reset_all(self.now, id, &mut self.queue),
         }
     }
 

@@ -8,10 +8,12 @@ mod epoch;
 mod id;
 mod position;
 mod rng;
+mod sighting;
 mod time;
 
 pub use epoch::{ConfigEpoch, Epoch, EpochOverflow};
 pub use id::{BadId, BootCount, Id, NodeId, ReplId, RunId};
 pub use position::{ByteLen, DbIndex, LogPos};
 pub use rng::Rng;
+pub use sighting::Sighting;
 pub use time::{Mono, Now, UnixMs};

@@ -19,6 +19,9 @@ struct Changes {
     ends: [LogPos; SLOTS],
     /// The same for changes of all keys.
     end_of_all: LogPos,
+    /// The same for any change, and whether that was committed.
+    end_of_any: LogPos,
+    is_committed: bool,
     /// Slots with changes whose entry is not in the log yet.
     open: Vec<usize>,
     is_all_open: bool,
@@ -30,6 +33,8 @@ impl RecentChanges {
         let new = || Changes {
             ends: [LogPos::ZERO; SLOTS],
             end_of_all: LogPos::ZERO,
+            end_of_any: LogPos::ZERO,
+            is_committed: false,
             open: Vec::new(),
             // Earlier changes are not known.
             is_all_open: true,
@@ -60,12 +65,28 @@ impl RecentChanges {
     #[inline]
     pub(crate) fn logged(&mut self, end: LogPos) {
         let Some(changes) = &mut self.0 else { return };
+        if changes.is_all_open || !changes.open.is_empty() {
+            (changes.end_of_any, changes.is_committed) = (end, false);
+        }
         for slot in changes.open.drain(..) {
             changes.ends[slot] = end;
         }
         if std::mem::take(&mut changes.is_all_open) {
             changes.end_of_all = end;
         }
+    }
+
+    /// Records that the log is committed up to here.
+    pub(crate) fn committed(&mut self, up_to: LogPos) {
+        if let Some(changes) = &mut self.0 {
+            changes.is_committed = changes.end_of_any <= up_to;
+        }
+    }
+
+    /// The end of the last logged change of any key, if it is committed. Then reads need not look up their keys.
+    #[inline]
+    pub(crate) fn last_if_committed(&self) -> Option<LogPos> {
+        self.0.as_ref().filter(|changes| changes.is_committed).map(|changes| changes.end_of_any)
     }
 
     /// Whether there are changes that are not in the log yet.

@@ -120,6 +120,8 @@ pub(crate) struct Session {
     pub(crate) last_write: LogPos,
     /// Has sent a command that identifies it as a sentinel.
     pub(crate) sentinel: bool,
+    /// Has read or changed data with quorum commit. Its output waits for the majority even if it seems to be a sentinel.
+    pub(crate) uses_data: bool,
     /// Close the connection after the replies written so far are sent.
     pub(crate) close_after_reply: bool,
     pub(crate) last_command: Option<&'static Command>,
@@ -172,6 +174,7 @@ impl Session {
             in_script: false,
             last_write: LogPos::ZERO,
             sentinel: false,
+            uses_data: false,
             close_after_reply: false,
             last_command: None,
             commands: 0,

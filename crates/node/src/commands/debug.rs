@@ -168,8 +168,19 @@ fn object(ctx: &mut Ctx<'_>, key: &[u8], fast: bool) -> Outcome {
     Ok(())
 }
 
+/// Refuses a change that is not logged on a member: any member can become the primary, so all need the same data.
+fn refuse_on_member(ctx: &Ctx<'_>) -> Outcome {
+    match ctx.node.repl.shares_data(&ctx.node.log) {
+        true => Err(Error::fixed(
+            "ERR This node is a member of a group with quorum commit: all changes must be replicated.",
+        )),
+        false => Ok(()),
+    }
+}
+
 /// Creates keys on this node only; nothing is replicated.
 fn populate(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+    refuse_on_member(ctx)?;
     let out_of_range = Error::fixed("ERR value is out of range, must be positive");
     let count = parse_int(args.at(2)).ok().and_then(|n| u64::try_from(n).ok()).ok_or(out_of_range.clone())?;
     let prefix = args.get(3).unwrap_or(b"key");

@@ -5,7 +5,7 @@ use crate::log::apply::{Applier, ApplyError, BATCH, Kind, LIMITS};
 use crate::node::Node;
 use crate::output::Outputs;
 use std::ops::Range;
-use tanist_replication::{Marker, MembersEntry};
+use tanist_replication::{Marker, MembersEntry, Roster};
 use tanist_resp::{Args, Batch};
 use tanist_types::Now;
 
@@ -62,6 +62,14 @@ impl Node {
                 if let Some(entry) = MembersEntry::parse(note) {
                     self.log.lineage.set_members(entry.0);
                     self.repl.note_members(&self.log);
+                    if !self.log.is_replaying {
+                        self.adopt_group_setting();
+                    }
+                } else if let Some(roster) = Roster::parse_entry(note) {
+                    // The state file has a newer one than the beginning of the append-only file.
+                    if !self.log.is_replaying {
+                        self.repl.election.adopt_roster(roster);
+                    }
                 } else if let Some(marker) = Marker::parse(note) {
                     applier.record(&mut self.log, &buf[applied.clone()]);
                     *applied = range.end..range.end;

@@ -3,7 +3,7 @@
 
 use super::{Prepared, QueueRun, Run};
 use crate::clients::session::{ReplyMode, Session, Waiting};
-use crate::command::{Action, Command, Flags};
+use crate::command::{Action, Command, Flags, Group};
 use crate::context::Ctx;
 use crate::error::Error;
 use crate::node::Node;
@@ -68,6 +68,9 @@ impl Node {
                 run.outs,
             );
         }
+        if command.group == Group::Stream {
+            self.note_stream_changes(command, args);
+        }
         self.stats.dirty_since_save += self.log.dirty;
         if self.log.dirty > 0 && !self.log.rewritten && self.log.records_changes(&self.repl) {
             self.log.effects.add_verbatim(db, args);
@@ -118,6 +121,15 @@ impl Node {
         let stats = &mut self.stats.commands[index.slot()];
         stats.calls += 1;
         stats.time += cost;
+    }
+
+    /// Changes of consumer groups do not count as changes of their key for `WATCH`, but they do for quorum commit.
+    fn note_stream_changes(&mut self, command: &Command, args: Args<'_, '_>) {
+        if command.flags.has(Flags::WRITE) && self.repl.commits_by_quorum(&self.log) {
+            let changes = &mut self.clients.recent_changes;
+            // A command whose keys cannot be found has failed.
+            let _ = crate::keys::visit(command, args, &mut |key| changes.add(args.at(key.index)));
+        }
     }
 
     /// Runs a command that has passed all checks inside another one.

@@ -14,6 +14,8 @@ pub(crate) struct CallTraits {
     flags: Flags,
     /// A script without flags, which may write.
     no_script_flags: bool,
+    /// The reply may depend on data whatever the flags are: a script with flags, or `EXEC` after `WATCH`.
+    may_read: bool,
 }
 
 /// Flags that allow a command in a certain state of the node.
@@ -23,7 +25,7 @@ impl CallTraits {
     /// Returns the traits of a command itself.
     pub(crate) fn of(command: &Command) -> CallTraits {
         let no_script_flags = command.group == Group::Scripting && command.flags.has(Flags::MAY_REPLICATE);
-        CallTraits { flags: command.flags, no_script_flags }
+        CallTraits { flags: command.flags, no_script_flags, may_read: false }
     }
 
     /// Returns the traits of a script or function with these flags. Without `no-writes` it counts as a write.
@@ -37,7 +39,7 @@ impl CallTraits {
             .and(Flags::WRITE.when(writes))
             .and(Flags::DENYOOM.when(writes && !declared_flags.has(ScriptFlags::ALLOW_OOM)))
             .and(Flags::STALE.when(stale));
-        CallTraits { flags, no_script_flags: false }
+        CallTraits { flags, no_script_flags: false, may_read: true }
     }
 
     /// Combines the traits of two commands.
@@ -46,6 +48,7 @@ impl CallTraits {
         CallTraits {
             flags: self.flags.and(other.flags).without(refused),
             no_script_flags: self.no_script_flags || other.no_script_flags,
+            may_read: self.may_read || other.may_read,
         }
     }
 
@@ -62,6 +65,11 @@ impl CallTraits {
     /// Whether it may change data.
     pub(crate) fn may_write(self) -> bool {
         self.writes() || self.no_script_flags
+    }
+
+    /// Whether it may read or change data.
+    pub(crate) fn uses_data(self) -> bool {
+        self.reads() || self.may_write() || self.may_read
     }
 
     /// Whether it may add data.
@@ -87,18 +95,23 @@ impl CallTraits {
 
 impl Node {
     /// Returns the traits of a call.
+    #[inline]
     pub(super) fn call_traits(&self, session: &Session, command: &Command, args: Args<'_, '_>) -> CallTraits {
         match &session.multi {
-            Some(multi) if command.full_name == "exec" => multi
-                .queue
-                .iter()
-                .map(|queued| self.single_call_traits(queued.command, queued.args.as_args()))
-                .fold(CallTraits::of(command), CallTraits::and),
+            Some(multi) if command.full_name == "exec" => {
+                let may_read = !session.watched.is_empty() || session.watched_key_changed;
+                multi
+                    .queue
+                    .iter()
+                    .map(|queued| self.single_call_traits(queued.command, queued.args.as_args()))
+                    .fold(CallTraits { may_read, ..CallTraits::of(command) }, CallTraits::and)
+            }
             _ => self.single_call_traits(command, args),
         }
     }
 
     /// [`Node::call_traits`] for a call other than `EXEC`.
+    #[inline]
     pub(super) fn single_call_traits(&self, command: &Command, args: Args<'_, '_>) -> CallTraits {
         if command.group == Group::Scripting
             && let Some(declared_flags) = self.declared_flags(command, args)

@@ -11,6 +11,9 @@ use tanist_config::choice::ProtectedAction;
 use tanist_resp::{Args, Proto};
 use tanist_types::LogPos;
 
+/// A reply may reveal the whole log.
+const ANY_CHANGE: LogPos = LogPos(u64::MAX);
+
 /// Result of the checks.
 pub(super) enum Gate {
     Pass,
@@ -88,6 +91,10 @@ impl Node {
     ) -> Gate {
         // Usually the node is not gated, and the command's own flags are enough.
         let limited = self.config.maxmemory > 0;
+        if self.gated && self.only_quorum_gates && !limited && self.is_plain_call(session, command) {
+            self.observe(session, command, CallTraits::of(command), args);
+            return Gate::Pass;
+        }
         let traits = if self.gated || limited {
             self.call_traits(session, command, args)
         } else {
@@ -101,14 +108,15 @@ impl Node {
         {
             return Gate::Refuse(redirection);
         }
-        if self.gated && (traits.reads() || traits.may_write()) {
+        if self.gated && traits.uses_data() {
             if self.repl.commits_by_quorum(&self.log) {
                 if !self.repl.has_quorum() {
                     return Gate::Refuse(Error::NO_QUORUM);
                 }
-                self.observe(session, command, args);
-            } else if self.repl.awaits_group(&self.log) && (!self.is_replica() || self.repl.is_without_role())
+            } else if self.repl.awaits_group(&self.log)
+                && (!self.is_replica() || self.repl.is_without_role() || !self.repl.ever_followed)
             {
+                // Also as a new replica: it may have the address of a primary whose files were lost.
                 return Gate::Refuse(Error::NO_GROUP);
             }
         }
@@ -138,17 +146,43 @@ impl Node {
         if let Some(error) = self.refusal_of_state(command, traits) {
             return Gate::Refuse(error);
         }
-        if !command.flags.has(Flags::ALLOW_BUSY)
-            && let Some(busy) = self.scripting.busy()
+        if let Some(busy) = self.scripting.busy()
+            && !self.may_interrupt_script(command)
         {
             return busy.map_or(Gate::Hold, Gate::Refuse);
         }
-        if self.must_wait(session, command, traits) { Gate::Hold } else { Gate::Pass }
+        if self.must_wait(session, command, traits) {
+            return Gate::Hold;
+        }
+        if traits.uses_data() && self.repl.commits_by_quorum(&self.log) {
+            self.observe(session, command, traits, args);
+        }
+        Gate::Pass
+    }
+
+    /// Whether a primary with quorum commit, and no other condition, can run this command for data without more checks.
+    #[inline]
+    fn is_plain_call(&self, session: &Session, command: &Command) -> bool {
+        command.flags.has(Flags::READONLY.and(Flags::WRITE))
+            && command.group != Group::Scripting
+            && self.repl.has_quorum()
+            && !session.is_subscribed()
+    }
+
+    /// Whether a command runs while a script is suspended. A primary keeps its role until the script has ended: otherwise
+    /// its log would get only a part of the script's changes.
+    #[cold]
+    fn may_interrupt_script(&self, command: &Command) -> bool {
+        let ends_role = !self.is_replica() && matches!(command.full_name, "tanist|fence" | "tanist|follow");
+        command.flags.has(Flags::ALLOW_BUSY) && !ends_role
     }
 
     /// Records for the reply gate which changes the reply may reveal.
-    fn observe(&mut self, session: &Session, command: &Command, args: Args<'_, '_>) {
+    #[inline]
+    fn observe(&mut self, session: &mut Session, command: &Command, traits: CallTraits, args: Args<'_, '_>) {
+        session.uses_data = true;
         let change = match &session.multi {
+            _ if traits.may_write() => ANY_CHANGE,
             // The failure of a transaction reveals a change, too.
             Some(multi)
                 if command.full_name == "exec"
@@ -158,7 +192,7 @@ impl Node {
                 let changes = multi.queue.iter().map(|q| self.last_change(q.command, q.args.as_args()));
                 changes.max().unwrap_or_default()
             }
-            Some(_) if command.full_name == "exec" => LogPos(u64::MAX),
+            Some(_) if command.full_name == "exec" => ANY_CHANGE,
             _ => self.last_change(command, args),
         };
         self.log.gate.observe(change);
@@ -166,18 +200,23 @@ impl Node {
 
     /// The end of the last change of the keys that a command refers to; the maximum if it may read others.
     fn last_change(&self, command: &Command, args: Args<'_, '_>) -> LogPos {
-        const ALL: LogPos = LogPos(u64::MAX);
+        // Functions are data too, but have no key.
+        if command.group == Group::Scripting {
+            return ANY_CHANGE;
+        }
+        if let Some(last) = self.clients.recent_changes.last_if_committed() {
+            return last;
+        }
         let reads_others = command.keys.is_empty()
-            || command.group == Group::Scripting
             || command.flags.has(Flags::TOUCHES_ARBITRARY_KEYS)
             || matches!(command.name, "sort" | "sort_ro");
         if reads_others {
-            return ALL;
+            return ANY_CHANGE;
         }
         let mut last = LogPos::ZERO;
         let changes = &self.clients.recent_changes;
         keys::visit(command, args, &mut |key| last = last.max(changes.last(args.at(key.index))))
-            .map_or(ALL, |()| last)
+            .map_or(ANY_CHANGE, |()| last)
     }
 
     /// Checks role and state of the node for a command from a transaction's queue: earlier commands of the
@@ -202,7 +241,8 @@ impl Node {
         });
         let alone = (!self.is_replica() && !self.repl.enough_replicas).then_some(Error::NO_REPLICAS);
         let reason = if in_script { alone.or(unsaved) } else { unsaved.or(alone) };
-        reason.or_else(|| (self.is_replica() && self.config.replica_read_only).then_some(Error::READ_ONLY))
+        let is_read_only = || self.config.replica_read_only || self.repl.shares_data(&self.log);
+        reason.or_else(|| (self.is_replica() && is_read_only()).then_some(Error::READ_ONLY))
     }
 
     /// Returns why the node rejects reads, or all commands.
@@ -289,7 +329,7 @@ impl Node {
         if !self.is_replica() {
             self.repl.outdated = false;
         }
-        self.gated = self.clients.pause.is_some()
+        let has_conditions = self.clients.pause.is_some()
             || self.scripting.is_suspended()
             || self.is_loading()
             || self.log.file.failure().is_some()
@@ -300,9 +340,10 @@ impl Node {
             || self.saving.reloading.is_some()
             || self.is_replica()
             || self.cannot_save()
-            || self.config.min_replicas_to_write > 0
-            || self.config.quorum_commit
-            || self.log.lineage.members().is_some();
+            || self.config.min_replicas_to_write > 0;
+        let has_members = self.log.lineage.members().is_some();
+        self.gated = has_conditions || self.config.quorum_commit || has_members;
+        self.only_quorum_gates = has_members && !has_conditions;
         self.clients.recent_changes.set_recorded(self.repl.commits_by_quorum(&self.log));
     }
 }

@@ -102,6 +102,9 @@ impl Node {
         self.log.file_confirmed(number, now, outs);
         self.repl.release_waiters(&self.log, &mut self.clients, now, outs);
         self.repl.acknowledge_file(&self.log, now, outs);
+        if self.log.lineage.members().is_some() {
+            self.after_replication(now, outs);
+        }
         self.shutdown_step(now, outs);
     }
 

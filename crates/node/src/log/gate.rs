@@ -48,7 +48,7 @@ pub(crate) struct ReplyGate {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct Revealed {
     /// Entries before this position.
-    up_to: LogPos,
+    pub(crate) up_to: LogPos,
     /// A majority has received the entries before this position.
     received: LogPos,
     /// Reads need a confirmation by other members, or their leases.
@@ -141,15 +141,15 @@ impl Log {
             return None;
         }
         let confirms_reads = repl.needs_confirmation(self);
-        let up_to = repl.committed(self, on_disk);
-        let received = if on_disk && confirms_reads { repl.committed(self, false) } else { up_to };
+        let up_to = repl.committed(self);
+        let received = if confirms_reads && up_to < self.end() { repl.received(self) } else { up_to };
         Some(Revealed { up_to, received, confirms_reads })
     }
 
-    /// Whether new output of this session must wait. While the disk fails, reads continue: only sessions whose earlier
-    /// output waits must wait too.
+    /// Whether new output of this session must wait. While the disk of a node without quorum commit fails, reads
+    /// continue: only sessions whose earlier output waits must wait too.
     fn must_hold(&self, session: SessionId, up_to: LogPos) -> bool {
-        let is_failing = self.file.failure().is_some();
+        let is_failing = self.file.failure().is_some() && self.lineage.members().is_none();
         up_to < self.end() && !is_failing || self.gate.holds(session)
     }
 
@@ -172,14 +172,18 @@ impl Log {
         let Some(revealed) = revealed else { return result };
         let observed = self.gate.observed.take();
         let closes = result.next == Next::Close;
-        if out.len() == begin && !closes {
+        // A blocked command or a suspended script replies later. Its reply follows this empty one, which gets confirmed.
+        let replies_later = result.next == Next::Wait && observed.is_some() && revealed.confirms_reads;
+        if out.len() == begin && !closes && !replies_later {
             return result;
         }
         let is_behind = self.gate.holds(session);
         let mut queue: fn(&mut ReplyGate) -> &mut Queue = |gate| &mut gate.commits;
         let mut needs = Some(self.end());
         if !revealed.confirms_reads {
-            if !self.must_hold(session, revealed.up_to) {
+            // The only member must answer `PING` and `INFO` while its disk fails.
+            let is_exempt = observed.is_none() && !is_behind && self.file.failure().is_some();
+            if is_exempt || !self.must_hold(session, revealed.up_to) {
                 return result;
             }
         } else if let Some(change) = observed {
@@ -227,7 +231,7 @@ impl Log {
 
     fn request_confirmation(&mut self, repl: &Repl, is_frozen: bool) {
         if self.end() == repl.flushed {
-            if is_frozen || repl.committed(self, false) < self.gate.confirming {
+            if is_frozen || repl.received(self) < self.gate.confirming {
                 return;
             }
             repl.request_acks(self);
@@ -264,8 +268,11 @@ impl Log {
         outs: &mut Outputs,
     ) {
         // Replicas get the log itself. Sentinels get no data, and without them there may be no majority.
-        let is_exempt =
-            |id| sessions.get(id).is_some_and(|s| s.kind == SessionKind::Replica || s.is_sentinel());
+        let is_exempt = |id| {
+            sessions
+                .get(id)
+                .is_some_and(|s| s.kind == SessionKind::Replica || s.is_sentinel() && !s.uses_data)
+        };
         if let Some(Revealed { up_to, .. }) = revealed {
             let needs = (!self.gate.awaits_entry()).then(|| self.end());
             for output in outs.split_off(first) {
@@ -284,15 +291,15 @@ impl Log {
     }
 
     /// What replies wait for longer than usual, for operators.
-    pub(crate) fn unusual_wait(&self, config: &ServerConfig, repl: &Repl, now: Now) -> &'static str {
+    pub(crate) fn unusual_wait(&self, repl: &Repl, now: Now) -> &'static str {
         let oldest = [&self.gate.commits, &self.gate.confirmations].into_iter().filter_map(|q| q.0.front());
         let oldest = oldest.min_by_key(|held| held.since);
         match oldest.filter(|held| now.mono.since(held.since) >= UNUSUAL_WAIT) {
             _ if !repl.has_quorum() => "majority",
             None => "nothing",
             Some(held) => {
-                let is_received = held.needs.is_some_and(|needs| needs <= repl.committed(self, false));
-                if is_received && self.syncs_always(config) { "disk" } else { "members" }
+                let is_received = held.needs.is_some_and(|needs| needs <= repl.received(self));
+                if is_received { "disk" } else { "members" }
             }
         }
     }

@@ -19,7 +19,7 @@ use gate::ReplyGate;
 use load::FileLoad;
 use rewrite::Rewrites;
 use tanist_replication::{AckRequest, Backlog, Lineage, LogEnd};
-use tanist_types::{DbIndex, LogPos, ReplId};
+use tanist_types::{DbIndex, LogPos, Mono, ReplId};
 
 /// The log, and the entry that is being built.
 #[derive(Debug)]
@@ -78,6 +78,11 @@ impl Log {
     /// The end with the epoch of the last entry.
     pub(crate) fn key(&self) -> LogEnd {
         self.lineage.key(self.end())
+    }
+
+    /// When the backlog is freed because it has no replicas. The append-only file and quorum commit need it without them.
+    pub(crate) fn backlog_deadline(&self) -> Option<Mono> {
+        self.backlog.deadline().filter(|_| !self.file.is_on() && self.lineage.members().is_none())
     }
 
     /// The log position of a snapshot that begins now.

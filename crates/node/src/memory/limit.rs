@@ -111,7 +111,8 @@ impl MemoryUsers<'_> {
         let limit = self.config.maxmemory;
         limit > 0
             && !self.log.is_replaying
-            && !(self.repl.is_replica() && self.config.replica_ignore_maxmemory)
+            && !(self.repl.is_replica()
+                && (self.config.replica_ignore_maxmemory || self.repl.shares_data(self.log)))
             && self.limited_memory() > limit
     }
 

@@ -5,9 +5,12 @@
 //! - `replicas`: serving replicas: resyncs, snapshots, sending, acknowledgements; `wait`: clients that wait for them.
 //! - `upstream`: the link to the primary; `sync`: receiving its snapshot.
 //! - `failover`: the state of `FAILOVER`; `recovery`: the search for a role after a restart, with the help of the nodes
-//!   that `peers` has recorded; `quorum`: quorum commit; `hello`: hello messages of sentinels.
+//!   that `peers` has recorded; `hello`: hello messages of sentinels.
+//! - `quorum`: quorum commit; `durability`: what counts for it; `clones`: nodes that must not count.
 //! - `node_status`: the current state; `report`: `INFO`, and state changes published to sentinels.
 
+mod clones;
+mod durability;
 mod failover;
 mod hello;
 mod node_status;
@@ -22,8 +25,8 @@ mod wait;
 
 pub(crate) use failover::{Failover, FailoverStep};
 pub(crate) use hello::{CHANNEL as HELLO, Hello};
-pub use node_status::NodeStatus;
 pub(crate) use node_status::StatusFields;
+pub use node_status::{NodeStatus, QuorumStatus};
 pub(crate) use recovery::is_question;
 pub(crate) use replicas::{SnapshotSource, ip_of};
 pub(crate) use sync::{Dataset, FullSync, LoadPlan, SyncStart};
@@ -36,6 +39,7 @@ use crate::snapshot::Producer;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tanist_config::ServerConfig;
+use tanist_config::choice::AppendFsync;
 use tanist_replication::{
     Address, Backlog, BacklogConfig, ElectionState, Leases, Lineage, LinkId, PersistId, PersistentState,
     Replicas, ReplicasConfig, Role, WaitingLimit, encode_state,
@@ -107,7 +111,11 @@ pub(crate) struct Repl {
     /// before. A node that has lost its files would take itself for a new group.
     pub(crate) may_found: bool,
     /// `quorum-commit`
-    wants_quorum: bool,
+    pub(crate) wants_quorum: bool,
+    /// `appendfsync always`
+    syncs_always: bool,
+    /// Only synced entries of this node count for a majority.
+    counts_synced: bool,
     /// The end of the log that the links have been sent or will be sent next. Entries after it are new in this step.
     pub(crate) flushed: LogPos,
     /// Sizes are divided by it in simulations, so that little data needs several pieces.
@@ -252,6 +260,8 @@ impl Repl {
             lease_length: lease_length(config),
             may_found: false,
             wants_quorum: config.quorum_commit,
+            syncs_always: config.appendfsync == AppendFsync::Always,
+            counts_synced: false,
             flushed: LogPos::ZERO,
             scale: 1,
             started,
@@ -321,6 +331,7 @@ impl Repl {
         }
         self.min_replicas = MinReplicas::of(config);
         self.wants_quorum = config.quorum_commit;
+        self.syncs_always = config.appendfsync == AppendFsync::Always;
         self.lease_length = lease_length(config);
         self.refresh_min_replicas(now);
     }
@@ -443,7 +454,7 @@ impl Repl {
             next = Mono::NEVER;
         }
         let others = [
-            log.backlog.deadline(),
+            log.backlog_deadline(),
             self.waiters.iter().filter_map(|w| w.until).min(),
             self.hold.as_ref().map(|h| h.until),
             self.prepared_until,

@@ -5,8 +5,8 @@ use super::Repl;
 use crate::log::Log;
 use std::fmt::Display;
 use tanist_config::ServerConfig;
-use tanist_replication::{AckFloor, Address, LogEnd, Members, Promise, Role};
-use tanist_types::{Epoch, ReplId, RunId};
+use tanist_replication::{AckFloor, Address, Lineage, LogEnd, Members, Promise, Role};
+use tanist_types::{Epoch, LogPos, Mono, NodeId, ReplId, RunId};
 
 /// State of a node in its group.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -37,6 +37,25 @@ pub struct NodeStatus<'a> {
     pub is_member: bool,
 }
 
+/// A node's part in quorum commit.
+#[derive(Clone, Copy, Debug)]
+pub struct QuorumStatus<'a> {
+    /// Its id.
+    pub node: NodeId,
+    /// The replication ids and members of its log.
+    pub lineage: &'a Lineage,
+    /// The end of its log.
+    pub end: LogPos,
+    /// The end of the log that counts for a majority, if only synced entries do.
+    pub counted: Option<LogPos>,
+    /// The end of the committed log, if it is the primary.
+    pub committed: Option<LogPos>,
+    /// When the leases end with which it replies to reads as the primary.
+    pub leased_until: Mono,
+    /// When the leases end that it has granted.
+    pub granted_until: Mono,
+}
+
 /// The fields of `TANIST STATUS`, in order.
 pub(crate) type StatusFields = Vec<(&'static str, String)>;
 
@@ -60,6 +79,18 @@ impl Repl {
         }
     }
 
+    pub(crate) fn quorum_status<'a>(&self, log: &'a Log) -> QuorumStatus<'a> {
+        QuorumStatus {
+            node: self.election.durable().node,
+            lineage: &log.lineage,
+            end: log.end(),
+            counted: self.counted_on_disk(log),
+            committed: self.commits_by_quorum(log).then(|| self.committed(log)),
+            leased_until: self.leases.valid_until(),
+            granted_until: self.election.granted_until(),
+        }
+    }
+
     /// Returns the reply to `TANIST STATUS`.
     pub(crate) fn status_fields(&self, log: &Log, config: &ServerConfig) -> StatusFields {
         let s = self.status(log);
@@ -72,6 +103,7 @@ impl Repl {
         let text = |value: &dyn Display| value.to_string();
         let members = log.lineage.members().map_or(&[][..], Members::nodes);
         let members = members.iter().map(|member| member.id.to_string()).collect::<Vec<_>>().join("+");
+        let processes: Vec<_> = durable.roster.0.iter().map(|known| known.process.to_string()).collect();
         vec![
             ("node-id", text(&durable.node)),
             ("run-id", text(&s.run)),
@@ -95,6 +127,8 @@ impl Repl {
             ("priority", config.replica_priority.to_string()),
             ("majority", u8::from(durable.majority).to_string()),
             ("members", members),
+            ("isolated", u8::from(self.is_isolated(log)).to_string()),
+            ("processes", processes.join("+")),
         ]
     }
 

@@ -5,11 +5,11 @@
 use super::Repl;
 use crate::log::Log;
 use std::time::Duration;
-use tanist_replication::{Ack, AckRequest, Address, Leases, LinkId, Member, Members, ReplicaLink};
+use tanist_replication::{Ack, AckRequest, Acked, Address, Leases, LinkId, Member, Members, ReplicaLink};
 use tanist_types::{LogPos, Mono, NodeId, Now};
 
 /// A member is lost after this silence. It acknowledges at least once a second.
-const SILENCE: Duration = Duration::from_millis(2_500);
+pub(super) const SILENCE: Duration = Duration::from_millis(2_500);
 /// Time that the members have to connect to a new primary, before it refuses commands.
 const CONNECT: Duration = Duration::from_secs(3);
 
@@ -39,13 +39,30 @@ impl Repl {
         log.lineage.members().is_some() && !self.is_replica()
     }
 
-    /// C1: the end of the part of the log that a majority of the members has. Entries of earlier epochs count only together
-    /// with this epoch's marker. With `on_disk`, what a member keeps on disk counts only when it is there.
-    pub(crate) fn committed(&self, log: &Log, on_disk: bool) -> LogPos {
-        let own = if on_disk { log.file.confirmed().unwrap_or_default() } else { log.end() };
+    /// Whether the log has members, and this node is one of several. Then only the log may change its data.
+    pub(crate) fn shares_data(&self, log: &Log) -> bool {
+        let own = self.election.durable().node;
+        log.lineage.members().is_some_and(|members| members.majority() > 1 && members.contains(own))
+    }
+
+    /// C1: the end of the part of the log that a majority of the members has, each as durably as its settings demand.
+    pub(crate) fn committed(&self, log: &Log) -> LogPos {
+        let confirmed = log.file.confirmed().filter(|_| self.syncs_always);
+        let synced = log.lineage.members().and_then(|_| self.counted_on_disk(log));
+        let own = synced.or(confirmed).unwrap_or(log.end());
+        self.reached_by_majority(log, own, |acked| counted(acked, confirmed.is_some()))
+    }
+
+    /// The end of the part of the log that a majority of the members has at least in memory.
+    pub(crate) fn received(&self, log: &Log) -> LogPos {
+        self.reached_by_majority(log, log.end(), |acked| acked.received)
+    }
+
+    /// Entries of earlier epochs count only together with this epoch's marker.
+    fn reached_by_majority(&self, log: &Log, own: LogPos, position: impl Fn(Acked) -> LogPos) -> LogPos {
         let Some(members) = log.lineage.members() else { return own };
         let replicas = self.replicas.online();
-        let replicas = replicas.filter_map(|(_, link)| Some((node_of(link)?, position(link, on_disk))));
+        let replicas = replicas.filter_map(|(_, link)| Some((node_of(link)?, position(link.acked()))));
         let reached = members.reached_by_majority(replicas.chain([(self.election.durable().node, own)]));
         if reached > log.lineage.current().start { reached } else { LogPos::ZERO }
     }
@@ -91,6 +108,15 @@ impl Repl {
         self.quorum.is_reached
     }
 
+    /// Whether this node is the primary, or was until it was fenced, and has lost its majority. Replicas in a full resync
+    /// may restore it, and a failover would interrupt them.
+    pub(super) fn is_isolated(&self, log: &Log) -> bool {
+        self.needs_confirmation(log)
+            && !self.has_quorum()
+            && self.election.ex_primary().is_some()
+            && self.replicas.attached().all(|(_, link)| link.is_online())
+    }
+
     /// Whether the majority is connected and has the last change of the members, so that the next one may follow.
     pub(crate) fn is_quorum_settled(&self) -> bool {
         self.quorum.is_reached && self.quorum.is_settled
@@ -125,7 +151,7 @@ impl Repl {
 
     /// M2: whether the previous change of the members and this epoch's marker are committed.
     pub(crate) fn may_change_members(&self, log: &Log) -> bool {
-        self.quorum.is_settled || self.committed(log, false) >= self.quorum.changed_at
+        self.quorum.is_settled || self.committed(log) >= self.quorum.changed_at
     }
 
     /// M2: returns the next list of members, if one is due. Only one node changes at a time. A new node replaces the lost
@@ -139,13 +165,13 @@ impl Repl {
         }
         for (_, link) in self.replicas.online() {
             let Some(id) = node_of(link).filter(|id| !members.contains(*id)) else { continue };
-            if !link.info.keeps_data() || link.acked().received < self.quorum.changed_at {
+            if !link.info.keeps_data() || counted(link.acked(), false) < self.quorum.changed_at {
                 continue;
             }
             let address = self.address_of(id);
             let is_predecessor = |m: &&Member| {
                 address.is_some()
-                    && m.address == address
+                    && self.last_address(m) == address.as_ref()
                     && m.id != self.election.durable().node
                     && !self.is_member_online(m.id)
             };
@@ -160,8 +186,14 @@ impl Repl {
         None
     }
 
+    /// Where a member was last seen.
+    pub(super) fn last_address<'a>(&'a self, member: &'a Member) -> Option<&'a Address> {
+        let known = self.election.durable().roster.get(member.id);
+        known.and_then(|known| known.address.as_ref()).or(member.address.as_ref())
+    }
+
     /// The current address of this node, or of a connected replica, if it is known.
-    fn address_of(&self, id: NodeId) -> Option<Address> {
+    pub(super) fn address_of(&self, id: NodeId) -> Option<Address> {
         if id == self.election.durable().node {
             return self.election.durable().peers.own_address().cloned();
         }
@@ -198,6 +230,7 @@ impl Repl {
     /// Records that the members were changed by the last entry.
     pub(crate) fn note_members_changed(&mut self, log: &Log) {
         (self.quorum.changed_at, self.quorum.is_settled) = (log.end(), false);
+        self.leases.members_changed();
     }
 }
 
@@ -206,9 +239,9 @@ fn node_of(link: &ReplicaLink) -> Option<NodeId> {
     link.info.id.as_ref().filter(|_| !link.info.restores).map(|id| id.node)
 }
 
-/// The end of the log that a member has.
-fn position(link: &ReplicaLink, on_disk: bool) -> LogPos {
-    let acked = link.acked();
-    // A member without an append-only file reports no durable position.
-    if on_disk && acked.fsynced > LogPos::ZERO { acked.fsynced } else { acked.received }
+/// The end of a replica's log that counts. A primary that syncs every entry (`on_disk`) also waits for the append-only
+/// files of replicas that set no limit themselves.
+fn counted(acked: Acked, on_disk: bool) -> LogPos {
+    let has_file = acked.fsynced > LogPos::ZERO;
+    acked.counted.unwrap_or(if on_disk && has_file { acked.fsynced } else { acked.received })
 }

@@ -10,7 +10,8 @@ use crate::stats::Stats;
 use tanist_keyspace::Keyspace;
 use tanist_rdb::RdbVersion;
 use tanist_replication::{
-    Ack, Fault, LinkId, ReplicaAction, ReplicaLink, Served, SnapshotFilter, Spill, SyncDecision, SyncRequest,
+    Ack, Fault, LinkId, ReplicaAction, ReplicaLink, Sender, Served, SnapshotFilter, Spill, SyncDecision,
+    SyncRequest,
 };
 use tanist_types::{DbIndex, LogPos, Now, Rng};
 
@@ -38,7 +39,7 @@ impl Repl {
     ) -> SyncDecision {
         let link = LinkId(session.id.0);
         self.replicas.link(link, ip_of(&session.peer.addr), now.mono);
-        let served = Served { epoch: self.election.epoch(), lineage: &log.lineage, backlog: &log.backlog };
+        let served = self.served(log);
         let decision = self.replicas.psync(link, request, served, now.mono, out);
         if matches!(decision, SyncDecision::Fenced) {
             return decision;
@@ -59,6 +60,11 @@ impl Repl {
         decision
     }
 
+    fn served<'a>(&self, log: &'a Log) -> Served<'a> {
+        let sender = if self.is_replica() { Sender::Replica } else { Sender::Primary };
+        Served { epoch: self.election.epoch(), sender, lineage: &log.lineage, backlog: &log.backlog }
+    }
+
     /// Handles an acknowledgement. A replica that sends a wrong one is disconnected.
     pub(crate) fn note_ack(
         &mut self,
@@ -68,7 +74,11 @@ impl Repl {
         now: Now,
         outs: &mut Outputs,
     ) -> bool {
-        let was_online = self.replicas.get(link).is_some_and(ReplicaLink::is_online);
+        let before = self.replicas.get(link);
+        let was_online = before.is_some_and(ReplicaLink::is_online);
+        // From its first acknowledgement that counts on, it is in the roster or can become a member.
+        let is_new =
+            before.map(ReplicaLink::acked).is_some_and(|a| a.counted.unwrap_or(a.received) == LogPos::ZERO);
         if let Err(fault) = self.replicas.ack(link, ack, &log.backlog, now.mono) {
             self.drop_replica(link, fault, outs);
             return false;
@@ -76,7 +86,7 @@ impl Repl {
         if ack.lease.is_some() {
             self.note_lease(link, ack, log);
         }
-        let is_settling = log.lineage.members().is_some() && !self.is_quorum_settled();
+        let is_settling = log.lineage.members().is_some() && (is_new || !self.is_quorum_settled());
         self.needs_followup |= !was_online || self.hold.is_some() || is_settling;
         self.refresh_min_replicas(now);
         true
@@ -193,8 +203,7 @@ impl Repl {
             log.selected = None;
         }
         let stream_db = log.selected.unwrap_or(DbIndex(0));
-        let epoch = self.election.epoch();
-        let served = Served { epoch, lineage: &log.lineage, backlog: &log.backlog };
+        let served = self.served(log);
         let (filter, first_bytes) = self.replicas.begin_snapshot(served, expiring, rng);
         for (link, bytes) in first_bytes {
             outs.push(Output::Send { session: SessionId(link.0), bytes });

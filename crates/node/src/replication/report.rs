@@ -19,6 +19,7 @@ pub(super) struct LastReport {
     role: &'static str,
     /// Number of online replicas and the sum of their link ids: enough to detect a change.
     online: (usize, u64),
+    is_isolated: bool,
 }
 
 impl Repl {
@@ -79,11 +80,11 @@ impl Repl {
             line("tanist_quorum_members", &members.nodes().len());
             if is_primary {
                 line("tanist_quorum_reached", &u8::from(self.has_quorum()));
-                line("tanist_committed_offset", &self.committed(log, false));
-                line("tanist_writes_wait_for", &log.unusual_wait(config, self, now));
+                line("tanist_committed_offset", &self.committed(log));
+                line("tanist_writes_wait_for", &log.unusual_wait(self, now));
             }
             for (i, member) in members.nodes().iter().enumerate() {
-                let address = member.address.as_ref().map_or("?".into(), ToString::to_string);
+                let address = self.last_address(member).map_or("?".into(), ToString::to_string);
                 let state = match member.id {
                     _ if !is_primary => "",
                     id if id == self.election.durable().node => ",state=primary",
@@ -144,13 +145,16 @@ impl Repl {
         let links = self.replicas.online();
         let online = links.fold((0, 0u64), |(n, sum), (id, _)| (n + 1, sum.wrapping_add(id.0)));
         let role = self.role_name();
-        let report = LastReport { link, role, online };
+        let report = LastReport { link, role, online, is_isolated: self.is_isolated(log) };
         if report == self.last_report {
             return self.publish_caught_up(log, clients, outs);
         }
         let before = std::mem::replace(&mut self.last_report, report);
         if before.role != report.role {
             self.publish_state_event("role", log, clients, outs);
+        }
+        if before.is_isolated != report.is_isolated {
+            self.publish_state_event("quorum", log, clients, outs);
         }
         if before.link != report.link {
             self.publish_state_event("link", log, clients, outs);

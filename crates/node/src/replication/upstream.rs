@@ -11,7 +11,7 @@ use std::time::Duration;
 use tanist_config::ServerConfig;
 use tanist_replication::{
     Ack, AckRequest, Address, AttachKind, Handshake, Incoming, LinkAction, LinkFault, PrimaryLink,
-    PrimaryState, PsyncRequest, RequestId,
+    PrimaryState, PsyncRequest, RequestId, Sender,
 };
 use tanist_resp::Batch;
 use tanist_types::{DbIndex, LogPos, Mono, Now};
@@ -131,6 +131,11 @@ impl Upstream {
     /// The session that applies the primary's log, while it is received.
     pub(crate) fn session(&self) -> Option<&Session> {
         (self.link.is_streaming() && !self.restore).then_some(&*self.applier.session)
+    }
+
+    /// The role of the node at the other end.
+    pub(crate) fn sender(&self) -> Sender {
+        self.primary_state.map_or(Sender::Unknown, |state| state.sender)
     }
 
     /// The snapshot being received.
@@ -411,8 +416,10 @@ impl Repl {
         let id = attach_request(up.attempt.unwrap_or(0));
         let promised = self.election.durable().promised.epoch;
         up.primary_state = primary;
-        // R7: a former replica may lack what a majority has, so its data does not return this node's vote.
-        let keeps_from_voting = up.restore && self.election.durable().majority;
+        // R7: a replica may lack what a majority has, so its data does not return this node's vote.
+        let stored = self.election.durable();
+        let is_relayed = up.sender() == Sender::Replica && stored.lineage.members().is_some();
+        let keeps_from_voting = is_relayed || up.restore && stored.majority;
         let state = primary.map(|state| match keeps_from_voting {
             true => PrimaryState { end: LogPos(i64::MAX as u64), ..state },
             false => state,
@@ -441,7 +448,7 @@ impl Repl {
     /// A Tanist primary gets one after every batch while a client there waits for it, also with quorum commit, and otherwise at most one per
     /// [`ACK_PACE`]: under load an acknowledgement costs both nodes more than the batch.
     pub(crate) fn acknowledge(&mut self, log: &Log, always: bool, now: Now, outs: &mut Outputs) {
-        let (end, fsynced) = (log.end(), log.file.durable());
+        let (end, fsynced, counted) = (log.end(), log.file.durable(), self.counted_on_disk(log));
         let epoch = self.election.epoch();
         // A node that copies its data back does not count as a replica.
         let is_closed = self.election.durable().closed;
@@ -468,7 +475,8 @@ impl Repl {
             }
             Some(AckRequest::Plain) | None => None,
         };
-        let ack = Ack { applied: end, fsynced, epoch: up.primary_state.map(|_| epoch), lease };
+        let counted = counted.filter(|_| up.sender() == Sender::Primary);
+        let ack = Ack { applied: end, fsynced, epoch: up.primary_state.map(|_| epoch), lease, counted };
         let mut bytes = Vec::new();
         if up.link.ack(ack, now.mono, &mut bytes)
             && let Some(attempt) = up.attempt

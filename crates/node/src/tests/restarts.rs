@@ -316,3 +316,15 @@ fn new_replica_gets_nothing_before_its_primary_remembers_it() {
     c.advance_ms(10);
     assert_eq!(c.run(2, "DBSIZE"), ":1");
 }
+
+/// The rest of its files would be applied to the primary's data.
+#[test]
+fn loading_node_neither_connects_nor_is_promoted() {
+    let mut c = Cluster::new(2);
+    c.members[1].world.node.await_file();
+    assert_eq!(c.run(1, "TANIST FOLLOW g 0 h 7000 -"), "OK");
+    assert!(c.wires.is_empty());
+    c.run(1, &format!("TANIST FENCE g 4 {} 0", leader("1")));
+    let promote = super::replication::promote_line(&mut c, 1, 4) + " FORCE";
+    assert!(c.run(1, &promote).starts_with("-LOADING"));
+}

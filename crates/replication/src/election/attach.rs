@@ -2,7 +2,7 @@
 
 use super::{AckFloor, ElectionState, Pending, Refusal, RequestId};
 use crate::lineage::LogEnd;
-use crate::wire::PrimaryState;
+use crate::wire::{PrimaryState, Sender};
 use tanist_types::Epoch;
 
 /// How the node continues with a primary.
@@ -30,7 +30,7 @@ impl ElectionState {
         key: LogEnd,
         id: RequestId,
     ) -> Result<(), Refusal> {
-        if let Some(PrimaryState { epoch, end }) = primary {
+        if let Some(PrimaryState { epoch, end, .. }) = primary {
             let promised = self.durable.promised;
             if epoch < promised.epoch {
                 return Err(Refusal::Fenced(promised));
@@ -52,6 +52,9 @@ impl ElectionState {
             if before != (self.durable.promised, self.durable.accepted, self.durable.floor) {
                 self.changed();
             }
+        }
+        if primary.is_none_or(|primary| primary.sender != Sender::Primary) {
+            self.stop_relying_on_disk();
         }
         self.ex_primary = None;
         self.wait(Pending::Attach { id });

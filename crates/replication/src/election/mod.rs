@@ -1,13 +1,14 @@
 //! A node's part in elections: its promise, its accepted epoch, and whether its log may be counted.
 //!
 //! It implements the rules of `docs/invariants.md`, under the same names: F1 to F3 for fences, T1 to T5 for promotions,
-//! R1, R4 to R7 for the stream, B1 and B2 for restarts of a node whose log is in memory.
+//! R1, R4 to R7 for the stream, B1 to B3 for restarts.
 //!
 //! A reply that depends on persistent state waits for the disk: the transition queues a [`Pending`],
 //! [`ElectionState::persisted`] turns it into a grant, and replies can only be built from grants. If the write fails
 //! ([`ElectionState::persist_failed`]), the reply is dropped.
 
 mod attach;
+mod durability;
 mod fence;
 mod follow;
 mod prepare;
@@ -27,6 +28,8 @@ use crate::lease::Grants;
 use crate::lineage::{Lineage, LogEnd};
 use crate::own_snapshots::OwnSnapshots;
 use crate::peers::Peers;
+use crate::roster::Roster;
+use durability::Durability;
 use prepare::Prepared;
 use std::fmt;
 use tanist_types::{BootCount, Epoch, LogPos, NodeId, RunId};
@@ -113,6 +116,12 @@ pub struct PersistentState {
     /// Q2: the longest lease in milliseconds that the process may have granted. The next one promises nothing for that
     /// long.
     pub lease: u32,
+    /// B3: the append-only file has everything that has counted for a majority, and ends here or later.
+    pub synced: Option<LogEnd>,
+    /// B4: the last known processes of the members.
+    pub roster: Roster,
+    /// B4: when the file with this state was created, in nanoseconds since 1970. A copy of it has another time.
+    pub created: Option<u128>,
 }
 
 /// The current role.
@@ -240,6 +249,7 @@ pub struct ElectionState {
     /// The condition for the vote before the last process was closed, if it was.
     closed_floor: Option<Option<AckFloor>>,
     pub(crate) grants: Grants,
+    durability: Durability,
 }
 
 impl ElectionState {

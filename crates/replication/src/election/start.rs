@@ -1,10 +1,12 @@
 //! B1 and T4: the role of a node after a start.
 
+use super::durability::Durability;
 use super::{AckFloor, DurableRole, ElectionState, PersistId, PersistentState, Promise, Role};
 use crate::lease::Grants;
 use crate::lineage::Lineage;
 use crate::own_snapshots::OwnSnapshots;
 use crate::peers::Peers;
+use crate::roster::Roster;
 use tanist_types::{BootCount, Epoch, LogPos, NodeId, ReplId, Rng, RunId};
 
 impl PersistentState {
@@ -27,6 +29,9 @@ impl PersistentState {
             majority: false,
             closed: false,
             lease: 0,
+            synced: None,
+            roster: Roster::default(),
+            created: None,
         }
     }
 
@@ -77,6 +82,7 @@ impl ElectionState {
             pending: Vec::new(),
             closed_floor,
             grants: Grants::default(),
+            durability: Durability::default(),
         }
     }
 

@@ -142,6 +142,9 @@ pub enum LinkFault {
     /// A later epoch than the primary's has been promised, by this node or by the primary.
     #[error("fenced: epoch {0} has been promised")]
     Fenced(Epoch),
+    /// The primary has seen another process with this node's id.
+    #[error("the files of this node are a copy of a member's, or an older version of its own")]
+    Cloned,
     /// The primary sent invalid data.
     #[error("protocol error: the primary sent {0}")]
     Protocol(&'static str),
@@ -466,6 +469,7 @@ impl PrimaryLink {
                 incoming.push(Incoming::FullSync { id, pos, primary });
             }
             PsyncReply::Fenced(epoch) => incoming.push(Incoming::Failed(LinkFault::Fenced(epoch))),
+            PsyncReply::Cloned => incoming.push(Incoming::Failed(LinkFault::Cloned)),
             PsyncReply::NotNow(text) => incoming.push(Incoming::Failed(LinkFault::NotNow(text))),
             PsyncReply::Refused(text) if self.may_sync && line.starts_with(b"-ERR") => {
                 self.state = State::SnapshotHead;

@@ -73,7 +73,7 @@ fn unknown_replconf_options_are_tolerated() {
 fn r3_no_acknowledgement_before_the_node_has_attached() {
     let mut link = after_psync();
     feed(&mut link, format!("+CONTINUE {} tanist 5 10\r\n", id()).as_bytes());
-    let ack = Ack { applied: LogPos(10), fsynced: None, epoch: None, lease: None };
+    let ack = Ack { applied: LogPos(10), ..Ack::default() };
     let mut out = Vec::new();
     assert!(!link.ack(ack, NOW, &mut out) && out.is_empty());
     link.attached();
@@ -105,7 +105,7 @@ fn psync_errors_are_distinguished() {
 
 #[test]
 fn primary_without_psync_gets_sync() {
-    let ack = Ack { applied: LogPos(10), fsynced: None, epoch: None, lease: None };
+    let ack = Ack { applied: LogPos(10), ..Ack::default() };
     for (head, end, acknowledges) in [("$4", "", false), ("$EOF:", "m", true)] {
         let mut link = after_psync();
         let incoming = feed(&mut link, b"-ERR unknown command 'PSYNC'\r\n");

@@ -62,6 +62,11 @@ impl AtomicFile {
         Ok(AtomicFile { file, temporary, path, committed: false })
     }
 
+    /// When the file was created, if the file system records that.
+    pub(super) fn created(&self) -> Option<std::time::SystemTime> {
+        self.file.metadata().and_then(|file| file.created()).ok()
+    }
+
     /// Syncs the data written so far, so that [`AtomicFile::commit`] takes less time.
     ///
     /// # Errors

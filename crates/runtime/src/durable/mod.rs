@@ -18,6 +18,7 @@ use rustix::io::Errno;
 use std::fs::File;
 use std::io::{self, Read, Write};
 use std::path::Path;
+use std::time::SystemTime;
 use tanist_text::plain::plain;
 
 /// Replaces the contents of the file at `path`. They are durable when it returns `Ok`.
@@ -25,6 +26,15 @@ use tanist_text::plain::plain;
 /// # Errors
 /// Errors of the file system. The old contents are unchanged, and no temporary file is left.
 pub fn write(path: &Path, contents: &[u8]) -> io::Result<()> {
+    write_as(path, |_| contents, Access::Public)
+}
+
+/// Like [`write`], for contents that include the creation time of their file, if the file system records it. A copy of
+/// the file has another one.
+///
+/// # Errors
+/// Like [`write`].
+pub fn write_dated(path: &Path, contents: impl Fn(Option<SystemTime>) -> Vec<u8>) -> io::Result<()> {
     write_as(path, contents, Access::Public)
 }
 
@@ -33,16 +43,21 @@ pub fn write(path: &Path, contents: &[u8]) -> io::Result<()> {
 /// # Errors
 /// Like [`write`].
 pub fn write_secret(path: &Path, contents: &[u8]) -> io::Result<()> {
-    write_as(path, contents, Access::Private)
+    write_as(path, |_| contents, Access::Private)
 }
 
-fn write_as(path: &Path, contents: &[u8], new: Access) -> io::Result<()> {
+fn write_as<B: AsRef<[u8]>>(
+    path: &Path,
+    contents: impl Fn(Option<SystemTime>) -> B,
+    new: Access,
+) -> io::Result<()> {
     let replaced = AtomicFile::create_for(path, new).and_then(|mut file| {
-        file.write_all(contents)?;
+        file.write_all(contents(file.created()).as_ref())?;
         file.commit()
     });
     match replaced {
-        Err(error) if cannot_replace(&error) => match in_place::write(&target(path), contents) {
+        Err(error) if cannot_replace(&error) => match in_place::write(&target(path), contents(None).as_ref())
+        {
             Err(missing) if missing.kind() == io::ErrorKind::NotFound => Err(error),
             result => result,
         },

@@ -96,8 +96,8 @@ impl Sentinel {
         n.ix != g.primary && misplaced(g, n).is_some()
     }
 
-    /// Returns whether a member has promised a later epoch than its primary's for too long: it cannot follow
-    /// any more.
+    /// Returns whether a node has been stranded for too long: a member has promised a later epoch than its primary's and
+    /// cannot follow any more, or the primary has lost a majority that this sentinel can reach.
     pub(crate) fn needs_new_epoch(&self, g: &Group) -> bool {
         let now = self.now.mono;
         g.nodes
@@ -130,13 +130,15 @@ impl Sentinel {
         }
         let Some(ours) = fresh(g.primary()).map(|s| s.accepted) else { return };
         let quiet = g.failover.is_none() && !g.primary().detector.down();
+        let is_isolated = fresh(g.primary()).is_some_and(|s| s.is_isolated) && g.can_do_without_primary();
         let primary = g.primary;
         let foreign: Vec<NodeIx> =
             g.nodes.values().filter(|n| is_foreign_member(g, n, self.me)).map(|n| n.ix).collect();
         for n in g.nodes.values_mut() {
             let promised = fresh(n).map(|s| s.promised);
             let is_ours = !foreign.contains(&n.ix);
-            let bound = quiet && n.ix != primary && is_ours && promised.is_some_and(|p| p > ours);
+            let bound = quiet
+                && if n.ix == primary { is_isolated } else { is_ours && promised.is_some_and(|p| p > ours) };
             n.stranded_since = if bound { n.stranded_since.or(Some(now)) } else { None };
         }
     }

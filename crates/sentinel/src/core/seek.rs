@@ -68,7 +68,9 @@ fn is_established(g: &Group) -> bool {
 /// epoch.
 fn is_current(g: &Group, ix: NodeIx) -> bool {
     let n = &g.nodes[&ix];
-    !n.is_tanist() || is_idle(n) || epoch_accepted(n).is_some_and(|epoch| epoch >= Epoch(g.config_epoch.0))
+    // With quorum commit a node without a role never resumes by itself.
+    let may_resume = is_idle(n) && !g.commits_by_quorum();
+    !n.is_tanist() || may_resume || epoch_accepted(n).is_some_and(|epoch| epoch >= Epoch(g.config_epoch.0))
 }
 
 impl Sentinel {

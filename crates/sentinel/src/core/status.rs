@@ -3,7 +3,7 @@
 
 use super::addr::Addr;
 use tanist_resp::Value;
-use tanist_types::{Epoch, LogPos, NodeId, RunId};
+use tanist_types::{BootCount, Epoch, LogPos, NodeId, RunId, Sighting};
 
 /// Channel on which Tanist nodes publish changes of their state.
 pub(crate) const STATE_CHANNEL: &str = "__tanist__:state";
@@ -58,6 +58,12 @@ pub(crate) struct NodeStatus {
     pub(crate) majority: Option<bool>,
     /// The members of the group at the end of its log, if it uses quorum commit.
     pub(crate) members: Option<Vec<NodeId>>,
+    /// As the primary it has lost the majority of the members.
+    pub(crate) is_isolated: bool,
+    /// Number of its starts.
+    pub(crate) boot: BootCount,
+    /// The last processes of the members that it has recorded.
+    pub(crate) processes: Vec<Sighting>,
 }
 
 impl NodeStatus {
@@ -86,7 +92,17 @@ impl NodeStatus {
             priority: number("priority").and_then(|n| u32::try_from(n).ok()).unwrap_or(100),
             majority: number("majority").map(|n| n == 1),
             members: text("members").and_then(parse_members),
+            is_isolated: number("isolated") == Some(1),
+            boot: BootCount(number("boot").unwrap_or(0)),
+            processes: text("processes").unwrap_or_default().split('+').filter_map(Sighting::parse).collect(),
         })
+    }
+
+    /// Returns whether this node's records show that `other` runs with a copy of a member's files (rule B4).
+    pub(crate) fn rules_out(&self, other: &NodeStatus) -> bool {
+        let process =
+            Sighting { node: other.node_id, boot: other.boot, run: other.run_id, epoch: other.accepted };
+        self.processes.iter().any(|known| known.rules_out(&process))
     }
 
     /// Returns the position that another log must reach to contain everything that this node acknowledged.
@@ -184,6 +200,9 @@ pub(crate) mod tests {
             priority: 100,
             majority: None,
             members: None,
+            is_isolated: false,
+            boot: BootCount(1),
+            processes: Vec::new(),
         }
     }
 

@@ -17,7 +17,7 @@ use op::Op;
 pub(crate) use op::{is_pair, number_in, second_key};
 use std::time::Duration;
 use tanist_resp::{Decoder, Value, encode_command};
-use tanist_types::{Mono, Rng};
+use tanist_types::{Epoch, Mono, Rng};
 
 /// The name of the group.
 pub(crate) const GROUP: &str = "mymaster";
@@ -52,6 +52,8 @@ pub(crate) struct Client {
     state: State,
     decoder: Decoder,
     until: Mono,
+    /// The latest epoch with a primary when the operation began.
+    began_in: Epoch,
     /// Index of the next sentinel or node to ask.
     next_sentinel: usize,
     /// Starts no new operations: the run is about to be checked.
@@ -72,6 +74,7 @@ impl Client {
             state: State::Paused,
             decoder: Decoder::new(),
             until: Mono::ZERO,
+            began_in: Epoch::ZERO,
             next_sentinel: number,
             stopped: false,
             rng,
@@ -207,6 +210,7 @@ impl Client {
         }
         match outcome {
             Outcome::Done => {
+                ctx.watch.served(HostId::at(&server), self.began_in);
                 self.state = State::Idle { conn, server };
                 self.pause(ctx);
             }
@@ -234,6 +238,7 @@ impl Client {
             };
             ctx.log_event(format_args!("{op} to {server}"));
             ctx.send(conn, Side::Opener, op.encode());
+            self.began_in = ctx.watch.latest_epoch();
             let state = State::Waiting { conn, server, op, replies: Vec::new() };
             self.enter(state, self.work.timeout, ctx);
         }

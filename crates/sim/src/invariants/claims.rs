@@ -37,10 +37,20 @@ impl Claims {
             return Err(format!("W15: {id} acknowledges {to} and has {s:?}"));
         }
         self.shared.insert(s.history);
-        let has = LogEnd { pos: to, ..s.end };
-        let highest = self.highest.entry(id).or_insert(has);
-        *highest = has.max(*highest);
+        if to > LogPos::ZERO {
+            self.counts(id, LogEnd { pos: to, ..s.end });
+        }
         Ok(())
+    }
+
+    /// Records that others may rely on a data node's log up to here.
+    pub(super) fn counts(&mut self, id: HostId, end: LogEnd) {
+        let highest = self.highest.entry(id).or_insert(end);
+        *highest = end.max(*highest);
+    }
+
+    pub(super) fn lost_data(&mut self, id: HostId) {
+        self.durable.remove(&id);
     }
 
     /// Records that a data node has the log on its disk up to a position.
@@ -73,8 +83,7 @@ impl Claims {
                 self.markers.entry(s.history).or_insert((s.accepted, before.end.pos));
             }
             if self.shared.contains(&s.history) && !self.commits {
-                let highest = self.highest.entry(id).or_insert(s.end);
-                *highest = s.end.max(*highest);
+                self.counts(id, s.end);
             }
         } else if s.follows {
             self.last_primary.remove(&id);
@@ -82,6 +91,14 @@ impl Claims {
         if !s.votes && self.commits {
             // It has given up its data for that of a primary.
             self.durable.remove(&id);
+        }
+        if let Some(b) =
+            before.filter(|b| b.run == s.run && b.history != s.history && !b.follows && !s.follows)
+            && s.end.epoch == b.accepted
+            && !self.markers.contains_key(&s.history)
+        {
+            // It was promoted and fenced in one step.
+            self.last_primary.insert(id, (s.run, b.accepted));
         }
         self.check_vote(id, s)?;
         self.check_marker(id, s)?;

@@ -8,6 +8,7 @@ use tanist_resp::Args;
 
 /// `DEBUG LOADAOF`: replaces the data by that of the append-only file.
 pub(super) fn load_files(ctx: &mut Ctx<'_>) -> Outcome {
+    super::refuse_on_member(ctx)?;
     if ctx.in_transaction {
         return Err(Error::fixed("ERR DEBUG LOADAOF is not allowed in a transaction"));
     }
@@ -19,6 +20,7 @@ pub(super) fn load_files(ctx: &mut Ctx<'_>) -> Outcome {
 
 /// `DEBUG RELOAD [MERGE] [NOFLUSH] [NOSAVE]`. Writes are held until it is done, so none is lost.
 pub(super) fn reload(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+    super::refuse_on_member(ctx)?;
     let (mut save, mut flush, mut merge) = (true, true, false);
     for word in args.iter().skip(2) {
         let is = |name: &[u8]| word.eq_ignore_ascii_case(name);

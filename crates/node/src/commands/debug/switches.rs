@@ -100,6 +100,7 @@ pub(super) fn change_repl_id(ctx: &mut Ctx<'_>) -> Outcome {
             "ERR DEBUG CHANGE-REPL-ID is not allowed on a replica or in a sentinel group",
         ));
     }
+    super::refuse_on_member(ctx)?;
     let id = ReplId::random(&mut ctx.node.rng);
     ctx.node.repl.rename_history(id, &mut ctx.node.log, ctx.outs);
     ctx.reply().ok();

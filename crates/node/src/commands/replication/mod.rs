@@ -10,6 +10,7 @@ pub(crate) mod wait;
 use crate::command::{Arg, Command, Flags, Group};
 use crate::context::Ctx;
 use crate::error::{Error, Outcome};
+use crate::output::LogLevel;
 use tanist_replication::{Address, LinkId, PsyncRequest, Replconf, Role, SyncRequest, parse_psync};
 use tanist_resp::Args;
 
@@ -159,6 +160,7 @@ fn sync(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
 /// Takes over the role of this node's primary (`FAILOVER`).
 fn take_over(ctx: &mut Ctx<'_>, request: PsyncRequest) -> Outcome {
     match ctx.node.repl.election.role() {
+        Role::Replica if ctx.node.repl.shares_data(&ctx.node.log) => return Err(MEMBER),
         Role::Replica => {}
         Role::Primary(_) => return Err(Error::new("ERR PSYNC FAILOVER can't be sent to a master.")),
         Role::Idle => {
@@ -187,6 +189,14 @@ fn start_sync(ctx: &mut Ctx<'_>, request: SyncRequest) -> Outcome {
     // A node without a role has no log to serve, except to another one that lost more of it.
     if ctx.node.is_replica() && !restores && (!streaming || ctx.node.repl.is_resuming()) {
         return Err(Error::new("NOMASTERLINK Can't SYNC while not connected with my master"));
+    }
+    if ctx.node.repl.is_clone(link, &ctx.node.log, ctx.now) {
+        let name = ctx.node.repl.replica_name(link);
+        ctx.log(
+            LogLevel::Warning,
+            format!("Replica {name} runs with a copy of a member's files: it needs a new id"),
+        );
+        return Err(Error::fixed("CLONED another process has used this node id"));
     }
     // From now on the connection carries only the snapshot and the log.
     crate::commands::connection::stop_messages(ctx);

@@ -125,6 +125,9 @@ pub(super) fn promote(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
         key: LogEnd { epoch: epoch(args.at(7))?, pos: LogPos(number(args.at(8), "offset")?) },
         force,
     };
+    if ctx.node.is_loading() {
+        return Err(Error::LOADING);
+    }
     let (key, id) = (ctx.node.log.key(), RequestId(ctx.session.id.0));
     ctx.node.repl.election.promote(&request, key, id).map_err(refused)?;
     start_role_change(ctx, RoleChange::None);

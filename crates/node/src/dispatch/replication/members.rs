@@ -2,6 +2,7 @@
 
 use crate::node::Node;
 use crate::output::{LogLevel, Outputs};
+use crate::replication::QuorumStatus;
 use tanist_replication::{Members, MembersEntry};
 use tanist_types::Now;
 
@@ -25,10 +26,23 @@ impl Node {
                 }
             }
         }
+        self.repl.update_roster(&mut self.log);
         if self.repl.refresh_quorum(&self.log, now) {
             outs.log(LogLevel::Warning, "The majority of the members is lost: commands for data are refused");
             self.log.close_held_sessions(outs);
         }
+    }
+
+    /// Returns this node's part in quorum commit, for programs that embed the node.
+    #[must_use]
+    pub fn quorum_status(&self) -> QuorumStatus<'_> {
+        self.repl.quorum_status(&self.log)
+    }
+
+    /// Sets `quorum-commit` as in the log: the setting belongs to the group.
+    pub(crate) fn adopt_group_setting(&mut self) {
+        self.config.quorum_commit = self.log.lineage.members().is_some();
+        self.repl.wants_quorum = self.config.quorum_commit;
     }
 
     /// `CONFIG SET quorum-commit yes` starts a new group.

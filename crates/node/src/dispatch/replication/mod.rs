@@ -19,6 +19,7 @@ mod sync;
 use crate::clients::session::{Session, SessionId};
 use crate::commands::replication::tanist::write_fields;
 use crate::dispatch::Stopped;
+use crate::log::file::Stage;
 use crate::node::Node;
 use crate::output::{LogLevel, Outputs};
 use crate::replication::{Hello, attempt_of};
@@ -51,6 +52,14 @@ impl Node {
     pub(crate) fn after_replication(&mut self, now: Now, outs: &mut Outputs) {
         self.repl.needs_followup = false;
         self.watch_restore(now, outs);
+        self.repl.track_durability(&self.log, &self.config, now);
+        if self.log.file.stage == Stage::Planned
+            && self.log.rewrites.last_ok
+            && self.log.lineage.members().is_some()
+        {
+            // After a full resync, the majority may wait for the new base file.
+            self.rewrite_if_due(now, outs);
+        }
         self.tend_members(now, outs);
         if self.repl.election.has_waiters() {
             let granted = self.repl.election.granted_now();
@@ -75,7 +84,12 @@ impl Node {
         self.repl.end_write(id);
         match result {
             Ok(()) => {
+                let relied_on_disk = self.repl.election.relies_on_disk();
                 let granted = self.repl.election.persisted(id);
+                if relied_on_disk && !self.repl.election.relies_on_disk() {
+                    // Entries in memory count from now on.
+                    self.repl.acknowledge(&self.log, true, now, outs);
+                }
                 self.repl.hold_until_saved();
                 self.apply_granted(granted, now, outs);
                 self.save_slice(now, outs, &Stopped(now.mono));
@@ -125,8 +139,7 @@ impl Node {
     /// When [`Node::replication_tick`] is due next.
     pub(crate) fn replication_deadline(&self) -> Mono {
         let next = self.repl.deadline(&self.log, self.pings_replicas(), self.snapshot_running());
-        // A node that is shutting down does not connect.
-        let upstream = self.repl.upstream.as_ref().filter(|_| self.shutdown.running.is_none());
+        let upstream = self.repl.upstream.as_ref().filter(|_| self.may_connect());
         upstream.map_or(next, |up| next.min(up.deadline()))
     }
 

@@ -29,9 +29,15 @@ impl Node {
         self.primary_found(now, outs);
     }
 
+    /// Whether this node may connect to a primary. While it loads its files, their rest would be applied to the primary's
+    /// data.
+    pub(super) fn may_connect(&self) -> bool {
+        self.shutdown.running.is_none() && !self.is_loading()
+    }
+
     /// Performs due actions of the link to the primary.
     pub(super) fn upstream_tick(&mut self, now: Now, outs: &mut Outputs) {
-        if self.shutdown.running.is_none()
+        if self.may_connect()
             && let Some(fault) = self.repl.tick_upstream(now, outs)
         {
             self.upstream_failed(fault, now, outs);
@@ -44,8 +50,15 @@ impl Node {
         if self.repl.upstream.is_none() {
             return;
         }
-        let text = fault.to_string();
+        let (text, is_clone) = (fault.to_string(), fault == LinkFault::Cloned);
         let refusal = self.repl.close_failed_link(fault, now, outs);
+        if is_clone {
+            self.identity.node_id = self.repl.election.renew_id(&mut self.rng);
+            outs.log(
+                LogLevel::Warning,
+                format!("This node continues as the new node {}", self.identity.node_id),
+            );
+        }
         self.restore_ended(false, now, outs);
         match refusal {
             Some(why) => self.take_over_refused(&why, now, outs),

@@ -100,8 +100,8 @@ impl Node {
             self.repl.begin_snapshot(&mut self.log, source, now, outs);
         }
         self.repl.produce(&mut self.data, &self.log, &mut self.stats, now, outs);
-        let is_due = self.log.backlog.deadline().is_some_and(|at| at <= now.mono);
-        if is_due && !self.is_replica() && !self.log.file.is_on() {
+        let is_due = self.log.backlog_deadline().is_some_and(|at| at <= now.mono);
+        if is_due && !self.is_replica() {
             outs.log(
                 LogLevel::Notice,
                 "Replication backlog freed: no replica has been connected for repl-backlog-ttl",

@@ -63,6 +63,9 @@ impl Node {
         // What earlier primaries have appended is committed together with the marker.
         self.clients.recent_changes.add_all();
         self.repl.may_found = true;
+        if self.log.lineage.members().is_some() {
+            self.adopt_group_setting();
+        }
         self.config.replicaof = None;
         outs.log(
             LogLevel::Notice,
@@ -95,6 +98,8 @@ impl Node {
             RoleChange::CutStream => outs.log(LogLevel::Notice, "Disconnected from the primary (fenced)"),
             RoleChange::StepDown => {
                 outs.log(LogLevel::Warning, "Stepping down: this node is no longer the primary");
+                // Its last entries may never be committed, so no client may read them.
+                self.repl.outdated |= self.repl.shares_data(&self.log);
                 self.repl.hold = None;
                 // Other nodes may continue from its log, but its replicas have another primary now.
                 self.log.backlog.activate();

@@ -25,7 +25,7 @@ impl Node {
         let configured =
             self.config.replicaof.as_ref().map(|p| Address { host: p.host.clone(), port: p.port });
         let restored = self.repl.check_snapshot_file();
-        self.repl.election.return_vote(&self.log.lineage, self.log.end());
+        self.repl.return_vote(&self.log);
         if configured.is_none() && self.repl.awaits_group(&self.log) {
             self.repl.election.await_assignment();
         }

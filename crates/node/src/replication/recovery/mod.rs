@@ -215,6 +215,9 @@ impl Repl {
         if let Some(from) = &search.restoring {
             return format!("newer data from its former replica {from}");
         }
+        if self.wants_quorum && !self.may_found && self.election.durable().lineage.members().is_none() {
+            return format!("{ASSIGNMENT}, or for 'CONFIG SET quorum-commit yes' to begin a new group");
+        }
         match search.awaited {
             Some(Awaited::Sentinels) => {
                 format!("a majority of its {} sentinels to name the primary", peers.sentinels().len())

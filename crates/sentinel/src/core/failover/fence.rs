@@ -188,7 +188,11 @@ impl Sentinel {
         candidates: &[Candidate<'_>],
         preferred: Option<NodeIx>,
     ) -> Option<NodeIx> {
-        let choice = pick(candidates, g.pick_policy(), g.fence_quorum(), preferred);
+        // A primary that the members could not reach stays only if they cannot do without it.
+        let connected: Vec<_> = candidates.iter().filter(|c| !c.status.is_isolated).copied().collect();
+        let choice = [&connected, candidates]
+            .into_iter()
+            .find_map(|c| pick(c, g.pick_policy(), g.fence_quorum(), preferred));
         if g.failover.as_ref().is_some_and(|f| f.kind == super::Kind::AcceptLoss) {
             return choice.or_else(|| pick_any(candidates));
         }
@@ -210,6 +214,16 @@ impl Sentinel {
             return self.fail(g, "-failover-abort-slave-timeout", false);
         }
         f.until = last;
+    }
+}
+
+impl Group {
+    /// Whether, by their last reports, the responding replicas are a majority that can elect one of them.
+    pub(crate) fn can_do_without_primary(&self) -> bool {
+        let replicas = self.replicas().filter(|n| n.may_respond());
+        let reports: Vec<_> =
+            replicas.filter_map(|n| Some(Candidate::new(n.ix, &n.report.as_ref()?.status))).collect();
+        pick(&reports, PickPolicy::Majority, self.fence_quorum(), None).is_some()
     }
 }
 

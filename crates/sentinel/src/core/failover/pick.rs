@@ -30,11 +30,15 @@ impl<'a> Candidate<'a> {
     /// Whether its log contains everything that a majority acknowledged: of the members in its own log, or else
     /// `quorum` of the nodes.
     fn is_safe(&self, answers: &[Candidate<'_>], quorum: usize) -> bool {
-        let covered = answers.iter().filter(|v| self.status.dominates(v.status)).map(|v| v.status.node_id);
+        let covered = answers.iter().filter(|v| self.status.dominates(v.status));
         match &self.status.members {
             Some(members) => {
-                let covered: BTreeSet<NodeId> = covered.filter(|id| members.contains(id)).collect();
-                covered.contains(&self.status.node_id) && covered.len() > members.len() / 2
+                let is_member = |s: &NodeStatus| {
+                    members.contains(&s.node_id) && !answers.iter().any(|v| v.status.rules_out(s))
+                };
+                let covered: BTreeSet<NodeId> =
+                    covered.filter(|v| is_member(v.status)).map(|v| v.status.node_id).collect();
+                is_member(self.status) && covered.len() > members.len() / 2
             }
             None => covered.count() >= quorum,
         }
@@ -139,6 +143,19 @@ mod tests {
         let c: Vec<_> =
             statuses.iter().enumerate().map(|(i, s)| Candidate::new(NodeIx(i as u32), s)).collect();
         pick(&c, policy, quorum, preferred.map(NodeIx)).map(|ix| ix.0)
+    }
+
+    #[test]
+    fn copy_of_a_member_does_not_count() {
+        let (mut one, mut two) = (status(1, 1, 10), status(2, 1, 10));
+        let members = Some(vec![one.node_id, two.node_id, status(3, 1, 20).node_id]);
+        (one.members, two.members) = (members.clone(), members);
+        for (run, counts) in [(two.run_id, true), (status(4, 1, 0).run_id, false)] {
+            one.processes =
+                vec![tanist_types::Sighting { node: two.node_id, boot: two.boot, run, epoch: Epoch(1) }];
+            let answers = [Candidate::new(NodeIx(0), &one), Candidate::new(NodeIx(1), &two)];
+            assert_eq!(pick(&answers, PickPolicy::Majority, 2, None).is_some(), counts);
+        }
     }
 
     #[test]

@@ -6,6 +6,7 @@ use super::super::group::{Group, NodeIx};
 use super::super::info::Role;
 use super::super::io::{Level, Output};
 use super::super::link::Awaiting;
+use super::super::status::LogEnd;
 use super::super::timing;
 use super::fence::fenced_by;
 use super::pick::{Promotion, candidates, pick};
@@ -38,6 +39,13 @@ impl Sentinel {
         self.event(g, Level::Notice, "+failover-state-send-slaveof-noone", Subject::Node(target), "");
         let sent = match answer {
             Some(answer) => {
+                if is_forced {
+                    let LogEnd { epoch, offset } = answer.key;
+                    let loss = format!(
+                        "gives up all writes after offset {offset} of epoch {epoch}, acknowledged ones too"
+                    );
+                    self.event(g, Level::Warning, "+accept-loss", Subject::Node(target), &loss);
+                }
                 let name = self.names_for_nodes(g)[&target].clone();
                 let words = Promotion::of(&answer).words(&name, epoch, self.me);
                 let mut args: Vec<&[u8]> = words.iter().map(String::as_bytes).collect();

@@ -1,5 +1,8 @@
 //! Quorum commit: a majority of the members has a write before the client gets the reply.
 
+mod features;
+mod identity;
+
 use super::replication::{Cluster, leader, promote_line};
 
 /// Returns a group of `n` nodes that uses quorum commit. Node 0 is the primary.
@@ -159,7 +162,7 @@ fn lost_member_is_forgotten_on_request() {
     while let Some(w) = c.wires.iter().position(|w| w.touches(2)) {
         c.cut(w);
     }
-    c.members[2].down = true;
+    freeze(&mut c, &[2], true);
     assert_eq!((c.run(0, &forget), members(&mut c, 0)), ("OK".into(), 2));
     assert!(c.run(0, &forget).starts_with("-ERR this node does not count"));
 }
@@ -331,4 +334,47 @@ fn next_member_waits_until_the_last_change_is_committed() {
     freeze(&mut c, &[1, 2], false);
     c.advance_ms(1_000);
     assert_eq!(members(&mut c, 0), 5);
+}
+
+#[test]
+fn setting_is_that_of_the_group_on_all_members() {
+    let mut c = group(3);
+    assert_eq!(c.run(1, "CONFIG GET quorum-commit"), "[quorum-commit yes]");
+    fail_over(&mut c, 1, 4);
+    assert_eq!((c.run(1, "CONFIG SET quorum-commit no"), members(&mut c, 1)), ("OK".into(), 0));
+    fail_over(&mut c, 0, 5);
+    assert_eq!(members(&mut c, 0), 0, "the founder does not begin it again");
+}
+
+/// Fences all running nodes, and promotes one.
+fn fail_over(c: &mut Cluster, to: usize, epoch: u64) {
+    let running: Vec<usize> = (0..c.members.len()).filter(|i| !c.members[*i].down).collect();
+    for i in &running {
+        c.run(*i, &format!("TANIST FENCE g {epoch} {} 0", leader("1")));
+    }
+    let promote = promote_line(c, to, epoch);
+    assert_eq!(c.run(to, &promote), "OK");
+    for i in running.into_iter().filter(|i| *i != to) {
+        assert_eq!(c.run(i, &format!("TANIST FOLLOW g {epoch} h {} -", 7000 + to)), "OK");
+    }
+}
+
+#[test]
+fn former_primary_shows_no_uncommitted_write() {
+    let mut c = group(3);
+    freeze(&mut c, &[1, 2], true);
+    c.run(0, "SET a 1");
+    c.run(0, &format!("TANIST FENCE g 4 {} 0", leader("1")));
+    assert!(c.run(0, "GET a").starts_with("-MASTERDOWN"));
+}
+
+#[test]
+fn groups_of_all_sizes_need_exactly_a_majority() {
+    for n in 2..=5 {
+        let mut c = group(n);
+        freeze(&mut c, &Vec::from_iter(n / 2 + 1..n), true);
+        assert_eq!(c.run(0, "SET a 1"), "OK", "{n} nodes");
+        freeze(&mut c, &[n / 2], true);
+        assert_eq!(c.run(0, "SET a 2"), "(none)", "{n} nodes");
+    }
 }

@@ -1,0 +1,46 @@
+//! Which part of this node's log counts for a majority: all of it, or with `appendfsync always` what is synced.
+//!
+//! Rule (`docs/invariants.md`): B3.
+
+use super::{LoadedFile, Repl};
+use crate::log::Log;
+use tanist_config::ServerConfig;
+use tanist_config::choice::AppendFsync;
+use tanist_replication::{LogEnd, Sender};
+use tanist_types::{LogPos, Now};
+
+impl Repl {
+    /// The end of the log that counts, if only synced entries do. After a full resync none does until the new base file
+    /// is complete.
+    pub(crate) fn counted_on_disk(&self, log: &Log) -> Option<LogPos> {
+        let is_limited = self.counts_synced || self.election.relies_on_disk();
+        is_limited.then(|| log.file.durable().unwrap_or_default())
+    }
+
+    /// Follows the settings and the progress of the append-only file. If the file is turned on at run time, entries count
+    /// from memory until it is complete.
+    pub(crate) fn track_durability(&mut self, log: &Log, config: &ServerConfig, now: Now) {
+        let syncs_all = config.appendonly
+            && config.appendfsync == AppendFsync::Always
+            && !config.no_appendfsync_on_rewrite;
+        self.counts_synced = syncs_all && (self.counts_synced || log.file.durable().is_some());
+        // Without a role or a stream, nothing new counts.
+        if self.is_replica() && !self.is_fresh_replica() {
+            return;
+        }
+        let is_respected = self.upstream.as_ref().is_none_or(|up| up.sender() == Sender::Primary);
+        if !self.counts_synced || !is_respected || log.lineage.members().is_none() {
+            self.election.stop_relying_on_disk();
+        } else if let Some(pos) = log.file.durable()
+            && let Some(segment) = log.lineage.segment_before(pos)
+        {
+            self.election.rely_on_disk(log.key(), LogEnd { epoch: segment.epoch, pos }, now.mono);
+        }
+    }
+
+    /// Returns the vote after a start, if the loaded files have everything that has counted.
+    pub(crate) fn return_vote(&mut self, log: &Log) {
+        self.election.return_vote(&log.lineage, log.end());
+        self.election.return_vote_of_disk((self.loaded_file == LoadedFile::Log).then(|| log.key()));
+    }
+}

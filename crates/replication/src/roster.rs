@@ -1,0 +1,142 @@
+//! The last known process and address of each member of a group with quorum commit.
+//!
+//! A node with an older copy of a member's files has forgotten promises and writes, so it must not count as that member
+//! (rule B4 in `docs/invariants.md`). The primary records what it sees in the log, and every node keeps it in its state
+//! file.
+
+use crate::election::{Address, ElectionState, PersistentState};
+use crate::members::MAX_MEMBERS;
+use crate::state_file::{encode_address, parse_address};
+use std::fmt;
+use tanist_resp::encode_command;
+use tanist_types::{NodeId, Rng, Sighting};
+
+/// Begins the argument of the `PING` with a roster. Redis replicas ignore it.
+const PREFIX: &str = "TANIST-ROSTER:";
+
+/// One member of a roster.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct LastKnown {
+    /// Its process.
+    pub process: Sighting,
+    /// Its address, if that is known.
+    pub address: Option<Address>,
+}
+
+/// The last known processes of the members.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct Roster(pub Vec<LastKnown>);
+
+impl Roster {
+    /// The entry of a node.
+    #[must_use]
+    pub fn get(&self, node: NodeId) -> Option<&LastKnown> {
+        self.0.iter().find(|known| known.process.node == node)
+    }
+
+    /// Appends the roster as a log entry.
+    pub fn put(&self, out: &mut Vec<u8>) {
+        encode_command(out, &[b"PING", format!("{PREFIX}{self}").as_bytes()]);
+    }
+
+    /// Parses the argument of a `PING`; `None` if it is not a roster.
+    #[must_use]
+    pub fn parse_entry(argument: &[u8]) -> Option<Roster> {
+        Roster::parse(std::str::from_utf8(argument.strip_prefix(PREFIX.as_bytes())?).ok()?)
+    }
+
+    pub(crate) fn parse(text: &str) -> Option<Roster> {
+        let member = |word: &str| {
+            let (process, address) = match word.split_once('@') {
+                Some((process, address)) => (process, Some(parse_address(address)?)),
+                None => (word, None),
+            };
+            Some(LastKnown { process: Sighting::parse(process)?, address })
+        };
+        let members: Vec<_> = text.splitn(MAX_MEMBERS, ' ').map(member).collect::<Option<_>>()?;
+        Some(Roster(members))
+    }
+}
+
+/// Text form: `process@host,port` for each member, separated by spaces.
+impl fmt::Display for Roster {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        for (i, LastKnown { process, address }) in self.0.iter().enumerate() {
+            write!(f, "{}{process}", if i == 0 { "" } else { " " })?;
+            if let Some(address) = address {
+                write!(f, "@{}", encode_address(address))?;
+            }
+        }
+        Ok(())
+    }
+}
+
+impl PersistentState {
+    /// Handles that this state was read from a copy of the file. A copy of a running member may lack what that has promised
+    /// and acknowledged since, so it becomes a new node. Returns whether it did.
+    pub fn note_copied(&mut self, rng: &mut Rng) -> bool {
+        let is_new = !self.closed && self.lineage.members().is_some_and(|members| members.majority() > 1);
+        if is_new {
+            self.node = NodeId::random(rng);
+        }
+        is_new
+    }
+}
+
+impl ElectionState {
+    /// Takes over the primary's roster, except where this node has seen a later process.
+    pub fn adopt_roster(&mut self, mut roster: Roster) {
+        let mut has_new_process = false;
+        for new in &mut roster.0 {
+            match self.durable.roster.get(new.process.node) {
+                Some(known) if known.process.boot.0 > new.process.boot.0 => new.clone_from(known),
+                Some(known) if known.process.run == new.process.run => {}
+                _ => has_new_process = true,
+            }
+        }
+        self.durable.roster = roster;
+        // New epochs are stored with the next change: a failover has better uses for the disk.
+        if has_new_process {
+            self.changed();
+        }
+    }
+
+    /// Continues as a new node, because the primary has recognised a copy. Returns the new id.
+    pub fn renew_id(&mut self, rng: &mut Rng) -> NodeId {
+        self.durable.node = NodeId::random(rng);
+        self.changed();
+        self.durable.node
+    }
+}
+
+#[cfg(test)]
+pub(crate) mod tests {
+    use super::*;
+    use tanist_types::{BootCount, Epoch, RunId};
+
+    /// A roster with any numbers and host names.
+    pub(crate) fn random(rng: &mut Rng) -> Roster {
+        let count = 1 + rng.below(MAX_MEMBERS as u64);
+        let member = |_| {
+            let (node, run) = (NodeId::random(rng), RunId::random(rng));
+            let process =
+                Sighting { node, run, boot: BootCount(rng.next_u64()), epoch: Epoch(rng.next_u64()) };
+            let host = (0..rng.below(300)).map(|_| char::from(rng.below(256) as u8)).collect();
+            LastKnown { process, address: rng.chance(3, 4).then_some(Address { host, port: 1 }) }
+        };
+        Roster((0..count).map(member).collect())
+    }
+
+    #[test]
+    fn entry_round_trips_with_any_host_name() {
+        let mut rng = Rng::from_seed(1);
+        for _ in 0..500 {
+            let (roster, mut out) = (random(&mut rng), Vec::new());
+            roster.put(&mut out);
+            let argument = out.split(|b| *b == b'\n').nth(4).unwrap().trim_ascii_end();
+            let part = &argument[..rng.below(argument.len() as u64) as usize];
+            assert_ne!(Roster::parse_entry(part).as_ref(), Some(&roster));
+            assert_eq!(Roster::parse_entry(argument), Some(roster));
+        }
+    }
+}
