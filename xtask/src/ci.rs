@@ -34,7 +34,9 @@ pub(crate) fn ci() -> Result<()> {
     let packages = ["build", "--release", "--package", "tanist", "--package", "tanist-sim"];
     step("build", cargo().args(packages))?;
     let simulator = target_dir().join("release/tanist-sim");
-    step("sim", Command::new(simulator).args(["--seeds", &SEEDS.to_string()]))?;
+    let seeds = ["--seeds", &SEEDS.to_string()];
+    step("sim", Command::new(&simulator).args(seeds))?;
+    step("sim of quorum commit", Command::new(&simulator).args(seeds).args(["--stage", "quorum-short"]))?;
     crate::sabotage::sabotage(None)?;
     let tanist = release_binary()?;
     let package = package::build(&tanist, &target_dir().join("dist"))?;
@@ -50,6 +52,10 @@ pub(crate) fn ci() -> Result<()> {
     for (name, args) in [
         ("registers under faults", &["--seconds", "20"][..]),
         ("workloads under faults", &["plan", "--all", "--seconds", "5"]),
+        (
+            "quorum commit under faults",
+            &["plan", "--quorum-commit", "failovers", "partitions", "outages", "empty-primary"],
+        ),
         ("restarts after power loss", &["restarts", "--count", "40", "--power-loss"]),
         ("failing disks", &["disk-faults"]),
     ] {

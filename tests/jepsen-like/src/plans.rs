@@ -25,6 +25,9 @@ pub(crate) struct Plans {
     /// How long to inject faults in each plan
     #[arg(long, default_value_t = 8)]
     seconds: u64,
+    /// Turn on quorum commit: then no fault may lose a write or cause a stale read. Leaves out the plans with Redis
+    #[arg(long)]
+    quorum_commit: bool,
     /// More options of 'workloads'
     #[arg(last = true, value_name = "OPTIONS")]
     options: Vec<String>,
@@ -177,6 +180,18 @@ impl Plan {
         ["--faults", self.faults].iter().chain(self.options).copied().collect()
     }
 
+    /// Returns the additional options for quorum commit. If a majority of the nodes can crash together, the group
+    /// continues without an operator only with `appendfsync always`.
+    fn quorum_options(&self) -> Vec<&'static str> {
+        let has = |name| self.faults.split(',').any(|fault| fault == name);
+        let loses_majority = has("blackout") || self.options.contains(&"--pairs") && has("replica-crash");
+        [&["--directive", "quorum-commit yes"][..], if loses_majority { SYNCED } else { &[] }].concat()
+    }
+
+    fn has_redis(&self) -> bool {
+        self.options.contains(&"--server-bin")
+    }
+
     pub(crate) fn is_control(&self) -> bool {
         self.options.contains(&"--control")
     }
@@ -196,7 +211,7 @@ impl Plans {
                 .with_context(|| format!("unknown plan {name:?}; see --list"))
         };
         let plans: Vec<&Plan> = if self.all {
-            PLANS.iter().collect()
+            PLANS.iter().filter(|plan| !(self.quorum_commit && plan.has_redis())).collect()
         } else {
             self.names.iter().map(named).collect::<Result<_>>()?
         };
@@ -221,6 +236,7 @@ impl Plans {
         command
             .args(["workloads", "--seed", &seed, "--seconds", &seconds])
             .args(plan.options())
+            .args(if self.quorum_commit { plan.quorum_options() } else { Vec::new() })
             .args(&self.options);
         let output = command.stderr(Stdio::inherit()).output()?;
         ensure!(

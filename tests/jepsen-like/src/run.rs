@@ -17,7 +17,7 @@ use tanist::drill::temporary::{abandon_on_stop, program, temporary_dir};
 
 use crate::Options;
 use crate::checker::{Findings, check};
-use crate::faults::{self, ClusterFault, Persistence, Schedule, connect};
+use crate::faults::{self, ClusterFault, Schedule, connect};
 use crate::registers::{Clients, get};
 use crate::report::Injected;
 
@@ -86,7 +86,7 @@ pub(crate) fn run(options: &Options) -> Result<bool> {
     let mut client = connect(cluster)?;
     let last = last_values(&mut client, options.registers)?;
     let findings = check(&history, &last);
-    let loss = faults::total_loss(&faults, Persistence::of(&mut client)?);
+    let loss = faults::allowed_loss(&mut client, &faults)?;
     let violations = findings.violations(options.setting.loss(loss));
     throwaway.keep = !violations.is_empty();
     report(options, &counts(&faults), &findings, &violations);

@@ -23,15 +23,30 @@ pub(crate) enum Persistence {
 impl Persistence {
     /// Reads the settings of a node.
     pub(crate) fn of(client: &mut Client) -> Result<Persistence> {
-        let mut is = |name, value: &str| -> Result<bool> {
-            Ok(items(&client.call(&["CONFIG", "GET", name])?).get(1).and_then(text).as_deref() == Some(value))
-        };
+        let mut is = |name, value| is_set(client, name, value);
         Ok(match (is("appendonly", "yes")?, is("appendfsync", "always")?) {
             (false, _) => Persistence::None,
             (true, false) => Persistence::Delayed,
             (true, true) => Persistence::Immediate,
         })
     }
+}
+
+fn is_set(client: &mut Client, name: &str, value: &str) -> Result<bool> {
+    Ok(items(&client.call(&["CONFIG", "GET", name])?).get(1).and_then(text).as_deref() == Some(value))
+}
+
+pub(super) fn commits_by_quorum(client: &mut Client) -> Result<bool> {
+    is_set(client, "quorum-commit", "yes")
+}
+
+/// Returns the acknowledged writes that these faults may have lost in the group of this node. With quorum commit that is
+/// none: a group that cannot keep them must not continue.
+pub(crate) fn allowed_loss(client: &mut Client, injected: &[Injected]) -> Result<Loss> {
+    if commits_by_quorum(client)? {
+        return Ok(Loss::Nothing);
+    }
+    Ok(total_loss(injected, Persistence::of(client)?))
 }
 
 impl ClusterFault {
@@ -74,7 +89,7 @@ pub(crate) fn may_be_empty(injected: &[Injected], persistence: Persistence) -> b
 }
 
 /// Returns the acknowledged writes that these faults may have lost together.
-pub(crate) fn total_loss(injected: &[Injected], persistence: Persistence) -> Loss {
+fn total_loss(injected: &[Injected], persistence: Persistence) -> Loss {
     let alone =
         injected.iter().map(|injected| injected.fault.loss(persistence)).max().unwrap_or(Loss::Nothing);
     // The primary and the replica with the last writes may have failed together.

@@ -19,7 +19,7 @@ use tanist::drill::temporary::Throwaway;
 use tanist::links::{can_lose_packets, isolate};
 use tanist_types::Rng;
 
-pub(crate) use self::loss::{Persistence, may_be_empty, total_loss};
+pub(crate) use self::loss::{Persistence, allowed_loss, may_be_empty};
 use self::partition::Partition;
 use self::strike::{Action, Target};
 use crate::report::Injected;

@@ -274,12 +274,15 @@ pub(super) fn inject_together(
 
 /// Waits for a failover (a rebooted primary may also stay primary), and repairs the fault.
 fn strike_primary(cluster: &mut Cluster, fault: Fault, victim: usize, log: &EventLog) -> Result<()> {
+    // With quorum commit, one of two nodes is no majority.
+    let needs_both =
+        cluster.layout.nodes().count() == 2 && super::loss::commits_by_quorum(&mut super::connect(cluster)?)?;
     let events_before = log.len();
     fault.inject(cluster, victim, false)?;
     let start = Instant::now();
     let name = cluster.layout.name.clone();
     let switched = || log.since(events_before).iter().any(|e| e.switched_to(&name).is_some());
-    let may_stay = matches!(fault, Fault::Reboot | Fault::Outage);
+    let may_stay = matches!(fault, Fault::Reboot | Fault::Outage) || needs_both && fault != Fault::Planned;
     let timeout = if may_stay { Duration::from_secs(5) } else { RECOVERY_TIMEOUT };
     let mut requested = start;
     while !switched() {

@@ -132,6 +132,10 @@ fn run(
     let mut pilot = PrimaryConnector::new(finder, id as usize, None);
     while !stop.load(Ordering::Relaxed) {
         let Some(mut link) = pilot.connect() else { continue };
+        if is_following_member(&mut link.client) {
+            finder.wait_switch(link.generation, Duration::from_millis(2));
+            continue;
+        }
         while !stop.load(Ordering::Relaxed) {
             let operation = record(&mut link.client, source.draw(&mut rng), id, start);
             let outcome = operation.outcome;
@@ -147,6 +151,14 @@ fn run(
         }
     }
     history
+}
+
+/// Whether a sentinel has named a member of quorum commit that is a replica by now. Its reads may lag by design, so
+/// clients must check the role.
+fn is_following_member(client: &mut Client) -> bool {
+    // After an error the connection is of no use either.
+    let Ok(info) = client.info("replication") else { return true };
+    info.contains_key("tanist_quorum_members") && info.get("role").is_some_and(|role| role != "master")
 }
 
 /// Runs an operation and returns it with its times and outcome.

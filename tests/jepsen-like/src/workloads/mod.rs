@@ -153,7 +153,7 @@ impl Workloads {
         // In a control, writes are lost that the faults of a correct server may lose too.
         let loss = match self.control {
             true => Loss::Nothing,
-            false => self.setting.loss(faults::total_loss(&faults, persistence)),
+            false => self.setting.loss(faults::allowed_loss(&mut last, &faults)?),
         };
         // With another time, keys expire at another time.
         let has_time = |result: &&Checked| {
