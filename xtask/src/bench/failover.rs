@@ -18,6 +18,23 @@ pub(super) fn crash_tls(setting: &Setting, contender: &Contender) -> Result<Vec<
     Ok(vec![sample("gap-tls", &report["median"]["gap_ms"])?])
 }
 
+/// What quorum commit and TLS add to the gaps of Tanist.
+pub(super) fn added(setting: &Setting, contender: &Contender) -> Result<Vec<Sample>> {
+    if !contender.own() {
+        return Ok(Vec::new());
+    }
+    let mut samples = Vec::new();
+    for fault in ["crash", "planned"] {
+        let gap =
+            |extra| drill(setting, contender, fault, extra)?["median"]["gap_ms"].as_f64().context("no gap");
+        let plain = gap(&[])?;
+        for (name, extra) in [("quorum", &["--directive", "quorum-commit yes"][..]), ("tls", &["--tls"])] {
+            samples.push(Sample { row: format!("gap-added-{name}-{fault}"), value: gap(extra)? - plain });
+        }
+    }
+    Ok(samples)
+}
+
 pub(super) fn hang(setting: &Setting, contender: &Contender) -> Result<Vec<Sample>> {
     let report = drill(setting, contender, "hang", &[])?;
     Ok(vec![sample("gap-hang", &report["median"]["gap_ms"])?])

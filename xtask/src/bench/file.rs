@@ -22,7 +22,7 @@ fn load(connections: usize, pipeline: usize, keys: u64) -> Load {
 }
 
 /// Commands per second.
-pub(super) fn rate(server: &Server, load: Load, time: Duration) -> Result<f64> {
+fn rate(server: &Server, load: Load, time: Duration) -> Result<f64> {
     let mut runner = Runner::connect(server.addr, load)?;
     runner.run(time / 5)?;
     let start = Instant::now();

@@ -147,6 +147,21 @@ impl Runner {
 
     /// Sends commands with random keys for about `time`. Returns the number of replies.
     pub(crate) fn run(&mut self, time: Duration) -> Result<u64> {
+        self.run_with(time, |_| ())
+    }
+
+    /// Like [`Runner::run`], but returns how long each batch took.
+    pub(crate) fn latencies(&mut self, time: Duration) -> Result<Vec<Duration>> {
+        let (mut sent, mut latencies) = (vec![Instant::now(); self.streams.len()], Vec::new());
+        self.run_with(time, |i| {
+            let now = Instant::now();
+            latencies.push(now - std::mem::replace(&mut sent[i], now));
+        })?;
+        Ok(latencies)
+    }
+
+    /// Calls `replied` with the index of a connection after each of its batches.
+    fn run_with(&mut self, time: Duration, mut replied: impl FnMut(usize)) -> Result<u64> {
         for i in 0..self.streams.len() {
             self.send(i)?;
         }
@@ -156,6 +171,7 @@ impl Runner {
             let last = Instant::now() >= end;
             for i in 0..self.streams.len() {
                 self.receive(i)?;
+                replied(i);
                 done += self.load.pipeline as u64;
                 if !last {
                     self.send(i)?;

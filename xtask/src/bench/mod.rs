@@ -118,10 +118,11 @@ pub(crate) struct Sample {
 type Measure = fn(&Setting, &Contender) -> Result<Vec<Sample>>;
 
 /// Rows that are measured together.
-const GROUPS: [(&str, Measure); 25] = [
+const GROUPS: [(&str, Measure); 26] = [
     ("gap-crash", failover::crash),
     ("gap-tls", failover::crash_tls),
     ("gap-hang", failover::hang),
+    ("gap-added", failover::added),
     ("planned", failover::planned),
     ("reboot", failover::reboot),
     ("cpu-p100", cpu::pipeline_100),

@@ -1,64 +1,135 @@
-//! What quorum commit costs: throughput of a group of three nodes with and without it.
+//! What quorum commit costs: throughput and latency of a group of three nodes with it, next to one without.
 
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, bail};
 
-use super::file::rate;
 use super::fullsync::{attach, wait_online};
 use super::load::{self, Load, Runner};
 use super::server::Server;
-use super::{Contender, Sample, Setting};
+use super::{Contender, Sample, Setting, machine};
 
 const VALUE_BYTES: usize = 64;
+/// The groups take turns of this length, so that changes of the machine's speed affect both.
+const TURN: Duration = Duration::from_millis(100);
 /// The rows: name, command, connections, pipeline.
-const LOADS: [(&str, load::Form, usize, usize); 7] = [
-    ("quorum-set-p100", load::SET, 1, 100),
-    ("quorum-set-p16", load::SET, 1, 16),
-    ("quorum-set-p1", load::SET, 50, 1),
-    ("quorum-get-p16", load::GET, 1, 16),
-    ("quorum-clients-set-p100", load::SET, 50, 100),
-    ("quorum-clients-set-p16", load::SET, 50, 16),
-    ("quorum-clients-get-p16", load::GET, 50, 16),
+const LOADS: [(&str, &load::Form, usize, usize); 7] = [
+    ("quorum-set-p100", &load::SET, 1, 100),
+    ("quorum-set-p16", &load::SET, 1, 16),
+    ("quorum-set-p1", &load::SET, 50, 1),
+    ("quorum-get-p16", &load::GET, 1, 16),
+    ("quorum-clients-set-p100", &load::SET, 50, 100),
+    ("quorum-clients-set-p16", &load::SET, 50, 16),
+    ("quorum-clients-get-p16", &load::GET, 50, 16),
 ];
 
-/// Measures the same group first without, then with quorum commit. Only Tanist has it.
+/// Only Tanist has quorum commit.
 pub(super) fn quorum(setting: &Setting, contender: &Contender) -> Result<Vec<Sample>> {
     if !contender.own() {
         return Ok(Vec::new());
     }
-    let keys = if setting.quick { 10_000 } else { 1_000_000 };
-    let time = Duration::from_millis(if setting.quick { 300 } else { 3000 });
-    let nodes =
-        (0..3).map(|slot| Server::start(setting, contender, slot, &[])).collect::<Result<Vec<_>>>()?;
-    Runner::fill(nodes[0].addr, &load::SET, keys, VALUE_BYTES)?;
-    for replica in &nodes[1..] {
-        attach(replica, &nodes[0])?;
-        wait_online(replica)?;
-    }
-    let rates = || -> Result<Vec<f64>> {
-        let loads = LOADS.iter().map(|(_, form, connections, pipeline)| Load {
-            form,
-            connections: *connections,
-            pipeline: *pipeline,
-            keys,
-            value: VALUE_BYTES,
-        });
-        loads.map(|load| rate(&nodes[0], load, time)).collect()
+    let (keys, turns) = if setting.quick { (10_000, 2) } else { (1_000_000, 15) };
+    let (plain, quorum) = (group(setting, contender, 0, keys)?, group(setting, contender, 3, keys)?);
+    quorum[0].query("CONFIG SET quorum-commit yes")?;
+    wait_members(&quorum[0])?;
+    let compare = |form, connections, pipeline| {
+        let load = Load { form, connections, pipeline, keys, value: VALUE_BYTES };
+        Comparison::measure(&plain[0], &quorum[0], load, turns)
     };
-    let without = rates()?;
-    nodes[0].query("CONFIG SET quorum-commit yes")?;
-    wait_members(&nodes[0])?;
-    let cost = |with: f64, without: f64| (1.0 - with / without) * 100.0;
-    let costs = rates()?.into_iter().zip(&without).map(|(with, without)| cost(with, *without));
-    let rows = LOADS.iter().map(|(row, ..)| (*row).to_owned());
-    let mut samples: Vec<_> = rows.zip(costs).map(|(row, value)| Sample { row, value }).collect();
-    nodes[0].query("CONFIG SET quorum-commit-lease 1000")?;
-    let leased = rates()?;
-    if let (Some(with), Some(without)) = (leased.last(), without.last()) {
-        samples.push(Sample { row: "quorum-lease-get-p16".into(), value: cost(*with, *without) });
+    let mut samples = Vec::new();
+    let mut add = |row: &str, value| samples.push(Sample { row: row.to_owned(), value });
+    for (row, form, connections, pipeline) in LOADS {
+        let comparison = compare(form, connections, pipeline)?;
+        add(row, comparison.cost());
+        if pipeline == 1 {
+            let round_trip = comparison.without.percentile(50);
+            add("quorum-round-trip", round_trip);
+            add("quorum-added-p50", comparison.added(50) / round_trip);
+            add("quorum-added-p99", comparison.added(99) / round_trip);
+        }
     }
+    quorum[0].query("CONFIG SET quorum-commit-lease 1000")?;
+    // The members store the length of the lease before they grant the first one.
+    compare(&load::GET, 1, 16)?;
+    add("quorum-lease-get-p16", compare(&load::GET, 50, 16)?.cost());
+    add("quorum-lease-one-get-p16", compare(&load::GET, 1, 16)?.cost());
     Ok(samples)
+}
+
+/// Starts a primary with data in the slot `first`, and two replicas.
+fn group(setting: &Setting, contender: &Contender, first: u16, keys: u64) -> Result<Vec<Server>> {
+    let mut nodes = vec![Server::start_on(setting, contender, first, machine::SERVER_CORE, &[])?];
+    Runner::fill(nodes[0].addr, &load::SET, keys, VALUE_BYTES)?;
+    for slot in first + 1..first + 3 {
+        let replica = Server::start(setting, contender, slot, &[])?;
+        attach(&replica, &nodes[0])?;
+        wait_online(&replica)?;
+        nodes.push(replica);
+    }
+    Ok(nodes)
+}
+
+/// The batches of one group.
+#[derive(Default)]
+struct Batches {
+    latencies: Vec<Duration>,
+    time: Duration,
+}
+
+impl Batches {
+    fn take_turn(&mut self, primary: &Server, runner: &mut Runner) -> Result<()> {
+        let start = Instant::now();
+        self.latencies.extend(runner.latencies(TURN)?);
+        self.time += start.elapsed();
+        // Replicas that catch up must not slow down the other group.
+        let offset = || primary.info("replication", "master_repl_offset");
+        for replica in ["slave0", "slave1"] {
+            while !primary.info("replication", replica)?.contains(&format!("offset={},", offset()?)) {
+                std::thread::sleep(Duration::from_millis(1));
+            }
+        }
+        Ok(())
+    }
+
+    fn rate(&self) -> f64 {
+        self.latencies.len() as f64 / self.time.as_secs_f64()
+    }
+
+    /// In microseconds.
+    fn percentile(&self, percent: usize) -> f64 {
+        let index = self.latencies.len() * percent / 100;
+        self.latencies.clone().select_nth_unstable(index).1.as_secs_f64() * 1e6
+    }
+}
+
+/// One load without and with quorum commit.
+#[derive(Default)]
+struct Comparison {
+    without: Batches,
+    with: Batches,
+}
+
+impl Comparison {
+    fn measure(plain: &Server, quorum: &Server, load: Load, turns: u32) -> Result<Comparison> {
+        let mut comparison = Comparison::default();
+        let (mut to_plain, mut to_quorum) =
+            (Runner::connect(plain.addr, load)?, Runner::connect(quorum.addr, load)?);
+        for _ in 0..turns {
+            comparison.without.take_turn(plain, &mut to_plain)?;
+            comparison.with.take_turn(quorum, &mut to_quorum)?;
+        }
+        Ok(comparison)
+    }
+
+    /// The lost throughput in percent.
+    fn cost(&self) -> f64 {
+        (1.0 - self.with.rate() / self.without.rate()) * 100.0
+    }
+
+    /// The added latency at a percentile, in microseconds.
+    fn added(&self, percent: usize) -> f64 {
+        self.with.percentile(percent) - self.without.percentile(percent)
+    }
 }
 
 fn wait_members(primary: &Server) -> Result<()> {

@@ -23,7 +23,7 @@ enum Goal {
 }
 
 /// Rows in the order of the table: name, description with unit, target.
-const ROWS: [(&str, &str, Goal); 100] = [
+const ROWS: [(&str, &str, Goal); 108] = [
     ("gap-crash", "longest gap in writes, kill -9 of the primary, down-after 1 s (ms)", Goal::AtMost(150.0)),
     ("gap-tls", "the same, all connections with TLS (ms)", Goal::AtMost(150.0)),
     ("gap-hang", "the same, SIGSTOP, without TLS (ms)", Goal::AtMost(1150.0)),
@@ -33,6 +33,10 @@ const ROWS: [(&str, &str, Goal); 100] = [
     ("planned-coordinated-lost", "the same, acknowledged writes lost", Goal::None),
     ("reboot-lost", "primary killed and restarted empty, acknowledged writes lost", Goal::None),
     ("reboot-gap", "the same, gap (ms)", Goal::None),
+    ("gap-added-quorum-crash", "gap that quorum commit adds, kill -9 (ms)", Goal::AtMost(20.0)),
+    ("gap-added-quorum-planned", "gap that quorum commit adds, planned switchover (ms)", Goal::AtMost(20.0)),
+    ("gap-added-tls-crash", "gap that TLS adds, kill -9 (ms)", Goal::AtMost(20.0)),
+    ("gap-added-tls-planned", "gap that TLS adds, planned switchover (ms)", Goal::AtMost(20.0)),
     ("cpu-p100-ping", "server CPU, pipeline 100, PING (µs per command)", Goal::None),
     ("cpu-p100-set", "the same, SET", Goal::OfPeer(0.5)),
     ("cpu-p100-get", "the same, GET", Goal::OfPeer(0.5)),
@@ -77,16 +81,24 @@ const ROWS: [(&str, &str, Goal); 100] = [
     ("replica-replica", "the same, CPU of the replica (µs)", Goal::OfPeer(0.6)),
     (
         "quorum-set-p100",
-        "SET in a group of three, pipeline 100, throughput that quorum commit costs (%)",
+        "SET in a group of three, one client, pipeline 100, throughput that quorum commit costs (%)",
         Goal::AtMost(10.0),
     ),
     ("quorum-set-p16", "the same, pipeline 16", Goal::AtMost(10.0)),
     ("quorum-set-p1", "the same, 50 clients without a pipeline", Goal::None),
-    ("quorum-get-p16", "the same, GET, pipeline 16", Goal::AtMost(15.0)),
+    ("quorum-get-p16", "the same, one client, GET, pipeline 16", Goal::AtMost(15.0)),
     ("quorum-clients-set-p100", "the same, 50 clients, SET, pipeline 100", Goal::AtMost(10.0)),
     ("quorum-clients-set-p16", "the same, 50 clients, SET, pipeline 16", Goal::AtMost(10.0)),
     ("quorum-clients-get-p16", "the same, 50 clients, GET, pipeline 16", Goal::AtMost(15.0)),
     ("quorum-lease-get-p16", "the same with `quorum-commit-lease 1000`", Goal::AtMost(3.0)),
+    ("quorum-lease-one-get-p16", "the same with leases and one client", Goal::AtMost(3.0)),
+    (
+        "quorum-round-trip",
+        "round trip of a SET without quorum commit, 50 clients at full load (µs)",
+        Goal::None,
+    ),
+    ("quorum-added-p50", "latency that quorum commit adds, median (such round trips)", Goal::AtMost(1.0)),
+    ("quorum-added-p99", "the same, 99th percentile", Goal::AtMost(2.0)),
     ("file-cpu", "SET with an append-only file, `everysec`, pipeline 16, CPU (µs)", Goal::OfPeer(0.7)),
     ("file-slowdown", "throughput that it costs (%)", Goal::AtMost(15.0)),
     ("file-always", "SET with `appendfsync always`, 50 clients, time per write (µs)", Goal::OfPeer(0.5)),
