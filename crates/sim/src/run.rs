@@ -444,6 +444,18 @@ mod tests {
     use crate::stage::Stage;
 
     #[test]
+    fn group_that_lost_all_its_logs_waits_for_the_operator() {
+        let mut w = World::new(Stage::Quorum.plan(1), Tracing::Off);
+        w.boot().unwrap();
+        w.run_for(ms(3_000)).unwrap();
+        let servers: Vec<HostId> = w.hosts.ids().filter(|id| !id.is_client()).collect();
+        servers.into_iter().for_each(|id| w.end(id, crate::disk::StopKind::Process));
+        w.heal();
+        w.recover().unwrap();
+        assert!(w.loss_accepted);
+    }
+
+    #[test]
     fn primary_that_only_the_sentinels_reach_is_replaced() {
         let mut w = World::new(Stage::Quorum.plan(1), Tracing::Off);
         w.boot().unwrap();

@@ -567,7 +567,8 @@ pub(crate) fn sentinel_conf(plan: &Plan) -> String {
         s.failover_timeout,
         s.parallel_syncs,
         yes(s.fast_crash),
-        if s.majority { "majority" } else { "best-effort" },
+        // Quorum commit must not depend on this setting.
+        if s.majority && !s.commits { "majority" } else { "best-effort" },
     )
 }
 

@@ -127,6 +127,7 @@ impl Repl {
             ("priority", config.replica_priority.to_string()),
             ("majority", u8::from(durable.majority).to_string()),
             ("members", members),
+            ("quorum-commit", u8::from(self.expects_members(log)).to_string()),
             ("isolated", u8::from(self.is_isolated(log)).to_string()),
             ("processes", processes.join("+")),
         ]

@@ -34,6 +34,14 @@ impl Repl {
         self.wants_quorum && !self.may_found && log.lineage.members().or_else(stored).is_none()
     }
 
+    /// Whether the group uses quorum commit, also if this node has lost the log with its members.
+    pub(super) fn expects_members(&self, log: &Log) -> bool {
+        let may_have_lost = self.is_replica() && !self.is_fresh_replica();
+        let had_members = self.election.durable().lineage.members().is_some();
+        log.lineage.members().is_some()
+            || may_have_lost && (had_members || self.awaits_group(log) && !self.ever_followed)
+    }
+
     /// Whether this node is the primary of a group that uses quorum commit.
     pub(crate) fn commits_by_quorum(&self, log: &Log) -> bool {
         log.lineage.members().is_some() && !self.is_replica()

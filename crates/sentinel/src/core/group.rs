@@ -150,6 +150,11 @@ impl DataNode {
         self.info.tanist_version.is_some()
     }
 
+    /// Returns whether it is known to be a Redis or Valkey node.
+    pub(crate) fn is_redis(&self) -> bool {
+        self.info_at.is_some() && !self.is_tanist()
+    }
+
     /// Returns whether it is connected, executes our commands and is not down.
     pub(crate) fn is_reachable(&self) -> bool {
         self.cmd.is_usable() && !self.detector.down()
@@ -237,6 +242,8 @@ pub(crate) struct Group {
     pub(crate) failovers: Failovers,
     /// Whether a failed failover has left fenced nodes behind, which need another one.
     pub(crate) unfinished: bool,
+    /// Whether the nodes use quorum commit.
+    quorum_commit: bool,
     pub(crate) repoint: Option<Repoint>,
     pub(crate) hello_at: Mono,
     /// Version of the configuration file that must be durable before the switch is announced.
@@ -279,6 +286,7 @@ impl Group {
             failover: None,
             failovers: Failovers::default(),
             unfinished: false,
+            quorum_commit: false,
             repoint: None,
             hello_at: now,
             announce_after: None,
@@ -392,16 +400,23 @@ impl Group {
         self.failover.is_some() || self.repoint.is_some() || self.is_odown() || self.primary().detector.down()
     }
 
-    /// Returns whether all nodes that have responded are Tanist nodes, and there is at least one.
+    /// Returns whether a failover fences the nodes: all that have responded are Tanist nodes, and there is at least one.
+    /// With quorum commit it always does, and other nodes only follow.
     pub(crate) fn is_tanist(&self) -> bool {
-        let known: Vec<_> = self.nodes.values().filter(|n| n.info_at.is_some()).collect();
-        !known.is_empty() && known.iter().all(|n| n.is_tanist())
+        let nodes = || self.nodes.values();
+        self.quorum_commit || nodes().any(DataNode::is_tanist) && !nodes().any(DataNode::is_redis)
     }
 
     /// Whether the nodes use quorum commit.
     pub(crate) fn commits_by_quorum(&self) -> bool {
-        let reports = self.nodes.values().filter_map(|n| n.report.as_ref());
-        reports.into_iter().any(|report| report.status.members.is_some())
+        self.quorum_commit
+    }
+
+    /// Updates that after a report. It ends only under a working primary: the reports of restarted nodes may be missing.
+    pub(crate) fn update_quorum_commit(&mut self, now: Mono) {
+        let is_reported =
+            self.nodes.values().filter_map(|n| n.report.as_ref()).any(|r| r.status.quorum_commit);
+        self.quorum_commit = is_reported || self.quorum_commit && !self.primary_is_up(now);
     }
 
     /// Returns the policy in force: quorum commit relies on the majority, whatever is configured here.

@@ -316,7 +316,7 @@ impl Sentinel {
         let at = self.now.mono;
         let Some(status) = NodeStatus::parse(value) else { return };
         let role = status.role;
-        let majority = self.picks_by_majority(g);
+        let majority = self.picks_by_majority(g) || status.quorum_commit;
         let Some(n) = g.nodes.get_mut(&ix) else { return };
         let votes_now = status.voting && n.report.as_ref().is_some_and(|r| !r.status.voting);
         let stale_info = n.run_id.is_some_and(|r| r != status.run_id)
@@ -325,7 +325,13 @@ impl Sentinel {
             let policy: &[u8] = if majority { b"majority" } else { b"best-effort" };
             self.send(&mut n.cmd, &[b"TANIST", b"POLICY", g.name.as_bytes(), policy], Awaiting::Ignored);
         }
+        let was_elected = role == NodeRole::Primary && status.ex_primary > Some(Epoch::ZERO);
+        if was_elected && matches!(n.detector.evidence(), Some(Evidence::Rebooted { .. })) {
+            // A leader has chosen it again since its restart.
+            n.detector.set_evidence(None);
+        }
         n.report = Some(Report { status, at });
+        g.update_quorum_commit(at);
         if stale_info {
             self.ask_info(g, ix);
         }

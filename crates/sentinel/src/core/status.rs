@@ -58,6 +58,8 @@ pub(crate) struct NodeStatus {
     pub(crate) majority: Option<bool>,
     /// The members of the group at the end of its log, if it uses quorum commit.
     pub(crate) members: Option<Vec<NodeId>>,
+    /// Whether its group uses quorum commit, even if it has lost its log.
+    pub(crate) quorum_commit: bool,
     /// As the primary it has lost the majority of the members.
     pub(crate) is_isolated: bool,
     /// Number of its starts.
@@ -92,6 +94,9 @@ impl NodeStatus {
             priority: number("priority").and_then(|n| u32::try_from(n).ok()).unwrap_or(100),
             majority: number("majority").map(|n| n == 1),
             members: text("members").and_then(parse_members),
+            // Older versions send only the members.
+            quorum_commit: number("quorum-commit") == Some(1)
+                || text("members").is_some_and(|ids| !ids.is_empty()),
             is_isolated: number("isolated") == Some(1),
             boot: BootCount(number("boot").unwrap_or(0)),
             processes: text("processes").unwrap_or_default().split('+').filter_map(Sighting::parse).collect(),
@@ -200,6 +205,7 @@ pub(crate) mod tests {
             priority: 100,
             majority: None,
             members: None,
+            quorum_commit: false,
             is_isolated: false,
             boot: BootCount(1),
             processes: Vec::new(),

@@ -3,6 +3,7 @@
 mod election;
 mod files;
 mod follow;
+mod quorum;
 mod restart;
 mod tls;
 mod tools;
@@ -58,6 +59,7 @@ pub(crate) const ALL: &[(&str, Case)] = &[
     ("a restarted primary under their sentinels", restart::with_their_sentinels),
     ("a restarted replica follows again", |ours, theirs| election::restarted_replica(theirs, ours)),
     ("fence, promote, follow", |ours, _| election::elect(ours)),
+    ("theirs follows a group with quorum commit", quorum::with_their_replica),
     ("min-replicas-to-write", |ours, theirs| follow::min_replicas(ours, theirs)),
     ("ours continues with their append-only file", |ours, theirs| files::taken_over(theirs, ours)),
     ("theirs continues with our append-only file", files::taken_over),

@@ -38,7 +38,7 @@ impl Sentinel {
         let Some(epoch) = g.failover.as_ref().map(|f| f.epoch) else { return asked };
         let me = self.me.to_string();
         let (names, number) = (self.names_for_nodes(g), epoch.to_string());
-        for n in g.nodes.values_mut().filter(|n| n.cmd.is_up() && ours.contains(&n.ix)) {
+        for n in g.nodes.values_mut().filter(|n| n.cmd.is_up() && !n.is_redis() && ours.contains(&n.ix)) {
             let name = names[&n.ix].as_bytes();
             let args: [&[u8]; 6] = [b"TANIST", b"FENCE", name, number.as_bytes(), me.as_bytes(), b"0"];
             if self.send(&mut n.cmd, &args, Awaiting::Fence(epoch)) {

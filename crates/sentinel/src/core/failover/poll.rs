@@ -24,7 +24,7 @@ impl Sentinel {
     }
 
     fn ask_all(&mut self, g: &mut Group) {
-        let nodes: Vec<NodeIx> = g.nodes.keys().copied().collect();
+        let nodes: Vec<NodeIx> = g.nodes.values().filter(|n| !n.is_redis()).map(|n| n.ix).collect();
         for ix in nodes {
             self.ask_status(g, ix);
         }
@@ -47,7 +47,7 @@ impl Sentinel {
         let since = f.since;
         let gone = Self::primary_is_gone(g);
         let me = self.me;
-        let ours = || g.nodes.values().filter(|n| !is_foreign_member(g, n, me));
+        let ours = || g.nodes.values().filter(|n| !is_foreign_member(g, n, me) && !n.is_redis());
         let answers: Vec<(NodeIx, &NodeStatus)> =
             ours().filter_map(|n| Some((n.ix, n.report_since(since)?))).collect();
         let all = ours().filter(|n| n.may_respond()).all(|n| n.report_since(since).is_some());
@@ -88,6 +88,7 @@ fn best_responding_replica(g: &Group, answers: &[(NodeIx, &NodeStatus)]) -> Opti
         .iter()
         .filter(|(ix, s)| *ix != g.primary && s.role == NodeRole::Replica && s.link == LinkWord::Up)
         .filter(|(_, s)| s.priority != 0 && s.voting)
+        .filter(|(_, s)| s.members.as_ref().is_none_or(|members| members.contains(&s.node_id)))
         .min_by_key(|(_, s)| (s.priority, Reverse(s.key), s.run_id))
         .map(|(ix, _)| *ix)
 }

@@ -21,7 +21,8 @@ impl Sentinel {
     pub(super) fn begin_preparation(&mut self, g: &mut Group, target: Option<NodeIx>) {
         let now = self.now.mono;
         let Some(target) = self.set_target(g, target) else { return };
-        let ours = g.nodes.values().filter(|n| n.cmd.is_up() && !is_foreign_member(g, n, self.me));
+        let ours =
+            g.nodes.values().filter(|n| n.cmd.is_up() && !n.is_redis() && !is_foreign_member(g, n, self.me));
         let open: BTreeSet<NodeIx> = ours.map(|n| n.ix).collect();
         if !open.contains(&g.primary) || !open.contains(&target) {
             return self.fail(g, "-failover-abort-slave-timeout", false);

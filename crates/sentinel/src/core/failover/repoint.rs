@@ -63,8 +63,10 @@ impl Sentinel {
         };
         for ix in &replicas {
             let certain = g.can_follow_primary(*ix);
+            // Writes wait for the members, so `parallel-syncs` does not apply to them.
+            let is_needed = limit > 0 && g.commits_by_quorum() && g.nodes[ix].is_tanist();
             let Some(n) = g.nodes.get_mut(ix) else { continue };
-            if !certain || n.reconf != Reconf::None || !n.is_reachable() || busy >= limit {
+            if !certain || n.reconf != Reconf::None || !n.is_reachable() || busy >= limit && !is_needed {
                 continue;
             }
             n.reconf = Reconf::Sent(now);
