@@ -46,8 +46,11 @@ fn seeds_of_past_bugs_pass() {
     for seed in [12532, 14746, 60355] {
         assert_eq!(run(seed, Tracing::Off).failure, None, "seed {seed}");
     }
-    // 675: two wiped nodes made the sentinels name different primaries, so that no operator could help.
-    assert_eq!(run_plan(Stage::Quorum.plan(675), Tracing::Off).failure, None);
+    // 675: two wiped nodes made the sentinels name different primaries.
+    // 760: an operator's failover timed out at once if the other sentinels did not vote.
+    for seed in [675, 760] {
+        assert_eq!(run_plan(Stage::Quorum.plan(seed), Tracing::Off).failure, None, "seed {seed}");
+    }
     // 173: a primary that had just got its first replicas restarted without data, and they followed it.
     assert_eq!(run_plan(Stage::Flushes.plan(173), Tracing::Off).failure, None);
 }

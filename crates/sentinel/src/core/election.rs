@@ -87,8 +87,7 @@ impl Sentinel {
         let Some(epoch) = private_epoch(f.epoch, self.me) else { return self.out_of_epochs() };
         let electing = self.open_epoch(g, epoch, true);
         if let Some(f) = &mut g.failover {
-            f.epoch = epoch;
-            f.phase = Phase::Electing(electing);
+            f.elect_again(epoch, electing);
         }
         self.cast_own_vote(g, epoch);
     }

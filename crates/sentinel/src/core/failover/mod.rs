@@ -144,6 +144,12 @@ impl Failover {
         }
     }
 
+    /// Continues with another election, which has its own time limit.
+    pub(crate) fn elect_again(&mut self, epoch: Epoch, electing: Electing) {
+        (self.epoch, self.until) = (epoch, electing.until);
+        self.phase = Phase::Electing(electing);
+    }
+
     /// Returns the epoch of the running election.
     pub(crate) fn asks_votes(&self) -> Option<Epoch> {
         match &self.phase {
