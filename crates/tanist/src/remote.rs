@@ -77,7 +77,12 @@ pub struct Group {
 pub(crate) fn resolve(address: &str) -> Result<SocketAddr> {
     let found =
         address.to_socket_addrs().with_context(|| format!("'{address}' is no address HOST:PORT"))?.next();
-    found.with_context(|| format!("there is no host '{address}'"))
+    let found = found.with_context(|| format!("there is no host '{address}'"))?;
+    tanist_runtime::tls::note_host_name(
+        found.ip(),
+        address.rsplit_once(':').map_or(address, |(host, _)| host),
+    );
+    Ok(found)
 }
 
 /// Connects to a member and authenticates.

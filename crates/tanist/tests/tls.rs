@@ -141,3 +141,37 @@ fn drills_do_not_use_the_certificates_of_earlier_ones() {
         assert!(output.status.success(), "{}", shown(&output));
     }
 }
+
+#[test]
+fn certificate_for_a_host_name_is_accepted_under_that_name() {
+    let dir =
+        ClusterDir(Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("tls-name-{}", std::process::id())));
+    std::fs::create_dir_all(&dir.0).unwrap();
+    let own = rcgen::generate_simple_self_signed(["localhost".to_owned()]).unwrap();
+    let file = dir.0.join("both.pem").display().to_string();
+    std::fs::write(&file, own.cert.pem() + &own.signing_key.serialize_pem()).unwrap();
+    let port = ports::free_block(1).unwrap();
+    let mut server = Command::new(env!("CARGO_BIN_EXE_tanist"));
+    server.current_dir(&dir.0).args([
+        "server",
+        "--port",
+        "0",
+        "--tls-port",
+        &port.to_string(),
+        "--logfile",
+        "log",
+    ]);
+    server.args(["--tls-cert-file", &file, "--tls-key-file", &file, "--tls-auth-clients", "no"]);
+    let mut server = server.spawn().unwrap();
+    while TcpStream::connect(("127.0.0.1", port)).is_err() && server.try_wait().unwrap().is_none() {
+        std::thread::sleep(Duration::from_millis(10));
+    }
+    let status = |host| {
+        shown(&tanist(&["status", "--sentinel", &format!("{host}:{port}"), "--tls", "--cacert", &file]))
+    };
+    let [by_name, by_address] = ["localhost", "127.0.0.1"].map(status);
+    server.kill().unwrap();
+    server.wait().unwrap();
+    assert!(by_address.contains("(subjectAltName), not for 127.0.0.1"), "{by_address}");
+    assert!(!by_name.contains("certificate"), "{by_name}");
+}

@@ -7,6 +7,7 @@
 mod ciphers;
 mod current;
 mod files;
+mod names;
 mod sessions;
 mod verify;
 
@@ -22,6 +23,7 @@ use tanist_config::choice::{TlsAuthClients, TlsAuthUser};
 
 pub use current::{Current, Watch, load};
 pub use files::{Certificate, Validity};
+pub use names::note_host_name;
 pub use verify::{explain, explained};
 
 /// A `tls-*` directive cannot be applied.

@@ -59,8 +59,13 @@ impl ServerCertVerifier for Servers {
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
         use CertificateError::{NotValidForName, NotValidForNameContext};
-        let result =
-            self.inner.verify_server_cert(end_entity, intermediates, server_name, ocsp_response, now);
+        let verify = |name: &ServerName<'_>| {
+            self.inner.verify_server_cert(end_entity, intermediates, name, ocsp_response, now)
+        };
+        let mut result = verify(server_name);
+        for name in super::names::of(server_name) {
+            result = result.or_else(|_| verify(&name));
+        }
         match result {
             // The name is checked last, so everything else is right.
             Err(Error::InvalidCertificate(NotValidForName | NotValidForNameContext { .. }))

@@ -453,11 +453,13 @@ pub fn addr(reply: &crate::client::Value) -> Option<SocketAddr> {
 /// Parses an address that a member reports. Groups can be configured to report host names.
 pub(crate) fn parse_addr(host: &str, port: &str) -> Option<SocketAddr> {
     let port = port.parse().ok()?;
-    match host.parse::<IpAddr>() {
-        Ok(ip) => Some(SocketAddr::new(ip, port)),
-        Err(_) if host == "localhost" => Some(SocketAddr::new([127, 0, 0, 1].into(), port)),
-        Err(_) => (host, port).to_socket_addrs().ok()?.next(),
-    }
+    let address = match host.parse::<IpAddr>() {
+        Ok(ip) => return Some(SocketAddr::new(ip, port)),
+        Err(_) if host == "localhost" => SocketAddr::new([127, 0, 0, 1].into(), port),
+        Err(_) => (host, port).to_socket_addrs().ok()?.next()?,
+    };
+    tanist_runtime::tls::note_host_name(address.ip(), host);
+    Some(address)
 }
 
 #[cfg(test)]

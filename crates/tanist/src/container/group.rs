@@ -22,6 +22,7 @@ impl Endpoint {
     pub(crate) fn login(&self, password: Option<&str>) -> Result<Client> {
         let mut failure = None;
         for address in (self.host.as_str(), self.port).to_socket_addrs()? {
+            tanist_runtime::tls::note_host_name(address.ip(), &self.host);
             match Client::login(address, REPLY_TIMEOUT, password) {
                 Ok(client) => return Ok(client),
                 Err(error) => failure = Some(error),
