@@ -5,7 +5,7 @@
 //! file.
 
 use crate::election::{Address, ElectionState, PersistentState};
-use crate::members::MAX_MEMBERS;
+use crate::members::{MAX_MEMBERS, Members};
 use crate::state_file::{encode_address, parse_address};
 use std::fmt;
 use tanist_resp::encode_command;
@@ -75,7 +75,9 @@ impl PersistentState {
     /// Handles that this state was read from a copy of the file. A copy of a running member may lack what that has promised
     /// and acknowledged since, so it becomes a new node. Returns whether it did.
     pub fn note_copied(&mut self, rng: &mut Rng) -> bool {
-        let is_new = !self.closed && self.lineage.members().is_some_and(|members| members.majority() > 1);
+        // The stored list may be from before this node was added.
+        let has_others = |members: &Members| members.nodes().iter().any(|member| member.id != self.node);
+        let is_new = !self.closed && self.lineage.members().is_some_and(has_others);
         if is_new {
             self.node = NodeId::random(rng);
         }

@@ -51,6 +51,11 @@ fn seeds_of_past_bugs_pass() {
     for seed in [675, 760] {
         assert_eq!(run_plan(Stage::Quorum.plan(seed), Tracing::Off).failure, None, "seed {seed}");
     }
+    // 12903, 57103: the primary of two nodes crashed while it replaced the other one, and resumed without all its data.
+    // 42975: a state file that was written during a start had an early list of members, so its copy kept the id.
+    for seed in [12903, 57103, 42975] {
+        assert_eq!(run_plan(Stage::QuorumShort.plan(seed), Tracing::Off).failure, None, "seed {seed}");
+    }
     // 173: a primary that had just got its first replicas restarted without data, and they followed it.
     assert_eq!(run_plan(Stage::Flushes.plan(173), Tracing::Off).failure, None);
 }

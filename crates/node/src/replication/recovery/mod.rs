@@ -92,7 +92,11 @@ impl Repl {
         // A member may lack what the others have acknowledged, and so may the one that it would copy: only an election
         // decides.
         let members = log.lineage.members().or(self.election.durable().lineage.members());
-        let resumes = members.map_or(!self.awaits_group(log), |members| members.majority() == 1);
+        // A group with replicas has a single member only while it grows or replaces one, so that is no single server.
+        let may_decide =
+            self.election.durable().peers.replicas().is_empty() || self.election.voting(log.key());
+        let resumes =
+            members.map_or(!self.awaits_group(log), |members| members.majority() == 1 && may_decide);
         let search = self.search.as_mut()?;
         let observed = Observed { assigning, hellos: &hellos };
         let verdict = search.recovery.verdict(own, observed, now.mono);
