@@ -68,6 +68,13 @@ impl Commits {
         if let Some(pos) = s.committed
             && let Some(segment) = s.lineage.segment_before(pos)
         {
+            // The log of a primary in between would win against it. Few schedules have one that lacks the entry.
+            if segment.epoch < key.epoch {
+                return Err(format!(
+                    "W22: {id} commits {pos} of epoch {} without its own marker",
+                    segment.epoch
+                ));
+            }
             self.last = self.last.max(Some((LogEnd { epoch: segment.epoch, pos }, segment.id)));
         }
         Ok(())
