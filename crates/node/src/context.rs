@@ -341,9 +341,9 @@ impl Ctx<'_> {
         if self.db().expires_len() == 0 {
             return;
         }
-        // While writes are paused, a read must not change the log.
+        // While writes are paused, a read must not change the log, unless its reply depends on that.
         let writes = self.command.flags.has(Flags::WRITE);
-        let paused = self.node.is_paused_for_expiry() && !writes;
+        let paused = self.node.is_paused_for_expiry() && !writes && !self.removes_hidden();
         // In import mode only a write removes the expired key that it replaces.
         let own_write = writes && !self.session.is_primary();
         let may = self.may_expire() || own_write && (self.node.is_replica() || self.is_importing());
@@ -433,7 +433,8 @@ impl Ctx<'_> {
         }
     }
 
-    fn mark_own_watch(&mut self, db: DbIndex, key: &[u8]) {
+    /// Fails the transaction of the running session if it watches `key`.
+    pub(crate) fn mark_own_watch(&mut self, db: DbIndex, key: &[u8]) {
         if self.session.watched.iter().any(|w| w.db == db && *w.key == *key) {
             self.node.clients.watchers.fail_watch(self.session);
         }

@@ -19,6 +19,7 @@ pub(crate) fn usage(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
         i += 2;
     }
     let key = args.at(2);
+    ctx.remove_hidden_key(ctx.db_index(), key);
     let hash = ctx.node.data.hash(key);
     let now = ctx.expiry_now();
     let found = ctx.db().find_live(key, hash, now).map(|e| e.memory_usage());

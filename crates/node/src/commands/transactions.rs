@@ -34,6 +34,10 @@ pub(crate) fn exec(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
         return Err(Error::EXEC_WITHOUT_MULTI);
     };
     let changed = ctx.session.watched_key_changed || has_expired_watch(ctx);
+    if changed && ctx.removes_hidden() {
+        let watched: Vec<_> = ctx.session.watched.iter().map(|w| (w.db, w.key.clone())).collect();
+        watched.iter().for_each(|(db, key)| ctx.remove_hidden_key(*db, key));
+    }
     unwatch_all(ctx);
     if multi.aborted {
         return Err(Error::EXEC_ABORT);

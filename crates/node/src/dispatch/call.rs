@@ -46,6 +46,9 @@ impl Node {
         let stalled_before = self.stats.stalled;
         let is_resumed = session.waiting == Some(Waiting::Suspended);
         let mut ctx = Ctx { first_hash, in_transaction, ..run.ctx(self, session, command) };
+        if command.group == Group::Hash && ctx.removes_hidden() {
+            ctx.remove_hidden_fields_of_command(args);
+        }
         let outcome = handler(&mut ctx, args);
         ctx.publish_new_keys();
         self.follow_up(run.outs);

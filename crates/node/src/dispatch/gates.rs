@@ -277,6 +277,11 @@ impl Node {
         if (self.shutdown.running.is_some() || frozen) && traits.logs() {
             return true;
         }
+        // With quorum commit a read needs entries too: for its confirmation, and to remove expired data.
+        let reads_need_log = !self.is_replica() && self.repl.needs_confirmation(&self.log);
+        if reads_need_log && self.is_log_frozen() && traits.uses_data() {
+            return true;
+        }
         if self.log.holds_writes() && traits.may_write() {
             return true;
         }

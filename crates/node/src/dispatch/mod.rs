@@ -3,7 +3,8 @@
 //! A batch is processed in windows ([`window`]). Each command is looked up ([`lookup`]) and checked
 //! ([`gates`]) by what it may do ([`call_traits`]); then it runs ([`call`]) or is queued in a transaction
 //! ([`queue`]). Commands from replicas are handled separately ([`replica`]). Between commands, expired keys are
-//! removed and keys are evicted ([`memory`]), and blocked clients are served ([`blocked`]).
+//! removed and keys are evicted ([`memory`]), and blocked clients are served ([`blocked`]). With quorum commit, commands
+//! remove the expired data that they omit ([`hidden`]).
 //!
 //! Work on files that affects several components is directed here too: [`saves`], [`loads`] and [`check`] for snapshots,
 //! [`log_file`] for the append-only file, [`shutdown`] for the end of the process. [`apply`] runs the commands of a
@@ -15,6 +16,7 @@ mod call;
 mod call_traits;
 mod check;
 mod gates;
+mod hidden;
 mod loads;
 mod log_file;
 mod lookup;

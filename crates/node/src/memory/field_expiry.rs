@@ -95,14 +95,17 @@ impl FieldCycle {
             }
         }
         if !self.expired.is_empty() {
-            remover.remove_expired_fields(hash.db, &hash.key, &self.expired);
+            remover.expire_fields(hash.db, &hash.key, &self.expired);
+            remover.log.commit_effects();
         }
         (examined, self.expired.len())
     }
 }
 
 impl Remover<'_> {
-    fn remove_expired_fields(&mut self, db: DbIndex, key: &[u8], expired: &[Vec<u8>]) {
+    /// Removes expired fields; the removal is added to the effects of the running command. Returns whether the hash was
+    /// removed with its last field.
+    pub(crate) fn expire_fields(&mut self, db: DbIndex, key: &[u8], expired: &[Vec<u8>]) -> bool {
         let key_hash = self.data.hash(key);
         let edit = self.data.db_mut(db).edit(
             key,
@@ -113,7 +116,7 @@ impl Remover<'_> {
                 expired.iter().for_each(|field| _ = hash.remove(field, IGNORE_EXPIRY));
             },
         );
-        let Edit::Done(edited) = edit else { return };
+        let Edit::Done(edited) = edit else { return false };
         self.stats.expired_fields += expired.len() as u64;
         self.clients.invalidate(key, ChangedBy::NoClient, self.outs);
         self.clients.mark_watchers(db, key);
@@ -124,6 +127,6 @@ impl Remover<'_> {
         let mut words: Vec<&[u8]> = vec![b"HDEL", key];
         words.extend(expired.iter().map(Vec::as_slice));
         self.log.add_effect(self.repl, db, &words);
-        self.log.commit_effects();
+        edited.emptied
     }
 }

@@ -41,14 +41,21 @@ pub(crate) fn type_of(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 
 /// `KEYS pattern`
 pub(crate) fn keys(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
-    let now = ctx.expiry_now();
+    let (now, removes_hidden) = (ctx.expiry_now(), ctx.removes_hidden());
     let filter = KeyFilter { pattern: Some(args.at(1)), kind: None };
     let mut reply = Reply::new(ctx.out, ctx.session.proto);
     let mark = reply.deferred();
     let mut count = 0;
     let db = ctx.node.data.db(ctx.session.db);
-    db.scan(Cursor(0), usize::MAX, &mut |entry| count += usize::from(filter.reply(entry, now, &mut reply)));
+    let mut hidden: Vec<Box<[u8]>> = Vec::new();
+    db.scan(Cursor(0), usize::MAX, &mut |entry| {
+        count += usize::from(filter.reply(entry, now, &mut reply));
+        if removes_hidden && entry.expiry().is_some_and(|at| at <= now) {
+            hidden.push(entry.key().into());
+        }
+    });
     reply.finish_array(mark, count);
+    hidden.iter().for_each(|key| ctx.remove_hidden_key(ctx.db_index(), key));
     Ok(())
 }
 

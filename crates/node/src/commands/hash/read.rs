@@ -95,13 +95,14 @@ pub(crate) fn hrandfield(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     }
     let (hash, now) = (ctx.hash(args, 1), ctx.expiry_now());
     let mut rng = Rng::from_seed(ctx.node.rng.next_u64());
-    ctx.view(args.at(1), hash, |hash: Option<&Hash>, reply| {
+    let lacks_fields = ctx.view(args.at(1), hash, |hash: Option<&Hash>, reply| {
         let Some(picks) = picks else {
-            match hash.and_then(|hash| hash.random(now, &mut rng)) {
+            let picked = hash.and_then(|hash| hash.random(now, &mut rng));
+            match picked {
                 Some(pair) => reply_text(reply, pair.field),
                 None => reply.null(),
             }
-            return;
+            return picked.is_none();
         };
         let nested = values && reply.proto() == Proto::Resp3;
         let (mark, mut count) = (reply.deferred(), 0);
@@ -130,17 +131,28 @@ pub(crate) fn hrandfield(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
             }
         }
         reply.finish_array(mark, if values && !nested { 2 * count } else { count });
-    })
+        match picks {
+            Picks::Distinct(max) => count < max,
+            Picks::Repeating(_) => count == 0,
+        }
+    })?;
+    if lacks_fields {
+        ctx.remove_all_hidden_fields(args.at(1));
+    }
+    Ok(())
 }
 
 /// `HSCAN key cursor [MATCH pattern] [COUNT count] [NOVALUES]`
 pub(crate) fn hscan(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
-    let now = ctx.expiry_now();
+    let (now, removes_hidden) = (ctx.expiry_now(), ctx.removes_hidden());
+    let mut hidden = Vec::new();
     reply_scan(ctx, args, true, |hash: &Hash, scan, reply| {
         let (mut replies, mut digits) = (0, itoa::Buffer::new());
         let next = hash.scan(scan.cursor.0, scan.count, &mut |pair| {
             let field = pair.field.as_bytes(&mut digits);
-            if pair.is_live(now) && scan.matches(field) {
+            if !pair.is_live(now) {
+                hidden.extend(removes_hidden.then(|| field.to_vec()));
+            } else if scan.matches(field) {
                 reply.bulk(field);
                 replies += 1;
                 if !scan.no_values {
@@ -150,5 +162,7 @@ pub(crate) fn hscan(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
             }
         });
         (replies, next)
-    })
+    })?;
+    ctx.remove_hidden_fields(args.at(1), hidden.iter().map(Vec::as_slice));
+    Ok(())
 }

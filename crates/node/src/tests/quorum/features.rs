@@ -1,58 +1,10 @@
-//! Quorum commit with transactions, scripts, blocking commands, expiry, eviction and messages.
+//! Quorum commit with transactions, scripts, blocking commands, eviction and messages.
 //!
 //! Most groups here have leases: then a reply that waits does so for an entry, not for a confirmation of the primary.
 
-use super::{Cluster, freeze, group, leader, leased_group};
-use crate::tests::{decode, show};
-use crate::{Input, SessionId};
-
-const NOTHING: [&str; 0] = [];
-
-/// A connection to the primary.
-#[derive(Clone, Copy)]
-struct Client(SessionId);
-
-impl Client {
-    /// Connects, and sends commands whose replies do not matter.
-    fn new(c: &mut Cluster, lines: &[&str]) -> Client {
-        let client = Client(c.members[0].world.connect());
-        lines.iter().for_each(|line| drop(client.send(c, line)));
-        client
-    }
-
-    /// Returns all that has arrived after the command.
-    fn send(self, c: &mut Cluster, line: &str) -> Vec<String> {
-        let (replies, _) = c.members[0].world.raw(self.0, format!("{line}\r\n").as_bytes());
-        decode(&replies).iter().map(show).chain(self.received(c)).collect()
-    }
-
-    fn received(self, c: &mut Cluster) -> Vec<String> {
-        c.run_until_idle();
-        decode(&c.members[0].replies.remove(&self.0).unwrap_or_default()).iter().map(show).collect()
-    }
-
-    /// Checks that nothing has arrived, and returns what arrives once there is a majority.
-    #[track_caller]
-    fn received_after_commit(self, c: &mut Cluster) -> Vec<String> {
-        assert_eq!(self.received(c), NOTHING);
-        freeze(c, &[1], false);
-        let received = self.received(c);
-        stall(c);
-        received
-    }
-
-    /// Sends a command whose reply must wait for the majority.
-    #[track_caller]
-    fn send_held(self, c: &mut Cluster, line: &str) -> String {
-        assert_eq!(self.send(c, line), NOTHING, "{line}");
-        self.received_after_commit(c).join(" ")
-    }
-}
-
-/// Stops the replicas.
-fn stall(c: &mut Cluster) {
-    freeze(c, &[1, 2], true);
-}
+use super::client::{Client, stall};
+use super::{freeze, group, leader, leased_group};
+use crate::Input;
 
 #[test]
 fn transaction_and_script_are_committed_as_a_whole() {
@@ -137,16 +89,6 @@ fn timeout_of_a_blocked_client_needs_a_confirmation() {
     let client = Client::new(&mut c, &["BLPOP jobs 0.01"]);
     c.advance_ms(20);
     assert_eq!(client.received_after_commit(&mut c).len(), 1);
-}
-
-#[test]
-fn expired_key_is_missing_when_its_removal_is_committed() {
-    let mut c = leased_group();
-    let client = Client::new(&mut c, &["SET x 1 PX 5"]);
-    stall(&mut c);
-    c.members[0].world.now.wall_us += 10_000;
-    assert_eq!(client.send_held(&mut c, "EXISTS x"), ":0");
-    assert_eq!(c.members[1].world.node.string(b"x"), None);
 }
 
 #[test]

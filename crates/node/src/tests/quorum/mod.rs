@@ -1,5 +1,7 @@
 //! Quorum commit: a majority of the members has a write before the client gets the reply.
 
+mod client;
+mod expiry;
 mod features;
 mod identity;
 

@@ -41,6 +41,9 @@ impl<'b> Pattern<'b> {
             Pattern::Key { before, after, field } => (before, after, field),
         };
         let key = [before, element, after].concat();
+        if let Some(field) = field {
+            ctx.remove_hidden_fields(&key, std::iter::once(field));
+        }
         let hash = ctx.node.data.hash(&key);
         let (now, mut digits) = (ctx.expiry_now(), itoa::Buffer::new());
         ctx.read(&key, hash, |found, _| match (found?.value(), field) {
