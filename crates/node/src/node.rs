@@ -323,7 +323,7 @@ impl Node {
     /// Whether the log is frozen, `PING` included: in a switchover both logs must end at the same position,
     /// and in a shutdown no replica may get ahead of the final save, or it needs a full resync.
     pub(crate) fn is_log_frozen(&self) -> bool {
-        self.repl.holds_writes() || self.shutdown.running.is_some()
+        self.repl.holds_writes() || self.shutdown.holds_writes()
     }
 
     pub(crate) fn is_paused_for_expiry(&self) -> bool {

@@ -1,4 +1,5 @@
-//! Clean shutdown: writes stop, replicas catch up, the data is saved if requested, and the process exits.
+//! Clean shutdown: writes stop, replicas catch up, the data is saved if requested, and the process exits. With
+//! quorum commit, a primary first waits for a switchover.
 //!
 //! [`Awaits`] has the current step; `SHUTDOWN ABORT` cancels any of them.
 
@@ -10,12 +11,15 @@ use std::time::Duration;
 use tanist_config::ServerConfig;
 use tanist_types::Mono;
 
+/// Maximum time that a shutdown waits for a switchover. The sentinels may be too few, or too old to begin one.
+const SWITCHOVER_TIMEOUT: Duration = Duration::from_secs(3);
+
 /// Options of a shutdown.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct ShutdownRequest {
     /// Whether to save; `None` saves if save points are configured.
     pub save: Option<bool>,
-    /// Do not wait for replicas.
+    /// Do not wait for a switchover or for replicas.
     pub now: bool,
     /// Exit even if saving fails.
     pub force: bool,
@@ -36,13 +40,17 @@ pub(crate) struct Shutdown {
     /// Sessions blocked in `SHUTDOWN`. They only get a reply if the shutdown is cancelled.
     clients: Vec<SessionId>,
     awaits: Awaits,
+    /// The end of `shutdown-timeout`: other processes are not awaited after it.
+    until: Mono,
 }
 
 /// What the shutdown is waiting for.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Awaits {
-    /// Replicas to acknowledge the end of the log, until the deadline.
-    Replicas { until: Mono },
+    /// The sentinels to promote another member. Writes continue.
+    Switchover { until: Mono },
+    /// Replicas to acknowledge the end of the log.
+    Replicas,
     /// The append-only file to be durable.
     File,
     /// Another snapshot or a script to end, so that the final save can begin.
@@ -57,7 +65,8 @@ impl Shutdown {
     /// Next deadline of the shutdown.
     pub(crate) fn deadline(&self) -> Mono {
         match self.awaits {
-            Awaits::Replicas { until } => until,
+            Awaits::Switchover { until } => until.min(self.until),
+            Awaits::Replicas => self.until,
             Awaits::File | Awaits::SaveSlot | Awaits::Save | Awaits::Record => Mono::NEVER,
         }
     }
@@ -65,15 +74,24 @@ impl Shutdown {
     /// Time left for replicas to catch up.
     pub(crate) fn time_left(&self, now: Mono) -> Duration {
         match self.awaits {
-            Awaits::Replicas { until } => until.since(now),
+            Awaits::Switchover { .. } | Awaits::Replicas => self.until.since(now),
             Awaits::File | Awaits::SaveSlot | Awaits::Save | Awaits::Record => Duration::ZERO,
         }
     }
 
+    /// Returns whether the wait for a switchover ends now: none can follow, or the deadline has passed.
+    pub(crate) fn end_wait_for_switchover(&mut self, now: Mono, can_follow: bool) -> bool {
+        let ends =
+            matches!(self.awaits, Awaits::Switchover { .. }) && (!can_follow || self.deadline() <= now);
+        if ends {
+            self.awaits = Awaits::Replicas;
+        }
+        ends
+    }
+
     /// Returns whether the wait for replicas ends now: they have everything, or the deadline has passed.
     pub(crate) fn end_wait_for_replicas(&mut self, now: Mono, have_all: impl FnOnce() -> bool) -> bool {
-        let Awaits::Replicas { until } = self.awaits else { return false };
-        let ends = have_all() || until <= now;
+        let ends = self.awaits == Awaits::Replicas && (have_all() || self.until <= now);
         if ends {
             self.awaits = Awaits::File;
         }
@@ -127,17 +145,32 @@ impl Shutdowns {
         self.running.is_some() || self.pending_signal.is_some()
     }
 
-    /// Begins a shutdown, requested by a session or a signal. Writes stop.
+    /// Whether a shutdown waits for the sentinels to promote another member.
+    pub(crate) fn awaits_switchover(&self) -> bool {
+        self.running.as_ref().is_some_and(|ending| matches!(ending.awaits, Awaits::Switchover { .. }))
+    }
+
+    /// Whether a shutdown has stopped writes.
+    pub(crate) fn holds_writes(&self) -> bool {
+        self.running.is_some() && !self.awaits_switchover()
+    }
+
+    /// Whether a session is blocked in `SHUTDOWN`.
+    pub(crate) fn blocks(&self, session: SessionId) -> bool {
+        self.running.as_ref().is_some_and(|ending| ending.clients.contains(&session))
+    }
+
+    /// Begins a shutdown, requested by a session or a signal. `switchover_from`: the time, if it begins with a switchover.
     pub(crate) fn begin(
         &mut self,
         request: ShutdownRequest,
         by: Option<SessionId>,
         until: Mono,
-        outs: &mut Outputs,
+        switchover_from: Option<Mono>,
     ) {
-        let clients = by.into_iter().collect();
-        self.running = Some(Shutdown { request, clients, awaits: Awaits::Replicas { until } });
-        outs.refresh_gates();
+        let awaits = switchover_from
+            .map_or(Awaits::Replicas, |now| Awaits::Switchover { until: now + SWITCHOVER_TIMEOUT });
+        self.running = Some(Shutdown { request, clients: by.into_iter().collect(), awaits, until });
     }
 
     /// Adds a request to the shutdown in progress, if there is one. Repeated requests never extend the deadline; `NOW`,
@@ -147,12 +180,10 @@ impl Shutdowns {
         ending.clients.extend(by);
         ending.request.save = request.save.or(ending.request.save);
         ending.request.force |= request.force;
-        match &mut ending.awaits {
-            Awaits::Replicas { until } if request.now => *until = now,
-            Awaits::Save => return request.save == Some(false),
-            _ => {}
+        if request.now {
+            ending.until = now;
         }
-        false
+        ending.awaits == Awaits::Save && request.save == Some(false)
     }
 
     /// Handles the end of the final save. `is_recorded`: the state file is up to date.

@@ -217,6 +217,12 @@ impl World {
                 self.elect(Reach::Some);
                 None
             }
+            FaultKind::Shutdown => {
+                let node =
+                    self.primary().filter(|_| self.fault_rng.chance(1, 2)).unwrap_or_else(|| self.any_node());
+                self.order(node, &[b"SHUTDOWN"]);
+                None
+            }
             FaultKind::Save => {
                 let node = self.any_node();
                 self.order(node, &[b"BGSAVE"]);

@@ -135,6 +135,8 @@ pub enum FaultKind {
     Rollback,
     /// The operator changes `appendfsync` of a data node.
     ChangeFsync,
+    /// A data node is shut down and restarted.
+    Shutdown,
 }
 
 impl FaultKind {
@@ -316,12 +318,14 @@ impl Plan {
         self.settings.commits || self.nodes == 1 && self.settings.fsync == "always"
     }
 
-    /// Whether the group must recover without an operator: its members sync every entry, and lose no files.
+    /// Whether the group must recover without an operator: its members sync every entry and lose no files, or are only
+    /// shut down.
     pub(crate) fn keeps_votes(&self) -> bool {
         use FaultKind::{ChangeFsync, LoseLog, Rollback, Wipe};
         let loses_entries =
             self.faults.kinds.iter().any(|kind| matches!(kind, Wipe | LoseLog | Rollback | ChangeFsync));
-        self.settings.commits && self.settings.fsync == "always" && !loses_entries
+        let stops_cleanly = self.faults.kinds == [FaultKind::Shutdown];
+        self.settings.commits && (stops_cleanly || self.settings.fsync == "always" && !loses_entries)
     }
 
     /// Turns on append-only files, in some plans with faulty disks.

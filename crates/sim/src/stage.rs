@@ -46,6 +46,8 @@ pub enum Stage {
     Quorum,
     /// The same, in many short schedules with few operations each, and elections without sentinels.
     QuorumShort,
+    /// Members of a group with quorum commit are shut down, also during the switchover for another one.
+    Shutdowns,
 }
 
 impl Stage {
@@ -85,6 +87,7 @@ impl Stage {
             Stage::Distances => vec![Switchover],
             Stage::Stragglers => vec![Kill, Kill, Pause, Pair, Force],
             Stage::Returns => vec![Kill, Kill, Save, Pair],
+            Stage::Shutdowns => vec![FaultKind::Shutdown],
             Stage::Relapses => vec![Relapse],
             Stage::Impostors => vec![Kill, Pause, Force, Impostor],
             Stage::Restarts => vec![Restart, Restart, Save],
@@ -153,6 +156,17 @@ impl Stage {
                 }
                 if seed.is_multiple_of(5) {
                     plan.faults.kinds.extend([FaultKind::Wipe, FaultKind::Power]);
+                }
+            }
+            Stage::Shutdowns => {
+                (plan.settings.commits, plan.work.confirming, plan.work.reads_all) = (true, false, true);
+                plan.nodes = [3, 3, 2, 3, 5][seed as usize % 5];
+                (plan.faults.every, plan.faults.at_once) = (ms([100, 500, 1_000][seed as usize % 3]), 5);
+                plan.settings.lease = [0, 400][seed as usize / 2 % 2];
+                (plan.settings.save, plan.settings.fsync) =
+                    [("3600 1", ""), ("", "everysec")][seed as usize % 2];
+                if seed.is_multiple_of(7) {
+                    plan.faults.kinds.extend([Kill, Pause, Pair]);
                 }
             }
             Stage::QuorumShort => shorten(&mut plan),

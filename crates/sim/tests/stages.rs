@@ -23,6 +23,7 @@ fn seeds_pass_on_every_stage() {
         Stage::AppendOnly,
         Stage::Quorum,
         Stage::QuorumShort,
+        Stage::Shutdowns,
     ] {
         let batch =
             Batch { stage: Some(stage), start: 1, seeds: 4, threads: 2, twice_every: 4, max_failures: 1 };

@@ -178,6 +178,20 @@ fn status_and_failover_need_only_a_sentinel() {
     }
 }
 
+#[test]
+fn primary_with_quorum_commit_has_a_successor_before_it_ends() {
+    let dir = ClusterDir::new("handover");
+    let port = ports::free_block(6).unwrap();
+    let (node, sentinel) = (port.to_string(), (port + 3).to_string());
+    let ports = ["--port", &node, "--sentinel-port", &sentinel];
+    // Without the old primary, the other node is no majority and could not be elected.
+    let group = ["up", "--detach", "--quorum-commit", "--nodes", "2", "--dir", dir.arg()];
+    let up = tanist(&[&group[..], &ports].concat());
+    assert!(up.status.success(), "{}", text(&up));
+    assert!(connect_to_primary(&dir).call(&["SHUTDOWN", "NOSAVE"]).is_err());
+    wait_until("the successor", || dir.status()["nodes"][1]["role"] == "primary");
+}
+
 /// After a restart of all nodes, `pick-policy majority` finds no node that surely has all writes.
 #[test]
 fn up_without_a_primary_suggests_accept_loss() {
@@ -744,9 +758,9 @@ fn stopped_drill_undoes_the_fault_and_deletes_its_keys() {
     }
 }
 
-/// Copies a directory recursively.
+/// Copies a directory recursively. That fails if a running member renames a temporary file, and is repeated then.
 fn copy(from: &Path, to: &Path) {
-    assert!(Command::new("cp").arg("-r").args([from, to]).status().unwrap().success());
+    wait_until("a copy", || Command::new("cp").arg("-rT").args([from, to]).status().unwrap().success());
 }
 
 /// Connects to the primary, which may be any node after a restart.

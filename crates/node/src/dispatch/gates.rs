@@ -91,7 +91,7 @@ impl Node {
     ) -> Gate {
         // Usually the node is not gated, and the command's own flags are enough.
         let limited = self.config.maxmemory > 0;
-        if self.gated && self.only_quorum_gates && !limited && self.is_plain_call(session, command) {
+        if self.only_quorum_gates && !limited && self.is_plain_call(session, command) {
             self.observe(session, command, CallTraits::of(command), args);
             return Gate::Pass;
         }
@@ -274,7 +274,7 @@ impl Node {
         // During a shutdown or switchover no writes are accepted, so that replicas can catch up. Messages
         // published by sentinels are not writes.
         let frozen = self.repl.holds_writes() && (!session.is_sentinel() || traits.writes());
-        if (self.shutdown.running.is_some() || frozen) && traits.logs() {
+        if (self.shutdown.holds_writes() || frozen) && traits.logs() {
             return true;
         }
         // With quorum commit a read needs entries too: for its confirmation, and to remove expired data.
@@ -339,7 +339,7 @@ impl Node {
             || self.is_loading()
             || self.log.file.failure().is_some()
             || self.log.holds_writes()
-            || self.shutdown.running.is_some()
+            || self.shutdown.holds_writes()
             || self.repl.holds_writes()
             || self.migration.running.is_some()
             || self.saving.reloading.is_some()

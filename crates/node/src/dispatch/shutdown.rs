@@ -1,4 +1,4 @@
-//! Directs a clean shutdown: replicas, the append-only file, the final save.
+//! Directs a clean shutdown: the switchover, replicas, the append-only file, the final save.
 
 use crate::clients::session::SessionId;
 use crate::node::Node;
@@ -22,22 +22,39 @@ impl Node {
             if self.shutdown.join(request, by, now.mono) {
                 return exit(outs);
             }
-            return self.shutdown_step(now, outs);
+            self.shutdown_step(now, outs);
+            return self.follow_up(outs);
         }
         self.end_failover("this node is shutting down", now, outs);
         let timeout = if request.now { 0 } else { self.config.shutdown_timeout };
         let until = now.mono + Duration::from_secs(u64::from(timeout));
-        if timeout > 0 && !self.repl.have_all(&self.log) {
+        // A primary keeps its role until a script has ended.
+        let hands_over = timeout > 0
+            && !self.is_replica()
+            && !self.scripting.is_suspended()
+            && self.repl.can_hand_over(&self.log, &self.clients);
+        self.shutdown.begin(request, by, until, hands_over.then_some(now.mono));
+        if hands_over {
+            outs.log(LogLevel::Notice, "Waiting for a switchover before shutting down.");
+            return self.after_replication(now, outs);
+        }
+        self.stop_writes(now, outs);
+        self.shutdown_step(now, outs);
+        // The shell calls this for a signal: writes must wait from now on.
+        self.follow_up(outs);
+    }
+
+    /// Stops the writes of clients and of the primary.
+    fn stop_writes(&mut self, now: Now, outs: &mut Outputs) {
+        let has_time = self.shutdown.running.as_ref().is_some_and(|ending| ending.deadline() > now.mono);
+        if has_time && !self.repl.have_all(&self.log) {
             outs.log(LogLevel::Notice, "Waiting for replicas before shutting down.");
         }
-        self.shutdown.begin(request, by, until, outs);
+        outs.refresh_gates();
         if !self.receives_data() {
             // As long as a replica receives writes, something is not on its disk.
             self.disconnect_from_primary("this node is shutting down", now, outs);
         }
-        self.shutdown_step(now, outs);
-        // The shell calls this for a signal: writes must wait from now on.
-        self.follow_up(outs);
     }
 
     /// Shutdown by a signal. While timers are paused (`DEBUG PAUSE-CRON`) it waits.
@@ -73,8 +90,13 @@ impl Node {
 
     /// Continues the shutdown as far as possible. Called after acknowledgements, deadlines and saves.
     pub(crate) fn shutdown_step(&mut self, now: Now, outs: &mut Outputs) {
-        if self.shutdown.running.is_none() {
-            return;
+        let Some(ending) = &mut self.shutdown.running else { return };
+        if ending.end_wait_for_switchover(now.mono, self.repl.can_hand_over(&self.log, &self.clients)) {
+            if !self.is_replica() {
+                outs.log(LogLevel::Warning, "No other member was promoted: shutting down as the primary.");
+            }
+            self.repl.needs_followup = true;
+            self.stop_writes(now, outs);
         }
         let (receives_data, can_save) = (self.receives_data(), !self.snapshot_running());
         let Some(ending) = &mut self.shutdown.running else { return };

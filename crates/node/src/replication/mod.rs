@@ -6,12 +6,14 @@
 //! - `upstream`: the link to the primary; `sync`: receiving its snapshot.
 //! - `failover`: the state of `FAILOVER`; `recovery`: the search for a role after a restart, with the help of the nodes
 //!   that `peers` has recorded; `hello`: hello messages of sentinels.
-//! - `quorum`: quorum commit; `durability`: what counts for it; `clones`: nodes that must not count.
+//! - `quorum`: quorum commit; `durability`: what counts for it; `clones`: nodes that must not count; `handover`:
+//!   requests for a switchover.
 //! - `node_status`: the current state; `report`: `INFO`, and state changes published to sentinels.
 
 mod clones;
 mod durability;
 mod failover;
+mod handover;
 mod hello;
 mod node_status;
 mod peers;
@@ -104,6 +106,7 @@ pub(crate) struct Repl {
     pub(crate) retry_write: Mono,
     min_replicas: MinReplicas,
     quorum: quorum::Quorum,
+    pub(crate) handover: handover::Handover,
     pub(crate) leases: Leases,
     /// `quorum-commit-lease`
     lease_length: Duration,
@@ -256,6 +259,7 @@ impl Repl {
             retry_write: Mono::ZERO,
             min_replicas: MinReplicas::of(config),
             quorum: quorum::Quorum::default(),
+            handover: handover::Handover::default(),
             leases: Leases::default(),
             lease_length: lease_length(config),
             may_found: false,
@@ -333,6 +337,7 @@ impl Repl {
         self.wants_quorum = config.quorum_commit;
         self.syncs_always = config.appendfsync == AppendFsync::Always;
         self.lease_length = lease_length(config);
+        self.handover.configure(config);
         self.refresh_min_replicas(now);
     }
 

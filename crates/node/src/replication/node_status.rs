@@ -130,6 +130,7 @@ impl Repl {
             ("quorum-commit", u8::from(self.expects_members(log)).to_string()),
             ("isolated", u8::from(self.is_isolated(log)).to_string()),
             ("processes", processes.join("+")),
+            ("handover", u8::from(self.requests_handover(log)).to_string()),
         ]
     }
 

@@ -249,7 +249,7 @@ fn node_of(link: &ReplicaLink) -> Option<NodeId> {
 
 /// The end of a replica's log that counts. A primary that syncs every entry (`on_disk`) also waits for the append-only
 /// files of replicas that set no limit themselves.
-fn counted(acked: Acked, on_disk: bool) -> LogPos {
+pub(super) fn counted(acked: Acked, on_disk: bool) -> LogPos {
     let has_file = acked.fsynced > LogPos::ZERO;
     acked.counted.unwrap_or(if on_disk && has_file { acked.fsynced } else { acked.received })
 }

@@ -78,7 +78,7 @@ impl Repl {
         let was_online = before.is_some_and(ReplicaLink::is_online);
         // From its first acknowledgement that counts on, it is in the roster or can become a member.
         let is_new =
-            before.map(ReplicaLink::acked).is_some_and(|a| a.counted.unwrap_or(a.received) == LogPos::ZERO);
+            before.map(ReplicaLink::acked).is_some_and(|a| super::quorum::counted(a, false) == LogPos::ZERO);
         if let Err(fault) = self.replicas.ack(link, ack, &log.backlog, now.mono) {
             self.drop_replica(link, fault, outs);
             return false;

@@ -10,7 +10,7 @@ use tanist_replication::Role;
 use tanist_types::Now;
 
 /// The channel that Tanist sentinels subscribe to.
-const CHANNEL: &[u8] = b"__tanist__:state";
+pub(super) const CHANNEL: &[u8] = b"__tanist__:state";
 
 /// The state that was last published to sentinels.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -20,6 +20,7 @@ pub(super) struct LastReport {
     /// Number of online replicas and the sum of their link ids: enough to detect a change.
     online: (usize, u64),
     is_isolated: bool,
+    requests_handover: bool,
 }
 
 impl Repl {
@@ -145,7 +146,8 @@ impl Repl {
         let links = self.replicas.online();
         let online = links.fold((0, 0u64), |(n, sum), (id, _)| (n + 1, sum.wrapping_add(id.0)));
         let role = self.role_name();
-        let report = LastReport { link, role, online, is_isolated: self.is_isolated(log) };
+        let (is_isolated, requests_handover) = (self.is_isolated(log), self.requests_handover(log));
+        let report = LastReport { link, role, online, is_isolated, requests_handover };
         if report == self.last_report {
             return self.publish_caught_up(log, clients, outs);
         }
@@ -155,6 +157,9 @@ impl Repl {
         }
         if before.is_isolated != report.is_isolated {
             self.publish_state_event("quorum", log, clients, outs);
+        }
+        if before.requests_handover != report.requests_handover {
+            self.publish_state_event("handover", log, clients, outs);
         }
         if before.link != report.link {
             self.publish_state_event("link", log, clients, outs);

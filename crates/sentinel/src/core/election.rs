@@ -61,6 +61,8 @@ impl Sentinel {
             self.start_election(g, Kind::Crash);
         } else if g.unfinished || self.needs_new_epoch(g) {
             self.start_election(g, Kind::Repair);
+        } else if g.is_handover_due(self.now.mono) {
+            self.start_election(g, Kind::Handover);
         }
     }
 
@@ -192,7 +194,7 @@ impl Sentinel {
     fn lose_election(&mut self, g: &mut Group, low: Duration, high: Duration) {
         let kind = g.failover.as_ref().map(|f| f.kind);
         self.abort_failover(g, "-failover-abort-not-elected");
-        if g.is_odown() || g.unfinished || kind == Some(Kind::Repair) {
+        if g.is_odown() || g.unfinished || matches!(kind, Some(Kind::Repair | Kind::Handover)) {
             self.retry_election(g, low, high);
         }
     }

@@ -242,6 +242,8 @@ pub(crate) struct Group {
     pub(crate) failovers: Failovers,
     /// Whether a failed failover has left fenced nodes behind, which need another one.
     pub(crate) unfinished: bool,
+    /// When a failed switchover that the primary still requests may be repeated.
+    pub(crate) handover_not_before: Mono,
     /// Whether the nodes use quorum commit.
     quorum_commit: bool,
     pub(crate) repoint: Option<Repoint>,
@@ -286,6 +288,7 @@ impl Group {
             failover: None,
             failovers: Failovers::default(),
             unfinished: false,
+            handover_not_before: Mono::ZERO,
             quorum_commit: false,
             repoint: None,
             hello_at: now,

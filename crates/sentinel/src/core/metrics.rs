@@ -13,7 +13,7 @@ impl Kind {
     fn reason(self) -> &'static str {
         match self {
             Kind::Crash => "crash",
-            Kind::Planned => "planned",
+            Kind::Planned | Kind::Handover => "planned",
             Kind::Forced => "forced",
             Kind::AcceptLoss => "accept-loss",
             Kind::Repair => "repair",

@@ -344,6 +344,7 @@ impl Sentinel {
         record_place(g, ix);
         if ix == g.primary {
             self.adopt_epoch_of_primary(g);
+            self.note_handover_request(g);
         }
         self.failover_observed(g, ix);
         self.find_primary(g);

@@ -114,7 +114,8 @@ impl Sentinel {
             self.check_majority(g);
         }
         self.update_stranded(g);
-        let reason = g.is_odown() || g.unfinished || self.needs_new_epoch(g);
+        let reason =
+            g.is_odown() || g.unfinished || self.needs_new_epoch(g) || g.is_handover_due(self.now.mono);
         let free = g.failover.is_none() && g.repoint.is_none() && g.election_at.is_none() && !self.in_tilt();
         if reason && free {
             self.plan_election(g);

@@ -62,6 +62,8 @@ pub(crate) struct NodeStatus {
     pub(crate) quorum_commit: bool,
     /// As the primary it has lost the majority of the members.
     pub(crate) is_isolated: bool,
+    /// As the primary it requests a switchover.
+    pub(crate) requests_handover: bool,
     /// Number of its starts.
     pub(crate) boot: BootCount,
     /// The last processes of the members that it has recorded.
@@ -98,6 +100,7 @@ impl NodeStatus {
             quorum_commit: number("quorum-commit") == Some(1)
                 || text("members").is_some_and(|ids| !ids.is_empty()),
             is_isolated: number("isolated") == Some(1),
+            requests_handover: number("handover") == Some(1),
             boot: BootCount(number("boot").unwrap_or(0)),
             processes: text("processes").unwrap_or_default().split('+').filter_map(Sighting::parse).collect(),
         })
@@ -207,6 +210,7 @@ pub(crate) mod tests {
             members: None,
             quorum_commit: false,
             is_isolated: false,
+            requests_handover: false,
             boot: BootCount(1),
             processes: Vec::new(),
         }

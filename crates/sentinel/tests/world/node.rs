@@ -17,6 +17,8 @@ pub(crate) struct Node {
     pub(crate) leader: String,
     pub(crate) priority: u32,
     pub(crate) voting: bool,
+    /// Whether it requests a switchover.
+    pub(crate) handover: bool,
     /// The stored pick policy; `None` if it does not report one.
     pub(crate) majority: Option<bool>,
     pub(crate) paused: bool,
@@ -61,6 +63,7 @@ impl Node {
             leader: String::new(),
             priority: 100,
             voting: true,
+            handover: false,
             majority: None,
             paused: false,
             loading: false,
@@ -228,6 +231,7 @@ impl Node {
             ("primary-host", host.into()),
             ("primary-port", port.into()),
             ("priority", self.priority.to_string()),
+            ("handover", u8::from(self.handover).to_string()),
         ];
         let majority = self.majority.map(|known| ("majority", u8::from(known).to_string()));
         let fields = fields.into_iter().chain(majority);

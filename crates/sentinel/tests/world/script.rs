@@ -116,6 +116,7 @@ impl World {
                 "unkillable" => n.unkillable = value.replace('_', " "),
                 "script" => n.script = value.into(),
                 "majority" => n.majority = Some(value == "yes"),
+                "handover" => n.handover = value == "yes",
                 "voting" => n.voting = value == "yes",
                 "refuses" => n.refuses = value.replace('_', " "),
                 "refuses-auth" => n.refuses_auth = value.replace('_', " "),

@@ -128,6 +128,10 @@ pub(super) fn promote(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     if ctx.node.is_loading() {
         return Err(Error::LOADING);
     }
+    // Its last snapshot may lack the marker, and then it would restart without its vote.
+    if ctx.node.shutdown.holds_writes() && ctx.node.repl.shares_data(&ctx.node.log) {
+        return Err(Error::new("ERR this node is shutting down"));
+    }
     let (key, id) = (ctx.node.log.key(), RequestId(ctx.session.id.0));
     ctx.node.repl.election.promote(&request, key, id).map_err(refused)?;
     start_role_change(ctx, RoleChange::None);

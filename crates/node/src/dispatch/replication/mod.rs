@@ -69,6 +69,7 @@ impl Node {
             self.repl.send_to_all(&mut self.log, &mut self.stats, now, outs);
         }
         self.repl.write_state_if_due(&self.log, now, outs);
+        self.repl.handover.is_stopping = self.shutdown.awaits_switchover();
         self.repl.publish_state(&self.log, &self.clients, outs);
     }
 

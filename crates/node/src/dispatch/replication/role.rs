@@ -19,6 +19,8 @@ impl Node {
                 Granted::Fence(grant) => self.answer_fence(grant, outs),
                 Granted::Promote { id, epoch, force } => {
                     self.become_primary(epoch, now, outs);
+                    self.repl.handover.is_stand_in =
+                        self.config.replica_priority == 0 && self.repl.commits_by_quorum(&self.log);
                     if force {
                         self.found_again(outs);
                     }
@@ -189,6 +191,8 @@ impl Node {
             .others()
             .filter(|s| s.kind != SessionKind::Replica && !s.is_sentinel() && matches(s))
             .filter(|s| self.repl.replicas.get(LinkId(s.id.0)).is_none())
+            // A closed connection is the sign that `SHUTDOWN` has succeeded.
+            .filter(|s| !self.shutdown.blocks(s.id))
             .map(|s| s.id)
             .collect();
         for session in close {

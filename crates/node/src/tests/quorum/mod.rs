@@ -3,6 +3,7 @@
 mod client;
 mod expiry;
 mod features;
+mod handover;
 mod identity;
 
 use super::replication::{Cluster, leader, promote_line};

@@ -137,7 +137,7 @@ impl Sentinel {
         // promised, it may resume writes when its pause ends.
         let promised = matches!(answers.get(&g.primary), Some(Some(_)));
         let needed = match f.kind {
-            super::Kind::Planned => true,
+            super::Kind::Planned | super::Kind::Handover => true,
             super::Kind::Repair => repairs,
             super::Kind::Crash | super::Kind::Forced | super::Kind::AcceptLoss => false,
         };
@@ -170,7 +170,7 @@ impl Sentinel {
     /// Returns whether a switchover can complete: the primary has promised, and the target has the whole log.
     /// The other nodes can follow later, unless one of them is known to have more data.
     fn switchover_ready(&self, g: &Group) -> bool {
-        let Some(f) = g.failover.as_ref().filter(|f| f.kind == super::Kind::Planned) else { return false };
+        let Some(f) = g.failover.as_ref().filter(|f| f.kind.is_switchover()) else { return false };
         let (Phase::Fencing { answers }, Some(target)) = (&f.phase, f.target) else { return false };
         let answer = |ix: &NodeIx| answers.get(ix).and_then(Option::as_ref);
         let (Some(primary), Some(has)) = (answer(&g.primary), answer(&target)) else { return false };

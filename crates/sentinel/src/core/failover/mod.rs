@@ -11,6 +11,7 @@
 
 mod classic;
 mod fence;
+mod handover;
 mod pick;
 mod planned;
 mod poll;
@@ -41,6 +42,8 @@ pub(crate) enum Kind {
     Crash,
     /// An operator requested it: the target first receives everything that the primary has.
     Planned,
+    /// The same, but the primary requested it.
+    Handover,
     /// An operator requested it without waiting for the primary.
     Forced,
     /// An operator requested it, and accepts the loss of data that only missing or restarted nodes had.
@@ -50,6 +53,11 @@ pub(crate) enum Kind {
 }
 
 impl Kind {
+    /// Returns whether the primary pauses writes until the target has everything.
+    fn is_switchover(self) -> bool {
+        matches!(self, Kind::Planned | Kind::Handover)
+    }
+
     /// Returns whether an operator requested it.
     pub(crate) fn is_ordered(self) -> bool {
         matches!(self, Kind::Planned | Kind::Forced | Kind::AcceptLoss)
@@ -202,7 +210,7 @@ impl Sentinel {
         self.event(g, Level::Warning, "+failover-state-select-slave", Subject::Group, "");
         match kind {
             _ if g.is_tanist() => self.begin_poll(g),
-            Kind::Planned => {
+            Kind::Planned | Kind::Handover => {
                 let target = self.planned_target(g);
                 self.begin_pause(g, target);
             }
@@ -278,7 +286,7 @@ impl Sentinel {
             Phase::Preparing { .. } | Phase::Pausing(_) if is_primary || is_target => {
                 self.fail(g, "-failover-abort-slave-timeout", false);
             }
-            Phase::Fencing { .. } if is_primary && f.kind == Kind::Planned => {
+            Phase::Fencing { .. } if is_primary && f.kind.is_switchover() => {
                 self.fail(g, "-failover-abort-slave-timeout", false);
             }
             Phase::Preparing { .. } => self.prepare_failed(g, ix),
@@ -291,6 +299,10 @@ impl Sentinel {
     pub(crate) fn abort_failover(&mut self, g: &mut Group, event: &str) {
         let Some(f) = g.failover.take() else { return };
         self.record_failover(g, &f, None);
+        if f.kind == Kind::Handover && f.prepared {
+            // Each attempt may hold writes.
+            g.handover_not_before = self.now.mono + g.settings.failover_timeout;
+        }
         if f.prepared {
             self.undo_preparation(g);
         } else if f.paused {
@@ -304,7 +316,7 @@ impl Sentinel {
     fn fail(&mut self, g: &mut Group, event: &str, no_candidate: bool) {
         let kind = g.failover.as_ref().map(|f| f.kind);
         self.abort_failover(g, event);
-        let persists = g.is_odown() || kind == Some(Kind::Repair) || g.unfinished;
+        let persists = g.is_odown() || matches!(kind, Some(Kind::Repair | Kind::Handover)) || g.unfinished;
         if !persists {
             return;
         }

@@ -64,8 +64,12 @@ impl Sentinel {
             self.fence_rejected(g, epoch, promised);
             return true;
         }
+        if f.kind == Kind::Handover && !g.is_handover_requested() {
+            self.abort_failover(g, "-failover-abort-primary-is-back");
+            return true;
+        }
         let candidates: Vec<_> = answers.iter().map(|(ix, s)| Candidate::new(*ix, s)).collect();
-        let planned = f.kind == Kind::Planned;
+        let planned = f.kind.is_switchover();
         let choice =
             if planned { best_responding_replica(g, &answers) } else { self.choose(g, &candidates, None) };
         let silent = ours().filter(|n| n.report_since(since).is_none()).map(|n| n.ix).collect();
@@ -83,7 +87,7 @@ impl Sentinel {
 
 /// Returns the target of a planned switchover among the nodes that replied; like
 /// [`Sentinel::planned_target`], but by their current status.
-fn best_responding_replica(g: &Group, answers: &[(NodeIx, &NodeStatus)]) -> Option<NodeIx> {
+pub(super) fn best_responding_replica(g: &Group, answers: &[(NodeIx, &NodeStatus)]) -> Option<NodeIx> {
     answers
         .iter()
         .filter(|(ix, s)| *ix != g.primary && s.role == NodeRole::Replica && s.link == LinkWord::Up)

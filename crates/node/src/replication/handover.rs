@@ -1,0 +1,43 @@
+//! Quorum commit: a primary cannot pass on its role by itself, so it requests a switchover from the sentinels.
+//!
+//! The request is a field of `TANIST STATUS`. Its change is published, so that the sentinels act at once.
+
+use super::Repl;
+use super::report::CHANNEL;
+use crate::clients::Clients;
+use crate::log::Log;
+use tanist_config::ServerConfig;
+
+/// The reasons for a primary to request a switchover.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Handover {
+    /// A shutdown waits for it.
+    pub(crate) is_stopping: bool,
+    /// This node was elected despite `replica-priority 0`, because no other one had all committed entries (rule S3).
+    pub(crate) is_stand_in: bool,
+}
+
+impl Handover {
+    /// An operator who raises the priority lets the node keep its role.
+    pub(super) fn configure(&mut self, config: &ServerConfig) {
+        self.is_stand_in &= config.replica_priority == 0;
+    }
+}
+
+impl Repl {
+    /// Whether this node is a primary that requests a switchover.
+    pub(super) fn requests_handover(&self, log: &Log) -> bool {
+        (self.handover.is_stopping || self.handover.is_stand_in) && self.commits_by_quorum(log)
+    }
+
+    /// Whether sentinels can begin or complete a switchover from this node. It is complete when the node follows its
+    /// successor.
+    pub(crate) fn can_hand_over(&self, log: &Log, clients: &Clients) -> bool {
+        // Members disconnect when they are fenced.
+        let has_begun = self.hold.is_some() || self.is_replica();
+        self.needs_confirmation(log)
+            && self.upstream.is_none()
+            && (has_begun || self.has_quorum())
+            && clients.pubsub.channels.contains_key(CHANNEL)
+    }
+}

@@ -1,0 +1,38 @@
+//! Switchovers that a primary with quorum commit requests: it is shutting down, or was elected despite priority 0.
+//!
+//! All sentinels see the request, so unlike an operator's it needs an election by majority.
+
+use super::super::Sentinel;
+use super::super::group::{Group, NodeIx};
+use super::poll::best_responding_replica;
+use tanist_types::Mono;
+
+impl Group {
+    /// Whether the primary's last status requests a switchover.
+    pub(super) fn is_handover_requested(&self) -> bool {
+        self.primary().status_of_run().is_some_and(|status| status.requests_handover)
+    }
+
+    /// Whether a requested switchover can begin.
+    pub(crate) fn is_handover_due(&self, now: Mono) -> bool {
+        if !self.is_handover_requested() || now < self.handover_not_before || !self.primary().is_reachable() {
+            return false;
+        }
+        let replicas = self.replicas().filter(|n| n.is_reachable());
+        let reports: Vec<_> = replicas.filter_map(|n| Some((n.ix, n.status_of_run()?))).collect();
+        1 + self.reachable_peers() >= self.votes_needed() && best_responding_replica(self, &reports).is_some()
+    }
+}
+
+impl Sentinel {
+    /// Handles a status of the primary. For a request the replicas are asked too: they do not publish that they have
+    /// regained their vote.
+    pub(crate) fn note_handover_request(&mut self, g: &mut Group) {
+        if !g.is_handover_requested() {
+            g.handover_not_before = Mono::ZERO;
+        } else if g.failover.is_none() {
+            let replicas: Vec<NodeIx> = g.replicas().filter(|n| n.is_tanist()).map(|n| n.ix).collect();
+            replicas.into_iter().for_each(|ix| self.ask_status(g, ix));
+        }
+    }
+}
