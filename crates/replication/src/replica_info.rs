@@ -54,6 +54,8 @@ pub struct ReplicaInfo {
     pub id: Option<TanistId>,
     /// Its promised and accepted epochs.
     pub epochs: Option<(Epoch, Epoch)>,
+    /// It accepts only the log of a group with one of these nodes; any log if there are none.
+    pub group_of: Vec<NodeId>,
 }
 
 /// Result of a `REPLCONF` command.
@@ -99,6 +101,7 @@ impl ReplicaInfo {
                 }
                 b"rdb-filter-only" => info.filter = filter(value)?,
                 b"tanist-restore" => info.restores = number::<u8>(value)? == 1,
+                b"tanist-group-of" => info.group_of = node_ids(value)?,
                 b"getack" => return Ok(Replconf::GetAck),
                 b"ack" => return ack(value, more).map(Replconf::Ack),
                 b"tanist-id" => {
@@ -166,6 +169,12 @@ fn text(value: &[u8]) -> Result<&str, BadReplconf> {
 
 fn number<T: std::str::FromStr>(value: &[u8]) -> Result<T, BadReplconf> {
     text(value)?.parse().map_err(|_| BadReplconf("ERR value is not an integer or out of range".into()))
+}
+
+/// Parses ids that are separated by `+`: at most the members and their primary.
+fn node_ids(value: &[u8]) -> Result<Vec<NodeId>, BadReplconf> {
+    let ids = value.splitn(crate::members::MAX_MEMBERS + 1, |byte| *byte == b'+');
+    ids.map(|id| NodeId::parse(id).map_err(|_| syntax())).collect()
 }
 
 fn address(value: &[u8]) -> Result<String, BadReplconf> {

@@ -72,6 +72,8 @@ pub enum PsyncReply {
     Fenced(Epoch),
     /// The replica runs with a copy of a member's files (rule B4).
     Cloned,
+    /// The replica is a member of another group (rule R8).
+    Foreign,
     /// Temporary refusal: the primary is loading, or its own link is down.
     NotNow(String),
     /// Any other error or an invalid reply.
@@ -156,6 +158,7 @@ pub fn parse_psync_reply(line: &[u8]) -> PsyncReply {
         },
         ["-FENCED", epoch, ..] => epoch.parse().map_or_else(|_| refused(), |e| PsyncReply::Fenced(Epoch(e))),
         ["-CLONED", ..] => PsyncReply::Cloned,
+        ["-FOREIGN", ..] => PsyncReply::Foreign,
         ["-NOMASTERLINK" | "-LOADING" | "-MASTERDOWN" | "-NOPRIMARYLINK", ..] => {
             PsyncReply::NotNow(text.into_owned())
         }

@@ -7,12 +7,13 @@
 //! - `failover`: the state of `FAILOVER`; `recovery`: the search for a role after a restart, with the help of the nodes
 //!   that `peers` has recorded; `hello`: hello messages of sentinels.
 //! - `quorum`: quorum commit; `durability`: what counts for it; `clones`: nodes that must not count; `handover`:
-//!   requests for a switchover.
+//!   requests for a switchover; `foreign`: nodes of other groups.
 //! - `node_status`: the current state; `report`: `INFO`, and state changes published to sentinels.
 
 mod clones;
 mod durability;
 mod failover;
+mod foreign;
 mod handover;
 mod hello;
 mod node_status;
@@ -26,6 +27,7 @@ mod upstream;
 mod wait;
 
 pub(crate) use failover::{Failover, FailoverStep};
+pub(crate) use foreign::Source;
 pub(crate) use hello::{CHANNEL as HELLO, Hello};
 pub(crate) use node_status::StatusFields;
 pub use node_status::{NodeStatus, QuorumStatus};

@@ -131,6 +131,7 @@ impl Repl {
             ("isolated", u8::from(self.is_isolated(log)).to_string()),
             ("processes", processes.join("+")),
             ("handover", u8::from(self.requests_handover(log)).to_string()),
+            ("foreign-primary", u8::from(self.has_foreign_primary()).to_string()),
         ]
     }
 

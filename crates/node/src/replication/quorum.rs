@@ -223,10 +223,11 @@ impl Repl {
 
     /// Records that the log has other members now. A member must not become the primary by itself after a restart.
     pub(crate) fn note_members(&mut self, log: &Log) {
-        if let Some(members) = log.lineage.members() {
-            self.election.set_majority(members.majority() > 1);
-            self.needs_followup = true;
+        match log.lineage.members() {
+            Some(members) => self.election.set_majority(members.majority() > 1),
+            None => self.election.note_no_members(),
         }
+        self.needs_followup = true;
     }
 
     /// The process continues after all (`SHUTDOWN ABORT`).

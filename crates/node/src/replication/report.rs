@@ -15,7 +15,8 @@ pub(super) const CHANNEL: &[u8] = b"__tanist__:state";
 /// The state that was last published to sentinels.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub(super) struct LastReport {
-    link: &'static str,
+    /// Its state, and whether it leads to a foreign node.
+    link: (&'static str, bool),
     role: &'static str,
     /// Number of online replicas and the sum of their link ids: enough to detect a change.
     online: (usize, u64),
@@ -142,7 +143,7 @@ impl Repl {
 
     /// Publishes to sentinels what has changed since the last report.
     pub(crate) fn publish_state(&mut self, log: &Log, clients: &Clients, outs: &mut Outputs) {
-        let link = self.link_status();
+        let link = (self.link_status(), self.has_foreign_primary());
         let links = self.replicas.online();
         let online = links.fold((0, 0u64), |(n, sum), (id, _)| (n + 1, sum.wrapping_add(id.0)));
         let role = self.role_name();

@@ -1,6 +1,7 @@
 //! The link to a primary: connecting, accepting its stream, acknowledging.
 
 use super::Repl;
+use super::foreign::Source;
 use super::sync::FullSync;
 use crate::Peer;
 use crate::clients::session::{Session, SessionId};
@@ -47,6 +48,9 @@ pub(crate) struct Upstream {
     pub(crate) take_over: bool,
     /// Whether it is a former replica, followed only to copy back what this node lost in a restart.
     pub(crate) restore: bool,
+    /// Whose log is accepted, and whether the last reply to `PSYNC` came from another node.
+    pub(super) source: Source,
+    pub(super) is_foreign: bool,
     /// How often it has been asked to take over, and whether a reply is pending.
     pub(crate) asked: u32,
     asking: bool,
@@ -115,12 +119,14 @@ impl Upstream {
             prompt_acks_until: Mono::ZERO,
             held: [false; 2],
             last_failure: String::new(),
+            source: Source::Group,
+            is_foreign: false,
         }
     }
 
     /// Creates the link to a former replica that sends back what this node lost.
     pub(crate) fn to_restore(replica: Address, config: &ServerConfig, now: Now) -> Upstream {
-        Upstream { restore: true, ..Upstream::new(replica, config, now) }
+        Upstream { restore: true, source: Source::Any, ..Upstream::new(replica, config, now) }
     }
 
     /// The current connection or connection attempt.
@@ -342,6 +348,7 @@ impl Repl {
             epochs: (durable.promised.epoch, durable.accepted),
             request,
             restore: false,
+            group_of: self.upstream.as_ref().map_or_else(Vec::new, |up| self.expected_nodes(up.source, log)),
         }
     }
 
@@ -390,6 +397,7 @@ impl Repl {
         self.note_interrupted_load();
         let up = self.upstream.as_mut()?;
         outs.log(LogLevel::Warning, format!("Link to primary {}: {fault}", up.address));
+        up.is_foreign |= fault == LinkFault::Foreign;
         // The log cannot be applied past that command, but a snapshot may not need it.
         self.ask_full |= matches!(fault, LinkFault::Unsupported(_));
         let refusal = match fault {
@@ -412,6 +420,11 @@ impl Repl {
         primary: Option<PrimaryState>,
         kind: AttachKind,
     ) -> Result<(), LinkFault> {
+        // R8: Redis ignores the nodes in the handshake.
+        if primary.is_none() && !self.expected_nodes(up.source, log).is_empty() {
+            return Err(LinkFault::Foreign);
+        }
+        up.is_foreign = false;
         let key = log.key();
         let id = attach_request(up.attempt.unwrap_or(0));
         let promised = self.election.durable().promised.epoch;

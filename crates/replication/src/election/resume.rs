@@ -55,6 +55,13 @@ impl ElectionState {
         }
     }
 
+    /// Records that the log has no members of quorum commit, so that the state file does not keep an old list.
+    pub fn note_no_members(&mut self) {
+        if self.durable.lineage.members().is_some() {
+            self.changed();
+        }
+    }
+
     /// Records whether the sentinels use `pick-policy majority`.
     pub fn set_majority(&mut self, majority: bool) {
         if self.durable.majority != majority {

@@ -51,6 +51,8 @@ pub struct Handshake {
     pub request: PsyncRequest,
     /// The other node is a former replica that sends back what this node lost in a restart.
     pub restore: bool,
+    /// The other node must be one of these, or have one of them as a member. Empty if any node may send the log.
+    pub group_of: Vec<NodeId>,
 }
 
 /// State of the link, named after the event that it waits for.
@@ -145,6 +147,11 @@ pub enum LinkFault {
     /// The primary has seen another process with this node's id.
     #[error("the files of this node are a copy of a member's, or an older version of its own")]
     Cloned,
+    /// The node at the primary's address belongs to another group, or to none.
+    #[error(
+        "it does not belong to this node's group; delete this node's state and data files to copy it anyway"
+    )]
+    Foreign,
     /// The primary sent invalid data.
     #[error("protocol error: the primary sent {0}")]
     Protocol(&'static str),
@@ -470,6 +477,7 @@ impl PrimaryLink {
             }
             PsyncReply::Fenced(epoch) => incoming.push(Incoming::Failed(LinkFault::Fenced(epoch))),
             PsyncReply::Cloned => incoming.push(Incoming::Failed(LinkFault::Cloned)),
+            PsyncReply::Foreign => incoming.push(Incoming::Failed(LinkFault::Foreign)),
             PsyncReply::NotNow(text) => incoming.push(Incoming::Failed(LinkFault::NotNow(text))),
             PsyncReply::Refused(text) if self.may_sync && line.starts_with(b"-ERR") => {
                 self.state = State::SnapshotHead;
@@ -582,6 +590,10 @@ fn handshake_commands(i: &Handshake) -> (Vec<u8>, VecDeque<Expect>) {
     command(&id, Expect::Any);
     let (promised, accepted) = (i.epochs.0.to_string(), i.epochs.1.to_string());
     command(&[b"REPLCONF", b"tanist-pos", promised.as_bytes(), accepted.as_bytes()], Expect::Any);
+    if !i.group_of.is_empty() {
+        let ids: Vec<String> = i.group_of.iter().map(NodeId::to_string).collect();
+        command(&[b"REPLCONF", b"tanist-group-of", ids.join("+").as_bytes()], Expect::Any);
+    }
     if i.restore {
         command(&[b"REPLCONF", b"tanist-restore", b"1"], Expect::Any);
     }

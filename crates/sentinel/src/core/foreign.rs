@@ -13,6 +13,7 @@ use super::group::{DataNode, Group, NodeIx};
 use super::hello::Hello;
 use super::info::Role;
 use super::io::Level;
+use super::status::NodeStatus;
 use super::timing;
 use tanist_types::RunId;
 
@@ -44,9 +45,13 @@ pub(crate) fn is_foreign_member(g: &Group, n: &DataNode, me: RunId) -> bool {
     let Some(status) = n.status_of_run() else { return false };
     let placed = || g.nodes.values().any(|m| m.confirmed_node == Some(status.node_id));
     let follows = || n.info.primary.as_ref().is_some_and(|addr| g.node_at(addr).is_some());
-    let leader = status.promised_leader;
-    let promised = || leader.is_some_and(|id| id == me || g.peer_by_id(&id).is_some());
+    let promised = || has_our_leader(g, status, me);
     !status.group.is_empty() && n.confirmed_node.is_some() && !placed() && !follows() && !promised()
+}
+
+/// Returns whether a node has promised its epoch to one of our sentinels.
+pub(crate) fn has_our_leader(g: &Group, status: &NodeStatus, me: RunId) -> bool {
+    status.promised_leader.is_some_and(|id| id == me || g.peer_by_id(&id).is_some())
 }
 
 /// Returns whether a node that should follow the primary is the primary of another group.

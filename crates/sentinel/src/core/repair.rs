@@ -21,13 +21,15 @@ enum Misplaced {
     Primary,
     /// It follows another node.
     WrongPrimary,
-    /// It is idle: it has no role until one is assigned.
+    /// It is idle, or does not recognise its primary: it waits for an assignment.
     Idle,
 }
 
 fn misplaced(g: &Group, n: &DataNode) -> Option<Misplaced> {
     let role = n.info.role?;
-    if n.info.tanist_role.as_deref() == Some("idle") {
+    if n.info.tanist_role.as_deref() == Some("idle")
+        || n.status_of_run().is_some_and(|s| s.has_foreign_primary)
+    {
         return Some(Misplaced::Idle);
     }
     if role == Role::Primary {

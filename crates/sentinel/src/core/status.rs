@@ -64,6 +64,8 @@ pub(crate) struct NodeStatus {
     pub(crate) is_isolated: bool,
     /// As the primary it requests a switchover.
     pub(crate) requests_handover: bool,
+    /// As a replica it has found a node of another group at the address of its primary.
+    pub(crate) has_foreign_primary: bool,
     /// Number of its starts.
     pub(crate) boot: BootCount,
     /// The last processes of the members that it has recorded.
@@ -101,6 +103,7 @@ impl NodeStatus {
                 || text("members").is_some_and(|ids| !ids.is_empty()),
             is_isolated: number("isolated") == Some(1),
             requests_handover: number("handover") == Some(1),
+            has_foreign_primary: number("foreign-primary") == Some(1),
             boot: BootCount(number("boot").unwrap_or(0)),
             processes: text("processes").unwrap_or_default().split('+').filter_map(Sighting::parse).collect(),
         })
@@ -211,6 +214,7 @@ pub(crate) mod tests {
             quorum_commit: false,
             is_isolated: false,
             requests_handover: false,
+            has_foreign_primary: false,
             boot: BootCount(1),
             processes: Vec::new(),
         }

@@ -19,6 +19,8 @@ pub(crate) struct Node {
     pub(crate) voting: bool,
     /// Whether it requests a switchover.
     pub(crate) handover: bool,
+    /// Whether it is a member of quorum commit that does not recognise its primary.
+    pub(crate) foreign_primary: bool,
     /// The stored pick policy; `None` if it does not report one.
     pub(crate) majority: Option<bool>,
     pub(crate) paused: bool,
@@ -64,6 +66,7 @@ impl Node {
             priority: 100,
             voting: true,
             handover: false,
+            foreign_primary: false,
             majority: None,
             paused: false,
             loading: false,
@@ -232,6 +235,8 @@ impl Node {
             ("primary-port", port.into()),
             ("priority", self.priority.to_string()),
             ("handover", u8::from(self.handover).to_string()),
+            ("quorum-commit", u8::from(self.foreign_primary).to_string()),
+            ("foreign-primary", u8::from(self.foreign_primary).to_string()),
         ];
         let majority = self.majority.map(|known| ("majority", u8::from(known).to_string()));
         let fields = fields.into_iter().chain(majority);

@@ -117,6 +117,7 @@ impl World {
                 "script" => n.script = value.into(),
                 "majority" => n.majority = Some(value == "yes"),
                 "handover" => n.handover = value == "yes",
+                "foreign-primary" => n.foreign_primary = value == "yes",
                 "voting" => n.voting = value == "yes",
                 "refuses" => n.refuses = value.replace('_', " "),
                 "refuses-auth" => n.refuses_auth = value.replace('_', " "),

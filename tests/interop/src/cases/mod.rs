@@ -60,6 +60,7 @@ pub(crate) const ALL: &[(&str, Case)] = &[
     ("a restarted replica follows again", |ours, theirs| election::restarted_replica(theirs, ours)),
     ("fence, promote, follow", |ours, _| election::elect(ours)),
     ("theirs follows a group with quorum commit", quorum::with_their_replica),
+    ("a member of quorum commit does not copy theirs", quorum::with_theirs_at_the_primarys_address),
     ("min-replicas-to-write", |ours, theirs| follow::min_replicas(ours, theirs)),
     ("ours continues with their append-only file", |ours, theirs| files::taken_over(theirs, ours)),
     ("theirs continues with our append-only file", files::taken_over),

@@ -24,3 +24,17 @@ pub(crate) fn with_their_replica(ours: &Kind, theirs: &Kind) -> Result<(), Failu
     other.kill();
     eventually("the majority is lost", || Ok(primary.client()?.say("INCR a")?.contains("NOQUORUM")))
 }
+
+/// An empty server gets the address of the primary.
+pub(crate) fn with_theirs_at_the_primarys_address(ours: &Kind, theirs: &Kind) -> Result<(), Failure> {
+    let (mut primary, member) = pair(ours, ours)?;
+    primary.must("CONFIG SET quorum-commit yes")?;
+    eventually("two members", || Ok(primary.info("replication", "tanist_quorum_members")? == "2"))?;
+    primary.must("SET a 1")?;
+    primary.kind = theirs.clone();
+    primary.restart()?;
+    eventually("the member has refused it", || {
+        Ok(member.must("TANIST STATUS")?.contains("foreign-primary 1"))
+    })?;
+    check(member.must("GET a")? == "1", "the member has lost its data")
+}

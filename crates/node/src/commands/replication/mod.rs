@@ -11,6 +11,7 @@ use crate::command::{Arg, Command, Flags, Group};
 use crate::context::Ctx;
 use crate::error::{Error, Outcome};
 use crate::output::LogLevel;
+use crate::replication::Source;
 use tanist_replication::{Address, LinkId, PsyncRequest, Replconf, Role, SyncRequest, parse_psync};
 use tanist_resp::Args;
 
@@ -190,6 +191,9 @@ fn start_sync(ctx: &mut Ctx<'_>, request: SyncRequest) -> Outcome {
     if ctx.node.is_replica() && !restores && (!streaming || ctx.node.repl.is_resuming()) {
         return Err(Error::new("NOMASTERLINK Can't SYNC while not connected with my master"));
     }
+    if ctx.node.repl.is_foreign_replica(link, &ctx.node.log) {
+        return Err(Error::fixed("FOREIGN this node does not belong to that group"));
+    }
     if ctx.node.repl.is_clone(link, &ctx.node.log, ctx.now) {
         let name = ctx.node.repl.replica_name(link);
         ctx.log(
@@ -254,12 +258,14 @@ fn replicaof(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     ctx.node.cancel_search(Some(by), ctx.outs);
     ctx.node.apply_role_change(change, Some(by), ctx.now, ctx.outs);
     if same && ctx.node.repl.upstream.is_some() {
+        ctx.node.repl.accept_source(Source::Any);
         ctx.node.reconnect_now(ctx.now, ctx.outs);
         ctx.node.repl.needs_followup = true;
         ctx.reply().simple("OK Already connected to specified master");
         return Ok(());
     }
     ctx.node.follow(primary, ctx.now, ctx.outs);
+    ctx.node.repl.accept_source(Source::Any);
     ctx.node.repl.needs_followup = true;
     ctx.reply().ok();
     Ok(())

@@ -4,7 +4,7 @@ use super::address;
 use crate::clients::session::Waiting;
 use crate::context::Ctx;
 use crate::error::{Error, Outcome};
-use crate::replication::StatusFields;
+use crate::replication::{Source, StatusFields};
 use std::str::FromStr;
 use std::time::Duration;
 use tanist_replication::{
@@ -154,6 +154,9 @@ pub(super) fn follow(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
         ctx.node.follow(primary, ctx.now, ctx.outs);
     } else {
         ctx.node.reconnect_now(ctx.now, ctx.outs);
+    }
+    if let Ok(elected) = NodeId::parse(args.at(6)) {
+        ctx.node.repl.accept_source(Source::Elected(elected));
     }
     start_role_change(ctx, RoleChange::None);
     Ok(())

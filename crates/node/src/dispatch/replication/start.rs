@@ -2,7 +2,7 @@
 
 use crate::node::Node;
 use crate::output::{LogLevel, Outputs};
-use crate::replication::Repl;
+use crate::replication::{Repl, Source};
 use tanist_replication::{Address, DurableRole, PersistentState};
 use tanist_types::Now;
 
@@ -33,6 +33,8 @@ impl Node {
         let (role, grouped) = (stored.role.clone(), stored.group.is_some());
         let declared = self.repl.declared_primary;
         let watched = grouped || !stored.peers.sentinels().is_empty();
+        // With quorum commit, sentinels may have elected another primary: this one must not commit alone.
+        let restored = restored && !(watched && stored.lineage.members().is_some_and(|m| m.majority() > 1));
         match (role, configured) {
             // The sentinels' last decision counts more than an older configuration file.
             (DurableRole::Replica(primary), None) if !declared => self.follow(primary, now, outs),
@@ -54,8 +56,12 @@ impl Node {
     }
 
     fn follow_configured(&mut self, primary: Address, now: Now, outs: &mut Outputs) {
+        let is_new = self.repl.election.durable().role != DurableRole::Replica(primary.clone());
         self.repl.election.follow_manually(&primary);
         self.follow(primary, now, outs);
+        if is_new {
+            self.repl.accept_source(Source::Any);
+        }
     }
 
     /// Becomes the primary with a restored backup: the operator replaced the snapshot file while the node was down, so

@@ -104,6 +104,9 @@ impl Node {
         self.log.backlog.reset(pos);
         self.log.backlog.activate();
         self.repl.sent_up_to = pos;
+        if lineage.members().is_none() && !up.restore {
+            self.repl.election.note_no_members();
+        }
         self.log.lineage = lineage;
         self.repl.ever_followed = true;
         self.repl.outdated = false;

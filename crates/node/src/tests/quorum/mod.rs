@@ -3,6 +3,7 @@
 mod client;
 mod expiry;
 mod features;
+mod foreign;
 mod handover;
 mod identity;
 

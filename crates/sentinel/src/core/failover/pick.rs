@@ -40,7 +40,11 @@ impl<'a> Candidate<'a> {
                     covered.filter(|v| is_member(v.status)).map(|v| v.status.node_id).collect();
                 is_member(self.status) && covered.len() > members.len() / 2
             }
-            None => covered.count() >= quorum,
+            None => {
+                // The log of a foreign node can be longer than those of the members without containing them.
+                let lists = |members: &Vec<NodeId>| members.contains(&self.status.node_id);
+                covered.filter(|v| v.status.members.as_ref().is_none_or(lists)).count() >= quorum
+            }
         }
     }
 }
@@ -156,6 +160,14 @@ mod tests {
             let answers = [Candidate::new(NodeIx(0), &one), Candidate::new(NodeIx(1), &two)];
             assert_eq!(pick(&answers, PickPolicy::Majority, 2, None).is_some(), counts);
         }
+    }
+
+    #[test]
+    fn foreign_node_with_a_longer_log_is_not_picked() {
+        let mut s = [status(1, 9, 900), status(2, 1, 20), status(3, 1, 10)];
+        let members = Some([2, 3, 4].map(|id| status(id, 0, 0).node_id).to_vec());
+        (s[1].members, s[2].members) = (members.clone(), members);
+        assert_eq!(picked(&s, PickPolicy::Majority, 2, None), Some(1));
     }
 
     #[test]

@@ -3,7 +3,7 @@
 
 use super::super::Sentinel;
 use super::super::events::Subject;
-use super::super::foreign::is_foreign_member;
+use super::super::foreign::{has_our_leader, is_foreign_member};
 use super::super::group::{DataNode, Group, NodeIx, Reconf};
 use super::super::info::Role;
 use super::super::io::Level;
@@ -124,8 +124,10 @@ impl Sentinel {
         let epoch = epoch_of_primary(g);
         let primary = g.primary();
         let addr = primary.addr.clone();
-        let node_id =
-            primary.report.as_ref().map_or_else(|| "-".to_owned(), |r| r.status.node_id.to_string());
+        // Members of quorum commit copy the named node even if they do not recognise it (rule R8).
+        let named = primary.report.as_ref().map(|r| &r.status);
+        let named = named.filter(|status| !g.commits_by_quorum() || has_our_leader(g, status, self.me));
+        let node_id = named.map_or_else(|| "-".to_owned(), |status| status.node_id.to_string());
         let name = self.names_for_nodes(g).remove(&ix).unwrap_or_default();
         let Some(n) = g.nodes.get_mut(&ix) else { return };
         if !n.is_tanist() {

@@ -1,0 +1,72 @@
+//! Keeps a member of quorum commit from copying a foreign node that has the address of its primary.
+//!
+//! Addresses are reused, and a primary that has lost its files may start as an empty standalone node. A group is
+//! recognised by its node ids: members change one at a time, and a node stays one until it is removed.
+//!
+//! Rule (`docs/invariants.md`): R8.
+
+use super::{Repl, Upstream};
+use crate::log::Log;
+use tanist_replication::{LinkId, Members};
+use tanist_types::NodeId;
+
+/// Whose log a member accepts.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Source {
+    /// That of its group.
+    Group,
+    /// Also that of the node that the sentinels have elected: it may have founded the group again.
+    Elected(NodeId),
+    /// Any: an operator has chosen the address, or this node has compared the logs before.
+    Any,
+}
+
+impl Upstream {
+    /// Once this node has the log of the chosen primary, it belongs to that group.
+    pub(crate) fn restrict_source(&mut self) {
+        if self.source == Source::Any && !self.restore && self.link.is_streaming() {
+            self.source = Source::Group;
+        }
+    }
+}
+
+impl Repl {
+    /// The last members that this node has seen, if it is one of several.
+    fn fellow_members<'a>(&'a self, log: &'a Log) -> Option<&'a Members> {
+        let stored = self.election.durable();
+        let members = log.lineage.members().or(stored.lineage.members())?;
+        (members.majority() > 1 && members.contains(stored.node)).then_some(members)
+    }
+
+    /// The nodes by which the sender of the log must be recognised. Empty if any sender is accepted.
+    pub(super) fn expected_nodes(&self, source: Source, log: &Log) -> Vec<NodeId> {
+        let Some(members) = self.fellow_members(log) else { return Vec::new() };
+        let ids = members.nodes().iter().map(|member| member.id);
+        match source {
+            Source::Group => ids.collect(),
+            Source::Elected(primary) => ids.chain([primary]).collect(),
+            Source::Any => Vec::new(),
+        }
+    }
+
+    /// Sets whose log is accepted at the address of the primary.
+    pub(crate) fn accept_source(&mut self, source: Source) {
+        if let Some(up) = &mut self.upstream {
+            up.source = source;
+        }
+    }
+
+    /// Whether the replica that requests the log is a member of another group.
+    pub(crate) fn is_foreign_replica(&self, link: LinkId, log: &Log) -> bool {
+        let expected = self.replicas.get(link).map_or(&[][..], |link| &link.info.group_of);
+        let is_ours = |id: &NodeId| {
+            *id == self.election.durable().node || log.lineage.members().is_some_and(|m| m.contains(*id))
+        };
+        !expected.is_empty() && !expected.iter().any(is_ours)
+    }
+
+    /// Whether a foreign node has answered at the address of the primary.
+    pub(super) fn has_foreign_primary(&self) -> bool {
+        self.upstream.as_ref().is_some_and(|up| up.is_foreign)
+    }
+}

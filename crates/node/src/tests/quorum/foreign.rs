@@ -1,0 +1,69 @@
+//! Data from outside of the group does not replace that of its members (R8).
+
+use super::{Cluster, fail_over, group};
+
+/// Replaces node 0 by an empty standalone node.
+fn replace_primary(c: &mut Cluster) {
+    while let Some(w) = c.wires.iter().position(|w| w.touches(0)) {
+        c.cut(w);
+    }
+    let new = crate::PersistentState::fresh(&mut tanist_types::Rng::from_seed(9));
+    c.members[0].world = Cluster::world(0, 2, new);
+    (0..2).for_each(|_| c.advance_ms(1_000));
+}
+
+#[test]
+fn member_copies_a_foreign_node_only_if_it_was_elected() {
+    let mut c = group(3);
+    c.run(0, "SET a 1");
+    replace_primary(&mut c);
+    c.run(1, "TANIST FOLLOW g 0 h 7000 -");
+    c.advance_ms(1_000);
+    assert_eq!((c.run(1, "EXISTS a"), c.field(1, "foreign-primary")), (":1".into(), "1".into()));
+    let follow = format!("TANIST FOLLOW g 0 h 7000 {}", c.field(0, "node-id"));
+    c.run(1, &follow);
+    c.advance_ms(1_000);
+    assert_eq!((c.run(1, "EXISTS a"), c.field(1, "foreign-primary")), (":0".into(), "0".into()));
+}
+
+#[test]
+fn member_without_its_log_follows_a_foreign_node_only_on_request() {
+    let mut c = group(3);
+    c.stop(1);
+    replace_primary(&mut c);
+    c.start(1, 2);
+    c.advance_ms(1_000);
+    assert_eq!(c.field(1, "link"), "down");
+    c.run(1, "REPLICAOF h 7000");
+    c.advance_ms(1_000);
+    assert_eq!(c.field(1, "link"), "up");
+    c.run(1, "CLIENT KILL TYPE master");
+    c.advance_ms(1_000);
+    assert_eq!(c.field(1, "link"), "up", "it is no member any more");
+}
+
+#[test]
+fn former_member_follows_any_node() {
+    let mut c = group(3);
+    c.run(0, "CONFIG SET quorum-commit no");
+    replace_primary(&mut c);
+    assert_eq!(c.field(1, "link"), "up");
+}
+
+#[test]
+fn primary_with_a_backup_waits_for_the_operator() {
+    let mut c = group(3);
+    fail_over(&mut c, 0, 4);
+    ["SET a 1", "SAVE"].iter().for_each(|line| drop(c.run(0, line)));
+    let backup = c.members[0].dump.clone();
+    ["SET a 2", "SAVE"].iter().for_each(|line| drop(c.run(0, line)));
+    (0..3).for_each(|i| c.stop(i));
+    c.members[0].dump = backup;
+    c.start(0, 2);
+    (0..5).for_each(|_| c.advance_ms(1_000));
+    assert_eq!(c.field(0, "role"), "idle");
+    assert_eq!(c.run(0, "REPLICAOF NO ONE"), "OK");
+    c.start(1, 2);
+    c.advance_ms(1_000);
+    assert_eq!(c.run(1, "GET a"), "1");
+}
