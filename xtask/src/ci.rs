@@ -82,10 +82,14 @@ fn previous_binary() -> Result<Option<PathBuf>> {
         fs::remove_dir_all(&dir)?;
     }
     fs::create_dir(&dir)?;
-    output(Command::new("tar").arg("--extract").arg("--file").arg(&archive).arg("--directory").arg(&dir))?;
-    // A debug build shares the other packages with the tests.
+    // Cargo detects changes by the time of a file, and the archive has that of the commit.
+    let mut extract = Command::new("tar");
+    output(extract.args(["--extract", "--touch", "--file"]).arg(&archive).arg("--directory").arg(&dir))?;
+    // A debug build shares the other packages with the tests. Cargo names our own crates by their path within the
+    // workspace, so it would mix those of both commits; with a wrapper for the compiler they get other names.
     let mut build = cargo();
-    build.current_dir(&dir).args(["build", "--quiet", "--package", "tanist", "--target-dir"]);
+    build.current_dir(&dir).env("RUSTC_WORKSPACE_WRAPPER", "env");
+    build.args(["build", "--quiet", "--package", "tanist", "--target-dir"]);
     step("build the previous commit", build.arg(std::path::absolute(target_dir())?))?;
     let program = dir.join("tanist");
     fs::copy(target_dir().join("debug/tanist"), &program)?;
