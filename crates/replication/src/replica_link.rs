@@ -55,6 +55,8 @@ pub struct ReplicaLink {
     pub info: ReplicaInfo,
     /// The address its connection comes from.
     pub peer_ip: String,
+    /// When its handshake began.
+    pub connected_at: Mono,
     pub(crate) state: State,
     pub(crate) acked: Acked,
     /// Position of the snapshot, where the log continues.
@@ -114,6 +116,7 @@ impl ReplicaLink {
         ReplicaLink {
             info: ReplicaInfo::default(),
             peer_ip,
+            connected_at: now,
             state: State::Handshake,
             acked: Acked { last_seen: now, ..Acked::default() },
             log_from: LogPos::ZERO,

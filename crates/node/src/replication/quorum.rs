@@ -134,14 +134,7 @@ impl Repl {
     pub(crate) fn refresh_quorum(&mut self, log: &Log, now: Now) -> bool {
         let Some(members) = log.lineage.members() else { return false };
         self.quorum.is_settled = self.may_change_members(log);
-        let own = self.election.durable().node;
-        let is_present = |member: &&Member| {
-            member.id == own
-                || self.replicas.online().any(|(_, link)| {
-                    node_of(link) == Some(member.id) && now.mono.since(link.acked().last_seen) < SILENCE
-                })
-        };
-        let present = members.nodes().iter().filter(is_present).count();
+        let present = members.nodes().iter().filter(|member| self.is_present(member.id, now)).count();
         let is_reached = present >= members.majority() || now.mono < self.quorum.connecting_until;
         std::mem::replace(&mut self.quorum.is_reached, is_reached) && !is_reached
     }
@@ -164,7 +157,7 @@ impl Repl {
 
     /// M2: returns the next list of members, if one is due. Only one node changes at a time. A new node replaces the lost
     /// one at its address.
-    pub(crate) fn next_members(&self, log: &Log) -> Option<Members> {
+    pub(crate) fn next_members(&self, log: &Log, now: Now) -> Option<Members> {
         let members = log.lineage.members().filter(|_| self.may_change_members(log))?;
         // The first member did not know its own address yet.
         let missing = members.nodes().iter().filter(|member| member.address.is_none());
@@ -177,14 +170,13 @@ impl Repl {
                 continue;
             }
             let address = self.address_of(id);
-            let is_predecessor = |m: &&Member| {
-                address.is_some()
-                    && self.last_address(m) == address.as_ref()
-                    && m.id != self.election.durable().node
-                    && !self.is_member_online(m.id)
-            };
-            let next = match members.nodes().iter().find(is_predecessor) {
+            let has_address = |m: &&Member| address.is_some() && self.last_address(m) == address.as_ref();
+            let mut at_address = members.nodes().iter().filter(has_address);
+            // A failed host leaves its connection open. Only a later message shows that both nodes are running.
+            let may_be_lost = |m: &Member| self.last_seen(m.id).is_some_and(|at| at <= link.connected_at);
+            let next = match at_address.clone().find(|m| !self.is_present(m.id, now)) {
                 Some(lost) => members.without(lost.id),
+                None if at_address.any(may_be_lost) => None,
                 None => members.with(Member { id, address }),
             };
             if next.is_some() {
@@ -210,9 +202,16 @@ impl Repl {
         (port != 0).then(|| Address { host: host.to_owned(), port })
     }
 
-    /// Whether a member has a connection to this primary.
-    pub(crate) fn is_member_online(&self, id: NodeId) -> bool {
-        self.replicas.online().any(|(_, link)| node_of(link) == Some(id))
+    /// Whether a node is this primary, or is connected to it and not silent.
+    pub(crate) fn is_present(&self, id: NodeId, now: Now) -> bool {
+        id == self.election.durable().node
+            || self.last_seen(id).is_some_and(|at| now.mono.since(at) < SILENCE)
+    }
+
+    /// The time of the last message of a connected replica.
+    fn last_seen(&self, id: NodeId) -> Option<Mono> {
+        let links = self.replicas.online().filter(|(_, link)| node_of(link) == Some(id));
+        links.map(|(_, link)| link.acked().last_seen).max()
     }
 
     /// This node as a member.

@@ -90,7 +90,7 @@ impl Repl {
                 let state = match member.id {
                     _ if !is_primary => "",
                     id if id == self.election.durable().node => ",state=primary",
-                    id if self.is_member_online(id) => ",state=online",
+                    id if self.is_present(id, now) => ",state=online",
                     _ => ",state=lost",
                 };
                 line(&format!("tanist_member{i}"), &format!("id={},address={address}{state}", member.id));

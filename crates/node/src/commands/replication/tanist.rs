@@ -57,7 +57,7 @@ pub(super) fn forget(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     }
     let members = node.log.lineage.members().filter(|members| members.contains(id));
     let Some(members) = members else { return Err(Error::new("ERR this node does not count")) };
-    if id == node.identity.node_id || node.repl.is_member_online(id) {
+    if node.repl.is_present(id, ctx.now) {
         return Err(Error::new("ERR this node is connected: stop it first"));
     }
     if !node.repl.may_change_members(&node.log) {

@@ -21,7 +21,7 @@ impl Node {
             }
             None => return,
             Some(_) => {
-                if let Some(members) = self.repl.next_members(&self.log) {
+                if let Some(members) = self.repl.next_members(&self.log, now) {
                     self.set_members(Some(members), outs);
                 }
             }

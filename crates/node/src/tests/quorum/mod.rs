@@ -6,6 +6,7 @@ mod features;
 mod foreign;
 mod handover;
 mod identity;
+mod silence;
 
 use super::replication::{Cluster, leader, promote_line};
 
