@@ -40,7 +40,11 @@ pub(super) fn quorum(setting: &Setting, contender: &Contender) -> Result<Vec<Sam
     let mut add = |row: &str, value| samples.push(Sample { row: row.to_owned(), value });
     for (row, form, connections, pipeline) in LOADS {
         let comparison = compare(form, connections, pipeline)?;
-        add(row, comparison.cost());
+        add(row, comparison.cost(|batches| batches.time));
+        if (connections, pipeline) == (50, 100) {
+            add("quorum-sustained-set-p100", comparison.cost(|batches| batches.time + batches.catching_up));
+            add("quorum-primary-set-p100", comparison.cost(|batches| batches.cpu));
+        }
         if pipeline == 1 {
             let round_trip = comparison.without.percentile(50);
             add("quorum-round-trip", round_trip);
@@ -51,8 +55,8 @@ pub(super) fn quorum(setting: &Setting, contender: &Contender) -> Result<Vec<Sam
     quorum[0].query("CONFIG SET quorum-commit-lease 1000")?;
     // The members store the length of the lease before they grant the first one.
     compare(&load::GET, 1, 16)?;
-    add("quorum-lease-get-p16", compare(&load::GET, 50, 16)?.cost());
-    add("quorum-lease-one-get-p16", compare(&load::GET, 1, 16)?.cost());
+    add("quorum-lease-get-p16", compare(&load::GET, 50, 16)?.cost(|batches| batches.time));
+    add("quorum-lease-one-get-p16", compare(&load::GET, 1, 16)?.cost(|batches| batches.time));
     Ok(samples)
 }
 
@@ -74,13 +78,18 @@ fn group(setting: &Setting, contender: &Contender, first: u16, keys: u64) -> Res
 struct Batches {
     latencies: Vec<Duration>,
     time: Duration,
+    /// The time after the turns until the replicas had all writes.
+    catching_up: Duration,
+    /// The processor time of the primary.
+    cpu: Duration,
 }
 
 impl Batches {
     fn take_turn(&mut self, primary: &Server, runner: &mut Runner) -> Result<()> {
-        let start = Instant::now();
+        let (cpu, start) = (primary.cpu()?, Instant::now());
         self.latencies.extend(runner.latencies(TURN)?);
-        self.time += start.elapsed();
+        let end = Instant::now();
+        self.time += end - start;
         // Replicas that catch up must not slow down the other group.
         let offset = || primary.info("replication", "master_repl_offset");
         for replica in ["slave0", "slave1"] {
@@ -88,11 +97,9 @@ impl Batches {
                 std::thread::sleep(Duration::from_millis(1));
             }
         }
+        self.catching_up += end.elapsed();
+        self.cpu += primary.cpu()?.saturating_sub(cpu);
         Ok(())
-    }
-
-    fn rate(&self) -> f64 {
-        self.latencies.len() as f64 / self.time.as_secs_f64()
     }
 
     /// In microseconds.
@@ -121,9 +128,10 @@ impl Comparison {
         Ok(comparison)
     }
 
-    /// The lost throughput in percent.
-    fn cost(&self) -> f64 {
-        (1.0 - self.with.rate() / self.without.rate()) * 100.0
+    /// The lost throughput in percent, if `time` is the time that the batches took.
+    fn cost(&self, time: fn(&Batches) -> Duration) -> f64 {
+        let rate = |batches: &Batches| batches.latencies.len() as f64 / time(batches).as_secs_f64();
+        (1.0 - rate(&self.with) / rate(&self.without)) * 100.0
     }
 
     /// The added latency at a percentile, in microseconds.

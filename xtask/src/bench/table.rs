@@ -23,7 +23,7 @@ enum Goal {
 }
 
 /// Rows in the order of the table: name, description with unit, target.
-const ROWS: [(&str, &str, Goal); 108] = [
+const ROWS: [(&str, &str, Goal); 110] = [
     ("gap-crash", "longest gap in writes, kill -9 of the primary, down-after 1 s (ms)", Goal::AtMost(150.0)),
     ("gap-tls", "the same, all connections with TLS (ms)", Goal::AtMost(150.0)),
     ("gap-hang", "the same, SIGSTOP, without TLS (ms)", Goal::AtMost(1150.0)),
@@ -88,6 +88,12 @@ const ROWS: [(&str, &str, Goal); 108] = [
     ("quorum-set-p1", "the same, 50 clients without a pipeline", Goal::None),
     ("quorum-get-p16", "the same, one client, GET, pipeline 16", Goal::AtMost(15.0)),
     ("quorum-clients-set-p100", "the same, 50 clients, SET, pipeline 100", Goal::AtMost(10.0)),
+    (
+        "quorum-sustained-set-p100",
+        "the same, counting the time until the replicas have caught up",
+        Goal::None,
+    ),
+    ("quorum-primary-set-p100", "the same, per second of the primary's CPU", Goal::None),
     ("quorum-clients-set-p16", "the same, 50 clients, SET, pipeline 16", Goal::AtMost(10.0)),
     ("quorum-clients-get-p16", "the same, 50 clients, GET, pipeline 16", Goal::AtMost(15.0)),
     ("quorum-lease-get-p16", "the same with `quorum-commit-lease 1000`", Goal::AtMost(3.0)),
