@@ -6,38 +6,47 @@ use std::process::{Command, Stdio};
 
 use anyhow::Result;
 
+use crate::idle::{IdleStep, run_beside};
 use crate::package;
 use crate::shell::{cargo, output, release_binary, root, step, target_dir};
 use crate::verify::verify;
 
 /// Number of simulated seeds, starting with the first.
-const SEEDS: u64 = 2000;
+const SEEDS: &str = "2000";
 
 /// Seconds per fuzz target. The eleven targets run in parallel on all cores: 75 seconds on two.
-const CI_FUZZ_SECONDS: u32 = 15;
+const FUZZ_SECONDS: &str = "15";
 
 /// Seed of libFuzzer in CI, for repeatable runs.
-const FUZZ_SEED: u32 = 1;
+const FUZZ_SEED: &str = "1";
 
 /// Seconds and seed of the random calls.
 const ROBUSTNESS: (u32, u32) = (24, 1);
 
 /// Runs all steps and stops at the first failure.
 pub(crate) fn ci() -> Result<()> {
+    // Later builds replace the file, and then the system no longer reports its path.
+    let xtask = std::env::current_exe()?;
     verify(true)?;
     let alerts = root().join("deploy/prometheus/alerts_test.yml");
     step("alerts", Command::new("promtool").args(["test", "rules"]).arg(alerts))?;
     step("chart", &mut Command::new(root().join("tests/deploy/chart.py")))?;
     step("tests", cargo().args(["test", "--workspace"]))?;
-    fuzz(CI_FUZZ_SECONDS, Some(FUZZ_SEED))?;
     // Built together, since they share most crates.
     let packages = ["build", "--release", "--package", "tanist", "--package", "tanist-sim"];
     step("build", cargo().args(packages))?;
     let simulator = target_dir().join("release/tanist-sim");
-    let seeds = ["--seeds", &SEEDS.to_string()];
-    step("sim", Command::new(&simulator).args(seeds))?;
-    step("sim of quorum commit", Command::new(&simulator).args(seeds).args(["--stage", "quorum-short"]))?;
-    crate::sabotage::sabotage(None)?;
+    let computations = [
+        IdleStep::new("sim", &simulator, &["--seeds", SEEDS]),
+        IdleStep::new("sim of quorum commit", &simulator, &["--seeds", SEEDS, "--stage", "quorum-short"]),
+        IdleStep::new("sabotage", &xtask, &["sabotage"]),
+        IdleStep::new("fuzz targets", &xtask, &["fuzz", "--seconds", FUZZ_SECONDS, "--seed", FUZZ_SEED]),
+    ];
+    run_beside(computations, test_real_processes)
+}
+
+/// Runs the tests of the release binary. They mostly wait for timeouts.
+fn test_real_processes() -> Result<()> {
     let tanist = release_binary()?;
     let package = package::build(&tanist, &target_dir().join("dist"))?;
     step("package", Command::new(root().join("tests/deploy/package.sh")).arg(&package))?;

@@ -7,6 +7,7 @@
 mod bench;
 mod ci;
 mod durability;
+mod idle;
 mod package;
 mod sabotage;
 mod shell;
