@@ -1,6 +1,6 @@
 //! `ZRANGE` and its older variants, `ZRANGESTORE`.
 
-use super::span::Span;
+use super::span::{Span, log_ranks};
 use super::{Layout, begin_members, put_member, store};
 use crate::commands::parse_int;
 use crate::context::Ctx;
@@ -160,14 +160,19 @@ pub(crate) fn zrangestore(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let policy = *ctx.node.data.policy();
     let hash = ctx.hash(args, 2);
     let mut result = SortedSet::default();
-    ctx.view::<SortedSet, _>(args.at(2), hash, |set, _| {
-        if let Some(set) = set {
-            let mut digits = itoa::Buffer::new();
-            query.walk(set, query.ranks(set), &mut |member, score| {
-                result.set(member.as_bytes(&mut digits), score, &policy);
-            });
-        }
+    let logged = ctx.view::<SortedSet, _>(args.at(2), hash, |set, _| {
+        let (set, mut digits) = (set?, itoa::Buffer::new());
+        let ranks = query.ranks(set);
+        query.walk(set, ranks.clone(), &mut |member, score| {
+            result.set(member.as_bytes(&mut digits), score, &policy);
+        });
+        query.span.depends_on_layout(set).then_some(ranks)
     })?;
     store(ctx, args.at(1), result, "zrangestore");
+    match logged.filter(|_| ctx.node.log.dirty > 0) {
+        Some(ranks) if ranks.is_empty() => ctx.effect(&[b"DEL", args.at(1)]),
+        Some(ranks) => log_ranks(ctx, &[b"ZRANGESTORE", args.at(1), args.at(2)], &ranks),
+        None => {}
+    }
     Ok(())
 }

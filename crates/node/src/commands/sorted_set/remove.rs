@@ -1,6 +1,6 @@
 //! `ZREM`, `ZREMRANGEBYRANK`, `ZREMRANGEBYSCORE`, `ZREMRANGEBYLEX`.
 
-use super::span::Span;
+use super::span::{Span, log_ranks};
 use crate::context::Ctx;
 use crate::error::Outcome;
 use tanist_keyspace::Missing;
@@ -27,7 +27,17 @@ pub(crate) fn zremrangebyscore(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome
 /// `ZREMRANGEBYLEX key min max`
 pub(crate) fn zremrangebylex(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let span = Span::lex(args.at(2), args.at(3))?;
-    remove(ctx, args, "zremrangebylex", |set| remove_span(set, span))
+    let mut logged = 0..0;
+    remove(ctx, args, "zremrangebylex", |set| {
+        if span.depends_on_layout(set) {
+            logged = span.of(set, false);
+        }
+        remove_span(set, span)
+    })?;
+    if !logged.is_empty() {
+        log_ranks(ctx, &[b"ZREMRANGEBYRANK", args.at(1)], &logged);
+    }
+    Ok(())
 }
 
 fn remove_span(set: &mut SortedSet, span: Span<'_>) -> usize {

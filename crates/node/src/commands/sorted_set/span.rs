@@ -1,6 +1,7 @@
 //! Ranges of a sorted set: by rank, score or lexicographical order.
 
 use crate::commands::parse_int;
+use crate::context::Ctx;
 use crate::error::Error;
 use std::cmp::Ordering;
 use std::ops::Range;
@@ -111,6 +112,23 @@ impl<'b> Span<'b> {
         };
         if range.start < range.end { range } else { 0..0 }
     }
+
+    /// Whether the ranks depend on how this node stores the set. A lexicographical range is defined only if all scores
+    /// are equal; otherwise each way to search it finds other members. Commands then log the ranks.
+    pub(super) fn depends_on_layout(&self, set: &SortedSet) -> bool {
+        let score_at = |rank: usize| {
+            let mut found = None;
+            set.walk(rank, false, &mut |_, score| found.replace(score).is_some());
+            found
+        };
+        matches!(self, Span::Lex(..)) && set.len() > 1 && score_at(0) != score_at(set.len() - 1)
+    }
+}
+
+/// Logs a command that ends with the first and the last rank of a range that is not empty.
+pub(super) fn log_ranks(ctx: &mut Ctx<'_>, head: &[&[u8]], ranks: &Range<usize>) {
+    let (first, last) = (ranks.start.to_string(), (ranks.end - 1).to_string());
+    ctx.effect(&[head, &[first.as_bytes(), last.as_bytes()]].concat());
 }
 
 /// Converts inclusive ranks, where negative ones count from the end, to a half-open range.

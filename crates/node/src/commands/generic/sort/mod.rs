@@ -25,6 +25,8 @@ pub(crate) fn sort_ro(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 }
 
 fn run(ctx: &mut Ctx<'_>, args: Args<'_, '_>, o: Options<'_>) -> Outcome {
+    // A lookup removes an expired key through the log, but only skips an expired field, which a replica would read.
+    let logs_result = o.reads_fields() && ctx.node.data.has_expiring_fields();
     let (mut elements, has_order) = elements(ctx, args, &o)?;
     let range = o.range(elements.len());
     if o.sorts() {
@@ -40,7 +42,7 @@ fn run(ctx: &mut Ctx<'_>, args: Args<'_, '_>, o: Options<'_>) -> Outcome {
     }
     let selected = &elements[range];
     match o.store {
-        Some(i) => store(ctx, args, i, selected, &o.get),
+        Some(i) => store(ctx, args, i, selected, &o.get, logs_result),
         None => reply_elements(ctx, selected, &o.get),
     }
     Ok(())
@@ -91,8 +93,16 @@ fn reply_elements(ctx: &mut Ctx<'_>, elements: &[Box<[u8]>], get: &[Pattern<'_>]
     }
 }
 
-/// Stores the result as a list at the key in argument `i`. An empty result deletes the key.
-fn store(ctx: &mut Ctx<'_>, args: Args<'_, '_>, i: usize, elements: &[Box<[u8]>], get: &[Pattern<'_>]) {
+/// Stores the result as a list at the key in argument `i`. An empty result deletes the key. With `logs_result`, the
+/// list is logged instead of the command.
+fn store(
+    ctx: &mut Ctx<'_>,
+    args: Args<'_, '_>,
+    i: usize,
+    elements: &[Box<[u8]>],
+    get: &[Pattern<'_>],
+    logs_result: bool,
+) {
     let policy = *ctx.node.data.policy();
     let mut list = List::default();
     for element in elements {
@@ -107,6 +117,9 @@ fn store(ctx: &mut Ctx<'_>, args: Args<'_, '_>, i: usize, elements: &[Box<[u8]>]
     if len > 0 {
         // An expired key there is deleted and logged first.
         ctx.expire_if_due(key, hash);
+        if logs_result {
+            log_list(ctx, key, &list);
+        }
         ctx.db_mut().set_object(key, hash, list, Expiry::Clear);
         ctx.changed(key);
         ctx.event(b'l', "sortstore", key);
@@ -115,4 +128,17 @@ fn store(ctx: &mut Ctx<'_>, args: Args<'_, '_>, i: usize, elements: &[Box<[u8]>]
         ctx.effect(&[b"DEL", key]);
     }
     ctx.reply().int(len as i64);
+}
+
+/// Logs commands of limited length that replace the value at `key` by `list`.
+fn log_list(ctx: &mut Ctx<'_>, key: &[u8], list: &List) {
+    const MAX_ELEMENTS_PER_COMMAND: usize = 1022;
+    ctx.effect(&[b"DEL", key]);
+    let mut digits = itoa::Buffer::new();
+    let elements: Texts = list.iter().map(|element| element.as_bytes(&mut digits).into()).collect();
+    for chunk in elements.chunks(MAX_ELEMENTS_PER_COMMAND) {
+        let mut words: Vec<&[u8]> = vec![b"RPUSH", key];
+        words.extend(chunk.iter().map(|element| &**element));
+        ctx.effect(&words);
+    }
 }

@@ -64,6 +64,11 @@ impl<'b> Options<'b> {
         self.by.is_none_or(Pattern::has_star)
     }
 
+    /// Whether `BY` or `GET` refers to a hash field.
+    pub(super) fn reads_fields(&self) -> bool {
+        self.by.iter().chain(&self.get).any(|pattern| pattern.has_field())
+    }
+
     /// The same options, but sorted by the elements themselves as text.
     pub(super) fn by_text(&self) -> Options<'b> {
         Options { by: None, alpha: true, ..self.clone() }

@@ -33,6 +33,11 @@ impl<'b> Pattern<'b> {
         matches!(self, Pattern::Key { .. })
     }
 
+    /// Whether the pattern refers to a hash field.
+    pub(super) fn has_field(self) -> bool {
+        matches!(self, Pattern::Key { field: Some(_), .. })
+    }
+
     /// Returns the string that the pattern finds for an element.
     pub(super) fn look_up(self, ctx: &mut Ctx<'_>, element: &[u8]) -> Option<Box<[u8]>> {
         let (before, after, field) = match self {
