@@ -61,6 +61,18 @@ groups:
         annotations:
           summary: "Replica {{ $labels.instance }} has no connection to its primary"
           runbook_url: https://github.com/tanist/tanist/blob/main/docs/monitoring.md#replicadisconnected
+      - alert: ReplicaCannotApply
+        expr: tanist_apply_stopped == 1 or increase(tanist_apply_failures_total[10m]) > 0
+        labels: { severity: critical }
+        annotations:
+          summary: "Replica {{ $labels.instance }} could not apply an entry of its primary's log"
+          runbook_url: https://github.com/tanist/tanist/blob/main/docs/monitoring.md#replicacannotapply
+      - alert: LoggedCommandsFail
+        expr: increase(redis_unexpected_error_replies[10m]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "Replicated commands fail on {{ $labels.instance }}: its data may differ from the primary's"
+          runbook_url: https://github.com/tanist/tanist/blob/main/docs/monitoring.md#loggedcommandsfail
       - alert: ReplicaLags
         expr: redis_connected_slave_lag_seconds > 5
         for: 1m

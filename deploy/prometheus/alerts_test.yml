@@ -67,6 +67,41 @@ tests:
       - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
         eval_time: 3m
         exp_samples: [{ labels: '{alertname="ReplicaDisconnected"}', value: 1 }]
+  - name: ReplicaCannotApply
+    interval: 1m
+    input_series:
+      - { series: 'tanist_apply_stopped{instance="n1"}', values: '1x10' }
+      - { series: 'tanist_apply_failures_total{instance="n1"}', values: '1x10' }
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 3m
+        exp_samples: [{ labels: '{alertname="ReplicaCannotApply"}', value: 1 }]
+  - name: ReplicaCannotApply, resynced between two scrapes
+    interval: 1m
+    input_series:
+      - { series: 'tanist_apply_stopped{instance="n1"}', values: '0x10' }
+      - { series: 'tanist_apply_failures_total{instance="n1"}', values: '0 0 1 1' }
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 3m
+        exp_samples: [{ labels: '{alertname="ReplicaCannotApply"}', value: 1 }]
+  - name: ReplicaCannotApply, long ago
+    interval: 1m
+    input_series:
+      - { series: 'tanist_apply_stopped{instance="n1"}', values: '0x10' }
+      - { series: 'tanist_apply_failures_total{instance="n1"}', values: '1x10' }
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 3m
+        exp_samples: []
+  - name: LoggedCommandsFail
+    interval: 1m
+    input_series:
+      - { series: 'redis_unexpected_error_replies{instance="n1"}', values: '0 0 3 3' }
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 3m
+        exp_samples: [{ labels: '{alertname="LoggedCommandsFail"}', value: 1 }]
   - name: ReplicaLags
     interval: 1m
     input_series:

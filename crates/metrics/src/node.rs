@@ -68,6 +68,7 @@ pub fn node(info: &str, config: Config, slow_log: SlowLog) -> String {
     latencies(lines(), &mut text);
     errors(lines(), &mut text);
     replication(lines(), &field, &mut text);
+    stalls(&field, &mut text);
     text.finish()
 }
 
@@ -210,6 +211,14 @@ fn replication<'i>(
     }
 }
 
+/// Adds whether the node has stopped at an entry that it cannot apply, and how often it has.
+fn stalls<'i>(field: &impl Fn(&str) -> &'i str, text: &mut Text) {
+    if let Some(failures) = number(field("tanist_apply_failures")) {
+        text.put("tanist_apply_stopped", "gauge", &[], u8::from(field("tanist_apply_state") != "ok"));
+        text.put("tanist_apply_failures_total", "counter", &[], failures);
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -244,6 +253,16 @@ mod tests {
             "tanist_replica_lag_bytes{slave_ip=\"10.0.0.1\",slave_port=\"7001\"} 7",
         ] {
             assert!(text.lines().any(|l| l == line), "{line} is not in\n{text}");
+        }
+    }
+
+    #[test]
+    fn stopped_log_is_a_metric() {
+        for (state, stopped) in [("ok", 0), ("stopped", 1), ("partial", 1)] {
+            let info = format!("tanist_apply_state:{state}\r\ntanist_apply_failures:3\r\n");
+            let text = node(&info, Config::default(), SlowLog::default());
+            assert!(text.contains(&format!("\ntanist_apply_stopped {stopped}\n")), "{text}");
+            assert!(text.contains("\ntanist_apply_failures_total 3\n"), "{text}");
         }
     }
 
