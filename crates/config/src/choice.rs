@@ -60,8 +60,8 @@ choices! {
     }
     /// How the kernel's out-of-memory score of the process is adjusted.
     OomScoreAdj { No = "no", Yes = "yes", Relative = "relative", Absolute = "absolute" }
-    /// Reaction to an error while a replica applies its primary's commands.
-    PropagationError { Ignore = "ignore", Panic = "panic", PanicOnReplicas = "panic-on-replicas" }
+    /// Reaction to an error in a command of the primary's log or of the append-only file.
+    PropagationError { Ignore = "ignore", Panic = "panic", PanicOnReplicas = "panic-on-replicas", Salvage = "salvage" }
     /// Whether snapshots of newer versions are rejected.
     RdbVersionCheck { Strict = "strict", Relaxed = "relaxed" }
     /// How a replica loads a snapshot received over the network.

@@ -257,7 +257,8 @@ directives! {
     "min-replicas-max-lag" ["min-slaves-max-lag"] min_replicas_max_lag: u32 = 10, Int::new(0, I32_MAX), Runtime, Active;
     /// Minimum number of replicas for accepting writes; 0 disables the check.
     "min-replicas-to-write" ["min-slaves-to-write"] min_replicas_to_write: u32 = 0, Int::new(0, I32_MAX), Runtime, Active;
-    "propagation-error-behavior" [] propagation_error_behavior: PropagationError = PropagationError::Ignore, Word::<PropagationError>::new(), Runtime, NoEffect;
+    /// Whether the process ends if a logged command fails. `salvage` accepts data that lacks such commands.
+    "propagation-error-behavior" [] propagation_error_behavior: PropagationError = PropagationError::Ignore, Word::<PropagationError>::new(), Runtime, Active;
     /// Size of the replication backlog, which partial resyncs use.
     "repl-backlog-size" [] repl_backlog_size: u64 = 10485760, Memory::new(1, i64::MAX).at_least(16384), Runtime, Active;
     /// Seconds without replicas after which the backlog is freed; 0 keeps it.

@@ -13,7 +13,7 @@ use crate::node::Node;
 use crate::output::{LogLevel, Output, Outputs};
 use tanist_keyspace::collections::IGNORE_EXPIRY;
 use tanist_keyspace::{Change, Db, DbMut, Edit, Edited, EncodingPolicy, Entry, KeyHash, Missing, Typed};
-use tanist_resp::{Args, Reply};
+use tanist_resp::{Args, Limits, Reply};
 use tanist_types::{DbIndex, Now, UnixMs};
 
 pub(crate) struct Ctx<'a> {
@@ -509,11 +509,22 @@ impl Ctx<'_> {
         self.now.wall()
     }
 
-    /// The time against which expiry is checked. In import mode the import source sees expired keys too,
-    /// because it decides when they are removed.
+    /// The time against which expiry is checked. Nothing has expired for the commands of a log, or for the import source
+    /// in import mode: the server that ran them first has decided that, and sends the removals.
     #[inline]
     pub(crate) fn expiry_now(&self) -> UnixMs {
-        if self.session.import_source && self.is_importing() { IGNORE_EXPIRY } else { self.now.wall() }
+        let is_decided = self.session.is_primary() || self.session.import_source && self.is_importing();
+        if is_decided { IGNORE_EXPIRY } else { self.now.wall() }
+    }
+
+    /// Maximum length of a string that the command may create, in bytes. `proto-max-bulk-len` applies only to clients: a
+    /// logged command has passed the limit that was in effect when it first ran.
+    pub(crate) fn max_string_len(&self) -> u64 {
+        if self.session.is_primary() {
+            Limits::MAX_COMMAND as u64
+        } else {
+            self.node.config.proto_max_bulk_len
+        }
     }
 
     /// Whether the session's user may read keys that are not among the command's arguments.

@@ -43,6 +43,7 @@ errors! {
     READ_ONLY = "READONLY You can't write against a read only replica.";
     LOADING = "LOADING Valkey is loading the dataset in memory";
     MASTER_DOWN = "MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set to 'no'.";
+    PARTIAL_ENTRY = "MASTERDOWN This replica could apply only a part of a transaction and waits for a full resync. See tanist_apply_error in INFO replication.";
     NO_REPLICAS = "NOREPLICAS Not enough good replicas to write.";
     NO_QUORUM = "NOQUORUM The majority of the members is not connected. The command was not executed.";
     NO_GROUP = "NOQUORUM This node does not know its group. If it is the first primary of a new one, start it with: CONFIG SET quorum-commit yes";

@@ -1,9 +1,16 @@
 //! Runs the commands of a log: that of the primary, or of the append-only file.
+//!
+//! An entry that fails is not appended to this node's log, and so is never acknowledged (rule A1).
 
 use super::{Prepared, Run, Stopped, WINDOW};
-use crate::log::apply::{Applier, ApplyError, BATCH, Kind, LIMITS};
+use crate::command::Command;
+use crate::commands::parse_int;
+use crate::error::Error;
+use crate::log::apply::{Applier, ApplyError, BATCH, Kind, LIMITS, Transaction};
+use crate::log::failure::Failure;
 use crate::node::Node;
-use crate::output::Outputs;
+use crate::output::{LogLevel, Outputs};
+use crate::table::CommandIndex;
 use std::ops::Range;
 use tanist_replication::{Marker, MembersEntry, Roster};
 use tanist_resp::{Args, Batch};
@@ -23,7 +30,7 @@ impl Node {
         let stopped = Stopped(now.mono);
         let mut run = Run::new(now, &mut scratch, outs, &stopped);
         let mut applied = 0..0;
-        let result = self.apply_commands(applier, batch, buf, now, &mut run, &mut applied);
+        let result = self.apply_commands(applier, batch, buf, &mut run, &mut applied);
         applier.record(&mut self.log, &buf[applied]);
         applier.scratch = scratch;
         result
@@ -36,7 +43,6 @@ impl Node {
         applier: &mut Applier,
         batch: &Batch,
         buf: &[u8],
-        now: Now,
         run: &mut Run<'_>,
         applied: &mut Range<usize>,
     ) -> Result<(), ApplyError> {
@@ -49,14 +55,15 @@ impl Node {
                 let kind = Kind::of(args.at(0));
                 if applier.collects(kind) {
                     applier.record(&mut self.log, &buf[std::mem::take(applied)]);
-                    if let Some(transaction) = applier.collect(kind, &buf[range.clone()])? {
-                        self.apply_transaction(applier, &transaction, now, run)?;
-                        applier.record(&mut self.log, &transaction);
+                    let failure = self.certain_failure(kind, args, *prepared);
+                    if let Some(transaction) = applier.collect(kind, &buf[range.clone()], failure)? {
+                        self.apply_transaction(applier, &transaction, run)?;
+                        applier.record(&mut self.log, &transaction.bytes);
                     }
                     *applied = range.end..range.end;
                     continue;
                 }
-                self.apply_one(applier, kind, args, *prepared, now, run)?;
+                self.apply_one(applier, kind, args, *prepared, run)?;
                 applied.end = range.end;
                 let Some(note) = applier.note(kind, args) else { continue };
                 if let Some(entry) = MembersEntry::parse(note) {
@@ -83,34 +90,48 @@ impl Node {
         Ok(())
     }
 
+    /// Applies a whole transaction. If it fails, the log keeps the database that was selected before it.
     fn apply_transaction(
         &mut self,
         applier: &mut Applier,
-        transaction: &[u8],
-        now: Now,
+        transaction: &Transaction,
+        run: &mut Run<'_>,
+    ) -> Result<(), ApplyError> {
+        if let Some(failure) = &transaction.failure {
+            self.stats.unexpected_errors += 1;
+            return Err(ApplyError::new(failure));
+        }
+        let (selected, changes) = (self.log.selected, self.stats.dirty_since_save);
+        self.apply_queued(applier, &transaction.bytes, run).map_err(|error| {
+            self.log.selected = selected;
+            error.after_changes(self.stats.dirty_since_save != changes)
+        })
+    }
+
+    fn apply_queued(
+        &mut self,
+        applier: &mut Applier,
+        mut rest: &[u8],
         run: &mut Run<'_>,
     ) -> Result<(), ApplyError> {
         let mut batch = Batch::new();
-        let mut at = 0;
-        while at < transaction.len() {
-            let rest = &transaction[at..];
-            let progress = batch.parse(rest, &LIMITS, BATCH).map_err(|_| ApplyError::InvalidTransaction)?;
-            if progress.consumed == 0 {
-                return Err(ApplyError::InvalidTransaction);
-            }
+        while !rest.is_empty() {
+            let progress = batch.parse(rest, &LIMITS, BATCH).ok().filter(|progress| progress.consumed > 0);
+            let progress = progress.ok_or_else(|| ApplyError::new("a transaction is invalid"))?;
             for i in 0..batch.len() {
                 let args = batch.args(i, rest);
                 let kind = Kind::of(args.at(0));
                 if !matches!(kind, Kind::Multi | Kind::Exec) {
                     let prepared = self.prepare_one(args);
-                    self.apply_one(applier, kind, args, prepared, now, run)?;
+                    self.apply_one(applier, kind, args, prepared, run)?;
                 }
             }
-            at += progress.consumed;
+            rest = &rest[progress.consumed..];
         }
         Ok(())
     }
 
+    /// Runs a logged command, without the checks for clients and without a reply.
     #[inline]
     fn apply_one(
         &mut self,
@@ -118,16 +139,75 @@ impl Node {
         kind: Kind,
         args: Args<'_, '_>,
         prepared: Prepared,
-        now: Now,
         run: &mut Run<'_>,
     ) -> Result<(), ApplyError> {
         if !applier.must_run(kind, args) {
             return Ok(());
         }
-        let db = applier.session.db;
-        self.apply(run, &mut applier.session, args, prepared, now)
-            .map_err(|e| ApplyError::Unsupported(e.to_string()))?;
+        let (index, command) = match self.resolve_logged(args, prepared) {
+            Ok(found) => found,
+            Err(failure) => return self.handle_failure(applier, &failure, run.outs),
+        };
+        let (db, changes) = (applier.session.db, self.stats.dirty_since_save);
+        run.out.clear();
+        applier.session.last_command = Some(command);
+        self.call(run, &mut applier.session, args, index, command, prepared.hash, true);
+        if let [b'-', error @ ..] = run.out.as_slice() {
+            let failure = Failure::new(Some(command), &String::from_utf8_lossy(error));
+            self.handle_failure(applier, &failure, run.outs)
+                .map_err(|error| error.after_changes(self.stats.dirty_since_save != changes))?;
+        }
         applier.record_selected(&mut self.log, db);
+        Ok(())
+    }
+
+    /// Looks up a logged command and checks the number of its arguments. Effects have the original names, so these find
+    /// a renamed command too.
+    #[inline]
+    fn resolve_logged(
+        &self,
+        args: Args<'_, '_>,
+        prepared: Prepared,
+    ) -> Result<(CommandIndex, &'static Command), Failure> {
+        let index = prepared.index.or_else(|| self.table.find_renamed(args.at(0)));
+        let (index, command) = self.resolve(args, index).map_err(|error| Failure::new(None, error.text()))?;
+        match command.accepts(args.len()) {
+            true => Ok((index, command)),
+            false => Err(Failure::new(Some(command), Error::arity(command.full_name).text())),
+        }
+    }
+
+    /// Returns how a command of a transaction will fail, if that can be determined without running it.
+    fn certain_failure(&self, kind: Kind, args: Args<'_, '_>, prepared: Prepared) -> Option<Failure> {
+        if kind != Kind::Other {
+            return None;
+        }
+        let exists = |db: i64| (0..i64::from(self.data.databases())).contains(&db);
+        match self.resolve_logged(args, prepared) {
+            Ok((_, command)) if command.full_name == "select" && !parse_int(args.at(1)).is_ok_and(exists) => {
+                Some(Failure::new(Some(command), Error::DB_OUT_OF_RANGE.text()))
+            }
+            found => found.err(),
+        }
+    }
+
+    /// Counts a failed command. Returns an error unless the log continues after it.
+    #[cold]
+    fn handle_failure(
+        &mut self,
+        applier: &Applier,
+        failure: &Failure,
+        outs: &mut Outputs,
+    ) -> Result<(), ApplyError> {
+        self.stats.unexpected_errors += 1;
+        if !applier.tolerance.allows(failure) {
+            return Err(ApplyError::new(failure));
+        }
+        let source = if self.log.is_replaying { "append-only file" } else { "primary's log" };
+        outs.log(
+            LogLevel::Warning,
+            format!("== CRITICAL == The {source} continues after an error: {failure}"),
+        );
         Ok(())
     }
 }

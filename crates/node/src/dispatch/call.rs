@@ -1,13 +1,11 @@
 //! Runs a command that has passed all checks: for a client, inside another command, or from the primary's
 //! log.
 
-use super::{Prepared, QueueRun, Run};
+use super::{QueueRun, Run};
 use crate::clients::session::{ReplyMode, Session, Waiting};
 use crate::command::{Action, Command, Flags, Group};
 use crate::context::Ctx;
-use crate::error::Error;
 use crate::node::Node;
-use crate::output::LogLevel;
 use crate::table::CommandIndex;
 use std::time::Duration;
 use tanist_keyspace::KeyHash;
@@ -145,59 +143,9 @@ impl Node {
         let mut run = Run::new(ctx.now, ctx.out, ctx.outs, ctx.watch);
         self.call(&mut run, ctx.session, args, index, command, None, true);
     }
-
-    /// Runs a command from the primary's log: without checks and without a reply. The wall clock is set
-    /// before all expiry times, because only the primary decides what has expired. `now` is when the log was
-    /// received.
-    ///
-    /// # Errors
-    /// If the command or database does not exist here: the following commands would go to the wrong database.
-    #[inline]
-    pub(crate) fn apply(
-        &mut self,
-        run: &mut Run<'_>,
-        session: &mut Session,
-        args: Args<'_, '_>,
-        prepared: Prepared,
-        now: Now,
-    ) -> Result<(), Error> {
-        let (index, command) = self.resolve(args, prepared.index)?;
-        if !command.accepts(args.len()) {
-            return Err(Error::arity(command.full_name));
-        }
-        run.now = if has_relative_expiry(command, args) { now } else { Now { wall_us: 0, ..now } };
-        run.out.clear();
-        session.last_command = Some(command);
-        self.call(run, session, args, index, command, prepared.hash, true);
-        if run.out.first() == Some(&b'-') {
-            log_failure(run, command);
-            if command.full_name == "select" {
-                return Err(Error::new("ERR the primary has more databases"));
-            }
-        }
-        Ok(())
-    }
-}
-
-/// Logs that a replicated command failed: data or versions differ.
-#[cold]
-fn log_failure(run: &mut Run<'_>, command: &Command) {
-    let reply = String::from_utf8_lossy(run.out).trim_end().to_owned();
-    run.outs.log(LogLevel::Warning, format!("Replicated command '{}' failed: {reply}", command.full_name));
 }
 
 fn advance(now: Now, by: Duration) -> Now {
     let micros = i64::try_from(by.as_micros()).unwrap_or(i64::MAX);
     Now { mono: now.mono + by, wall_us: now.wall_us.saturating_add(micros) }
-}
-
-/// Whether the command has a relative time to live, as in the logs of old primaries.
-#[inline]
-fn has_relative_expiry(command: &Command, args: Args<'_, '_>) -> bool {
-    let has = |word: &[u8]| args.skip(3).iter().any(|arg| arg.eq_ignore_ascii_case(word));
-    match command.full_name {
-        "set" => args.len() > 3 && (has(b"ex") || has(b"px")),
-        "expire" | "pexpire" | "setex" | "psetex" => true,
-        _ => false,
-    }
 }

@@ -253,6 +253,9 @@ impl Node {
                 // orchestrator would not start the nodes that it waits for.
                 true if command.full_name == "ping" => None,
                 true => Some(self.repl.no_role_error()),
+                false if self.repl.stalls.has_partial_entry() => {
+                    (command.full_name != "ping").then_some(Error::PARTIAL_ENTRY)
+                }
                 false => Some(Error::MASTER_DOWN),
             }
         } else if (self.is_loading() || self.repl.is_flushed_for_load()) && !traits.runs_loading() {
@@ -304,10 +307,11 @@ impl Node {
         waits && self.repl.is_handing_over()
     }
 
-    /// Whether the data of this replica is too old to be read.
+    /// Whether the data of this replica is too old to be read, or contains a part of an entry.
     pub(crate) fn is_stale(&self) -> bool {
         self.is_replica()
             && (self.repl.is_resuming()
+                || self.repl.stalls.has_partial_entry()
                 || (self.repl.outdated || !self.config.replica_serve_stale_data)
                     && !self.repl.is_fresh_replica())
     }

@@ -1,6 +1,7 @@
 //! Loads data from files: the snapshot file or the append-only file at the start, and either for `DEBUG RELOAD` and
 //! `DEBUG LOADAOF`.
 
+use crate::log::failure::Tolerance;
 use crate::log::load::{Entry, FileEnd, FileError, FileLoad};
 use crate::node::Node;
 use crate::output::{FileTask, LogLevel, Output, Outputs};
@@ -128,9 +129,11 @@ impl Node {
         }
         while let Some(entry) = load.next_entry()? {
             match entry {
-                Entry::Commands { applier, batch, bytes, at } => self
-                    .apply_batch(applier, batch, bytes, now, outs)
-                    .map_err(|error| FileError::of_commands(at, error))?,
+                Entry::Commands { applier, batch, bytes, at } => {
+                    applier.tolerance = Tolerance::of_file(&self.config);
+                    self.apply_batch(applier, batch, bytes, now, outs)
+                        .map_err(|error| FileError::of_commands(at, error))?;
+                }
                 Entry::Note(Some(header)) => self.log.continue_at(&header),
                 Entry::Note(None) => {}
             }

@@ -20,6 +20,7 @@ impl Node {
             || self.data.snapshot_active()
             || self.scripting.is_suspended()
             || self.log.is_replaying
+            || self.repl.stalls.has_partial_entry()
     }
 
     /// The metadata of a snapshot that is taken now.

@@ -51,7 +51,7 @@ impl Node {
         if has(Flags::NOSCRIPT) && !self.debug.scripts_unrestricted {
             return Err(Error::SCRIPT_REFUSED);
         }
-        if self.is_stale() && !has(Flags::STALE) {
+        if self.is_stale() && !has(Flags::STALE) && !session.is_primary() {
             return Err(Error::SCRIPT_STALE);
         }
         if rules.lacks_memory(command) {

@@ -98,7 +98,9 @@ impl Node {
             self.repl.needs_followup = true;
             self.stop_writes(now, outs);
         }
-        let (receives_data, can_save) = (self.receives_data(), !self.snapshot_running());
+        // A2: data with a part of an entry is not saved. The files stay as they are.
+        let is_partial = self.repl.stalls.has_partial_entry();
+        let (receives_data, can_save) = (self.receives_data() || is_partial, !self.snapshot_running());
         let Some(ending) = &mut self.shutdown.running else { return };
         if ending.end_wait_for_replicas(now.mono, || self.repl.have_all(&self.log)) {
             self.repl.log_lagging_replicas(&self.log, now, outs);
@@ -110,7 +112,7 @@ impl Node {
         if !ending.awaits_save_slot() {
             return;
         }
-        if !ending.saves(&self.config) {
+        if !ending.saves(&self.config) || is_partial {
             if !self.log.file.is_on() || self.log.lineage.members().is_none() {
                 return exit(outs);
             }

@@ -4,6 +4,7 @@
 //! Applied bytes are copied into this node's own log, so that other nodes can continue from them.
 
 use super::Log;
+use super::failure::{Failure, Tolerance};
 use crate::Peer;
 use crate::clients::acl::{DEFAULT, User};
 use crate::clients::session::{Session, SessionId};
@@ -33,7 +34,9 @@ pub(crate) struct Applier {
     /// Runs the commands; it has the selected database.
     pub(crate) session: Box<Session>,
     /// The first part of a transaction.
-    open: Option<Vec<u8>>,
+    open: Option<Transaction>,
+    /// The failures of commands after which the log continues.
+    pub(crate) tolerance: Tolerance,
     /// Buffer for the discarded replies.
     pub(crate) scratch: Vec<u8>,
     /// The log has requested an acknowledgement since this was last cleared.
@@ -44,16 +47,33 @@ pub(crate) struct Applier {
     records: bool,
 }
 
-/// Why an entry could not be applied. The following ones would go to wrong data.
+/// The commands of a transaction before its `EXEC`.
+#[derive(Debug, Default)]
+pub(crate) struct Transaction {
+    pub(crate) bytes: Vec<u8>,
+    /// The first of them that is certain to fail. Then none of them runs.
+    pub(crate) failure: Option<Failure>,
+}
+
+/// An entry that could not be applied. The following ones would go to wrong data.
 #[derive(Clone, PartialEq, Eq, Debug, Error)]
-pub(crate) enum ApplyError {
-    #[error("a transaction that is too large")]
-    LargeTransaction,
-    #[error("an invalid transaction")]
-    InvalidTransaction,
-    /// This node does not know the command, or not with these arguments.
-    #[error("{0}")]
-    Unsupported(String),
+#[error("{why}")]
+pub(crate) struct ApplyError {
+    why: String,
+    /// The data contains a part of the entry.
+    pub(crate) is_partial: bool,
+}
+
+impl ApplyError {
+    /// Creates the error for an entry that has changed nothing.
+    pub(crate) fn new(why: impl ToString) -> ApplyError {
+        ApplyError { why: why.to_string(), is_partial: false }
+    }
+
+    /// Records whether the entry has changed data before it failed.
+    pub(crate) fn after_changes(self, has_changed: bool) -> ApplyError {
+        ApplyError { is_partial: self.is_partial || has_changed, ..self }
+    }
 }
 
 impl Applier {
@@ -65,6 +85,7 @@ impl Applier {
         Applier {
             session: Box::new(session),
             open: None,
+            tolerance: Tolerance::Reads,
             scratch: Vec::new(),
             ack_requested: false,
             lease_request: None,
@@ -91,12 +112,21 @@ impl Applier {
         self.open.is_some() || kind == Kind::Multi
     }
 
-    /// Adds a command to the open transaction. Returns the whole transaction at its `EXEC`.
-    pub(crate) fn collect(&mut self, kind: Kind, raw: &[u8]) -> Result<Option<Vec<u8>>, ApplyError> {
+    /// Adds a command to the open transaction, with its failure if that is certain. Returns the whole transaction at
+    /// its `EXEC`.
+    pub(crate) fn collect(
+        &mut self,
+        kind: Kind,
+        raw: &[u8],
+        failure: Option<Failure>,
+    ) -> Result<Option<Transaction>, ApplyError> {
         let open = self.open.get_or_insert_default();
-        open.extend_from_slice(raw);
-        if open.len() > MAX_TRANSACTION {
-            return Err(ApplyError::LargeTransaction);
+        open.bytes.extend_from_slice(raw);
+        if open.bytes.len() > MAX_TRANSACTION {
+            return Err(ApplyError::new("a transaction is larger than 1 GiB"));
+        }
+        if open.failure.is_none() {
+            open.failure = failure.filter(|failure| !self.tolerance.allows(failure));
         }
         Ok(if kind == Kind::Exec { self.open.take() } else { None })
     }

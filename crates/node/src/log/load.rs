@@ -39,10 +39,10 @@ pub enum FileError {
 impl FileError {
     /// The commands at this offset could not be applied.
     pub(crate) fn of_commands(at: u64, error: ApplyError) -> FileError {
-        let why = match error {
-            ApplyError::Unsupported(why) => why,
-            error => error.to_string(),
-        };
+        let why = format!(
+            "{error}. Start with the version and the settings of the server that wrote the file, or with \
+             'propagation-error-behavior salvage' to load it without such commands"
+        );
         FileError::Command { at, why }
     }
 }

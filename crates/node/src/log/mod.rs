@@ -1,12 +1,14 @@
 //! The node's log: every change of data is one entry, appended here and nowhere else.
 //!
 //! Replicas read the log from their own positions (`replication`), and so does the append-only file.
-//! - `effects`: builds the entry of a command or transaction; `apply`: applies the entries of another log.
+//! - `effects`: builds the entry of a command or transaction; `apply`: applies the entries of another log;
+//!   `failure`: decides whether that log continues after an error.
 //! - `file`: writes the append-only file; `rewrite`: replaces its beginning by a snapshot; `load`: loads it.
 //! - `gate`: output for clients that waits until entries are durable.
 
 pub(crate) mod apply;
 pub(crate) mod effects;
+pub(crate) mod failure;
 pub(crate) mod file;
 mod gate;
 pub(crate) mod load;

@@ -3,7 +3,7 @@
 //! The replication core (`tanist-replication`) decides; this module connects it to the log, the sessions and the shell.
 //! What a step means for other components is in `dispatch/replication`.
 //! - `replicas`: serving replicas: resyncs, snapshots, sending, acknowledgements; `wait`: clients that wait for them.
-//! - `upstream`: the link to the primary; `sync`: receiving its snapshot.
+//! - `upstream`: the link to the primary; `sync`: receiving its snapshot; `stall`: entries that cannot be applied.
 //! - `failover`: the state of `FAILOVER`; `recovery`: the search for a role after a restart, with the help of the nodes
 //!   that `peers` has recorded; `hello`: hello messages of sentinels.
 //! - `quorum`: quorum commit; `durability`: what counts for it; `clones`: nodes that must not count; `handover`:
@@ -22,6 +22,7 @@ mod quorum;
 mod recovery;
 mod replicas;
 mod report;
+mod stall;
 mod sync;
 mod upstream;
 mod wait;
@@ -33,6 +34,7 @@ pub(crate) use node_status::StatusFields;
 pub use node_status::{NodeStatus, QuorumStatus};
 pub(crate) use recovery::is_question;
 pub(crate) use replicas::{SnapshotSource, ip_of};
+pub(crate) use stall::Stalls;
 pub(crate) use sync::{Dataset, FullSync, LoadPlan, SyncStart};
 pub(crate) use upstream::{HeldBy, Upstream, attempt_of};
 pub(crate) use wait::{Waiter, write_count};
@@ -100,6 +102,8 @@ pub(crate) struct Repl {
     pub(crate) declared_primary: bool,
     /// The next `PSYNC` requests a full resync, because a partial one has failed.
     pub(crate) ask_full: bool,
+    /// Entries of the primary's log that could not be applied.
+    pub(crate) stalls: Stalls,
     /// What follows a step of replication must run.
     pub(crate) needs_followup: bool,
     /// There is a state file, or one is being written.
@@ -256,6 +260,7 @@ impl Repl {
             loaded_file: LoadedFile::None,
             declared_primary: false,
             ask_full: false,
+            stalls: Stalls::default(),
             needs_followup: true,
             has_file: false,
             retry_write: Mono::ZERO,

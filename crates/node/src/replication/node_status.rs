@@ -69,7 +69,7 @@ impl Repl {
             promised: durable.promised,
             accepted: durable.accepted,
             key,
-            voting: self.election.voting(key) && !self.awaits_group(log),
+            voting: self.election.voting(key) && !self.awaits_group(log) && !self.stalls.has_partial_entry(),
             history: log.lineage.current().id,
             link: self.link_status(),
             primary: self.upstream.as_ref().map(|up| &up.address),
@@ -124,7 +124,7 @@ impl Repl {
             ("link", s.link.into()),
             ("primary-host", s.primary.map_or(String::new(), |p| p.host.clone())),
             ("primary-port", s.primary.map_or("0".into(), |p| p.port.to_string())),
-            ("priority", config.replica_priority.to_string()),
+            ("priority", self.priority(config).to_string()),
             ("majority", u8::from(durable.majority).to_string()),
             ("members", members),
             ("quorum-commit", u8::from(self.expects_members(log)).to_string()),
@@ -133,6 +133,11 @@ impl Repl {
             ("handover", u8::from(self.requests_handover(log)).to_string()),
             ("foreign-primary", u8::from(self.has_foreign_primary()).to_string()),
         ]
+    }
+
+    /// The priority as sent to sentinels. Those of Redis know no votes, but do not promote a node with priority 0.
+    pub(super) fn priority(&self, config: &ServerConfig) -> u32 {
+        if self.stalls.has_partial_entry() { 0 } else { config.replica_priority }
     }
 
     /// The role as sent to sentinels.

@@ -77,6 +77,8 @@ impl Repl {
         line("tanist_role", &self.role_name());
         line("tanist_epoch", &self.election.epoch());
         line("tanist_promised_epoch", &self.election.durable().promised.epoch);
+        let retry_at = self.upstream.as_ref().map_or(now.mono, |up| up.not_before.max(now.mono));
+        self.stalls.info(retry_at.since(now.mono), &mut line);
         if let Some(members) = log.lineage.members() {
             let is_primary = !self.is_replica();
             line("tanist_quorum_members", &members.nodes().len());
@@ -136,7 +138,7 @@ impl Repl {
             let seconds = since.map_or(-1, |at| now.mono.since(at).as_secs() as i64);
             line("master_link_down_since_seconds", &seconds);
         }
-        line("slave_priority", &config.replica_priority);
+        line("slave_priority", &self.priority(config));
         line("slave_read_only", &u8::from(config.replica_read_only));
         line("replica_announced", &u8::from(config.replica_announced));
     }

@@ -75,6 +75,8 @@ pub(crate) struct Upstream {
     held: [bool; 2],
     /// Why the last connection failed.
     last_failure: String,
+    /// No connection is opened before this time, whoever requests one (see [`super::Stalls`]).
+    pub(super) not_before: Mono,
 }
 
 /// Reason to pause reading from the primary.
@@ -119,6 +121,7 @@ impl Upstream {
             prompt_acks_until: Mono::ZERO,
             held: [false; 2],
             last_failure: String::new(),
+            not_before: Mono::ZERO,
             source: Source::Group,
             is_foreign: false,
         }
@@ -164,7 +167,7 @@ impl Upstream {
 
     pub(crate) fn deadline(&self) -> Mono {
         let ack = if self.link.is_streaming() { self.next_ack } else { Mono::NEVER };
-        self.link.next_deadline().min(ack)
+        self.link.next_deadline().min(ack).max(self.not_before)
     }
 
     /// Follows the primary without asking it to take over. Replaces the connection on which it was or would be asked.
@@ -330,7 +333,8 @@ impl Repl {
         };
         let id = log.lineage.current().id;
         let pos = log.end();
-        let request = if self.ask_full || pos == LogPos::ZERO && !self.ever_followed {
+        let needs_snapshot = self.ask_full || self.stalls.is_stalled();
+        let request = if needs_snapshot || pos == LogPos::ZERO && !self.ever_followed {
             PsyncRequest::Full
         } else {
             PsyncRequest::From { id, pos }
@@ -354,7 +358,7 @@ impl Repl {
 
     /// Performs due actions of the link to the primary. Returns why it has failed, if it has.
     pub(crate) fn tick_upstream(&mut self, now: Now, outs: &mut Outputs) -> Option<LinkFault> {
-        let up = self.upstream.as_mut()?;
+        let up = self.upstream.as_mut().filter(|up| up.not_before <= now.mono)?;
         match up.link.tick(now.mono)? {
             LinkAction::Connect => {
                 self.attempts += 1;
@@ -398,8 +402,10 @@ impl Repl {
         let up = self.upstream.as_mut()?;
         outs.log(LogLevel::Warning, format!("Link to primary {}: {fault}", up.address));
         up.is_foreign |= fault == LinkFault::Foreign;
-        // The log cannot be applied past that command, but a snapshot may not need it.
-        self.ask_full |= matches!(fault, LinkFault::Unsupported(_));
+        // Each attempt costs the primary a snapshot, which may be as unusable here as the entry.
+        if self.stalls.is_stalled() && matches!(fault, LinkFault::Unsupported(_) | LinkFault::Snapshot(_)) {
+            up.not_before = self.stalls.back_off(now.mono);
+        }
         let refusal = match fault {
             LinkFault::Refused(why) | LinkFault::NotNow(why) if up.asking => Some(why),
             _ => None,

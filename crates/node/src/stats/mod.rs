@@ -67,6 +67,8 @@ pub(crate) struct Stats {
     /// By error code.
     pub(crate) errors: BTreeMap<Box<str>, u64>,
     pub(crate) total_errors: u64,
+    /// Number of commands of a primary's log or an append-only file that failed.
+    pub(crate) unexpected_errors: u64,
     pub(crate) total_commands: u64,
     pub(crate) connections: u64,
     pub(crate) rejected_connections: u64,

@@ -197,6 +197,13 @@ impl CommandTable {
         self.rows.iter().position(is).map(|at| CommandIndex(at as u16))
     }
 
+    /// Finds a top-level command by its original name, unless `rename-command` has removed it.
+    #[cold]
+    pub(crate) fn find_renamed(&self, original: &[u8]) -> Option<CommandIndex> {
+        let exists = |row: &Row| row.parent.is_none() && !row.name.as_str().is_empty();
+        self.find_original(original).filter(|index| exists(&self.rows[index.slot()]))
+    }
+
     /// The subcommands of a container; empty for other commands.
     pub(crate) fn subs(&self, container: CommandIndex) -> impl Iterator<Item = CommandIndex> + '_ {
         let first = container.slot() + 1;

@@ -693,7 +693,7 @@ fn sample_log() -> Vec<Vec<u8>> {
         command
     };
     let first = "SELECT 0|SET a 1|set b 2 PXAT 99999999999999|SET c 3 EX 100|INCR a|PING|LPUSH l x y|MULTI|SET a 5|\
-        SELECT 3|LPUSH l z|EXEC|SET a 6|REPLCONF GETACK *|DEL b|MULTI|EXEC|multi|ping|incr a|exec|LPUSH a wrong";
+        SELECT 3|LPUSH l z|EXEC|SET a 6|REPLCONF GETACK *|DEL b|MULTI|EXEC|multi|ping|incr a|exec|LLEN a";
     let last = "PEXPIRE a 5000|SELECT 2|HSET h f v|SADD s 1 2|replconf getack *|MULTI|PUBLISH x y|SELECT 3|DEL l|EXEC|SET z 1";
     let mut log: Vec<Vec<u8>> = first.split('|').map(parse).collect();
     log.push(marker);

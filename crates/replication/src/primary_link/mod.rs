@@ -155,8 +155,8 @@ pub enum LinkFault {
     /// The primary sent invalid data.
     #[error("protocol error: the primary sent {0}")]
     Protocol(&'static str),
-    /// The log contains a command that this node does not support.
-    #[error("its log contains a command that this node cannot apply: {0}")]
+    /// The log contains an entry that this node cannot apply.
+    #[error("its log contains an entry that this node cannot apply: {0}")]
     Unsupported(String),
     /// The snapshot could not be loaded.
     #[error("the snapshot could not be loaded: {0}")]

@@ -25,7 +25,7 @@ fn parse_offset(ctx: &Ctx<'_>, text: &[u8], width: Option<u32>) -> Result<usize,
         _ => (1, text),
     };
     let n = parse_i64(digits).and_then(|n| n.checked_mul(factor)).filter(|n| *n >= 0).ok_or(BAD_OFFSET)?;
-    if (n as u64) >> 3 >= ctx.node.config.proto_max_bulk_len {
+    if (n as u64) >> 3 >= ctx.max_string_len() {
         return Err(BAD_OFFSET);
     }
     usize::try_from(n).map_err(|_| BAD_OFFSET)

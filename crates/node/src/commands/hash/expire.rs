@@ -1,7 +1,7 @@
 //! Expiry of hash fields: set, remove and read it.
 
 use super::options::{Conditions, Fields, Unit, parse_time};
-use super::{expiry_now, log_counted, log_fields};
+use super::{log_counted, log_fields};
 use crate::context::Ctx;
 use crate::error::{Error, Outcome};
 use tanist_keyspace::Missing;
@@ -40,7 +40,7 @@ const REMOVED: i64 = 2;
 fn expire(ctx: &mut Ctx<'_>, args: Args<'_, '_>, unit: Unit) -> Outcome {
     let (conditions, fields) = Conditions::parse(args)?;
     let at = parse_time(ctx, unit, args.at(2))?;
-    let (key, hash, now) = (args.at(1), ctx.hash(args, 1), expiry_now(ctx));
+    let (key, hash, now) = (args.at(1), ctx.hash(args, 1), ctx.expiry_now());
     let already_expired = ctx.is_already_expired(at);
     let edited = ctx.edit(key, hash, Missing::Leave, |hash: &mut Hash, policy| {
         let expire_field = |field| {
@@ -101,7 +101,7 @@ pub(crate) fn hpersist(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     /// Result: the field has no expiry.
     const NO_EXPIRY: i64 = -1;
     let fields = Fields::only(args, Fields::MISMATCH)?;
-    let (key, hash, now) = (args.at(1), ctx.hash(args, 1), expiry_now(ctx));
+    let (key, hash, now) = (args.at(1), ctx.hash(args, 1), ctx.expiry_now());
     let edited = ctx.edit(key, hash, Missing::Leave, |hash: &mut Hash, policy| {
         let persist = |field| match hash.get(field, now).map(|pair| pair.expiry) {
             None => NONE,

@@ -1,6 +1,6 @@
 //! `HINCRBY` and `HINCRBYFLOAT`.
 
-use super::{expiry_now, log_counted, report_expired};
+use super::{log_counted, report_expired};
 use crate::commands::parse_int;
 use crate::context::Ctx;
 use crate::error::{Error, Outcome};
@@ -24,7 +24,7 @@ fn add_to(
     add: impl FnOnce(Option<Pair<'_>>) -> Result<String, Error>,
 ) -> Result<(String, Sum), Error> {
     let (key, field) = (args.at(1), args.at(2));
-    let (hash, now) = (ctx.hash(args, 1), expiry_now(ctx));
+    let (hash, now) = (ctx.hash(args, 1), ctx.expiry_now());
     let edited = ctx.edit(key, hash, Missing::Create, |hash: &mut Hash, policy| {
         let old = hash.get(field, now);
         let expiry = old.and_then(|pair| pair.expiry);

@@ -21,13 +21,6 @@ pub(crate) use set_get_ex::{hgetdel, hgetex, hsetex};
 pub(crate) use write::{hdel, hmset, hset, hsetnx};
 
 use crate::context::Ctx;
-use tanist_keyspace::collections::IGNORE_EXPIRY;
-use tanist_types::UnixMs;
-
-/// The current time for writes. For the primary's log, expiry is ignored: the primary has already decided it.
-fn expiry_now(ctx: &Ctx<'_>) -> UnixMs {
-    if ctx.session.is_primary() { IGNORE_EXPIRY } else { ctx.expiry_now() }
-}
 
 /// Counts expired fields that were deleted or overwritten, and publishes their event.
 fn report_expired(ctx: &mut Ctx<'_>, key: &[u8], count: usize) {

@@ -4,7 +4,7 @@ use super::expire::{log_expiry, report_already_expired, report_persisted};
 use super::fields::reply_value;
 use super::options::{Fields, Lifetime, Options};
 use super::write::report_removed;
-use super::{expiry_now, log_counted, log_fields, report_expired};
+use super::{log_counted, log_fields, report_expired};
 use crate::context::Ctx;
 use crate::error::{Error, Outcome};
 use tanist_keyspace::collections::{FieldExpiry, Hash, IGNORE_EXPIRY, Previous};
@@ -24,7 +24,7 @@ fn hash_of(entry: Entry<'_>) -> Result<&Hash, Error> {
 pub(crate) fn hsetex(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let options = Options::parse(args, true)?;
     let fields = options.fields;
-    let (key, hash, now) = (args.at(1), ctx.hash(args, 1), expiry_now(ctx));
+    let (key, hash, now) = (args.at(1), ctx.hash(args, 1), ctx.expiry_now());
     let found = ctx.lookup(key, hash).map(hash_of).transpose()?;
     let key_exists = found.is_some();
     let mut names = (fields.first..args.len()).step_by(2).map(|i| args.at(i));
@@ -49,7 +49,7 @@ pub(crate) fn hsetex(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 }
 
 fn set(ctx: &mut Ctx<'_>, args: Args<'_, '_>, options: &Options<'_>, until: Option<UnixMs>) -> Outcome {
-    let (key, hash, now) = (args.at(1), ctx.hash(args, 1), expiry_now(ctx));
+    let (key, hash, now) = (args.at(1), ctx.hash(args, 1), ctx.expiry_now());
     let (first, count) = (options.fields.first, options.fields.count);
     let expiry = match (until, options.lifetime) {
         (Some(at), _) => FieldExpiry::At(at),
@@ -123,7 +123,7 @@ fn set_already_expired(ctx: &mut Ctx<'_>, args: Args<'_, '_>, fields: Fields, ke
 pub(crate) fn hgetex(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let options = Options::parse(args, false)?;
     let fields = options.fields;
-    let (key, hash, now) = (args.at(1), ctx.hash(args, 1), expiry_now(ctx));
+    let (key, hash, now) = (args.at(1), ctx.hash(args, 1), ctx.expiry_now());
     if ctx.lookup(key, hash).is_some_and(|entry| hash_of(entry).is_err()) {
         ctx.count_hit();
         return Err(Error::WRONG_TYPE);
@@ -216,7 +216,7 @@ fn get_and_delete<'b>(
 /// `HGETDEL key FIELDS numfields field [field ...]`
 pub(crate) fn hgetdel(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let fields = Fields::only(args, Fields::MISMATCH)?;
-    let (key, hash, now) = (args.at(1), ctx.hash(args, 1), expiry_now(ctx));
+    let (key, hash, now) = (args.at(1), ctx.hash(args, 1), ctx.expiry_now());
     ctx.lookup(key, hash).map(hash_of).transpose()?;
     let (removed, emptied) = get_and_delete(ctx, args, fields, now)?;
     if !removed.is_empty() {

@@ -1,6 +1,6 @@
 //! `HSET`, `HMSET`, `HSETNX`, `HDEL`.
 
-use super::{expiry_now, log_fields, report_expired};
+use super::{log_fields, report_expired};
 use crate::context::Ctx;
 use crate::error::Outcome;
 use tanist_keyspace::Missing;
@@ -26,7 +26,7 @@ fn set_pairs(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Result<usize, crate::Erro
     if !args.len().is_multiple_of(2) {
         return Err(ctx.arity_error());
     }
-    let (key, hash, now) = (args.at(1), ctx.hash(args, 1), expiry_now(ctx));
+    let (key, hash, now) = (args.at(1), ctx.hash(args, 1), ctx.expiry_now());
     let pairs = args.len() / 2 - 1;
     let (mut new, mut expired) = (0, 0);
     ctx.edit(key, hash, Missing::Create, |hash: &mut Hash, policy| {
@@ -48,7 +48,7 @@ fn set_pairs(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Result<usize, crate::Erro
 /// `HSETNX key field value`
 pub(crate) fn hsetnx(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let (key, field, value) = (args.at(1), args.at(2), args.at(3));
-    let (hash, now) = (ctx.hash(args, 1), expiry_now(ctx));
+    let (hash, now) = (ctx.hash(args, 1), ctx.expiry_now());
     let edited = ctx.edit(key, hash, Missing::Create, |hash: &mut Hash, policy| {
         hash.get(field, now).is_none().then(|| hash.set(field, value, FieldExpiry::Clear, now, policy))
     })?;
@@ -68,7 +68,7 @@ pub(crate) fn hsetnx(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 
 /// `HDEL key field [field ...]`
 pub(crate) fn hdel(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
-    let (key, hash, now) = (args.at(1), ctx.hash(args, 1), expiry_now(ctx));
+    let (key, hash, now) = (args.at(1), ctx.hash(args, 1), ctx.expiry_now());
     let edited = ctx.edit(key, hash, Missing::Leave, |hash: &mut Hash, _| {
         let (mut removed, mut hidden) = (0, false);
         for name in args.skip(2).iter() {

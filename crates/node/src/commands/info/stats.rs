@@ -55,7 +55,7 @@ pub(super) fn stats(from: &Source<'_>, f: &mut Fields) {
     f.put("tracking_total_keys", node.clients.tracking.keys());
     f.put("tracking_total_items", node.clients.tracking.items());
     f.put("tracking_total_prefixes", node.clients.tracking.prefixes());
-    f.put("unexpected_error_replies", 0);
+    f.put("unexpected_error_replies", s.unexpected_errors);
     f.put("total_error_replies", s.total_errors);
     f.put("dump_payload_sanitizations", 0);
     f.put("total_reads_processed", s.batches);

@@ -174,6 +174,7 @@ fn take_over(ctx: &mut Ctx<'_>, request: PsyncRequest) -> Outcome {
         PsyncRequest::From { id, .. } if id == ctx.node.log.lineage.current().id => {}
         _ => return Err(Error::new("ERR PSYNC FAILOVER replid must match my replid.")),
     }
+    ctx.node.check_whole_entries()?;
     let epoch = ctx.node.repl.election.promote_manually();
     ctx.node.become_primary(epoch, ctx.now, ctx.outs);
     Ok(())
@@ -190,6 +191,9 @@ fn start_sync(ctx: &mut Ctx<'_>, request: SyncRequest) -> Outcome {
     // A node without a role has no log to serve, except to another one that lost more of it.
     if ctx.node.is_replica() && !restores && (!streaming || ctx.node.repl.is_resuming()) {
         return Err(Error::new("NOMASTERLINK Can't SYNC while not connected with my master"));
+    }
+    if ctx.node.repl.stalls.has_partial_entry() {
+        return Err(Error::PARTIAL_ENTRY);
     }
     if ctx.node.repl.is_foreign_replica(link, &ctx.node.log) {
         return Err(Error::fixed("FOREIGN this node does not belong to that group"));
@@ -239,6 +243,7 @@ fn replicaof(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
             return Err(Error::new("ERR REPLICAOF not allowed while failing over."));
         }
         if ctx.node.is_replica() {
+            ctx.node.check_whole_entries()?;
             let epoch = ctx.node.repl.election.promote_manually();
             ctx.node.become_primary(epoch, ctx.now, ctx.outs);
             ctx.node.found_again(ctx.outs);

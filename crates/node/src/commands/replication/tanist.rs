@@ -128,6 +128,7 @@ pub(super) fn promote(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     if ctx.node.is_loading() {
         return Err(Error::LOADING);
     }
+    ctx.node.check_whole_entries()?;
     // Its last snapshot may lack the marker, and then it would restart without its vote.
     if ctx.node.shutdown.holds_writes() && ctx.node.repl.shares_data(&ctx.node.log) {
         return Err(Error::new("ERR this node is shutting down"));

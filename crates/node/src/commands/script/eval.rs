@@ -150,7 +150,7 @@ fn begin(
     };
     let mut engine: Box<Engine> = engine.ok_or_else(|| Error::fixed("ERR a script is running"))?;
     let limit = ctx.node.config.lua_memory_limit;
-    engine.set_memory_limit(if limit == 0 {
+    engine.set_memory_limit(if limit == 0 || ctx.session.is_primary() {
         usize::MAX
     } else {
         usize::try_from(limit).unwrap_or(usize::MAX)

@@ -29,7 +29,7 @@ pub(crate) fn restore(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
             ));
         }
     };
-    let codes = tanist_rdb::restore_functions(args.at(2), ctx.node.config.proto_max_bulk_len)
+    let codes = tanist_rdb::restore_functions(args.at(2), ctx.max_string_len())
         .map_err(|_| Error::new("ERR DUMP payload version or checksum are wrong"))?;
     let restored = ctx.node.scripting.libraries.restore(&codes, policy);
     ctx.node.log_library_output(ctx.outs);

@@ -79,5 +79,5 @@ fn report_set(ctx: &mut Ctx<'_>, key: &[u8], expiry: Expiry) {
 
 /// Returns an error if a string of `len` bytes exceeds `proto-max-bulk-len`.
 fn check_len(ctx: &Ctx<'_>, len: usize) -> Outcome {
-    if len as u64 > ctx.node.config.proto_max_bulk_len { Err(Error::STRING_TOO_LONG) } else { Ok(()) }
+    if len as u64 > ctx.max_string_len() { Err(Error::STRING_TOO_LONG) } else { Ok(()) }
 }

@@ -3,6 +3,7 @@
 //! - `members`: the members of a group with quorum commit.
 //! - `role`: changes of role; `start`: the role after a restart; `recovery`: finding it; `failover`: `FAILOVER`.
 //! - `primary`: inputs from the primary; `sync`: replacing the data by its snapshot; `replicas`: serving replicas.
+//! - `stall`: an entry of the primary that cannot be applied.
 //!
 //! Invariants: a position is acknowledged only after its entry was applied; a change of the persistent state is passed
 //! to the shell in the same step; a demoted node closes its clients in the same step.
@@ -13,6 +14,7 @@ mod primary;
 mod recovery;
 mod replicas;
 mod role;
+mod stall;
 mod start;
 mod sync;
 

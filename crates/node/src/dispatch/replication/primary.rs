@@ -1,10 +1,10 @@
 //! Inputs from the primary: its log is applied by the dispatch of commands.
 
-use crate::log::apply::ApplyError;
+use crate::log::failure::Tolerance;
 use crate::node::Node;
 use crate::output::{LogLevel, Outputs};
 use crate::replication::Upstream;
-use tanist_replication::{AttachKind, Incoming, LinkFault};
+use tanist_replication::{AttachKind, Incoming, LinkFault, Sender};
 use tanist_types::{LogPos, Now, ReplId};
 
 impl Node {
@@ -116,8 +116,12 @@ impl Node {
         now: Now,
         outs: &mut Outputs,
     ) -> Result<(), LinkFault> {
+        let (is_tanist, is_member) = (up.sender() == Sender::Primary, self.repl.shares_data(&self.log));
+        let tolerance = Tolerance::of_stream(&self.config, is_tanist, is_member);
         up.take_commands(bytes, now, |applier, batch, buf| {
-            self.apply_batch(applier, batch, buf, now, outs).map_err(link_fault)
+            applier.tolerance = tolerance;
+            self.apply_batch(applier, batch, buf, now, outs)
+                .map_err(|error| self.stall(error, tolerance, outs))
         })
     }
 
@@ -129,6 +133,9 @@ impl Node {
         outs: &mut Outputs,
     ) -> Result<(), LinkFault> {
         match item {
+            Incoming::Continue { .. } if self.repl.stalls.is_stalled() => {
+                return Err(LinkFault::Protocol("+CONTINUE instead of the requested snapshot"));
+            }
             Incoming::Continue { id, primary } => {
                 self.repl.attach(up, &self.log, primary, AttachKind::Partial)?;
                 self.continue_stream(up, id, now, outs);
@@ -196,13 +203,5 @@ impl Node {
         self.repl.outdated = false;
         outs.log(LogLevel::Notice, "PRIMARY <-> REPLICA sync: partial resync accepted");
         outs.refresh_gates();
-    }
-}
-
-fn link_fault(error: ApplyError) -> LinkFault {
-    match error {
-        ApplyError::LargeTransaction => LinkFault::Protocol("a transaction that is too large"),
-        ApplyError::InvalidTransaction => LinkFault::Protocol("an invalid transaction"),
-        ApplyError::Unsupported(why) => LinkFault::Unsupported(why),
     }
 }

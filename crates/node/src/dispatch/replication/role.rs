@@ -49,6 +49,7 @@ impl Node {
         // R1: replicas accept the new epoch when they reconnect, before they acknowledge anything of it. Those of other
         // projects also need this to receive the new id.
         self.repl.close_replicas(outs);
+        self.end_stall_as_primary(now, outs);
         let id = ReplId::random(&mut self.rng);
         let at = self.log.end();
         self.log.lineage.start_segment(id, epoch, at);

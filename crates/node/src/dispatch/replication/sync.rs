@@ -111,6 +111,7 @@ impl Node {
         self.repl.ever_followed = true;
         self.repl.outdated = false;
         self.repl.ask_full = false;
+        self.repl.stalls.end();
         self.log.selected = loaded.stream_db;
         self.restart_file(now, outs);
         outs.log(
