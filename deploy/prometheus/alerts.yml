@@ -1,5 +1,5 @@
 # Alerts for Tanist, Redis and Valkey with sentinels. The metrics come from metrics-port or from redis_exporter.
-# Each runbook is a section of docs/monitoring.md.
+# Each runbook is a section of docs/operate/monitoring.md.
 groups:
   - name: tanist-group
     rules:
@@ -9,41 +9,41 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "Group {{ $labels.master_name }} has no primary"
-          runbook_url: https://github.com/tanist/tanist/blob/main/docs/monitoring.md#noprimary
+          runbook_url: https://github.com/tanist/tanist/blob/main/docs/operate/monitoring.md#noprimary
       - alert: SentinelsDisagree
         expr: count by (master_name) (count by (master_name, master_address) (redis_sentinel_master_status)) > 1
         for: 1m
         labels: { severity: critical }
         annotations:
           summary: "Sentinels name different primaries for {{ $labels.master_name }}"
-          runbook_url: https://github.com/tanist/tanist/blob/main/docs/monitoring.md#sentinelsdisagree
+          runbook_url: https://github.com/tanist/tanist/blob/main/docs/operate/monitoring.md#sentinelsdisagree
       - alert: NoFailoverPossible
         expr: max by (master_name) (redis_sentinel_master_ckquorum_status) == 0
         for: 1m
         labels: { severity: critical }
         annotations:
           summary: "Too few sentinels of {{ $labels.master_name }} can be reached for a failover"
-          runbook_url: https://github.com/tanist/tanist/blob/main/docs/monitoring.md#nofailoverpossible
+          runbook_url: https://github.com/tanist/tanist/blob/main/docs/operate/monitoring.md#nofailoverpossible
       - alert: NoReplica
         expr: max by (master_name) (redis_sentinel_master_ok_slaves) < 1
         for: 1m
         labels: { severity: critical }
         annotations:
           summary: "No replica of {{ $labels.master_name }} can take over"
-          runbook_url: https://github.com/tanist/tanist/blob/main/docs/monitoring.md#noreplica
+          runbook_url: https://github.com/tanist/tanist/blob/main/docs/operate/monitoring.md#noreplica
       - alert: FrequentFailovers
         expr: changes(redis_sentinel_master_config_epoch[10m]) > 2
         labels: { severity: warning }
         annotations:
           summary: "Group {{ $labels.master_name }} changed its primary several times in 10 minutes"
-          runbook_url: https://github.com/tanist/tanist/blob/main/docs/monitoring.md#frequentfailovers
+          runbook_url: https://github.com/tanist/tanist/blob/main/docs/operate/monitoring.md#frequentfailovers
       - alert: SentinelTilt
         expr: redis_sentinel_tilt == 1
         for: 1m
         labels: { severity: warning }
         annotations:
           summary: "Sentinel {{ $labels.instance }} does not fail over: its clock or host stalls"
-          runbook_url: https://github.com/tanist/tanist/blob/main/docs/monitoring.md#sentineltilt
+          runbook_url: https://github.com/tanist/tanist/blob/main/docs/operate/monitoring.md#sentineltilt
 
   - name: tanist-node
     rules:
@@ -53,76 +53,76 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} does not reply"
-          runbook_url: https://github.com/tanist/tanist/blob/main/docs/monitoring.md#nodedown
+          runbook_url: https://github.com/tanist/tanist/blob/main/docs/operate/monitoring.md#nodedown
       - alert: ReplicaDisconnected
         expr: redis_master_link_up == 0
         for: 1m
         labels: { severity: warning }
         annotations:
           summary: "Replica {{ $labels.instance }} has no connection to its primary"
-          runbook_url: https://github.com/tanist/tanist/blob/main/docs/monitoring.md#replicadisconnected
+          runbook_url: https://github.com/tanist/tanist/blob/main/docs/operate/monitoring.md#replicadisconnected
       - alert: ReplicaCannotApply
         expr: tanist_apply_stopped == 1 or increase(tanist_apply_failures_total[10m]) > 0
         labels: { severity: critical }
         annotations:
           summary: "Replica {{ $labels.instance }} could not apply an entry of its primary's log"
-          runbook_url: https://github.com/tanist/tanist/blob/main/docs/monitoring.md#replicacannotapply
+          runbook_url: https://github.com/tanist/tanist/blob/main/docs/operate/monitoring.md#replicacannotapply
       - alert: LoggedCommandsFail
         expr: increase(redis_unexpected_error_replies[10m]) > 0
         labels: { severity: warning }
         annotations:
           summary: "Replicated commands fail on {{ $labels.instance }}: its data may differ from the primary's"
-          runbook_url: https://github.com/tanist/tanist/blob/main/docs/monitoring.md#loggedcommandsfail
+          runbook_url: https://github.com/tanist/tanist/blob/main/docs/operate/monitoring.md#loggedcommandsfail
       - alert: ReplicaLags
         expr: redis_connected_slave_lag_seconds > 5
         for: 1m
         labels: { severity: warning }
         annotations:
           summary: "Replica {{ $labels.slave_ip }}:{{ $labels.slave_port }} is {{ $value }} s behind"
-          runbook_url: https://github.com/tanist/tanist/blob/main/docs/monitoring.md#replicalags
+          runbook_url: https://github.com/tanist/tanist/blob/main/docs/operate/monitoring.md#replicalags
       - alert: RepeatedFullSync
         expr: increase(redis_replica_resyncs_full[15m]) > 2
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} sends its whole data set again and again"
-          runbook_url: https://github.com/tanist/tanist/blob/main/docs/monitoring.md#repeatedfullsync
+          runbook_url: https://github.com/tanist/tanist/blob/main/docs/operate/monitoring.md#repeatedfullsync
       - alert: WritesRefused
         expr: rate(tanist_refused_total{reason=~"disk|memory|replicas"}[2m]) > 0
         for: 1m
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} refuses writes ({{ $labels.reason }})"
-          runbook_url: https://github.com/tanist/tanist/blob/main/docs/monitoring.md#writesrefused
+          runbook_url: https://github.com/tanist/tanist/blob/main/docs/operate/monitoring.md#writesrefused
       - alert: SavingFails
         expr: redis_rdb_last_bgsave_status == 0 or redis_aof_last_write_status == 0
         for: 1m
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} cannot write its data to disk"
-          runbook_url: https://github.com/tanist/tanist/blob/main/docs/monitoring.md#savingfails
+          runbook_url: https://github.com/tanist/tanist/blob/main/docs/operate/monitoring.md#savingfails
       - alert: SlowDisk
         expr: increase(redis_aof_delayed_fsync[5m]) > 0
         labels: { severity: warning }
         annotations:
           summary: "Writes to {{ $labels.instance }} had to wait for its disk"
-          runbook_url: https://github.com/tanist/tanist/blob/main/docs/monitoring.md#slowdisk
+          runbook_url: https://github.com/tanist/tanist/blob/main/docs/operate/monitoring.md#slowdisk
       - alert: MemoryAlmostFull
         expr: redis_memory_max_bytes > 0 and redis_memory_used_bytes / redis_memory_max_bytes > 0.9
         for: 5m
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} uses more than 90 % of maxmemory"
-          runbook_url: https://github.com/tanist/tanist/blob/main/docs/monitoring.md#memoryalmostfull
+          runbook_url: https://github.com/tanist/tanist/blob/main/docs/operate/monitoring.md#memoryalmostfull
       - alert: ManyConnections
         expr: redis_connected_clients / redis_config_maxclients > 0.8 or increase(redis_rejected_connections_total[5m]) > 0
         for: 1m
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} is near its limit of connections, or beyond"
-          runbook_url: https://github.com/tanist/tanist/blob/main/docs/monitoring.md#manyconnections
+          runbook_url: https://github.com/tanist/tanist/blob/main/docs/operate/monitoring.md#manyconnections
       - alert: CertificateExpires
         expr: tanist_certificate_expires_seconds < 14 * 86400
         labels: { severity: warning }
         annotations:
           summary: "A TLS certificate of {{ $labels.instance }} ({{ $labels.certificate }}) expires in {{ $value | humanizeDuration }}"
-          runbook_url: https://github.com/tanist/tanist/blob/main/docs/monitoring.md#certificateexpires
+          runbook_url: https://github.com/tanist/tanist/blob/main/docs/operate/monitoring.md#certificateexpires

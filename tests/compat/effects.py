@@ -85,7 +85,7 @@ def replaced(entry, later):
 
 
 def without_own(words, ours, theirs):
-    """Removes effects that Tanist replicates and Valkey does not (docs/compatibility.md): created consumers,
+    """Removes effects that Tanist replicates and Valkey does not (docs/reference/compatibility.md): created consumers,
     and entries delivered again."""
     name = words[0].upper()
     if name not in ("XREADGROUP", "XCLAIM", "XAUTOCLAIM"):

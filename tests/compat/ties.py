@@ -1,6 +1,6 @@
 """Replies with an undefined order: elements that SORT BY with ALPHA considers equal, and members at the same
 distance if COUNT omits some of them. Valkey sorts only as far as necessary, which determines the order of
-equal elements (docs/compatibility.md).
+equal elements (docs/reference/compatibility.md).
 """
 from picks import content
 

@@ -158,7 +158,7 @@ def main():
         sys.exit(print(f"skipped: a Kubernetes cluster needs {', '.join(lacks)}"))
     archive = pathlib.Path(sys.argv[1]).resolve()
     isolate()
-    install, change_to_tls, forget = Page("install.md").blocks("Kubernetes", 3)
+    install, change_to_tls, forget = Page("start/install.md").blocks("Kubernetes", 3)
     with tempfile.TemporaryDirectory(dir=TARGET) as directory:
         directory = pathlib.Path(directory)
         with tarfile.open(archive) as file:

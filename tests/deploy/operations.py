@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Installs a group on Debian systems and runs the commands of docs/maintenance.md as written, while clients write.
+"""Installs a group on Debian systems and runs the manual's commands for maintenance and backups, while clients write.
 
 Usage: operations.py PACKAGE [--old PROGRAM]
 
@@ -57,7 +57,7 @@ def old_package(package, program, directory):
 def single_nodes(hosts, package, archive):
     """Installs a node from each package, and a second one beside the first."""
     debian, other = hosts
-    page = Page("install.md")
+    page = Page("start/install.md")
     debian.copy(package)
     debian.run(page.blocks("Debian and Ubuntu", 1)[0])
     other.copy(archive)
@@ -87,7 +87,7 @@ def maintenance(hosts, page, package, program, old):
     for host in hosts:
         host.copy(package)
         host.copy(old)
-    [install] = Page("install.md").blocks("A group on three hosts", 1)
+    [install] = Page("start/install.md").blocks("A group on three hosts", 1)
     profile = page.profile
     commands = 0
     # Any order is possible.
@@ -139,8 +139,11 @@ def maintenance(hosts, page, package, program, old):
             host.run(profile + "tanist step-down; systemctl restart tanist-server tanist-sentinel")
             group.status(host)
 
-    [backup] = page.blocks("Back up", 1)
-    stop, restore, start = page.blocks("Restore", 3)
+    backups = Page("operate/backups.md")
+    assert backups.blocks("Backups", 1) == [page.profile]
+    [backup] = backups.blocks("Back up", 1)
+    stop, restore, start = backups.blocks("Restore", 3)
+    backups.require_complete()
     primary, replicas = group.primary()
     primary.run(profile + "redis-cli SET kept 1")
     primary.run(profile + backup)
@@ -191,7 +194,7 @@ def main():
         subprocess.run(["dpkg-deb", "--extract", options.package, directory / "new"], check=True)
         program = directory / "new/usr/bin/tanist"
         old = old_package(options.package, options.old, directory)
-        page = Page("maintenance.md")
+        page = Page("operate/maintenance.md")
         [page.profile] = page.blocks("Maintenance of a running group", 1)
         [archive] = options.package.parent.glob("tanist-*.tar.gz")
         with Hosts(2) as hosts:

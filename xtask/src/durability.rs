@@ -1,4 +1,4 @@
-//! `cargo xtask durability`: what each setting can lose, as a table in `docs/guarantees.md`.
+//! `cargo xtask durability`: what each setting can lose, as a table in `docs/internals/measured-losses.md`.
 //!
 //! Each round runs `tanist durability` for every server and setting. Its results are stored, so a long measurement can be
 //! interrupted and continued.
@@ -31,7 +31,7 @@ pub(crate) struct Durability {
     /// Number of clusters that are measured at the same time
     #[arg(long, default_value_t = 1)]
     side_by_side: usize,
-    /// Print the table, but do not write docs/guarantees.md
+    /// Print the table, but do not write docs/internals/measured-losses.md
     #[arg(long)]
     no_write: bool,
 }
@@ -95,10 +95,11 @@ impl Durability {
         if self.no_write {
             return Ok(());
         }
-        let page = root().join("docs/guarantees.md");
+        let page = root().join("docs/internals/measured-losses.md");
         let text = fs::read_to_string(&page)?;
         let marks = text.split_once(BEGIN).and_then(|(before, rest)| Some((before, rest.split_once(END)?.1)));
-        let (before, after) = marks.context("docs/guarantees.md has no marks for the table")?;
+        let (before, after) =
+            marks.context("docs/internals/measured-losses.md has no marks for the table")?;
         Ok(fs::write(page, format!("{before}{BEGIN}{table}{END}{after}"))?)
     }
 

@@ -51,9 +51,9 @@ enum Task {
         #[arg(long)]
         only: Option<String>,
     },
-    /// Run the benchmarks next to Redis and Valkey, and write docs/benchmarks.md
+    /// Run the benchmarks next to Redis and Valkey, and write docs/internals/benchmarks.md
     Bench(bench::Bench),
-    /// Measure what each setting can lose, and write the table in docs/guarantees.md; continues an interrupted run
+    /// Measure what each setting can lose, and write the table in docs/internals/measured-losses.md
     Durability(durability::Durability),
     /// Run a failover drill with release binaries
     Drill {

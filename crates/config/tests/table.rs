@@ -201,7 +201,7 @@ fn only_ineffective_directives_cause_warnings() {
 
 #[test]
 fn documentation_lists_the_ineffective_directives() {
-    let text = include_str!("../../../docs/configuration.md");
+    let text = include_str!("../../../docs/reference/configuration.md");
     let (_, list) = text.split_once("## Known, without effect").expect("the section");
     let named: Vec<&str> = list.split('`').skip(1).step_by(2).filter(|name| *name != "CONFIG GET").collect();
     let mut without_effect: Vec<&str> =

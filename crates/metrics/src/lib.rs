@@ -47,7 +47,7 @@ mod tests {
         for (file, text) in [
             ("alerts.yml", include_str!("../../../deploy/prometheus/alerts.yml")),
             ("tanist.json", include_str!("../../../deploy/grafana/tanist.json")),
-            ("monitoring.md", include_str!("../../../docs/monitoring.md")),
+            ("monitoring.md", include_str!("../../../docs/operate/monitoring.md")),
         ] {
             let used = names(text);
             let missing: Vec<_> = used.difference(&known).filter(|name| **name != "redis_exporter").collect();

@@ -3,7 +3,7 @@
 //! The backlog exists from the first replica until `repl-backlog-ttl` after the last one left. Without it nothing is
 //! recorded and the log's end does not advance, as in Redis. A new backlog therefore needs a new replication id.
 //!
-//! Invariants (`docs/invariants.md`):
+//! Invariants (`docs/internals/invariants.md`):
 //! - I-BL1: a byte keeps its position as long as it is in the backlog.
 //! - I-BL2: the backlog holds at least `size` bytes, if that many were appended. It holds more only for a replica's
 //!   cursor, up to `slow_replica_max` bytes.

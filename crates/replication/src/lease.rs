@@ -1,4 +1,4 @@
-//! Read leases (rule Q2 in `docs/invariants.md`): members promise a primary to take part in no election for a time. Until
+//! Read leases (rule Q2 in `docs/internals/invariants.md`): members promise a primary to take part in no election for a time. Until
 //! then it replies to reads without asking them whether it is still the primary.
 
 use crate::election::{ElectionState, PersistId, Role};

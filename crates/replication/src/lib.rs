@@ -10,7 +10,7 @@
 //!   part.
 //!
 //! The core handles bytes and positions, not commands. It has no clock, randomness or I/O of its own. Its invariants
-//! are in `docs/invariants.md`.
+//! are in `docs/internals/invariants.md`.
 
 #![forbid(unsafe_code)]
 

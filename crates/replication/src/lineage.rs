@@ -3,7 +3,7 @@
 //! A log consists of segments, one per promotion. Redis stores the last two ids (`master_replid`, `master_replid2`);
 //! here up to [`MAX_SEGMENTS`] are stored. In a group with quorum commit, the members at the end of the log belong to it.
 //!
-//! Invariants (`docs/invariants.md`):
+//! Invariants (`docs/internals/invariants.md`):
 //! - I-LI1: the segments are ordered by position, and their epochs never decrease.
 //! - R2: a replica may continue if and only if its log is a prefix of this one.
 //! - R4: among Tanist nodes only an applied marker adds a segment.

@@ -1,7 +1,7 @@
 //! The members of a group with quorum commit: the nodes whose majority decides which entries are committed.
 //!
 //! The list is part of the log, like the data: an entry changes it, and it is in force from that entry on (rule M1 in
-//! `docs/invariants.md`). So a node's own log says which majority its entries need.
+//! `docs/internals/invariants.md`). So a node's own log says which majority its entries need.
 
 use crate::election::Address;
 use std::fmt;

@@ -140,7 +140,7 @@ impl ReplicaInfo {
         !self.rdb_only && !self.restores && self.filter == SnapshotFilter::All
     }
 
-    /// Returns whether it can read RDB version 11 (`docs/decisions`).
+    /// Returns whether it can read RDB version 11 (`docs/internals/decisions`).
     #[must_use]
     pub fn reads_rdb_11(&self) -> bool {
         self.tanist || self.version.is_some_and(|v| v >= [7, 2, 0])

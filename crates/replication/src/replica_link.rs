@@ -1,6 +1,6 @@
 //! The primary's side of one replica: its state, and the next bytes to send.
 //!
-//! Invariants (`docs/invariants.md`):
+//! Invariants (`docs/internals/invariants.md`):
 //! - I-RL1: an online link with cursor `c` has been sent every byte before `c` that its replica lacked, once and in
 //!   order.
 //! - I-RL2: `acked ≤ cursor`. An acknowledgement of bytes that were never sent closes the link.

@@ -291,7 +291,7 @@ impl Replicas {
         Some(if enough || only_downloads { first } else { first + self.config.sync_delay })
     }
 
-    /// Returns whether all waiting replicas can read RDB version 11; otherwise they get version 10 (`docs/decisions`).
+    /// Returns whether all waiting replicas can read RDB version 11; otherwise they get version 10 (`docs/internals/decisions`).
     #[must_use]
     pub fn snapshot_reads_11(&self) -> bool {
         self.snapshot_readers().all(ReplicaInfo::reads_rdb_11)

@@ -1,7 +1,7 @@
 //! The last known process and address of each member of a group with quorum commit.
 //!
 //! A node with an older copy of a member's files has forgotten promises and writes, so it must not count as that member
-//! (rule B4 in `docs/invariants.md`). The primary records what it sees in the log, and every node keeps it in its state
+//! (rule B4 in `docs/internals/invariants.md`). The primary records what it sees in the log, and every node keeps it in its state
 //! file.
 
 use crate::election::{Address, ElectionState, PersistentState};

@@ -27,7 +27,7 @@ pub enum PsyncRequest {
 }
 
 /// Additional fields of the reply to `PSYNC`, sent by Tanist primaries only. A replica without a vote in elections
-/// regains it when its log reaches `end` (rule R6 in `docs/invariants.md`).
+/// regains it when its log reaches `end` (rule R6 in `docs/internals/invariants.md`).
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct PrimaryState {
     /// The primary's epoch.

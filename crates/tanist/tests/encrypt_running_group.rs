@@ -1,4 +1,4 @@
-//! A running group changes to TLS while a client writes, in the order that docs/security.md describes. One test, because a
+//! A running group changes to TLS while a client writes, in the order that docs/operate/security.md describes. One test, because a
 //! process uses TLS for all new connections or for none.
 
 mod certificates;

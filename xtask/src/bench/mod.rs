@@ -1,7 +1,7 @@
 //! `cargo xtask bench`: measures Tanist, Redis and Valkey in the same run.
 //!
 //! Each round measures all contenders in turn, so that other work on the host affects all alike. Results are
-//! stored per row in the target directory, and `docs/benchmarks.md` is generated from them, so single rows
+//! stored per row in the target directory, and `docs/internals/benchmarks.md` is generated from them, so single rows
 //! can be measured again.
 
 mod bullmq;
@@ -56,7 +56,7 @@ pub(crate) struct Bench {
     /// Use little data and short times; only for testing the benchmark
     #[arg(long)]
     quick: bool,
-    /// Print the table, but do not write docs/benchmarks.md
+    /// Print the table, but do not write docs/internals/benchmarks.md
     #[arg(long)]
     no_write: bool,
     /// Number of connections in the CPU rows

@@ -1,4 +1,4 @@
-//! Draws `docs/zrank.svg`: time per command against the size of a sorted set.
+//! Draws `docs/internals/zrank.svg`: time per command against the size of a sorted set.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -26,7 +26,7 @@ const COMMANDS: [(&str, &str, &str); 2] = [("zrank", "ZRANK", ""), ("zrange", "Z
 /// Writes the plot if there are results; `own` is drawn first.
 pub(crate) fn write(results: &Results, own: &str) -> Result<()> {
     let Some(svg) = draw(results, own) else { return Ok(()) };
-    let path = root().join("docs/zrank.svg");
+    let path = root().join("docs/internals/zrank.svg");
     fs::write(&path, svg).with_context(|| format!("cannot write {}", path.display()))
 }
 

@@ -353,7 +353,7 @@ const BEGIN: &str = "<!-- bench: begin -->";
 const END: &str = "<!-- bench: end -->";
 
 fn page() -> PathBuf {
-    root().join("docs/benchmarks.md")
+    root().join("docs/internals/benchmarks.md")
 }
 
 /// Returns the page with the published table.
@@ -362,7 +362,7 @@ pub(crate) fn read_docs() -> Result<String> {
     fs::read_to_string(&path).with_context(|| format!("cannot read {}", path.display()))
 }
 
-/// Writes the table between the markers in docs/benchmarks.md.
+/// Writes the table between the markers in docs/internals/benchmarks.md.
 pub(crate) fn write_docs(table: &str) -> Result<()> {
     let (path, text) = (page(), read_docs()?);
     let new = between_markers(&text, table).with_context(|| format!("no markers in {}", path.display()))?;

@@ -4,7 +4,7 @@
 //! waits for the removal like for any other change. Lookups of keys remove them anyway ([`Ctx::expire_if_due`]); this is
 //! for hash fields, and for commands that only skip expired keys.
 //!
-//! Rule (`docs/invariants.md`): Q3.
+//! Rule (`docs/internals/invariants.md`): Q3.
 
 use crate::context::Ctx;
 use tanist_keyspace::Typed;

@@ -6,7 +6,7 @@
 //! entries that are not confirmed, so after a failure they are written again from there: a failed `fsync` says nothing
 //! about which of the earlier writes are on disk.
 //!
-//! Invariants (`docs/invariants.md`): A1, A2, A3, A5.
+//! Invariants (`docs/internals/invariants.md`): A1, A2, A3, A5.
 
 use super::Log;
 use crate::output::{FileTask, LogLevel, Output, Outputs};

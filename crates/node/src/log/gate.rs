@@ -10,7 +10,7 @@
 //! acknowledgements, for all reads together; the next one follows when it was answered. With leases no confirmation is
 //! needed. Reads of keys without recent changes have a queue of their own, because they need not wait for disks.
 //!
-//! Invariants (`docs/invariants.md`): A4, Q1, Q2.
+//! Invariants (`docs/internals/invariants.md`): A4, Q1, Q2.
 
 use super::Log;
 use crate::clients::recent_changes::RecentChanges;

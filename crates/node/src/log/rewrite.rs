@@ -8,7 +8,7 @@
 //! the switch remains, and writes wait for it. So entries do not wait in this process, which may crash, until the disk has
 //! created files.
 //!
-//! Invariant (`docs/invariants.md`): A6.
+//! Invariant (`docs/internals/invariants.md`): A6.
 
 use super::Log;
 use super::file::Stage;

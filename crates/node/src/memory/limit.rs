@@ -5,7 +5,7 @@
 //! they are outdated and include memory that is being freed in the background. Parts that eviction would not
 //! free are not limited: memory held by a snapshot, and the log kept for slow replicas. The memory that the
 //! process used before it had data counts with its initial size. See
-//! `docs/decisions/2026-11-27-what-maxmemory-counts.md`.
+//! `docs/internals/decisions/2026-11-27-what-maxmemory-counts.md`.
 
 use crate::clients::Clients;
 use crate::clients::session::{Session, SessionKind};

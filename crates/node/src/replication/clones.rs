@@ -1,6 +1,6 @@
 //! Keeps the roster of a primary's members, and recognises replicas that run with a copy of a member's files.
 //!
-//! Rule (`docs/invariants.md`): B4.
+//! Rule (`docs/internals/invariants.md`): B4.
 
 use super::Repl;
 use super::quorum::SILENCE;

@@ -1,6 +1,6 @@
 //! Which part of this node's log counts for a majority: all of it, or with `appendfsync always` what is synced.
 //!
-//! Rule (`docs/invariants.md`): B3.
+//! Rule (`docs/internals/invariants.md`): B3.
 
 use super::{LoadedFile, Repl};
 use crate::log::Log;

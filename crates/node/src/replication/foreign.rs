@@ -3,7 +3,7 @@
 //! Addresses are reused, and a primary that has lost its files may start as an empty standalone node. A group is
 //! recognised by its node ids: members change one at a time, and a node stays one until it is removed.
 //!
-//! Rule (`docs/invariants.md`): R8.
+//! Rule (`docs/internals/invariants.md`): R8.
 
 use super::{Repl, Upstream};
 use crate::log::Log;

@@ -1,6 +1,6 @@
 //! Quorum commit: which part of the log a majority of the members has, and who the members are.
 //!
-//! Rules (`docs/invariants.md`): C1 for the committed position, M1 and M2 for the members, Q2 for leases.
+//! Rules (`docs/internals/invariants.md`): C1 for the committed position, M1 and M2 for the members, Q2 for leases.
 
 use super::Repl;
 use crate::log::Log;

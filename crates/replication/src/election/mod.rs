@@ -1,6 +1,6 @@
 //! A node's part in elections: its promise, its accepted epoch, and whether its log may be counted.
 //!
-//! It implements the rules of `docs/invariants.md`, under the same names: F1 to F3 for fences, T1 to T5 for promotions,
+//! It implements the rules of `docs/internals/invariants.md`, under the same names: F1 to F3 for fences, T1 to T5 for promotions,
 //! R1, R4 to R7 for the stream, B1 to B3 for restarts.
 //!
 //! A reply that depends on persistent state waits for the disk: the transition queues a [`Pending`],

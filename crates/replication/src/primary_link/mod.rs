@@ -6,7 +6,7 @@
 //!
 //! Primaries before Redis 2.8 do not support `PSYNC`: they are sent `SYNC` when they refuse it, as Redis does.
 //!
-//! Invariants (`docs/invariants.md`):
+//! Invariants (`docs/internals/invariants.md`):
 //! - R1/R3: no acknowledgement is sent before [`PrimaryLink::attached`].
 //! - I-PL1: log bytes are passed on only after `+CONTINUE` or a completely loaded snapshot.
 //!

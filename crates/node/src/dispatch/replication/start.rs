@@ -1,4 +1,4 @@
-//! The role of a node after a start (rules T4 and T5). `docs/restarts.md` describes it for operators.
+//! The role of a node after a start (rules T4 and T5). `docs/operate/restarts.md` describes it for operators.
 
 use crate::node::Node;
 use crate::output::{LogLevel, Outputs};
