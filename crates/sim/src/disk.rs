@@ -6,6 +6,7 @@
 
 use crate::files::Directory;
 use crate::node::STATE;
+use crate::starts::Files;
 use tanist_types::Rng;
 
 /// How a process or host ends, which decides what remains on disk.
@@ -91,6 +92,36 @@ impl Disk {
         let is_new = self.backup.is_none();
         self.backup.get_or_insert_with(|| (self.files.clone(), self.log_files.clone()));
         is_new
+    }
+
+    /// Returns the content of the state file.
+    pub(crate) fn state(&self) -> Option<Vec<u8>> {
+        self.read(STATE).map(<[u8]>::to_vec)
+    }
+
+    /// Deletes the state file.
+    pub(crate) fn delete_state(&mut self) {
+        self.files.remove(STATE);
+        self.files.sync_names();
+    }
+
+    /// Replaces these files by those of the backup.
+    pub(crate) fn put_back(&mut self, files: &[Files]) {
+        let backup = self.backup.take().unwrap_or_default();
+        let state = if files.contains(&Files::State) {
+            self.copied_state = backup.0.read(STATE).map(<[u8]>::to_vec);
+            self.copied_state.clone()
+        } else {
+            self.state()
+        };
+        if files.contains(&Files::Data) {
+            (self.files, self.log_files) = backup;
+        }
+        self.delete_state();
+        if let Some(state) = state {
+            self.replace(&Target::File(STATE), &state);
+            self.files.sync_names();
+        }
     }
 
     /// Applies the end of the process or host.

@@ -127,6 +127,19 @@ impl World {
                     self.end_process(id, StopKind::Restore)
                 }
             }
+            FaultKind::LoseState => {
+                let id = self.any_node();
+                self.lose_state(id)
+            }
+            FaultKind::PutBack => {
+                let id = self.any_node();
+                self.put_back(id)
+            }
+            FaultKind::ReplicaOf => {
+                let id = self.any_node();
+                self.send_replicaof(id);
+                None
+            }
             FaultKind::Aftershock => {
                 let id = self.any_node();
                 self.end_process(id, StopKind::Process)?;
@@ -244,7 +257,7 @@ impl World {
         self.end_process(id, how)
     }
 
-    fn end_process(&mut self, id: HostId, how: StopKind) -> Option<ActiveFault> {
+    pub(crate) fn end_process(&mut self, id: HostId, how: StopKind) -> Option<ActiveFault> {
         self.hosts.get(id)?.is_up().then(|| {
             self.end(id, how);
             ActiveFault::Ended(id)

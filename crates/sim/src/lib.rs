@@ -9,7 +9,7 @@
 //! - `world`, `queue`: time and events; `net`, `disk`, `files`, `clock`: parts of hosts.
 //! - `host`: a process and its access to the world; `node`, `sentinel`, `client`: the processes.
 //! - `startup`, `log_files`: loading a node's data files, and writing its append-only file.
-//! - `faults`: injected faults; `leaders`: elections without sentinels.
+//! - `faults`: injected faults; `leaders`: elections without sentinels; `starts`: operators who disturb starts.
 //! - `invariants`, `oracle`: invariants and client guarantees.
 //! - `run`: the phases of a run; `batch`: many runs; `stage`: plans for one kind of fault.
 
@@ -34,6 +34,7 @@ mod queue;
 mod run;
 mod sentinel;
 mod stage;
+mod starts;
 mod startup;
 mod trace;
 mod world;

@@ -137,6 +137,12 @@ pub enum FaultKind {
     ChangeFsync,
     /// A data node is shut down and restarted.
     Shutdown,
+    /// A data node restarts without its state file.
+    LoseState,
+    /// The files of a running data node are copied; the next time, it restarts with a part of that copy.
+    PutBack,
+    /// An operator or a Redis sentinel sends `REPLICAOF` to a data node.
+    ReplicaOf,
 }
 
 impl FaultKind {
@@ -321,9 +327,12 @@ impl Plan {
     /// Whether the group must recover without an operator: its members sync every entry and lose no files, or are only
     /// shut down.
     pub(crate) fn keeps_votes(&self) -> bool {
-        use FaultKind::{ChangeFsync, LoseLog, Rollback, Wipe};
-        let loses_entries =
-            self.faults.kinds.iter().any(|kind| matches!(kind, Wipe | LoseLog | Rollback | ChangeFsync));
+        use FaultKind::{ChangeFsync, LoseLog, LoseState, Rollback, Wipe};
+        let loses_entries = self
+            .faults
+            .kinds
+            .iter()
+            .any(|kind| matches!(kind, Wipe | LoseLog | LoseState | Rollback | ChangeFsync));
         let stops_cleanly = self.faults.kinds == [FaultKind::Shutdown];
         self.settings.commits && (stops_cleanly || self.settings.fsync == "always" && !loses_entries)
     }

@@ -164,6 +164,12 @@ impl World {
         if self.plan.settings.commits {
             self.order(HostId::node(0), &[b"CONFIG", b"SET", b"quorum-commit", b"yes"]);
             self.wait_until("quorum commit counts all nodes", ms(20_000), |w| w.has_all_members())?;
+            if self.plan.faults.kinds.contains(&FaultKind::PutBack) {
+                // A primary that has never had sentinels takes an older snapshot for a backup that it is to serve.
+                self.elect(Reach::All);
+                self.run_for(ms(10))?;
+                self.recover_by_election()?;
+            }
             // The members record that they rely on their disks.
             self.run_for(ms(if self.plan.schedules > 0 { 20 } else { 2_000 }))?;
         }

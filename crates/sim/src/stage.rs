@@ -48,6 +48,8 @@ pub enum Stage {
     QuorumShort,
     /// Members of a group with quorum commit are shut down, also during the switchover for another one.
     Shutdowns,
+    /// Short schedules of quorum commit in which operators delete and replace files, and send `REPLICAOF`.
+    Starts,
 }
 
 impl Stage {
@@ -94,7 +96,7 @@ impl Stage {
             Stage::Snapshots => vec![Kill, Kill, Pair, Reset, Save],
             Stage::LoneNode => vec![Kill, Power, Power, Pause],
             Stage::AppendOnly => vec![Kill, Power, Power, Pause, Pair, Force],
-            Stage::QuorumShort => {
+            Stage::QuorumShort | Stage::Starts => {
                 let elections = vec![Elect; 6];
                 [vec![Kill, Pause, Isolate, Split, Pair, OneWay, Reset, Relapse, Relapse], elections].concat()
             }
@@ -170,6 +172,10 @@ impl Stage {
                 }
             }
             Stage::QuorumShort => shorten(&mut plan),
+            Stage::Starts => {
+                shorten(&mut plan);
+                crate::starts::plan(&mut plan);
+            }
             Stage::Restarts => {
                 (plan.sentinels, plan.settings.resumes, plan.faults.at_once) = (0, true, 1);
                 plan.work.timeout = ms(500);

@@ -78,6 +78,8 @@ pub(crate) struct World {
     /// Connections with forged orders, which must be rejected.
     impostors: BTreeSet<ConnId>,
     pub(crate) leaders: Leaders,
+    /// The end of each data node's log when an operator copied its files.
+    pub(crate) copied_at: BTreeMap<HostId, tanist_replication::LogEnd>,
     pub(crate) events: u64,
     /// Number of completed short schedules.
     pub(crate) completed: u64,
@@ -142,6 +144,7 @@ impl World {
             operator: BTreeMap::new(),
             impostors: BTreeSet::new(),
             leaders: Leaders::default(),
+            copied_at: BTreeMap::new(),
             events: 0,
             completed: 0,
             loss_accepted: false,

@@ -24,6 +24,7 @@ fn seeds_pass_on_every_stage() {
         Stage::Quorum,
         Stage::QuorumShort,
         Stage::Shutdowns,
+        Stage::Starts,
     ] {
         let batch =
             Batch { stage: Some(stage), start: 1, seeds: 4, threads: 2, twice_every: 4, max_failures: 1 };
@@ -32,7 +33,8 @@ fn seeds_pass_on_every_stage() {
         assert!(failed.is_empty(), "{stage:?}: {failed:?}");
         assert_eq!(outcome.differing, Vec::<u64>::new(), "{stage:?}: two runs of one seed differ");
         // With distant nodes that crash all the time, most writes time out. Short schedules have few.
-        let min_writes = if matches!(stage, Stage::Stragglers | Stage::QuorumShort) { 100 } else { 1_000 };
+        let min_writes =
+            if matches!(stage, Stage::Stragglers | Stage::QuorumShort | Stage::Starts) { 100 } else { 1_000 };
         assert!(outcome.tally.done > min_writes, "{stage:?}: too few writes: {:?}", outcome.tally);
     }
 }
