@@ -121,6 +121,11 @@ impl Lineage {
         }
     }
 
+    /// Lowers all later epochs to `epoch`, so that a segment of that epoch can follow.
+    pub fn limit_epochs(&mut self, epoch: Epoch) {
+        self.segments.iter_mut().for_each(|segment| segment.epoch = segment.epoch.min(epoch));
+    }
+
     /// Replaces the lineage by a single segment with a new id at `at`. For a new backlog: entries written before it
     /// were not recorded, so no replica can continue from the old id.
     pub fn rename(&mut self, id: ReplId, at: LogPos) {

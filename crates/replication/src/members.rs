@@ -91,6 +91,12 @@ impl Members {
         self.nodes.iter().any(|member| member.id == node)
     }
 
+    /// Whether a node is the only member.
+    #[must_use]
+    pub fn is_only(&self, node: NodeId) -> bool {
+        self.nodes.len() == 1 && self.contains(node)
+    }
+
     /// Number of nodes in a majority (G1).
     #[must_use]
     pub fn majority(&self) -> usize {

@@ -16,7 +16,7 @@
 #[cfg(test)]
 mod tests;
 
-use crate::election::{Address, PersistentState};
+use crate::election::{Address, PersistentState, Restoration};
 use crate::lineage::Lineage;
 use crate::peers::Peers;
 use std::time::Duration;
@@ -176,6 +176,8 @@ pub struct Recovery {
     peers: Vec<Peer>,
     /// Whether there are peers with unknown addresses, because an older version wrote the state file.
     unknown_peers: bool,
+    /// Whether the first of `histories` began with a restore.
+    is_restored: bool,
     /// When a peer first gave an answer that allows a decision.
     informed: Option<Mono>,
     /// Failed attempts to copy missing data, one entry with the replica's address for each.
@@ -200,13 +202,22 @@ impl Recovery {
             own_address: peers.own_address().cloned(),
             histories: Vec::new(),
             peers: sentinels.chain(replicas).collect(),
-            unknown_peers: stored.has_dependents() && *peers == Peers::default(),
+            unknown_peers: stored.has_dependents()
+                && *peers == Peers::default()
+                && stored.lineage.members().is_none(),
+            is_restored: false,
             informed: None,
             failures: Vec::new(),
             last_verdict: now,
         };
         recovery.learn(&stored.lineage);
         recovery.learn(loaded);
+        // B6: replicas that still have the data from before a restore must not bring it back.
+        if let Some(Restoration::Began(restored)) = stored.restoration {
+            let given_up = recovery.histories.iter().position(|id| *id == restored);
+            recovery.histories.drain(..given_up.unwrap_or(0));
+            recovery.is_restored = given_up.is_some();
+        }
         recovery
     }
 
@@ -215,6 +226,9 @@ impl Recovery {
         let mut next = 0;
         for id in lineage.segments().iter().map(|segment| segment.id) {
             let known = self.histories.iter().position(|known| *known == id);
+            if known.is_none() && self.is_restored && next == 0 {
+                continue;
+            }
             let at = known.unwrap_or(next);
             if known.is_none() {
                 self.histories.insert(at, id);

@@ -6,7 +6,7 @@
 //! Version 2 added the lines from `sentinels` on: peers, and the checksums of the node's own snapshot file. A file of
 //! version 1 is read without them.
 
-use crate::election::{AckFloor, Address, DurableRole, PersistentState, Promise};
+use crate::election::{AckFloor, Address, DurableRole, PersistentState, Promise, Restoration};
 use crate::lineage::{Lineage, LogEnd};
 use crate::own_snapshots::OwnSnapshots;
 use crate::peers::{KnownSentinel, Peers};
@@ -94,6 +94,14 @@ pub fn encode_state(state: &PersistentState) -> Vec<u8> {
     if let Some(created) = state.created {
         let _ = writeln!(text, "created {created}");
     }
+    match state.restoration {
+        Some(Restoration::Requested) => text.push_str("restore requested\n"),
+        Some(Restoration::Began(id)) => text.push_str(&format!("restore {id}\n")),
+        None => {}
+    }
+    if let Some(end) = state.file_end {
+        let _ = writeln!(text, "file-end {end}");
+    }
     let crc = crc(text.as_bytes());
     let _ = writeln!(text, "checksum {crc}");
     text.into_bytes()
@@ -147,6 +155,8 @@ pub fn decode_state(bytes: &[u8]) -> Result<PersistentState, StateFileError> {
         synced: None,
         roster: Roster::default(),
         created: None,
+        restoration: None,
+        file_end: None,
     };
     if head == HEADER_V1 {
         return Ok(durable);
@@ -168,6 +178,9 @@ pub fn decode_state(bytes: &[u8]) -> Result<PersistentState, StateFileError> {
             Some(("synced", value)) => durable.synced = Some(parse_with(("synced", value), parse_log_end)?),
             Some(("roster", value)) => durable.roster = parse_with(("roster", value), Roster::parse)?,
             Some(("created", value)) => durable.created = Some(parse(("created", value))?),
+            Some(("restore", "requested")) => durable.restoration = Some(Restoration::Requested),
+            Some(("restore", id)) => durable.restoration = Some(Restoration::Began(parse(("restore", id))?)),
+            Some(("file-end", value)) => durable.file_end = Some(LogPos(parse(("file-end", value))?)),
             _ => {}
         }
     }
@@ -320,6 +333,8 @@ mod tests {
         durable.synced = Some(LogEnd { epoch: Epoch(8), pos: LogPos(600) });
         durable.roster = crate::roster::tests::random(&mut rng);
         durable.created = Some(1 << 70);
+        durable.restoration = Some(Restoration::Began(ReplId::random(&mut rng)));
+        durable.file_end = Some(LogPos(600));
         durable
     }
 
@@ -329,6 +344,7 @@ mod tests {
         let odd = PersistentState {
             group: Some("-".into()),
             role: DurableRole::Idle,
+            restoration: Some(Restoration::Requested),
             snapshots: OwnSnapshots::new(Some(Vec::new())),
             ..fresh.clone()
         };
@@ -399,6 +415,8 @@ mod tests {
             synced: None,
             roster: Roster::default(),
             created: None,
+            restoration: None,
+            file_end: None,
             ..stored
         };
         assert_eq!(decode_state(old.as_bytes()), Ok(expected));

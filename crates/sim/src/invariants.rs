@@ -255,7 +255,10 @@ impl InvariantChecker {
 
     /// W26: a data node has completed a command that was sent when `epoch` had a primary.
     pub(crate) fn served(&mut self, id: HostId, epoch: Epoch) {
-        if self.commits.is_some() && self.last.get(&id).is_some_and(|s| s.leads && s.accepted < epoch) {
+        // A node without its state file starts as a primary without replicas. A late reply is its predecessor's.
+        let is_new = |s: &Seen| s.accepted == Epoch::ZERO && s.claims.is_none();
+        let is_replaced = |s: &Seen| s.leads && s.accepted < epoch && !is_new(s);
+        if self.commits.is_some() && self.last.get(&id).is_some_and(is_replaced) {
             self.fail(format!(
                 "W26: {id} served a client although the primary of epoch {epoch} had replaced it"
             ));

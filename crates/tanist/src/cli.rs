@@ -14,6 +14,7 @@ use crate::join::Join;
 use crate::output::print_stderr;
 use crate::proxy::Proxy;
 use crate::remote::Failover;
+use crate::restore::Restore;
 use crate::serve::Serve;
 use crate::status::Status;
 use crate::step_down::StepDown;
@@ -40,6 +41,7 @@ enum Command {
     Drill(Drill),
     Durability(Durability),
     Check(Check),
+    Restore(Restore),
     Health(Health),
     StepDown(StepDown),
     Proxy(Proxy),
@@ -92,6 +94,7 @@ fn execute(command: &Command) -> Result<bool> {
         Command::Drill(drill) => drill.execute(),
         Command::Durability(durability) => durability.execute(),
         Command::Check(check) => check.execute(),
+        Command::Restore(restore) => restore.execute().map(|()| true),
         Command::Health(health) => health.execute(),
         Command::StepDown(command) => command.execute().map(|()| true),
         Command::Proxy(proxy) => proxy.execute().map(|()| true),

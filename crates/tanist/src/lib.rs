@@ -17,6 +17,7 @@ pub mod links;
 mod output;
 pub mod proxy;
 pub mod remote;
+pub mod restore;
 pub mod roles;
 pub mod serve;
 pub mod signals;

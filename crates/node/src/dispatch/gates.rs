@@ -252,7 +252,7 @@ impl Node {
                 // A node without a role answers `PING`: otherwise liveness probes would kill it, or an
                 // orchestrator would not start the nodes that it waits for.
                 true if command.full_name == "ping" => None,
-                true => Some(self.repl.no_role_error()),
+                true => Some(self.repl.no_role_error(&self.log)),
                 false if self.repl.stalls.has_partial_entry() => {
                     (command.full_name != "ping").then_some(Error::PARTIAL_ENTRY)
                 }

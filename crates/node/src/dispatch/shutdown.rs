@@ -80,12 +80,15 @@ impl Node {
     }
 
     /// Records in the state file that the data files have everything. Then a member of a group with quorum commit keeps its
-    /// vote.
+    /// vote, and a primary detects that its append-only file was cut.
     pub(crate) fn close_state(&mut self, now: Now, outs: &mut Outputs) {
+        if let Some(end) = self.repl.file_end_to_record(&self.log, &self.config) {
+            self.repl.election.note_file_end(end);
+        }
         if self.log.lineage.members().is_some() {
             self.repl.election.close();
-            self.after_replication(now, outs);
         }
+        self.after_replication(now, outs);
     }
 
     /// Continues the shutdown as far as possible. Called after acknowledgements, deadlines and saves.
@@ -113,7 +116,9 @@ impl Node {
             return;
         }
         if !ending.saves(&self.config) || is_partial {
-            if !self.log.file.is_on() || self.log.lineage.members().is_none() {
+            let has_record = self.log.lineage.members().is_some()
+                || self.repl.file_end_to_record(&self.log, &self.config).is_some();
+            if !self.log.file.is_on() || !has_record {
                 return exit(outs);
             }
             ending.await_record();

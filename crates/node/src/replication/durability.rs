@@ -38,9 +38,11 @@ impl Repl {
         }
     }
 
-    /// Returns the vote after a start, if the loaded files have everything that has counted.
-    pub(crate) fn return_vote(&mut self, log: &Log) {
-        self.election.return_vote(&log.lineage, log.end());
+    /// Returns the vote after a start, if the loaded files have everything that has counted. Returns whether they have
+    /// the whole log of a process that was shut down.
+    pub(super) fn return_vote(&mut self, log: &Log) -> bool {
+        let is_complete = self.election.return_vote(&log.lineage, log.end());
         self.election.return_vote_of_disk((self.loaded_file == LoadedFile::Log).then(|| log.key()));
+        is_complete
     }
 }

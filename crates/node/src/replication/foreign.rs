@@ -60,7 +60,9 @@ impl Repl {
     pub(crate) fn is_foreign_replica(&self, link: LinkId, log: &Log) -> bool {
         let expected = self.replicas.get(link).map_or(&[][..], |link| &link.info.group_of);
         let is_ours = |id: &NodeId| {
-            *id == self.election.durable().node || log.lineage.members().is_some_and(|m| m.contains(*id))
+            *id == self.election.durable().node
+                || self.is_former_member(*id)
+                || log.lineage.members().is_some_and(|m| m.contains(*id))
         };
         !expected.is_empty() && !expected.iter().any(is_ours)
     }

@@ -7,7 +7,8 @@
 //! - `failover`: the state of `FAILOVER`; `recovery`: the search for a role after a restart, with the help of the nodes
 //!   that `peers` has recorded; `hello`: hello messages of sentinels.
 //! - `quorum`: quorum commit; `durability`: what counts for it; `clones`: nodes that must not count; `handover`:
-//!   requests for a switchover; `foreign`: nodes of other groups.
+//!   requests for a switchover; `foreign`: nodes of other groups; `membership`: how far it binds this node.
+//! - `restore`: backups, and the claim of a restored node.
 //! - `node_status`: the current state; `report`: `INFO`, and state changes published to sentinels.
 
 mod clones;
@@ -16,12 +17,14 @@ mod failover;
 mod foreign;
 mod handover;
 mod hello;
+mod membership;
 mod node_status;
 mod peers;
 mod quorum;
 mod recovery;
 mod replicas;
 mod report;
+mod restore;
 mod stall;
 mod sync;
 mod upstream;
@@ -30,10 +33,12 @@ mod wait;
 pub(crate) use failover::{Failover, FailoverStep};
 pub(crate) use foreign::Source;
 pub(crate) use hello::{CHANNEL as HELLO, Hello};
+pub(crate) use membership::Membership;
 pub(crate) use node_status::StatusFields;
 pub use node_status::{NodeStatus, QuorumStatus};
 pub(crate) use recovery::is_question;
 pub(crate) use replicas::{SnapshotSource, ip_of};
+pub(crate) use restore::Files;
 pub(crate) use stall::Stalls;
 pub(crate) use sync::{Dataset, FullSync, LoadPlan, SyncStart};
 pub(crate) use upstream::{HeldBy, Upstream, attempt_of};
@@ -113,6 +118,7 @@ pub(crate) struct Repl {
     min_replicas: MinReplicas,
     quorum: quorum::Quorum,
     pub(crate) handover: handover::Handover,
+    pub(crate) restore: restore::Restore,
     pub(crate) leases: Leases,
     /// `quorum-commit-lease`
     lease_length: Duration,
@@ -267,6 +273,7 @@ impl Repl {
             min_replicas: MinReplicas::of(config),
             quorum: quorum::Quorum::default(),
             handover: handover::Handover::default(),
+            restore: restore::Restore::default(),
             leases: Leases::default(),
             lease_length: lease_length(config),
             may_found: false,
@@ -470,6 +477,7 @@ impl Repl {
             self.waiters.iter().filter_map(|w| w.until).min(),
             self.hold.as_ref().map(|h| h.until),
             self.prepared_until,
+            self.claim_deadline(),
             self.primary_awaited,
             self.failover.as_ref().map(Failover::deadline),
         ];
@@ -503,8 +511,8 @@ impl Repl {
         self.sent_up_to = pos;
         self.ever_followed = true;
         // After a migration from a Redis replica there is no state file, and only the configuration says that this node
-        // is a replica.
-        if !self.is_replica() && config.replicaof.is_none() {
+        // is a replica. A node whose log has members does not stay a primary (B5).
+        if !self.is_replica() && config.replicaof.is_none() && log.lineage.members().is_none() {
             let epoch = log.lineage.current().epoch;
             let id = ReplId::random(rng);
             log.lineage.start_segment(id, epoch, pos);
@@ -512,7 +520,7 @@ impl Repl {
     }
 
     /// Records the checksum of the current snapshot file. Returns whether the file is a restored backup.
-    pub(crate) fn check_snapshot_file(&mut self) -> bool {
+    fn check_snapshot_file(&mut self) -> bool {
         let file = match self.loaded_file {
             LoadedFile::None => None,
             LoadedFile::Snapshot(checksum) => Some(checksum),

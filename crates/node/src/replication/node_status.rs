@@ -85,7 +85,7 @@ impl Repl {
             lineage: &log.lineage,
             end: log.end(),
             counted: self.counted_on_disk(log),
-            committed: self.commits_by_quorum(log).then(|| self.committed(log)),
+            committed: (self.commits_by_quorum(log) && !log.awaits_file).then(|| self.committed(log)),
             leased_until: self.leases.valid_until(),
             granted_until: self.election.granted_until(),
         }
@@ -132,6 +132,7 @@ impl Repl {
             ("processes", processes.join("+")),
             ("handover", u8::from(self.requests_handover(log)).to_string()),
             ("foreign-primary", u8::from(self.has_foreign_primary()).to_string()),
+            ("restored", u8::from(self.claims_group()).to_string()),
         ]
     }
 

@@ -223,7 +223,12 @@ impl Repl {
     /// Records that the log has other members now. A member must not become the primary by itself after a restart.
     pub(crate) fn note_members(&mut self, log: &Log) {
         match log.lineage.members() {
-            Some(members) => self.election.set_majority(members.majority() > 1),
+            // The state file has a newer list than the beginning of the append-only file.
+            Some(_) if log.is_replaying => {}
+            Some(members) => {
+                self.election.set_majority(members.majority() > 1);
+                self.election.note_members(members);
+            }
             None => self.election.note_no_members(),
         }
         self.needs_followup = true;

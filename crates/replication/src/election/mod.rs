@@ -1,7 +1,7 @@
 //! A node's part in elections: its promise, its accepted epoch, and whether its log may be counted.
 //!
 //! It implements the rules of `docs/internals/invariants.md`, under the same names: F1 to F3 for fences, T1 to T5 for promotions,
-//! R1, R4 to R7 for the stream, B1 to B3 for restarts.
+//! R1, R4 to R7 for the stream, B1 to B6 for restarts.
 //!
 //! A reply that depends on persistent state waits for the disk: the transition queues a [`Pending`],
 //! [`ElectionState::persisted`] turns it into a grant, and replies can only be built from grants. If the write fails
@@ -13,6 +13,7 @@ mod fence;
 mod follow;
 mod prepare;
 mod promote;
+mod restore;
 mod resume;
 mod start;
 #[cfg(test)]
@@ -23,6 +24,7 @@ pub use fence::{FenceAnswer, FenceGrant, FenceRequest};
 pub use follow::FollowRequest;
 pub use prepare::PrepareRequest;
 pub use promote::PromoteRequest;
+pub use restore::Restoration;
 
 use crate::lease::Grants;
 use crate::lineage::{Lineage, LogEnd};
@@ -122,6 +124,10 @@ pub struct PersistentState {
     pub roster: Roster,
     /// B4: when the file with this state was created, in nanoseconds since 1970. A copy of it has another time.
     pub created: Option<u128>,
+    /// B6: its last restore.
+    pub restoration: Option<Restoration>,
+    /// The process has ended as a primary whose append-only file ended here. The next one removes this.
+    pub file_end: Option<LogPos>,
 }
 
 /// The current role.

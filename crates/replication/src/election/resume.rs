@@ -1,6 +1,7 @@
 //! T5: a restarted node becomes the primary again without an election. Also records what it needs for that.
 
 use super::{Address, DurableRole, ElectionState, PersistId, Role};
+use crate::members::Members;
 use crate::peers::KnownSentinel;
 use tanist_types::Epoch;
 
@@ -51,6 +52,14 @@ impl ElectionState {
         if matches!(self.role, Role::Primary(_)) && !self.durable.has_dependents() {
             self.role = Role::Idle;
             self.durable.role = DurableRole::Idle;
+            self.changed();
+        }
+    }
+
+    /// Records the members of quorum commit. A node that restarts without its log is bound by them.
+    pub fn note_members(&mut self, members: &Members) {
+        if self.durable.lineage.members() != Some(members) {
+            self.durable.lineage.set_members(Some(members.clone()));
             self.changed();
         }
     }

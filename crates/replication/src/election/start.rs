@@ -32,6 +32,8 @@ impl PersistentState {
             synced: None,
             roster: Roster::default(),
             created: None,
+            restoration: None,
+            file_end: None,
         }
     }
 
@@ -45,7 +47,7 @@ impl PersistentState {
     #[must_use]
     pub fn has_dependents(&self) -> bool {
         let standalone = self.role == DurableRole::Primary && !self.had_replicas;
-        self.group.is_some() || self.accepted > Epoch::ZERO || !standalone
+        self.group.is_some() || self.accepted > Epoch::ZERO || !standalone || self.lineage.members().is_some()
     }
 }
 
@@ -87,14 +89,29 @@ impl ElectionState {
     }
 
     /// Returns the vote of a node that was stopped after it had saved everything, if its files still have all of it: the
-    /// loaded log has this lineage and end.
-    pub fn return_vote(&mut self, lineage: &Lineage, end: LogPos) {
-        let Some(floor) = self.closed_floor.take() else { return };
+    /// loaded log has this lineage and end. Returns whether they do.
+    pub fn return_vote(&mut self, lineage: &Lineage, end: LogPos) -> bool {
+        let Some(floor) = self.closed_floor.take() else { return false };
         let stored = &self.durable;
-        if lineage.current().id == stored.lineage.current().id && end == stored.end {
+        let is_complete = lineage.current().id == stored.lineage.current().id && end == stored.end;
+        if is_complete {
             self.durable.floor = floor;
             self.changed();
         }
+        is_complete
+    }
+
+    /// Records where the append-only file of a primary ends, when its process does.
+    pub fn note_file_end(&mut self, end: LogPos) {
+        self.durable.file_end = Some(end);
+        self.changed();
+    }
+
+    /// Returns and removes that record.
+    pub fn take_file_end(&mut self) -> Option<LogPos> {
+        let end = self.durable.file_end.take()?;
+        self.changed();
+        Some(end)
     }
 
     /// Records that the process ends, and that its files have the whole log. It must not acknowledge anything after that.
@@ -105,6 +122,7 @@ impl ElectionState {
 
     /// The process continues after all.
     pub fn reopen(&mut self) {
+        self.take_file_end();
         if std::mem::take(&mut self.durable.closed) {
             self.changed();
         }

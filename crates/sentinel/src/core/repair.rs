@@ -99,12 +99,19 @@ impl Sentinel {
     }
 
     /// Returns whether a node has been stranded for too long: a member has promised a later epoch than its primary's and
-    /// cannot follow any more, or the primary has lost a majority that this sentinel can reach.
+    /// cannot follow any more, or the primary has lost a majority that this sentinel can reach. A node with a restored
+    /// backup needs an election at once.
     pub(crate) fn needs_new_epoch(&self, g: &Group) -> bool {
         let now = self.now.mono;
-        g.nodes
-            .values()
-            .any(|n| n.stranded_since.is_some_and(|at| now.since(at) >= timing::EPOCH_AHEAD_LIMIT))
+        let is_stranded =
+            |n: &DataNode| n.stranded_since.is_some_and(|at| now.since(at) >= timing::EPOCH_AHEAD_LIMIT);
+        let is_restored = |n: &DataNode| {
+            n.status_of_run().is_some_and(|s| s.is_restored)
+                && n.may_respond()
+                && g.is_tanist()
+                && !is_foreign_member(g, n, self.me)
+        };
+        g.nodes.values().any(|n| is_stranded(n) || is_restored(n))
     }
 
     /// Updates the state that depends on the whole group. Called after every step. Returns whether an

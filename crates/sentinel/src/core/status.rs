@@ -66,6 +66,8 @@ pub(crate) struct NodeStatus {
     pub(crate) requests_handover: bool,
     /// As a replica it has found a node of another group at the address of its primary.
     pub(crate) has_foreign_primary: bool,
+    /// An operator has restored a backup on it, which no replica has copied yet.
+    pub(crate) is_restored: bool,
     /// Number of its starts.
     pub(crate) boot: BootCount,
     /// The last processes of the members that it has recorded.
@@ -104,6 +106,7 @@ impl NodeStatus {
             is_isolated: number("isolated") == Some(1),
             requests_handover: number("handover") == Some(1),
             has_foreign_primary: number("foreign-primary") == Some(1),
+            is_restored: number("restored") == Some(1),
             boot: BootCount(number("boot").unwrap_or(0)),
             processes: text("processes").unwrap_or_default().split('+').filter_map(Sighting::parse).collect(),
         })
@@ -215,6 +218,7 @@ pub(crate) mod tests {
             is_isolated: false,
             requests_handover: false,
             has_foreign_primary: false,
+            is_restored: false,
             boot: BootCount(1),
             processes: Vec::new(),
         }

@@ -1,9 +1,10 @@
 //! The replication commands: entries of the command table, and handlers.
 //!
-//! - `failover`: `FAILOVER`; `wait`: `WAIT` and `WAITAOF`.
+//! - `failover`: `FAILOVER`; `replicaof`: `REPLICAOF` and `TANIST RESTORE`; `wait`: `WAIT` and `WAITAOF`.
 //! - `tanist`: the election protocol between sentinels and this node.
 
 mod failover;
+mod replicaof;
 pub(crate) mod tanist;
 pub(crate) mod wait;
 
@@ -11,7 +12,7 @@ use crate::command::{Arg, Command, Flags, Group};
 use crate::context::Ctx;
 use crate::error::{Error, Outcome};
 use crate::output::LogLevel;
-use crate::replication::Source;
+use crate::replication::Membership;
 use tanist_replication::{Address, LinkId, PsyncRequest, Replconf, Role, SyncRequest, parse_psync};
 use tanist_resp::Args;
 
@@ -43,12 +44,12 @@ pub(crate) const COMMANDS: &[Command] = &[
         .flags(ADMIN.and(Flags::LOADING).and(Flags::STALE).and(Flags::ALLOW_BUSY))
         .since("3.0.0")
         .about("Exchanges settings and acknowledgements between replicas and primaries.", "O(1)"),
-    Command::new("replicaof", 3, Group::Server, replicaof)
+    Command::new("replicaof", 3, Group::Server, replicaof::replicaof)
         .flags(OPERATE)
         .since("5.0.0")
         .about("Makes this node a replica of another one, or a primary.", "O(1)")
         .args(&[Arg::one_of("args", PRIMARY)]),
-    Command::new("slaveof", 3, Group::Server, replicaof)
+    Command::new("slaveof", 3, Group::Server, replicaof::replicaof)
         .flags(OPERATE)
         .since("1.0.0")
         .about("The older name of REPLICAOF.", "O(1)")
@@ -126,6 +127,16 @@ pub(crate) const COMMANDS: &[Command] = &[
                 .flags(TANIST)
                 .since("7.2.0")
                 .about("Removes a node from those that quorum commit counts.", "O(1)"),
+            Command::sub("restore", "tanist|restore", -2, Group::Server, replicaof::restore)
+                .flags(OPERATE.and(Flags::NO_MULTI))
+                .since("7.2.0")
+                .about(
+                    "Replaces the data of the group by that of this node, or this node's by that of a restored one.",
+                    "O(N) with the number of clients",
+                )
+                .args(&[Arg::block("primary", &[Arg::new("host", "string"), Arg::new("port", "integer")])
+                    .after("FROM")
+                    .optional()]),
             Command::sub("prepare", "tanist|prepare", -6, Group::Server, tanist::prepare)
                 .flags(TANIST)
                 .since("7.2.0")
@@ -161,7 +172,7 @@ fn sync(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
 /// Takes over the role of this node's primary (`FAILOVER`).
 fn take_over(ctx: &mut Ctx<'_>, request: PsyncRequest) -> Outcome {
     match ctx.node.repl.election.role() {
-        Role::Replica if ctx.node.repl.shares_data(&ctx.node.log) => return Err(MEMBER),
+        Role::Replica if ctx.node.repl.membership(&ctx.node.log) != Membership::None => return Err(MEMBER),
         Role::Replica => {}
         Role::Primary(_) => return Err(Error::new("ERR PSYNC FAILOVER can't be sent to a master.")),
         Role::Idle => {
@@ -227,54 +238,9 @@ fn replconf(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 
 /// The reply to commands that would change a role without the majority.
 const MEMBER: Error = Error::fixed(
-    "ERR This node is a member of a group with quorum commit. Use SENTINEL FAILOVER to move the primary.",
+    "ERR This node is a member of a group with quorum commit. Use SENTINEL FAILOVER to move the primary, or \
+     TANIST RESTORE to replace the data of the group by that of this node.",
 );
-
-/// `REPLICAOF host port`, `REPLICAOF NO ONE`: sent by an operator or a Redis sentinel. Ends a failover.
-fn replicaof(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
-    let by = ctx.session.id;
-    // A node without a role waits until one is assigned. An operator may accept the loss then.
-    if ctx.node.repl.needs_confirmation(&ctx.node.log) && !ctx.node.repl.is_without_role() {
-        return Err(MEMBER);
-    }
-    if args.at(1).eq_ignore_ascii_case(b"no") && args.at(2).eq_ignore_ascii_case(b"one") {
-        // The target of the failover may have taken over. A sentinel has considered that; an operator must abort first.
-        if ctx.node.repl.failover_runs() && !ctx.session.is_sentinel() {
-            return Err(Error::new("ERR REPLICAOF not allowed while failing over."));
-        }
-        if ctx.node.is_replica() {
-            ctx.node.check_whole_entries()?;
-            let epoch = ctx.node.repl.election.promote_manually();
-            ctx.node.become_primary(epoch, ctx.now, ctx.outs);
-            ctx.node.found_again(ctx.outs);
-        } else {
-            ctx.node.end_failover("this node stays the primary", ctx.now, ctx.outs);
-        }
-        ctx.node.repl.needs_followup = true;
-        ctx.reply().ok();
-        return Ok(());
-    }
-    if ctx.session.kind == crate::SessionKind::Replica {
-        return Err(Error::new("ERR Command is not valid when client is a replica."));
-    }
-    let primary = address(args.at(1), args.at(2))?;
-    let same = ctx.node.is_following(&primary);
-    let change = ctx.node.repl.election.follow_manually(&primary);
-    ctx.node.cancel_search(Some(by), ctx.outs);
-    ctx.node.apply_role_change(change, Some(by), ctx.now, ctx.outs);
-    if same && ctx.node.repl.upstream.is_some() {
-        ctx.node.repl.accept_source(Source::Any);
-        ctx.node.reconnect_now(ctx.now, ctx.outs);
-        ctx.node.repl.needs_followup = true;
-        ctx.reply().simple("OK Already connected to specified master");
-        return Ok(());
-    }
-    ctx.node.follow(primary, ctx.now, ctx.outs);
-    ctx.node.repl.accept_source(Source::Any);
-    ctx.node.repl.needs_followup = true;
-    ctx.reply().ok();
-    Ok(())
-}
 
 /// Parses a host and a port.
 fn address(host: &[u8], port: &[u8]) -> Result<Address, Error> {

@@ -142,6 +142,9 @@ pub(super) fn promote(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 /// `TANIST FOLLOW group epoch host port node-id|-`
 pub(super) fn follow(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     ctx.session.sentinel = true;
+    if ctx.node.repl.claims_group() {
+        return Err(super::replicaof::RESTORED);
+    }
     let primary = address(args.at(4), args.at(5))?;
     let request =
         FollowRequest { group: group(args.at(2))?, epoch: epoch(args.at(3))?, primary: primary.clone() };

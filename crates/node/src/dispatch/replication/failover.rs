@@ -35,6 +35,8 @@ impl Node {
         self.repl.failover = Some(Failover::TakeOver { target: target.clone(), retried: false });
         let change = self.repl.election.follow_manually(&target);
         self.leave_role(change, now, outs);
+        // Only a request for a partial resync can ask the target to take over. It has this log, even an empty one.
+        (self.repl.ever_followed, self.repl.ask_full) = (true, false);
         self.follow(target, now, outs);
         if let Some(up) = &mut self.repl.upstream {
             up.take_over = true;

@@ -10,7 +10,7 @@ impl Node {
     /// Tends the members of a primary: founds the group if an operator has asked for it, and adds its nodes one after the
     /// other.
     pub(crate) fn tend_members(&mut self, now: Now, outs: &mut Outputs) {
-        if self.is_replica() || self.is_log_frozen() {
+        if self.is_replica() || self.is_log_frozen() || self.is_loading() {
             return;
         }
         match self.log.lineage.members() {

@@ -2,6 +2,7 @@
 //!
 //! - `members`: the members of a group with quorum commit.
 //! - `role`: changes of role; `start`: the role after a restart; `recovery`: finding it; `failover`: `FAILOVER`.
+//! - `restore`: `TANIST RESTORE`.
 //! - `primary`: inputs from the primary; `sync`: replacing the data by its snapshot; `replicas`: serving replicas.
 //! - `stall`: an entry of the primary that cannot be applied.
 //!
@@ -13,6 +14,7 @@ mod members;
 mod primary;
 mod recovery;
 mod replicas;
+mod restore;
 mod role;
 mod stall;
 mod start;
@@ -54,6 +56,7 @@ impl Node {
     pub(crate) fn after_replication(&mut self, now: Now, outs: &mut Outputs) {
         self.repl.needs_followup = false;
         self.watch_restore(now, outs);
+        self.repl.track_restore(now);
         self.repl.track_durability(&self.log, &self.config, now);
         if self.log.file.stage == Stage::Planned
             && self.log.rewrites.last_ok

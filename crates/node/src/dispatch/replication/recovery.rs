@@ -3,7 +3,7 @@
 use crate::clients::session::SessionId;
 use crate::node::Node;
 use crate::output::{LogLevel, Outputs};
-use tanist_replication::{Address, Reason, Verdict};
+use tanist_replication::{Address, Members, Reason, Verdict};
 use tanist_types::Now;
 
 impl Node {
@@ -64,9 +64,16 @@ impl Node {
             ),
         };
         outs.log(level, format!("This node resumes as the primary: {why}"));
+        let members = self.repl.latest_members(&self.log).cloned();
         let election = &mut self.repl.election;
         let epoch = if election.may_resume() { election.resume() } else { election.promote_manually() };
         self.become_primary(epoch, now, outs);
+        // The files of a single member may be older than its list, or have its former id.
+        let own = self.repl.own_membership();
+        if members.is_some() && !self.log.lineage.members().is_some_and(|listed| listed.is_only(own.id)) {
+            self.set_members(Some(Members::founded_by(own, members.as_ref())), outs);
+            self.adopt_group_setting();
+        }
         self.repl.needs_followup = true;
     }
 

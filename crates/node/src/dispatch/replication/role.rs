@@ -18,6 +18,7 @@ impl Node {
             match grant {
                 Granted::Fence(grant) => self.answer_fence(grant, outs),
                 Granted::Promote { id, epoch, force } => {
+                    self.repl.end_claim();
                     self.become_primary(epoch, now, outs);
                     self.repl.handover.is_stand_in =
                         self.config.replica_priority == 0 && self.repl.commits_by_quorum(&self.log);
@@ -52,6 +53,8 @@ impl Node {
         self.end_stall_as_primary(now, outs);
         let id = ReplId::random(&mut self.rng);
         let at = self.log.end();
+        // The log may be the backup of another group, or that of a node that has lost its state file.
+        self.log.lineage.limit_epochs(epoch);
         self.log.lineage.start_segment(id, epoch, at);
         self.log.backlog.activate();
         let group = self.repl.election.durable().group.clone().unwrap_or_else(|| "-".into());
@@ -147,6 +150,7 @@ impl Node {
 
     /// Starts to follow `primary`. The election state has been changed before.
     pub(crate) fn follow(&mut self, primary: Address, now: Now, outs: &mut Outputs) {
+        self.repl.end_claim();
         self.repl.end_search(outs);
         self.repl.drop_upstream(outs);
         self.log.backlog.activate();

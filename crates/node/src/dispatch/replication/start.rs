@@ -1,9 +1,9 @@
-//! The role of a node after a start (rules T4 and T5). `docs/operate/restarts.md` describes it for operators.
+//! The role of a node after a start (rules T4, T5 and B5). `docs/operate/restarts.md` describes it for operators.
 
 use crate::node::Node;
 use crate::output::{LogLevel, Outputs};
-use crate::replication::{Repl, Source};
-use tanist_replication::{Address, DurableRole, PersistentState};
+use crate::replication::{Files, Membership, Repl, Source};
+use tanist_replication::{Address, DurableRole, PersistentState, Restoration};
 use tanist_types::Now;
 
 impl Node {
@@ -24,18 +24,27 @@ impl Node {
     pub fn start_replication(&mut self, now: Now, outs: &mut Outputs) {
         let configured =
             self.config.replicaof.as_ref().map(|p| Address { host: p.host.clone(), port: p.port });
-        let restored = self.repl.check_snapshot_file();
-        self.repl.return_vote(&self.log);
-        if configured.is_none() && self.repl.awaits_group(&self.log) {
-            self.repl.election.await_assignment();
+        self.repl.check_files(&self.log, &self.config);
+        if configured.is_none() {
+            self.repl.check_loaded_members(&self.log);
+            if self.repl.awaits_group(&self.log) {
+                self.repl.election.await_assignment();
+            }
         }
         let stored = self.repl.election.durable();
         let (role, grouped) = (stored.role.clone(), stored.group.is_some());
+        let is_requested = stored.restoration == Some(Restoration::Requested);
         let declared = self.repl.declared_primary;
         let watched = grouped || !stored.peers.sentinels().is_empty();
-        // With quorum commit, sentinels may have elected another primary: this one must not commit alone.
-        let restored = restored && !(watched && stored.lineage.members().is_some_and(|m| m.majority() > 1));
+        let membership = self.repl.membership(&self.log);
+        let restored = match self.repl.restore.files {
+            // With quorum commit, sentinels may have elected another primary: this one must not commit alone.
+            Files::Replaced => !watched || self.repl.may_lead_unelected(&self.log),
+            Files::Cut => !watched && membership == Membership::None,
+            Files::Own | Files::Complete | Files::WithoutState => false,
+        };
         match (role, configured) {
+            _ if is_requested => self.restore(None, now, outs),
             // The sentinels' last decision counts more than an older configuration file.
             (DurableRole::Replica(primary), None) if !declared => self.follow(primary, now, outs),
             (DurableRole::Replica(primary), Some(_)) if grouped => self.follow(primary, now, outs),
@@ -43,7 +52,9 @@ impl Node {
             (_, Some(primary)) if !watched || !self.is_replica() => {
                 self.follow_configured(primary, now, outs)
             }
-            (DurableRole::Primary, None) if restored && self.is_replica() => self.serve_backup(now, outs),
+            (DurableRole::Primary, None) if restored && self.is_replica() => {
+                self.serve_backup(watched, now, outs)
+            }
             (_, configured) if self.is_replica() => {
                 self.repl.election.forget_primary();
                 self.begin_search(configured, now, outs);
@@ -64,14 +75,21 @@ impl Node {
         }
     }
 
-    /// Becomes the primary with a restored backup: the operator replaced the snapshot file while the node was down, so
-    /// that data is served although replicas have newer data.
-    fn serve_backup(&mut self, now: Now, outs: &mut Outputs) {
+    /// Becomes the primary with a backup: the operator replaced the snapshot file or cut the append-only file while the
+    /// node was down, so that data is served although replicas have newer data. Sentinels that have elected another
+    /// primary since (`watched`) are overridden only by an explicit restore.
+    fn serve_backup(&mut self, watched: bool, now: Now, outs: &mut Outputs) {
+        let what = match self.repl.restore.files {
+            Files::Cut => "The append-only file is shorter than when this node was shut down",
+            _ => "The snapshot file is not the one that this node saved",
+        };
         outs.log(
             LogLevel::Warning,
-            "The snapshot file is not the one that this node saved: it serves that data as the primary, and replicas \
-             copy it",
+            format!("{what}: it serves that data as the primary, and replicas copy it"),
         );
+        if !watched {
+            return self.restore(None, now, outs);
+        }
         let epoch = self.repl.election.promote_manually();
         self.become_primary(epoch, now, outs);
         self.found_again(outs);

@@ -5,7 +5,7 @@
 
 mod questions;
 
-use super::Repl;
+use super::{Files, Membership, Repl};
 use crate::clients::Clients;
 use crate::clients::session::SessionId;
 use crate::error::Error;
@@ -89,23 +89,20 @@ impl Repl {
         let own = (log.lineage.current().id, log.end());
         let assigning = clients.sessions.others().filter(|s| s.is_tanist_sentinel()).count();
         let hellos = self.named_in_hellos(clients, now.mono);
-        // A member may lack what the others have acknowledged, and so may the one that it would copy: only an election
-        // decides.
-        let members = log.lineage.members().or(self.election.durable().lineage.members());
-        // A group with replicas has a single member only while it grows or replaces one, so that is no single server.
-        let may_decide =
-            self.election.durable().peers.replicas().is_empty() || self.election.voting(log.key());
-        let resumes =
-            members.map_or(!self.awaits_group(log), |members| members.majority() == 1 && may_decide);
+        let resumes = self.may_lead_unelected(log);
         let search = self.search.as_mut()?;
         let observed = Observed { assigning, hellos: &hellos };
-        let verdict = search.recovery.verdict(own, observed, now.mono);
+        let mut verdict = search.recovery.verdict(own, observed, now.mono);
         if !resumes && matches!(verdict, Verdict::Resume(_) | Verdict::Restore(_)) {
-            return None;
+            verdict = Verdict::Wait(Awaited::Assignment);
         }
         let Verdict::Wait(awaited) = verdict else { return Some(verdict) };
         if search.awaited.replace(awaited) != Some(awaited) {
-            let text = format!("This node restarted without a role and waits for {}", self.awaited());
+            let text = format!(
+                "This node restarted without a role and waits for {}. {}",
+                self.awaited(log),
+                self.remedy(log)
+            );
             outs.log(LogLevel::Notice, text);
         }
         // The verdict may have added a question.
@@ -205,21 +202,39 @@ impl Repl {
     }
 
     /// The error for commands that need data while this node has no role.
-    pub(crate) fn no_role_error(&self) -> Error {
+    pub(crate) fn no_role_error(&self, log: &Log) -> Error {
         Error::new(format!(
-            "MASTERDOWN This node restarted and waits for {}. 'REPLICAOF NO ONE' makes it the primary with the data it \
-             has now.",
-            self.awaited()
+            "MASTERDOWN This node restarted and waits for {}. {}",
+            self.awaited(log),
+            self.remedy(log)
         ))
     }
 
-    fn awaited(&self) -> String {
+    /// How an operator ends the wait.
+    fn remedy(&self, log: &Log) -> &'static str {
+        match self.membership(log) {
+            Membership::None => {
+                "'REPLICAOF NO ONE' makes it the primary with the data it has now. To restore a backup, see 'tanist \
+                 restore --help'."
+            }
+            Membership::Member if self.restore.files == Files::Complete && self.election.may_resume() => {
+                "If it has no sentinels, 'REPLICAOF NO ONE' lets it resume as the primary. To restore a backup, see \
+                 'tanist restore --help'."
+            }
+            _ => {
+                "'TANIST RESTORE' replaces the data of its group by the data it has now: writes that only other nodes \
+                 have are lost."
+            }
+        }
+    }
+
+    fn awaited(&self, log: &Log) -> String {
         let peers = &self.election.durable().peers;
         let Some(search) = &self.search else { return ASSIGNMENT.to_owned() };
         if let Some(from) = &search.restoring {
             return format!("newer data from its former replica {from}");
         }
-        if self.wants_quorum && !self.may_found && self.election.durable().lineage.members().is_none() {
+        if self.awaits_group(log) {
             return format!("{ASSIGNMENT}, or for 'CONFIG SET quorum-commit yes' to begin a new group");
         }
         match search.awaited {

@@ -36,6 +36,9 @@ fn member_without_its_log_follows_a_foreign_node_only_on_request() {
     assert_eq!(c.field(1, "link"), "down");
     c.run(1, "REPLICAOF h 7000");
     c.advance_ms(1_000);
+    assert_eq!(c.field(1, "link"), "down");
+    c.run(1, "TANIST RESTORE FROM h 7000");
+    c.advance_ms(1_000);
     assert_eq!(c.field(1, "link"), "up");
     c.run(1, "CLIENT KILL TYPE master");
     c.advance_ms(1_000);

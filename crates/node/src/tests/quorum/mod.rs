@@ -7,6 +7,7 @@ mod foreign;
 mod handover;
 mod identity;
 mod silence;
+mod starts;
 
 use super::replication::{Cluster, leader, promote_line};
 

@@ -147,7 +147,8 @@ impl Sentinel {
         let mut candidates = candidates(answers);
         if needed {
             let longest = candidates.iter().map(|c| c.status.key).max();
-            candidates.retain(|c| g.pick_policy() == PickPolicy::Majority || Some(c.status.key) == longest);
+            let keeps_all = g.pick_policy() == PickPolicy::Majority;
+            candidates.retain(|c| keeps_all || c.status.is_restored || Some(c.status.key) == longest);
         }
         let prefer = match f.kind {
             super::Kind::Repair => Some(g.primary),

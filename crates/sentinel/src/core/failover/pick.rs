@@ -58,7 +58,8 @@ pub(super) fn candidates(answers: &BTreeMap<NodeIx, Option<NodeStatus>>) -> Vec<
 ///
 /// Majority policy: a voting node whose log contains everything that a majority acknowledged; any such node is
 /// safe. Best effort: Redis' choice among the voting nodes with the latest epoch. `preferred`,
-/// the target of a planned switchover, is only chosen if no other node has more data.
+/// the target of a planned switchover, is only chosen if no other node has more data. A node on which an operator has
+/// restored a backup comes before all others (B6).
 pub(super) fn pick(
     answers: &[Candidate<'_>],
     policy: PickPolicy,
@@ -66,6 +67,10 @@ pub(super) fn pick(
     preferred: Option<NodeIx>,
 ) -> Option<NodeIx> {
     let able = |c: &&Candidate<'_>| c.status.role != NodeRole::Loading && c.status.voting;
+    let restored = answers.iter().filter(able).filter(|c| c.status.is_restored);
+    if let Some(latest) = restored.max_by_key(|c| c.status.key.epoch) {
+        return Some(latest.ix);
+    }
     match policy {
         PickPolicy::Majority => {
             let safe = |c: &&Candidate<'_>| c.is_safe(answers, quorum);
@@ -168,6 +173,15 @@ mod tests {
         let members = Some([2, 3, 4].map(|id| status(id, 0, 0).node_id).to_vec());
         (s[1].members, s[2].members) = (members.clone(), members);
         assert_eq!(picked(&s, PickPolicy::Majority, 2, None), Some(1));
+    }
+
+    #[test]
+    fn restored_node_is_picked_although_others_have_more() {
+        let mut s = [status(1, 9, 900), status(2, 9, 900), status(3, 1, 10)];
+        (s[2].is_restored, s[2].priority) = (true, 0);
+        for policy in [PickPolicy::BestEffort, PickPolicy::Majority] {
+            assert_eq!(picked(&s, policy, 2, Some(0)), Some(2));
+        }
     }
 
     #[test]

@@ -137,6 +137,17 @@ impl Sentinel {
         f.end_step(self.now.mono);
         self.record_failover(g, &f, Some(ix));
         self.event(g, Level::Warning, "+promoted-slave", Subject::Node(ix), "");
+        // The promotion has ended the claim of a restored node.
+        let report = g.nodes.get_mut(&ix).and_then(|n| n.report.as_mut());
+        if report.is_some_and(|report| std::mem::take(&mut report.status.is_restored)) {
+            self.event(
+                g,
+                Level::Warning,
+                "+restored",
+                Subject::Node(ix),
+                "its data replaces that of the group",
+            );
+        }
         if self.crash_after_promotion {
             self.log(Level::Warning, "Simulated failure: crash after promotion");
             return self.out.push(Output::Exit { status: 99 });

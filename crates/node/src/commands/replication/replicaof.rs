@@ -1,0 +1,119 @@
+//! `REPLICAOF` and `TANIST RESTORE`: roles that are assigned without an election.
+//!
+//! Operators, scripts and the sentinels of Redis and Valkey send `REPLICAOF`, so it must not lose what quorum commit has
+//! acknowledged (rule T6). `TANIST RESTORE` is the command that may.
+
+use super::{MEMBER, address};
+use crate::context::Ctx;
+use crate::error::{Error, Outcome};
+use crate::replication::{Files, Membership, Source};
+use tanist_replication::Address;
+use tanist_resp::Args;
+
+/// The reply to a sentinel that would undo a restore.
+pub(super) const RESTORED: Error =
+    Error::fixed("RESTORED this node has restored a backup and waits to be elected");
+
+/// `REPLICAOF host port`, `REPLICAOF NO ONE`. Ends a failover.
+pub(super) fn replicaof(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+    let membership = ctx.node.repl.membership(&ctx.node.log);
+    // A sentinel that sends this command does not know which node has all committed writes.
+    if membership != Membership::None && ctx.session.is_sentinel() {
+        return Err(MEMBER);
+    }
+    if args.at(1).eq_ignore_ascii_case(b"no") && args.at(2).eq_ignore_ascii_case(b"one") {
+        return no_one(ctx, membership);
+    }
+    if ctx.session.kind == crate::SessionKind::Replica {
+        return Err(Error::new("ERR Command is not valid when client is a replica."));
+    }
+    follow(ctx, address(args.at(1), args.at(2))?, membership)
+}
+
+fn no_one(ctx: &mut Ctx<'_>, membership: Membership) -> Outcome {
+    let node = &mut *ctx.node;
+    // The target of the failover may have taken over. A sentinel has considered that; an operator must abort first.
+    if node.repl.failover_runs() && !ctx.session.is_sentinel() {
+        return Err(Error::new("ERR REPLICAOF not allowed while failing over."));
+    }
+    let is_free = match membership {
+        Membership::None => true,
+        Membership::Alone => !node.is_replica() || node.repl.may_lead_unelected(&node.log),
+        Membership::Unknown | Membership::Learner | Membership::Member => false,
+    };
+    match node.repl.restore.files {
+        _ if is_free && !node.is_replica() => {
+            node.end_failover("this node stays the primary", ctx.now, ctx.outs)
+        }
+        _ if is_free => {
+            let epoch = node.repl.election.promote_manually();
+            node.become_primary(epoch, ctx.now, ctx.outs);
+            node.found_again(ctx.outs);
+        }
+        _ if membership == Membership::Unknown => return Err(Error::NO_GROUP),
+        // The operator has started this node with a backup.
+        Files::Replaced | Files::WithoutState => node.restore(Some(ctx.session.id), ctx.now, ctx.outs),
+        // It keeps its epoch and members, so it commits nothing if they have elected another primary.
+        Files::Complete if node.repl.election.may_resume() => {
+            let epoch = node.repl.election.resume();
+            node.become_primary(epoch, ctx.now, ctx.outs);
+        }
+        _ => return Err(MEMBER),
+    }
+    node.repl.needs_followup = true;
+    ctx.reply().ok();
+    Ok(())
+}
+
+fn follow(ctx: &mut Ctx<'_>, primary: Address, membership: Membership) -> Outcome {
+    let (node, by) = (&mut *ctx.node, ctx.session.id);
+    if node.repl.claims_group() && ctx.session.is_sentinel() {
+        return Err(RESTORED);
+    }
+    let same = node.is_following(&primary);
+    let is_bound = node.repl.needs_confirmation(&node.log) || membership == Membership::Member && !same;
+    if is_bound && !node.repl.is_without_role() {
+        return Err(MEMBER);
+    }
+    // R8: with the log of another group, a member would vote without what it has acknowledged.
+    let source = if membership == Membership::Member { Source::Group } else { Source::Any };
+    if membership == Membership::Learner && !same {
+        // Its primary may have added it already.
+        node.identity.node_id = node.repl.election.renew_id(&mut node.rng);
+    }
+    let change = node.repl.election.follow_manually(&primary);
+    node.cancel_search(Some(by), ctx.outs);
+    node.apply_role_change(change, Some(by), ctx.now, ctx.outs);
+    node.repl.needs_followup = true;
+    if same && node.repl.upstream.is_some() {
+        node.repl.accept_source(source);
+        node.reconnect_now(ctx.now, ctx.outs);
+        ctx.reply().simple("OK Already connected to specified master");
+        return Ok(());
+    }
+    node.follow(primary, ctx.now, ctx.outs);
+    node.repl.accept_source(source);
+    ctx.reply().ok();
+    Ok(())
+}
+
+/// `TANIST RESTORE [FROM host port]`
+pub(super) fn restore(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+    let from = match args.len() {
+        2 => None,
+        5 if args.at(2).eq_ignore_ascii_case(b"from") => Some(address(args.at(3), args.at(4))?),
+        _ => return Err(Error::SYNTAX),
+    };
+    if ctx.session.kind == crate::SessionKind::Replica {
+        return Err(Error::new("ERR Command is not valid when client is a replica."));
+    }
+    if ctx.node.is_ending() {
+        return Err(Error::new("ERR this node is shutting down"));
+    }
+    match from {
+        None => ctx.node.restore(Some(ctx.session.id), ctx.now, ctx.outs),
+        Some(primary) => ctx.node.restore_from(primary, ctx.session.id, ctx.now, ctx.outs),
+    }
+    ctx.reply().ok();
+    Ok(())
+}

@@ -1,0 +1,62 @@
+//! Carries out a restore (rule B6): this node's data replaces that of its group, or this node copies such data.
+
+use crate::clients::session::SessionId;
+use crate::node::Node;
+use crate::output::{LogLevel, Outputs};
+use crate::replication::Source;
+use tanist_replication::{Address, Members};
+use tanist_types::Now;
+
+impl Node {
+    /// Makes this node the primary with the data that it has, and the only member if its group uses quorum commit.
+    /// `by` is the session that requested it.
+    pub(crate) fn restore(&mut self, by: Option<SessionId>, now: Now, outs: &mut Outputs) {
+        let keys = self.data.total_keys();
+        let text = format!("Restoring: the {keys} keys of this node replace the data of its group");
+        outs.log(LogLevel::Warning, text);
+        if self.config.replicaof.is_some() {
+            outs.log(
+                LogLevel::Warning,
+                "This node was a replica. Run CONFIG REWRITE, so that its configuration file names no primary",
+            );
+        }
+        self.cancel_failover(by, now, outs);
+        if !self.is_replica() {
+            self.abandon_migration(outs);
+            self.release_clients(by, outs);
+            self.repl.hold = None;
+        }
+        let former = self.repl.latest_members(&self.log).cloned();
+        let commits_by_quorum = former.is_some() || self.config.quorum_commit;
+        self.repl.begin_claim(&self.log, now);
+        // The files may have been edited, so they need not be what their replication id and position say. They are
+        // written again, and no replica continues from that position.
+        self.restart_file(now, outs);
+        let epoch = self.repl.election.restore(self.log.key().epoch, commits_by_quorum);
+        self.become_primary(epoch, now, outs);
+        self.repl.election.note_restored(self.log.lineage.current().id);
+        if commits_by_quorum {
+            self.set_members(Some(Members::founded_by(self.repl.own_membership(), former.as_ref())), outs);
+            self.adopt_group_setting();
+        }
+        let end = self.log.end();
+        self.log.backlog.reset(end);
+        self.repl.needs_followup = true;
+    }
+
+    /// Leaves this node's group as a new node, and copies the data of `primary`.
+    pub(crate) fn restore_from(&mut self, primary: Address, by: SessionId, now: Now, outs: &mut Outputs) {
+        let change = self.repl.election.follow_manually(&primary);
+        self.cancel_search(Some(by), outs);
+        self.apply_role_change(change, Some(by), now, outs);
+        self.identity.node_id = self.repl.election.start_over(self.log.key(), &mut self.rng);
+        let id = self.identity.node_id;
+        outs.log(
+            LogLevel::Warning,
+            format!("Restoring from {primary}: this node continues as the new node {id}"),
+        );
+        self.follow(primary, now, outs);
+        self.repl.accept_source(Source::Any);
+        self.repl.needs_followup = true;
+    }
+}

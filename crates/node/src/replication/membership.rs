@@ -1,0 +1,84 @@
+//! How far quorum commit binds a node, by all that it has stored: after a restart its log may lack the members, and its
+//! state file may not be the one that belongs to its log.
+//!
+//! Rules (`docs/internals/invariants.md`): B5, T6.
+
+use super::Repl;
+use crate::log::Log;
+use tanist_replication::Members;
+
+/// A node's part in quorum commit.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Membership {
+    /// It has none.
+    None,
+    /// Its configuration has `quorum-commit yes`, but it has no data. It may have lost its files.
+    Unknown,
+    /// It is the only member.
+    Alone,
+    /// It has the log of a group that does not count it, or not yet.
+    Learner,
+    /// It is one of several members.
+    Member,
+}
+
+impl Repl {
+    /// The lists of members in the log and in the state file. A primary and its streaming replicas have the current
+    /// one in their logs.
+    pub(super) fn known_members<'a>(&'a self, log: &'a Log) -> impl Iterator<Item = &'a Members> + Clone {
+        let may_lack = self.is_replica() && !self.is_fresh_replica();
+        let stored = self.election.durable().lineage.members().filter(|_| may_lack);
+        log.lineage.members().into_iter().chain(stored)
+    }
+
+    /// The latest of these lists.
+    pub(crate) fn latest_members<'a>(&'a self, log: &'a Log) -> Option<&'a Members> {
+        self.known_members(log).max_by_key(|members| members.version())
+    }
+
+    pub(crate) fn membership(&self, log: &Log) -> Membership {
+        let own = self.election.durable().node;
+        let lists = self.known_members(log);
+        let mut with_others = lists.clone().filter(|members| !members.is_only(own));
+        if with_others.clone().any(|members| members.contains(own)) {
+            Membership::Member
+        } else if with_others.next().is_some() {
+            Membership::Learner
+        } else if lists.count() > 0 {
+            Membership::Alone
+        } else if self.awaits_group(log) && !self.is_fresh_replica() && self.has_no_log(log) {
+            Membership::Unknown
+        } else {
+            Membership::None
+        }
+    }
+
+    fn has_no_log(&self, log: &Log) -> bool {
+        !self.ever_followed || self.loaded_file == super::LoadedFile::Log && log.end().0 == 0
+    }
+
+    /// Whether this node may be the primary without an election. A member may lack what the others have acknowledged,
+    /// and so may the one that it would copy.
+    pub(crate) fn may_lead_unelected(&self, log: &Log) -> bool {
+        let stored = self.election.durable();
+        let is_alone = |members: &Members| members.is_only(stored.node);
+        // A group with replicas has a single member only while it grows or replaces one, so that is no single server.
+        let may_decide = stored.peers.replicas().is_empty() || self.election.voting(log.key());
+        match self.latest_members(log) {
+            Some(latest) => may_decide && (is_alone(latest) || log.lineage.members().is_some_and(is_alone)),
+            None => !self.awaits_group(log),
+        }
+    }
+
+    /// B5: a node without a state file is a new one, so it does not lead the members in its data files. The exception
+    /// is the first list of a group: the node continues as a single one, but under its new id, which other members
+    /// would not recognise (R8).
+    pub(crate) fn check_loaded_members(&mut self, log: &Log) {
+        let Some(members) = log.lineage.members().filter(|_| !self.is_replica()) else { return };
+        self.election.await_members();
+        self.outdated = true;
+        if members.version() == 1 {
+            self.election.note_members(&Members::founded_by(self.own_membership(), Some(members)));
+        }
+    }
+}

@@ -1,0 +1,70 @@
+//! Starts with missing or older files, `REPLICAOF` on restarted members, and restores (B5, B6, T6).
+
+use super::{Cluster, group, members};
+
+fn wait(c: &mut Cluster) {
+    (0..5).for_each(|_| c.advance_ms(1_000));
+}
+
+#[test]
+fn primary_without_its_state_file_leads_only_after_a_restore() {
+    let mut c = group(3);
+    ["SET a old", "SAVE", "SET a new"].iter().for_each(|line| drop(c.run(0, line)));
+    c.stop(0);
+    let fresh = crate::PersistentState::fresh(&mut tanist_types::Rng::from_seed(9));
+    c.members[0].states = vec![tanist_replication::encode_state(&fresh)];
+    c.start(0, 2);
+    wait(&mut c);
+    assert!(c.run(0, "GET a").contains("TANIST RESTORE"));
+    assert_eq!([1, 2].map(|i| c.run(i, "GET a")), ["new"; 2]);
+    assert_eq!(c.run(0, "TANIST RESTORE"), "OK");
+    wait(&mut c);
+    assert_eq!([0, 1, 2].map(|i| c.run(i, "GET a")), ["old"; 3]);
+    assert_eq!(members(&mut c, 0), 3);
+}
+
+#[test]
+fn member_that_restarted_without_its_log_refuses_replicaof() {
+    let mut c = group(3);
+    (0..2).for_each(|i| c.stop(i));
+    (0..2).for_each(|i| c.start(i, 2));
+    for (i, line) in [(0, "REPLICAOF NO ONE"), (1, "REPLICAOF NO ONE"), (1, "REPLICAOF h 7002")] {
+        assert!(c.run(i, line).starts_with("-ERR This node is a member"), "{i}: {line}");
+    }
+}
+
+#[test]
+fn single_member_restarts_with_its_files() {
+    let mut c = group(1);
+    ["SET a 1", "SAVE"].iter().for_each(|line| drop(c.run(0, line)));
+    c.stop(0);
+    c.start(0, 2);
+    assert_eq!((c.run(0, "GET a"), members(&mut c, 0)), ("1".into(), 1));
+}
+
+#[test]
+fn restored_replica_stays_the_primary_and_is_copied() {
+    let mut c = group(3);
+    c.run(0, "SET a old");
+    c.run(1, "SAVE");
+    c.stop(1);
+    c.run(0, "SET a new");
+    let mut state = crate::decode_state(c.members[1].states.last().unwrap()).unwrap();
+    state.restoration = Some(tanist_replication::Restoration::Requested);
+    c.members[1].states.push(tanist_replication::encode_state(&state));
+    c.start(1, 2);
+    assert!(c.run(1, "TANIST FOLLOW g 9999999 h 7000 -").starts_with("-RESTORED"));
+    assert_eq!([0, 2].map(|i| c.run(i, "TANIST RESTORE FROM h 7001")), ["OK"; 2]);
+    wait(&mut c);
+    assert_eq!([0, 1, 2].map(|i| c.run(i, "GET a")), ["old"; 3]);
+    assert_eq!((members(&mut c, 1), c.field(1, "restored")), (3, "0".into()));
+}
+
+#[test]
+fn failover_before_the_first_entry_promotes_the_replica() {
+    let mut c = Cluster::new(2);
+    c.follow(1, 0);
+    assert_eq!((c.field(0, "offset"), c.run(0, "FAILOVER")), ("0".into(), "OK".into()));
+    c.advance_ms(1_000);
+    assert_eq!([0, 1].map(|i| c.field(i, "role")), ["replica", "primary"]);
+}

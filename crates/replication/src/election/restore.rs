@@ -1,0 +1,68 @@
+//! B6: an operator makes one node's data that of the whole group, or has a node give up its past for such data.
+
+use super::{AckFloor, DurableRole, ElectionState, Promise, Role};
+use crate::lineage::LogEnd;
+use crate::roster::Roster;
+use tanist_types::{Epoch, NodeId, ReplId, Rng};
+
+/// Epochs that a restore skips, because the group may have used them since the backup. Sentinels use epochs in blocks
+/// of 2^16, and a new node accepts none above [`Epoch::MAX_JUMP`].
+const SKIPPED_EPOCHS: u64 = 1 << 20;
+
+/// The last restore of a node.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Restoration {
+    /// The next process is to serve the data of its files (`tanist restore`).
+    Requested,
+    /// The restored data continues under this replication id. Entries of earlier ids are given up.
+    Began(ReplId),
+}
+
+impl ElectionState {
+    /// Becomes the primary of a restored group, whatever its role was. `loaded` is the epoch of its log. Returns the
+    /// new epoch.
+    ///
+    /// A group without elections and quorum commit stays in epoch zero, in which `REPLICAOF` can make any node the
+    /// primary of any other one.
+    pub fn restore(&mut self, loaded: Epoch, commits_by_quorum: bool) -> Epoch {
+        let known = self.durable.promised.epoch.max(self.durable.accepted).max(loaded);
+        if known > Epoch::ZERO || commits_by_quorum || !self.durable.peers.sentinels().is_empty() {
+            let last_skipped = (known.0 | (SKIPPED_EPOCHS / 16 - 1)).saturating_add(SKIPPED_EPOCHS);
+            self.durable.promised = Promise { epoch: Epoch(last_skipped), leader: None };
+        }
+        self.role = Role::Idle;
+        self.stop_relying_on_disk();
+        let had_replicas = self.durable.had_replicas;
+        let epoch = self.promote_manually();
+        self.durable.had_replicas = had_replicas;
+        epoch
+    }
+
+    /// Records the replication id under which the restored data continues.
+    pub fn note_restored(&mut self, id: ReplId) {
+        self.durable.restoration = Some(Restoration::Began(id));
+        self.changed();
+    }
+
+    /// Continues as a new node, without promises, members or a vote. Its log ends at `key`. Returns the new id.
+    ///
+    /// The former id never counts again, so its promises need not be kept (B2).
+    pub fn start_over(&mut self, key: LogEnd, rng: &mut Rng) -> NodeId {
+        self.stop_relying_on_disk();
+        let state = &mut self.durable;
+        (state.promised, state.accepted) = (Promise::default(), Epoch::ZERO);
+        state.floor = Some(AckFloor::after(key.epoch));
+        state.lineage.set_members(None);
+        (state.roster, state.majority, state.restoration) = (Roster::default(), false, None);
+        self.ex_primary = None;
+        self.renew_id(rng)
+    }
+
+    /// B5: gives up the role and the vote of a standalone node whose files turn out to be those of a member.
+    pub fn await_members(&mut self) {
+        self.role = Role::Idle;
+        self.durable.role = DurableRole::Idle;
+        self.durable.floor = Some(AckFloor::after(self.durable.accepted));
+        self.changed();
+    }
+}

@@ -1,0 +1,123 @@
+//! `tanist restore`: prepares a stopped node, so that its next start replaces the data of its group.
+//!
+//! It only changes files, so it needs neither passwords nor certificates. The node does the rest (rule B6).
+
+use std::fs::{self, File};
+use std::io;
+use std::os::unix::fs::{MetadataExt as _, chown};
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context, Error, Result, bail};
+use clap::Args;
+use tanist_config::{CommandLine, ServerConfig};
+use tanist_replication::{PersistentState, Restoration, decode_state, encode_state};
+use tanist_runtime::durable::{self, AtomicFile, Lock};
+use tanist_text::lossless;
+use tanist_types::Rng;
+
+use crate::output::print_result;
+
+/// Replace the data of a group by a backup
+///
+/// Run it on the host of a stopped node: the primary, a replica or a new one. At its next start the node becomes the
+/// primary with that data, Tanist sentinels elect it, and the other nodes copy it. All later writes are lost. Without
+/// such sentinels, send 'TANIST RESTORE FROM <host> <port>' to the nodes that follow another address.
+#[derive(Args, Debug)]
+pub struct Restore {
+    /// A snapshot file [default: the node's own files, such as an append-only file that was cut or put back]
+    backup: Option<PathBuf>,
+    /// The node's configuration file
+    #[arg(long, value_name = "FILE", required_unless_present = "directives")]
+    config: Option<PathBuf>,
+    /// The options that the node is started with, such as --dir and --port
+    #[arg(last = true, value_name = "DIRECTIVES")]
+    directives: Vec<String>,
+}
+
+impl Restore {
+    /// Puts the backup in place, and records the request in the node's state file.
+    pub fn execute(&self) -> Result<()> {
+        let config = self.read_config()?;
+        let dir = lossless::path(&config.dir);
+        let state = dir.join(format!("tanist-{}.state", config.main_port()));
+        let lock = state.with_extension("lock");
+        let _lock = match Lock::acquire(&lock) {
+            Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
+                bail!("the node is running: stop it first")
+            }
+            result => result.with_context(|| format!("cannot lock {}", lock.display()))?,
+        };
+        give_to_owner(&lock, &dir)?;
+        let snapshot = dir.join(lossless::path(&config.dbfilename));
+        let log_dir = dir.join(lossless::path(&config.appenddirname));
+        match &self.backup {
+            Some(backup) => install(backup, &snapshot, &log_dir, &dir)?,
+            None if snapshot.exists() || config.appendonly && log_dir.exists() => {}
+            None => bail!("{} has no data files: name a backup", dir.display()),
+        }
+        request(&state).with_context(|| format!("cannot write {}", state.display()))?;
+        give_to_owner(&state, &dir)?;
+        print_result("Start the node now. It becomes the primary, and its data replaces that of its group.")?;
+        Ok(())
+    }
+
+    fn read_config(&self) -> Result<ServerConfig> {
+        let file = match &self.config {
+            Some(path) => {
+                durable::read_text(path).with_context(|| format!("cannot read {}", path.display()))?
+            }
+            None => Vec::new(),
+        };
+        let path = std::path::absolute(self.config.as_deref().unwrap_or(Path::new("tanist.conf")))?;
+        let text = CommandLine::parse(&self.directives).text(&file, &[]);
+        Ok(tanist_server::check_config(&path, &text).map_err(Error::msg)?.config)
+    }
+}
+
+/// Checks the backup and makes it the snapshot file. The former data files are kept under other names.
+fn install(backup: &Path, snapshot: &Path, log_dir: &Path, dir: &Path) -> Result<()> {
+    let open = || File::open(backup).with_context(|| format!("cannot open {}", backup.display()));
+    tanist_server::check_snapshot(open()?)
+        .map_err(Error::msg)
+        .with_context(|| format!("{} is no complete snapshot; nothing was changed", backup.display()))?;
+    let mut copy = AtomicFile::create(snapshot)?;
+    io::copy(&mut open()?, &mut copy)?;
+    copy.sync()?;
+    set_aside(log_dir)?;
+    set_aside(&durable::target(snapshot))?;
+    copy.commit()?;
+    give_to_owner(snapshot, dir)
+}
+
+/// Renames a file or directory, if it exists, to a name that is not in use.
+fn set_aside(path: &Path) -> Result<()> {
+    let names = (1..).map(|n| {
+        let mut name = path.as_os_str().to_owned();
+        name.push(format!(".before-restore-{n}"));
+        PathBuf::from(name)
+    });
+    if let Some(kept) = names.take_while(|_| path.exists()).find(|name| !name.exists()) {
+        fs::rename(path, &kept).with_context(|| format!("cannot rename {}", path.display()))?;
+        durable::sync_directory(path)?;
+        print_result(format_args!("Kept {} as {}", path.display(), kept.display()))?;
+    }
+    Ok(())
+}
+
+/// Writes the request into the state file. A missing or damaged one is that of a new node.
+fn request(path: &Path) -> io::Result<()> {
+    let mut rng = Rng::from_seed(tanist_runtime::seed::seed()?);
+    let stored = durable::read(path, u64::MAX)?.and_then(|bytes| decode_state(&bytes).ok());
+    let stored = stored.unwrap_or_else(|| PersistentState::fresh(&mut rng));
+    let state = PersistentState { restoration: Some(Restoration::Requested), created: None, ..stored };
+    durable::write(path, &encode_state(&state))
+}
+
+/// Gives a file that root has created to the owner of the node's directory.
+fn give_to_owner(path: &Path, dir: &Path) -> Result<()> {
+    if rustix::process::geteuid().is_root() && fs::metadata(path)?.uid() == 0 {
+        let owner = fs::metadata(dir)?;
+        chown(path, Some(owner.uid()), Some(owner.gid()))?;
+    }
+    Ok(())
+}
