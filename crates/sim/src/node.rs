@@ -569,6 +569,9 @@ fn config(index: usize, plan: &Plan) -> ServerConfig {
         ("quorum-commit-lease", vec![&lease]),
         ("primary-resume-timeout", vec![if s.resumes { "3" } else { "0" }]),
     ];
+    if plan.work.second_database && index + 1 == plan.nodes {
+        lines.push(("databases", vec!["1"]));
+    }
     if index > 0 {
         lines.push(("replicaof", vec![&primary, &port]));
     }

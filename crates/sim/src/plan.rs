@@ -264,6 +264,9 @@ pub struct WorkPlan {
     pub reads_all: bool,
     /// Number of the first client that only reads what others write.
     pub first_reader: usize,
+    /// Whether some transactions use a second database, which the last node lacks. It cannot apply them, like a node of
+    /// an older version.
+    pub second_database: bool,
 }
 
 impl Plan {
@@ -304,6 +307,7 @@ impl Plan {
                 shared_data: false,
                 reads_all: false,
                 first_reader: usize::MAX,
+                second_database: false,
             },
             schedules: 0,
             scale: 1,

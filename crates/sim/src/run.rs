@@ -240,7 +240,9 @@ impl World {
     /// Time limit for the recovery of a repaired cluster.
     fn recovery_timeout(&self) -> Duration {
         let s = &self.plan.settings;
-        ms(20_000 + 2 * s.down_after + 2 * s.failover_timeout)
+        // A replica that cannot apply an entry waits for up to a minute.
+        let back_off = if self.plan.work.second_database { 120_000 } else { 0 };
+        ms(20_000 + back_off + 2 * s.down_after + 2 * s.failover_timeout)
     }
 
     /// Runs until `holds` returns true, or fails after `timeout`.
@@ -270,9 +272,14 @@ impl World {
         self.compare_at = self.now + ms(1_000);
         let mut positions: BTreeMap<(ReplId, LogPos), Vec<HostId>> = BTreeMap::new();
         for id in self.nodes() {
-            if let Some(s) = self.node_status(id).filter(|s| s.role != "loading") {
+            // A2: only a node without a vote may have a part of an entry.
+            let is_whole = |s: &NodeStatus<'_>| s.voting || !self.plan.work.second_database;
+            if let Some(s) = self.node_status(id).filter(|s| s.role != "loading" && is_whole(s)) {
                 positions.entry((s.history, s.key.pos)).or_default().push(id);
             }
+        }
+        if self.plan.work.second_database {
+            positions.values().flatten().for_each(|id| self.check_pairs(*id));
         }
         for ((history, end), ids) in positions.iter().filter(|(_, ids)| ids.len() > 1) {
             let digests: Vec<_> = ids.iter().map(|id| self.node(*id).map(Node::digest)).collect();
@@ -297,11 +304,15 @@ impl World {
                 self.oracle.check_confirmed(&key, number, &primary.to_string());
             }
         }
+        self.check_pairs(primary);
+    }
+
+    /// W7: a node has no partial transaction.
+    fn check_pairs(&mut self, id: HostId) {
         let pairs: Vec<String> = self.oracle.keys().filter(|key| is_pair(key)).map(str::to_owned).collect();
         for key in pairs {
-            if let (Some(a), Some(b)) = (self.number(primary, &key), self.number(primary, &second_key(&key)))
-            {
-                self.oracle.read_pair(&key, a, b, &primary.to_string());
+            if let (Some(a), Some(b)) = (self.number(id, &key), self.number(id, &second_key(&key))) {
+                self.oracle.read_pair(&key, a, b, &id.to_string());
             }
         }
     }

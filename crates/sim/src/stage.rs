@@ -28,6 +28,8 @@ pub enum Stage {
     Distances,
     /// Distant nodes crash and hang.
     Stragglers,
+    /// One node cannot apply some transactions, while nodes crash, save files and change roles.
+    Mismatch,
     /// Nodes crash and restart from their snapshot files.
     Returns,
     /// An isolated primary returns when the new one crashes.
@@ -88,6 +90,7 @@ impl Stage {
             Stage::Cutoffs => vec![Isolate, Split],
             Stage::Distances => vec![Switchover],
             Stage::Stragglers => vec![Kill, Kill, Pause, Pair, Force],
+            Stage::Mismatch => vec![Kill, Save, Pair, Force],
             Stage::Returns => vec![Kill, Kill, Save, Pair],
             Stage::Shutdowns => vec![FaultKind::Shutdown],
             Stage::Relapses => vec![Relapse],
@@ -135,6 +138,13 @@ impl Stage {
                 (plan.faults.every, plan.faults.lasts, plan.faults.at_once) = (ms(200), ms(1_000), 3);
                 plan.settings.down_after = 200;
                 plan.work.padding = 2_000;
+            }
+            Stage::Mismatch => {
+                (plan.work.second_database, plan.faults.at_once) = (true, 1);
+                (plan.settings.save, plan.settings.fsync) = [("1 1", ""), ("", "always")][seed as usize % 2];
+                if seed % 4 < 2 {
+                    (plan.settings.commits, plan.work.confirming, plan.work.reads_all) = (true, false, true);
+                }
             }
             Stage::Returns => {
                 plan.settings.save = "1 1";

@@ -14,6 +14,7 @@ fn seeds_pass_on_every_stage() {
         Stage::Cutoffs,
         Stage::Distances,
         Stage::Stragglers,
+        Stage::Mismatch,
         Stage::Returns,
         Stage::Relapses,
         Stage::Impostors,

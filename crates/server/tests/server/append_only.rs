@@ -79,3 +79,20 @@ fn files_without_manifest_prevent_startup() {
         fs::remove_dir_all(dir).unwrap();
     }
 }
+
+/// Without the command, the data would lack a write of which the log position says that it is there.
+#[test]
+fn unsupported_command_prevents_startup_unless_data_is_salvaged() {
+    let contents = [COMMAND, b"*4\r\n$3\r\nSET\r\n$1\r\na\r\n$1\r\n2\r\n$5\r\nLATER\r\n"].concat();
+    let dir = directory("unsupported", &[(MANIFEST, LIST), (INCREMENT, &contents)]);
+    let socket = dir.join("s.sock");
+    let output =
+        run(&["--port", "0", "--unixsocket", path(&socket), "--dir", path(&dir), "--appendonly", "yes"]);
+    let text = String::from_utf8_lossy(&output.stdout).into_owned();
+    assert_eq!(output.status.code(), Some(1), "{text}");
+    assert!(text.contains("command 'set' failed: ERR syntax error"), "{text}");
+    assert_eq!(fs::read(dir.join(INCREMENT)).unwrap(), contents);
+
+    let server = Server::start_in(dir, &["--appendonly", "yes", "--propagation-error-behavior", "salvage"]);
+    assert_eq!(server.connect().command("GET a"), "1");
+}

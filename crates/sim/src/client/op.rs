@@ -14,8 +14,8 @@ pub(super) enum Op {
     Write { slot: usize, key: String, number: u64, padding: u64 },
     /// Writes the register's next number and waits for replicas.
     Confirmed { slot: usize, key: String, number: u64, replicas: usize },
-    /// Writes a number to two keys in a transaction.
-    Pair { slot: usize, key: String, number: u64 },
+    /// Writes a number to two keys in a transaction; with `swaps`, by [`SWAPPING_SCRIPT`].
+    Pair { slot: usize, key: String, number: u64, swaps: bool },
     /// Reads a register.
     Read { key: String, oldest: u64 },
     /// Reads two keys that are written together.
@@ -28,6 +28,14 @@ pub(super) enum Op {
 
 /// Timeout of `WAIT` in milliseconds.
 const WAIT_MS: &str = "300";
+
+/// Writes the second key of a pair. Before that it deletes the first one in database 1, if there is such a database. A
+/// replica without one fails between the two keys; if it skipped the swaps, it would delete the real key.
+const SWAPPING_SCRIPT: &str = "\
+    if not redis.pcall('swapdb', 0, 1).err then \
+        redis.call('set', KEYS[1], 0) redis.call('del', KEYS[1]) redis.call('swapdb', 0, 1) \
+    end \
+    return redis.call('set', KEYS[2], ARGV[1])";
 
 /// Draws a read of any client's register.
 pub(super) fn draw_read(rng: &mut Rng, oracle: &mut Oracle) -> Op {
@@ -60,7 +68,10 @@ pub(super) fn draw(
             let number = oracle.next(&single);
             Op::Confirmed { slot, key: single, number, replicas: work.wait }
         }
-        5 => Op::Pair { slot: pair_slot, number: oracle.next(&pair), key: pair },
+        5 => {
+            let swaps = work.second_database && rng.chance(1, 60);
+            Op::Pair { slot: pair_slot, number: oracle.next(&pair), key: pair, swaps }
+        }
         6 => Op::ReadPair { key: pair },
         7 => Op::Expiring { key: format!("{client}:e{}", rng.below(8)), millis: 1 + rng.below(2_000) },
         _ => {
@@ -135,10 +146,15 @@ impl Op {
                 command(&["SET", key, &number.to_string()]);
                 command(&["WAIT", &replicas.to_string(), WAIT_MS]);
             }
-            Op::Pair { key, number, .. } => {
+            Op::Pair { key, number, swaps, .. } => {
                 command(&["MULTI"]);
                 command(&["SET", key, &number.to_string()]);
-                command(&["SET", &second_key(key), &number.to_string()]);
+                match swaps {
+                    true => {
+                        command(&["EVAL", SWAPPING_SCRIPT, "2", key, &second_key(key), &number.to_string()])
+                    }
+                    false => command(&["SET", &second_key(key), &number.to_string()]),
+                }
                 command(&["EXEC"]);
             }
             Op::Read { key, .. } => command(&["GET", key]),
