@@ -272,7 +272,7 @@ impl World {
         self.compare_at = self.now + ms(1_000);
         let mut positions: BTreeMap<(ReplId, LogPos), Vec<HostId>> = BTreeMap::new();
         for id in self.nodes() {
-            // A2: only a node without a vote may have a part of an entry.
+            // E2: only a node without a vote may have a part of an entry.
             let is_whole = |s: &NodeStatus<'_>| s.voting || !self.plan.work.second_database;
             if let Some(s) = self.node_status(id).filter(|s| s.role != "loading" && is_whole(s)) {
                 positions.entry((s.history, s.key.pos)).or_default().push(id);

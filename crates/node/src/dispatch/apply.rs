@@ -1,6 +1,6 @@
 //! Runs the commands of a log: that of the primary, or of the append-only file.
 //!
-//! An entry that fails is not appended to this node's log, and so is never acknowledged (rule A1).
+//! An entry that fails is not appended to this node's log, and so is never acknowledged (rule E1).
 
 use super::{Prepared, Run, Stopped, WINDOW};
 use crate::command::Command;

@@ -101,7 +101,7 @@ impl Node {
             self.repl.needs_followup = true;
             self.stop_writes(now, outs);
         }
-        // A2: data with a part of an entry is not saved. The files stay as they are.
+        // E2: data with a part of an entry is not saved. The files stay as they are.
         let is_partial = self.repl.stalls.has_partial_entry();
         let (receives_data, can_save) = (self.receives_data() || is_partial, !self.snapshot_running());
         let Some(ending) = &mut self.shutdown.running else { return };

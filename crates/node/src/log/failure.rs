@@ -5,7 +5,7 @@
 //! and the keys of a writable replica can differ from the primary's. Such errors are listed here. Every other error
 //! counts as a command that this node cannot run, because a later version can add any option to any command.
 //!
-//! Rule (`docs/internals/invariants.md`): A1.
+//! Rule (`docs/internals/invariants.md`): E1.
 
 use crate::command::{Command, Flags};
 use std::fmt;

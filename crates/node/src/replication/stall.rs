@@ -8,7 +8,7 @@
 //! Such data is not read, saved or sent to other nodes, and the node is not promoted. Its files contain nothing of the
 //! entry, so a restart also ends this state.
 //!
-//! Rules (`docs/internals/invariants.md`): A1 and A2.
+//! Rules (`docs/internals/invariants.md`): E1 and E2.
 
 use crate::log::apply::ApplyError;
 use std::time::Duration;
