@@ -4,7 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-use anyhow::Result;
+use anyhow::{Context, Result};
 
 use crate::idle::{IdleStep, run_beside};
 use crate::package;
@@ -23,10 +23,14 @@ const FUZZ_SEED: &str = "1";
 /// Seconds and seed of the random calls.
 const ROBUSTNESS: (u32, u32) = (24, 1);
 
+/// The commit from which a rolling upgrade must work.
+const RELEASED: &str = "3cfcae86251792bf489609afee6c06b8d8ff85da";
+
 /// Runs all steps and stops at the first failure.
 pub(crate) fn ci() -> Result<()> {
     // Later builds replace the file, and then the system no longer reports its path.
     let xtask = std::env::current_exe()?;
+    require_released_commit()?;
     verify(true)?;
     let alerts = root().join("deploy/prometheus/alerts_test.yml");
     step("alerts", Command::new("promtool").args(["test", "rules"]).arg(alerts))?;
@@ -52,15 +56,15 @@ fn test_real_processes() -> Result<()> {
     step("package", Command::new(root().join("tests/deploy/package.sh")).arg(&package))?;
     step("dashboard", Command::new(root().join("tests/deploy/dashboard.py")).arg(&tanist))?;
     let mut maintenance = Command::new(root().join("tests/deploy/operations.py"));
-    maintenance.arg(&package);
-    if let Some(previous) = previous_binary()? {
-        maintenance.arg("--old").arg(previous);
-    }
+    maintenance.arg(&package).arg("--old").arg(released_binary()?);
     step("maintenance", &mut maintenance)?;
     drills(&tanist)?;
     for (name, args) in [
         ("registers under faults", &["--seconds", "20"][..]),
-        ("workloads under faults", &["plan", "--all", "--seconds", "5"]),
+        (
+            "workloads under faults",
+            &["plan", "--all", "--seconds", "5", "--side-by-side", "2", "--", "--rate", "250"],
+        ),
         (
             "quorum commit under faults",
             &["plan", "--quorum-commit", "failovers", "partitions", "outages", "empty-primary"],
@@ -76,17 +80,25 @@ fn test_real_processes() -> Result<()> {
     crate::tcl_suite(&["--jobs".into(), "2".into(), "--retry".into()])
 }
 
-/// Builds the program of the previous commit, to upgrade from it. `None` if the clone has only one commit.
-fn previous_binary() -> Result<Option<PathBuf>> {
+/// Fails unless the clone has the commit from which the upgrade is tested.
+fn require_released_commit() -> Result<()> {
+    let object = format!("{RELEASED}^{{commit}}");
+    output(Command::new("git").current_dir(root()).args(["cat-file", "-e", &object])).with_context(|| {
+        format!(
+            "the rolling upgrade is tested from commit {RELEASED}, which this clone lacks. Fetch the whole history \
+             with `git fetch --unshallow`"
+        )
+    })?;
+    Ok(())
+}
+
+/// Builds the program from which the upgrade is tested. Returns its path.
+fn released_binary() -> Result<PathBuf> {
     let dir = target_dir().join("previous");
     let archive = dir.with_extension("tar");
-    let git = output(
-        Command::new("git").current_dir(root()).args(["archive", "--output"]).arg(&archive).arg("HEAD^"),
-    );
-    if let Err(error) = git {
-        println!("the upgrade is tested with one program only: {error:#}");
-        return Ok(None);
-    }
+    output(
+        Command::new("git").current_dir(root()).args(["archive", "--output"]).arg(&archive).arg(RELEASED),
+    )?;
     if dir.exists() {
         fs::remove_dir_all(&dir)?;
     }
@@ -99,10 +111,10 @@ fn previous_binary() -> Result<Option<PathBuf>> {
     let mut build = cargo();
     build.current_dir(&dir).env("RUSTC_WORKSPACE_WRAPPER", "env");
     build.args(["build", "--quiet", "--package", "tanist", "--target-dir"]);
-    step("build the previous commit", build.arg(std::path::absolute(target_dir())?))?;
+    step("build the released commit", build.arg(std::path::absolute(target_dir())?))?;
     let program = dir.join("tanist");
     fs::copy(target_dir().join("debug/tanist"), &program)?;
-    Ok(Some(program))
+    Ok(program)
 }
 
 /// Runs each kind of drill with our binaries, and one with Redis to check the drill itself.
