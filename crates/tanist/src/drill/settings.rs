@@ -1,7 +1,7 @@
 //! The members' settings during a drill, read from the members themselves: a configuration file or an option may be
 //! overridden or have no effect.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::io;
 use std::time::Duration;
@@ -27,6 +27,9 @@ const NODE_DIRECTIVES: [&str; 10] = [
     "maxmemory",
     "maxmemory-policy",
 ];
+
+/// Number of the first [`NODE_DIRECTIVES`] that every summary names.
+const DURABILITY_DIRECTIVES: usize = 6;
 
 /// Settings of the group on a sentinel that affect failovers.
 const SENTINEL_DIRECTIVES: [&str; 4] =
@@ -112,6 +115,25 @@ impl Settings {
         let mut values = self.nodes.iter().map(|(_, values)| values.as_ref()?.get(name)?.as_deref());
         let first = values.next()??;
         values.all(|value| value == Some(first)).then_some(first)
+    }
+
+    /// Returns the directives that decide which acknowledged writes are kept, with the values that the nodes report, such
+    /// as `appendonly no`. Values that differ between nodes are joined with "or".
+    pub fn durability(&self) -> Vec<String> {
+        let values = |name: &str| -> BTreeSet<&str> {
+            self.nodes.iter().filter_map(|(_, values)| values.as_ref()?.get(name)?.as_deref()).collect()
+        };
+        let has_effect = |name: &&str| match *name {
+            "appendfsync" => values("appendonly").contains("yes"),
+            "min-replicas-max-lag" => values("min-replicas-to-write").iter().any(|count| *count != "0"),
+            _ => !values(name).is_empty(),
+        };
+        let line = |name: &str| {
+            let shown: Vec<&str> =
+                values(name).iter().map(|v| if v.is_empty() { "\"\"" } else { *v }).collect();
+            format!("{name} {}", shown.join(" or "))
+        };
+        NODE_DIRECTIVES[..DURABILITY_DIRECTIVES].iter().copied().filter(has_effect).map(line).collect()
     }
 
     /// The maximum `down-after-milliseconds` of all sentinels.
@@ -298,6 +320,18 @@ mod tests {
         );
         assert_eq!(extra_directives.nodes, ["maxmemory", "user"]);
         assert_eq!(extra_directives.sentinels, ["pick-policy", "maxclients"]);
+    }
+
+    #[test]
+    fn summary_names_the_reported_values_that_have_an_effect() {
+        let node = |appendonly| {
+            let unused = [("min-replicas-to-write", "0"), ("min-replicas-max-lag", "10"), ("maxmemory", "0")];
+            let stored = [("appendonly", appendonly), ("appendfsync", "always"), ("save", "")];
+            member("node", &[unused, stored].concat())
+        };
+        let summary = |nodes| Settings { nodes, ..Settings::default() }.durability().join(", ");
+        assert_eq!(summary(vec![node("no")]), "min-replicas-to-write 0, appendonly no, save \"\"");
+        assert!(summary(vec![node("no"), node("yes")]).contains("appendonly no or yes, appendfsync always"));
     }
 
     #[test]

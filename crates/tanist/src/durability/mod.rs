@@ -19,7 +19,8 @@ use report::{Outcome, Report};
 
 /// Show how many acknowledged writes a cluster with these settings can lose
 ///
-/// Runs one drill for each fault, on temporary clusters like those of `tanist up`. This takes one to two minutes.
+/// Runs one drill for each fault, on temporary clusters like those of `tanist up`: unlike a node without a configuration
+/// file, they have `appendonly yes`. This takes one to two minutes.
 #[derive(Args, Debug)]
 pub struct Durability {
     /// Fault to test; can be repeated [default: all]

@@ -63,13 +63,21 @@ impl Report {
             .max_by_key(|(_, run)| (run.tally.lost, run.tally.loss.overall))
     }
 
+    /// Returns the settings that the nodes reported. All drills have the same ones.
+    fn active_settings(&self) -> Vec<String> {
+        let run = self.outcomes.iter().find_map(|outcome| outcome.result.as_ref().ok());
+        run.map(|run| run.settings.durability()).unwrap_or_default()
+    }
+
     pub(super) fn text(&self) -> String {
         let mut out = format!("durability of {}: {}\n", self.version, self.setting);
-        let directives = match self.directives.as_slice() {
-            [] => "the defaults of `tanist up`".to_owned(),
-            some => some.join(", "),
-        };
-        paragraph(&mut out, &format!("Settings: {directives}"));
+        let active = self.active_settings();
+        if !active.is_empty() {
+            paragraph(&mut out, &format!("Settings: {}", active.join(", ")));
+        }
+        if !self.directives.is_empty() {
+            paragraph(&mut out, &format!("Given by option: {}", self.directives.join(", ")));
+        }
         let _ = writeln!(
             out,
             "\n  {:<10}{:>12}{:>17}{:>21}",
@@ -128,7 +136,7 @@ impl Report {
         });
         json!({
             "version": self.version, "setting": self.setting, "directives": self.directives,
-            "kept": self.kept(), "worst": worst,
+            "active_settings": self.active_settings(), "kept": self.kept(), "worst": worst,
             "faults": self.outcomes.iter().map(Outcome::json).collect::<Vec<_>>(),
         })
     }
@@ -217,6 +225,13 @@ mod tests {
         assert_eq!(json["worst"]["missing_directives"][0], "min-replicas-to-write 1");
         assert_eq!(json["faults"][0]["result"]["writes"]["lost"], 3);
         assert_eq!(json["kept"], true);
+    }
+
+    #[test]
+    fn settings_are_those_that_the_nodes_reported() {
+        let report = report(vec![outcome(Fault::Crash, 0)]);
+        assert!(words(&report).contains("Settings: min-replicas-to-write 0, appendonly yes"));
+        assert_eq!(report.json()["active_settings"][1], "appendonly yes");
     }
 
     #[test]
