@@ -1,7 +1,7 @@
 //! The result of a check.
 
 use crate::Operation;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Number of anomalies of a kind that are explained. The others are only counted.
 const EXAMPLES: u64 = 3;
@@ -26,6 +26,8 @@ pub struct Findings {
     pub counts: BTreeMap<&'static str, u64>,
     /// The first ones of each kind.
     pub examples: Vec<Anomaly>,
+    /// Indexes of the acknowledged writes that are `lost`. A transaction counts once.
+    pub lost: BTreeSet<usize>,
 }
 
 impl Findings {
@@ -49,8 +51,12 @@ impl Findings {
     ) {
         let count = self.counts.entry(kind).or_default();
         *count += 1;
+        let operations = operations.into();
+        if kind == "lost" {
+            // The write comes first, then the read that lacks it.
+            self.lost.extend(operations.first());
+        }
         if *count <= EXAMPLES {
-            let operations = operations.into();
             self.examples.push(Anomaly { kind, operations, explanation: explanation() });
         }
     }

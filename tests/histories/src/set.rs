@@ -131,6 +131,7 @@ mod tests {
             history.extend(more);
             let findings = check(&history);
             assert_eq!(findings.counts.keys().copied().collect::<String>(), kind, "{history:?}");
+            assert_eq!(findings.lost.iter().eq(&[1]), kind == "lost", "{history:?}");
         }
     }
 }

@@ -28,6 +28,9 @@ use crate::intercept::{self, Answer, Call, Calls};
 /// The size of the parts that a file system writes or does not write.
 const BLOCK: u64 = 4096;
 
+/// A server's output. It is not on the disk, even in a watched directory, since it must show what happened.
+const LOG: &str = "log";
+
 const SYNCS: [c_long; 2] = [libc::SYS_fsync, libc::SYS_fdatasync];
 /// Writes in the middle of a file.
 const AGAIN: c_long = libc::SYS_pwrite64;
@@ -307,7 +310,13 @@ impl Disk {
         }
         let random =
             state.rng.get_or_insert_with(|| Rng::from_seed(1)).between(Duration::ZERO, self.sync_time);
-        let time = if let Fault::SlowSyncs(time) = state.fault { time } else { random };
+        let time = match state.fault {
+            Fault::SlowSyncs(time) => {
+                state.hits += 1;
+                time
+            }
+            _ => random,
+        };
         drop(state);
         sleep(time);
         let mut state = self.state();
@@ -332,7 +341,7 @@ impl Disk {
     /// Returns the path of the call's file if it is in a watched directory.
     fn watched_file(&self, call: &Call) -> Option<PathBuf> {
         let path = fs::read_link(descriptor(call)).ok()?;
-        self.dirs.iter().any(|dir| path.parent() == Some(dir)).then_some(path)
+        (self.dirs.iter().any(|dir| path.parent() == Some(dir)) && !path.ends_with(LOG)).then_some(path)
     }
 
     /// Returns the files of a directory, and makes links to them.
@@ -344,7 +353,7 @@ impl Disk {
         };
         for entry in entries {
             let entry = entry?;
-            if !entry.file_type()?.is_file() {
+            if !entry.file_type()?.is_file() || entry.file_name() == LOG {
                 continue;
             }
             let inode = match entry.metadata() {

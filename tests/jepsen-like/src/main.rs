@@ -12,6 +12,7 @@
 mod checker;
 mod disk;
 mod disk_faults;
+mod events;
 mod faults;
 mod history;
 mod intercept;
@@ -59,7 +60,7 @@ struct Options {
 /// Tests other than that of a cluster
 #[derive(Debug, Subcommand)]
 enum Test {
-    Workloads(workloads::Workloads),
+    Workloads(Box<workloads::Workloads>),
     Check(workloads::Check),
     Many(many::Many),
     Plan(plans::Plans),

@@ -8,14 +8,14 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::thread;
 use std::time::Duration;
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 use clap::Args;
 use serde_json::{Value, json};
 use tanist::cluster::{Identity, Signal};
 use tanist::signals;
 
-use crate::plans::{PLANS, Plan};
-use crate::report;
+use crate::plans::{PLANS, Plan, STORAGE};
+use crate::report::{self, Totals};
 
 /// How long a stopped run may take to remove its cluster.
 const STOP_TIME: Duration = Duration::from_secs(20);
@@ -35,7 +35,13 @@ pub(crate) struct Many {
     /// How long to inject faults in each run
     #[arg(long, default_value_t = 20)]
     seconds: u64,
-    /// Options of 'workloads' for each run, instead of those of the plans
+    /// Maximum operations per second and client; a low rate lets more runs share a core [default: that of 'workloads']
+    #[arg(long)]
+    rate: Option<u32>,
+    /// Run only the plans whose names begin with this, such as 'storage' [default: all, storage in every second run]
+    #[arg(long = "plan", value_name = "PREFIX", value_delimiter = ',')]
+    plans: Vec<String>,
+    /// Options of 'workloads' for each run: with --plan in addition to those of the plans, else instead of them
     #[arg(last = true, value_name = "OPTIONS")]
     options: Vec<String>,
 }
@@ -50,9 +56,19 @@ struct Progress {
     done: BTreeMap<u64, Value>,
 }
 
+impl Progress {
+    fn runs(&self) -> Vec<Value> {
+        self.done.values().cloned().collect()
+    }
+}
+
 impl Many {
-    /// Does the missing runs. Returns whether all guarantees held in all of them.
+    /// Does the missing runs. Returns whether all of them had their events and kept all promises.
     pub(crate) fn run(&self) -> Result<bool> {
+        for prefix in &self.plans {
+            let is_known = PLANS.iter().any(|plan| plan.name.starts_with(prefix) && !plan.is_control());
+            ensure!(is_known, "no plan other than a control begins with {prefix:?}; see plan --list");
+        }
         fs::create_dir_all(&self.dir).with_context(|| format!("cannot create {}", self.dir.display()))?;
         let progress = Arc::new(Mutex::new(Progress { next: 1, ..Progress::default() }));
         let stopped = progress.clone();
@@ -73,10 +89,11 @@ impl Many {
         })?;
         let progress = progress.lock().unwrap_or_else(PoisonError::into_inner);
         self.write_index(&progress)?;
-        let broken = progress.done.values().filter(|run| !held(run)).count();
+        let totals = Totals::of(&progress.runs());
+        print!("{}", totals.text());
         let index = self.dir.join("index.html");
-        println!("{broken} of {} runs broke a guarantee; see {}", self.count, index.display());
-        Ok(broken == 0)
+        println!("{} of {} runs broke a guarantee; see {}", totals.broken, self.count, index.display());
+        Ok(totals.broken + totals.incomplete == 0)
     }
 
     /// Does one missing run after the other.
@@ -97,7 +114,8 @@ impl Many {
                 self.run_once(seed, &path, progress)?;
             }
             let run = summary(seed, &path)?;
-            let result = if held(&run) { "held" } else { "BROKEN" };
+            let text = |name: &str| run[name].as_str().unwrap_or_default();
+            let result = format!("{} ({})", text("result"), text("plan"));
             let mut progress = lock();
             progress.done.insert(seed, run);
             if is_new {
@@ -115,11 +133,9 @@ impl Many {
         let (seed_word, seconds) = (seed.to_string(), self.seconds.to_string());
         command.args(["workloads", "--json", "--seed", &seed_word, "--seconds", &seconds, "--report"]);
         command.arg(&page);
-        let plan = if self.options.is_empty() { Some(plan(seed)) } else { None };
-        match plan {
-            Some(plan) => command.args(plan.options()),
-            None => command.args(&self.options),
-        };
+        let plan = (self.options.is_empty() || !self.plans.is_empty()).then(|| plan(&self.plans, seed));
+        command.args(plan.iter().flat_map(|(plan, with_quorum)| plan.options(*with_quorum)));
+        command.args(self.rate.map(|rate| format!("--rate={rate}"))).args(&self.options);
         command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(fs::File::create(&log)?);
         let (child, run) = {
             let mut progress = lock();
@@ -133,30 +149,35 @@ impl Many {
         let mut data: Value = match output.status.code() {
             Some(0 | 1) => serde_json::from_slice(&output.stdout)?,
             _ => {
-                let error = fs::read_to_string(&log)?;
+                let log = fs::read_to_string(&log)?;
+                let error = log.rsplit_once("jepsen-like: ").map_or(log.as_str(), |(_, error)| error);
                 json!({"broken": [format!("no result: {}", error.trim())], "workloads": [], "faults": []})
             }
         };
-        data["plan"] = json!(plan.map(|plan| plan.name));
+        data["plan"] = json!(plan.map(|(plan, _)| plan.name));
         let unfinished = path.with_extension("unfinished");
         fs::write(&unfinished, format!("{data:#}\n"))?;
         Ok(fs::rename(unfinished, path)?)
     }
 
     fn write_index(&self, progress: &Progress) -> Result<()> {
-        let all: Value = progress.done.values().cloned().collect();
-        Ok(fs::write(self.dir.join("index.html"), report::summary(&all))?)
+        Ok(fs::write(self.dir.join("index.html"), report::summary(&progress.runs()))?)
     }
 }
 
-/// Returns the plan of the run with this seed. Controls are left out, since they must break a guarantee.
-fn plan(seed: u64) -> &'static Plan {
-    let count = PLANS.iter().filter(|plan| !plan.is_control()).count() as u64;
-    &PLANS[(seed % count) as usize]
-}
-
-fn held(run: &Value) -> bool {
-    run["broken"].as_array().is_some_and(Vec::is_empty)
+/// Returns the plan of the run with this seed, and whether quorum commit is added to it. Controls are left out, since they
+/// must break a guarantee.
+fn plan(prefixes: &[String], seed: u64) -> (&'static Plan, bool) {
+    let (is_even, turn) =
+        (seed.is_multiple_of(2), if prefixes.is_empty() { seed / 2 } else { seed } as usize);
+    let is_chosen = |plan: &&Plan| match prefixes {
+        [] => plan.name.starts_with(STORAGE) == is_even,
+        _ => prefixes.iter().any(|prefix| plan.name.starts_with(prefix)),
+    };
+    let plans: Vec<&Plan> = PLANS.iter().filter(|plan| !plan.is_control()).filter(is_chosen).collect();
+    let plan = plans[turn % plans.len()];
+    // There are storage plans for each setting.
+    (plan, turn / plans.len() % 2 == 1 && !plan.name.starts_with(STORAGE) && !plan.has_redis())
 }
 
 /// What the page shows of a run.
@@ -168,6 +189,36 @@ fn summary(seed: u64, path: &Path) -> Result<Value> {
     let ending = if path.with_extension("html").exists() { "html" } else { "log" };
     Ok(json!({
         "seed": seed, "plan": data["plan"], "page": format!("run-{seed}.{ending}"), "broken": data["broken"],
-        "workloads": data["workloads"], "faults": faults,
+        "workloads": data["workloads"], "faults": faults, "settings": data["settings"], "lost": data["lost"],
+        "missing_events": data["missing_events"], "event_counts": data["event_counts"],
+        "result": result(&data), "tone": data["tone"].as_str().unwrap_or("bad"),
     }))
+}
+
+/// Describes the result of a run in a line.
+fn result(data: &Value) -> String {
+    match (data["broken"][0].as_str(), data["missing_events"][0].as_str(), data["lost"].as_u64()) {
+        (Some(why), ..) => format!("BROKEN: {}", why.lines().next().unwrap_or_default()),
+        (_, Some(event), _) => format!("INCOMPLETE: no {event} happened"),
+        (_, _, Some(lost @ 1..)) => format!("held, with an allowed loss of at least {lost}"),
+        _ => "held".to_owned(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+
+    #[test]
+    fn default_runs_cover_every_plan_and_quorum_commit() {
+        let runs: BTreeSet<_> =
+            (1..=300).map(|seed| plan(&[], seed)).map(|(p, quorum)| (p.name, quorum)).collect();
+        for plan in PLANS.iter() {
+            assert_eq!(runs.contains(&(plan.name, false)), !plan.is_control(), "{}", plan.name);
+        }
+        assert!(runs.contains(&("partitions", true)) && !runs.contains(&("mixed", true)));
+        assert!((1..=20).all(|seed| plan(&[STORAGE.to_owned()], seed).0.name.starts_with(STORAGE)));
+    }
 }

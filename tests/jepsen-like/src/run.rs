@@ -10,16 +10,18 @@ use clap::Args;
 use histories::Loss;
 use serde_json::json;
 use tanist::client::Client;
-use tanist::cluster::{ClusterSpec, Directives, Kind, Network, Topology, ports};
+use tanist::cluster::{ClusterSpec, Directives, Kind, Layout, Network, Topology, ports};
 use tanist::drill::events::{EventLog, Listeners};
 use tanist::drill::finder::Finder;
+use tanist::drill::settings::{ExtraDirectives, Settings};
 use tanist::drill::temporary::{abandon_on_stop, program, temporary_dir};
 
 use crate::Options;
 use crate::checker::{Findings, check};
-use crate::faults::{self, ClusterFault, Schedule, connect};
+use crate::events::{Counts, Events, describe};
+use crate::faults::{self, ClusterFault, Persistence, Rig, Schedule, connect};
 use crate::registers::{Clients, get};
-use crate::report::Injected;
+use crate::report::{Injected, Verdict};
 
 /// The cluster of a test.
 #[derive(Args, Debug)]
@@ -67,18 +69,21 @@ pub(crate) fn run(options: &Options) -> Result<bool> {
     let possible = faults::prepare(&options.faults, &options.setting)?;
     let spec = options.setting.spec("registers", possible.network)?;
     abandon_on_stop(Arc::new(Mutex::new(Some(spec.dir.clone()))))?;
-    let mut throwaway = possible.start(&spec)?;
+    let (mut throwaway, disks) = possible.start(&spec)?;
     let cluster = &mut throwaway.cluster;
     let sentinels = cluster.layout.sentinels().map(|s| s.addr()).collect();
     let password = cluster.layout.password(Kind::Sentinel);
     let finder = Arc::new(Finder::new(sentinels, &cluster.layout.name, password));
     let log = Arc::new(EventLog::default());
     let listeners = Listeners::start(&cluster.layout, &log, Some(&finder));
+    let settings = active_settings(&cluster.layout);
+    let events = Events::start(&cluster.layout, &log);
     let start_of_run = Instant::now();
     let clients = Clients::start(&finder, start_of_run, options.registers, options.readers);
 
     let schedule = options.setting.schedule(possible.faults, options.seconds, options.seed);
-    let done = schedule.run(cluster, &spec.topology.directives, start_of_run, &log, &|_| ());
+    let rig = Rig { directives: &spec.topology.directives, disks: &disks, events: &events };
+    let done = schedule.run(cluster, &rig, start_of_run, &mut ());
     let history = clients.finish();
     listeners.finish();
     throwaway.keep = done.is_err();
@@ -86,15 +91,33 @@ pub(crate) fn run(options: &Options) -> Result<bool> {
     let mut client = connect(cluster)?;
     let last = last_values(&mut client, options.registers)?;
     let findings = check(&history, &last);
-    let loss = faults::allowed_loss(&mut client, &faults)?;
-    let violations = findings.violations(options.setting.loss(loss));
-    throwaway.keep = !violations.is_empty();
-    report(options, &counts(&faults), &findings, &violations);
-    Ok(violations.is_empty())
+    let persistence = Persistence::of(&mut client)?;
+    let loss = faults::allowed_loss(&mut client, &faults, persistence)?;
+    let verdict = Verdict {
+        plan: unnamed_plan(&options.faults),
+        settings,
+        lost: findings.lost,
+        anomalies: findings.stale + findings.backward + findings.impossible,
+        broken: findings.violations(options.setting.loss(loss)),
+        missing: Vec::new(),
+    };
+    throwaway.keep = !verdict.is_expected(false);
+    report(options, (&counts(&faults), &events.counts()), &findings, &verdict);
+    Ok(verdict.is_expected(false))
+}
+
+/// Returns the settings that decide which writes are kept, as the running nodes report them.
+pub(crate) fn active_settings(layout: &Layout) -> Vec<String> {
+    Settings::read(layout, &ExtraDirectives::default()).durability()
+}
+
+/// Describes a run that belongs to no plan.
+pub(crate) fn unnamed_plan(faults: &[String]) -> String {
+    format!("a run without a plan (faults: {})", faults.join(", "))
 }
 
 /// Counts the faults of each kind.
-pub(crate) fn counts(injected: &[Injected]) -> BTreeMap<&'static str, u64> {
+pub(crate) fn counts(injected: &[Injected]) -> Counts {
     let mut counts = BTreeMap::new();
     for fault in injected {
         *counts.entry(fault.fault.name()).or_insert(0) += 1;
@@ -168,22 +191,29 @@ impl Setting {
     }
 
     pub(crate) fn schedule(&self, faults: Vec<ClusterFault>, seconds: u64, seed: u64) -> Schedule {
-        Schedule { faults, pairs: self.pairs, duration: Duration::from_secs(seconds), seed }
+        Schedule {
+            faults,
+            pairs: self.pairs,
+            duration: Duration::from_secs(seconds),
+            seed,
+            expected: Vec::new(),
+        }
     }
 }
 
-fn report(options: &Options, faults: &BTreeMap<&str, u64>, findings: &Findings, violations: &[String]) {
+fn report(options: &Options, (faults, events): (&Counts, &Counts), findings: &Findings, verdict: &Verdict) {
     if options.json {
-        let json = json!({
+        let mut json = json!({
             "seconds": options.seconds, "seed": options.seed, "faults": faults, "reads": findings.reads,
             "writes": findings.writes, "impossible": findings.impossible, "stale": findings.stale, "emptied": findings.emptied, "backward": findings.backward,
-            "lost": findings.lost, "lost_confirmed": findings.lost_confirmed, "violations": violations,
+            "lost": findings.lost, "lost_confirmed": findings.lost_confirmed, "violations": verdict.broken,
+            "events": events,
         });
+        verdict.add_to(&mut json);
         println!("{json:#}");
         return;
     }
-    let faults: Vec<String> = faults.iter().map(|(name, n)| format!("{n} {name}")).collect();
-    println!("faults: {}", faults.join(", "));
+    println!("faults: {}\nevents: {}", describe(faults), describe(events));
     println!(
         "{} reads: {} stale ({} of them found nothing), {} backward, {} impossible",
         findings.reads, findings.stale, findings.emptied, findings.backward, findings.impossible
@@ -192,8 +222,5 @@ fn report(options: &Options, faults: &BTreeMap<&str, u64>, findings: &Findings, 
         "{} acknowledged writes; registers with a lost last write: {} acknowledged, {} confirmed",
         findings.writes, findings.lost, findings.lost_confirmed
     );
-    for violation in violations {
-        println!("BROKEN: {violation}");
-    }
-    println!("{}", if violations.is_empty() { "all guarantees held" } else { "GUARANTEE BROKEN" });
+    verdict.print(false);
 }

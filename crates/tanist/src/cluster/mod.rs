@@ -26,7 +26,7 @@ use tanist_runtime::durable::Lock;
 
 pub use hosts::{Host, Network};
 pub use layout::{Kind, Layout, Member, Program};
-pub use process::{Identity, Signal, lock_starts};
+pub use process::{Identity, Launcher, Signal, lock_starts};
 pub use view::{NodeView, SentinelView, View, Watcher};
 
 use crate::client::Client;
@@ -64,6 +64,7 @@ pub struct Cluster {
     lock: Option<Lock>,
     open_dir: Option<File>,
     links: Option<Links>,
+    launcher: Option<Box<dyn Launcher>>,
 }
 
 /// How long a process may take to stop: a primary waits up to ten seconds for its replicas.
@@ -118,12 +119,25 @@ impl Cluster {
             Network::Direct => None,
             Network::Proxies | Network::Namespaces => Some(Links::start(&layout)?),
         };
-        Ok(Cluster { layout, children: Vec::new(), is_new: true, lock: Some(lock), open_dir: None, links })
+        Ok(Cluster {
+            layout,
+            children: Vec::new(),
+            is_new: true,
+            lock: Some(lock),
+            open_dir: None,
+            links,
+            launcher: None,
+        })
     }
 
     /// Returns the links between the hosts, if they can be cut.
     pub fn links(&self) -> Option<&Links> {
         self.links.as_ref()
+    }
+
+    /// Starts members with this launcher from now on.
+    pub fn launch_with(&mut self, launcher: Box<dyn Launcher>) {
+        self.launcher = Some(launcher);
     }
 
     /// Opens the cluster in an existing directory, whether it is running or not.
@@ -135,6 +149,7 @@ impl Cluster {
             lock: None,
             open_dir: None,
             links: None,
+            launcher: None,
         })
     }
 
@@ -240,7 +255,14 @@ impl Cluster {
     pub fn start_member(&mut self, i: usize) -> Result<()> {
         let _guard = lock_starts();
         let member = &self.layout.members[i];
-        let spawn = || process::spawn(&self.layout, member);
+        let mut command = process::command(&self.layout, member)?;
+        let spawn = || {
+            let child = match &self.launcher {
+                Some(launcher) => launcher.launch(i, command),
+                None => command.spawn(),
+            };
+            child.with_context(|| format!("cannot start {}", member.label()))
+        };
         let child = match &self.links {
             Some(links) => links.on_host(self.layout.host(member), spawn)??,
             None => spawn()?,

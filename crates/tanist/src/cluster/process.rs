@@ -89,8 +89,14 @@ impl Identity {
     }
 }
 
-/// Starts a member with its configuration file. Its output is appended to `log` in its directory.
-pub fn spawn(layout: &Layout, member: &Member) -> Result<Child> {
+/// Starts the programs of the members, for tests that control what is beneath them.
+pub trait Launcher: std::fmt::Debug + Send + Sync {
+    /// Starts the member at this index of the layout.
+    fn launch(&self, member: usize, command: Command) -> std::io::Result<Child>;
+}
+
+/// Returns the command that starts a member with its configuration file. Its output is appended to `log` in its directory.
+pub(super) fn command(layout: &Layout, member: &Member) -> Result<Command> {
     let (name, role) = match member.kind {
         Kind::Node => ("tanist-server", "server"),
         Kind::Sentinel => ("tanist-sentinel", "sentinel"),
@@ -117,7 +123,7 @@ pub fn spawn(layout: &Layout, member: &Member) -> Result<Child> {
     let log = File::options().create(true).append(true).open(dir.join("log"))?;
     command.arg(layout.conf(member)).current_dir(&dir).process_group(0);
     command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log);
-    command.spawn().with_context(|| format!("cannot start {}", member.label()))
+    Ok(command)
 }
 
 /// Returns the last lines of a member's log, to show why it failed.

@@ -6,6 +6,7 @@ use tanist::client::{Client, items, text};
 use tanist::drill::Fault;
 
 use super::ClusterFault;
+use super::resync::Sequel;
 use super::strike::{Action, Target};
 use crate::report::Injected;
 
@@ -42,11 +43,15 @@ pub(super) fn commits_by_quorum(client: &mut Client) -> Result<bool> {
 
 /// Returns the acknowledged writes that these faults may have lost in the group of this node. With quorum commit that is
 /// none: a group that cannot keep them must not continue.
-pub(crate) fn allowed_loss(client: &mut Client, injected: &[Injected]) -> Result<Loss> {
+pub(crate) fn allowed_loss(
+    client: &mut Client,
+    injected: &[Injected],
+    persistence: Persistence,
+) -> Result<Loss> {
     if commits_by_quorum(client)? {
         return Ok(Loss::Nothing);
     }
-    Ok(total_loss(injected, Persistence::of(client)?))
+    Ok(total_loss(injected, persistence))
 }
 
 impl ClusterFault {
@@ -54,7 +59,10 @@ impl ClusterFault {
     fn loss(self, persistence: Persistence) -> Loss {
         match self {
             // No node with the writes keeps running.
-            ClusterFault::Primary(Fault::Outage) | ClusterFault::Blackout => match persistence {
+            ClusterFault::Primary(Fault::Outage)
+            | ClusterFault::Blackout
+            | ClusterFault::PowerOutage
+            | ClusterFault::Resync(Sequel::PromotionAndOutage) => match persistence {
                 Persistence::None => Loss::Everything,
                 Persistence::Delayed => Loss::Last,
                 Persistence::Immediate => Loss::Nothing,
@@ -65,8 +73,13 @@ impl ClusterFault {
             ClusterFault::Primary(Fault::Planned)
             | ClusterFault::Member(
                 Target::Primary,
-                Action::Restart | Action::FullDisk | Action::ReadOnlyDisk | Action::SetClock,
+                Action::Restart
+                | Action::FullDisk
+                | Action::Disk(_)
+                | Action::ReadOnlyDisk
+                | Action::SetClock,
             )
+            | ClusterFault::Resync(_)
             | ClusterFault::RollingRestart
             | ClusterFault::FullRestart => Loss::Nothing,
             // The host of a sentinel can be that of the primary.
@@ -82,9 +95,10 @@ impl ClusterFault {
 
 /// Whether the group may have no data at the end: no node that had it was running all the time, and it was on no disk.
 pub(crate) fn may_be_empty(injected: &[Injected], persistence: Persistence) -> bool {
-    use ClusterFault::{Blackout, FullRestart, Primary};
-    let ends_all =
-        |injected: &Injected| matches!(injected.fault, Primary(Fault::Outage) | FullRestart | Blackout);
+    use ClusterFault::{FullRestart, Primary};
+    let ends_all = |injected: &Injected| {
+        matches!(injected.fault, Primary(Fault::Outage) | FullRestart) || injected.fault.is_blackout()
+    };
     persistence == Persistence::None && injected.iter().any(ends_all)
 }
 
@@ -122,6 +136,10 @@ mod tests {
         assert_eq!(loss(&["crash", "outage"], Persistence::None), Loss::Everything);
         assert_eq!(loss(&["crash", "outage"], Persistence::Delayed), Loss::Last);
         assert_eq!(loss(&["outage", "blackout"], Persistence::Immediate), Loss::Nothing);
+        let lossless = ["failed-syncs", "replica-power-cut", "resync-power-cut", "resync-promotion-outage"];
+        assert_eq!(loss(&lossless, Persistence::Immediate), Loss::Nothing);
+        assert_eq!(loss(&lossless, Persistence::Delayed), Loss::Last);
+        assert_eq!(loss(&["power-cut"], Persistence::Immediate), Loss::Unconfirmed);
     }
 
     #[test]

@@ -1,28 +1,33 @@
 //! Faults of any member of a cluster: those of `tanist drill`, which hit the primary, and others.
 
+mod disks;
 mod foreign;
 mod loss;
 mod name_server;
 mod partition;
+mod resync;
+mod schedule;
 mod strike;
 mod surroundings;
 
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, bail, ensure};
 use tanist::client::{Client, items};
-use tanist::cluster::{Cluster, ClusterSpec, Directives, Kind, Layout, Network, Watcher};
+use tanist::cluster::{Cluster, ClusterSpec, Directives, Kind, Layout, Network};
 use tanist::drill::Fault;
-use tanist::drill::events::EventLog;
 use tanist::drill::temporary::Throwaway;
 use tanist::links::{can_lose_packets, isolate};
-use tanist_types::Rng;
 
+pub(crate) use self::disks::Disks;
 pub(crate) use self::loss::{Persistence, allowed_loss, may_be_empty};
 use self::partition::Partition;
+use self::resync::Sequel;
+pub(crate) use self::schedule::{Observer, Schedule};
 use self::strike::{Action, Target};
-use crate::report::Injected;
+use crate::disk::Fault as DiskFault;
+use crate::events::{Event, Events};
 use crate::run::Setting;
 
 /// Time limit for the cluster's recovery after a fault.
@@ -45,9 +50,19 @@ pub(crate) enum ClusterFault {
     FullRestart,
     /// All nodes and sentinels are killed at once, then started.
     Blackout,
+    /// The same, and the nodes' disks lose power.
+    PowerOutage,
+    /// A replica misses more than the backlog holds.
+    Resync(Sequel),
 }
 
-const ALL: [(&str, ClusterFault); 42] = [
+const FAILED_WRITES: Action = Action::Disk(DiskFault::Writes(libc::EIO));
+const NO_SPACE: Action = Action::Disk(DiskFault::Writes(libc::ENOSPC));
+const FAILED_SYNCS: Action = Action::Disk(DiskFault::Syncs(libc::EIO));
+const SLOW_SYNCS: Action = Action::Disk(DiskFault::SlowSyncs(Duration::from_millis(200)));
+const FAILED_RENAMES: Action = Action::Disk(DiskFault::Renames(libc::EIO));
+
+const ALL: &[(&str, ClusterFault)] = &[
     ("crash", ClusterFault::Primary(Fault::Crash)),
     ("hang", ClusterFault::Primary(Fault::Hang)),
     ("reboot", ClusterFault::Primary(Fault::Reboot)),
@@ -86,10 +101,27 @@ const ALL: [(&str, ClusterFault); 42] = [
     ("full-restart", ClusterFault::FullRestart),
     ("blackout", ClusterFault::Blackout),
     ("halves", ClusterFault::Partition(Partition::Halves)),
+    ("minority", ClusterFault::Partition(Partition::Minority)),
     ("one-way", ClusterFault::Partition(Partition::OneWay)),
     ("partial", ClusterFault::Partition(Partition::Partial)),
     ("slow-links", ClusterFault::Partition(Partition::Slow)),
     ("packet-loss", ClusterFault::Partition(Partition::Lossy)),
+    ("failed-writes", ClusterFault::Member(Target::Primary, FAILED_WRITES)),
+    ("no-space", ClusterFault::Member(Target::Primary, NO_SPACE)),
+    ("failed-syncs", ClusterFault::Member(Target::Primary, FAILED_SYNCS)),
+    ("slow-syncs", ClusterFault::Member(Target::Primary, SLOW_SYNCS)),
+    ("failed-renames", ClusterFault::Member(Target::Primary, FAILED_RENAMES)),
+    ("power-cut", ClusterFault::Member(Target::Primary, Action::PowerCut)),
+    ("replica-failed-writes", ClusterFault::Member(Target::Replica, FAILED_WRITES)),
+    ("replica-no-space", ClusterFault::Member(Target::Replica, NO_SPACE)),
+    ("replica-failed-syncs", ClusterFault::Member(Target::Replica, FAILED_SYNCS)),
+    ("replica-slow-syncs", ClusterFault::Member(Target::Replica, SLOW_SYNCS)),
+    ("replica-failed-renames", ClusterFault::Member(Target::Replica, FAILED_RENAMES)),
+    ("replica-power-cut", ClusterFault::Member(Target::Replica, Action::PowerCut)),
+    ("power-outage", ClusterFault::PowerOutage),
+    ("resync", ClusterFault::Resync(Sequel::Nothing)),
+    ("resync-power-cut", ClusterFault::Resync(Sequel::PowerCut)),
+    ("resync-promotion-outage", ClusterFault::Resync(Sequel::PromotionAndOutage)),
 ];
 
 impl ClusterFault {
@@ -105,6 +137,58 @@ impl ClusterFault {
 
     pub(crate) fn name(self) -> &'static str {
         ALL.iter().find(|(_, fault)| *fault == self).map_or("", |(name, _)| *name)
+    }
+
+    /// Whether it is meant to cause the event.
+    pub(crate) fn can_cause(self, event: Event) -> bool {
+        use ClusterFault::{Member, NameServer, PowerOutage, Primary, Resync};
+        match event {
+            Event::Fault(fault) => self == fault,
+            Event::Failover | Event::FailoverInPair => matches!(
+                self,
+                Primary(Fault::Crash | Fault::Hang | Fault::Planned | Fault::CutOff)
+                    | Member(Target::Primary, Action::Move)
+                    | ClusterFault::Partition(Partition::Minority)
+                    | NameServer
+            ),
+            Event::FullResync => match self {
+                Resync(_) | Member(Target::Replica, Action::Replace) => true,
+                // Only without files to restart from.
+                other => other == Member(Target::Replica, Action::Crash),
+            },
+            Event::DiskFault => matches!(self, Member(_, Action::Disk(_))),
+            Event::PowerLoss => matches!(
+                self,
+                Member(_, Action::PowerCut)
+                    | PowerOutage
+                    | Resync(Sequel::PowerCut | Sequel::PromotionAndOutage)
+            ),
+            Event::Rewrite | Event::Snapshot | Event::SnapshotInTransaction | Event::AppendOnlySwitch => {
+                false
+            }
+        }
+    }
+
+    /// Whether it kills all members at once.
+    pub(crate) fn is_blackout(self) -> bool {
+        use ClusterFault::{Blackout, PowerOutage, Resync};
+        matches!(self, Blackout | PowerOutage | Resync(Sequel::PromotionAndOutage))
+    }
+
+    /// Whether the nodes need [`Disks`].
+    fn needs_disks(self) -> bool {
+        use ClusterFault::{Member, PowerOutage, Resync};
+        matches!(self, Member(_, Action::Disk(_) | Action::PowerCut) | PowerOutage | Resync(_))
+    }
+
+    /// Whether it changes the files of a node itself. [`Disks`] would undo that with the next loss of power.
+    fn edits_files(self) -> bool {
+        use ClusterFault::{Member, Primary};
+        matches!(
+            self,
+            Primary(Fault::Reboot)
+                | Member(Target::Primary | Target::Replica, Action::OldData | Action::Replace | Action::Move)
+        )
     }
 
     fn needs_links(self) -> bool {
@@ -140,8 +224,9 @@ impl ClusterFault {
 
     /// Whether it can happen at the same time as another one: it leaves enough members for a failover.
     fn can_be_combined(self) -> bool {
-        use ClusterFault::{Blackout, FullRestart, NameServer, Primary, RollingRestart};
-        !matches!(self, Primary(Fault::Outage) | NameServer | RollingRestart | FullRestart | Blackout)
+        use ClusterFault::{FullRestart, NameServer, Primary, Resync, RollingRestart};
+        !matches!(self, Primary(Fault::Outage) | NameServer | RollingRestart | FullRestart | Resync(_))
+            && !self.is_blackout()
     }
 
     /// Whether it is one of the links, of which only one can be in effect.
@@ -163,14 +248,16 @@ pub(crate) struct Possible {
 
 impl Possible {
     /// Creates and starts the cluster.
-    pub(crate) fn start(&self, spec: &ClusterSpec) -> Result<Throwaway> {
+    pub(crate) fn start(&self, spec: &ClusterSpec) -> Result<(Throwaway, Disks)> {
         let mut throwaway = Throwaway::create(spec, false)?;
         throwaway.cluster.layout.wrapper.clone_from(&self.wrapper);
         if self.faults.contains(&ClusterFault::NameServer) {
             name_server::start(&throwaway.cluster.layout)?;
         }
+        let needs_disks = self.faults.iter().any(|fault| fault.needs_disks());
+        let disks = if needs_disks { Disks::attach(&mut throwaway.cluster)? } else { Disks::default() };
         throwaway.start_members()?;
-        Ok(throwaway)
+        Ok((throwaway, disks))
     }
 }
 
@@ -178,6 +265,13 @@ impl Possible {
 /// anything else: the program may start again, with each host in a network namespace.
 pub(crate) fn prepare(names: &[String], setting: &Setting) -> Result<Possible> {
     let faults = names.iter().map(|name| ClusterFault::parse(name)).collect::<Result<Vec<_>>>()?;
+    if let Some(fault) = faults.iter().find(|fault| fault.edits_files()) {
+        ensure!(
+            !faults.iter().any(|other| other.can_cause(Event::PowerLoss)),
+            "the fault {} replaces a node's files, and cannot be in one run with a loss of power",
+            fault.name()
+        );
+    }
     let has_hosts = !setting.proxies && isolate()?;
     strike::ignore_file_limit();
     let needs_links = faults.iter().any(|fault| fault.needs_links());
@@ -207,67 +301,13 @@ pub(crate) fn prepare(names: &[String], setting: &Setting) -> Result<Possible> {
     Ok(Possible { faults: possible, skipped, network, wrapper })
 }
 
-/// Which faults to inject.
-#[derive(Debug)]
-pub(crate) struct Schedule {
-    /// Drawn at random. Without any, only time passes.
-    pub(crate) faults: Vec<ClusterFault>,
-    /// Inject two at a time if possible.
-    pub(crate) pairs: bool,
-    pub(crate) duration: Duration,
-    pub(crate) seed: u64,
-}
-
-impl Schedule {
-    /// Injects the faults, each after the cluster has recovered from the last. Calls `note_addresses` when they may have
-    /// changed.
-    pub(crate) fn run(
-        &self,
-        cluster: &mut Cluster,
-        directives: &Directives,
-        start_of_run: Instant,
-        log: &EventLog,
-        note_addresses: &dyn Fn(&Layout),
-    ) -> Result<Vec<Injected>> {
-        let mut rng = Rng::from_seed(self.seed);
-        let mut injected = Vec::new();
-        sleep(if self.faults.is_empty() { self.duration } else { Duration::from_secs(1) });
-        while start_of_run.elapsed() < self.duration {
-            let primary = primary(cluster)?;
-            let mut draw = || {
-                let fault = self.faults[rng.below(self.faults.len() as u64) as usize];
-                (fault, fault.victim(&cluster.layout, primary, &mut rng))
-            };
-            let (fault, victim) = draw();
-            let fits = |(other, member): &(ClusterFault, usize)| {
-                *member != victim && other.can_be_combined() && !other.excludes(fault)
-            };
-            let second =
-                if self.pairs && fault.can_be_combined() { (0..20).map(|_| draw()).find(fits) } else { None };
-            let struck: Vec<(ClusterFault, usize)> = [(fault, victim)].into_iter().chain(second).collect();
-            let names: Vec<&str> = struck.iter().map(|(fault, _)| fault.name()).collect();
-            let labels: Vec<String> =
-                struck.iter().map(|(_, victim)| cluster.layout.members[*victim].label()).collect();
-
-            let begin = start_of_run.elapsed();
-            let done = match struck[..] {
-                [one] => strike::inject(cluster, directives, one, &mut rng, log),
-                _ => strike::inject_together(cluster, directives, &struck, &mut rng),
-            };
-            note_addresses(&cluster.layout);
-            let recovered = done.and_then(|()| cluster.wait_agreement(RECOVERY_TIMEOUT, || Ok(())));
-            recovered.with_context(|| format!("after the fault {}", names.join(" with ")))?;
-            let end = start_of_run.elapsed();
-            injected.extend(struck.iter().zip(labels).map(|((fault, _), node)| Injected {
-                fault: *fault,
-                node,
-                begin,
-                end,
-            }));
-            sleep(Duration::from_millis(200 + rng.below(800)));
-        }
-        Ok(injected)
-    }
+/// What faults need besides the cluster.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Rig<'a> {
+    /// Those of a new member.
+    pub(crate) directives: &'a Directives,
+    pub(crate) disks: &'a Disks,
+    pub(crate) events: &'a Events,
 }
 
 /// Waits until the sentinels list only members that exist, not their former addresses.
@@ -307,8 +347,15 @@ pub(crate) fn connect(cluster: &mut Cluster) -> Result<Client> {
     Ok(Client::login(addr, Duration::from_secs(20), cluster.layout.password.as_deref())?)
 }
 
-fn primary(cluster: &Cluster) -> Result<usize> {
-    let view = Watcher::new(Duration::from_secs(1)).poll(&cluster.layout);
+/// Connects to the member at this index.
+pub(crate) fn login(layout: &Layout, member: usize) -> std::io::Result<Client> {
+    let member = &layout.members[member];
+    Client::login(member.addr(), Duration::from_secs(5), layout.password(member.kind))
+}
+
+/// Returns the index of the primary once all members agree on it. A busy host can cause a failover at any time.
+fn primary(cluster: &mut Cluster) -> Result<usize> {
+    let view = cluster.wait_agreement(RECOVERY_TIMEOUT, || Ok(()))?;
     let addr = view.named_primary().map_err(|why| anyhow::anyhow!(why))?;
     cluster
         .layout

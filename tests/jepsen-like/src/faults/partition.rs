@@ -12,6 +12,8 @@ use tanist_types::Rng;
 pub(crate) enum Partition {
     /// Half of the hosts are separated from the others.
     Halves,
+    /// The primary's host and that of one replica are separated from the others, which keep as many sentinels as possible.
+    Minority,
     /// Nothing that the primary's host sends reaches the others, or nothing reaches it.
     OneWay,
     /// The primary's host and one other do not reach each other, but both reach the rest.
@@ -34,6 +36,12 @@ impl Partition {
             Partition::Halves => {
                 let half: Vec<Host> = (0..hosts.len() / 2).map(|_| draw(&mut hosts)).collect();
                 links.separate(&half)
+            }
+            Partition::Minority => {
+                let sentinels = |host: &Host| layout.sentinels().filter(|s| layout.host(s) == *host).count();
+                let replicas = layout.nodes().map(|node| layout.host(node)).filter(|host| *host != home);
+                let other = replicas.min_by_key(sentinels).context("all nodes are on one host")?;
+                links.separate(&[home, other])
             }
             Partition::OneWay => {
                 let others = layout.hosts().into_iter().filter(|host| *host != home);

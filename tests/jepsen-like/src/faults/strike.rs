@@ -9,13 +9,15 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
-use tanist::cluster::{Cluster, Directives, Kind, Layout, Member, Signal, config};
+use tanist::cluster::{Cluster, Kind, Layout, Member, Signal, config};
 use tanist::drill::Fault;
 use tanist::drill::events::EventLog;
 use tanist_types::Rng;
 
 use super::foreign::Deployment;
-use super::{ClusterFault, PAIR_TIME, RECOVERY_TIMEOUT, name_server, surroundings};
+use super::{ClusterFault, PAIR_TIME, RECOVERY_TIMEOUT, Rig, name_server, resync, surroundings};
+use crate::disk;
+use crate::events::Event;
 use crate::server::copy_dir;
 
 /// A planned switchover without effect is requested again after this time.
@@ -60,6 +62,10 @@ pub(crate) enum Action {
     FullDisk,
     /// Its disk is read-only. A node must have no append-only file, since that is always open.
     ReadOnlyDisk,
+    /// Calls to its disk fail or are slow.
+    Disk(disk::Fault),
+    /// `SIGKILL`, its disk loses power, then a start.
+    PowerCut,
     /// Its clock jumps, and back again.
     SetClock,
     /// `SIGKILL`. The primary of another deployment with the same group name uses its address for a while.
@@ -70,7 +76,7 @@ impl ClusterFault {
     /// Draws the member that the fault hits.
     pub(super) fn victim(self, layout: &Layout, primary: usize, rng: &mut Rng) -> usize {
         let kind = match self {
-            ClusterFault::Member(Target::Replica, _) => Kind::Node,
+            ClusterFault::Member(Target::Replica, _) | ClusterFault::Resync(_) => Kind::Node,
             ClusterFault::Member(Target::Sentinel | Target::Leader, _) => Kind::Sentinel,
             _ => return primary,
         };
@@ -82,22 +88,18 @@ impl ClusterFault {
         leader.unwrap_or_else(|| others[rng.below(others.len() as u64) as usize])
     }
 
-    fn begin(
-        self,
-        cluster: &mut Cluster,
-        directives: &Directives,
-        victim: usize,
-        rng: &mut Rng,
-    ) -> Result<()> {
+    fn begin(self, cluster: &mut Cluster, rig: &Rig<'_>, victim: usize, rng: &mut Rng) -> Result<()> {
         match self {
             ClusterFault::Primary(fault) => fault.strike(cluster, victim, false).map(drop),
-            ClusterFault::Member(_, action) => action.begin(cluster, directives, victim, rng),
+            ClusterFault::Member(_, action) => action.begin(cluster, rig, victim, rng),
             ClusterFault::Partition(partition) => {
                 let home = cluster.layout.host(&cluster.layout.members[victim]);
                 partition.begin(cluster, home, rng)
             }
             ClusterFault::FullRestart => stop(cluster, &all(cluster), Signal::TERM),
             ClusterFault::Blackout => stop(cluster, &all(cluster), Signal::KILL),
+            ClusterFault::PowerOutage => power_outage(cluster, rig, rng),
+            ClusterFault::Resync(sequel) => resync::inject(cluster, rig, (sequel, victim), rng),
             ClusterFault::RollingRestart | ClusterFault::NameServer => Ok(()),
         }
     }
@@ -114,7 +116,7 @@ impl ClusterFault {
         }
     }
 
-    fn end(self, cluster: &mut Cluster, victim: usize) -> Result<()> {
+    fn end(self, cluster: &mut Cluster, rig: &Rig<'_>, victim: usize) -> Result<()> {
         match self {
             ClusterFault::Primary(fault) => fault.heal(cluster, victim),
             ClusterFault::Member(_, Action::CutOff) | ClusterFault::Partition(_) => {
@@ -122,6 +124,7 @@ impl ClusterFault {
             }
             ClusterFault::Member(_, Action::Hang) => signal(cluster, victim, Signal::CONT),
             ClusterFault::Member(_, Action::FullDisk) => limit_files(cluster, victim, "unlimited"),
+            ClusterFault::Member(_, Action::Disk(_)) => rig.repair_disk(victim),
             ClusterFault::Member(_, Action::ReadOnlyDisk) => {
                 surroundings::set_writable(&cluster.layout, &cluster.layout.members[victim], true)
             }
@@ -136,7 +139,7 @@ impl ClusterFault {
                 cluster.start_member(victim)
             }
             ClusterFault::Member(..) => cluster.start_member(victim),
-            ClusterFault::NameServer => Ok(()),
+            ClusterFault::NameServer | ClusterFault::PowerOutage | ClusterFault::Resync(_) => Ok(()),
             ClusterFault::FullRestart | ClusterFault::Blackout => {
                 all(cluster).into_iter().try_for_each(|member| cluster.start_member(member))
             }
@@ -153,15 +156,14 @@ impl ClusterFault {
 }
 
 impl Action {
-    fn begin(
-        self,
-        cluster: &mut Cluster,
-        directives: &Directives,
-        victim: usize,
-        rng: &mut Rng,
-    ) -> Result<()> {
+    fn begin(self, cluster: &mut Cluster, rig: &Rig<'_>, victim: usize, rng: &mut Rng) -> Result<()> {
         match self {
             Action::Crash | Action::OtherDeployment => stop(cluster, &[victim], Signal::KILL),
+            Action::Disk(fault) => rig.break_disk(&cluster.layout, victim, fault, rng),
+            Action::PowerCut => {
+                stop(cluster, &[victim], Signal::KILL)?;
+                rig.lose_power(victim, rng)
+            }
             Action::Restart => stop(cluster, &[victim], Signal::TERM),
             Action::Hang => signal(cluster, victim, Signal::STOP),
             Action::CutOff => {
@@ -190,7 +192,7 @@ impl Action {
                 stop(cluster, &[victim], Signal::KILL)?;
                 let (layout, member) = (&cluster.layout, &cluster.layout.members[victim]);
                 remove_files(&layout.member_dir(member), |path| !path.ends_with("log"))?;
-                config::write(layout, member, config::first(layout, member, directives).as_bytes())
+                config::write(layout, member, config::first(layout, member, rig.directives).as_bytes())
             }
             Action::Move => {
                 stop(cluster, &[victim], Signal::KILL)?;
@@ -234,11 +236,11 @@ fn leader(layout: &Layout) -> Option<usize> {
 /// Injects a fault and undoes it.
 pub(super) fn inject(
     cluster: &mut Cluster,
-    directives: &Directives,
+    rig: &Rig<'_>,
     (fault, victim): (ClusterFault, usize),
     rng: &mut Rng,
-    log: &EventLog,
 ) -> Result<()> {
+    let log = &rig.events.log;
     if let ClusterFault::Primary(fault) = fault {
         return strike_primary(cluster, fault, victim, log);
     }
@@ -248,20 +250,22 @@ pub(super) fn inject(
         name_server::stall(false);
         return struck;
     }
-    fault.begin(cluster, directives, victim, rng)?;
+    fault.begin(cluster, rig, victim, rng)?;
     sleep(fault.duration());
-    fault.end(cluster, victim)
+    fault.end(cluster, rig, victim)
 }
 
 /// Injects several faults that last at the same time, and undoes them.
 pub(super) fn inject_together(
     cluster: &mut Cluster,
-    directives: &Directives,
+    rig: &Rig<'_>,
     faults: &[(ClusterFault, usize)],
     rng: &mut Rng,
 ) -> Result<()> {
+    let mut failovers_before_last = 0;
     for (fault, victim) in faults {
-        let begun = fault.begin(cluster, directives, *victim, rng);
+        failovers_before_last = rig.events.failovers();
+        let begun = fault.begin(cluster, rig, *victim, rng);
         // The sentinels refuse a switchover if the first fault leaves no replica for it.
         if *fault != ClusterFault::Primary(Fault::Planned) {
             begun?;
@@ -269,7 +273,10 @@ pub(super) fn inject_together(
         sleep(Duration::from_millis(rng.below(500)));
     }
     sleep(PAIR_TIME);
-    faults.iter().rev().try_for_each(|(fault, victim)| fault.end(cluster, *victim))
+    if rig.events.failovers() > failovers_before_last {
+        rig.events.record(Event::FailoverInPair);
+    }
+    faults.iter().rev().try_for_each(|(fault, victim)| fault.end(cluster, rig, *victim))
 }
 
 /// Waits for a failover (a rebooted primary may also stay primary), and repairs the fault.
@@ -307,7 +314,14 @@ fn strike_primary(cluster: &mut Cluster, fault: Fault, victim: usize, log: &Even
     fault.heal(cluster, victim)
 }
 
-fn signal(cluster: &Cluster, member: usize, signal: Signal) -> Result<()> {
+/// Kills all members, lets the disks of the nodes lose power, and starts all again.
+pub(super) fn power_outage(cluster: &mut Cluster, rig: &Rig<'_>, rng: &mut Rng) -> Result<()> {
+    stop(cluster, &all(cluster), Signal::KILL)?;
+    (0..cluster.layout.nodes().count()).try_for_each(|node| rig.lose_power(node, rng))?;
+    all(cluster).into_iter().try_for_each(|member| cluster.start_member(member))
+}
+
+pub(super) fn signal(cluster: &Cluster, member: usize, signal: Signal) -> Result<()> {
     let member = &cluster.layout.members[member];
     if !member.process.is_some_and(|process| process.signal(signal)) {
         bail!("{} is not running", member.label());
@@ -338,7 +352,7 @@ fn all(cluster: &Cluster) -> Vec<usize> {
 }
 
 /// Ends these members at the same time.
-fn stop(cluster: &mut Cluster, members: &[usize], how: Signal) -> Result<()> {
+pub(super) fn stop(cluster: &mut Cluster, members: &[usize], how: Signal) -> Result<()> {
     members.iter().try_for_each(|member| signal(cluster, *member, how))?;
     for member in members {
         let member = &mut cluster.layout.members[*member];

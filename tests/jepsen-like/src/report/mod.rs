@@ -1,6 +1,8 @@
 //! The data of a run over time, as JSON and as a page that shows it.
 
 mod sampler;
+mod totals;
+mod verdict;
 
 use std::time::{Duration, Instant};
 
@@ -9,6 +11,8 @@ use serde_json::{Value, json};
 use tanist::drill::events::EventLog;
 
 pub(crate) use self::sampler::Sampler;
+pub(crate) use self::totals::Totals;
+pub(crate) use self::verdict::Verdict;
 use crate::faults::ClusterFault;
 
 /// Maximum number of points of a line.
@@ -86,8 +90,8 @@ pub(crate) fn page(data: &Value) -> String {
 }
 
 /// Returns a page with a line for each run, which links to the run's own page.
-pub(crate) fn summary(runs: &Value) -> String {
-    with_data(SUMMARY, runs)
+pub(crate) fn summary(runs: &[Value]) -> String {
+    with_data(SUMMARY, &json!({"runs": runs, "totals": Totals::of(runs).json()}))
 }
 
 fn with_data(page: &str, data: &Value) -> String {

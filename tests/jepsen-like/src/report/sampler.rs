@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 use tanist::cluster::view::NodeView;
-use tanist::cluster::{Layout, Watcher};
+use tanist::cluster::{Kind, Layout, Watcher};
 
 /// Time between two requests, and how long to wait for a reply.
 const PERIOD: Duration = Duration::from_millis(50);
@@ -35,7 +35,8 @@ impl Sampler {
             let mut watcher = Watcher::new(PERIOD);
             let mut nodes: Vec<(String, Vec<Span>)> = Vec::new();
             while !stopped.load(Ordering::Relaxed) {
-                let layout = current.lock().unwrap_or_else(PoisonError::into_inner).clone();
+                let mut layout = current.lock().unwrap_or_else(PoisonError::into_inner).clone();
+                layout.members.retain(|member| member.kind == Kind::Node);
                 let view = watcher.poll(&layout);
                 let now = start.elapsed().as_micros() as u64;
                 nodes.resize_with(view.nodes.len(), Default::default);

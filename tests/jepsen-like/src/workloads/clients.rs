@@ -12,8 +12,8 @@ use tanist_types::Rng;
 
 use super::request::{self, ACCOUNTS};
 
-/// Pause between operations: frequent enough to race with a failover, rare enough to record every operation.
-const PACE: Duration = Duration::from_millis(1);
+/// Minimum pause after a refusal, unless the sentinels announce another primary.
+const MIN_RETRY_PAUSE: Duration = Duration::from_millis(2);
 
 /// A workload's part of the run.
 #[derive(Clone)]
@@ -21,13 +21,15 @@ pub(super) struct Source {
     pub(super) workload: Workload,
     /// Number of keys.
     pub(super) keys: u64,
+    /// Pause between two operations of a client.
+    pace: Duration,
     /// The next unique element or value.
     next: Arc<AtomicU64>,
 }
 
 impl Source {
-    pub(super) fn new(workload: Workload, keys: u64) -> Source {
-        Source { workload, keys, next: Arc::new(AtomicU64::new(1)) }
+    pub(super) fn new(workload: Workload, keys: u64, pace: Duration) -> Source {
+        Source { workload, keys, pace, next: Arc::new(AtomicU64::new(1)) }
     }
 
     /// Draws an operation. Results are empty.
@@ -129,11 +131,15 @@ fn run(
     stop: &AtomicBool,
 ) -> Vec<Operation> {
     let mut history = Vec::new();
+    let retry_pause = source.pace.max(MIN_RETRY_PAUSE);
     let mut pilot = PrimaryConnector::new(finder, id as usize, None);
     while !stop.load(Ordering::Relaxed) {
-        let Some(mut link) = pilot.connect() else { continue };
+        let Some(mut link) = pilot.connect() else {
+            finder.wait_switch(finder.generation(), source.pace);
+            continue;
+        };
         if is_following_member(&mut link.client) {
-            finder.wait_switch(link.generation, Duration::from_millis(2));
+            finder.wait_switch(link.generation, retry_pause);
             continue;
         }
         while !stop.load(Ordering::Relaxed) {
@@ -141,9 +147,9 @@ fn run(
             let outcome = operation.outcome;
             history.push(operation);
             match outcome {
-                Outcome::Ok => sleep(PACE),
+                Outcome::Ok => sleep(source.pace),
                 Outcome::Refused => {
-                    finder.wait_switch(link.generation, Duration::from_millis(2));
+                    finder.wait_switch(link.generation, retry_pause);
                     break;
                 }
                 Outcome::Unknown => break,

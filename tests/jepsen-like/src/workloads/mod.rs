@@ -1,18 +1,23 @@
 //! Runs workloads on a cluster while faults are injected, and checks their histories.
 
+mod checked;
 mod clients;
+mod ledgers;
+mod operator;
+mod replicas;
 mod request;
 
-use std::fs::{self, File};
-use std::io::{BufRead, BufReader, BufWriter, Write};
-use std::path::{Path, PathBuf};
+use std::fs;
+use std::path::PathBuf;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
-use std::time::Instant;
+use std::thread;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use clap::Args;
 use clap::builder::PossibleValuesParser;
-use histories::{Findings, Loss, Operation, Outcome, Workload};
+use histories::{Loss, Operation, Outcome, Workload};
 use serde_json::{Value, json};
 use tanist::client::{Client, Value as Reply, items};
 use tanist::cluster::{Cluster, Kind};
@@ -20,11 +25,18 @@ use tanist::drill::events::{EventLog, Listeners};
 use tanist::drill::finder::Finder;
 use tanist::drill::temporary::abandon_on_stop;
 use tanist::drill::verify;
+use tanist_types::Rng;
 
+pub(crate) use self::checked::Check;
+use self::checked::{Checked, store, workload};
 use self::clients::{Clients, Source, record};
+use self::ledgers::{Ledger, Writer};
+use self::operator::Task;
+use self::replicas::ReplicaCheck;
 use self::request::{ACCOUNTS, BALANCE};
-use crate::faults::{self, ClusterFault, Persistence, RECOVERY_TIMEOUT, connect};
-use crate::report::{self, Sampler};
+use crate::events::{Event, Events, describe};
+use crate::faults::{self, ClusterFault, Persistence, RECOVERY_TIMEOUT, Rig, Schedule, connect};
+use crate::report::{self, Injected, Sampler, Verdict};
 use crate::run::{self, Setting};
 
 /// Run workloads while faults are injected, and check what the clients saw
@@ -36,6 +48,15 @@ pub(crate) struct Workloads {
     /// Kinds of faults, drawn at random
     #[arg(long, value_delimiter = ',', value_parser = PossibleValuesParser::new(ClusterFault::names()), default_value = "crash,hang,reboot,planned")]
     faults: Vec<String>,
+    /// What an operator does at random times on random nodes
+    #[arg(long, value_name = "TASK", value_delimiter = ',')]
+    operator: Vec<Task>,
+    /// Fail unless these events happen; the run continues for up to a minute until they have
+    #[arg(long, value_name = "EVENT", value_delimiter = ',', value_parser = PossibleValuesParser::new(Event::names()))]
+    expect: Vec<String>,
+    /// Name of the plan, for the report
+    #[arg(long, value_name = "NAME")]
+    plan_name: Option<String>,
     /// How long to inject faults
     #[arg(long, default_value_t = 20)]
     seconds: u64,
@@ -45,6 +66,9 @@ pub(crate) struct Workloads {
     /// Clients of each workload
     #[arg(long, default_value_t = 3)]
     clients: u32,
+    /// Maximum operations per second and client
+    #[arg(long, default_value_t = 1000, value_parser = clap::value_parser!(u32).range(1..))]
+    rate: u32,
     /// Keys of each workload
     #[arg(long, default_value_t = 5)]
     keys: u64,
@@ -64,49 +88,98 @@ pub(crate) struct Workloads {
     setting: Setting,
 }
 
-/// Check a history that an earlier run has stored
-#[derive(Args, Debug)]
-pub(crate) struct Check {
-    /// Kind of the history [default: the name of the file]
-    #[arg(long, value_parser = PossibleValuesParser::new(Workload::ALL.map(Workload::name)))]
-    workload: Option<String>,
-    /// File with one operation per line
-    file: PathBuf,
-}
-
-/// A workload's history and what was found in it.
-struct Checked {
-    workload: Workload,
-    history: Vec<Operation>,
-    findings: Findings,
-}
-
-fn workload(name: &str) -> Result<Workload> {
-    Workload::ALL
-        .into_iter()
-        .find(|workload| workload.name() == name)
-        .with_context(|| format!("unknown workload {name:?}"))
+/// What was recorded while the faults were injected.
+struct Recorded {
+    start: Instant,
+    /// What the nodes' files promise.
+    persistence: Persistence,
+    faults: Vec<Injected>,
+    histories: Vec<(Source, Vec<Operation>)>,
+    ledgers: Vec<(Ledger, Vec<Operation>)>,
+    /// The first read of the accounts.
+    deposits: Operation,
+    /// A replica whose data differed from the primary's.
+    difference: Option<String>,
+    /// The states of the nodes over time.
+    states: Value,
 }
 
 impl Workloads {
-    /// Runs the test. Returns whether all guarantees held, or with `control`, whether one was broken.
+    /// Runs the test. Returns whether the expected events happened and all guarantees held, or with `control`, one was
+    /// broken.
     pub(crate) fn run(&self) -> Result<bool> {
         ensure!(self.keys > 0, "there must be at least one key");
+        let expected = self.expect.iter().map(|name| Event::parse(name)).collect::<Result<Vec<_>>>()?;
         let possible = faults::prepare(&self.faults, &self.setting)?;
         let spec = self.setting.spec("workloads", possible.network)?;
         abandon_on_stop(Arc::new(Mutex::new(Some(spec.dir.clone()))))?;
-        let mut throwaway = possible.start(&spec)?;
+        let (mut throwaway, disks) = possible.start(&spec)?;
+        // The directory shows why a run has no result.
+        throwaway.keep = true;
         let cluster = &mut throwaway.cluster;
         let log = Arc::new(EventLog::default());
         let observer = Listeners::start(&cluster.layout, &log, None);
-        let (mut finders, listeners) = finders(cluster)?;
-        let start = Instant::now();
+        let settings = run::active_settings(&cluster.layout);
+        let events = Events::start(&cluster.layout, &log);
+        let rig = Rig { directives: &spec.topology.directives, disks: &disks, events: &events };
+        let schedule =
+            Schedule { expected, ..self.setting.schedule(possible.faults, self.seconds, self.seed) };
+        let recorded = self.record(cluster, &rig, &schedule);
+        observer.finish();
+        let mut recorded = recorded?;
+        let missing = events.missing(&schedule.expected).into_iter().map(Event::name).collect();
 
+        let (results, broken) = self.check(cluster, &mut recorded)?;
+        let findings = || results.iter().map(|result| &result.findings);
+        let verdict = Verdict {
+            plan: self
+                .plan_name
+                .as_ref()
+                .map_or_else(|| run::unnamed_plan(&self.faults), |n| format!("plan {n}")),
+            settings,
+            lost: findings().map(|found| found.lost.len() as u64).sum(),
+            anomalies: findings().map(|found| found.counts.values().sum::<u64>() - found.count("lost")).sum(),
+            broken,
+            missing,
+        };
+        throwaway.keep = !verdict.broken.is_empty() && !self.control;
+        if let Some(dir) = if throwaway.keep { Some(&spec.dir) } else { self.history.as_ref() } {
+            store(dir, &results)?;
+        }
+        let mut group = report::group(recorded.states, &recorded.faults, &log, recorded.start);
+        group["skipped"] = json!(possible.skipped);
+        group["event_counts"] = json!(events.counts());
+        let data = self.data(&results, &verdict, group);
+        if let Some(path) = &self.report {
+            fs::write(path, report::page(&data))
+                .with_context(|| format!("cannot write {}", path.display()))?;
+        }
+        if self.json {
+            println!("{data:#}");
+        } else {
+            println!("faults: {}", describe(&run::counts(&recorded.faults)));
+            println!("events: {}", describe(&events.counts()));
+            println!("{:<12} {:>8} {:>8} {:>8}  anomalies", "workload", "ok", "refused", "unknown");
+            results.iter().for_each(|result| println!("{}", result.line()));
+            verdict.print(self.control);
+        }
+        Ok(verdict.is_expected(self.control))
+    }
+
+    /// Runs the clients and the operator while the faults are injected.
+    fn record(&self, cluster: &mut Cluster, rig: &Rig<'_>, schedule: &Schedule) -> Result<Recorded> {
+        let (mut finders, listeners) = finders(cluster)?;
+        let (start, layout) = (Instant::now(), cluster.layout.clone());
         let mut client = connect(cluster)?;
-        let persistence = Persistence::of(&mut client)?;
-        let replicas = cluster.layout.nodes().count() - 1;
-        let first = open_accounts(&mut client, replicas, persistence, start)?;
-        let sources = self.workloads.iter().map(|name| Ok(Source::new(workload(name)?, self.keys)));
+        let configured = Persistence::of(&mut client)?;
+        let persistence =
+            if self.operator.contains(&Task::SwitchAppendonly) { Persistence::None } else { configured };
+        let replicas = layout.nodes().count() - 1;
+        let deposits = open_accounts(&mut client, replicas, configured, start)?;
+
+        let (finder, stop) = (finders[0].clone(), AtomicBool::new(false));
+        let pace = Duration::from_secs(1) / self.rate;
+        let sources = self.workloads.iter().map(|name| Ok(Source::new(workload(name)?, self.keys, pace)));
         let sources: Vec<Source> = sources.collect::<Result<_>>()?;
         let clients: Vec<Clients> = (0..)
             .zip(&sources)
@@ -115,119 +188,122 @@ impl Workloads {
                 Clients::start(&finders, source, self.clients, start, self.seed * 1000 + i * 100)
             })
             .collect();
-        let sampler = Sampler::start(&cluster.layout, start);
-        let schedule = self.setting.schedule(possible.faults, self.seconds, self.seed);
-        let injected = schedule
-            .run(cluster, &spec.topology.directives, start, &log, &|layout| sampler.set_addresses(layout));
-        let histories: Vec<Vec<Operation>> = clients.into_iter().map(Clients::finish).collect();
-        observer.finish();
-        listeners.into_iter().for_each(Listeners::finish);
-        let states = sampler.finish();
-        throwaway.keep = injected.is_err();
-        let faults = injected?;
-        let injected = run::counts(&faults);
+        let ledgers = self.ledgers(persistence);
+        let sampler = Sampler::start(&layout, start);
+        let lists = (0..self.keys).map(|key| format!("list:{key}"));
+        let lists = lists.chain(ledgers.iter().map(|ledger| ledger.name().to_owned())).collect();
+        let mut replica_check = ReplicaCheck { sampler: &sampler, lists, difference: None };
 
-        // Without writes, all nodes must soon have the same data.
-        let mut last = connect(&mut throwaway.cluster)?;
+        let (faults, ledgers) = thread::scope(|scope| {
+            let rng = |i: u64| Rng::from_seed(self.seed * 1000 + 900 + i);
+            let (writer, stop) =
+                (Writer { finder: &finder, replicas, events: rig.events, start, stop: &stop }, &stop);
+            let spawn =
+                |(i, ledger): (u64, Ledger)| scope.spawn(move || (ledger, ledger.write(writer, rng(i))));
+            let writers: Vec<_> = (1..).zip(ledgers).map(spawn).collect();
+            let nodes = (&layout, configured);
+            scope.spawn(move || operator::run(&self.operator, nodes, rig.events, rng(0), stop));
+            let faults = schedule.run(cluster, rig, start, &mut replica_check);
+            stop.store(true, Ordering::Relaxed);
+            (faults, writers.into_iter().filter_map(|writer| writer.join().ok()).collect())
+        });
+        let histories = sources.into_iter().zip(clients.into_iter().map(Clients::finish)).collect();
+        listeners.into_iter().for_each(Listeners::finish);
+        let difference = replica_check.difference;
+        let states = sampler.finish();
+        Ok(Recorded { start, persistence, faults: faults?, histories, ledgers, deposits, difference, states })
+    }
+
+    /// Returns the ledgers that have a promise in this run.
+    fn ledgers(&self, persistence: Persistence) -> Vec<Ledger> {
+        let all = [
+            (Ledger::Confirmed, true),
+            // Redis need not promote the node with the most data.
+            (Ledger::OnAllDisks, persistence != Persistence::None && !self.setting.mixed),
+            (Ledger::WithSnapshot, self.operator.contains(&Task::Transaction)),
+        ];
+        all.into_iter().filter(|(_, is_used)| *is_used).map(|(ledger, _)| ledger).collect()
+    }
+
+    /// Reads the final state and checks the histories. Returns them, and the promises that were broken.
+    fn check(&self, cluster: &mut Cluster, recorded: &mut Recorded) -> Result<(Vec<Checked>, Vec<String>)> {
+        let Recorded { start, persistence, ref faults, .. } = *recorded;
+        let mut last = connect(cluster)?;
         let (mut results, mut broken) = (Vec::new(), Vec::new());
+        // In a control, writes are lost that the faults of a correct server may lose too.
+        let mut loss = Loss::Nothing;
         if !self.control {
-            let layout = &throwaway.cluster.layout;
-            let equal = verify::same_content(layout, RECOVERY_TIMEOUT).map(drop);
-            let errors = [equal, faults::no_dead_entries(layout)].into_iter().filter_map(Result::err);
+            loss = self.setting.loss(faults::allowed_loss(&mut last, faults, persistence)?);
+            broken.extend(recorded.difference.take());
+            // Without writes, all nodes must soon have the same data.
+            let equal = verify::same_content(&cluster.layout, RECOVERY_TIMEOUT).map(drop);
+            let errors =
+                [equal, faults::no_dead_entries(&cluster.layout)].into_iter().filter_map(Result::err);
             broken.extend(errors.map(|why| format!("{why:#}")));
         }
-        for (source, mut history) in sources.iter().zip(histories) {
-            history.extend(
-                source.last().into_iter().map(|action| record(&mut last, action, self.clients, start)),
-            );
+        for (source, mut history) in recorded.histories.drain(..) {
+            for action in source.last() {
+                let read = |client: &mut Client| record(client, action.clone(), self.clients, start);
+                history.push(final_read(cluster, &mut last, read)?);
+            }
             if source.workload == Workload::Bank {
                 let is_empty = history.last().is_some_and(|read| is_empty(&read.action));
-                if is_empty && !faults::may_be_empty(&faults, persistence) {
+                if is_empty && !faults::may_be_empty(faults, persistence) {
                     broken.push("bank: the group has lost all accounts".to_owned());
                 }
-                history.push(first.clone());
+                history.push(recorded.deposits.clone());
             }
-            let findings = source.workload.check(&history);
-            results.push(Checked { workload: source.workload, history, findings });
+            results.push(Checked::new(source.workload.name(), source.workload, history, loss));
         }
-        // In a control, writes are lost that the faults of a correct server may lose too.
-        let loss = match self.control {
-            true => Loss::Nothing,
-            false => self.setting.loss(faults::allowed_loss(&mut last, &faults)?),
-        };
+        for (ledger, mut history) in recorded.ledgers.drain(..) {
+            history.push(final_read(cluster, &mut last, |client| ledger.read(client, start))?);
+            results.push(Checked::new(ledger.name(), Workload::Set, history, ledger.allowed(loss)));
+        }
         // With another time, keys expire at another time.
         let has_time = |result: &&Checked| {
             result.workload != Workload::Expiry || !faults.iter().any(|injected| injected.fault.sets_clock())
         };
-        broken.extend(results.iter().filter(has_time).flat_map(|result| result.broken(loss)));
-        throwaway.keep = !broken.is_empty() && !self.control;
-        let kept = if throwaway.keep { Some(&spec.dir) } else { self.history.as_ref() };
-        if let Some(dir) = kept {
-            store(dir, &results)?;
-        }
-        let mut group = report::group(states, &faults, &log, start);
-        group["skipped"] = json!(possible.skipped);
-        let data = self.data(&results, &broken, group);
-        if let Some(path) = &self.report {
-            fs::write(path, report::page(&data))
-                .with_context(|| format!("cannot write {}", path.display()))?;
-        }
-        if self.json {
-            println!("{data:#}");
-        } else {
-            let faults: Vec<String> = injected.iter().map(|(name, n)| format!("{n} {name}")).collect();
-            println!("faults: {}", faults.join(", "));
-            println!("{:<12} {:>8} {:>8} {:>8}  anomalies", "workload", "ok", "refused", "unknown");
-            results.iter().for_each(|result| println!("{}", result.line()));
-            self.report(&broken);
-        }
-        Ok(broken.is_empty() != self.control)
+        broken.extend(results.iter().filter(has_time).flat_map(Checked::broken));
+        Ok((results, broken))
     }
 
     /// Everything that is known about the run.
-    fn data(&self, results: &[Checked], broken: &[String], mut group: Value) -> Value {
+    fn data(&self, results: &[Checked], verdict: &Verdict, mut group: Value) -> Value {
         let operations: Vec<&Operation> = results.iter().flat_map(|result| &result.history).collect();
-        let Value::Object(mut data) = report::series(&operations) else { return group };
-        let server = self.setting.server();
-        let about =
-            format!("{server}, {} clients, seed {}", self.clients as usize * results.len(), self.seed);
-        data.insert("about".into(), json!(about));
-        data.insert("seed".into(), json!(self.seed));
-        data.insert("broken".into(), json!(broken));
-        data.insert("workloads".into(), results.iter().map(Checked::json).collect());
-        if let Some(group) = group.as_object_mut() {
+        let mut data = report::series(&operations);
+        let (server, clients) = (self.setting.server(), self.clients as usize * self.workloads.len());
+        data["about"] = json!(format!("{server}, {clients} clients, seed {}", self.seed));
+        data["seed"] = json!(self.seed);
+        data["plan"] = json!(self.plan_name);
+        data["broken"] = json!(verdict.broken);
+        data["lost"] = json!(verdict.lost);
+        data["workloads"] = results.iter().map(Checked::json).collect();
+        verdict.add_to(&mut data);
+        if let (Some(data), Some(group)) = (data.as_object_mut(), group.as_object_mut()) {
             data.append(group);
         }
-        Value::Object(data)
-    }
-
-    fn report(&self, broken: &[String]) {
-        if !self.control {
-            broken.iter().for_each(|what| println!("BROKEN: {what}"));
-        }
-        println!("{}", if broken.is_empty() { "all guarantees held" } else { "GUARANTEE BROKEN" });
+        data
     }
 }
 
-impl Check {
-    /// Checks the file. Returns whether there is no anomaly.
-    pub(crate) fn run(&self) -> Result<bool> {
-        let name = self.workload.clone().or_else(|| Some(self.file.file_stem()?.to_str()?.to_owned()));
-        let workload = workload(&name.unwrap_or_default())?;
-        let shown = self.file.display();
-        let file = File::open(&self.file).with_context(|| format!("cannot open {shown}"))?;
-        let lines = (1..).zip(BufReader::new(file).lines());
-        let parse = |(number, line): (u64, std::io::Result<String>)| {
-            Operation::parse(&line?).with_context(|| format!("{shown}, line {number}"))
-        };
-        let history = lines.map(parse).collect::<Result<Vec<_>>>()?;
-        let findings = workload.check(&history);
-        let result = Checked { workload, history, findings };
-        println!("{}", result.line());
-        for anomaly in &result.findings.examples {
-            println!("{}", anomaly.report(&result.history));
+/// Repeats a read until it succeeds. Without the final state, no checker can find a lost write.
+fn final_read(
+    cluster: &mut Cluster,
+    client: &mut Client,
+    read: impl Fn(&mut Client) -> Operation,
+) -> Result<Operation> {
+    let start = Instant::now();
+    loop {
+        let operation = read(client);
+        if operation.outcome == Outcome::Ok {
+            return Ok(operation);
         }
-        Ok(result.findings.is_valid())
+        ensure!(
+            start.elapsed() < RECOVERY_TIMEOUT,
+            "the primary does not serve reads at the end: {operation}"
+        );
+        thread::sleep(Duration::from_millis(100));
+        *client = connect(cluster)?;
     }
 }
 
@@ -281,47 +357,4 @@ fn open_accounts(
 /// Whether a read of the balances found no account with its deposit.
 fn is_empty(action: &histories::Action) -> bool {
     matches!(action, histories::Action::Balances(balances) if balances.iter().sum::<i64>() == 0)
-}
-
-fn store(dir: &Path, results: &[Checked]) -> Result<()> {
-    fs::create_dir_all(dir)?;
-    for result in results {
-        let path = dir.join(format!("{}.jsonl", result.workload.name()));
-        let mut file = BufWriter::new(File::create(&path)?);
-        result.history.iter().try_for_each(|operation| writeln!(file, "{operation}"))?;
-        file.flush()?;
-    }
-    Ok(())
-}
-
-impl Checked {
-    /// The anomalies that the lost writes do not explain.
-    fn broken(&self, loss: Loss) -> Vec<String> {
-        let is_broken = |anomaly: &&histories::Anomaly| !self.workload.follows_from(loss, anomaly.kind);
-        let name = self.workload.name();
-        let examples = self.findings.examples.iter().filter(is_broken);
-        examples.map(|anomaly| format!("{name}: {}", anomaly.report(&self.history))).collect()
-    }
-
-    fn count(&self, outcome: Outcome) -> usize {
-        self.history.iter().filter(|operation| operation.outcome == outcome).count()
-    }
-
-    fn line(&self) -> String {
-        let anomalies: Vec<String> =
-            self.findings.counts.iter().map(|(kind, n)| format!("{n} {kind}")).collect();
-        let anomalies = if anomalies.is_empty() { "none".to_owned() } else { anomalies.join(", ") };
-        let [ok, refused, unknown] = [Outcome::Ok, Outcome::Refused, Outcome::Unknown].map(|o| self.count(o));
-        format!("{:<12} {ok:>8} {refused:>8} {unknown:>8}  {anomalies}", self.workload.name())
-    }
-
-    fn json(&self) -> Value {
-        let [ok, refused, unknown] = [Outcome::Ok, Outcome::Refused, Outcome::Unknown].map(|o| self.count(o));
-        let examples: Vec<String> =
-            self.findings.examples.iter().map(|anomaly| anomaly.report(&self.history)).collect();
-        json!({
-            "workload": self.workload.name(), "ok": ok, "refused": refused, "unknown": unknown,
-            "anomalies": self.findings.counts, "examples": examples,
-        })
-    }
 }

@@ -105,7 +105,7 @@ fn lists(client: &mut Client, steps: Vec<Step>) -> io::Result<Option<Vec<Step>>>
     Ok(Some(done.collect()))
 }
 
-fn transaction(client: &mut Client, commands: &[Vec<&str>]) -> io::Result<Option<Value>> {
+pub(super) fn transaction(client: &mut Client, commands: &[Vec<&str>]) -> io::Result<Option<Value>> {
     client.queue(&[b"MULTI"]);
     for command in commands {
         client.queue(&command.iter().map(|arg| arg.as_bytes()).collect::<Vec<_>>());
@@ -120,7 +120,7 @@ fn transaction(client: &mut Client, commands: &[Vec<&str>]) -> io::Result<Option
 }
 
 /// Returns `None` for an error that shows that the command was not executed.
-fn known(reply: Value) -> io::Result<Option<Value>> {
+pub(super) fn known(reply: Value) -> io::Result<Option<Value>> {
     match reply {
         Value::Error(error) if error.starts_with(b"UNCERTAIN") || error.starts_with(b"UNBLOCKED") => {
             Err(io::Error::other("the outcome is not known"))
@@ -135,6 +135,6 @@ fn number(reply: &Value) -> u64 {
     text(reply).and_then(|text| text.parse().ok()).unwrap_or(0)
 }
 
-fn numbers(reply: &Value) -> Vec<u64> {
+pub(super) fn numbers(reply: &Value) -> Vec<u64> {
     items(reply).iter().map(number).collect()
 }
