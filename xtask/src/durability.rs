@@ -1,249 +1,263 @@
-//! `cargo xtask durability`: what each setting can lose, as a table in `docs/internals/measured-losses.md`.
+//! `cargo xtask durability`: what each setting can lose, as a table in the manual.
 //!
 //! Each round runs `tanist durability` for every server and setting. Its results are stored, so a long measurement can be
-//! interrupted and continued.
+//! interrupted and continued. The label of a row is built from what the running nodes reported, not from the directives
+//! that they were given.
 
+use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::fs;
-use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
-use std::sync::{Mutex, PoisonError};
-use std::thread;
+use std::hash::{DefaultHasher, Hasher as _};
+use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
 use clap::Args;
 use serde_json::Value;
 
-use crate::shell::{release_binary, root, target_dir};
+use crate::comparison::{Comparison, Contender, time};
+use crate::shell::target_dir;
 
 /// Options of `cargo xtask durability`.
 #[derive(Args, Debug)]
 pub(crate) struct Durability {
     /// Number of rounds
-    #[arg(long, default_value_t = 10)]
+    #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u32).range(1..))]
     runs: u32,
-    /// Server of a peer, with its sentinel in the same directory. Can be repeated
-    #[arg(long, value_name = "PATH", default_value = "/usr/bin/redis-server")]
-    peer: Vec<PathBuf>,
-    /// Tanist program [default: the release build]
-    #[arg(long, value_name = "PATH")]
-    tanist: Option<PathBuf>,
-    /// Number of clusters that are measured at the same time
-    #[arg(long, default_value_t = 1)]
-    side_by_side: usize,
-    /// Print the table, but do not write docs/internals/measured-losses.md
-    #[arg(long)]
-    no_write: bool,
+    #[command(flatten)]
+    comparison: Comparison,
 }
 
-/// Settings: a name for files, the text for the table, and the directives.
-const SETTINGS: [(&str, &str, &[&str]); 5] = [
-    ("default", "default", &[]),
-    ("lag-10", "`min-replicas-to-write 1`, `min-replicas-max-lag 10`", &["min-replicas-to-write 1"]),
-    (
-        "lag-1",
-        "`min-replicas-to-write 1`, `min-replicas-max-lag 1`",
-        &["min-replicas-to-write 1", "min-replicas-max-lag 1"],
-    ),
-    ("always", "`appendfsync always`", &["appendonly yes", "appendfsync always"]),
-    (OWN_SETTING, "`quorum-commit yes`", &["quorum-commit yes"]),
+/// The values that `tanist durability` changes, as they are in a node without a configuration file.
+const DEFAULTS: [(&str, &str); 2] = [("appendonly", "no"), ("save", "3600 1 300 100 60 10000")];
+const QUORUM: &str = "quorum-commit yes";
+const ALWAYS: &str = "appendfsync always";
+
+/// The measured settings: a name for files, and the directives that follow [`DEFAULTS`].
+const SETTINGS: [(&str, &[&str]); 7] = [
+    ("default", &[]),
+    ("everysec", &["appendonly yes"]),
+    ("always", &["appendonly yes", ALWAYS]),
+    ("lag-10", &["min-replicas-to-write 1"]),
+    ("lag-1", &["min-replicas-to-write 1", "min-replicas-max-lag 1"]),
+    ("quorum", &[QUORUM]),
+    ("quorum-always", &[QUORUM, "appendonly yes", ALWAYS]),
 ];
-/// Only Tanist has this setting. After a crash of all nodes an operator decides which one continues, unless all of them
-/// had written everything to their disks.
-const OWN_SETTING: &str = "quorum";
-const NEEDS_OPERATOR: &str = "outage";
 
 /// Writes per second of each client. More would keep the machine busy, and the losses would depend on its speed.
 const RATE: &str = "200";
-const FAULTS: [&str; 6] = ["crash", "hang", "cut-off", "reboot", "planned", "outage"];
 
-const BEGIN: &str = "<!-- begin: written by `cargo xtask durability` -->\n";
-const END: &str = "<!-- end -->";
+/// The faults, and the titles of their columns.
+const FAULTS: [(&str, &str); 6] = [
+    ("crash", "the primary is killed"),
+    ("hang", "the primary hangs"),
+    ("cut-off", "the primary is cut off with half of the clients for 8 s"),
+    ("reboot", "the primary restarts at once without its data"),
+    ("planned", "planned switchover"),
+    ("outage", "all nodes are killed"),
+];
 
-/// A server program and what `tanist durability` calls it.
-struct Contender {
-    /// For files and as the column's title.
-    name: String,
-    args: Vec<String>,
+/// The writes that a row counts.
+#[derive(Clone, Copy)]
+enum Counted {
+    Acknowledged,
+    /// `WAIT` is not a setting of the server: some clients of each run send it.
+    Confirmed,
 }
 
-impl Contender {
-    fn has_setting(&self, key: &str) -> bool {
-        self.args.is_empty() || key != OWN_SETTING
-    }
-}
-
-/// Several runs of one fault.
-#[derive(Default)]
-struct Cell {
-    runs: u32,
-    /// Writes of the run that lost the most: acknowledged, lost, and without a reply.
-    worst: (u64, u64, u64),
-    /// Longest time without an acknowledged write in any run, in milliseconds.
-    gap: f64,
+/// The reports of one server with one setting.
+struct Series<'a> {
+    directives: &'a [&'a str],
+    reports: &'a [Value],
 }
 
 impl Durability {
     pub(crate) fn run(&self) -> Result<()> {
-        let tanist = self.tanist.clone().map_or_else(release_binary, Ok)?;
-        let contenders = self.contenders()?;
-        let dir = target_dir().join("durability");
+        let tanist = self.comparison.tanist()?;
+        let contenders = self.comparison.contenders()?;
+        // Results of another build are not continued.
+        let mut build = DefaultHasher::new();
+        build.write(&fs::read(&tanist).with_context(|| format!("cannot read {}", tanist.display()))?);
+        let dir = target_dir().join(format!("durability/{:016x}", build.finish()));
         fs::create_dir_all(&dir)?;
-        self.measure_all(&tanist, &contenders, &dir)?;
-        let table = self.table(&dir, &contenders)?;
-        println!("{table}");
-        if self.no_write {
-            return Ok(());
-        }
-        let page = root().join("docs/internals/measured-losses.md");
-        let text = fs::read_to_string(&page)?;
-        let marks = text.split_once(BEGIN).and_then(|(before, rest)| Some((before, rest.split_once(END)?.1)));
-        let (before, after) =
-            marks.context("docs/internals/measured-losses.md has no marks for the table")?;
-        Ok(fs::write(page, format!("{before}{BEGIN}{table}{END}{after}"))?)
-    }
 
-    /// Measures what has no stored result yet.
-    fn measure_all(&self, tanist: &Path, contenders: &[Contender], dir: &Path) -> Result<()> {
-        let mut missing = Vec::new();
-        for round in 1..=self.runs {
-            for (key, _, directives) in SETTINGS {
-                for contender in contenders.iter().filter(|contender| contender.has_setting(key)) {
-                    let path = dir.join(format!("{}-{key}-{round}.json", contender.name));
-                    if !path.exists() {
-                        missing.push((contender, directives, path));
-                    }
-                }
+        let with_settings = contenders.iter().flat_map(|server| SETTINGS.map(|setting| (server, setting)));
+        let rows: Vec<_> = with_settings
+            .filter(|(server, (_, lines))| server.is_tanist() || !lines.contains(&QUORUM))
+            .collect();
+        let jobs: Vec<_> =
+            (1..=self.runs).flat_map(|round| rows.iter().map(move |row| (round, row))).collect();
+        let reports = self.comparison.run_all(&jobs, |(round, (server, (key, directives)))| {
+            let path = dir.join(format!("{}-{key}-{round}.json", server.name));
+            if !path.exists() {
+                println!("round {round} of {}: {}, {key}", self.runs, server.name);
+                fs::write(&path, measure(&tanist, server, directives)?.to_string())?;
+            }
+            serde_json::from_slice::<Value>(&fs::read(&path)?)
+                .with_context(|| format!("{} is damaged; remove it", path.display()))
+        })?;
+
+        let titles = FAULTS.map(|(_, title)| title).join(" | ");
+        let mut table = format!("| server | settings of its nodes | {titles} |\n{}|\n", "|---".repeat(8));
+        for (i, (_, (_, directives))) in rows.iter().enumerate() {
+            let reports: Vec<Value> = reports.iter().skip(i).step_by(rows.len()).cloned().collect();
+            let series = Series { directives, reports: &reports };
+            table.push_str(&series.row(Counted::Acknowledged)?);
+            if directives.is_empty() {
+                table.push_str(&series.row(Counted::Confirmed)?);
             }
         }
-        let all = missing.len();
-        let missing = Mutex::new(missing.into_iter().enumerate());
-        let next = || missing.lock().unwrap_or_else(PoisonError::into_inner).next();
-        let work = || -> Result<()> {
-            while let Some((number, (contender, directives, path))) = next() {
-                println!("{} of {all}: {}, {}", number + 1, contender.name, directives.join(", "));
-                measure(tanist, contender, directives, &path)?;
-            }
-            Ok(())
+        let _ = writeln!(table, "\nEach fault was injected {} times for each row.", self.runs);
+        self.comparison.publish("durability", &table)
+    }
+}
+
+/// After a crash of all nodes with quorum commit, an operator decides which one continues, unless all of them had written
+/// everything to their disks.
+fn needs_operator(directives: &[&str], fault: &str) -> bool {
+    fault == "outage" && directives.contains(&QUORUM) && !directives.contains(&ALWAYS)
+}
+
+fn measure(tanist: &Path, contender: &Contender, directives: &[&str]) -> Result<Value> {
+    let defaults = DEFAULTS.map(|(name, value)| format!("{name} {value}"));
+    let lines = defaults.iter().map(String::as_str).chain(directives.iter().copied());
+    let faults = FAULTS.iter().filter(|(fault, _)| !needs_operator(directives, fault));
+    let mut args = vec!["durability", "--rate", RATE];
+    args.extend(faults.flat_map(|(fault, _)| ["--fault", fault]));
+    args.extend(lines.flat_map(|line| ["--directive", line]));
+    contender.measure(tanist, &args)
+}
+
+impl Series<'_> {
+    fn row(&self, counted: Counted) -> Result<String> {
+        let version = self.reports.iter().find_map(|report| report["version"].as_str()).unwrap_or_default();
+        let clients = match counted {
+            Counted::Acknowledged => "",
+            Counted::Confirmed => "; only writes after which `WAIT 1` returned 1",
         };
-        thread::scope(|scope| {
-            let workers: Vec<_> = (0..self.side_by_side.max(1)).map(|_| scope.spawn(work)).collect();
-            workers.into_iter().try_for_each(|worker| worker.join().expect("no worker panics"))
-        })
+        let cells = FAULTS.map(|(fault, _)| self.cell(fault, counted)).join(" | ");
+        Ok(format!("| {version} | {}{clients} | {cells} |\n", self.active_settings()?))
     }
 
-    fn contenders(&self) -> Result<Vec<Contender>> {
-        let mut contenders = vec![Contender { name: "tanist".to_owned(), args: Vec::new() }];
-        for server in &self.peer {
-            let file = server.file_name().and_then(|name| name.to_str()).context("a peer needs a name")?;
-            let name = file.trim_end_matches("-server").to_owned();
-            let sentinel = server.with_file_name(format!("{name}-sentinel"));
-            ensure!(sentinel.exists(), "{} is missing", sentinel.display());
-            let (server, sentinel) = (server.display().to_string(), sentinel.display().to_string());
-            let args = ["--server-bin", &server, "--sentinel-bin", &sentinel].map(str::to_owned).to_vec();
-            contenders.push(Contender { name, args });
-        }
-        Ok(contenders)
+    /// Returns the drills of a fault that had a result.
+    fn drills<'s>(&'s self, fault: &'s str) -> impl Iterator<Item = &'s Value> {
+        let all = self.reports.iter().flat_map(|report| report["faults"].as_array().into_iter().flatten());
+        all.filter(move |drill| drill["fault"] == fault)
+            .map(|drill| &drill["result"])
+            .filter(|r| r.is_object())
     }
 
-    fn table(&self, dir: &Path, contenders: &[Contender]) -> Result<String> {
-        let mut results = Vec::new();
-        for (key, ..) in SETTINGS {
-            for contender in contenders.iter().filter(|contender| contender.has_setting(key)) {
-                for round in 1..=self.runs {
-                    let path = dir.join(format!("{}-{key}-{round}.json", contender.name));
-                    let result: Value = serde_json::from_slice(&fs::read(&path)?)?;
-                    results.push((key, contender.name.as_str(), result));
-                }
-            }
-        }
-        let version = |name: &str| {
-            let result = results.iter().find(|(_, contender, _)| *contender == name);
-            result.and_then(|(.., result)| result["version"].as_str()).unwrap_or(name).to_owned()
-        };
-        let mut out = String::from("| setting | fault |");
-        for contender in contenders {
-            let _ = write!(out, " {} |", version(&contender.name));
-        }
-        let _ = writeln!(out, "\n|---|---|{}", "---|".repeat(contenders.len()));
-        // `WAIT` is not a setting of the server: some clients of each run send it.
-        let wait = ("default", "`WAIT 1` after the write returned 1", true);
-        let rows = SETTINGS.iter().map(|(key, text, _)| (*key, *text, false));
-        for (key, text, confirmed) in rows.chain([wait]) {
-            for fault in FAULTS {
-                let _ = write!(out, "| {text} | {fault} |");
-                for contender in contenders {
-                    if !contender.has_setting(key) {
-                        out.push_str(" - |");
-                        continue;
-                    }
-                    if key == OWN_SETTING && fault == NEEDS_OPERATOR {
-                        out.push_str(" an operator decides |");
-                        continue;
-                    }
-                    let of = results.iter().filter(|(k, name, _)| *k == key && *name == contender.name);
-                    let cell = worst(of.map(|(.., result)| result), fault, confirmed);
-                    let _ = match cell.runs {
-                        0 => write!(out, " not measured |"),
-                        _ => {
-                            let (all, lost, unknown) = cell.worst;
-                            write!(out, " {lost} of {all}, {unknown} unknown, {} |", seconds(cell.gap))
-                        }
-                    };
-                }
-                out.push('\n');
-            }
-        }
-        let _ = writeln!(
-            out,
-            "\nEach cell: lost and acknowledged writes, and those without a reply, in the run of {} that lost the most; then the \
-             longest time without an acknowledged write in any of them.",
-            self.runs
+    /// Describes the settings that all nodes reported in all drills. Fails if they differ.
+    fn active_settings(&self) -> Result<String> {
+        let drills = FAULTS.iter().flat_map(|(fault, _)| self.drills(fault));
+        let nodes =
+            drills.filter_map(|drill| drill["directives"]["nodes"].as_object()).flat_map(|n| n.values());
+        let mut labels: BTreeSet<String> = nodes.filter(|node| node.is_object()).map(label).collect();
+        ensure!(
+            labels.len() <= 1,
+            "nodes with {:?} reported different settings: {labels:?}",
+            self.directives
         );
-        Ok(out)
+        labels
+            .pop_first()
+            .with_context(|| format!("no node with {:?} reported its settings", self.directives))
     }
-}
 
-fn measure(tanist: &Path, contender: &Contender, directives: &[&str], path: &Path) -> Result<()> {
-    let mut command = Command::new(tanist);
-    command.args(["durability", "--json", "--rate", RATE]).args(&contender.args);
-    if directives.contains(&"quorum-commit yes") {
-        let faults = FAULTS.into_iter().filter(|fault| *fault != NEEDS_OPERATOR);
-        command.args(faults.flat_map(|fault| ["--fault", fault]));
-    }
-    for directive in directives {
-        command.args(["--directive", directive]);
-    }
-    let output = command.stderr(Stdio::inherit()).output()?;
-    // The exit status says whether writes were lost.
-    let result: Value = serde_json::from_slice(&output.stdout)
-        .with_context(|| format!("{} ended with {} and no result", tanist.display(), output.status))?;
-    Ok(fs::write(path, result.to_string())?)
-}
-
-fn worst<'r>(results: impl Iterator<Item = &'r Value>, fault: &str, confirmed: bool) -> Cell {
-    let mut cell = Cell::default();
-    let (all, lost) = if confirmed { ("confirmed", "lost_confirmed") } else { ("acknowledged", "lost") };
-    for result in results {
-        let faults = result["faults"].as_array().into_iter().flatten();
-        for run in faults.filter(|run| run["fault"] == fault && run["result"].is_object()) {
-            let (writes, times) = (&run["result"]["writes"], &run["result"]["times"]);
-            cell.runs += 1;
-            let count = |name: &str| writes[name].as_u64().unwrap_or(0);
-            let run = (count(all), count(lost), count("unknown"));
-            if cell.runs == 1 || run.1 > cell.worst.1 {
-                cell.worst = run;
-            }
-            cell.gap = cell.gap.max(times["gap_ms"].as_f64().unwrap_or(0.0));
+    fn cell(&self, fault: &str, counted: Counted) -> String {
+        if needs_operator(self.directives, fault) {
+            return "the group waits for an operator".to_owned();
         }
+        let (all, lost) = match counted {
+            Counted::Acknowledged => ("acknowledged", "lost"),
+            Counted::Confirmed => ("confirmed", "lost_confirmed"),
+        };
+        let count = |drill: &Value, name: &str| drill["writes"][name].as_u64().unwrap_or(0);
+        let Some(worst) = self.drills(fault).max_by_key(|drill| count(drill, lost)) else {
+            return "no result".to_owned();
+        };
+        let mut text = match (count(worst, lost), counted) {
+            (0, _) => format!("none of {} lost", thousands(self.drills(fault).map(|d| count(d, all)).sum())),
+            (most, Counted::Confirmed) => format!("**up to {} lost**", thousands(most)),
+            (most, Counted::Acknowledged) => {
+                let span = time(worst["writes"]["lost_ms"].as_f64().unwrap_or(0.0));
+                format!("**up to {} lost** ({span} of writes)", thousands(most))
+            }
+        };
+        let failed = self.reports.len() - self.drills(fault).count();
+        if failed > 0 {
+            let _ = write!(text, "; no result in {failed} of {} drills", self.reports.len());
+        }
+        text
     }
-    cell
 }
 
-fn seconds(milliseconds: f64) -> String {
-    if milliseconds < 1000.0 {
-        format!("{milliseconds:.0} ms")
+/// Describes the settings of a node that decide which writes it keeps.
+fn label(node: &Value) -> String {
+    let value = |name: &str| node[name].as_str().unwrap_or_default();
+    let mut names = Vec::new();
+    if value("quorum-commit") == "yes" {
+        names.push("quorum-commit");
+    }
+    if value("min-replicas-to-write") != "0" {
+        names.extend(["min-replicas-to-write", "min-replicas-max-lag"]);
+    }
+    let is_default = names.is_empty() && DEFAULTS.iter().all(|(name, default)| value(name) == *default);
+    names.push("appendonly");
+    if value("appendonly") == "yes" {
+        names.push("appendfsync");
+    }
+    if is_default || !DEFAULTS.contains(&("save", value("save"))) {
+        names.push("save");
+    }
+    let line =
+        |name: &&str| format!("`{name} {}`", if value(name).is_empty() { "\"\"" } else { value(name) });
+    let lines = names.iter().map(line).collect::<Vec<_>>().join(", ");
+    if is_default { format!("the defaults: {lines}") } else { lines }
+}
+
+fn thousands(number: u64) -> String {
+    if number < 1000 {
+        number.to_string()
     } else {
-        format!("{:.1} s", milliseconds / 1000.0)
+        format!("{},{:03}", thousands(number / 1000), number % 1000)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    fn report(appendonly: &str, lost: u64) -> Value {
+        let node = json!({
+            "appendonly": appendonly, "appendfsync": "everysec", "save": DEFAULTS[1].1, "min-replicas-to-write": "0",
+        });
+        let writes = json!({"acknowledged": 4000, "lost": lost, "lost_ms": 1500.0});
+        let result = json!({"directives": {"nodes": {"node-1": node}}, "writes": writes});
+        json!({"version": "v", "faults": [{"fault": "crash", "result": result}]})
+    }
+
+    fn row(reports: &[Value]) -> Result<String> {
+        Series { directives: &[], reports }.row(Counted::Acknowledged)
+    }
+
+    #[test]
+    fn row_is_labelled_with_the_reported_settings_not_the_given_ones() {
+        let stored = row(&[report("yes", 0), report("yes", 0)]).unwrap();
+        assert!(stored.starts_with("| v | `appendonly yes`, `appendfsync everysec` | none of 8,000 lost |"));
+        let default = row(&[report("no", 0), report("no", 1007)]).unwrap();
+        assert!(default.contains("| the defaults: `appendonly no`, `save 3600 "), "{default}");
+        assert!(default.contains("| **up to 1,007 lost** (1.5 s of writes) | no result |"), "{default}");
+    }
+
+    #[test]
+    fn drills_with_different_settings_make_no_row() {
+        assert!(row(&[report("yes", 0), report("no", 0)]).is_err());
+    }
+
+    #[test]
+    fn drill_without_a_result_is_shown() {
+        let failed = json!({"faults": [{"fault": "crash", "result": null}]});
+        assert!(row(&[report("no", 0), failed]).unwrap().contains("lost; no result in 1 of 2 drills"));
     }
 }

@@ -1,12 +1,14 @@
 //! The project's tasks:
-//! `cargo xtask verify | sim | sabotage | bench | durability | drill | interop | robustness | tcl-suite | fuzz
-//! | package | ci`.
+//! `cargo xtask verify | sim | sabotage | bench | durability | failover-times | drill | interop | robustness
+//! | tcl-suite | fuzz | package | ci`.
 
 #![forbid(unsafe_code)]
 
 mod bench;
 mod ci;
+mod comparison;
 mod durability;
+mod failover_times;
 mod idle;
 mod package;
 mod sabotage;
@@ -55,6 +57,8 @@ enum Task {
     Bench(bench::Bench),
     /// Measure what each setting can lose, and write the table in docs/internals/measured-losses.md
     Durability(durability::Durability),
+    /// Measure how long writes stop after a crashed process and after a lost host, and write the table in the manual
+    FailoverTimes(failover_times::FailoverTimes),
     /// Run a failover drill with release binaries
     Drill {
         /// Arguments of `tanist drill`
@@ -111,6 +115,7 @@ fn run(task: Task) -> Result<()> {
         Task::Sabotage { only } => sabotage::sabotage(only.as_deref()),
         Task::Bench(bench) => bench.execute(),
         Task::Durability(durability) => durability.run(),
+        Task::FailoverTimes(times) => times.run(),
         Task::Drill { rest } => {
             let tanist = release_binary()?;
             step("drill", Command::new(tanist).arg("drill").args(rest))

@@ -1,0 +1,123 @@
+//! What the measurements of losses and failover times share: the compared programs, their drills, and the page.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use std::sync::{Mutex, PoisonError};
+use std::thread;
+
+use anyhow::{Context, Result, ensure};
+use clap::Args;
+use serde_json::Value;
+
+use crate::shell::{release_binary, root};
+
+/// The page with the tables.
+const PAGE: &str = "docs/internals/measured-losses.md";
+const END: &str = "<!-- end -->";
+
+/// Options of a measurement that compares Tanist with other servers.
+#[derive(Args, Debug)]
+pub(crate) struct Comparison {
+    /// Server of a peer, with its sentinel in the same directory. Can be repeated
+    #[arg(long, value_name = "PATH", default_value = "/usr/bin/redis-server")]
+    peer: Vec<PathBuf>,
+    /// Tanist program [default: the release build]
+    #[arg(long, value_name = "PATH")]
+    tanist: Option<PathBuf>,
+    /// Number of groups that are measured at the same time
+    #[arg(long, default_value_t = 1)]
+    pub(crate) side_by_side: usize,
+    /// Print the table, but do not write it into the manual
+    #[arg(long)]
+    no_write: bool,
+}
+
+/// A compared server.
+pub(crate) struct Contender {
+    /// For the names of files.
+    pub(crate) name: String,
+    /// The options of a drill that select its programs.
+    args: Vec<String>,
+}
+
+impl Contender {
+    pub(crate) fn is_tanist(&self) -> bool {
+        self.args.is_empty()
+    }
+
+    /// Runs a command of `tanist` with this server. Returns its JSON report.
+    pub(crate) fn measure(&self, tanist: &Path, args: &[&str]) -> Result<Value> {
+        let mut command = Command::new(tanist);
+        let output = command.args(args).arg("--json").args(&self.args).stderr(Stdio::inherit()).output()?;
+        // The exit status is also 1 if writes were lost, which is a result.
+        serde_json::from_slice(&output.stdout)
+            .with_context(|| format!("{} ended with {} and no result", tanist.display(), output.status))
+    }
+}
+
+impl Comparison {
+    /// Returns the Tanist program; builds it if none was given.
+    pub(crate) fn tanist(&self) -> Result<PathBuf> {
+        self.tanist.clone().map_or_else(release_binary, Ok)
+    }
+
+    /// Returns Tanist, then the peers.
+    pub(crate) fn contenders(&self) -> Result<Vec<Contender>> {
+        let mut contenders = vec![Contender { name: "tanist".to_owned(), args: Vec::new() }];
+        for server in &self.peer {
+            let file = server.file_name().and_then(|name| name.to_str()).context("a peer needs a name")?;
+            let name = file.trim_end_matches("-server").to_owned();
+            let sentinel = server.with_file_name(format!("{name}-sentinel"));
+            ensure!(sentinel.exists(), "{} is missing", sentinel.display());
+            let (server, sentinel) = (server.display().to_string(), sentinel.display().to_string());
+            let args = ["--server-bin", &server, "--sentinel-bin", &sentinel].map(str::to_owned).to_vec();
+            contenders.push(Contender { name, args });
+        }
+        Ok(contenders)
+    }
+
+    /// Runs `measure` for each job, several at the same time. Returns the results in the order of the jobs.
+    pub(crate) fn run_all<J: Sync, R: Send>(
+        &self,
+        jobs: &[J],
+        measure: impl Fn(&J) -> Result<R> + Sync,
+    ) -> Result<Vec<R>> {
+        let waiting = Mutex::new(jobs.iter().enumerate());
+        let next = || waiting.lock().unwrap_or_else(PoisonError::into_inner).next();
+        let work = || -> Result<Vec<(usize, R)>> {
+            std::iter::from_fn(next).map(|(i, job)| Ok((i, measure(job)?))).collect()
+        };
+        let done: Vec<Vec<(usize, R)>> = thread::scope(|scope| {
+            let workers: Vec<_> = (0..self.side_by_side.max(1)).map(|_| scope.spawn(work)).collect();
+            workers.into_iter().map(|worker| worker.join().expect("no worker panics")).collect::<Result<_>>()
+        })?;
+        let mut done: Vec<(usize, R)> = done.into_iter().flatten().collect();
+        done.sort_by_key(|(i, _)| *i);
+        Ok(done.into_iter().map(|(_, result)| result).collect())
+    }
+
+    /// Prints the table, and writes it between the marks of this task in the manual.
+    pub(crate) fn publish(&self, task: &str, table: &str) -> Result<()> {
+        println!("{table}");
+        if self.no_write {
+            return Ok(());
+        }
+        let (page, begin) = (root().join(PAGE), format!("<!-- begin: written by `cargo xtask {task}` -->\n"));
+        let text = fs::read_to_string(&page)?;
+        let marks =
+            text.split_once(&begin).and_then(|(before, rest)| Some((before, rest.split_once(END)?.1)));
+        let (before, after) =
+            marks.with_context(|| format!("{PAGE} has no marks for the table of {task}"))?;
+        Ok(fs::write(page, format!("{before}{begin}{table}{END}{after}"))?)
+    }
+}
+
+/// Formats a time for a table.
+pub(crate) fn time(milliseconds: f64) -> String {
+    if milliseconds < 1000.0 {
+        format!("{milliseconds:.0} ms")
+    } else {
+        format!("{:.1} s", milliseconds / 1000.0)
+    }
+}

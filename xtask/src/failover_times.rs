@@ -1,0 +1,121 @@
+//! `cargo xtask failover-times`: how long writes stop after a crashed process and after a lost host, as a table in the
+//! manual. All servers are measured in one run, with the sentinel settings that the packages install.
+
+use std::fmt::Write as _;
+use std::fs;
+
+use anyhow::{Context, Result};
+use clap::Args;
+use serde_json::Value;
+
+use crate::comparison::{Comparison, time};
+use crate::shell::root;
+
+/// Options of `cargo xtask failover-times`.
+#[derive(Args, Debug)]
+pub(crate) struct FailoverTimes {
+    /// Number of drills for each cell
+    #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u32).range(1..))]
+    runs: u32,
+    /// down-after-milliseconds [default: that of deploy/sentinel.conf]
+    #[arg(long, value_name = "MS")]
+    down_after: Option<u64>,
+    #[command(flatten)]
+    comparison: Comparison,
+}
+
+/// The faults, and the titles of their rows. A lost host is silent, and takes its sentinel with it.
+const FAULTS: [(&str, &str); 2] =
+    [("crash", "the primary's process crashes"), ("cut-off", "the primary's host is lost")];
+
+/// Writes per second of each client: enough to measure a gap of a few milliseconds.
+const RATE: &str = "500";
+
+/// How long a failover may take after `down-after-milliseconds`. A second election of Redis takes minutes.
+const FAILOVER_TIMEOUT_MS: u64 = 5000;
+
+impl FailoverTimes {
+    pub(crate) fn run(&self) -> Result<()> {
+        let (tanist, contenders) = (self.comparison.tanist()?, self.comparison.contenders()?);
+        let shipped = fs::read_to_string(root().join("deploy/sentinel.conf"))?;
+        let down_after = self.down_after.map_or_else(|| setting(&shipped, "down-after-milliseconds"), Ok)?;
+        let limit = down_after + FAILOVER_TIMEOUT_MS;
+        let mut options = vec![format!("--down-after={down_after}"), format!("--rate={RATE}")];
+        options.push(format!("--patience={}", limit.div_ceil(1000) + 5));
+        for name in ["failover-timeout", "parallel-syncs"] {
+            options.push(format!("--sentinel-directive=sentinel {name} %name% {}", setting(&shipped, name)?));
+        }
+        let down_for = format!("--down-for={limit}");
+
+        let mut table = String::new();
+        for (fault, title) in FAULTS {
+            let mut args = vec!["drill", fault];
+            args.extend(options.iter().map(String::as_str));
+            args.extend((fault == "cut-off").then_some(down_for.as_str()));
+            let jobs: Vec<_> = (0..self.runs).flat_map(|_| &contenders).collect();
+            let reports = self.comparison.run_all(&jobs, |server| server.measure(&tanist, &args))?;
+            if table.is_empty() {
+                let version = |report: &Value| report["version"].as_str().unwrap_or_default().to_owned();
+                let versions: Vec<String> = reports[..contenders.len()].iter().map(version).collect();
+                let (titles, line) = (versions.join(" | "), "|---".repeat(contenders.len() + 2));
+                let _ =
+                    writeln!(table, "| writes stop when | `down-after-milliseconds` | {titles} |\n{line}|");
+            }
+            let cell = |i| cell(reports.iter().skip(i).step_by(contenders.len()));
+            let cells: Vec<String> = (0..contenders.len()).map(cell).collect();
+            let _ = writeln!(table, "| {title} | {down_after} | {} |", cells.join(" | "));
+        }
+        let _ =
+            writeln!(table, "\nEach time is the median of {} drills, followed by their range.", self.runs);
+        self.comparison.publish("failover-times", &table)
+    }
+}
+
+/// Returns the number that a sentinel's configuration sets for its group.
+fn setting(config: &str, name: &str) -> Result<u64> {
+    let value = config.lines().find_map(|line| match line.split_whitespace().collect::<Vec<_>>()[..] {
+        ["sentinel", found, _, value] if found == name => value.parse().ok(),
+        _ => None,
+    });
+    value.with_context(|| format!("deploy/sentinel.conf does not set {name}"))
+}
+
+/// Describes the gaps of several drills. A drill without a failover counts as longer than all others.
+fn cell<'r>(reports: impl Iterator<Item = &'r Value>) -> String {
+    let gap = |report: &Value| {
+        let run = &report["runs"][0];
+        let is_replaced =
+            run["new_primary"] != run["old_primary"] && run["times"]["first_ack_ms"].is_number();
+        run["times"]["gap_ms"].as_f64().filter(|_| is_replaced).unwrap_or(f64::INFINITY)
+    };
+    let mut gaps: Vec<f64> = reports.map(gap).collect();
+    gaps.sort_by(f64::total_cmp);
+    let show = |gap: f64| if gap.is_finite() { time(gap) } else { "no failover in time".to_owned() };
+    let median = (gaps[(gaps.len() - 1) / 2] + gaps[gaps.len() / 2]) / 2.0;
+    format!("{} ({} to {})", show(median), show(gaps[0]), show(gaps[gaps.len() - 1]))
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn drill_without_a_failover_is_the_longest() {
+        let drill = |new: &str, gap: f64| {
+            let times = json!({"gap_ms": gap, "first_ack_ms": gap});
+            json!({"runs": [{"old_primary": "node-1", "new_primary": new, "times": times}]})
+        };
+        let drills = [drill("node-1", 3.0), drill("node-2", 5100.0), drill("node-3", 12.0)];
+        assert_eq!(cell(drills.iter()), "5.1 s (12 ms to no failover in time)");
+    }
+
+    #[test]
+    fn shipped_configuration_has_the_settings() {
+        let shipped = fs::read_to_string(root().join("deploy/sentinel.conf")).unwrap();
+        for name in ["down-after-milliseconds", "failover-timeout", "parallel-syncs"] {
+            setting(&shipped, name).unwrap();
+        }
+    }
+}
