@@ -36,6 +36,7 @@ fn no_one(ctx: &mut Ctx<'_>, membership: Membership) -> Outcome {
     if node.repl.failover_runs() && !ctx.session.is_sentinel() {
         return Err(Error::new("ERR REPLICAOF not allowed while failing over."));
     }
+    node.check_whole_entries()?;
     let is_free = match membership {
         Membership::None => true,
         Membership::Alone => !node.is_replica() || node.repl.may_lead_unelected(&node.log),
