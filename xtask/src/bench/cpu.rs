@@ -79,7 +79,7 @@ fn types(
 }
 
 /// Sizes of the sorted sets for rank queries, as powers of ten.
-pub(crate) const RANKED: std::ops::RangeInclusive<u32> = 3..=7;
+const RANKED: std::ops::RangeInclusive<u32> = 3..=7;
 
 /// `ZRANK`, and `ZRANGE` of one rank, in sorted sets of a thousand to ten million members.
 pub(super) fn rank(setting: &Setting, contender: &Contender) -> Result<Vec<Sample>> {
@@ -99,7 +99,7 @@ pub(super) fn rank(setting: &Setting, contender: &Contender) -> Result<Vec<Sampl
 
 /// Returns the CPU microseconds per command on each server, while `load` runs against the first.
 pub(super) fn per_command(setting: &Setting, servers: &[&Server], load: Load) -> Result<Vec<f64>> {
-    let time = Duration::from_millis(if setting.quick { 500 } else { 2500 });
+    let time = Duration::from_millis(if setting.quick { 250 } else { 1000 });
     let mut runner = Runner::connect(servers[0].addr, load)?;
     runner.run(time / 5)?;
     let before = servers.iter().map(|s| s.cpu()).collect::<Result<Vec<_>>>()?;

@@ -129,8 +129,7 @@ pub(crate) fn commit() -> String {
     let git = |args: &[&str]| output(Command::new("git").current_dir(root()).args(args)).unwrap_or_default();
     let mut id = git(&["rev-parse", "--short=10", "HEAD"]).trim().to_owned();
     // Changes of the benchmark's own output do not count.
-    let sources =
-        ["--", ":/", ":(exclude)docs/internals/benchmarks.md", ":(exclude)docs/internals/zrank.svg"];
+    let sources = ["--", ":/", ":(exclude)docs/internals/benchmarks.md", ":(exclude)docs/images/bench-*"];
     if !git(&[&["status", "--porcelain", "--untracked-files=no"], &sources[..]].concat()).trim().is_empty() {
         id.push_str(" with changes");
     }

@@ -1,10 +1,11 @@
 //! `cargo xtask bench`: measures Tanist, Redis and Valkey in the same run.
 //!
-//! Each round measures all contenders in turn, so that other work on the host affects all alike. Results are
-//! stored per row in the target directory, and `docs/internals/benchmarks.md` is generated from them, so single rows
-//! can be measured again.
+//! Each round measures all contenders in turn, so that other work on the host affects all alike. Without options, the run
+//! makes the measurements of `docs/internals/benchmarks.md` and rewrites its table and charts. The other measurements
+//! are only printed.
 
 mod bullmq;
+mod chart;
 mod cpu;
 mod elements;
 mod failover;
@@ -12,16 +13,17 @@ mod file;
 mod fullsync;
 mod load;
 mod machine;
+mod measurements;
 mod memory;
-mod plot;
+mod page;
 mod probe;
 mod quorum;
 mod replica;
+mod results;
 mod server;
 mod snapshot;
 mod stalls;
 mod steal_time;
-mod table;
 mod tls;
 
 use std::path::{Path, PathBuf};
@@ -30,7 +32,8 @@ use anyhow::{Context, Result, bail};
 use clap::Args;
 
 use crate::shell::{release_binary, target_dir};
-use table::Results;
+use measurements::{MEASUREMENTS, Measurement};
+use results::Results;
 
 /// Options of `cargo xtask bench`.
 #[derive(Args, Debug)]
@@ -44,12 +47,18 @@ pub(crate) struct Bench {
     /// Measure only the peers, not Tanist
     #[arg(long)]
     no_own: bool,
-    /// Only rows whose name starts with this. Can be repeated
-    #[arg(long, value_name = "ROW")]
+    /// Only the measurements whose name starts with this. Can be repeated
+    #[arg(long, value_name = "NAME")]
     only: Vec<String>,
-    /// Number of rounds
-    #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u32).range(1..=100))]
-    runs: u32,
+    /// Make all measurements, not only those of the page. Takes hours
+    #[arg(long, conflicts_with = "only")]
+    all: bool,
+    /// List the measurements
+    #[arg(long)]
+    list: bool,
+    /// Number of rounds [default: 1 or 3, as --list shows]
+    #[arg(long, value_parser = clap::value_parser!(u32).range(1..=100))]
+    runs: Option<u32>,
     /// Add to earlier results of the same commit instead of replacing them, to split a long run
     #[arg(long)]
     join: bool,
@@ -62,7 +71,7 @@ pub(crate) struct Bench {
     /// Number of connections in the CPU rows
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=1000))]
     connections: u16,
-    /// Measure nothing; write the table from earlier results
+    /// Measure nothing; write the page from the results of the last run
     #[arg(long)]
     render: bool,
     /// Use this release binary instead of building one
@@ -115,51 +124,49 @@ pub(crate) struct Sample {
     pub(crate) value: f64,
 }
 
-type Measure = fn(&Setting, &Contender) -> Result<Vec<Sample>>;
-
-/// Rows that are measured together.
-const GROUPS: [(&str, Measure); 26] = [
-    ("gap-crash", failover::crash),
-    ("gap-tls", failover::crash_tls),
-    ("gap-hang", failover::hang),
-    ("gap-added", failover::added),
-    ("planned", failover::planned),
-    ("reboot", failover::reboot),
-    ("cpu-p100", cpu::pipeline_100),
-    ("cpu-p16", cpu::pipeline_16),
-    ("cpu-p1", cpu::pipeline_1),
-    ("tls", tls::tls),
-    ("memory", memory::memory),
-    ("fullsync", fullsync::time_and_stall),
-    ("fullsync-one-core", fullsync::stall_on_one_core),
-    ("fullsync-memory", fullsync::memory_under_writes),
-    ("snapshot-strings", snapshot::small_strings),
-    ("snapshot-mixed", snapshot::mixed),
-    ("replica", replica::replica),
-    ("quorum", quorum::quorum),
-    ("types-p100", cpu::types_100),
-    ("types-p16", cpu::types_16),
-    ("elements", elements::elements),
-    ("file", file::writes),
-    ("rewrite", file::rewrite),
-    ("stalls", stalls::stalls),
-    ("zrank", cpu::rank),
-    ("addjob", bullmq::add_job),
-];
-
 impl Bench {
     pub(crate) fn execute(&self) -> Result<()> {
+        if self.list {
+            for Measurement { name, about, rounds, .. } in &MEASUREMENTS {
+                let place = if page::MEASUREMENTS.contains(name) { ", on the page" } else { "" };
+                println!("{name} (rounds: {rounds}{place})\n    {about}");
+            }
+            return Ok(());
+        }
+        let scratch = target_dir().join("bench");
+        std::fs::create_dir_all(&scratch)?;
+        let file = scratch.join(if self.quick { "quick.json" } else { "results.json" });
+        let results = if self.render { Results::load(&file)? } else { self.measure(scratch, &file)? };
+        for measurement in &MEASUREMENTS {
+            if let Some(table) = results.table(measurement.name) {
+                println!("\n{}: {}\n\n{table}", measurement.name, measurement.about);
+            }
+        }
+        if !page::is_complete(&results) {
+            println!("The page is unchanged: it needs all of its measurements from one commit.");
+        } else if self.no_write || self.no_own || self.quick {
+            println!("{}", page::text(&results));
+        } else {
+            page::write(&results)?;
+        }
+        Ok(())
+    }
+
+    /// Makes the selected measurements, and stores the results in `file` after each of them.
+    fn measure(&self, scratch: PathBuf, file: &Path) -> Result<Results> {
+        let selected = self.selected()?;
         let tanist = self.tanist.clone().map_or_else(release_binary, Ok)?;
         // It is started in other directories.
         let tanist = tanist.canonicalize().with_context(|| format!("no binary at {}", tanist.display()))?;
-        let scratch = target_dir().join("bench");
-        std::fs::create_dir_all(&scratch)?;
         let contenders = self.contenders(&tanist, &scratch)?;
-        let groups = if self.render { Vec::new() } else { self.groups()? };
         let connections = usize::from(self.connections);
         let setting = Setting { tanist, port: self.port, quick: self.quick, connections, scratch };
-        // A given binary may be of any commit.
-        let what = if self.tanist.is_some() { "a binary given".to_owned() } else { machine::commit() };
+        let code = match self.tanist {
+            Some(_) => "a given binary of an unknown commit".to_owned(),
+            None => format!("commit {}", machine::commit()),
+        };
+        let earlier = Results::load(file).ok().filter(|earlier| self.join && earlier.code == code);
+        let mut results = earlier.unwrap_or_else(|| Results::new(code, machine::today(), machine::facts()));
         machine::pin_load();
         let awake = machine::keep_cores_awake();
         if awake.is_none() {
@@ -167,47 +174,32 @@ impl Bench {
                 "no access to /dev/cpu_dma_latency: idle cores sleep, and waking them counts as CPU time of the servers"
             );
         }
-        // Results of `--quick` are stored separately.
-        let file = if self.quick { "quick.json" } else { "results.json" };
-        let mut results = Results::load(&setting.scratch.join(file));
-        for (name, measure) in groups {
-            let mut samples_of_group: Vec<(String, Sample)> = Vec::new();
-            for round in 0..self.runs {
+        for Measurement { name, rounds, measure, .. } in selected {
+            for round in 1..=self.runs.unwrap_or(*rounds) {
                 for contender in &contenders {
                     let samples = measure(&setting, contender)
-                        .with_context(|| format!("{name}, {}, round {}", contender.name, round + 1))?;
+                        .with_context(|| format!("{name}, {}, round {round}", contender.name))?;
                     for sample in samples {
                         println!("{:<28} {:<16} {:>12.3}", sample.row, contender.name, sample.value);
-                        samples_of_group.push((contender.name.clone(), sample));
+                        results.add(name, &contender.name, sample);
                     }
                 }
             }
-            results.take(&samples_of_group, &what, self.join);
-            results.save()?;
+            results.save(file)?;
         }
-        drop(awake);
-        let own = contenders.iter().find(|c| c.own()).map(|c| c.name.as_str());
-        if !self.quick {
-            results.add_published(&table::read_docs()?);
-        }
-        let text = results.markdown(own.unwrap_or_default());
-        println!("{text}");
-        if !self.no_write && !self.quick {
-            table::write_docs(&text)?;
-            plot::write(&results, own.unwrap_or_default())?;
-        }
-        Ok(())
+        Ok(results)
     }
 
-    fn groups(&self) -> Result<Vec<(&'static str, Measure)>> {
-        let selected =
-            |name: &str| self.only.is_empty() || self.only.iter().any(|o| name.starts_with(o.as_str()));
-        let groups: Vec<_> = GROUPS.into_iter().filter(|(name, _)| selected(name)).collect();
-        if groups.is_empty() {
-            let names: Vec<&str> = GROUPS.iter().map(|(name, _)| *name).collect();
-            bail!("no such row; available: {}", names.join(", "));
+    fn selected(&self) -> Result<Vec<&'static Measurement>> {
+        let is_selected = |name: &str| match self.only.as_slice() {
+            [] => self.all || page::MEASUREMENTS.contains(&name),
+            prefixes => prefixes.iter().any(|prefix| name.starts_with(prefix)),
+        };
+        let selected: Vec<_> = MEASUREMENTS.iter().filter(|m| is_selected(m.name)).collect();
+        if selected.is_empty() {
+            bail!("no such measurement; --list shows them");
         }
-        Ok(groups)
+        Ok(selected)
     }
 
     fn contenders(&self, tanist: &Path, scratch: &Path) -> Result<Vec<Contender>> {

@@ -1,0 +1,177 @@
+//! The list of measurements. Each produces one or more rows of results.
+
+use anyhow::Result;
+
+use super::{
+    Contender, Sample, Setting, bullmq, cpu, elements, failover, file, fullsync, memory, quorum, replica,
+    snapshot, stalls, tls,
+};
+
+/// Rows that are measured together.
+pub(super) struct Measurement {
+    pub(super) name: &'static str,
+    /// What the rows mean, with their units.
+    pub(super) about: &'static str,
+    /// The default number of rounds: one if a round takes long or the result hardly varies.
+    pub(super) rounds: u32,
+    pub(super) measure: fn(&Setting, &Contender) -> Result<Vec<Sample>>,
+}
+
+pub(super) static MEASUREMENTS: [Measurement; 26] = [
+    Measurement {
+        name: "gap-crash",
+        about: "Pause in writes after the primary is killed, in ms",
+        rounds: 3,
+        measure: failover::crash,
+    },
+    Measurement {
+        name: "gap-tls",
+        about: "Pause in writes after the primary of a group with TLS is killed, in ms",
+        rounds: 3,
+        measure: failover::crash_tls,
+    },
+    Measurement {
+        name: "gap-hang",
+        about: "Pause in writes after the primary is frozen, in ms",
+        rounds: 1,
+        measure: failover::hang,
+    },
+    Measurement {
+        name: "gap-added",
+        about: "Time that quorum commit and TLS add to the pause of a crash and a switchover, in ms",
+        rounds: 3,
+        measure: failover::added,
+    },
+    Measurement {
+        name: "planned",
+        about: "Pause in ms and lost writes of a planned switchover",
+        rounds: 1,
+        measure: failover::planned,
+    },
+    Measurement {
+        name: "reboot",
+        about: "Pause in ms and lost writes when the primary restarts without its data",
+        rounds: 1,
+        measure: failover::reboot,
+    },
+    Measurement {
+        name: "cpu-p100",
+        about: "CPU time per command in pipelines of 100, in µs",
+        rounds: 3,
+        measure: cpu::pipeline_100,
+    },
+    Measurement {
+        name: "cpu-p16",
+        about: "CPU time per command in pipelines of 16, in µs",
+        rounds: 3,
+        measure: cpu::pipeline_16,
+    },
+    Measurement {
+        name: "cpu-p1",
+        about: "CPU time per command without pipelining, in µs",
+        rounds: 3,
+        measure: cpu::pipeline_1,
+    },
+    Measurement {
+        name: "tls",
+        about: "CPU time with TLS, per command and per new or resumed connection (RSA 2048), in µs",
+        rounds: 3,
+        measure: tls::tls,
+    },
+    Measurement {
+        name: "memory",
+        about: "Memory per key beyond its key and value, by the size of the value, in bytes",
+        rounds: 1,
+        measure: memory::memory,
+    },
+    Measurement {
+        name: "fullsync",
+        about: "Duration of a full resync in s, and the longest wait of a SET during and before it in ms",
+        rounds: 1,
+        measure: fullsync::time_and_stall,
+    },
+    Measurement {
+        name: "fullsync-one-core",
+        about: "Longest wait of a SET during a full resync if all of the server shares one core, in ms",
+        rounds: 3,
+        measure: fullsync::stall_on_one_core,
+    },
+    Measurement {
+        name: "fullsync-memory",
+        about: "Extra memory during a full resync under writes, in percent of the data",
+        rounds: 1,
+        measure: fullsync::memory_under_writes,
+    },
+    Measurement {
+        name: "snapshot-strings",
+        about: "Time to save and load 10 million strings of 8 bytes, in s",
+        rounds: 3,
+        measure: snapshot::small_strings,
+    },
+    Measurement {
+        name: "snapshot-mixed",
+        about: "Time to save and load 2.1 million keys of all types, in s",
+        rounds: 3,
+        measure: snapshot::mixed,
+    },
+    Measurement {
+        name: "replica",
+        about: "CPU time of the primary and its replica per SET in pipelines of 16, in µs",
+        rounds: 3,
+        measure: replica::replica,
+    },
+    Measurement {
+        name: "quorum",
+        about: "Throughput that quorum commit costs in percent, a round trip in µs, and added latency in round trips",
+        rounds: 1,
+        measure: quorum::quorum,
+    },
+    Measurement {
+        name: "types-p100",
+        about: "CPU time per command on large collections and of a script, in pipelines of 100, in µs",
+        rounds: 3,
+        measure: cpu::types_100,
+    },
+    Measurement {
+        name: "types-p16",
+        about: "CPU time per LRANGE of 100 elements and MSET of 10 keys, in pipelines of 16, in µs",
+        rounds: 3,
+        measure: cpu::types_16,
+    },
+    Measurement {
+        name: "elements",
+        about: "Memory per string, and per element by the type and size of the collection, in bytes",
+        rounds: 1,
+        measure: elements::elements,
+    },
+    Measurement {
+        name: "file",
+        about: "Append-only file: CPU time per SET in µs and lost throughput in percent with everysec, time per SET in µs with always",
+        rounds: 3,
+        measure: file::writes,
+    },
+    Measurement {
+        name: "rewrite",
+        about: "Rewrite of 10 million keys: longest wait in ms, extra memory and lost throughput in percent, duration in s",
+        rounds: 1,
+        measure: file::rewrite,
+    },
+    Measurement {
+        name: "stalls",
+        about: "Longest wait of a GET while millions of keys are added, deleted or expire, in ms",
+        rounds: 3,
+        measure: stalls::stalls,
+    },
+    Measurement {
+        name: "zrank",
+        about: "CPU time per ZRANK and ZRANGE of one rank, by the size of the sorted set, in µs",
+        rounds: 1,
+        measure: cpu::rank,
+    },
+    Measurement {
+        name: "addjob",
+        about: "CPU time per call of BullMQ's script that adds a job, in µs",
+        rounds: 1,
+        measure: bullmq::add_job,
+    },
+];
