@@ -158,7 +158,9 @@ def main():
         sys.exit(print(f"skipped: a Kubernetes cluster needs {', '.join(lacks)}"))
     archive = pathlib.Path(sys.argv[1]).resolve()
     isolate()
-    install, change_to_tls, forget = Page("start/install.md").blocks("Kubernetes", 3)
+    page = Page("start/kubernetes.md")
+    [install], [change_to_tls], [forget] = (page.blocks(title, 1) for title in ("Install", "TLS", "Scale down"))
+    page.require_complete()
     with tempfile.TemporaryDirectory(dir=TARGET) as directory:
         directory = pathlib.Path(directory)
         with tarfile.open(archive) as file:

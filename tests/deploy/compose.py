@@ -62,7 +62,7 @@ def main():
         sys.exit(print("skipped: the test needs dockerd and docker compose"))
     archive = pathlib.Path(sys.argv[1]).resolve()
     isolate()
-    _, up, _ = Page("start/install.md").blocks("Containers", 3)
+    [up] = Page("start/containers.md").blocks("A group on one host", 1)
     with tempfile.TemporaryDirectory(dir=TARGET) as name, engine(directory := pathlib.Path(name)):
         run(f"docker load --input {image.build(archive, directory, 'tanist:latest')}")
         size = int(run("docker image inspect --format '{{.Size}}' tanist"))

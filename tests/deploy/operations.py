@@ -83,11 +83,11 @@ def single_nodes(hosts, package, archive):
 
 
 def maintenance(hosts, page, package, program, old):
-    """Installs a group on three of the four hosts, and runs all sections of the page that concern Tanist only."""
+    """Installs a group on three of the four hosts, and runs all sections of the page and of that about backups."""
     for host in hosts:
         host.copy(package)
         host.copy(old)
-    [install] = Page("start/install.md").blocks("A group on three hosts", 1)
+    [install] = Page("start/three-hosts.md").blocks("1. Install and join", 1)
     profile = page.profile
     commands = 0
     # Any order is possible.
@@ -170,7 +170,7 @@ def replace_valkey(hosts, page, package, program):
         host.append("etc/valkey/sentinel.conf", f"sentinel auth-pass mymaster {PASSWORD}\n")
         host.run("systemctl restart valkey-server valkey-sentinel")
     group = Group(hosts, program)
-    replace, move = page.blocks("Replace Redis or Valkey", 2)
+    replace, move = Page("start/from-redis.md").blocks("Replace a group with sentinels", 2)
     primary, replicas = group.primary()
     with group.writing("from Valkey"):
         for host in replicas:

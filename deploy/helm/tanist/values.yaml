@@ -17,7 +17,7 @@ auth:
   existingSecret: ""
   existingSecretPasswordKey: redis-password
 
-# All connections use TLS. To change it in a running release, see docs/start/install.md
+# All connections use TLS. To change it in a running release, see docs/start/kubernetes.md
 tls:
   enabled: false
   # A secret with the files below. Clients at the service NAME-master check the certificate for that name
