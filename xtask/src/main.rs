@@ -10,6 +10,7 @@ mod comparison;
 mod durability;
 mod failover_times;
 mod idle;
+mod links;
 mod package;
 mod sabotage;
 mod shell;
@@ -32,7 +33,7 @@ struct Cli {
 
 #[derive(Debug, Subcommand)]
 enum Task {
-    /// Check the format, lints, core crates, stray paths and the list for sabotage
+    /// Check the format, lints, core crates, stray paths, links and the list for sabotage
     Verify {
         /// Skip clippy
         #[arg(long)]

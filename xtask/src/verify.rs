@@ -52,6 +52,7 @@ pub(crate) fn verify(lints: bool) -> Result<()> {
     cores_are_pure()?;
     components_are_separate()?;
     text_is_clean()?;
+    crate::links::check()?;
     crate::sabotage::check_list()?;
     println!("== all checks passed");
     Ok(())
