@@ -1,6 +1,6 @@
 //! `cargo xtask package`: a Debian package and a release archive with the same files, and their checksums.
 //!
-//! Needs `strip`, `dpkg-deb` and `tar`.
+//! Needs `strip`, `gzip`, `dpkg-deb` and `tar`.
 
 use std::fs;
 use std::os::unix::fs::symlink;
@@ -15,7 +15,7 @@ use crate::shell::{output, release_binary, root, step, target_dir};
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 
 /// Files of the repository and their place on a host.
-const FILES: [(&str, &str); 9] = [
+const FILES: [(&str, &str); 14] = [
     ("deploy/tanist.conf", "usr/share/tanist/tanist.conf"),
     ("deploy/sentinel.conf", "usr/share/tanist/sentinel.conf"),
     ("deploy/logrotate.conf", "etc/logrotate.d/tanist"),
@@ -25,11 +25,21 @@ const FILES: [(&str, &str); 9] = [
     ("LICENSE", "usr/share/doc/tanist/copyright"),
     ("CHANGELOG.md", "usr/share/doc/tanist/CHANGELOG.md"),
     ("README.md", "usr/share/doc/tanist/README.md"),
+    ("ARCHITECTURE.md", "usr/share/doc/tanist/ARCHITECTURE.md"),
+    ("CONTRIBUTING.md", "usr/share/doc/tanist/CONTRIBUTING.md"),
+    ("deploy/completions/tanist.bash", "usr/share/bash-completion/completions/tanist"),
+    ("deploy/completions/tanist.fish", "usr/share/fish/vendor_completions.d/tanist.fish"),
+    ("deploy/completions/tanist.zsh", "usr/share/zsh/vendor-completions/_tanist"),
 ];
 
-/// Directories whose files are copied.
-const DIRECTORIES: [(&str, &str); 2] =
-    [("deploy/systemd", "usr/lib/systemd/system"), ("docs", "usr/share/doc/tanist/docs")];
+const MANUAL_PAGES: &str = "usr/share/man/man1";
+
+/// Directories that are copied with all that they contain.
+const DIRECTORIES: [(&str, &str); 3] = [
+    ("deploy/systemd", "usr/lib/systemd/system"),
+    ("deploy/man", MANUAL_PAGES),
+    ("docs", "usr/share/doc/tanist/docs"),
+];
 
 #[derive(Args, Debug)]
 pub(crate) struct Package {
@@ -74,14 +84,9 @@ fn fill(tree: &Path, binary: &Path) -> Result<()> {
         copy(&root().join(from), &tree.join(to))?;
     }
     for (from, to) in DIRECTORIES {
-        for entry in fs::read_dir(root().join(from))? {
-            let path = entry?.path();
-            let is_listed = FILES.iter().any(|(file, _)| path == root().join(file));
-            if let (true, false, Some(name)) = (path.is_file(), is_listed, path.file_name()) {
-                copy(&path, &tree.join(to).join(name))?;
-            }
-        }
+        copy_directory(&root().join(from), &tree.join(to))?;
     }
+    output(Command::new("gzip").args(["--best", "--no-name", "--recursive"]).arg(tree.join(MANUAL_PAGES)))?;
     let program = tree.join("usr/bin/tanist");
     copy(binary, &program)?;
     step("strip", Command::new("strip").arg(&program))?;
@@ -90,6 +95,20 @@ fn fill(tree: &Path, binary: &Path) -> Result<()> {
     }
     // The modes in a working copy depend on the user's umask.
     output(Command::new("chmod").args(["--recursive", "u=rwX,go=rX"]).arg(tree))?;
+    Ok(())
+}
+
+/// Copies a directory recursively, except for the files that have a place of their own in [`FILES`].
+fn copy_directory(from: &Path, to: &Path) -> Result<()> {
+    for entry in fs::read_dir(from)? {
+        let entry = entry?;
+        let (path, target) = (entry.path(), to.join(entry.file_name()));
+        if path.is_dir() {
+            copy_directory(&path, &target)?;
+        } else if !FILES.iter().any(|(file, _)| path == root().join(file)) {
+            copy(&path, &target)?;
+        }
+    }
     Ok(())
 }
 

@@ -4,7 +4,7 @@ use std::ffi::OsString;
 use std::process::ExitCode;
 
 use anyhow::{Result, bail};
-use clap::{Args, Parser, Subcommand};
+use clap::{Args, CommandFactory, Parser, Subcommand};
 
 use crate::check::Check;
 use crate::drill::command::Drill;
@@ -45,20 +45,36 @@ enum Command {
     Health(Health),
     StepDown(StepDown),
     Proxy(Proxy),
-    /// Run one node, like redis-server: [FILE] [--DIRECTIVE VALUE ...]
+    /// Run one node, like redis-server
+    ///
+    /// The node reads the configuration file, then standard input if an argument is '-', and then the directives on the
+    /// command line, such as '--port 6380'. Later values win. The program tanist-server is the same command.
+    #[command(override_usage = "tanist server [FILE] [--DIRECTIVE VALUE]... [-]")]
     Server(Program),
-    /// Run one sentinel, like redis-sentinel: FILE [--DIRECTIVE VALUE ...]
+    /// Run one sentinel, like redis-sentinel
+    ///
+    /// The sentinel stores its votes and the state of its groups in the configuration file, which should therefore be
+    /// writable. The program tanist-sentinel is the same command.
+    #[command(override_usage = "tanist sentinel FILE [--DIRECTIVE VALUE]...")]
     Sentinel(Program),
     /// Run a program as the entry point of a container
+    ///
+    /// Takes the arguments of the container images of Redis and Valkey. If TANIST_NODES or TANIST_TOPOLOGY is set, the node
+    /// or sentinel is configured as a member of that group.
     Container(Program),
 }
 
 /// A program in the same binary that parses its own arguments.
 #[derive(Debug, Args)]
 struct Program {
-    /// Configuration file and directives; see --help
+    /// Configuration file and directives
     #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
     args: Vec<OsString>,
+}
+
+/// Returns the description of the command line, from which its reference, manual pages and completions are generated.
+pub fn command() -> clap::Command {
+    Cli::command()
 }
 
 /// Runs the command in `args`, which start with the program name.

@@ -1,0 +1,386 @@
+#compdef tanist
+
+autoload -U is-at-least
+
+_tanist() {
+    typeset -A opt_args
+    typeset -a _arguments_options
+    local ret=1
+
+    if is-at-least 5.2; then
+        _arguments_options=(-s -S -C)
+    else
+        _arguments_options=(-s -C)
+    fi
+
+    local context curcontext="$curcontext" state line
+    _arguments "${_arguments_options[@]}" : \
+'-h[Print help]' \
+'--help[Print help]' \
+'-V[Print version]' \
+'--version[Print version]' \
+":: :_tanist_commands" \
+"*::: :->tanist" \
+&& ret=0
+    case $state in
+    (tanist)
+        words=($line[1] "${words[@]}")
+        (( CURRENT += 1 ))
+        curcontext="${curcontext%:*:*}:tanist-command-$line[1]:"
+        case $line[1] in
+            (up)
+_arguments "${_arguments_options[@]}" : \
+'(--nodes --sentinels --port --sentinel-port --name)--topology=[File that describes the group\: its members and their directives. Each of its hosts gets a loopback address]:FILE:_files' \
+'--nodes=[Number of nodes\: one primary, the others replicas \[default in a new cluster\: 3\]]:NODES:_default' \
+'--sentinels=[Number of sentinels \[default in a new cluster\: 3\]]:SENTINELS:_default' \
+'--dir=[Directory for data, configuration and logs; created if missing]:DIR:_files' \
+'--port=[Port of the first node; the others follow \[default in a new cluster\: 6379\]]:PORT:_default' \
+'--sentinel-port=[Port of the first sentinel; the others follow \[default in a new cluster\: 26379\]]:SENTINEL_PORT:_default' \
+'--name=[Name of the group, which clients send to the sentinels \[default in a new cluster\: tanist\]]:NAME:_default' \
+'--down-after=[How long a node must be unreachable before the sentinels consider it down, in milliseconds \[default in a new cluster\: 1000\]]:MS:_default' \
+'*--directive=[Directive for every node, '\''NAME VALUE'\''; can be repeated]:LINE:_default' \
+'*--sentinel-directive=[Directive for every sentinel; %name% is the group'\''s name; can be repeated]:LINE:_default' \
+'--server-bin=[Server program to run, such as /usr/bin/redis-server \[default in a new cluster\: Tanist\]]:PATH:_files' \
+'--sentinel-bin=[Sentinel program to run, such as /usr/bin/redis-sentinel \[default in a new cluster\: Tanist\]]:PATH:_files' \
+'--quorum-commit[Acknowledge a write when a majority of the nodes has it; the same as --directive '\''quorum-commit yes'\'']' \
+'--tls[Use TLS for all connections, with new certificates in the directory '\''tls'\'']' \
+'--detach[Return when the cluster is ready; stop it with \`tanist down\`]' \
+'-h[Print help]' \
+'--help[Print help]' \
+&& ret=0
+;;
+(join)
+_arguments "${_arguments_options[@]}" : \
+'--name=[Name of the group]:NAME:_default' \
+'--cacert=[Certificates of the authorities that issued those of the servers \[default\: the authorities of this system\]]:FILE:_default' \
+'--cert=[Certificate to show to the servers (tls-auth-clients)]:FILE:_default' \
+'--key=[Key of that certificate]:FILE:_default' \
+'--discard-data[Replace the data of this host'\''s node with that of the group]' \
+'--tls[Connect with TLS; a temporary cluster then uses it, too]' \
+'--any-host[Accept certificates of the authorities for any host]' \
+'-h[Print help (see more with '\''--help'\'')]' \
+'--help[Print help (see more with '\''--help'\'')]' \
+'*::hosts -- All hosts of the group, with this one, as addresses or names:_default' \
+&& ret=0
+;;
+(status)
+_arguments "${_arguments_options[@]}" : \
+'(--sentinel)--dir=[Directory of the cluster]:DIR:_files' \
+'--sentinel=[A sentinel of a cluster that \`tanist up\` did not start. Passwords are read from REDISCLI_AUTH, or from TANIST_PASSWORD for the nodes and TANIST_SENTINEL_PASSWORD for the sentinels]:HOST:PORT:_default' \
+'--name=[Name of the group, if the sentinel has several]:NAME:_default' \
+'--cacert=[Certificates of the authorities that issued those of the servers \[default\: the authorities of this system\]]:FILE:_default' \
+'--cert=[Certificate to show to the servers (tls-auth-clients)]:FILE:_default' \
+'--key=[Key of that certificate]:FILE:_default' \
+'--wait=[Wait up to this many seconds until all members agree]:S:_default' \
+'--tls[Connect with TLS; a temporary cluster then uses it, too]' \
+'--any-host[Accept certificates of the authorities for any host]' \
+'--json[Print the status as JSON]' \
+'-h[Print help (see more with '\''--help'\'')]' \
+'--help[Print help (see more with '\''--help'\'')]' \
+&& ret=0
+;;
+(serve)
+_arguments "${_arguments_options[@]}" : \
+'(--sentinel)--dir=[Directory of the cluster]:DIR:_files' \
+'--sentinel=[A sentinel of a cluster that \`tanist up\` did not start. Passwords are read from REDISCLI_AUTH, or from TANIST_PASSWORD for the nodes and TANIST_SENTINEL_PASSWORD for the sentinels]:HOST:PORT:_default' \
+'--name=[Name of the group, if the sentinel has several]:NAME:_default' \
+'--cacert=[Certificates of the authorities that issued those of the servers \[default\: the authorities of this system\]]:FILE:_default' \
+'--cert=[Certificate to show to the servers (tls-auth-clients)]:FILE:_default' \
+'--key=[Key of that certificate]:FILE:_default' \
+'--listen=[Address to listen on]:HOST:PORT:_default' \
+'--tls[Connect with TLS; a temporary cluster then uses it, too]' \
+'--any-host[Accept certificates of the authorities for any host]' \
+'-h[Print help (see more with '\''--help'\'')]' \
+'--help[Print help (see more with '\''--help'\'')]' \
+&& ret=0
+;;
+(failover)
+_arguments "${_arguments_options[@]}" : \
+'--sentinel=[A sentinel of the group. Passwords are read from REDISCLI_AUTH, or from TANIST_PASSWORD for the nodes and TANIST_SENTINEL_PASSWORD for the sentinels]:HOST:PORT:_default' \
+'--name=[Name of the group, if the sentinel has several]:NAME:_default' \
+'--cacert=[Certificates of the authorities that issued those of the servers \[default\: the authorities of this system\]]:FILE:_default' \
+'--cert=[Certificate to show to the servers (tls-auth-clients)]:FILE:_default' \
+'--key=[Key of that certificate]:FILE:_default' \
+'--timeout=[How long to wait for the new primary, in seconds]:TIMEOUT:_default' \
+'--tls[Connect with TLS; a temporary cluster then uses it, too]' \
+'--any-host[Accept certificates of the authorities for any host]' \
+'-h[Print help]' \
+'--help[Print help]' \
+&& ret=0
+;;
+(watch)
+_arguments "${_arguments_options[@]}" : \
+'--sentinel=[A sentinel of the group. Passwords are read from REDISCLI_AUTH, or from TANIST_PASSWORD for the nodes and TANIST_SENTINEL_PASSWORD for the sentinels]:HOST:PORT:_default' \
+'--name=[Name of the group, if the sentinel has several]:NAME:_default' \
+'--cacert=[Certificates of the authorities that issued those of the servers \[default\: the authorities of this system\]]:FILE:_default' \
+'--cert=[Certificate to show to the servers (tls-auth-clients)]:FILE:_default' \
+'--key=[Key of that certificate]:FILE:_default' \
+'--for=[End after this many seconds]:S:_default' \
+'--writers=[Number of clients that write]:WRITERS:_default' \
+'--rate=[Writes per second and client]:RATE:_default' \
+'--max-gap=[Longest accepted time without an acknowledged write, in milliseconds]:MS:_default' \
+'--tls[Connect with TLS; a temporary cluster then uses it, too]' \
+'--any-host[Accept certificates of the authorities for any host]' \
+'--json[Print the report as JSON]' \
+'-h[Print help (see more with '\''--help'\'')]' \
+'--help[Print help (see more with '\''--help'\'')]' \
+&& ret=0
+;;
+(down)
+_arguments "${_arguments_options[@]}" : \
+'--dir=[Directory of the cluster]:DIR:_files' \
+'--force[Kill nodes that cannot save their data; unsaved data is lost]' \
+'-h[Print help]' \
+'--help[Print help]' \
+&& ret=0
+;;
+(drill)
+_arguments "${_arguments_options[@]}" : \
+'--runs=[Number of runs; with several, the report shows medians]:RUNS:_default' \
+'--dir=[Use the running cluster in this directory instead of a temporary one]:DIR:_files' \
+'--sentinel=[A sentinel of a cluster that \`tanist up\` did not start. Passwords are read from REDISCLI_AUTH, or from TANIST_PASSWORD for the nodes and TANIST_SENTINEL_PASSWORD for the sentinels]:HOST:PORT:_default' \
+'--name=[Name of the group, if the sentinel has several]:NAME:_default' \
+'--cacert=[Certificates of the authorities that issued those of the servers \[default\: the authorities of this system\]]:FILE:_default' \
+'--cert=[Certificate to show to the servers (tls-auth-clients)]:FILE:_default' \
+'--key=[Key of that certificate]:FILE:_default' \
+'--writers=[Number of clients that write]:WRITERS:_default' \
+'--confirming=[How many of these clients send WAIT 1 after each write]:CONFIRMING:_default' \
+'--pipeline=[Writes that a client sends before it reads the replies]:PIPELINE:_default' \
+'--rate=[Maximum writes per second and client \[default\: no limit\]]:RATE:_default' \
+'--warm-up=[Time of writing before the fault, in milliseconds]:MS:_default' \
+'--patience=[Time limit for the failover, and then for the recovery, in seconds]:S:_default' \
+'--down-for=[How long the primary stays down, stopped or cut off, in milliseconds \[default\: 0 for reboot and outage, 8000 for cut-off, else until the failover is complete\]]:MS:_default' \
+'--down-after=[down-after-milliseconds of the sentinels \[default\: 1000\]]:MS:_default' \
+'--nodes=[Number of nodes, at least 2 \[default\: 3\]]:NODES:_default' \
+'--sentinels=[Number of sentinels \[default\: 3\]]:SENTINELS:_default' \
+'--port=[First port of the temporary cluster; the others follow \[default\: any free ports\]]:PORT:_default' \
+'*--directive=[Directive for every node, '\''NAME VALUE'\''; can be repeated]:LINE:_default' \
+'*--sentinel-directive=[Directive for every sentinel; %name% is the group'\''s name; can be repeated]:LINE:_default' \
+'--server-bin=[Server program to test, such as /usr/bin/redis-server \[default\: Tanist\]]:PATH:_files' \
+'--sentinel-bin=[Sentinel program to test, such as /usr/bin/redis-sentinel \[default\: Tanist\]]:PATH:_files' \
+'--json[Print the report as JSON]' \
+'--tls[Connect with TLS; a temporary cluster then uses it, too]' \
+'--any-host[Accept certificates of the authorities for any host]' \
+'--coordinated[Send SENTINEL FAILOVER with COORDINATED, for Valkey; Tanist'\''s failover is always coordinated]' \
+'--proxies[For cut-off\: connect the hosts through local proxies, also as root]' \
+'--keep[Keep the directory of the temporary cluster]' \
+'-h[Print help (see more with '\''--help'\'')]' \
+'--help[Print help (see more with '\''--help'\'')]' \
+':fault -- What happens to the primary:((crash\:"Kill the primary (SIGKILL); start it again after the failover"
+hang\:"Stop the primary (SIGSTOP); continue it after the failover"
+reboot\:"Kill the primary, delete its data and start it again at once"
+planned\:"Replace the primary with SENTINEL FAILOVER; no write may be lost"
+cut-off\:"Separate the primary and the clients on its host from the group; reconnect them later"
+outage\:"Kill all nodes at once and start them again"))' \
+&& ret=0
+;;
+(durability)
+_arguments "${_arguments_options[@]}" : \
+'*--fault=[Fault to test; can be repeated \[default\: all\]]:FAULT:((crash\:"Kill the primary (SIGKILL); start it again after the failover"
+hang\:"Stop the primary (SIGSTOP); continue it after the failover"
+reboot\:"Kill the primary, delete its data and start it again at once"
+planned\:"Replace the primary with SENTINEL FAILOVER; no write may be lost"
+cut-off\:"Separate the primary and the clients on its host from the group; reconnect them later"
+outage\:"Kill all nodes at once and start them again"))' \
+'--writers=[Number of clients that write]:WRITERS:_default' \
+'--rate=[Maximum writes per second and client \[default\: no limit\]]:RATE:_default' \
+'--down-after=[down-after-milliseconds of the sentinels \[default\: 1000\]]:MS:_default' \
+'--nodes=[Number of nodes, at least 2 \[default\: 3\]]:NODES:_default' \
+'--sentinels=[Number of sentinels \[default\: 3\]]:SENTINELS:_default' \
+'--port=[First port of the temporary cluster; the others follow \[default\: any free ports\]]:PORT:_default' \
+'*--directive=[Directive for every node, '\''NAME VALUE'\''; can be repeated]:LINE:_default' \
+'*--sentinel-directive=[Directive for every sentinel; %name% is the group'\''s name; can be repeated]:LINE:_default' \
+'--server-bin=[Server program to test, such as /usr/bin/redis-server \[default\: Tanist\]]:PATH:_files' \
+'--sentinel-bin=[Sentinel program to test, such as /usr/bin/redis-sentinel \[default\: Tanist\]]:PATH:_files' \
+'--coordinated[Send SENTINEL FAILOVER with COORDINATED, for Valkey; Tanist'\''s failover is always coordinated]' \
+'--json[Print the result as JSON]' \
+'--proxies[For cut-off\: connect the hosts through local proxies, also as root]' \
+'--keep[Keep the directory of the temporary cluster]' \
+'-h[Print help (see more with '\''--help'\'')]' \
+'--help[Print help (see more with '\''--help'\'')]' \
+&& ret=0
+;;
+(check)
+_arguments "${_arguments_options[@]}" : \
+'--fix[Remove the incomplete or damaged end of an append-only file. Asks first]' \
+'-y[With --fix\: do not ask]' \
+'--yes[With --fix\: do not ask]' \
+'-h[Print help (see more with '\''--help'\'')]' \
+'--help[Print help (see more with '\''--help'\'')]' \
+'*::files -- Files such as redis.conf, sentinel.conf, users.acl, dump.rdb, appendonly.aof.manifest or a state file, or the directory of an append-only file or a cluster:_files' \
+&& ret=0
+;;
+(health)
+_arguments "${_arguments_options[@]}" : \
+'--port=[Port of the node or sentinel \[default\: that of the node in TANIST_TOPOLOGY, or 6379\]]:PORT:_default' \
+'--cacert=[Certificates of the authorities that issued those of the servers \[default\: the authorities of this system\]]:FILE:_default' \
+'--cert=[Certificate to show to the servers (tls-auth-clients)]:FILE:_default' \
+'--key=[Key of that certificate]:FILE:_default' \
+'--ready[Also require that a node can serve clients\: as a primary, or as a replica in sync]' \
+'--tls[Connect with TLS; a temporary cluster then uses it, too]' \
+'--any-host[Accept certificates of the authorities for any host]' \
+'-h[Print help (see more with '\''--help'\'')]' \
+'--help[Print help (see more with '\''--help'\'')]' \
+&& ret=0
+;;
+(step-down)
+_arguments "${_arguments_options[@]}" : \
+'--port=[Port of the node \[default\: that in TANIST_TOPOLOGY, or 6379\]]:PORT:_default' \
+'--timeout=[Give up after this many seconds]:TIMEOUT:_default' \
+'--cacert=[Certificates of the authorities that issued those of the servers \[default\: the authorities of this system\]]:FILE:_default' \
+'--cert=[Certificate to show to the servers (tls-auth-clients)]:FILE:_default' \
+'--key=[Key of that certificate]:FILE:_default' \
+'--tls[Connect with TLS; a temporary cluster then uses it, too]' \
+'--any-host[Accept certificates of the authorities for any host]' \
+'-h[Print help (see more with '\''--help'\'')]' \
+'--help[Print help (see more with '\''--help'\'')]' \
+&& ret=0
+;;
+(proxy)
+_arguments "${_arguments_options[@]}" : \
+'--port=[Port to listen on]:PORT:_default' \
+'--bind=[Address to listen on]:BIND:_default' \
+'--cacert=[Certificates of the authorities that issued those of the servers \[default\: the authorities of this system\]]:FILE:_default' \
+'--cert=[Certificate to show to the servers (tls-auth-clients)]:FILE:_default' \
+'--key=[Key of that certificate]:FILE:_default' \
+'--encrypt[Connect to the primary with TLS for clients that do not use it. They need no certificate\: use it with --bind 127.0.0.1]' \
+'--tls[Connect with TLS; a temporary cluster then uses it, too]' \
+'--any-host[Accept certificates of the authorities for any host]' \
+'-h[Print help (see more with '\''--help'\'')]' \
+'--help[Print help (see more with '\''--help'\'')]' \
+&& ret=0
+;;
+(server)
+_arguments "${_arguments_options[@]}" : \
+'-h[Print help (see more with '\''--help'\'')]' \
+'--help[Print help (see more with '\''--help'\'')]' \
+'*::args -- Configuration file and directives:_default' \
+&& ret=0
+;;
+(sentinel)
+_arguments "${_arguments_options[@]}" : \
+'-h[Print help (see more with '\''--help'\'')]' \
+'--help[Print help (see more with '\''--help'\'')]' \
+'*::args -- Configuration file and directives:_default' \
+&& ret=0
+;;
+(container)
+_arguments "${_arguments_options[@]}" : \
+'-h[Print help (see more with '\''--help'\'')]' \
+'--help[Print help (see more with '\''--help'\'')]' \
+'*::args -- Configuration file and directives:_default' \
+&& ret=0
+;;
+        esac
+    ;;
+esac
+}
+
+(( $+functions[_tanist_commands] )) ||
+_tanist_commands() {
+    local commands; commands=(
+'up:Start a cluster on this host and show its state; Ctrl-C stops it' \
+'join:Make the node and the sentinel of this host members of a group' \
+'status:Show the state of a cluster' \
+'serve:Show the state of a cluster in a browser' \
+'failover:Replace the primary in a planned switchover, without losing a write' \
+'watch:Write to a group while you work on it, and report gaps and lost writes' \
+'down:Stop a cluster and keep its data' \
+'drill:Make the primary fail and report which writes were lost' \
+'durability:Show how many acknowledged writes a cluster with these settings can lose' \
+'check:Check files or a whole cluster before a start' \
+'health:Check whether the node or sentinel on this host answers' \
+'step-down:Move the primary to another host, if it is the node on this host' \
+'proxy:Forward connections to the primary, for clients without support for sentinels' \
+'server:Run one node, like redis-server' \
+'sentinel:Run one sentinel, like redis-sentinel' \
+'container:Run a program as the entry point of a container' \
+    )
+    _describe -t commands 'tanist commands' commands "$@"
+}
+(( $+functions[_tanist__subcmd__check_commands] )) ||
+_tanist__subcmd__check_commands() {
+    local commands; commands=()
+    _describe -t commands 'tanist check commands' commands "$@"
+}
+(( $+functions[_tanist__subcmd__container_commands] )) ||
+_tanist__subcmd__container_commands() {
+    local commands; commands=()
+    _describe -t commands 'tanist container commands' commands "$@"
+}
+(( $+functions[_tanist__subcmd__down_commands] )) ||
+_tanist__subcmd__down_commands() {
+    local commands; commands=()
+    _describe -t commands 'tanist down commands' commands "$@"
+}
+(( $+functions[_tanist__subcmd__drill_commands] )) ||
+_tanist__subcmd__drill_commands() {
+    local commands; commands=()
+    _describe -t commands 'tanist drill commands' commands "$@"
+}
+(( $+functions[_tanist__subcmd__durability_commands] )) ||
+_tanist__subcmd__durability_commands() {
+    local commands; commands=()
+    _describe -t commands 'tanist durability commands' commands "$@"
+}
+(( $+functions[_tanist__subcmd__failover_commands] )) ||
+_tanist__subcmd__failover_commands() {
+    local commands; commands=()
+    _describe -t commands 'tanist failover commands' commands "$@"
+}
+(( $+functions[_tanist__subcmd__health_commands] )) ||
+_tanist__subcmd__health_commands() {
+    local commands; commands=()
+    _describe -t commands 'tanist health commands' commands "$@"
+}
+(( $+functions[_tanist__subcmd__join_commands] )) ||
+_tanist__subcmd__join_commands() {
+    local commands; commands=()
+    _describe -t commands 'tanist join commands' commands "$@"
+}
+(( $+functions[_tanist__subcmd__proxy_commands] )) ||
+_tanist__subcmd__proxy_commands() {
+    local commands; commands=()
+    _describe -t commands 'tanist proxy commands' commands "$@"
+}
+(( $+functions[_tanist__subcmd__sentinel_commands] )) ||
+_tanist__subcmd__sentinel_commands() {
+    local commands; commands=()
+    _describe -t commands 'tanist sentinel commands' commands "$@"
+}
+(( $+functions[_tanist__subcmd__serve_commands] )) ||
+_tanist__subcmd__serve_commands() {
+    local commands; commands=()
+    _describe -t commands 'tanist serve commands' commands "$@"
+}
+(( $+functions[_tanist__subcmd__server_commands] )) ||
+_tanist__subcmd__server_commands() {
+    local commands; commands=()
+    _describe -t commands 'tanist server commands' commands "$@"
+}
+(( $+functions[_tanist__subcmd__status_commands] )) ||
+_tanist__subcmd__status_commands() {
+    local commands; commands=()
+    _describe -t commands 'tanist status commands' commands "$@"
+}
+(( $+functions[_tanist__subcmd__step-down_commands] )) ||
+_tanist__subcmd__step-down_commands() {
+    local commands; commands=()
+    _describe -t commands 'tanist step-down commands' commands "$@"
+}
+(( $+functions[_tanist__subcmd__up_commands] )) ||
+_tanist__subcmd__up_commands() {
+    local commands; commands=()
+    _describe -t commands 'tanist up commands' commands "$@"
+}
+(( $+functions[_tanist__subcmd__watch_commands] )) ||
+_tanist__subcmd__watch_commands() {
+    local commands; commands=()
+    _describe -t commands 'tanist watch commands' commands "$@"
+}
+
+if [ "$funcstack[1]" = "_tanist" ]; then
+    _tanist "$@"
+else
+    compdef _tanist tanist
+fi
