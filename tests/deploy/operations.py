@@ -142,17 +142,14 @@ def maintenance(hosts, page, package, program, old):
     backups = Page("operate/backups.md")
     assert backups.blocks("Backups", 1) == [page.profile]
     [backup] = backups.blocks("Back up", 1)
-    stop, restore, start = backups.blocks("Restore", 3)
+    [restore] = backups.blocks("Restore", 1)
     backups.require_complete()
     primary, replicas = group.primary()
-    primary.run(profile + "redis-cli SET kept 1")
-    primary.run(profile + backup)
+    primary.run(profile + "printf 'SET kept 1\\nWAIT 2 5000\\n' | redis-cli")
+    replicas[0].run(profile + backup)
     primary.run(profile + "redis-cli SET kept 2")
-    each(stop, replicas)
-    each(stop, [primary])
-    primary.run(profile + restore)
-    each(start, replicas)
-    group.status(primary)
+    replicas[0].run(profile + restore)
+    group.status(replicas[0])
     for host in group.hosts:
         value = host.run(profile + "redis-cli GET kept").strip()
         assert value == "1", f"{host.name} has {value} instead of the value of the backup"

@@ -75,7 +75,7 @@ pub(crate) struct Upstream {
     held: [bool; 2],
     /// Why the last connection failed.
     last_failure: String,
-    /// No connection is opened before this time, whoever requests one (see [`super::Stalls`]).
+    /// No connection is opened before this time, even on request (see [`super::Stalls`]).
     pub(super) not_before: Mono,
 }
 
