@@ -43,6 +43,9 @@ _tanist() {
             tanist,proxy)
                 cmd="tanist__subcmd__proxy"
                 ;;
+            tanist,restore)
+                cmd="tanist__subcmd__restore"
+                ;;
             tanist,sentinel)
                 cmd="tanist__subcmd__sentinel"
                 ;;
@@ -71,7 +74,7 @@ _tanist() {
 
     case "${cmd}" in
         tanist)
-            opts="-h -V --help --version up join status serve failover watch down drill durability check health step-down proxy server sentinel container"
+            opts="-h -V --help --version up join status serve failover watch down drill durability check restore health step-down proxy server sentinel container"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 1 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -412,6 +415,24 @@ _tanist() {
                     return 0
                     ;;
                 --key)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        tanist__subcmd__restore)
+            opts="-h --config --help"
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                --config)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;

@@ -36,6 +36,7 @@ complete -c tanist -n "__fish_tanist_needs_command" -f -a "down" -d 'Stop a clus
 complete -c tanist -n "__fish_tanist_needs_command" -f -a "drill" -d 'Make the primary fail and report which writes were lost'
 complete -c tanist -n "__fish_tanist_needs_command" -f -a "durability" -d 'Show how many acknowledged writes a cluster with these settings can lose'
 complete -c tanist -n "__fish_tanist_needs_command" -f -a "check" -d 'Check files or a whole cluster before a start'
+complete -c tanist -n "__fish_tanist_needs_command" -f -a "restore" -d 'Replace the data of a group by a backup'
 complete -c tanist -n "__fish_tanist_needs_command" -f -a "health" -d 'Check whether the node or sentinel on this host answers'
 complete -c tanist -n "__fish_tanist_needs_command" -f -a "step-down" -d 'Move the primary to another host, if it is the node on this host'
 complete -c tanist -n "__fish_tanist_needs_command" -f -a "proxy" -d 'Forward connections to the primary, for clients without support for sentinels'
@@ -165,6 +166,8 @@ complete -c tanist -n "__fish_tanist_using_subcommand durability" -s h -l help -
 complete -c tanist -n "__fish_tanist_using_subcommand check" -l fix -d 'Remove the incomplete or damaged end of an append-only file. Asks first'
 complete -c tanist -n "__fish_tanist_using_subcommand check" -s y -l yes -d 'With --fix: do not ask'
 complete -c tanist -n "__fish_tanist_using_subcommand check" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c tanist -n "__fish_tanist_using_subcommand restore" -l config -d 'The node\'s configuration file' -r -F
+complete -c tanist -n "__fish_tanist_using_subcommand restore" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c tanist -n "__fish_tanist_using_subcommand health" -l port -d 'Port of the node or sentinel [default: that of the node in TANIST_TOPOLOGY, or 6379]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand health" -l cacert -d 'Certificates of the authorities that issued those of the servers [default: the authorities of this system]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand health" -l cert -d 'Certificate to show to the servers (tls-auth-clients)' -r

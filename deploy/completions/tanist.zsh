@@ -210,6 +210,15 @@ _arguments "${_arguments_options[@]}" : \
 '*::files -- Files such as redis.conf, sentinel.conf, users.acl, dump.rdb, appendonly.aof.manifest or a state file, or the directory of an append-only file or a cluster:_files' \
 && ret=0
 ;;
+(restore)
+_arguments "${_arguments_options[@]}" : \
+'--config=[The node'\''s configuration file]:FILE:_files' \
+'-h[Print help (see more with '\''--help'\'')]' \
+'--help[Print help (see more with '\''--help'\'')]' \
+'::backup -- A snapshot file \[default\: the node'\''s own files, such as an append-only file that was cut or put back\]:_files' \
+'*::directives -- The options that the node is started with, such as --dir and --port:_default' \
+&& ret=0
+;;
 (health)
 _arguments "${_arguments_options[@]}" : \
 '--port=[Port of the node or sentinel \[default\: that of the node in TANIST_TOPOLOGY, or 6379\]]:PORT:_default' \
@@ -289,6 +298,7 @@ _tanist_commands() {
 'drill:Make the primary fail and report which writes were lost' \
 'durability:Show how many acknowledged writes a cluster with these settings can lose' \
 'check:Check files or a whole cluster before a start' \
+'restore:Replace the data of a group by a backup' \
 'health:Check whether the node or sentinel on this host answers' \
 'step-down:Move the primary to another host, if it is the node on this host' \
 'proxy:Forward connections to the primary, for clients without support for sentinels' \
@@ -342,6 +352,11 @@ _tanist__subcmd__join_commands() {
 _tanist__subcmd__proxy_commands() {
     local commands; commands=()
     _describe -t commands 'tanist proxy commands' commands "$@"
+}
+(( $+functions[_tanist__subcmd__restore_commands] )) ||
+_tanist__subcmd__restore_commands() {
+    local commands; commands=()
+    _describe -t commands 'tanist restore commands' commands "$@"
 }
 (( $+functions[_tanist__subcmd__sentinel_commands] )) ||
 _tanist__subcmd__sentinel_commands() {
