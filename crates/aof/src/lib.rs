@@ -12,12 +12,14 @@ mod annotation;
 mod block;
 mod fault;
 mod manifest;
+mod names;
 mod scanner;
 
 pub use annotation::{Header, put_timestamp, timestamp};
 pub use block::{FIRST_LINE, begin_block, seal_block};
 pub use fault::{Fault, ScanError};
 pub use manifest::{BaseFormat, FileEntry, Manifest, ManifestError, last_used, manifest_name};
+pub use names::FileNames;
 pub use scanner::{Item, Scanner};
 
 /// Whether a file that begins with these bytes begins with a snapshot. Commands may follow it.

@@ -108,6 +108,13 @@ pub enum Input {
     /// All bytes of the file requested with [`crate::Output::LoadSnapshot`] have been passed to
     /// [`crate::Node::load_bytes`], or the file could not be read.
     SnapshotLoaded(Result<(), String>),
+    /// Entries for [`crate::Appender::Caller`] are written, or wait for a write that takes long.
+    FileWritten {
+        /// Their end, if they are written.
+        end: Option<tanist_types::LogPos>,
+        /// How long the write has taken.
+        took: std::time::Duration,
+    },
     /// Reply to [`crate::FileTask::Confirm`], for this number and all lower ones.
     FileConfirmed(u64),
     /// Reply to [`crate::FileTask::Prepare`].

@@ -178,6 +178,7 @@ impl Node {
             Input::Tick => self.run_timers(now, outs, &Stopped(now.mono)),
             Input::SaveWritten(result) => self.save_written(now, result, outs),
             Input::FilePrepared { number, result } => self.file_prepared(number, result, now, outs),
+            Input::FileWritten { end, took } => self.log.file.written(end, took, now.mono),
             Input::FileConfirmed(number) => self.file_confirmed(number, now, outs),
             Input::FileFailed(why) => self.file_failed(why, now, outs),
             Input::FilesLoaded(result) => self.files_reloaded(result, now, outs),

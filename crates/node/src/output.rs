@@ -181,12 +181,12 @@ pub enum Output {
 
 /// A task on the append-only file.
 ///
-/// If one fails, the shell reports [`crate::Input::FileFailed`] and drops all tasks until [`FileTask::Recover`] or
-/// [`FileTask::Close`].
+/// If one fails, the shell reports [`crate::Input::FileFailed`] and drops all tasks until [`FileTask::Recover`],
+/// [`FileTask::Close`] or [`FileTask::Enter`].
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum FileTask {
-    /// Append these bytes to the current file.
-    Append(Vec<u8>),
+    /// Append to the current file.
+    Append(Entries),
     /// Make everything so far durable if `sync` is set. The reply is [`crate::Input::FileConfirmed`]; one reply may
     /// confirm several requests.
     Confirm {
@@ -224,8 +224,32 @@ pub enum FileTask {
     Recover,
     /// Close the current file.
     Close,
+    /// Close the current file. The files of all later tasks are here.
+    Enter(crate::Location),
     /// Pass all files to the node (`DEBUG LOADAOF`), then [`crate::Input::FilesLoaded`].
     Load,
+}
+
+/// Entries for the append-only file.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Entries {
+    /// What is appended.
+    pub bytes: Vec<u8>,
+    /// The position in the log after them.
+    pub end: tanist_types::LogPos,
+    /// Who is to write them.
+    pub by: Appender,
+}
+
+/// The thread that is to write entries. Any other may do it first.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Appender {
+    /// The thread that has called the node, since replies may wait for [`crate::Input::FileWritten`].
+    Caller,
+    /// A thread that serves no clients, since the disk is busy.
+    Background,
+    /// The thread that syncs them next.
+    Syncer,
 }
 
 /// Collects outputs; the shell drains it after each call.

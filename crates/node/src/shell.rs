@@ -52,6 +52,12 @@ impl Node {
         self.repl.status(&self.log)
     }
 
+    /// The end of the log that counts as durable in the append-only file, if that is complete.
+    #[must_use]
+    pub fn durable_end(&self) -> Option<tanist_types::LogPos> {
+        self.log.file.durable()
+    }
+
     /// Returns whether the shell may replace the snapshot file by the new one: the save has not been cancelled.
     #[must_use]
     pub fn awaits_snapshot(&self) -> bool {

@@ -9,7 +9,6 @@ pub mod clock;
 pub mod config_dir;
 pub mod cpu;
 pub mod daemon;
-pub mod durable;
 pub mod fork;
 pub mod http;
 pub mod include;
@@ -26,3 +25,4 @@ pub mod tls;
 
 pub use clock::{Clock, Wall};
 pub use kernel_timer::KernelTimer;
+pub use tanist_durable as durable;

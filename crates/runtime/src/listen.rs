@@ -2,6 +2,8 @@
 //!
 //! The sockets are created before the runtime starts. They are non-blocking standard library sockets.
 
+pub use tanist_durable::describe;
+
 use rustix::io::Errno;
 use socket2::{Domain, Protocol, SockAddr, Socket, Type};
 use std::io;
@@ -69,16 +71,6 @@ impl Failure {
             Failure::Resolve => "Name or service not known".to_owned(),
             Failure::Step(step, error) => format!("{step}: {}", describe(error)),
         }
-    }
-}
-
-/// Returns the error's text without the number that Rust adds.
-#[must_use]
-pub fn describe(error: &io::Error) -> String {
-    let text = error.to_string();
-    match text.find(" (os error") {
-        Some(end) => text[..end].to_owned(),
-        None => text,
     }
 }
 

@@ -136,8 +136,6 @@ pub(crate) struct Connection {
     /// Output that the socket has not accepted yet; `written` bytes of it have been sent.
     output: Vec<u8>,
     written: usize,
-    /// The output waits until the log is written, and not for the client.
-    is_deferred: bool,
     /// Buffer usage last reported to the node.
     reported: BufferUsage,
     /// The last poll stopped at its limit although complete commands may be buffered.
@@ -210,7 +208,6 @@ impl Connection {
             input: Input::Nothing,
             output: Vec::new(),
             written: 0,
-            is_deferred: false,
             reported: BufferUsage::default(),
             has_more: false,
             handed_over: false,
@@ -221,14 +218,8 @@ impl Connection {
     fn advance(&mut self, cx: &mut Context<'_>) -> Result<(), Closed> {
         self.handle.clear_notified();
         self.take_inbox();
-        let was_deferred = std::mem::take(&mut self.is_deferred);
-        if !was_deferred && !self.output.is_empty() && self.io.shared.has_unwritten_log() {
-            self.is_deferred = true;
-            self.io.write_log_soon(Some(&self.handle));
-            return Ok(());
-        }
         self.flush(cx)?;
-        if was_deferred && self.output.is_empty() {
+        if self.output.is_empty() {
             // An idle connection needs no buffer.
             self.output = Vec::new();
         }
@@ -367,6 +358,7 @@ impl Connection {
     ) -> Result<Option<usize>, Closed> {
         let mut out = self.io.borrow_reply_buffer();
         let halted = self.run(buffer, resume_from, &mut out);
+        self.io.write_log_soon();
         let written = self.write(cx, &out);
         self.io.return_reply_buffer(out);
         written.map(|()| halted)
@@ -477,14 +469,6 @@ impl Connection {
 
     /// Writes the replies of a batch, after earlier output.
     fn write(&mut self, cx: &mut Context<'_>, mut out: &[u8]) -> Result<(), Closed> {
-        if self.io.shared.has_unwritten_log() {
-            // Also without a reply: the core may hold it until the log is on disk.
-            let waits = !out.is_empty();
-            self.is_deferred |= waits && self.output.is_empty();
-            self.output.extend_from_slice(out);
-            self.io.write_log_soon(waits.then_some(&self.handle));
-            return Ok(());
-        }
         if self.output.is_empty() {
             while !out.is_empty() {
                 match self.stream.poll_write(cx, out) {
@@ -535,7 +519,7 @@ impl Connection {
     /// Reports the buffer usage to the node if it has changed. The node may close the connection because of it
     /// (`client-output-buffer-limit`).
     fn report_buffered(&mut self, usage: BufferUsage) {
-        let unsent = if self.is_deferred { 0 } else { self.output.len() - self.written };
+        let unsent = self.output.len() - self.written;
         let reported = BufferUsage { unsent, ..usage };
         if std::mem::replace(&mut self.reported, reported) == reported {
             return;

@@ -4,7 +4,6 @@
 //! node.
 
 use crate::accept::{self, Listener};
-use crate::append_only;
 use crate::host::HostInfoCollector;
 use crate::oom::OomScore;
 use crate::shared_node::SharedNode;
@@ -15,6 +14,7 @@ use std::time::Duration;
 use tanist_config::ServerConfig;
 use tanist_config::choice::Choice;
 use tanist_node::{Input, SessionId};
+use tanist_runtime::durable::{Os, run_blocking};
 use tanist_runtime::listen::ListenError;
 use tanist_runtime::{KernelTimer, limits, listen, log, tls};
 use tanist_text::lossless;
@@ -125,8 +125,7 @@ pub(crate) async fn run(
     mut host_info: HostInfoCollector,
 ) {
     let mut oom = OomScore::default();
-    let (mut io_threads, mut dir) =
-        shared.with_node(|node, _, _| (node.config().io_threads, node.config().dir.clone()));
+    let mut io_threads = shared.with_node(|node, _, _| node.config().io_threads);
     let mut current = shared.with_node(|node, _, _| Box::new(node.config().clone()));
     let mut certificates = tls::Watch::new(&current);
     loop {
@@ -144,19 +143,11 @@ pub(crate) async fn run(
                 }
                 Some(Change::Apply { session, config }) => {
                     let result = apply(&shared, &mut listeners, &mut oom, config).await;
-                    let new_dir = result.as_ref().ok().filter(|config| config.dir != dir);
-                    let moved = new_dir.map(|config| append_only::unused_manifest(config));
                     if let Ok(config) = &result {
                         host_info.listeners((**config).clone());
-                        dir.clone_from(&config.dir);
                     }
                     let input = Input::Reconfigured { session, result };
-                    shared.with_node(|node, now, outs| {
-                        node.step(now, input, outs);
-                        if let Some(manifest) = moved {
-                            node.move_files(manifest, now, outs);
-                        }
-                    });
+                    shared.with_node(|node, now, outs| node.step(now, input, outs));
                 }
                 None => return,
             },
@@ -206,10 +197,8 @@ async fn apply(
         )
     })?;
     if config.dir != old.dir {
-        let dir_error = |error| ("dir".to_owned(), listen::describe(&error));
-        std::env::set_current_dir(lossless::path(&config.dir)).map_err(dir_error)?;
-        let dir = std::env::current_dir().map_err(dir_error)?;
-        config.dir = lossless::text(dir.as_os_str().as_bytes());
+        change_directory(shared, &mut config, &old.dir)
+            .map_err(|error| ("dir".to_owned(), listen::describe(&error)))?;
     }
     let before = shared.settings().tls.get();
     shared.settings().tls.set(tls);
@@ -227,6 +216,19 @@ async fn apply(
         });
     }
     Ok(config)
+}
+
+/// Changes to the `dir` of a configuration, and makes that absolute. If it is another one than `old`, the node gets the
+/// files that exist there.
+fn change_directory(shared: &SharedNode, config: &mut ServerConfig, old: &str) -> std::io::Result<()> {
+    let dir = std::fs::canonicalize(lossless::path(&config.dir))?;
+    config.dir = lossless::text(dir.as_os_str().as_bytes());
+    let found = run_blocking(tanist_storage::existing_files(&Os, config))?;
+    std::env::set_current_dir(dir)?;
+    if config.dir != old {
+        shared.with_node(|node, _, _| node.announce_files(found));
+    }
+    Ok(())
 }
 
 /// Whether a directive for TLS differs.

@@ -25,8 +25,6 @@ pub(crate) struct IoThread {
     buffer_pool: RefCell<Vec<Box<Buffer>>>,
     /// Buffer in which replies are encoded.
     reply_buffer: Cell<Vec<u8>>,
-    /// Connections whose replies wait until the log is written.
-    deferred: RefCell<Vec<Rc<Handle>>>,
     has_unwritten_log: Notify,
     /// Clients that connected with TLS lately, and when.
     handshakes: RefCell<VecDeque<(Instant, Rc<Handle>)>>,
@@ -52,7 +50,6 @@ impl IoThread {
             handles: RefCell::default(),
             buffer_pool: RefCell::default(),
             reply_buffer: Cell::new(Vec::with_capacity(64 * 1024)),
-            deferred: RefCell::default(),
             has_unwritten_log: Notify::new(),
             handshakes: RefCell::default(),
             handshake_began: Notify::new(),
@@ -88,23 +85,21 @@ impl IoThread {
         }
     }
 
-    /// Writes the log after all connections that are ready, and then wakes this connection.
-    pub(crate) fn write_log_soon(&self, waiting: Option<&Rc<Handle>>) {
-        self.deferred.borrow_mut().extend(waiting.cloned());
-        self.has_unwritten_log.notify_one();
+    /// Has the entries of this thread's batches written, if there are any, after all connections that are ready.
+    #[inline]
+    pub(crate) fn write_log_soon(&self) {
+        if self.shared.files().has_added() {
+            self.has_unwritten_log.notify_one();
+        }
     }
 
-    /// Writes the log and releases the replies that wait for it. This task runs after all connections that are ready,
-    /// so one write serves them all.
+    /// Writes the entries, and delivers the replies that have waited for that. This task runs after all connections that
+    /// are ready, so one write serves them all.
     async fn write_log(self: Rc<Self>) {
-        let mut handles = Vec::new();
         loop {
             self.has_unwritten_log.notified().await;
-            self.shared.write_log();
-            std::mem::swap(&mut handles, &mut *self.deferred.borrow_mut());
-            for handle in handles.drain(..) {
-                handle.wake();
-            }
+            self.shared.files().write(&self.shared);
+            self.deliver();
         }
     }
 
@@ -131,8 +126,6 @@ impl IoThread {
         if !self.shared.mailbox(self.thread).is_filled() {
             return;
         }
-        // A write of another thread may have released a client here.
-        self.shared.follow_other_threads();
         let mut mail = self.mail.take();
         self.shared.mailbox(self.thread).take(&mut mail);
         for item in mail.drain(..) {

@@ -5,13 +5,13 @@
 //!
 //! Modules:
 //! - `start`: startup and shutdown; `options`: command line and configuration file; `check`: the startup checks for
-//!   `tanist check`; `append_only`: refuses to ignore data in an append-only file.
+//!   `tanist check`.
 //! - `shared_node`: the node and its lock; `output_channels`: dispatches the node's outputs that are not for
 //!   connections.
 //! - `accept`: new connections; `io`: one I/O thread; `connection`: one client connection; `stream`: its addresses;
 //!   `buffer`: its read buffer; `mailbox`: messages between threads; `debugging`: the script debugger's connection.
 //! - `primary`: the connection to the primary; `migrate_io`: connections to other servers (`MIGRATE`).
-//! - `disk`: reads and writes files on its own thread; `state`: the node's state file.
+//! - `files`: the threads for the append-only file and the state file; `disk`: the thread for all other files.
 //! - `timer`: wakes the node for its deadlines; `control`: applies `CONFIG SET` to sockets, log and process; `host`:
 //!   data for `INFO`; `memory`: allocator settings and the lazyfree thread; `oom`: `oom-score-adj`;
 //!   `service_status`: the status for systemd.
@@ -19,16 +19,15 @@
 #![forbid(unsafe_code)]
 
 mod accept;
-mod append_only;
 mod buffer;
 mod check;
 mod connection;
 mod control;
 mod debugging;
 mod disk;
+mod files;
 mod host;
 mod io;
-mod log_file;
 mod mailbox;
 mod memory;
 mod metrics;
@@ -40,7 +39,6 @@ mod primary;
 mod service_status;
 mod shared_node;
 mod start;
-mod state;
 mod stream;
 mod timer;
 

@@ -5,21 +5,21 @@
 
 use crate::control::{Change, Control};
 use crate::disk::{self, Disk};
-use crate::log_file::LogFiles;
+use crate::files::Files;
 use crate::memory::Garbage;
 use crate::shared_node::Settings;
-use crate::{migrate_io, primary, state};
+use crate::{migrate_io, primary};
 use std::sync::Arc;
 use tanist_node::{LogLevel, Output};
+use tanist_storage::Job;
 use tokio::sync::mpsc::UnboundedSender;
 
 /// The channels to other threads and tasks. Their receivers live as long as the process.
 pub(crate) struct OutputChannels {
     pub(crate) garbage: Garbage,
     pub(crate) disk: Disk,
-    pub(crate) log_files: Arc<LogFiles>,
+    pub(crate) files: Files,
     pub(crate) primary: Arc<primary::LinkQueue>,
-    pub(crate) state: state::StateRequests,
     pub(crate) control: Control,
     pub(crate) migrate: UnboundedSender<migrate_io::MigrateRequest>,
 }
@@ -55,24 +55,12 @@ impl OutputChannels {
             Output::ExchangeEnd { number, keep } => {
                 let _ = self.migrate.send(migrate_io::MigrateRequest::End { number, keep });
             }
-            Output::Persist { id, bytes } => {
-                let _ = self.state.send(state::WriteRequest { id, bytes });
-            }
-            Output::SaveBegin { base } => {
-                let (path, temporary) = match base {
-                    Some(name) => {
-                        let path = settings.log_files().dir.join(tanist_text::lossless::path(&name));
-                        (path, disk::temp_base_path())
-                    }
-                    None => {
-                        let path = settings.snapshot_file();
-                        (path.clone(), disk::temp_path(&path))
-                    }
-                };
-                self.disk.send(disk::DiskRequest::SaveBegin { path, temporary });
-            }
-            Output::SaveBytes { bytes, last } => self.disk.send(disk::DiskRequest::SaveBytes { bytes, last }),
-            Output::LoadSnapshot => self.disk.send(disk::DiskRequest::Load(settings.snapshot_file())),
+            Output::File(task) => self.files.push(task),
+            Output::Persist { id, bytes } => self.files.persist(id, bytes),
+            Output::SaveBegin { base: Some(name) } => self.submit(Job::SaveBase(self.files.base_path(&name))),
+            Output::SaveBegin { base: None } => self.submit(Job::SaveSnapshot(settings.snapshot_file())),
+            Output::SaveBytes { bytes, last } => self.submit(Job::SaveBytes { bytes, last }),
+            Output::LoadSnapshot => self.submit(Job::Reload(settings.snapshot_file())),
             Output::SpillWrite { file, bytes } => {
                 self.disk.send(disk::DiskRequest::SpillWrite { file, bytes })
             }
@@ -80,7 +68,7 @@ impl OutputChannels {
                 self.disk.send(disk::DiskRequest::SpillRead { file, at, len })
             }
             Output::SpillEnd { file } => self.disk.send(disk::DiskRequest::SpillEnd { file }),
-            Output::SaveCancel => self.disk.send(disk::DiskRequest::SaveCancel),
+            Output::SaveCancel => self.submit(Job::SaveCancel),
             Output::ReadUsers { session } => {
                 self.disk.send(disk::DiskRequest::ReadUsers { session, path: settings.users_file() });
             }
@@ -99,13 +87,13 @@ impl OutputChannels {
             // `DEBUG SLEEP` blocks the whole node on purpose.
             Output::Stall(time) => std::thread::sleep(time),
             // Not dispatched here: these go to connections.
-            Output::Send { .. }
-            | Output::Close { .. }
-            | Output::Resume(_)
-            | Output::NotifyDrained(_)
-            | Output::File(_) => {}
+            Output::Send { .. } | Output::Close { .. } | Output::Resume(_) | Output::NotifyDrained(_) => {}
         }
         None
+    }
+
+    fn submit(&self, job: Job) {
+        self.disk.send(disk::DiskRequest::Job(job));
     }
 
     fn to_primary(&self, request: primary::LinkRequest) {

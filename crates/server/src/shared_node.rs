@@ -4,15 +4,15 @@
 //! so that all threads see them in the node's order. Other work (writing log lines, freeing memory) is done after the
 //! release, so that it blocks no other thread.
 
-use crate::log_file::Location;
+use crate::disk::Disk;
+use crate::files::Files;
 use crate::mailbox::{Mail, Mailbox};
 use crate::output_channels::{self, DeferredOutput, OutputChannels};
 use hashbrown::HashMap;
 use std::path::PathBuf;
-use std::sync::atomic::{AtomicBool, AtomicI32, AtomicU64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicI32, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tanist_config::ServerConfig;
-use tanist_config::choice::AppendFsync;
 use tanist_node::{Node, Output, Outputs, Peer, SessionId, Stopwatch};
 use tanist_runtime::{Clock, Wall, tls};
 use tanist_text::lossless;
@@ -88,33 +88,24 @@ impl SharedNode {
         }
     }
 
-    /// Runs `action` on the node under the lock. New entries are then in the append-only file.
+    /// Runs `action` on the node under the lock, and then writes the new entries to the append-only file.
     pub(crate) fn with_node<R>(&self, action: impl FnOnce(&mut Node, Now, &mut Outputs) -> R) -> R {
         let result = self.run_batch(action);
-        if self.has_unwritten_log() {
-            self.write_log();
+        if self.files().has_added() {
+            self.files().write(self);
         }
         result
     }
 
-    /// Whether entries wait to be written to the append-only file.
-    #[inline]
-    pub(crate) fn has_unwritten_log(&self) -> bool {
-        self.output_channels.log_files.has_tasks()
+    pub(crate) fn files(&self) -> &Files {
+        &self.output_channels.files
     }
 
-    /// The caller sends output that other threads have caused. See [`SharedNode::has_unwritten_log`].
-    #[inline]
-    pub(crate) fn follow_other_threads(&self) {
-        self.output_channels.log_files.follow_others();
+    pub(crate) fn disk(&self) -> &Disk {
+        &self.output_channels.disk
     }
 
-    /// Writes the entries that wait.
-    pub(crate) fn write_log(&self) {
-        self.output_channels.log_files.write(self);
-    }
-
-    /// Like [`SharedNode::with_node`], for a batch of commands: the caller writes the log before it sends the replies.
+    /// Like [`SharedNode::with_node`], for a batch of commands: the caller writes the entries of several batches at once.
     pub(crate) fn run_batch<R>(&self, action: impl FnOnce(&mut Node, Now, &mut Outputs) -> R) -> R {
         let mut inner = self.lock();
         let Inner { node, outs, wall, .. } = &mut *inner;
@@ -204,10 +195,6 @@ impl SharedNode {
                 Output::Close { session, flush } => (session, Mail::Close { session, flush }),
                 Output::Resume(session) => (session, Mail::Resume(session)),
                 Output::NotifyDrained(session) => (session, Mail::NotifyDrained(session)),
-                Output::File(task) => {
-                    self.output_channels.log_files.push(task);
-                    continue;
-                }
                 other => {
                     after_unlock.deferred.extend(self.output_channels.dispatch(other, &self.settings));
                     continue;
@@ -251,8 +238,6 @@ pub(crate) struct Settings {
     query_buffer: AtomicUsize,
     bulk: AtomicUsize,
     snapshot_file: Mutex<PathBuf>,
-    log_files: Mutex<Location>,
-    syncs_always: AtomicBool,
     users_file: Mutex<PathBuf>,
     /// For new TLS connections.
     pub(crate) tls: Arc<tls::Current>,
@@ -274,16 +259,6 @@ impl Settings {
         self.snapshot_file.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    /// Where the append-only file is.
-    pub(crate) fn log_files(&self) -> Location {
-        self.log_files.lock().unwrap_or_else(PoisonError::into_inner).clone()
-    }
-
-    /// Whether replies wait until the append-only file is synced.
-    pub(crate) fn syncs_always(&self) -> bool {
-        self.syncs_always.load(Ordering::Relaxed)
-    }
-
     /// Path of the ACL file, relative to the working directory.
     pub(crate) fn users_file(&self) -> PathBuf {
         self.users_file.lock().unwrap_or_else(PoisonError::into_inner).clone()
@@ -298,8 +273,6 @@ impl Settings {
             .lock()
             .unwrap_or_else(PoisonError::into_inner)
             .clone_from(&lossless::path(&config.aclfile));
-        *self.log_files.lock().unwrap_or_else(PoisonError::into_inner) = Location::new(config);
-        self.syncs_always.store(config.appendfsync == AppendFsync::Always, Ordering::Relaxed);
         let mut file = self.snapshot_file.lock().unwrap_or_else(PoisonError::into_inner);
         let name = lossless::path(&config.dbfilename);
         if *file != name {

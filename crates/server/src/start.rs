@@ -1,19 +1,18 @@
 //! Startup and shutdown of the server.
 
 use crate::accept::Listener;
-use crate::append_only::{self, Source};
 use crate::control::{self, Control, Listeners};
 use crate::disk::{self, Disk};
+use crate::files::{self, FileThread, Files};
 use crate::host::HostInfoCollector;
 use crate::io::{self, IoThread};
-use crate::log_file::LogFiles;
 use crate::mailbox::Mail;
 use crate::memory::{Garbage, tune_allocator};
 use crate::options::Options;
 use crate::output_channels::{self, OutputChannels};
 use crate::shared_node::SharedNode;
 use crate::timer;
-use crate::{metrics, migrate_io, primary, service_status, state};
+use crate::{metrics, migrate_io, primary, service_status};
 use std::ffi::OsString;
 use std::io::Write as _;
 use std::os::unix::ffi::OsStrExt as _;
@@ -27,10 +26,12 @@ use tanist_config::choice::Choice;
 use tanist_config::{CommandLine, Loaded, ServerConfig};
 use tanist_node::{Address, Identity, Node, Output, Outputs, Seeds, ShutdownRequest};
 use tanist_runtime::daemon::Startup;
+use tanist_runtime::durable::{Os, run_blocking};
 use tanist_runtime::listen::ListenError;
 use tanist_runtime::notify::Supervisor;
 use tanist_runtime::signals::{Signals, Stop};
 use tanist_runtime::{Clock, KernelTimer, daemon, limits, listen, log, seed, tls};
+use tanist_storage::{Source, StateFile};
 use tanist_text::lossless;
 use tanist_types::{NodeId, Rng, RunId};
 use tokio::runtime::{Builder, LocalOptions, LocalRuntime};
@@ -199,9 +200,9 @@ fn serve(
         config.replicaof.as_ref().map(|p| Address { host: p.host.clone(), port: p.port });
     let mut node = Node::new(config, identity, seeds, clock.now());
     load_users(&mut node)?;
-    let mut state_file = state::StateFile::new(state::path(main_port));
-    let durable = state_file.read(configured_primary, &mut rng)?;
-    let source = append_only::find(node.config())?;
+    let mut state_file = StateFile::new(&lossless::path(&node.config().dir), main_port);
+    let durable = run_blocking(state_file.read(&Os, configured_primary, &mut rng))?;
+    let source = run_blocking(tanist_storage::find(&Os, node.config()))?;
     if let Some(durable) = durable {
         node.restore_state(durable);
     }
@@ -209,24 +210,15 @@ fn serve(
         node.declare_primary();
     }
     let (disk, disk_requests) = Disk::new();
-    let log_files = Arc::new(LogFiles::new(disk.clone()));
+    let (files, states) = Files::new();
     let primary = Arc::new(primary::LinkQueue::default());
-    let (state_requests, state_receiver) = state::requests();
     let (control, changes) = Control::new();
     let (migrate_requests, migrate_receiver) = tokio::sync::mpsc::unbounded_channel();
-    let output_channels = OutputChannels {
-        garbage,
-        disk,
-        log_files: log_files.clone(),
-        primary: primary.clone(),
-        state: state_requests,
-        control,
-        migrate: migrate_requests,
-    };
+    let output_channels =
+        OutputChannels { garbage, disk, files, primary: primary.clone(), control, migrate: migrate_requests };
     let shared = Arc::new(SharedNode::new(node, threads, clock, output_channels));
-    state::start(shared.clone(), state_file, state_receiver).map_err(|e| e.to_string())?;
-    log_files.start(shared.clone()).map_err(|e| e.to_string())?;
-    disk_requests.start(shared.clone(), options.file.clone()).map_err(|e| e.to_string())?;
+    files::start(&shared, state_file, states).map_err(|e| e.to_string())?;
+    disk_requests.start(&shared, options.file.clone()).map_err(|e| e.to_string())?;
     let mut host_info = HostInfoCollector::new(options.file.as_deref(), supervisor, threads);
     shared.with_node(|node, _, _| {
         shared.settings().follow(node.config());
@@ -289,36 +281,16 @@ fn serve(
 
 /// Loads the data, and opens the append-only file.
 async fn load(shared: &Arc<SharedNode>, source: Source, alarm: &KernelTimer) -> Result<(), String> {
-    let config = shared.with_node(|node, _, _| node.config().clone());
-    let (manifest, sizes) = match source {
-        Source::Snapshot => {
-            disk::load(shared, &shared.settings().snapshot_file(), alarm).await?;
-            if config.appendonly {
-                let empty = shared.with_node(|node, now, _| node.empty_base(now));
-                (append_only::create_base(&config, &empty)?, (0, 0))
-            } else {
-                (append_only::unused_manifest(&config), (0, 0))
-            }
-        }
-        Source::Files(manifest) => {
-            // On a thread of its own, so that clients are told meanwhile that the data is being loaded.
-            let (sender, loaded) = tokio::sync::oneshot::channel();
-            let (shared, files) = (shared.clone(), manifest.clone());
-            let load = move || {
-                let result = append_only::load(&shared, &shared.settings().log_files(), &files);
-                // Without a receiver the process is ending.
-                let _ = sender.send(result);
-            };
-            std::thread::Builder::new().name("load".into()).spawn(load).map_err(|e| e.to_string())?;
-            let sizes = loaded.await.map_err(|_| "Loading the append-only file failed.".to_owned())??;
-            (manifest, sizes)
-        }
-    };
-    shared.with_node(|node, now, outs| {
-        node.load_files_end(now, outs);
-        node.open_file(manifest, sizes, outs);
-    });
-    Ok(())
+    if matches!(source, Source::Snapshot) {
+        // This thread's arena of the allocator then has the data, and reuses its memory.
+        return tanist_storage::load(&FileThread::with_alarm(shared, alarm), source).await;
+    }
+    // On a thread of its own, since syncing the files may take long and clients need replies meanwhile.
+    let (sender, loaded) = tokio::sync::oneshot::channel();
+    // Without a receiver the process is ending.
+    let load = move |host: &FileThread<'_>| _ = sender.send(run_blocking(tanist_storage::load(host, source)));
+    files::spawn("load", shared, load).map_err(|e| e.to_string())?;
+    loaded.await.map_err(|_| "Loading the append-only file failed.".to_owned())?
 }
 
 /// Loads the users from the configuration or the ACL file.

@@ -209,8 +209,28 @@ impl World {
             FaultKind::DiskErrors | FaultKind::DiskFull => {
                 let id = self.any_server()?;
                 let trouble = if kind == FaultKind::DiskFull { DiskFault::Full } else { DiskFault::Errors };
-                self.hosts.get_mut(id)?.disk.trouble = trouble;
+                self.hosts.get(id)?.disk.trouble.set(trouble);
                 Some(ActiveFault::Disk(id))
+            }
+            FaultKind::DiskErrorOnce => {
+                let (id, after) = (self.any_node(), self.fault_rng.below(40));
+                self.hosts.get(id)?.disk.trouble.set(DiskFault::Once(after));
+                self.operate(id, FaultKind::Rewrite);
+                None
+            }
+            FaultKind::Rewrite
+            | FaultKind::ChangeFiles
+            | FaultKind::ChangeDir
+            | FaultKind::ChangeQuorum
+            | FaultKind::Flush => {
+                let id = self.any_server()?;
+                self.operate(id, kind);
+                None
+            }
+            FaultKind::Resync => {
+                let id = self.any_node();
+                self.force_resync(id);
+                None
             }
             FaultKind::SlowNet => {
                 self.net.slowness = *choose(&mut self.fault_rng, &[5, 30, 200]);
@@ -341,7 +361,7 @@ impl World {
             }
             ActiveFault::Disk(id) => {
                 if let Some(host) = self.hosts.get_mut(id) {
-                    host.disk.trouble = DiskFault::None;
+                    host.disk.trouble.set(DiskFault::None);
                 }
             }
             ActiveFault::Slow => self.net.slowness = 1,
@@ -363,7 +383,7 @@ impl World {
         let ids: Vec<HostId> = self.hosts.ids().collect();
         for id in ids {
             if let Some(host) = self.hosts.get_mut(id) {
-                host.disk.trouble = DiskFault::None;
+                host.disk.trouble.set(DiskFault::None);
             }
             self.resume(id);
             self.start(id);

@@ -2,12 +2,13 @@
 
 use crate::client::Client;
 use crate::clock::Clock;
-use crate::disk::{Disk, Target};
+use crate::disk::Disk;
 use crate::net::{ConnId, HostId, Net, Side};
 use crate::node::NodeProcess;
 use crate::plan::DiskPlan;
 use crate::queue::Queue;
 use crate::sentinel::SentinelProcess;
+use crate::threads::Thread;
 use crate::world::Event;
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -22,7 +23,7 @@ pub(crate) enum Loss {
 }
 
 /// An input of a process.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Debug)]
 pub(crate) enum ProcessEvent {
     /// The process has started.
     Started,
@@ -40,10 +41,10 @@ pub(crate) enum ProcessEvent {
     Drained { conn: ConnId },
     /// Result of replacing a file.
     Replaced { token: u64, result: Result<(), String> },
-    /// Time to load the next part of the data files.
-    Load,
-    /// The append-only file's next sync has taken its time.
-    DiskDone,
+    /// A thread's call to the file system has taken its time.
+    Returned(Thread),
+    /// The process applies `CONFIG SET`.
+    Reconfigure { session: tanist_node::SessionId, config: Box<tanist_config::ServerConfig> },
     /// Result for a temporary file: the bytes read, or `None` after a write.
     Spilled { file: u64, bytes: Option<Vec<u8>> },
 }
@@ -62,11 +63,14 @@ pub(crate) enum Action {
     },
     Replace {
         token: u64,
-        file: Target,
+        file: &'static str,
         content: Vec<u8>,
     },
-    /// Deliver [`ProcessEvent::DiskDone`] after the time of a sync.
-    UseDisk,
+    /// Deliver this input to the process itself after this time.
+    After {
+        time: Duration,
+        input: ProcessEvent,
+    },
     /// Deliver this input to the process itself after a short delay.
     Later {
         input: ProcessEvent,
@@ -178,10 +182,7 @@ impl Host {
 
     /// Reserves the disk for a sync after all earlier ones. Returns when it begins, and how long it takes.
     pub(crate) fn use_disk(&mut self, now: Mono, plan: DiskPlan) -> (Mono, Duration) {
-        let mut takes = plan.fsync + self.rng.between(Duration::ZERO, plan.jitter);
-        if self.rng.chance(plan.slow_ppm, 1_000_000) {
-            takes *= 100;
-        }
+        let takes = plan.draw(&mut self.rng);
         let begin = self.disk_free.max(now);
         self.disk_free = begin + takes;
         (begin, takes)

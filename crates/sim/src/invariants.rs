@@ -6,6 +6,7 @@
 mod claims;
 mod commits;
 mod data_history;
+pub(crate) mod files;
 
 use crate::net::{ConnId, HostId};
 use claims::Claims;
@@ -81,6 +82,8 @@ pub(crate) struct InvariantChecker {
     pub(crate) commits: Option<Commits>,
     /// The data of a node without replicas that writes an append-only file.
     pub(crate) data: Option<DataHistory>,
+    /// Set if the files are checked after each step.
+    pub(crate) files: Option<files::FileCheck>,
     /// The data node that has just answered a fence; cleared by the reader.
     pub(crate) fenced: Option<HostId>,
 }
@@ -190,6 +193,12 @@ impl InvariantChecker {
     /// Records that a data node has lost its data files, but not its state file.
     pub(crate) fn lost_data(&mut self, id: HostId) {
         self.claims.lost_data(id);
+    }
+
+    /// Records that a data node may restart with older files than it has written: its configuration file has other
+    /// settings than those in effect.
+    pub(crate) fn diverged(&mut self, id: HostId) {
+        self.claims.diverged.insert(id);
     }
 
     /// The epoch that a data node has promised in an answer.

@@ -6,9 +6,9 @@
 //! clients read. The same seed gives the same trace, byte for byte.
 //!
 //! - `plan`: derives everything from the seed.
-//! - `world`, `queue`: time and events; `net`, `disk`, `files`, `clock`: parts of hosts.
+//! - `world`, `queue`: time and events; `net`, `disk`, `volume`, `clock`: parts of hosts.
 //! - `host`: a process and its access to the world; `node`, `sentinel`, `client`: the processes.
-//! - `startup`, `log_files`: loading a node's data files, and writing its append-only file.
+//! - `threads`, `calls`: run the server's file code on the simulated disk; `operators`: commands that concern files.
 //! - `faults`: injected faults; `leaders`: elections without sentinels; `starts`: operators who disturb starts.
 //! - `invariants`, `oracle`: invariants and client guarantees.
 //! - `run`: the phases of a run; `batch`: many runs; `stage`: plans for one kind of fault.
@@ -16,18 +16,18 @@
 #![forbid(unsafe_code)]
 
 mod batch;
+mod calls;
 mod client;
 mod clock;
 mod disk;
 mod faults;
-mod files;
 mod forged_orders;
 mod host;
 mod invariants;
 mod leaders;
-mod log_files;
 mod net;
 mod node;
+mod operators;
 mod oracle;
 mod plan;
 mod queue;
@@ -35,8 +35,9 @@ mod run;
 mod sentinel;
 mod stage;
 mod starts;
-mod startup;
+mod threads;
 mod trace;
+mod volume;
 mod world;
 
 pub use batch::{Batch, Outcome};

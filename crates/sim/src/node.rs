@@ -1,28 +1,32 @@
 //! The process of a data node: connects the real node core to the simulated network and disk, like the real
 //! shell.
 
-use crate::disk::{Disk, Target};
+use crate::calls::Calls;
+use crate::disk::Disk;
 use crate::host::{Action, Ctx, ProcessEvent};
-use crate::log_files::{LogFiles, Progress};
+use crate::invariants::files::Checked;
 use crate::net::{ConnId, HostId, Side};
 use crate::plan::{MAX_LAG, Plan};
-use crate::startup::{SNAPSHOT, Startup};
+use crate::threads::{OwnNode, Shared, Threads};
 use crate::trace::Text;
+use crate::volume::ROOTS;
 use crate::world::NODE_PORT;
 use std::collections::BTreeMap;
+use std::path::Path;
+use std::rc::Rc;
 use tanist_config::ServerConfig;
+use tanist_durable::run_blocking;
 use tanist_node::{
     FileTask, Identity, Input, LogLevel, Next, Node, Output, Outputs, Peer, QuorumStatus, Seeds, SessionId,
     Stopwatch,
 };
-use tanist_replication::{DurableRole, PersistentState, decode_state};
+use tanist_replication::{DurableRole, PersistentState};
 use tanist_resp::{Batch, Decoder, Limits, Value, encode_command};
+use tanist_storage::{Host as _, Job, StateFile};
 use tanist_types::{Epoch, LogPos, Mono, NodeId, Now, Rng, RunId};
 
-/// The node's state file.
-pub(crate) const STATE: &str = "tanist.state";
-/// Token for writes of the snapshot file; writes of the state file count from one.
-const SNAPSHOT_TOKEN: u64 = u64::MAX;
+/// Bytes of a file that are loaded at a time.
+const CHUNK: usize = 64 * 1024;
 /// Parts of an acknowledgement that occur in no other message of a replica: before the position of its log, and before
 /// that up to which the log is durable.
 const ACK: &[u8] = b"\r\nACK\r\n";
@@ -50,11 +54,13 @@ struct Served {
     batch: Batch,
     /// If the batch was suspended: the index of the next command, and the length of the batch in `buf`.
     suspended: Option<(usize, usize)>,
+    /// The end of the log after a `SET` that must be durable before its reply (W28).
+    unanswered: Option<LogPos>,
 }
 
 /// A running `tanist-server`.
 pub(crate) struct NodeProcess {
-    pub(crate) node: Node,
+    pub(crate) node: OwnNode,
     outs: Outputs,
     /// A spare buffer for outputs.
     spare: Outputs,
@@ -64,37 +70,61 @@ pub(crate) struct NodeProcess {
     primary: Option<(u64, ConnId)>,
     /// Request-response connections to other processes, with their number and the unsent data.
     exchanges: BTreeMap<ConnId, (u64, Vec<u8>)>,
-    /// The snapshot being written, and the file that it replaces.
-    snapshot: Vec<u8>,
-    saved_as: Target,
-    /// Set while the data files are being loaded.
-    startup: Option<Startup>,
-    scale: usize,
-    log_files: LogFiles,
+    /// The threads that work on files, or why the process cannot start.
+    threads: Result<Threads, String>,
+    shared: Rc<Shared>,
+    is_loading: bool,
+    /// The node replies to writes only when its own disk has them.
+    syncs_always: bool,
+    /// The node is alone, and its operator names a new `dir` in its configuration file when the files there are complete.
+    follows_dir: bool,
+    checked: CheckedFiles,
     /// Contents of temporary files.
     spills: BTreeMap<u64, Vec<u8>>,
     /// The session of [`NodeProcess::observe`].
     observer: SessionId,
 }
 
+/// What the last check of the files has seen.
+#[derive(Clone, Copy, PartialEq, Eq, Default)]
+struct CheckedFiles {
+    /// [`Calls::changes`]
+    changes: u64,
+    durable: Option<LogPos>,
+    /// When the snapshot file was created.
+    snapshot: Option<u64>,
+}
+
+/// Creates a node with a new identity.
+pub(crate) fn new_node(config: ServerConfig, rng: &mut Rng, now: Now) -> Node {
+    let identity = Identity { run_id: RunId::random(rng), node_id: NodeId::random(rng), pid: 1 };
+    let seeds = Seeds { hash: [rng.next_u64(), rng.next_u64()], rng: rng.next_u64() };
+    Node::new(config, identity, seeds, now)
+}
+
 impl NodeProcess {
     /// Starts the process with the files on its disk.
     pub(crate) fn start(index: usize, plan: &Plan, disk: &Disk, rng: &mut Rng, now: Now) -> NodeProcess {
-        let config = config(index, plan);
-        let identity = Identity { run_id: RunId::random(rng), node_id: NodeId::random(rng), pid: 1 };
-        let seeds = Seeds { hash: [rng.next_u64(), rng.next_u64()], rng: rng.next_u64() };
-        let mut node = Node::new(config, identity, seeds, now);
-        if let Some(bytes) = disk.read(STATE) {
-            let mut durable =
-                decode_state(bytes).unwrap_or_else(|e| panic!("n{index} cannot read its state: {e}"));
-            if plan.canary {
-                drop_group(&mut durable);
+        let mut node =
+            OwnNode::new(new_node(ServerConfig { dir: disk.dir().into(), ..config(index, plan) }, rng, now));
+        let mut calls = Calls::on(disk, Rng::from_seed(rng.next_u64()));
+        calls.max_read = CHUNK / plan.scale;
+        let shared = Rc::new(Shared::new(calls));
+        // No other thread exists yet, so these calls need no time.
+        let threads = run_blocking(async {
+            let mut state = StateFile::new(Path::new(ROOTS[0]), NODE_PORT);
+            let stored = state.read(&shared.calls, None, rng).await?;
+            let source = tanist_storage::find(&shared.calls, node.config()).await?;
+            if let Some(mut durable) = stored {
+                if plan.canary {
+                    drop_group(&mut durable);
+                }
+                node.restore_state(durable);
             }
-            if disk.copied_state.as_deref() == Some(bytes) {
-                durable.note_copied(rng);
-            }
-            node.restore_state(durable);
-        }
+            Ok(Threads::start(Rc::clone(&shared), state, source))
+        });
+        shared.calls.speed.set(Some(plan.disk));
+        node.await_file();
         node.set_scale(plan.scale);
         let observer = node.connect(now, peer("0.0.0.0")).unwrap_or(SessionId(0));
         NodeProcess {
@@ -106,18 +136,19 @@ impl NodeProcess {
             observer,
             primary: None,
             exchanges: BTreeMap::new(),
-            snapshot: Vec::new(),
-            saved_as: Target::File(SNAPSHOT),
-            startup: None,
-            scale: plan.scale,
-            log_files: LogFiles::default(),
+            threads,
+            shared,
+            is_loading: true,
+            syncs_always: plan.syncs_always(),
+            follows_dir: plan.nodes == 1,
+            checked: CheckedFiles::default(),
             spills: BTreeMap::new(),
         }
     }
 
     /// Returns a hash of the data; `None` while it is being loaded.
     pub(crate) fn data_hash(&self) -> Option<String> {
-        self.startup.is_none().then(|| self.node.digest())
+        (!self.is_loading).then(|| self.node.digest())
     }
 
     pub(crate) fn deadline(&self) -> Option<Mono> {
@@ -125,38 +156,67 @@ impl NodeProcess {
     }
 
     pub(crate) fn handle(&mut self, input: ProcessEvent, ctx: &mut Ctx<'_>) {
+        if let Err(why) = &self.threads {
+            return self.fail_to_start(why, ctx);
+        }
         self.handle_input(input, ctx);
         self.perform(ctx);
         ctx.watch.check_node(ctx.me, &self.node.node_status());
-        self.record_data(ctx);
+        if !self.is_loading {
+            self.record_data(ctx);
+            self.check_files(ctx);
+        }
     }
 
     /// Records the data at the end of the log.
     fn record_data(&mut self, ctx: &mut Ctx<'_>) {
-        if self.startup.is_none()
-            && let Some(history) = &mut ctx.watch.data
-        {
+        if let Some(history) = &mut ctx.watch.data {
             history.record(ctx.world, self.node.node_status().key.pos, || self.node.digest());
         }
+        if let Some(files) = &mut ctx.watch.files {
+            files.record(&self.node);
+        }
+        if self.follows_dir && self.node.durable_end().is_some() {
+            ctx.disk.is_moved = self.node.config().dir != ROOTS[0];
+        }
+    }
+
+    /// W27, if the files have changed or more of them counts as durable.
+    fn check_files(&mut self, ctx: &mut Ctx<'_>) {
+        let Some(files) = &ctx.watch.files else { return };
+        let volume = ctx.disk.volume.borrow();
+        let snapshot = volume.file(&format!("{}/dump.rdb", self.node.config().dir));
+        let now = CheckedFiles {
+            changes: self.shared.calls.changes.get(),
+            durable: self.node.durable_end(),
+            snapshot: snapshot.map(|file| file.borrow().created),
+        };
+        let before = std::mem::replace(&mut self.checked, now);
+        let mut result = Ok(());
+        if now != before {
+            let left = volume.after_power_failure(ctx.rng);
+            result = files.check(&self.node, left, Checked::AppendOnlyFile, ctx.now, ctx.rng);
+        }
+        if now.snapshot != before.snapshot && result.is_ok() {
+            let mut copy = crate::volume::Volume::default();
+            copy.copy_from(&volume, |path| path.ends_with("/dump.rdb"));
+            result = files.check(&self.node, copy, Checked::Snapshot, ctx.now, ctx.rng);
+        }
+        let me = ctx.me;
+        ctx.watch.fail_on_error(
+            result.map_err(|why| format!("W27: after a power failure the files of {me} {why}")),
+        );
     }
 
     fn handle_input(&mut self, input: ProcessEvent, ctx: &mut Ctx<'_>) {
         match input {
-            ProcessEvent::Started => {
-                let begun = Startup::begin(&mut self.node, ctx.disk, self.scale, ctx.now, &mut self.outs);
-                match begun {
-                    Ok(startup) => {
-                        self.startup = Some(startup);
-                        self.load(ctx);
-                    }
-                    Err(why) => ctx.watch.fail(format!("W19: {} cannot load {why}", ctx.me)),
+            ProcessEvent::Started => _ = self.shared.calls.trace.replace(ctx.trace.on().then(Vec::new)),
+            ProcessEvent::Returned(thread) => {
+                if let Ok(threads) = &mut self.threads {
+                    threads.resume(thread, &mut self.node, &mut self.outs, ctx);
                 }
             }
-            ProcessEvent::Load => self.load(ctx),
-            ProcessEvent::DiskDone => {
-                let progress = self.log_files.disk_done(ctx.disk, ctx.rng);
-                self.note_log_files(progress, ctx);
-            }
+            ProcessEvent::Reconfigure { session, config } => self.reconfigure(session, config, ctx),
             ProcessEvent::Spilled { file, bytes } => {
                 self.node.step(ctx.now, Input::Spilled { file, result: Ok(bytes) }, &mut self.outs);
             }
@@ -174,12 +234,8 @@ impl NodeProcess {
                     self.node.step(ctx.now, Input::PrimaryConnected { attempt, peer }, &mut self.outs);
                 }
             }
-            ProcessEvent::Replaced { token: SNAPSHOT_TOKEN, result } => {
-                self.node.step(ctx.now, Input::SaveWritten(result), &mut self.outs);
-            }
-            ProcessEvent::Replaced { token, result } => {
-                self.node.step(ctx.now, Input::Persisted { id: token, result }, &mut self.outs);
-            }
+            // Only sentinels replace files this way.
+            ProcessEvent::Replaced { .. } => {}
             ProcessEvent::Drained { conn } => {
                 if let Some(served) = self.served.get(&conn) {
                     self.node.step(ctx.now, Input::Drained(served.session), &mut self.outs);
@@ -188,32 +244,70 @@ impl NodeProcess {
         }
     }
 
-    /// Loads the next part of the data files; at their end, starts replication.
-    fn load(&mut self, ctx: &mut Ctx<'_>) {
-        let Some(startup) = &mut self.startup else { return };
-        match startup.step(&mut self.node, ctx.disk, ctx.now, &mut self.outs) {
-            Ok(true) => {
-                self.startup = None;
-                ctx.watch.restarted(ctx.me, self.node.node_status().key);
-                if ctx.watch.data.is_some() {
-                    ctx.watch.loaded(self.node.node_status().key.pos, &self.node.digest());
-                }
-                self.node.start_replication(ctx.now, &mut self.outs);
-            }
-            Ok(false) => ctx.actions.push(Action::Later { input: ProcessEvent::Load }),
-            Err(why) => ctx.watch.fail(format!("W19: {} cannot load {why}", ctx.me)),
+    /// Starts replication when the data is loaded.
+    fn end_loading(&mut self, result: Result<(), String>, ctx: &mut Ctx<'_>) {
+        if let Err(why) = result {
+            self.fail_to_start(&why, ctx);
+            self.threads = Err(why);
+            return;
+        }
+        self.is_loading = false;
+        ctx.watch.restarted(ctx.me, self.node.node_status().key);
+        if ctx.watch.data.is_some() {
+            ctx.watch.loaded(self.node.node_status().key.pos, &self.node.digest());
+        }
+        if let Some(Err(why)) = ctx.watch.files.as_ref().map(|files| files.check_data(&self.node)) {
+            ctx.watch.fail(format!("W27: the files of {} {why}", ctx.me));
+        }
+        self.node.start_replication(ctx.now, &mut self.outs);
+    }
+
+    /// Ends the process, which is right only if its disk is failing.
+    fn fail_to_start(&self, why: &str, ctx: &mut Ctx<'_>) {
+        if self.shared.calls.has_failed.get() {
+            ctx.log_event(format_args!("log: {why}"));
+            ctx.actions.push(Action::Exit);
+        } else {
+            ctx.watch.fail(format!("W19: {} cannot start: {why}", ctx.me));
         }
     }
 
-    /// Passes the results for the append-only file to the node.
-    fn note_log_files(&mut self, progress: Progress, ctx: &mut Ctx<'_>) {
-        if progress.waits {
-            ctx.actions.push(Action::UseDisk);
+    /// Applies `CONFIG SET` to the process.
+    fn reconfigure(&mut self, session: SessionId, config: Box<ServerConfig>, ctx: &mut Ctx<'_>) {
+        let calls = &self.shared.calls;
+        let mut found = Ok(None);
+        if config.dir != self.node.config().dir {
+            let speed = calls.speed.take();
+            found = run_blocking(tanist_storage::existing_files(calls, &config)).map(Some);
+            calls.speed.set(speed);
         }
-        for input in progress.inputs {
-            ctx.log_event(format_args!("{input:?}"));
-            self.node.step(ctx.now, input, &mut self.outs);
+        match found {
+            Ok(found) => {
+                calls.working_dir.replace(config.dir.clone());
+                if let Some(found) = found {
+                    ctx.watch.diverged(ctx.me);
+                    self.node.announce_files(found);
+                }
+                self.node.step(ctx.now, Input::Reconfigured { session, result: Ok(config) }, &mut self.outs);
+            }
+            Err(error) => {
+                let result = Err(("dir".to_owned(), error.to_string()));
+                self.node.step(ctx.now, Input::Reconfigured { session, result }, &mut self.outs);
+            }
         }
+    }
+
+    /// Sends bytes to a client or replica.
+    fn reply(&mut self, conn: ConnId, bytes: Vec<u8>, ctx: &mut Ctx<'_>) {
+        let served = self.served.get_mut(&conn).filter(|_| !bytes.is_empty());
+        if let Some(end) = served.and_then(|served| served.unanswered.take())
+            && bytes.starts_with(b"+OK")
+            && self.node.quorum_status().lineage.members().is_none()
+            && self.node.durable_end().max(self.checked.durable) < Some(end)
+        {
+            ctx.watch.fail(format!("W28: {} acknowledges a write that no complete file holds", ctx.me));
+        }
+        ctx.send(conn, Side::Accepter, bytes);
     }
 
     /// Runs a command without the network, for checks.
@@ -244,7 +338,13 @@ impl NodeProcess {
     fn accepted(&mut self, conn: ConnId, from: &str, ctx: &mut Ctx<'_>) {
         match self.node.connect(ctx.now, peer(from)) {
             Ok(session) => {
-                let served = Served { session, buf: Vec::new(), batch: Batch::new(), suspended: None };
+                let served = Served {
+                    session,
+                    buf: Vec::new(),
+                    batch: Batch::new(),
+                    suspended: None,
+                    unanswered: None,
+                };
                 self.served.insert(conn, served);
                 self.conns.insert(session, conn);
             }
@@ -315,7 +415,11 @@ impl NodeProcess {
                 ctx.watch.received_from_replica(ctx.me, conn, ctx.world);
             }
             let result = self.node.run(ctx.now, *session, batch, buf, from, &mut out, &mut self.outs, &watch);
-            ctx.send(conn, Side::Accepter, out);
+            if self.syncs_always && from == 0 && result.done > 0 && batch.args(0, buf).at(0) == b"SET" {
+                served.unanswered = Some(self.node.quorum_status().end).filter(|_| batch.len() == 1);
+            }
+            self.reply(conn, out, ctx);
+            let Some(served) = self.served.get_mut(&conn) else { return };
             match result.next {
                 Next::Continue => {
                     served.buf.drain(..consumed);
@@ -340,17 +444,23 @@ impl NodeProcess {
         }
     }
 
-    /// Performs the node's outputs, including those that result from them.
+    /// Performs the node's outputs and runs the threads, until nothing more results from either.
     fn perform(&mut self, ctx: &mut Ctx<'_>) {
-        while !self.outs.is_empty() {
-            let mut taken = std::mem::replace(&mut self.outs, std::mem::take(&mut self.spare));
-            for output in taken.drain() {
-                self.perform_one(output, ctx);
+        loop {
+            if let Some(result) = self.shared.loaded.take() {
+                self.end_loading(result, ctx);
             }
-            self.spare = taken;
-            // Entries are written before the replies are sent.
-            let progress = self.log_files.advance(ctx.disk, ctx.rng);
-            self.note_log_files(progress, ctx);
+            while !self.outs.is_empty() {
+                let mut taken = std::mem::replace(&mut self.outs, std::mem::take(&mut self.spare));
+                for output in taken.drain() {
+                    self.perform_one(output, ctx);
+                }
+                self.spare = taken;
+            }
+            let Ok(threads) = &mut self.threads else { return };
+            if !threads.run(&mut self.node, &mut self.outs, ctx) && self.outs.is_empty() {
+                return;
+            }
         }
     }
 
@@ -366,7 +476,7 @@ impl NodeProcess {
                     }
                 }
                 if let Some(&conn) = self.conns.get(&session) {
-                    ctx.send(conn, Side::Accepter, bytes);
+                    self.reply(conn, bytes, ctx);
                 }
             }
             Output::Close { session, .. } => {
@@ -418,28 +528,17 @@ impl NodeProcess {
                     self.drop_primary(ctx);
                 }
             }
-            Output::Persist { id, bytes } => {
-                ctx.actions.push(Action::Replace { token: id, file: Target::File(STATE), content: bytes });
+            Output::Persist { id, bytes } => self.shared.states.borrow_mut().push_back((id, bytes)),
+            Output::SaveBegin { base: Some(name) } => {
+                self.shared.submit(Job::SaveBase(self.shared.log_files.path(&name)));
             }
-            Output::SaveBegin { base } => {
-                self.snapshot.clear();
-                self.saved_as = base.map_or(Target::File(SNAPSHOT), Target::LogFile);
+            Output::SaveBegin { base: None } => {
+                self.shared.submit(Job::SaveSnapshot(self.node.config().dbfilename.clone().into()));
             }
-            Output::SaveBytes { bytes, last } => {
-                self.snapshot.extend_from_slice(&bytes);
-                if last {
-                    let content = std::mem::take(&mut self.snapshot);
-                    let file = self.saved_as.clone();
-                    ctx.actions.push(Action::Replace { token: SNAPSHOT_TOKEN, file, content });
-                } else {
-                    let input = ProcessEvent::Replaced { token: SNAPSHOT_TOKEN, result: Ok(()) };
-                    ctx.actions.push(Action::Later { input });
-                }
-            }
-            Output::SaveCancel => self.snapshot.clear(),
+            Output::SaveBytes { bytes, last } => self.shared.submit(Job::SaveBytes { bytes, last }),
+            Output::SaveCancel => self.shared.submit(Job::SaveCancel),
             Output::Reconfigure { session, config } => {
-                let input = Input::Reconfigured { session, result: Ok(config) };
-                self.node.step(ctx.now, input, &mut self.outs);
+                ctx.actions.push(Action::Later { input: ProcessEvent::Reconfigure { session, config } });
             }
             Output::RewriteConfig { session, .. } => {
                 self.node.step(ctx.now, Input::Rewritten { session, result: Ok(()) }, &mut self.outs);
@@ -450,7 +549,7 @@ impl NodeProcess {
                 if ctx.trace.on() {
                     ctx.log_event(format_args!("file: {}", describe(&task)));
                 }
-                self.log_files.push(task);
+                self.shared.log_files.push(task);
             }
             // `DEBUG RELOAD` is not used.
             Output::LoadSnapshot => {}
@@ -496,7 +595,7 @@ impl NodeProcess {
 /// Describes a task for the trace.
 fn describe(task: &FileTask) -> String {
     match task {
-        FileTask::Append(bytes) => format!("append {}", Text(bytes)),
+        FileTask::Append(entries) => format!("append {}", Text(&entries.bytes)),
         FileTask::Manifest(bytes) => format!("manifest {}", Text(bytes)),
         other => format!("{other:?}"),
     }
@@ -556,6 +655,7 @@ fn config(index: usize, plan: &Plan) -> ServerConfig {
         ("repl-diskless-load", vec![s.load]),
         ("save", s.save.split(' ').collect()),
         ("client-output-buffer-limit", ["replica"].into_iter().chain(s.replica_limit).collect()),
+        ("enable-protected-configs", vec!["yes"]),
         ("enable-debug-command", vec!["yes"]),
         ("appendonly", vec![if s.fsync.is_empty() { "no" } else { "yes" }]),
         ("appendfsync", vec![if s.fsync.is_empty() { "everysec" } else { s.fsync }]),

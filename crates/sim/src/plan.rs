@@ -36,6 +36,10 @@ pub struct Plan {
     pub schedules: u64,
     /// Divisor for the sizes of the steps in which snapshots are produced, sent and loaded.
     pub scale: usize,
+    /// Whether each step of a data node is followed by a check of what a power failure would leave (W27).
+    pub checks_files: bool,
+    /// Whether the first node starts with a snapshot file of another server, in which keys have expired.
+    pub starts_from_snapshot: bool,
     /// Whether data nodes have a planted bug that the simulator must find. Never set by a seed.
     pub canary: bool,
 }
@@ -69,6 +73,14 @@ pub struct DiskPlan {
     pub jitter: Duration,
     /// Probability that a write takes a hundred times as long, in parts per million.
     pub slow_ppm: u64,
+}
+
+impl DiskPlan {
+    /// Draws the duration of a durable write.
+    pub(crate) fn draw(self, rng: &mut Rng) -> Duration {
+        let takes = self.fsync + rng.between(Duration::ZERO, self.jitter);
+        if rng.chance(self.slow_ppm, 1_000_000) { takes * 100 } else { takes }
+    }
 }
 
 /// Clock behaviour without faults.
@@ -143,6 +155,20 @@ pub enum FaultKind {
     PutBack,
     /// An operator or a Redis sentinel sends `REPLICAOF` to a data node.
     ReplicaOf,
+    /// Exactly one of the next calls of a data node to its disk fails.
+    DiskErrorOnce,
+    /// Operators send `BGREWRITEAOF` and `BGSAVE`.
+    Rewrite,
+    /// The replicas need a full resync.
+    Resync,
+    /// Operators change `appendonly` and `appendfsync`.
+    ChangeFiles,
+    /// Operators change `dir`.
+    ChangeDir,
+    /// Operators turn `quorum-commit` off and on.
+    ChangeQuorum,
+    /// Operators send `FLUSHALL`.
+    Flush,
 }
 
 impl FaultKind {
@@ -188,7 +214,7 @@ impl FaultKind {
 impl FaultKind {
     /// Whether writes to a disk fail.
     pub(crate) fn is_of_disk(self) -> bool {
-        matches!(self, FaultKind::DiskErrors | FaultKind::DiskFull)
+        matches!(self, FaultKind::DiskErrors | FaultKind::DiskFull | FaultKind::DiskErrorOnce)
     }
 }
 
@@ -311,6 +337,8 @@ impl Plan {
             },
             schedules: 0,
             scale: 1,
+            checks_files: false,
+            starts_from_snapshot: false,
             canary: false,
         };
         // A single lost packet must not count as a failure of the node.
@@ -325,20 +353,32 @@ impl Plan {
     /// Whether no fault may lose an acknowledged write: the group replies when a majority has it, or the only node when it
     /// is durable.
     pub(crate) fn keeps_acknowledged(&self) -> bool {
-        self.settings.commits || self.nodes == 1 && self.settings.fsync == "always"
+        (self.settings.commits || self.nodes == 1 && self.syncs_always()) && !self.has(FaultKind::Flush)
+    }
+
+    /// Whether all nodes have `appendfsync always` during the whole run.
+    pub(crate) fn syncs_always(&self) -> bool {
+        self.settings.fsync == "always"
+            && !self.has(FaultKind::ChangeFiles)
+            && !self.has(FaultKind::ChangeFsync)
+    }
+
+    /// Whether this kind of fault is injected.
+    pub(crate) fn has(&self, kind: FaultKind) -> bool {
+        self.faults.kinds.contains(&kind)
     }
 
     /// Whether the group must recover without an operator: its members sync every entry and lose no files, or are only
     /// shut down.
     pub(crate) fn keeps_votes(&self) -> bool {
-        use FaultKind::{ChangeFsync, LoseLog, LoseState, Rollback, Wipe};
+        use FaultKind::{ChangeDir, LoseLog, LoseState, Rollback, Wipe};
         let loses_entries = self
             .faults
             .kinds
             .iter()
-            .any(|kind| matches!(kind, Wipe | LoseLog | LoseState | Rollback | ChangeFsync));
+            .any(|kind| matches!(kind, Wipe | LoseLog | LoseState | Rollback | ChangeDir));
         let stops_cleanly = self.faults.kinds == [FaultKind::Shutdown];
-        self.settings.commits && (stops_cleanly || self.settings.fsync == "always" && !loses_entries)
+        self.settings.commits && (stops_cleanly || self.syncs_always() && !loses_entries)
     }
 
     /// Turns on append-only files, in some plans with faulty disks.

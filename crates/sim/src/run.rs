@@ -157,6 +157,11 @@ impl World {
 
     /// Starts the cluster in the usual order: nodes, sentinels, clients.
     fn boot(&mut self) -> Result<(), Failure> {
+        if let Some(host) = self.hosts.get_mut(HostId::node(0)).filter(|_| self.plan.starts_from_snapshot) {
+            let mut volume = host.disk.volume.borrow_mut();
+            volume.create_synced("/data/dump.rdb", &crate::client::snapshot_with_expired_keys());
+            volume.sync_names();
+        }
         for id in self.nodes() {
             self.start(id);
         }
@@ -189,10 +194,7 @@ impl World {
             return result;
         }
         self.loss_accepted = true;
-        self.oracle.disrupt(self.now);
-        self.oracle.allow_confirmed_loss();
-        self.watch.allow_loss();
-        self.watch.commits = None;
+        self.allow_any_loss();
         let mut next = self.now;
         self.wait_until("the cluster has recovered with the operator's help", timeout, move |w| {
             if w.has_recovered() {
@@ -204,6 +206,14 @@ impl World {
             }
             false
         })
+    }
+
+    /// Stops checking that writes are kept: the operator has accepted their loss.
+    pub(crate) fn allow_any_loss(&mut self) {
+        self.oracle.disrupt(self.now);
+        self.oracle.allow_confirmed_loss();
+        self.watch.allow_loss();
+        self.watch.commits = None;
     }
 
     /// The operator accepts the loss of data. Repeated until there is a primary, since the command is rejected while

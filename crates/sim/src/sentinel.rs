@@ -1,7 +1,7 @@
 //! The process of a sentinel: connects the real sentinel core to the simulated network and disk, like the
 //! real shell.
 
-use crate::disk::{Disk, Target};
+use crate::disk::Disk;
 use crate::host::{Action, Ctx, Loss, ProcessEvent};
 use crate::net::{ConnId, HostId, Side};
 use crate::plan::Plan;
@@ -16,7 +16,7 @@ use tanist_sentinel::core::{
 use tanist_types::{Mono, Now, Rng};
 
 /// The sentinel's configuration file.
-const FILE: &str = "sentinel.conf";
+const FILE: &str = "/data/sentinel.conf";
 
 /// A connection to the sentinel.
 struct Session {
@@ -53,7 +53,7 @@ impl SentinelProcess {
     /// Starts the process with the files on its disk.
     pub(crate) fn start(index: usize, plan: &Plan, disk: &Disk, rng: &mut Rng, now: Now) -> SentinelProcess {
         let initial = sentinel_conf(plan);
-        let text = disk.read(FILE).map_or(initial, |bytes| String::from_utf8_lossy(bytes).into_owned());
+        let text = disk.read(FILE).map_or(initial, |bytes| String::from_utf8_lossy(&bytes).into_owned());
         let config =
             Config::parse(&text).unwrap_or_else(|e| panic!("sentinel {index} cannot read its file: {e}"));
         let facts = ProcessInfo { pid: 1, port: SENTINEL_PORT, ..ProcessInfo::default() };
@@ -79,8 +79,8 @@ impl SentinelProcess {
             ProcessEvent::Data { conn, bytes } => self.data(conn, &bytes, ctx),
             ProcessEvent::Lost { conn, why } => self.lost(conn, why, ctx),
             ProcessEvent::Drained { .. }
-            | ProcessEvent::Load
-            | ProcessEvent::DiskDone
+            | ProcessEvent::Returned(_)
+            | ProcessEvent::Reconfigure { .. }
             | ProcessEvent::Spilled { .. } => {}
             ProcessEvent::Replaced { token, result } => {
                 self.step(Input::Persisted { id: PersistId(token), result }, ctx)
@@ -133,11 +133,7 @@ impl SentinelProcess {
                 }
             }
             Output::Persist { id, text } => {
-                ctx.actions.push(Action::Replace {
-                    token: id.0,
-                    file: Target::File(FILE),
-                    content: text.into_bytes(),
-                });
+                ctx.actions.push(Action::Replace { token: id.0, file: FILE, content: text.into_bytes() });
             }
             Output::Log { level, line } => {
                 if level >= Level::Notice {

@@ -52,6 +52,8 @@ pub enum Stage {
     Shutdowns,
     /// Short schedules of quorum commit in which operators delete and replace files, and send `REPLICAOF`.
     Starts,
+    /// Short schedules in which operators rewrite, move and reconfigure files, while disks and nodes fail.
+    Files,
 }
 
 impl Stage {
@@ -99,7 +101,7 @@ impl Stage {
             Stage::Snapshots => vec![Kill, Kill, Pair, Reset, Save],
             Stage::LoneNode => vec![Kill, Power, Power, Pause],
             Stage::AppendOnly => vec![Kill, Power, Power, Pause, Pair, Force],
-            Stage::QuorumShort | Stage::Starts => {
+            Stage::QuorumShort | Stage::Starts | Stage::Files => {
                 let elections = vec![Elect; 6];
                 [vec![Kill, Pause, Isolate, Split, Pair, OneWay, Reset, Relapse, Relapse], elections].concat()
             }
@@ -182,6 +184,10 @@ impl Stage {
                 }
             }
             Stage::QuorumShort => shorten(&mut plan),
+            Stage::Files => {
+                shorten(&mut plan);
+                crate::operators::plan(&mut plan);
+            }
             Stage::Starts => {
                 shorten(&mut plan);
                 crate::starts::plan(&mut plan);

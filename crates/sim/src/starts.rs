@@ -1,7 +1,7 @@
 //! Operators who disturb the start of a member of quorum commit: they delete its state file, put back older copies of
 //! its files, and send `REPLICAOF` at any moment. None of this may lose a committed write or create a second primary.
 
-use crate::disk::StopKind;
+use crate::disk::{STATE, StopKind};
 use crate::faults::ActiveFault;
 use crate::net::HostId;
 use crate::plan::{FaultKind, Plan};
@@ -48,7 +48,7 @@ impl World {
     fn delete_state(&mut self, id: HostId) {
         self.trace.line(self.now, format_args!("OPERATOR deletes the state file of {id}"));
         if let Some(host) = self.hosts.get_mut(id) {
-            host.disk.delete_state();
+            host.disk.delete(|path| path == STATE);
         }
         self.watch.wiped(id);
     }
@@ -70,7 +70,10 @@ impl World {
             _ => (&[Files::Data], !self.would_notice_older_data(id, copied_at)),
         };
         self.trace.line(self.now, format_args!("OPERATOR puts back {files:?} of {id}"));
-        self.hosts.get_mut(id)?.disk.put_back(files);
+        self.hosts
+            .get_mut(id)?
+            .disk
+            .put_back(|path| files.contains(if path == STATE { &Files::State } else { &Files::Data }));
         if files.contains(&Files::State) {
             self.watch.wiped(id);
         } else if deletes_state {
@@ -84,7 +87,7 @@ impl World {
     /// Whether a node can recognise data files that end at `end` as older ones. Its state file lags behind a synced
     /// append-only file, so the manual has operators delete it.
     fn would_notice_older_data(&self, id: HostId, end: LogEnd) -> bool {
-        let state = self.hosts.get(id).and_then(|host| decode_state(&host.disk.state()?).ok());
+        let state = self.hosts.get(id).and_then(|host| decode_state(&host.disk.read(STATE)?).ok());
         state.and_then(|state| state.synced).is_none_or(|synced| synced > end)
     }
 

@@ -5,7 +5,7 @@
 
 use crate::client::{Addresses, Client, GROUP};
 use crate::clock::{Clock, ms};
-use crate::disk::{Disk, DiskFault, StopKind, Target};
+use crate::disk::{Disk, DiskFault, StopKind};
 use crate::faults::ActiveFault;
 use crate::host::{Action, Ctx, Host, Hosts, Loss, Power, Process, ProcessEvent};
 use crate::invariants::InvariantChecker;
@@ -47,11 +47,11 @@ pub(crate) enum Event {
     Repair(Box<ActiveFault>),
 }
 
-/// The steps of replacing a file.
+/// The steps in which a sentinel replaces its file.
 #[derive(Debug)]
 pub(crate) enum DiskStep {
-    Replace { file: Target, content: Vec<u8> },
-    Sync { file: Target, token: u64 },
+    Replace { file: &'static str, content: Vec<u8> },
+    Sync { file: &'static str, token: u64 },
     Failed { token: u64, why: &'static str },
 }
 
@@ -123,7 +123,9 @@ impl World {
         if plan.settings.commits {
             watch.expect_commits();
         }
-        if plan.nodes == 1 && !plan.settings.fsync.is_empty() {
+        if plan.checks_files {
+            watch.files = Some(Default::default());
+        } else if plan.nodes == 1 && !plan.settings.fsync.is_empty() {
             // A sync per second, and writes wait if it takes longer than two.
             let is_bounded =
                 plan.settings.fsync == "everysec" && !plan.faults.kinds.iter().any(|k| k.is_of_disk());
@@ -301,10 +303,9 @@ impl World {
                     self.net.close(self.now, conn, side, false, &mut self.queue);
                 }
                 Action::Replace { token, file, content } => self.replace(id, token, file, content),
-                Action::UseDisk => {
-                    let Some(host) = self.hosts.get_mut(id) else { return };
-                    let (begin, takes) = host.use_disk(self.now, self.plan.disk);
-                    self.queue.at(begin + takes, Event::Tell(id, host.run, Box::new(ProcessEvent::DiskDone)));
+                Action::After { time, input } => {
+                    let Some(host) = self.hosts.get(id) else { return };
+                    self.queue.at(self.now + time, Event::Tell(id, host.run, Box::new(input)));
                 }
                 Action::Later { input } => {
                     let Some(host) = self.hosts.get_mut(id) else { return };
@@ -353,21 +354,20 @@ impl World {
         }
     }
 
-    fn replace(&mut self, id: HostId, token: u64, file: Target, content: Vec<u8>) {
+    fn replace(&mut self, id: HostId, token: u64, file: &'static str, content: Vec<u8>) {
         let Some(host) = self.hosts.get_mut(id) else { return };
         let (begin, takes) = host.use_disk(self.now, self.plan.disk);
         let end = begin + takes;
-        let (run, fails) = match host.disk.trouble {
-            DiskFault::None => (host.run, false),
+        let (run, fails) = match host.disk.trouble.get() {
+            DiskFault::None | DiskFault::Once(_) => (host.run, false),
             DiskFault::Full => (host.run, true),
             DiskFault::Errors => (host.run, host.rng.chance(1, 2)),
         };
         // A failed replacement may have been renamed, unless the disk was full.
-        let renames = !fails || host.disk.trouble == DiskFault::Errors && host.rng.chance(1, 2);
+        let renames = !fails || host.disk.trouble.get() == DiskFault::Errors && host.rng.chance(1, 2);
         if renames {
             let at = begin + takes.mul_f64(0.7);
-            self.queue
-                .at(at, Event::Disk(id, run, Box::new(DiskStep::Replace { file: file.clone(), content })));
+            self.queue.at(at, Event::Disk(id, run, Box::new(DiskStep::Replace { file, content })));
         }
         let last = if fails {
             DiskStep::Failed { token, why: "no space left on device or an input/output error" }
@@ -383,12 +383,12 @@ impl World {
             return;
         }
         let (token, result) = match step {
-            DiskStep::Replace { file, content } => return host.disk.replace(&file, &content),
+            DiskStep::Replace { file, content } => {
+                return host.disk.volume.borrow_mut().create_synced(file, &content);
+            }
             DiskStep::Sync { file, token } => {
-                host.disk.sync(&file);
-                if let Target::File(name) = file
-                    && let Some(epoch) = host.disk.files.durable(name).and_then(vote_in_file)
-                {
+                host.disk.volume.borrow_mut().sync_names();
+                if let Some(epoch) = host.disk.read(file).as_deref().and_then(vote_in_file) {
                     self.watch.record_durable_vote(id, epoch);
                 }
                 (token, Ok(()))

@@ -26,6 +26,7 @@ fn seeds_pass_on_every_stage() {
         Stage::QuorumShort,
         Stage::Shutdowns,
         Stage::Starts,
+        Stage::Files,
     ] {
         let batch =
             Batch { stage: Some(stage), start: 1, seeds: 4, threads: 2, twice_every: 4, max_failures: 1 };
@@ -35,7 +36,11 @@ fn seeds_pass_on_every_stage() {
         assert_eq!(outcome.differing, Vec::<u64>::new(), "{stage:?}: two runs of one seed differ");
         // With distant nodes that crash all the time, most writes time out. Short schedules have few.
         let min_writes =
-            if matches!(stage, Stage::Stragglers | Stage::QuorumShort | Stage::Starts) { 100 } else { 1_000 };
+            if matches!(stage, Stage::Stragglers | Stage::QuorumShort | Stage::Starts | Stage::Files) {
+                100
+            } else {
+                1_000
+            };
         assert!(outcome.tally.done > min_writes, "{stage:?}: too few writes: {:?}", outcome.tally);
     }
 }

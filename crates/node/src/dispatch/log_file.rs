@@ -2,18 +2,17 @@
 //! wait for it, and the end of the process.
 
 use crate::log::file::Stage;
+use crate::log::location::FoundFiles;
 use crate::node::Node;
 use crate::output::{LogLevel, Outputs};
 use crate::snapshot::{SaveKind, empty_snapshot};
-use tanist_aof::Manifest;
 use tanist_rdb::RdbVersion;
 use tanist_types::Now;
 
 impl Node {
-    /// Continues or begins the append-only file after the start. `manifest` lists the files that were loaded; `sizes`
-    /// are the bytes of the base and of all files. The directives decide whether it is written.
-    pub fn open_file(&mut self, manifest: Manifest, sizes: (u64, u64), outs: &mut Outputs) {
-        self.log.open_file(&self.config, manifest, sizes, outs);
+    /// Continues or begins the append-only file after the start. The directives decide whether it is written.
+    pub fn open_file(&mut self, found: FoundFiles, outs: &mut Outputs) {
+        self.log.open_file(&self.config, found, outs);
     }
 
     /// Returns a base file without data, for a new append-only file.
@@ -23,11 +22,10 @@ impl Node {
         empty_snapshot(RdbVersion::V11, &self.snapshot_info(true, now))
     }
 
-    /// The working directory has changed: the file continues in the new one after a first rewrite there. `manifest`
-    /// lists the files that exist there.
-    pub fn move_files(&mut self, manifest: Manifest, now: Now, outs: &mut Outputs) {
-        self.restart_file(now, outs);
-        self.log.file.manifest = manifest;
+    /// Records the files in the directory to which `CONFIG SET dir` is about to change. The shell calls this before it
+    /// reports [`crate::Input::Reconfigured`].
+    pub fn announce_files(&mut self, found: FoundFiles) {
+        self.log.file.place.announce(found);
     }
 
     /// The data was replaced: the append-only file needs a new base.
@@ -39,6 +37,11 @@ impl Node {
 
     /// Applies a changed `appendonly` or `aof-disable-auto-gc`.
     pub(crate) fn configure_file(&mut self, now: Now, outs: &mut Outputs) {
+        if let Some(found) = self.log.file.place.follow(&self.config) {
+            self.restart_file(now, outs);
+            outs.push(crate::Output::File(crate::FileTask::Enter(crate::Location::of(&self.config))));
+            self.log.file.manifest = found.manifest;
+        }
         let stage = self.log.file.stage;
         if !self.config.aof_disable_auto_gc && stage == Stage::Complete {
             self.log.delete_replaced_files(outs);

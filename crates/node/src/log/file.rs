@@ -9,7 +9,9 @@
 //! Invariants (`docs/internals/invariants.md`): A1, A2, A3, A5.
 
 use super::Log;
-use crate::output::{FileTask, LogLevel, Output, Outputs};
+use super::location::Place;
+use super::written::Writes;
+use crate::output::{Appender, Entries, FileTask, LogLevel, Output, Outputs};
 use crate::snapshot::Saving;
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -47,6 +49,7 @@ pub(crate) enum Stage {
 #[derive(Debug, Default)]
 pub(crate) struct LogFile {
     pub(crate) stage: Stage,
+    pub(crate) place: Place,
     /// The files in use after all tasks so far.
     pub(crate) manifest: Manifest,
     /// Size of the base file, and of all files, in bytes.
@@ -60,6 +63,7 @@ pub(crate) struct LogFile {
     pub(super) is_new: bool,
     /// End of the entries passed to the shell.
     sent: LogPos,
+    writes: Writes,
     confirmed: Point,
     /// End of the entries that are surely durable in files of this process: confirmed after a sync.
     synced: LogPos,
@@ -173,6 +177,11 @@ impl LogFile {
         if self.is_on() { self.sent.0 - self.confirmed.position.0 } else { 0 }
     }
 
+    /// Handles [`crate::Input::FileWritten`].
+    pub(crate) fn written(&mut self, end: Option<LogPos>, took: Duration, now: Mono) {
+        self.writes.end(end, took, now);
+    }
+
     /// Whether tasks are passed to the shell: not while it drops them after a failure.
     fn accepts_tasks(&self) -> bool {
         self.is_on() && self.failure.as_ref().is_none_or(|failure| failure.retry.is_none())
@@ -208,6 +217,7 @@ impl LogFile {
         self.requests.clear();
         self.is_slow = false;
         self.synced = LogPos::ZERO;
+        self.writes = Writes::Done;
     }
 
     /// The file is complete, but nothing confirms its entries.
@@ -232,6 +242,17 @@ impl Log {
     /// Whether replies wait until the entries that they may reveal are durable (`appendfsync always`).
     pub(crate) fn syncs_always(&self, config: &ServerConfig) -> bool {
         self.file.stage == Stage::Complete && config.appendfsync == AppendFsync::Always
+    }
+
+    /// The end of the log that replies may reveal, if they wait until entries are written.
+    #[inline]
+    pub(crate) fn written(&self, config: &ServerConfig) -> Option<LogPos> {
+        let file = &self.file;
+        let waits = file.stage == Stage::Complete
+            && config.appendfsync != AppendFsync::Always
+            && file.failure.is_none()
+            && !self.holds_writes();
+        file.writes.limit(file.sent).filter(|_| waits)
     }
 
     /// Passes new entries to the shell.
@@ -282,10 +303,14 @@ impl Log {
         }
         let requested = file.requests.back().map_or(file.confirmed, |request| request.up_to).position;
         seal_block(&mut bytes);
+        let by = match config.appendfsync {
+            AppendFsync::Always => Appender::Syncer,
+            AppendFsync::EverySec | AppendFsync::No => file.writes.begin(file.sent..end, now.mono),
+        };
         file.sent = end;
         file.size += bytes.len() as u64;
         file.bytes.all += bytes.len() as u64;
-        outs.push(Output::File(FileTask::Append(bytes)));
+        outs.push(Output::File(FileTask::Append(Entries { bytes, end, by })));
         if self.syncs_always(config) || end.0 - requested.0 >= SYNC_BYTES {
             self.confirm_file(config, saving, now, outs);
         }
@@ -307,6 +332,7 @@ impl Log {
 
     /// Periodic work: the sync of each second, and repeating what failed.
     pub(crate) fn file_tick(&mut self, config: &ServerConfig, saving: &Saving, now: Now, outs: &mut Outputs) {
+        self.file.writes.tick(now.mono);
         let file = &self.file;
         if !file.is_on() {
             return;
@@ -403,6 +429,7 @@ impl Log {
         outs.push(Output::File(FileTask::Manifest(file.manifest.encode())));
         file.size = file.size.saturating_sub(file.bytes.all - file.bytes.confirmed);
         file.bytes.cut();
+        file.writes = Writes::Done;
         (file.sent, file.begins, file.segment) = (file.confirmed.position, Some(file.confirmed), None);
         if let Some(failure) = &mut file.failure {
             failure.retry = None;

@@ -137,11 +137,12 @@ impl Log {
     #[inline]
     pub(crate) fn revealed(&self, config: &ServerConfig, repl: &Repl) -> Option<Revealed> {
         let on_disk = self.syncs_always(config);
-        if !on_disk && self.lineage.members().is_none() || repl.is_replica() {
+        let written = self.written(config);
+        if !on_disk && written.is_none() && self.lineage.members().is_none() || repl.is_replica() {
             return None;
         }
         let confirms_reads = repl.needs_confirmation(self);
-        let up_to = repl.committed(self);
+        let up_to = repl.committed(self).min(written.unwrap_or(self.end()));
         let received = if confirms_reads && up_to < self.end() { repl.received(self) } else { up_to };
         Some(Revealed { up_to, received, confirms_reads })
     }

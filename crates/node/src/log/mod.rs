@@ -3,7 +3,8 @@
 //! Replicas read the log from their own positions (`replication`), and so does the append-only file.
 //! - `effects`: builds the entry of a command or transaction; `apply`: applies the entries of another log;
 //!   `failure`: decides whether that log continues after an error.
-//! - `file`: writes the append-only file; `rewrite`: replaces its beginning by a snapshot; `load`: loads it.
+//! - `file`: writes the append-only file; `rewrite`: replaces its beginning by a snapshot; `load`: loads it;
+//!   `location`: where it is; `written`: which of its entries replies wait for, if not for a sync.
 //! - `gate`: output for clients that waits until entries are durable.
 
 pub(crate) mod apply;
@@ -12,7 +13,9 @@ pub(crate) mod failure;
 pub(crate) mod file;
 mod gate;
 pub(crate) mod load;
+pub(crate) mod location;
 pub(crate) mod rewrite;
+pub(crate) mod written;
 
 use crate::replication::Repl;
 use effects::Effects;

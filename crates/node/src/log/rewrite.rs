@@ -12,6 +12,7 @@
 
 use super::Log;
 use super::file::Stage;
+use super::location::{FoundFiles, Location};
 use crate::output::{FileTask, LogLevel, Output, Outputs};
 use crate::snapshot::Saving;
 use std::time::Duration;
@@ -140,17 +141,13 @@ impl Rewrites {
 
 impl Log {
     /// Continues or begins the append-only file after the start. See [`crate::Node::open_file`].
-    pub(crate) fn open_file(
-        &mut self,
-        config: &ServerConfig,
-        manifest: Manifest,
-        sizes: (u64, u64),
-        outs: &mut Outputs,
-    ) {
+    pub(crate) fn open_file(&mut self, config: &ServerConfig, found: FoundFiles, outs: &mut Outputs) {
         self.awaits_file = false;
         outs.refresh_gates();
-        self.file.manifest = manifest;
-        (self.file.base_size, self.file.size) = sizes;
+        outs.push(Output::File(FileTask::Enter(Location::of(config))));
+        self.file.place = super::location::Place::at(Location::of(config));
+        self.file.manifest = found.manifest;
+        (self.file.base_size, self.file.size) = (found.base_size, found.size);
         if !config.appendonly {
             return;
         }

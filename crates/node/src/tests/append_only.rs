@@ -1,8 +1,10 @@
 //! The append-only file, with a shell that keeps the files in memory.
 
 use super::World;
-use crate::{FileTask, Input, Manifest, Next, Output, SessionId};
+use crate::{Entries, FileTask, FoundFiles, Input, Manifest, Next, Output, SessionId};
 use std::collections::{BTreeMap, VecDeque};
+use std::time::Duration;
+use tanist_aof::FileNames;
 use tanist_config::ServerConfig;
 use tanist_config::choice::AppendFsync;
 use tanist_resp::Value;
@@ -80,7 +82,7 @@ impl Files {
                 self.has_failed = false;
                 self.files.get_mut(&self.current)?.truncate(self.confirmed_length);
             }
-            FileTask::Close => {
+            FileTask::Close | FileTask::Enter(_) => {
                 self.has_failed = false;
                 self.current.clear();
             }
@@ -99,13 +101,16 @@ impl Files {
                 self.manifest = manifest;
                 return Some(Input::FilePrepared { number, result: Ok(()) });
             }
-            FileTask::Append(bytes) if self.is_full => {
+            FileTask::Append(Entries { bytes, .. }) if self.is_full => {
                 // A part of the bytes fits.
                 self.has_failed = true;
                 self.files.get_mut(&self.current)?.extend(&bytes[..bytes.len() / 2]);
                 return Some(Input::FileFailed("No space left on device".into()));
             }
-            FileTask::Append(bytes) => self.files.get_mut(&self.current)?.extend(bytes),
+            FileTask::Append(Entries { bytes, end, .. }) => {
+                self.files.get_mut(&self.current)?.extend(bytes);
+                return Some(Input::FileWritten { end: Some(end), took: Duration::ZERO });
+            }
             FileTask::Confirm { number, .. } => {
                 self.confirmed_length = self.files.get(&self.current).map_or(0, Vec::len);
                 return Some(Input::FileConfirmed(number));
@@ -150,12 +155,20 @@ impl Files {
             assert_eq!(end.cut, None, "{}", file.name);
         }
         w.node.load_files_end(w.now, &mut w.outs);
-        w.node.open_file(manifest, (0, 0), &mut w.outs);
+        w.node.open_file(found(manifest), &mut w.outs);
     }
 
     /// Returns what a session was sent outside of its batches.
     fn take_sent(&mut self, session: SessionId) -> String {
         String::from_utf8(self.sent.remove(&session).unwrap_or_default()).expect("text")
+    }
+}
+
+fn found(manifest: Manifest) -> FoundFiles {
+    FoundFiles {
+        names: FileNames::of("appendonly.aof", &manifest, Vec::new()),
+        manifest,
+        ..FoundFiles::default()
     }
 }
 
@@ -174,10 +187,10 @@ fn config(appendfsync: AppendFsync) -> ServerConfig {
 fn start(appendfsync: AppendFsync) -> (World, Files, SessionId) {
     let (mut w, mut files) = (World::with(config(appendfsync)), Files::default());
     let mut manifest = Manifest::default();
-    let base = manifest.next_base("appendonly.aof", crate::BaseFormat::Snapshot);
+    let base = found(Manifest::default()).names.next_base(crate::BaseFormat::Snapshot);
     files.files.insert(base.name.clone(), w.node.empty_base(w.now));
     manifest.base = Some(base);
-    w.node.open_file(manifest, (0, 0), &mut w.outs);
+    w.node.open_file(found(manifest), &mut w.outs);
     files.settle(&mut w);
     let c = w.connect();
     (w, files, c)
@@ -255,7 +268,7 @@ fn data_is_served_when_the_file_is_open() {
     for command in ["PING", "GET a", "SET a 1"] {
         assert!(w.run(c, command).starts_with("-LOADING"), "{command}");
     }
-    w.node.open_file(Manifest::default(), (0, 0), &mut w.outs);
+    w.node.open_file(found(Manifest::default()), &mut w.outs);
     assert_eq!(w.run(c, "SET a 1"), "OK");
 }
 

@@ -59,6 +59,33 @@ pub(super) fn change(rng: &mut Rng) -> Vec<String> {
     }
 }
 
+/// Draws a write that changes the data differently if it is applied twice, or to an older value.
+pub(crate) fn counting_write(rng: &mut Rng) -> Vec<String> {
+    let mark = rng.below(10).to_string();
+    match rng.below(16) {
+        0..6 => words(&["INCR", "count"]),
+        6..9 => words(&["APPEND", "text", &mark]),
+        9..12 => words(&["RPUSH", "queue", &mark]),
+        12..15 => words(&["LPOP", "queue"]),
+        _ => words(&["DEL", "text"]),
+    }
+}
+
+/// Returns a snapshot without a log position, in which the keys of [`counting_write`] have expired long ago.
+pub(crate) fn snapshot_with_expired_keys() -> Vec<u8> {
+    let string = |text: &str| [&[text.len() as u8], text.as_bytes()].concat();
+    let expired = [&[0xfc][..], &1_000_u64.to_le_bytes()].concat();
+    let mut file = b"REDIS0009\xfe\x00".to_vec();
+    for key in ["count", "text"] {
+        file.extend([&expired[..], &[0], &string(key), &string("7")].concat());
+    }
+    file.extend([&expired[..], &[1], &string("queue"), &[1], &string("old")].concat());
+    file.extend([&[0][..], &string("kept"), &string("1")].concat());
+    // A checksum of zero is not checked.
+    file.extend([0xff, 0, 0, 0, 0, 0, 0, 0, 0]);
+    file
+}
+
 fn words(words: &[&str]) -> Vec<String> {
     words.iter().map(|&word| word.to_owned()).collect()
 }

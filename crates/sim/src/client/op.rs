@@ -73,6 +73,7 @@ pub(super) fn draw(
             Op::Pair { slot: pair_slot, number: oracle.next(&pair), key: pair, swaps }
         }
         6 => Op::ReadPair { key: pair },
+        7 if rng.chance(2, 3) => Op::Change { words: dataset::counting_write(rng) },
         7 => Op::Expiring { key: format!("{client}:e{}", rng.below(8)), millis: 1 + rng.below(2_000) },
         _ => {
             let other = (work.reads_all && rng.chance(1, 2)).then(|| oracle.any_key(rng)).flatten();

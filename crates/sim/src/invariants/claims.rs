@@ -24,6 +24,8 @@ pub(super) struct Claims {
     last_primary: BTreeMap<HostId, (RunId, Epoch)>,
     /// Epoch of the last durable vote of each sentinel.
     durable_votes: BTreeMap<HostId, u64>,
+    /// The data nodes that may restart with older files than they have written.
+    pub(super) diverged: BTreeSet<HostId>,
     /// Whether acknowledged writes may be lost.
     pub(super) loss_allowed: bool,
     /// With quorum commit, a primary acknowledges only what others have, too.
@@ -67,7 +69,7 @@ impl Claims {
     /// Checks that a restarted data node has everything that it reported as durable.
     pub(super) fn check_restart(&self, id: HostId, end: LogEnd) -> Result<(), String> {
         match self.durable.get(&id) {
-            Some(durable) if end < *durable => {
+            Some(durable) if end < *durable && !self.diverged.contains(&id) => {
                 Err(format!("W21: {id} starts with a log to {end:?} and had reported {durable:?} as durable"))
             }
             _ => Ok(()),

@@ -1,8 +1,17 @@
 //! Contents after a write, and attributes of a replaced file.
 
 use super::*;
+use std::fs::File;
 use std::os::unix::fs::{MetadataExt, PermissionsExt, symlink};
 use std::path::PathBuf;
+
+/// Begins to replace a file, with these bytes in a temporary file of this name.
+fn pending(path: &Path, temporary: &str, bytes: &[u8]) -> AtomicFile<Os> {
+    let name = |path: &Path| Ok(path.with_file_name(temporary));
+    let new = run_blocking(AtomicFile::create(&Os, path, name, Access::Public)).unwrap();
+    run_blocking(Os.append(new.file(), bytes)).unwrap();
+    new
+}
 
 /// A directory that is removed at the end of the test.
 struct Temp(PathBuf);
@@ -43,10 +52,9 @@ fn dropped_file_is_deleted_and_the_old_one_stays() {
     let dir = Temp::new("abandon");
     let path = dir.0.join("state");
     write(&path, b"old").unwrap();
-    let mut pending = AtomicFile::create(&path).unwrap();
-    pending.write_all(b"half").unwrap();
+    let pending = pending(&path, "half", b"half");
     assert_eq!(dir.names().len(), 2);
-    drop(pending);
+    assert!(run_blocking(pending.commit(&Os, Err(io::ErrorKind::StorageFull.into()))).is_err());
     assert_eq!(dir.names(), ["state"]);
     assert_eq!(read(&path, 10).unwrap(), Some(b"old".to_vec()));
 }
@@ -55,10 +63,9 @@ fn dropped_file_is_deleted_and_the_old_one_stays() {
 fn temporary_name_is_used_until_commit() {
     let dir = Temp::new("named");
     let path = dir.0.join("state");
-    let mut pending = AtomicFile::create_as(&path, dir.0.join("half")).unwrap();
-    pending.write_all(b"new").unwrap();
+    let pending = pending(&path, "half", b"new");
     assert_eq!(dir.names(), ["half"]);
-    pending.commit().unwrap();
+    run_blocking(pending.commit(&Os, Ok(()))).unwrap();
     assert_eq!(dir.names(), ["state"]);
     assert_eq!(read(&path, 10).unwrap(), Some(b"new".to_vec()));
 }
@@ -66,7 +73,7 @@ fn temporary_name_is_used_until_commit() {
 #[test]
 fn unnamed_file_is_readable_but_not_listed() {
     let dir = Temp::new("unnamed");
-    let mut file = Unnamed::create(&dir.0.join("x")).unwrap();
+    let mut file = Unnamed::create_or_in_memory(&dir.0.join("x")).unwrap();
     file.append(b"0123").unwrap();
     file.append(b"456").unwrap();
     assert!(dir.names().is_empty());
@@ -106,9 +113,7 @@ fn replaced_file_keeps_permissions_and_owner() {
         std::fs::set_permissions(&path, std::fs::Permissions::from_mode(expected)).unwrap();
         write(&path, b"x").unwrap();
         assert_eq!(mode(&path), expected);
-        let mut snapshot = AtomicFile::create(&path).unwrap();
-        snapshot.write_all(b"y").unwrap();
-        snapshot.commit().unwrap();
+        run_blocking(pending(&path, "half", b"y").commit(&Os, Ok(()))).unwrap();
         assert_eq!(mode(&path), expected);
     }
     // Only root can change a file's owner.
@@ -132,7 +137,7 @@ fn symbolic_links_stay_and_their_target_is_replaced() {
         assert!(link.is_symlink() && second.is_symlink());
         assert_eq!(std::fs::read(&file).unwrap(), contents);
     }
-    assert_eq!(target(&link), file);
+    assert_eq!(Os.target(&link).0, file);
     assert_eq!(std::fs::read_dir(dir.0.join("real")).unwrap().count(), 2);
 }
 
@@ -142,8 +147,7 @@ fn leftover_temporary_file_is_replaced() {
     let (path, leftover) = (dir.0.join("state"), dir.0.join("half"));
     std::fs::write(&leftover, b"of an earlier process").unwrap();
     let reader = File::open(&leftover).unwrap();
-    let mut pending = AtomicFile::create_as(&path, leftover).unwrap();
-    pending.write_all(b"secret").unwrap();
+    let _pending = pending(&path, "half", b"secret");
     assert_eq!(std::io::read_to_string(reader).unwrap(), "of an earlier process");
 }
 
@@ -180,8 +184,8 @@ fn missing_write_permission_is_reported_as_such() {
 #[test]
 fn unsupported_directory_sync_is_ignored() {
     assert_eq!(File::open("/proc").unwrap().sync_all().unwrap_err().kind(), io::ErrorKind::InvalidInput);
-    sync_directory(Path::new("/proc/x")).unwrap();
-    assert!(sync_directory(Path::new("/nonexistent/x")).is_err());
+    run_blocking(Os.sync_directory_of(Path::new("/proc/x"))).unwrap();
+    assert!(run_blocking(Os.sync_directory_of(Path::new("/nonexistent/x"))).is_err());
 }
 
 #[test]

@@ -12,54 +12,54 @@
 //!
 //! So a zero byte shows that a write was interrupted. Text files contain none.
 
+use crate::atomic_file::not_a_file;
+use crate::file_system::{FileSystem, Kind, Mode};
+use crate::whole_file::read_rest;
 use crc_fast::{CrcAlgorithm, checksum};
-use std::fs::{File, OpenOptions};
-use std::io::{self, Read};
-use std::os::unix::fs::FileExt;
+use std::io;
 use std::path::Path;
 
 /// Start of a copy's header. The length, the checksum and a line feed follow.
 const HEADER: &[u8] = b"tanist-copy ";
 
 /// Replaces the contents of the existing file at `path`.
-pub(super) fn write(path: &Path, contents: &[u8]) -> io::Result<()> {
-    let mut file = OpenOptions::new().read(true).write(true).open(path)?;
-    if !file.metadata()?.is_file() {
-        return Err(super::atomic_file::not_a_file());
+pub(crate) async fn write(fs: &impl FileSystem, path: &Path, contents: &[u8]) -> io::Result<()> {
+    let file = fs.open(path, Mode::Update).await?;
+    if fs.file_metadata(&file).await?.kind != Kind::File {
+        return Err(not_a_file());
     }
-    let mut on_disk = Vec::new();
-    file.read_to_end(&mut on_disk)?;
+    let on_disk = read_rest(fs, &file, u64::MAX).await?;
     let old = recovered(on_disk.clone());
     if old != on_disk {
-        finish(&file, &old)?;
+        finish(fs, &file, &old).await?;
     }
     if old == contents {
-        return super::sync(&file);
+        return fs.sync(&file).await;
     }
-    if let Err(error) = add_copy(&file, old.len(), contents) {
+    if let Err(error) = add_copy(fs, &file, old.len(), contents).await {
         // Usually the disk is full. If truncating fails too, readers ignore the incomplete copy.
-        let _ = file.set_len(old.len() as u64);
+        let _ = fs.set_len(&file, old.len() as u64).await;
         return Err(error);
     }
-    finish(&file, contents)
+    finish(fs, &file, contents).await
 }
 
 /// Appends a copy of `contents`, after the end of both the old and the new contents.
-fn add_copy(file: &File, old: usize, contents: &[u8]) -> io::Result<()> {
+async fn add_copy<F: FileSystem>(fs: &F, file: &F::File, old: usize, contents: &[u8]) -> io::Result<()> {
     let at = old.max(contents.len()) as u64 + 1;
     let header = header(contents);
-    file.write_all_at(&header, at)?;
-    super::sync(file)?;
-    file.write_all_at(contents, at + header.len() as u64)?;
-    super::sync(file)
+    fs.write_at(file, &header, at).await?;
+    fs.sync(file).await?;
+    fs.write_at(file, contents, at + header.len() as u64).await?;
+    fs.sync(file).await
 }
 
 /// Overwrites the file with contents of which it has a durable copy.
-fn finish(file: &File, contents: &[u8]) -> io::Result<()> {
-    file.write_all_at(contents, 0)?;
-    super::sync(file)?;
-    file.set_len(contents.len() as u64)?;
-    super::sync(file)
+async fn finish<F: FileSystem>(fs: &F, file: &F::File, contents: &[u8]) -> io::Result<()> {
+    fs.write_at(file, contents, 0).await?;
+    fs.sync(file).await?;
+    fs.set_len(file, contents.len() as u64).await?;
+    fs.sync(file).await
 }
 
 fn header(contents: &[u8]) -> Vec<u8> {
@@ -69,7 +69,7 @@ fn header(contents: &[u8]) -> Vec<u8> {
 
 /// Returns the contents of a file with these bytes: after an interrupted write the old or the new ones, else
 /// the bytes unchanged.
-pub(super) fn recovered(mut bytes: Vec<u8>) -> Vec<u8> {
+pub(crate) fn recovered(mut bytes: Vec<u8>) -> Vec<u8> {
     let Some(end) = bytes.iter().position(|&b| b == 0) else { return bytes };
     let begin = bytes[end..].iter().position(|&b| b != 0).map_or(bytes.len(), |zeros| end + zeros);
     let rest = &bytes[begin..];

@@ -33,6 +33,6 @@ fn open(path: &Path) -> io::Result<File> {
     let created = OpenOptions::new().write(true).create(true).truncate(false).mode(0o644).open(path);
     // A file of another user can be locked too.
     created.or_else(
-        |error| if super::is_denied(&error) { File::open(path).map_err(|_| error) } else { Err(error) },
+        |error| if crate::is_denied(&error) { File::open(path).map_err(|_| error) } else { Err(error) },
     )
 }

@@ -1,0 +1,173 @@
+//! The file system of the operating system.
+
+use crate::file_system::{Access, FileSystem, Kind, Metadata, Mode, directory_of};
+use crate::{Lock, is_one_of};
+use rustix::io::Errno;
+use std::ffi::OsString;
+use std::fs::{self, File, Permissions};
+use std::io::{self, Read, Write};
+use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt, PermissionsExt, fchown};
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicU64, Ordering};
+
+/// The real files. Each call blocks its thread, so [`crate::run_blocking`] runs the code that uses them.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Os;
+
+impl FileSystem for Os {
+    type File = File;
+    type Lock = Lock;
+
+    async fn open(&self, path: &Path, mode: Mode) -> io::Result<File> {
+        let mut options = File::options();
+        match mode {
+            Mode::Read => options.read(true),
+            Mode::Update => options.read(true).write(true),
+            Mode::Append => options.append(true).create(true),
+            Mode::Create(access) => {
+                let permissions = if access == Access::Public { 0o644 } else { 0o600 };
+                options.read(true).write(true).create_new(true).mode(permissions)
+            }
+        };
+        options.open(path)
+    }
+
+    async fn read(&self, mut file: &File, buffer: &mut [u8]) -> io::Result<usize> {
+        loop {
+            match file.read(buffer) {
+                Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
+                result => return result,
+            }
+        }
+    }
+
+    async fn read_at(&self, file: &File, buffer: &mut [u8], at: u64) -> io::Result<()> {
+        file.read_exact_at(buffer, at)
+    }
+
+    async fn append(&self, mut file: &File, bytes: &[u8]) -> io::Result<()> {
+        file.write_all(bytes)
+    }
+
+    async fn write_at(&self, file: &File, bytes: &[u8], at: u64) -> io::Result<()> {
+        file.write_all_at(bytes, at)
+    }
+
+    async fn set_len(&self, file: &File, len: u64) -> io::Result<()> {
+        file.set_len(len)
+    }
+
+    async fn sync(&self, file: &File) -> io::Result<()> {
+        if_supported(file.sync_all())
+    }
+
+    async fn sync_data(&self, file: &File) -> io::Result<()> {
+        if_supported(file.sync_data())
+    }
+
+    async fn sync_directory_of(&self, path: &Path) -> io::Result<()> {
+        match File::open(directory_of(path)) {
+            Ok(directory) => self.sync(&directory).await,
+            // A directory can be writable but not readable.
+            Err(error) if error.kind() == io::ErrorKind::PermissionDenied => Ok(()),
+            Err(error) => Err(error),
+        }
+    }
+
+    async fn file_metadata(&self, file: &File) -> io::Result<Metadata> {
+        file.metadata().map(facts)
+    }
+
+    async fn metadata(&self, path: &Path) -> io::Result<Metadata> {
+        fs::metadata(path).map(facts)
+    }
+
+    async fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
+        fs::rename(from, to)
+    }
+
+    async fn link(&self, from: &Path, to: &Path) -> io::Result<()> {
+        fs::hard_link(from, to)
+    }
+
+    async fn remove(&self, path: &Path) -> io::Result<()> {
+        fs::remove_file(path)
+    }
+
+    async fn create_directory(&self, path: &Path) -> io::Result<()> {
+        fs::create_dir(path)
+    }
+
+    async fn list(&self, path: &Path) -> io::Result<Vec<OsString>> {
+        fs::read_dir(path)?.map(|entry| entry.map(|entry| entry.file_name())).collect()
+    }
+
+    fn lock(&self, path: &Path) -> io::Result<Lock> {
+        Lock::acquire(path)
+    }
+
+    fn target(&self, path: &Path) -> (PathBuf, Option<Kind>) {
+        /// The kernel's limit.
+        const MAX_LINKS: usize = 40;
+        let mut found = path.to_owned();
+        for _ in 0..MAX_LINKS {
+            // Relative links start at their own directory.
+            let Ok(next) = fs::read_link(&found) else { break };
+            found = directory_of(&found).join(next);
+        }
+        // The target of `/dev/stdin` may not have a path.
+        let target = if !found.exists() && path.exists() { path.to_owned() } else { found };
+        let kind = fs::symlink_metadata(&target).ok().map(|old| facts(old).kind);
+        (target, kind)
+    }
+
+    fn absolute(&self, path: &Path) -> PathBuf {
+        // The process may lack the permission to enter a parent of its working directory.
+        let absolute = std::path::absolute(path).ok().filter(|path| directory_of(path).exists());
+        absolute.unwrap_or_else(|| path.to_owned())
+    }
+
+    fn keep_access(&self, new: &File, old: &Path) {
+        let (Ok(created), Ok(old)) = (new.metadata(), fs::symlink_metadata(old)) else { return };
+        let mut mode = old.mode() & 0o7777;
+        if created.gid() != old.gid() && fchown(new, None, Some(old.gid())).is_err() {
+            // The new file has another group, which must not get more permissions than all users.
+            mode = mode & !0o070 | (mode & 0o007) << 3;
+        }
+        // Some file systems have neither permissions nor owners.
+        let _ = new.set_permissions(Permissions::from_mode(mode));
+        if created.uid() != old.uid() {
+            let _ = fchown(new, Some(old.uid()), None);
+        }
+    }
+
+    fn process_id(&self) -> u32 {
+        std::process::id()
+    }
+
+    fn next_number(&self) -> u64 {
+        static COUNT: AtomicU64 = AtomicU64::new(0);
+        COUNT.fetch_add(1, Ordering::Relaxed)
+    }
+}
+
+fn facts(metadata: fs::Metadata) -> Metadata {
+    let kind = match metadata.file_type() {
+        kind if kind.is_file() => Kind::File,
+        kind if kind.is_dir() => Kind::Directory,
+        _ => Kind::Other,
+    };
+    Metadata {
+        kind,
+        len: metadata.len(),
+        created: metadata.created().ok(),
+        modified: metadata.modified().ok(),
+    }
+}
+
+/// Ignores that a file system does not support syncing: some network file systems cannot sync directories, or
+/// anything.
+fn if_supported(synced: io::Result<()>) -> io::Result<()> {
+    const UNSUPPORTED: [Errno; 4] = [Errno::INVAL, Errno::OPNOTSUPP, Errno::BADF, Errno::NOSYS];
+    synced.or_else(|error| if is_one_of(&error, &UNSUPPORTED) { Ok(()) } else { Err(error) })
+}

@@ -1,0 +1,192 @@
+//! The threads that run the file code of `tanist_storage` on real files, except the one in `disk`.
+//!
+//! An I/O thread appends the entries of all batches that it has run in one write, and the node then releases their
+//! replies. If another thread is writing, or the disk is busy, the entries are left to the thread `aof-write`. Everything
+//! that can take long is done by the thread `aof`. With `appendfsync always` that one also writes.
+
+use crate::disk::DiskRequest;
+use crate::shared_node::SharedNode;
+use std::cell::Cell;
+use std::io;
+use std::path::PathBuf;
+use std::sync::mpsc::{Receiver, Sender, channel};
+use std::sync::{Arc, OnceLock};
+use std::thread::{self, Thread};
+use std::time::Duration;
+use tanist_node::{Appender, FileTask, Node, Outputs};
+use tanist_runtime::KernelTimer;
+use tanist_runtime::durable::{Os, run_blocking};
+use tanist_storage::{Host, Job, LogFiles, StateFile, Turn};
+use tanist_types::{Mono, Now};
+
+thread_local! {
+    /// This thread has added tasks, and has not done them or woken another thread for them yet.
+    static HAS_ADDED: Cell<bool> = const { Cell::new(false) };
+}
+
+/// The tasks on the append-only file and on the state file.
+pub(crate) struct Files {
+    log: LogFiles<Os>,
+    threads: OnceLock<LogThreads>,
+    states: Sender<State>,
+}
+
+struct LogThreads {
+    disk: Thread,
+    entries: Thread,
+}
+
+/// A state to write, with its number.
+pub(crate) struct State(u64, Vec<u8>);
+
+impl Files {
+    pub(crate) fn new() -> (Files, Receiver<State>) {
+        let (states, receiver) = channel();
+        (Files { log: LogFiles::default(), threads: OnceLock::new(), states }, receiver)
+    }
+
+    /// Adds a task. The caller holds the node's lock, and calls [`Files::write`] soon.
+    pub(crate) fn push(&self, task: FileTask) {
+        self.log.push(task);
+        HAS_ADDED.set(true);
+    }
+
+    /// Has the state file replaced. The caller holds the node's lock.
+    pub(crate) fn persist(&self, id: u64, bytes: Vec<u8>) {
+        // The thread runs until the process ends.
+        let _ = self.states.send(State(id, bytes));
+    }
+
+    /// The path of a new base file.
+    pub(crate) fn base_path(&self, name: &str) -> PathBuf {
+        self.log.path(name)
+    }
+
+    /// Whether this thread must call [`Files::write`].
+    #[inline]
+    pub(crate) fn has_added(&self) -> bool {
+        HAS_ADDED.get()
+    }
+
+    /// Writes the entries for which replies wait, unless another thread is writing, and leaves the other tasks to their
+    /// threads. The caller has released the node's lock.
+    pub(crate) fn write(&self, shared: &SharedNode) {
+        if self.log.pending().entries == Some(Appender::Caller) {
+            run_blocking(self.log.write_entries(&FileThread::new(shared)));
+        }
+        self.wake();
+    }
+
+    /// Wakes the threads that have something to do.
+    fn wake(&self) {
+        HAS_ADDED.set(false);
+        let (Some(threads), pending) = (self.threads.get(), self.log.pending()) else { return };
+        if pending.entries.is_some() {
+            threads.entries.unpark();
+        }
+        if pending.work {
+            threads.disk.unpark();
+        }
+    }
+
+    fn run_disk(&self, host: &FileThread<'_>) {
+        loop {
+            while self.log.pending().work {
+                let gather = run_blocking(self.log.work(host));
+                self.wake();
+                thread::sleep(gather);
+            }
+            thread::park();
+        }
+    }
+
+    fn run_entries(&self, host: &FileThread<'_>) {
+        loop {
+            match self.log.pending().entries.map(|_| run_blocking(self.log.write_entries(host))) {
+                Some(Turn::Done) => self.wake(),
+                Some(Turn::RetryWithin(timeout)) => thread::park_timeout(timeout),
+                Some(Turn::Taken) | None => thread::park(),
+            }
+        }
+    }
+}
+
+/// Starts the threads.
+pub(crate) fn start(
+    shared: &Arc<SharedNode>,
+    mut state: StateFile<Os>,
+    states: Receiver<State>,
+) -> io::Result<()> {
+    let disk = spawn("aof", shared, |host| host.shared.files().run_disk(host))?;
+    let entries = spawn("aof-write", shared, |host| host.shared.files().run_entries(host))?;
+    shared.files().threads.get_or_init(|| LogThreads { disk, entries });
+    spawn("state", shared, move |host| {
+        for State(id, bytes) in states {
+            run_blocking(state.write(host, id, &bytes));
+        }
+    })?;
+    Ok(())
+}
+
+/// Starts a thread that works on files.
+pub(crate) fn spawn(
+    name: &str,
+    shared: &Arc<SharedNode>,
+    run: impl FnOnce(&FileThread<'_>) + Send + 'static,
+) -> io::Result<Thread> {
+    let shared = Arc::clone(shared);
+    let handle = thread::Builder::new().name(name.into()).spawn(move || run(&FileThread::new(&shared)))?;
+    Ok(handle.thread().clone())
+}
+
+/// A thread's access to the files and the node.
+pub(crate) struct FileThread<'a> {
+    shared: &'a SharedNode,
+    /// Set on a thread that also serves connections: it does so during pauses.
+    alarm: Option<&'a KernelTimer>,
+}
+
+impl<'a> FileThread<'a> {
+    fn new(shared: &'a SharedNode) -> Self {
+        FileThread { shared, alarm: None }
+    }
+
+    /// For a task of an I/O thread.
+    pub(crate) fn with_alarm(shared: &'a SharedNode, alarm: &'a KernelTimer) -> Self {
+        FileThread { shared, alarm: Some(alarm) }
+    }
+}
+
+impl Host for FileThread<'_> {
+    type Fs = Os;
+
+    fn fs(&self) -> &Os {
+        &Os
+    }
+
+    fn with_node<R>(&self, action: impl FnOnce(&mut Node, Now, &mut Outputs) -> R) -> R {
+        // This thread may be in the middle of a write, so others do the new tasks.
+        let result = self.shared.run_batch(action);
+        if self.shared.files().has_added() {
+            self.shared.files().wake();
+        }
+        result
+    }
+
+    fn submit(&self, job: Job) {
+        self.shared.disk().send(DiskRequest::Job(job));
+    }
+
+    fn now(&self) -> Mono {
+        self.shared.clock().mono()
+    }
+
+    async fn pause(&self, time: Duration) {
+        match self.alarm {
+            None => thread::sleep(time),
+            Some(_) if time.is_zero() => tokio::task::yield_now().await,
+            // Only tests ask for a pause, and they notice if it is missing.
+            Some(alarm) => _ = alarm.after(time).await,
+        }
+    }
+}

@@ -1,0 +1,138 @@
+//! Loads the files that a manifest lists, and repairs the end of the last one.
+
+use super::find::read_manifest;
+use super::pace;
+use crate::{CHUNK, Host, lacks_space, write_again};
+use std::io;
+use std::path::Path;
+use tanist_durable::{FileSystem, Mode, describe};
+use tanist_node::{FileError, FoundFiles, Location};
+use tanist_text::lossless;
+use tanist_types::Mono;
+
+/// Loads the files of `found` in their order, and records their sizes there.
+pub(super) async fn load(
+    host: &impl Host,
+    location: &Location,
+    found: &mut FoundFiles,
+) -> Result<(), String> {
+    let start = host.now();
+    let mut sizes = Vec::new();
+    for entry in found.manifest.files() {
+        let file = host.fs().metadata(&location.path(&entry.name)).await.map_err(|error| {
+            let (name, reason) = (lossless::shown(&entry.name), describe(&error));
+            format!("Unable to obtain the AOF file {name} length. stat: {reason}")
+        })?;
+        sizes.push(file.len);
+    }
+    found.size = sizes.iter().sum();
+    found.base_size = if found.manifest.base.is_some() { sizes[0] } else { 0 };
+    host.with_node(|node, now, outs| node.load_files_begin(found.size, now, outs));
+    let last = tanist_aof::last_used(&sizes);
+    for (index, entry) in found.manifest.files().enumerate() {
+        let is_last = index >= last;
+        let loaded = load_file(host, &location.path(&entry.name), is_last, start).await;
+        let is_durable =
+            loaded.map_err(|failure| explain(&failure, &lossless::shown(&entry.name), is_last))?;
+        found.is_doubtful |= !is_durable;
+    }
+    let seconds = host.now().since(start).as_secs_f64();
+    tracing::info!("DB loaded from append only file: {seconds:.3} seconds");
+    Ok(())
+}
+
+/// `DEBUG LOADAOF`
+pub(crate) async fn reload(host: &impl Host, location: &Location) -> Result<(), String> {
+    let manifest = read_manifest(host.fs(), location).await?;
+    if manifest.files().next().is_none() {
+        // Loading nothing would delete the data.
+        return Err(format!("there are no files in {}", location.dir.display()));
+    }
+    load(host, location, &mut FoundFiles { manifest, ..FoundFiles::default() }).await
+}
+
+enum Failure {
+    Io(io::Error),
+    File(FileError),
+}
+
+impl From<io::Error> for Failure {
+    fn from(error: io::Error) -> Failure {
+        Failure::Io(error)
+    }
+}
+
+impl From<FileError> for Failure {
+    fn from(error: FileError) -> Failure {
+        Failure::File(error)
+    }
+}
+
+/// Loads a file. Returns whether it is surely durable afterwards.
+async fn load_file(host: &impl Host, path: &Path, is_last: bool, start: Mono) -> Result<bool, Failure> {
+    let (fs, name) = (host.fs(), path.display());
+    let file = fs.open(path, if is_last { Mode::Update } else { Mode::Read }).await?;
+    let mut chunk = vec![0; CHUNK];
+    loop {
+        match fs.read(&file, &mut chunk).await? {
+            0 => break,
+            read => host.with_node(|node, now, outs| node.load_file_bytes(now, &chunk[..read], outs))?,
+        }
+        pace(host, start).await;
+    }
+    let end = host.with_node(|node, now, outs| node.load_file_end(now, is_last, outs))?;
+    if let Some(length) = end.cut {
+        tracing::warn!("!!! Warning: short read while loading the AOF file {name}!!!");
+        tracing::warn!("!!! Truncating the AOF {name} at offset {length} !!!");
+        fs.set_len(&file, length).await?;
+        tracing::warn!("AOF {name} loaded anyway because aof-load-truncated is enabled");
+    }
+    let mut is_durable = true;
+    if let Some(part) = end.unsynced
+        && let Err(error) = write_again(fs, path, part).await
+    {
+        // A full disk must not keep the data from being served, and neither must a file that is only readable.
+        if is_last && !lacks_space(&error) {
+            return Err(error.into());
+        }
+        let reason = describe(&error);
+        tracing::warn!(
+            "Can't write the end of the AOF file {name} again: {reason}. It may not survive a power failure until it \
+             is rewritten."
+        );
+        is_durable = false;
+    }
+    if is_last {
+        // Its end may be in the kernel only, and the next entries may go to a later file.
+        fs.sync(&file).await?;
+    }
+    Ok(is_durable)
+}
+
+/// The log line for a file that cannot be loaded.
+fn explain(failure: &Failure, name: &str, is_last: bool) -> String {
+    let fix = "make a backup of your AOF file, then use ./redis-check-aof --fix <filename.manifest>";
+    match failure {
+        Failure::Io(error) => format!("Can't read the AOF file {name}: {}", describe(error)),
+        Failure::File(FileError::Format(error)) if error.is_incomplete_end() && !is_last => {
+            format!("Fatal error: the truncated file is not the last file: {name}, {error}")
+        }
+        Failure::File(FileError::Format(error)) if error.is_incomplete_end() => format!(
+            "Unexpected end of file reading the append only file {name}. You can: 1) {fix}. 2) Alternatively you can \
+             set the 'aof-load-truncated' configuration option to yes and restart the server. ({error})"
+        ),
+        Failure::File(FileError::Format(error)) => {
+            format!("Bad file format reading the append only file {name}: {fix} ({error})")
+        }
+        Failure::File(FileError::Command { at, why }) => match why.strip_prefix("ERR unknown command '") {
+            Some(rest) => {
+                let command = rest.split('\'').next().unwrap_or_default();
+                format!("Unknown command '{command}' reading the append only file {name} (after offset {at})")
+            }
+            None => format!("Error reading the append only file {name}: {why} (after offset {at})"),
+        },
+        Failure::File(FileError::Snapshot(error)) => {
+            format!("Error reading the RDB base file {name}, AOF loading aborted: {error}")
+        }
+    }
+}

@@ -1,0 +1,196 @@
+//! Finds the files of the append-only file, and decides what is loaded at the start.
+
+use super::contents::{Contents, is_by_tanist};
+use super::unusable;
+use crate::create_directory;
+use std::io;
+use std::os::unix::ffi::OsStrExt;
+use std::path::Path;
+use std::time::{SystemTime, UNIX_EPOCH};
+use tanist_aof::{FileEntry, FileNames, Manifest};
+use tanist_config::ServerConfig;
+use tanist_durable::{Access, FileSystem, Kind, describe, if_found, read_whole, replace};
+use tanist_node::{FoundFiles, Location};
+use tanist_text::lossless;
+
+/// Maximum size of a manifest in bytes.
+const MAX_MANIFEST: u64 = 16 << 20;
+
+/// What to load at the start.
+#[derive(Debug)]
+pub enum Source {
+    /// The snapshot file, if there is one.
+    Snapshot,
+    /// These files.
+    Files(Manifest),
+}
+
+/// Decides what to load at the start, and moves an old single file into the directory.
+///
+/// # Errors
+/// The text for the log, if the files cannot be used.
+pub async fn find(fs: &impl FileSystem, config: &ServerConfig) -> Result<Source, String> {
+    let location = Location::of(config);
+    if !config.appendonly {
+        return Ok(Source::Snapshot);
+    }
+    let failed = |error| unusable(&location.dir, &error);
+    let mut manifest = read_manifest(fs, &location).await?;
+    adopt_single_file(fs, config, &location, &mut manifest).await?;
+    if manifest.files().next().is_none() {
+        // A replica gets its data from the primary.
+        if has_foreign_data(fs, config, &location).await.map_err(failed)? && config.replicaof.is_none() {
+            return Err(format!(
+                "The directory {} contains data of an append-only file, but its manifest {} is missing. Restore the \
+                 manifest, or move the files away to start without them.",
+                location.dir.display(),
+                location.manifest.display()
+            ));
+        }
+        return Ok(Source::Snapshot);
+    }
+    let snapshot = lossless::path(&config.dbfilename);
+    if !is_replaced(fs, &snapshot, &location, &manifest).await.map_err(failed)? {
+        return Ok(Source::Files(manifest));
+    }
+    let kept = location.dir.with_extension("replaced");
+    fs.rename(&location.dir, &kept).await.map_err(failed)?;
+    tracing::warn!(
+        "{} is newer than the append-only file, so it is loaded. The directory {} was renamed to {}.",
+        snapshot.display(),
+        location.dir.display(),
+        kept.display()
+    );
+    Ok(Source::Snapshot)
+}
+
+/// Returns the files that exist in the directory of the append-only file, so that new ones get other names.
+///
+/// # Errors
+/// Errors of the disk. A directory that this process cannot use at all counts as empty.
+pub async fn existing_files(fs: &impl FileSystem, config: &ServerConfig) -> io::Result<FoundFiles> {
+    use io::ErrorKind::{InvalidFilename, NotADirectory, NotFound, PermissionDenied};
+    let location = Location::of(config);
+    let present = match names_in(fs, &location).await {
+        Err(error)
+            if matches!(error.kind(), NotFound | NotADirectory | PermissionDenied | InvalidFilename) =>
+        {
+            Vec::new()
+        }
+        names => names?,
+    };
+    // The files of a manifest that cannot be read count as leftovers.
+    let manifest = read_manifest(fs, &location).await.unwrap_or_default();
+    let names = FileNames::of(&config.appendfilename, &manifest, present);
+    Ok(FoundFiles { manifest, names, ..FoundFiles::default() })
+}
+
+async fn names_in(fs: &impl FileSystem, location: &Location) -> io::Result<Vec<String>> {
+    Ok(fs.list(&location.dir).await?.iter().map(|name| lossless::text(name.as_bytes())).collect())
+}
+
+/// Reads the manifest. It is empty if there is none.
+pub(super) async fn read_manifest(fs: &impl FileSystem, location: &Location) -> Result<Manifest, String> {
+    let shown = location.manifest.display();
+    let bytes = read_whole(fs, &location.manifest, MAX_MANIFEST).await.map_err(|error| {
+        format!("Fatal error: can't open the AOF manifest file {shown}: {}", describe(&error))
+    })?;
+    let Some(bytes) = bytes else { return Ok(Manifest::default()) };
+    Manifest::parse(&bytes).map_err(|error| format!("Can't load the AOF manifest file {shown}, {error}"))
+}
+
+/// Whether another server has left files with data that a manifest should list. Tanist leaves unlisted files when it ends
+/// during a first rewrite, or just after it has copied the snapshot file.
+async fn has_foreign_data(
+    fs: &impl FileSystem,
+    config: &ServerConfig,
+    location: &Location,
+) -> io::Result<bool> {
+    let present = if_found(names_in(fs, location).await)?.unwrap_or_default();
+    for name in FileNames::of(&config.appendfilename, &Manifest::default(), present).take_leftovers() {
+        let path = location.path(&name);
+        if is_by_tanist(fs, &path).await? == Some(false) {
+            let contents = Contents::read(fs, &path).await?;
+            let snapshot = if_found(Contents::read(fs, &lossless::path(&config.dbfilename)).await)?;
+            if contents.has_data && snapshot.is_none_or(|snapshot| !contents.is_copy_of(&snapshot)) {
+                return Ok(true);
+            }
+        }
+    }
+    Ok(false)
+}
+
+/// Before version 7, Redis had a single file in `dir`. It becomes the base file.
+async fn adopt_single_file(
+    fs: &impl FileSystem,
+    config: &ServerConfig,
+    location: &Location,
+    manifest: &mut Manifest,
+) -> Result<(), String> {
+    let old = lossless::path(&config.appendfilename);
+    let entry = FileEntry { name: config.appendfilename.clone(), seq: 1 };
+    let is_listed = manifest.base.as_ref() == Some(&entry) && manifest.incremental.is_empty();
+    let moved = location.path(&entry.name);
+    let adopt = async {
+        if !(is_listed || manifest.files().next().is_none())
+            || if_found(fs.metadata(&moved).await)?.is_some()
+            || if_found(fs.metadata(&old).await)?.is_none_or(|old| old.kind != Kind::File)
+        {
+            return Ok(());
+        }
+        create_directory(fs, &location.dir).await?;
+        manifest.base = Some(entry);
+        // In this order an interruption does no harm: the next start finds the file in either place.
+        replace(fs, &location.manifest, |_| manifest.encode(), Access::Public).await?;
+        fs.rename(&old, &moved).await?;
+        fs.sync_directory_of(&moved).await?;
+        fs.sync_directory_of(&old).await?;
+        tracing::info!(
+            "Successfully migrated an old-style AOF file ({}) into the AOF directory ({}).",
+            old.display(),
+            location.dir.display()
+        );
+        Ok(())
+    };
+    adopt.await.map_err(|error| unusable(&old, &error))
+}
+
+/// Whether another server wrote the append-only file, and began a snapshot with data after its last write to it.
+async fn is_replaced(
+    fs: &impl FileSystem,
+    snapshot: &Path,
+    location: &Location,
+    manifest: &Manifest,
+) -> io::Result<bool> {
+    for entry in manifest.files().rev() {
+        // Loading reports a missing file.
+        match if_found(is_by_tanist(fs, &location.path(&entry.name)).await)?.flatten() {
+            Some(true) => return Ok(false),
+            Some(false) => break,
+            None => {}
+        }
+    }
+    let Some(written) = last_write(fs, location, manifest).await? else { return Ok(false) };
+    let Ok(contents) = Contents::read(fs, snapshot).await else { return Ok(false) };
+    let written = written.duration_since(UNIX_EPOCH).unwrap_or_default().as_secs() as i64;
+    // Snapshots store whole seconds, and the forked process writes its time slightly late.
+    Ok(contents.has_data && contents.started_at.is_some_and(|started_at| started_at > written + 1))
+}
+
+/// The last write to any of the files that contains data.
+async fn last_write(
+    fs: &impl FileSystem,
+    location: &Location,
+    manifest: &Manifest,
+) -> io::Result<Option<SystemTime>> {
+    let mut last = None;
+    for entry in manifest.files() {
+        let path = location.path(&entry.name);
+        if let Some(file) = if_found(fs.metadata(&path).await)?
+            && Contents::read(fs, &path).await?.has_data
+        {
+            last = last.max(file.modified);
+        }
+    }
+    Ok(last)
+}

@@ -1,0 +1,62 @@
+//! Loads the data at the start, and for `DEBUG LOADAOF`.
+//!
+//! With `appendonly yes` the node loads the files of the manifest. If there are none, it loads the snapshot file and
+//! makes it the base of a new append-only file. (Redis and Valkey start without data then.) It also does so if the
+//! snapshot is newer than files that another server wrote.
+//!
+//! - `find`: which files exist and which are loaded; `contents`: what the beginning of a file shows.
+//! - `snapshot`: loads the snapshot file and makes a base file of it; `append_only`: loads the append-only file.
+
+mod append_only;
+mod contents;
+mod find;
+mod snapshot;
+
+pub(crate) use append_only::reload;
+pub use find::{Source, existing_files, find};
+pub(crate) use snapshot::feed_snapshot;
+
+use crate::Host;
+use std::io;
+use std::path::Path;
+use tanist_durable::describe;
+use tanist_node::Location;
+use tanist_types::Mono;
+
+/// Loads the data, and has the node open its append-only file. Clients get `-LOADING` until then.
+///
+/// # Errors
+/// The text for the log, when a file cannot be read or is damaged. The node must not serve then.
+pub async fn load(host: &impl Host, source: Source) -> Result<(), String> {
+    let config = host.with_node(|node, _, _| node.config().clone());
+    let location = Location::of(&config);
+    let existing = existing_files(host.fs(), &config).await;
+    let mut found = existing.map_err(|error| unusable(&location.dir, &error))?;
+    match source {
+        Source::Snapshot => {
+            let is_loaded = snapshot::load(host, &config).await?;
+            if config.appendonly {
+                snapshot::create_base(host, &config, is_loaded, &mut found).await?;
+            }
+        }
+        Source::Files(manifest) => {
+            found.manifest = manifest;
+            append_only::load(host, &location, &mut found).await?;
+        }
+    }
+    host.with_node(|node, now, outs| {
+        node.load_files_end(now, outs);
+        node.open_file(found, outs);
+    });
+    Ok(())
+}
+
+/// Lets clients use the node between two parts of a file. Also applies `key-load-delay` to a load that began at `start`.
+async fn pace(host: &impl Host, start: Mono) {
+    let due = host.with_node(|node, _, _| node.load_takes());
+    host.pause(due.saturating_sub(host.now().since(start))).await;
+}
+
+fn unusable(path: &Path, error: &io::Error) -> String {
+    format!("Can't use the append-only file in {}: {}", path.display(), describe(error))
+}
