@@ -6,7 +6,7 @@ use tanist_aof::{BaseFormat, Manifest};
 
 fuzz_target!(|data: &[u8]| {
     let Ok(mut manifest) = Manifest::parse(data) else { return };
-    let base = manifest.next_base("appendonly.aof", BaseFormat::Snapshot);
+    let base = tanist_aof::FileNames::of("appendonly.aof", &manifest, Vec::new()).new_base(BaseFormat::Snapshot);
     manifest.replace_base(base, 2);
     assert_eq!(Manifest::parse(&manifest.encode()), Ok(manifest));
 });

@@ -132,34 +132,6 @@ impl Manifest {
         self.base.iter().chain(&self.incremental)
     }
 
-    /// Returns name and number for the next base file.
-    #[must_use]
-    pub fn next_base(&self, appendfilename: &str, format: BaseFormat) -> FileEntry {
-        let suffix = match format {
-            BaseFormat::Snapshot => "base.rdb",
-            BaseFormat::Commands => "base.aof",
-        };
-        self.next(self.base.as_ref(), appendfilename, suffix)
-    }
-
-    /// Returns name and number for the next incremental file.
-    #[must_use]
-    pub fn next_incremental(&self, appendfilename: &str) -> FileEntry {
-        self.next(self.incremental.last(), appendfilename, "incr.aof")
-    }
-
-    /// The number after `last`, or a later one if the name still belongs to a replaced file.
-    fn next(&self, last: Option<&FileEntry>, appendfilename: &str, suffix: &str) -> FileEntry {
-        let mut seq = last.map_or(0, |last| last.seq);
-        loop {
-            seq += 1;
-            let name = format!("{appendfilename}.{seq}.{suffix}");
-            if !self.files().chain(&self.history).any(|file| file.name == name) {
-                return FileEntry { name, seq };
-            }
-        }
-    }
-
     /// Replaces the base file after a rewrite that began with incremental file `first`. The previous base file and
     /// the earlier incremental files become history, before older ones.
     pub fn replace_base(&mut self, base: FileEntry, first: u64) {
@@ -305,17 +277,6 @@ mod tests {
             let error = parse(text).expect_err(text).replace("Invalid AOF manifest file format: ", "");
             assert!(error.starts_with(expected), "{error}");
         }
-    }
-
-    #[test]
-    fn next_names_follow_the_numbers() {
-        let manifest = parse(USUAL).expect("valid");
-        assert_eq!(manifest.next_base("a.aof", BaseFormat::Snapshot), file("a.aof.3.base.rdb", 3));
-        assert_eq!(manifest.next_incremental("a.aof"), file("a.aof.4.incr.aof", 4));
-        assert_eq!(Manifest::default().next_base("x", BaseFormat::Commands), file("x.1.base.aof", 1));
-        // File 1 is still to be deleted.
-        let replaced = parse("file x.1.incr.aof seq 1 type h").expect("valid");
-        assert_eq!(replaced.next_incremental("x"), file("x.2.incr.aof", 2));
     }
 
     #[test]

@@ -62,19 +62,14 @@ impl FileNames {
         self.incremental = self.incremental.max(earlier.incremental);
     }
 
-    /// Returns the name of the next base file. It stays the next one until [`FileNames::use_base`].
-    #[must_use]
-    pub fn next_base(&self, format: BaseFormat) -> FileEntry {
+    /// Returns a name for a new base file.
+    pub fn new_base(&mut self, format: BaseFormat) -> FileEntry {
         let suffix = match format {
             BaseFormat::Snapshot => "base.rdb",
             BaseFormat::Commands => "base.aof",
         };
-        self.entry(self.base + 1, suffix)
-    }
-
-    /// Records that a file with the name of [`FileNames::next_base`] may exist from now on.
-    pub fn use_base(&mut self, base: &FileEntry) {
-        self.base = self.base.max(base.seq);
+        self.base += 1;
+        self.entry(self.base, suffix)
     }
 
     /// Returns a name for a new incremental file.
@@ -110,29 +105,20 @@ mod tests {
     #[test]
     fn new_names_follow_all_listed_and_present_files() {
         let mut empty = names("", &[]);
-        assert_eq!(empty.next_base(BaseFormat::Commands).name, "a.aof.1.base.aof");
+        assert_eq!(empty.new_base(BaseFormat::Commands).name, "a.aof.1.base.aof");
         assert_eq!(empty.new_incremental(), FileEntry { name: "a.aof.1.incr.aof".into(), seq: 1 });
         assert_eq!(empty.new_incremental().seq, 2);
 
         let manifest =
             "file old seq 2 type b\nfile a.aof.7.incr.aof seq 7 type h\nfile a.aof.3.incr.aof seq 3 type i";
         let mut listed = names(manifest, &[]);
-        assert_eq!(listed.next_base(BaseFormat::Snapshot).name, "a.aof.3.base.rdb");
+        assert_eq!(listed.new_base(BaseFormat::Snapshot).name, "a.aof.3.base.rdb");
         assert_eq!(listed.new_incremental().seq, 8);
 
         let mut present = names(manifest, &["a.aof.9.incr.aof", "a.aof.5.base.aof"]);
-        assert_eq!((present.next_base(BaseFormat::Snapshot).seq, present.new_incremental().seq), (6, 10));
+        assert_eq!((present.new_base(BaseFormat::Snapshot).seq, present.new_incremental().seq), (6, 10));
         empty.continue_after(&present);
-        assert_eq!((empty.next_base(BaseFormat::Snapshot).seq, empty.new_incremental().seq), (6, 11));
-    }
-
-    #[test]
-    fn base_name_is_taken_once_its_file_may_exist() {
-        let mut names = names("", &[]);
-        let first = names.next_base(BaseFormat::Snapshot);
-        assert_eq!(names.next_base(BaseFormat::Snapshot), first);
-        names.use_base(&first);
-        assert_eq!(names.next_base(BaseFormat::Snapshot).seq, 2);
+        assert_eq!((empty.new_base(BaseFormat::Snapshot).seq, empty.new_incremental().seq), (7, 11));
     }
 
     #[test]

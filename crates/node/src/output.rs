@@ -197,11 +197,11 @@ pub enum FileTask {
     },
     /// Create this file and then replace the manifest, both durably. The current file stays the same, and entries are
     /// appended to it meanwhile. Finally it is synced, which leaves little to do when the files are switched. The reply is
-    /// [`crate::Input::FilePrepared`]; a failure does not affect other tasks.
+    /// [`crate::Input::FilePrepared`]; if only the sync fails, it is [`crate::Input::FileFailed`].
     Prepare {
         /// Number of the request.
         number: u64,
-        /// Its name in the directory `appenddirname`. If it exists, it is a leftover. It begins with
+        /// Its name in the directory `appenddirname`. It begins with
         /// [`tanist_aof::FIRST_LINE`].
         name: String,
         /// Content of the manifest, which lists it.
@@ -212,7 +212,7 @@ pub enum FileTask {
     Open {
         /// Its name in the directory `appenddirname`.
         name: String,
-        /// If it exists, it is a leftover: empty it. It begins with [`tanist_aof::FIRST_LINE`], which must be durable
+        /// If it exists, an earlier attempt has left it: empty it. It begins with [`tanist_aof::FIRST_LINE`], which must be durable
         /// before anything follows.
         is_new: bool,
     },

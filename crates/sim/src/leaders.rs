@@ -4,6 +4,7 @@
 
 use crate::client::GROUP;
 use crate::net::{ConnId, HostId};
+use crate::plan::FaultKind;
 use crate::world::{NODE_PORT, World};
 use std::collections::BTreeMap;
 use tanist_resp::{Decoder, Value};
@@ -114,7 +115,9 @@ impl World {
     fn promote(&mut self, number: usize) {
         let Some(leader) = self.leaders.all.get_mut(number) else { return };
         let answers: Vec<&Value> = leader.answers.iter().map(|(_, answer)| answer).collect();
-        let Some((index, promotion)) = Promotion::choose(&answers) else { return };
+        let has_members = self.plan.settings.commits && !self.plan.has(FaultKind::ChangeQuorum);
+        let nodes = (!has_members).then_some(self.plan.nodes);
+        let Some((index, promotion)) = Promotion::choose(&answers, nodes) else { return };
         let node = leader.answers[index].0;
         let words = promotion.words(GROUP, leader.epoch, leader.id);
         leader.target = Some((node, promotion));

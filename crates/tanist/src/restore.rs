@@ -11,7 +11,9 @@ use anyhow::{Context, Error, Result, bail};
 use clap::Args;
 use tanist_config::{CommandLine, ServerConfig};
 use tanist_replication::{PersistentState, Restoration, decode_state, encode_state};
-use tanist_runtime::durable::{self, AtomicFile, Lock};
+use tanist_runtime::durable::{
+    self, Access, AtomicFile, FileSystem as _, Lock, Os, run_blocking, temporary_beside,
+};
 use tanist_text::lossless;
 use tanist_types::Rng;
 
@@ -80,12 +82,16 @@ fn install(backup: &Path, snapshot: &Path, log_dir: &Path, dir: &Path) -> Result
     tanist_server::check_snapshot(open()?)
         .map_err(Error::msg)
         .with_context(|| format!("{} is no complete snapshot; nothing was changed", backup.display()))?;
-    let mut copy = AtomicFile::create(snapshot)?;
-    io::copy(&mut open()?, &mut copy)?;
-    copy.sync()?;
-    set_aside(log_dir)?;
-    set_aside(&durable::target(snapshot))?;
-    copy.commit()?;
+    let copy =
+        run_blocking(AtomicFile::create(&Os, snapshot, |path| temporary_beside(&Os, path), Access::Public))?;
+    let prepare = || -> Result<()> {
+        io::copy(&mut open()?, &mut copy.file())?;
+        run_blocking(Os.sync(copy.file()))?;
+        set_aside(log_dir)?;
+        set_aside(&Os.target(snapshot).0)
+    };
+    let prepared = prepare().map_err(|error| io::Error::other(format!("{error:#}")));
+    run_blocking(copy.commit(&Os, prepared))?;
     give_to_owner(snapshot, dir)
 }
 
@@ -98,7 +104,7 @@ fn set_aside(path: &Path) -> Result<()> {
     });
     if let Some(kept) = names.take_while(|_| path.exists()).find(|name| !name.exists()) {
         fs::rename(path, &kept).with_context(|| format!("cannot rename {}", path.display()))?;
-        durable::sync_directory(path)?;
+        run_blocking(Os.sync_directory_of(path))?;
         print_result(format_args!("Kept {} as {}", path.display(), kept.display()))?;
     }
     Ok(())

@@ -34,9 +34,10 @@ pub(crate) fn bgsave(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     if ctx.node.saving.is_running() && !is_rewriting {
         return Err(IN_PROGRESS);
     }
-    if ctx.node.snapshot_running() {
+    // In a transaction the data is incomplete, and is that of no position of the log.
+    if ctx.in_transaction || ctx.node.snapshot_running() {
         // Only one snapshot can run at a time, and a full resync or rewrite is using it.
-        if !schedule {
+        if !schedule && !ctx.in_transaction {
             let other = match is_rewriting {
                 true => "Another child process is active (AOF?)",
                 false => "Another snapshot is being sent to a replica",

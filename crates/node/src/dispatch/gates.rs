@@ -236,7 +236,7 @@ impl Node {
     pub(crate) fn refusal_of_write(&self, in_script: bool) -> Option<Error> {
         let unsaved = self.cannot_save().then_some(Error::MISCONF);
         let unsaved = unsaved.or_else(|| {
-            let why = self.log.file.failure()?;
+            let why = self.log.write_failure(&self.config)?;
             Some(Error::new(format!("MISCONF Errors writing to the AOF file: {why}")))
         });
         let alone = (!self.is_replica() && !self.repl.enough_replicas).then_some(Error::NO_REPLICAS);
@@ -285,7 +285,9 @@ impl Node {
         if reads_need_log && self.is_log_frozen() && traits.uses_data() {
             return true;
         }
-        if self.log.holds_writes() && traits.may_write() {
+        let awaits_rewrite = self.log.awaits_rewrite(&self.config) && self.log.rewrites.failures == 0;
+        let is_held = awaits_rewrite && !self.is_replica() && (!session.is_sentinel() || traits.writes());
+        if (self.log.holds_writes() || is_held) && traits.may_write() {
             return true;
         }
         // Keys that are being migrated, and data that is being reloaded, must not change.
@@ -341,7 +343,7 @@ impl Node {
         let has_conditions = self.clients.pause.is_some()
             || self.scripting.is_suspended()
             || self.is_loading()
-            || self.log.file.failure().is_some()
+            || self.log.file.is_stalled()
             || self.log.holds_writes()
             || self.shutdown.holds_writes()
             || self.repl.holds_writes()

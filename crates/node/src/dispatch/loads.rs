@@ -33,7 +33,9 @@ impl Node {
     /// Starts to load the snapshot file; `size` is its number of bytes, if known. Commands that need data are refused
     /// until [`Node::load_end`].
     pub fn load_begin(&mut self, now: Now, size: Option<u64>) {
-        let expires = !self.is_replica();
+        // The file becomes the base of the append-only file, so its expired keys must be removed by entries.
+        let is_base = self.log.awaits_file && self.config.appendonly;
+        let expires = !self.is_replica() && !is_base;
         let mut loader = self.loader(expires, now.wall());
         loader.progress.total = size;
         self.loading = Some(loader);

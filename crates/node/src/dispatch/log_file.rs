@@ -37,10 +37,12 @@ impl Node {
 
     /// Applies a changed `appendonly` or `aof-disable-auto-gc`.
     pub(crate) fn configure_file(&mut self, now: Now, outs: &mut Outputs) {
-        if let Some(found) = self.log.file.place.follow(&self.config) {
-            self.restart_file(now, outs);
-            outs.push(crate::Output::File(crate::FileTask::Enter(crate::Location::of(&self.config))));
-            self.log.file.manifest = found.manifest;
+        if self.log.follow_directory(&self.config, outs) {
+            self.save_cancel(now, outs);
+        }
+        if self.log.file.is_stalled() {
+            // Writes may no longer have to wait for a rewrite.
+            outs.release_paused();
         }
         let stage = self.log.file.stage;
         if !self.config.aof_disable_auto_gc && stage == Stage::Complete {
@@ -78,7 +80,8 @@ impl Node {
 
     /// Begins a rewrite if one is scheduled or the file has grown enough.
     pub(crate) fn rewrite_if_due(&mut self, now: Now, outs: &mut Outputs) {
-        if self.is_snapshot_in_use() || self.receives_data() {
+        // In the middle of a transaction the data is that of no position of the log.
+        if self.is_snapshot_in_use() || self.receives_data() || !self.log.effects.is_empty() {
             return;
         }
         if let Some(base) = self.log.rewrite_if_due(&self.config, &self.saving, now, outs) {
@@ -114,7 +117,7 @@ impl Node {
     /// Handles a failed task. Only the rewrite fails if the files before it are still in use. Otherwise writes are refused
     /// until the task succeeds.
     pub(crate) fn file_failed(&mut self, why: String, now: Now, outs: &mut Outputs) {
-        if self.log.is_in_first_rewrite() {
+        if self.log.fails_only_rewrite() {
             self.fail_rewrite(&why, now, outs);
         } else if self.log.return_to_last_file(outs) {
             self.fail_rewrite(&why, now, outs);

@@ -6,7 +6,7 @@
 //! entries that are not confirmed, so after a failure they are written again from there: a failed `fsync` says nothing
 //! about which of the earlier writes are on disk.
 //!
-//! Invariants (`docs/internals/invariants.md`): A1, A2, A3, A5.
+//! Invariants (`docs/internals/invariants.md`): A1, A2, A3, A5, A8.
 
 use super::Log;
 use super::location::Place;
@@ -15,7 +15,7 @@ use crate::output::{Appender, Entries, FileTask, LogLevel, Output, Outputs};
 use crate::snapshot::Saving;
 use std::collections::VecDeque;
 use std::time::Duration;
-use tanist_aof::{Header, Manifest, begin_block, put_timestamp, seal_block};
+use tanist_aof::{FileNames, Header, Manifest, begin_block, put_timestamp, seal_block};
 use tanist_config::ServerConfig;
 use tanist_config::choice::AppendFsync;
 use tanist_replication::{Members, Segment};
@@ -45,6 +45,15 @@ pub(crate) enum Stage {
     Complete,
 }
 
+/// Why the files may lack a part of the data although they have been complete. Only a rewrite ends this.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Gap {
+    /// The data or the directory was replaced. Earlier files have the log up to this position.
+    NoBase(LogPos),
+    /// A sync has failed for entries before this position, which the log no longer has.
+    Doubtful(LogPos),
+}
+
 /// The state of the append-only file.
 #[derive(Debug, Default)]
 pub(crate) struct LogFile {
@@ -52,6 +61,8 @@ pub(crate) struct LogFile {
     pub(crate) place: Place,
     /// The files in use after all tasks so far.
     pub(crate) manifest: Manifest,
+    pub(super) names: FileNames,
+    pub(super) gap: Option<Gap>,
     /// Size of the base file, and of all files, in bytes.
     pub(crate) base_size: u64,
     pub(crate) size: u64,
@@ -99,28 +110,37 @@ struct Bytes {
     confirmed: u64,
     /// Surely durable.
     synced: u64,
+    current: CurrentFile,
+}
+
+/// The part of [`Bytes`] that concerns the last file.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct CurrentFile {
+    /// Number of bytes before it.
+    start: u64,
     /// A write has failed after bytes were confirmed without a sync. The kernel may have dropped them, and later syncs do
     /// not report that again.
-    are_doubtful: bool,
+    is_doubtful: bool,
 }
 
 impl Bytes {
-    /// Everything so far is durable or belongs to another file.
-    fn begin_file(&mut self) {
-        *self = Bytes { all: self.all, confirmed: self.all, synced: self.all, are_doubtful: false };
+    /// The end of the bytes that are surely durable or belong to another file.
+    fn safe(&self) -> u64 {
+        self.synced.max(self.current.start)
     }
 
     fn confirm(&mut self, up_to: u64, is_synced: bool) {
         self.confirmed = self.confirmed.max(up_to);
-        if is_synced && !self.are_doubtful {
+        if is_synced && !self.current.is_doubtful {
             self.synced = self.synced.max(up_to);
         }
     }
 
-    /// The shell cuts the file to what is confirmed.
-    fn cut(&mut self) {
-        self.are_doubtful |= self.synced < self.confirmed;
+    /// The shell cuts the file to what is confirmed. Returns whether a part of that was not synced.
+    fn cut(&mut self) -> bool {
         self.all = self.confirmed;
+        self.current.is_doubtful |= self.safe() < self.confirmed;
+        self.current.is_doubtful
     }
 }
 
@@ -152,9 +172,18 @@ impl LogFile {
         self.is_on().then_some(self.confirmed.position)
     }
 
-    /// End of the confirmed log; `None` if the files do not contain it as a whole.
+    /// End of the confirmed log; `None` if the files have not contained it as a whole since they were turned on.
     pub(crate) fn confirmed(&self) -> Option<LogPos> {
-        (self.stage == Stage::Complete).then_some(self.confirmed.position)
+        match self.gap {
+            Some(Gap::NoBase(kept)) => Some(kept),
+            Some(Gap::Doubtful(_)) => Some(self.synced),
+            None => (self.stage == Stage::Complete).then_some(self.confirmed.position),
+        }
+    }
+
+    /// Whether no new entries can become durable for now: writing fails, or the files need a rewrite.
+    pub(crate) fn is_stalled(&self) -> bool {
+        self.failure.is_some() || self.gap.is_some()
     }
 
     /// End of the durable log; `None` if it is not on disk as a whole.
@@ -188,26 +217,21 @@ impl LogFile {
     }
 
     /// Begins a file at the end of the log, or continues one after a restart: the last file may be empty and then selects no
-    /// database. What precedes it is confirmed, or `confirmed` stays where it is.
-    pub(super) fn begin_at(&mut self, end: LogPos, db: Option<DbIndex>, is_first: bool) {
+    /// database. What precedes it is confirmed, or `confirmed` stays where it is. Returns the state of the file before it.
+    pub(super) fn begin_at(&mut self, end: LogPos, db: Option<DbIndex>, is_first: bool) -> CurrentFile {
         let point = Point { position: end, db };
         (self.sent, self.begins, self.segment, self.timestamp) = (end, Some(point), None, 0);
-        // The shell syncs the last file, or what it continues, first.
-        self.bytes.begin_file();
         if is_first {
-            self.confirmed = point;
+            (self.confirmed, self.bytes.confirmed) = (point, self.bytes.all);
         }
+        // The shell syncs the last file, or what it continues, first.
+        std::mem::replace(&mut self.bytes.current, CurrentFile { start: self.bytes.all, is_doubtful: false })
     }
 
-    /// Prepares to continue the file that ends at `end`, if everything up to there is confirmed and nothing after it.
-    /// Returns whether it did.
-    pub(super) fn return_to(&mut self, end: LogPos) -> bool {
-        let is_possible = self.confirmed.position == end;
-        if is_possible {
-            (self.sent, self.is_new) = (end, false);
-            self.requests.clear();
-        }
-        is_possible
+    /// Prepares to continue the file before the last one, of which nothing is confirmed.
+    pub(super) fn return_to(&mut self, before: CurrentFile) {
+        (self.bytes.current, self.is_new) = (before, false);
+        self.requests.clear();
     }
 
     /// Stops writing: what follows in the log does not continue the files.
@@ -241,7 +265,20 @@ impl LogFile {
 impl Log {
     /// Whether replies wait until the entries that they may reveal are durable (`appendfsync always`).
     pub(crate) fn syncs_always(&self, config: &ServerConfig) -> bool {
-        self.file.stage == Stage::Complete && config.appendfsync == AppendFsync::Always
+        config.appendfsync == AppendFsync::Always && self.file.confirmed().is_some()
+    }
+
+    /// Whether writes cannot be acknowledged before a rewrite has ended. Members of quorum commit may have other disks.
+    pub(crate) fn awaits_rewrite(&self, config: &ServerConfig) -> bool {
+        self.file.gap.is_some()
+            && config.appendfsync == AppendFsync::Always
+            && self.lineage.members().is_none()
+    }
+
+    /// Why writes are refused.
+    pub(crate) fn write_failure(&self, config: &ServerConfig) -> Option<&str> {
+        let has_no_base = self.awaits_rewrite(config) && self.rewrites.failures > 0;
+        self.file.failure().or(has_no_base.then_some("its rewrite has failed, see the log"))
     }
 
     /// The end of the log that replies may reveal, if they wait until entries are written.
@@ -293,7 +330,7 @@ impl Log {
         }
         let length = notes.len() + (end.0 - file.sent.0) as usize;
         let mut bytes = Vec::with_capacity(length + 64);
-        begin_block(length, file.bytes.all - file.bytes.synced, &mut bytes);
+        begin_block(length, file.bytes.all - file.bytes.safe(), &mut bytes);
         bytes.extend_from_slice(&notes);
         if self.backlog.read(file.sent, usize::MAX, &mut bytes) != Some(end) {
             // Not expected: the log keeps what is not confirmed. If a base file is being saved, it is not used.
@@ -304,14 +341,17 @@ impl Log {
         let requested = file.requests.back().map_or(file.confirmed, |request| request.up_to).position;
         seal_block(&mut bytes);
         let by = match config.appendfsync {
-            AppendFsync::Always => Appender::Syncer,
+            AppendFsync::Always => {
+                file.writes = Writes::Done;
+                Appender::Syncer
+            }
             AppendFsync::EverySec | AppendFsync::No => file.writes.begin(file.sent..end, now.mono),
         };
         file.sent = end;
         file.size += bytes.len() as u64;
         file.bytes.all += bytes.len() as u64;
         outs.push(Output::File(FileTask::Append(Entries { bytes, end, by })));
-        if self.syncs_always(config) || end.0 - requested.0 >= SYNC_BYTES {
+        if by == Appender::Syncer && self.file.stage == Stage::Complete || end.0 - requested.0 >= SYNC_BYTES {
             self.confirm_file(config, saving, now, outs);
         }
         self.note_slow_disk(now.mono, outs);
@@ -369,14 +409,12 @@ impl Log {
         if let Some(last) = file.requests.drain(..answered).next_back() {
             file.confirmed = last.up_to;
             file.bytes.confirm(last.bytes, is_synced);
-            if is_synced && !file.bytes.are_doubtful {
+            if is_synced && !matches!(file.gap, Some(Gap::Doubtful(_))) {
                 file.synced = last.up_to.position;
             }
         }
         if file.failure.take().is_some() {
             outs.log(LogLevel::Warning, "AOF write error looks solved, can write again.");
-            // A new base file does not depend on what may be missing.
-            self.rewrites.scheduled |= file.bytes.are_doubtful;
             outs.release_paused();
         } else if std::mem::take(&mut file.is_slow) {
             outs.log(LogLevel::Notice, "The disk has caught up: writes continue");
@@ -387,7 +425,7 @@ impl Log {
 
     /// Refuses writes after a failed task, until it succeeds.
     pub(crate) fn refuse_writes(&mut self, why: String, now: Now, outs: &mut Outputs) {
-        self.rewrites.postpone();
+        self.postpone_rewrite();
         let file = &mut self.file;
         file.requests.clear();
         file.is_slow = false;
@@ -428,7 +466,10 @@ impl Log {
         outs.push(Output::File(FileTask::Open { name: current.name.clone(), is_new: file.is_new }));
         outs.push(Output::File(FileTask::Manifest(file.manifest.encode())));
         file.size = file.size.saturating_sub(file.bytes.all - file.bytes.confirmed);
-        file.bytes.cut();
+        if file.bytes.cut() && file.stage == Stage::Complete {
+            // The shell writes that part again, but the kernel may no longer have it.
+            file.gap = Some(Gap::Doubtful(file.confirmed.position));
+        }
         file.writes = Writes::Done;
         (file.sent, file.begins, file.segment) = (file.confirmed.position, Some(file.confirmed), None);
         if let Some(failure) = &mut file.failure {

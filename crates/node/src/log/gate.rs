@@ -150,7 +150,7 @@ impl Log {
     /// Whether new output of this session must wait. While the disk of a node without quorum commit fails, reads
     /// continue: only sessions whose earlier output waits must wait too.
     fn must_hold(&self, session: SessionId, up_to: LogPos) -> bool {
-        let is_failing = self.file.failure().is_some() && self.lineage.members().is_none();
+        let is_failing = self.file.is_stalled() && self.lineage.members().is_none();
         up_to < self.end() && !is_failing || self.gate.holds(session)
     }
 
@@ -183,7 +183,7 @@ impl Log {
         let mut needs = Some(self.end());
         if !revealed.confirms_reads {
             // The only member must answer `PING` and `INFO` while its disk fails.
-            let is_exempt = observed.is_none() && !is_behind && self.file.failure().is_some();
+            let is_exempt = observed.is_none() && !is_behind && self.file.is_stalled();
             if is_exempt || !self.must_hold(session, revealed.up_to) {
                 return result;
             }

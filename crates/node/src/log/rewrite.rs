@@ -8,11 +8,11 @@
 //! the switch remains, and writes wait for it. So entries do not wait in this process, which may crash, until the disk has
 //! created files.
 //!
-//! Invariant (`docs/internals/invariants.md`): A6.
+//! Invariants (`docs/internals/invariants.md`): A6, A7.
 
 use super::Log;
-use super::file::Stage;
-use super::location::{FoundFiles, Location};
+use super::file::{CurrentFile, Gap, Stage};
+use super::location::{FoundFiles, Location, Place};
 use crate::output::{FileTask, LogLevel, Output, Outputs};
 use crate::snapshot::Saving;
 use std::time::Duration;
@@ -24,6 +24,9 @@ use tanist_types::{LogPos, Mono, Now};
 const FAILURE_LIMIT: u32 = 3;
 const MIN_PAUSE: Duration = Duration::from_secs(60);
 const MAX_PAUSE: Duration = Duration::from_secs(3600);
+
+/// The pause if nothing becomes durable without the rewrite.
+const GAP_PAUSE: Duration = Duration::from_secs(1);
 
 /// The state of rewrites.
 #[derive(Debug)]
@@ -58,6 +61,8 @@ struct NextFile {
 #[derive(Debug)]
 struct Rewrite {
     began: Mono,
+    /// The end of the log in the base file.
+    at: LogPos,
     /// Size of all files at its start.
     size_before: u64,
     base: FileEntry,
@@ -73,8 +78,7 @@ struct Before {
     manifest: Manifest,
     base_size: u64,
     size: u64,
-    /// End of the log.
-    end: LogPos,
+    file: CurrentFile,
     /// The confirmation after the manifest with the new incremental file.
     listed: u64,
 }
@@ -112,16 +116,15 @@ impl Rewrites {
         self.before.is_some()
     }
 
-    /// Repeats the preparation later: after a failure the manifest is written again, without the next file.
-    pub(super) fn postpone(&mut self) {
-        self.scheduled |= self.next.take().is_some();
-    }
-
-    fn note_failure(&mut self, began: Mono, now: Mono, outs: &mut Outputs) {
+    fn note_failure(&mut self, began: Mono, gap: Option<Gap>, now: Mono, outs: &mut Outputs) {
         self.last_ok = false;
         self.last_duration = Some(now.since(began));
         self.failures += 1;
-        if self.failures >= FAILURE_LIMIT {
+        // Writes that wait for the rewrite are refused now.
+        outs.release_paused();
+        if self.failures >= FAILURE_LIMIT && gap.is_some() {
+            self.paused_until = now + GAP_PAUSE;
+        } else if self.failures >= FAILURE_LIMIT {
             let factor = 1 << (self.failures - FAILURE_LIMIT).min(6);
             let pause = (MIN_PAUSE * factor).min(MAX_PAUSE);
             self.paused_until = now + pause;
@@ -145,8 +148,8 @@ impl Log {
         self.awaits_file = false;
         outs.refresh_gates();
         outs.push(Output::File(FileTask::Enter(Location::of(config))));
-        self.file.place = super::location::Place::at(Location::of(config));
-        self.file.manifest = found.manifest;
+        self.file.place = Place::at(Location::of(config));
+        (self.file.manifest, self.file.names) = (found.manifest, found.names);
         (self.file.base_size, self.file.size) = (found.base_size, found.size);
         if !config.appendonly {
             return;
@@ -154,6 +157,7 @@ impl Log {
         self.backlog.activate();
         let (end, selected) = (self.end(), self.selected);
         let file = &mut self.file;
+        file.gap = found.is_doubtful.then_some(Gap::Doubtful(end));
         match file.manifest.incremental.last() {
             Some(last) => {
                 outs.push(Output::File(FileTask::Open { name: last.name.clone(), is_new: false }));
@@ -162,7 +166,7 @@ impl Log {
             }
             None => {
                 file.stage = Stage::Complete;
-                self.next_incremental(config, outs);
+                self.next_incremental(outs);
                 self.list_files(outs);
             }
         }
@@ -190,6 +194,7 @@ impl Log {
         let is_saving = self.abandon_rewrite(outs);
         self.rewrites.scheduled = false;
         self.file.stop(Stage::Off);
+        self.file.gap = None;
         outs.push(Output::File(FileTask::Close));
         outs.release_paused();
         is_saving
@@ -198,12 +203,30 @@ impl Log {
     /// The data was replaced, so the files do not continue: a new base is needed. The old files stay until then. Returns
     /// whether a base file is being saved, which is not used any more.
     pub(crate) fn restart_file(&mut self, outs: &mut Outputs) -> bool {
+        self.need_base(LogPos::ZERO, outs)
+    }
+
+    /// Like [`Log::restart_file`], if `dir` has changed: the files continue there.
+    #[must_use]
+    pub(crate) fn follow_directory(&mut self, config: &ServerConfig, outs: &mut Outputs) -> bool {
+        let Some(mut found) = self.file.place.follow(config) else { return false };
+        let is_saving = self.need_base(self.file.confirmed().unwrap_or_default(), outs);
+        outs.push(Output::File(FileTask::Enter(Location::of(config))));
+        found.names.continue_after(&self.file.names);
+        (self.file.manifest, self.file.names) = (found.manifest, found.names);
+        is_saving
+    }
+
+    /// Schedules a first rewrite. The old files have the log up to `kept`.
+    fn need_base(&mut self, kept: LogPos, outs: &mut Outputs) -> bool {
         let is_saving = self.abandon_rewrite(outs);
         if self.file.stage != Stage::Off {
-            self.file.stop(Stage::Planned);
-            self.rewrites.scheduled = true;
-            outs.push(Output::File(FileTask::Close));
+            self.file.gap = self.file.confirmed().map(|_| Gap::NoBase(kept));
+            self.rewrites.failures = 0;
+            self.plan_file();
+            outs.release_paused();
         }
+        outs.push(Output::File(FileTask::Close));
         is_saving
     }
 
@@ -235,7 +258,8 @@ impl Log {
             && percentage > 0
             && file.size > config.auto_aof_rewrite_min_size
             && growth >= percentage;
-        if !rewrites.scheduled || is_first && is_paused {
+        let is_doubtful = matches!(file.gap, Some(Gap::Doubtful(_))) && !is_paused;
+        if !(rewrites.scheduled || is_doubtful) || is_first && is_paused {
             if !has_grown || is_paused {
                 return None;
             }
@@ -244,15 +268,15 @@ impl Log {
         self.rewrites.scheduled = false;
         self.rewrites.begun += 1;
         if self.file.stage == Stage::Complete {
-            self.prepare_rewrite(config, now, outs);
+            self.prepare_rewrite(now, outs);
             return None;
         }
         Some(self.begin_rewrite(config, saving, now, outs))
     }
 
     /// Has the next incremental file created and listed.
-    fn prepare_rewrite(&mut self, config: &ServerConfig, now: Now, outs: &mut Outputs) {
-        let next = self.file.manifest.next_incremental(&config.appendfilename);
+    fn prepare_rewrite(&mut self, now: Now, outs: &mut Outputs) {
+        let next = self.file.names.new_incremental();
         outs.log(LogLevel::Notice, format!("Creating AOF incr file {}", next.name));
         let mut manifest = self.file.manifest.clone();
         manifest.incremental.push(next.clone());
@@ -275,11 +299,21 @@ impl Log {
             Ok(()) => next.is_ready = true,
             Err(why) => {
                 let began = next.began;
-                self.rewrites.next = None;
+                self.give_up_next_file();
                 outs.log(LogLevel::Warning, format!("The AOF rewrite failed: {why}"));
-                self.rewrites.note_failure(began, now.mono, outs);
+                self.rewrites.note_failure(began, self.file.gap, now.mono, outs);
             }
         }
+    }
+
+    /// Gives up the file that is being prepared. Returns whether there was one.
+    fn give_up_next_file(&mut self) -> bool {
+        self.rewrites.next.take().map(|next| self.file.names.give_up(next.file)).is_some()
+    }
+
+    /// Repeats the preparation later: after a failure the manifest is written again, without the next file.
+    pub(super) fn postpone_rewrite(&mut self) {
+        self.rewrites.scheduled |= self.give_up_next_file();
     }
 
     fn begin_rewrite(
@@ -301,31 +335,31 @@ impl Log {
         let size_before = self.file.size;
         let follower = (stage != Stage::Off).then(|| {
             let (manifest, base_size) = (self.file.manifest.clone(), self.file.base_size);
-            let number = self.next_incremental(config, outs);
+            let (number, file) = self.next_incremental(outs);
             if stage == Stage::Complete {
                 self.list_files(outs);
                 let listed = self.file.request(self.selected, false, now.mono, outs);
-                let (size, end) = (size_before, self.end());
-                self.rewrites.before = Some(Before { manifest, base_size, size, end, listed });
+                self.rewrites.before = Some(Before { manifest, base_size, size: size_before, file, listed });
                 outs.refresh_gates();
             }
             number
         });
         let format = if config.aof_use_rdb_preamble { BaseFormat::Snapshot } else { BaseFormat::Commands };
-        let base = self.file.manifest.next_base(&config.appendfilename, format);
+        let base = self.file.names.new_base(format);
         outs.log(LogLevel::Notice, "Background append only file rewriting started");
         let name = base.name.clone();
-        self.rewrites.running = Some(Rewrite { began: now.mono, size_before, base, follower, listed: None });
+        self.rewrites.running =
+            Some(Rewrite { began: now.mono, at: self.end(), size_before, base, follower, listed: None });
         name
     }
 
-    /// Begins the next incremental file at the end of the log. Returns its number.
-    fn next_incremental(&mut self, config: &ServerConfig, outs: &mut Outputs) -> u64 {
+    /// Begins the next incremental file at the end of the log. Returns its number, and the state of the file before it.
+    fn next_incremental(&mut self, outs: &mut Outputs) -> (u64, CurrentFile) {
         let (end, selected) = (self.end(), self.selected);
         let file = &mut self.file;
         let prepared = self.rewrites.next.take().map(|next| next.file);
         let is_new = prepared.is_none();
-        let next = prepared.unwrap_or_else(|| file.manifest.next_incremental(&config.appendfilename));
+        let next = prepared.unwrap_or_else(|| file.names.new_incremental());
         let number = next.seq;
         if is_new {
             outs.log(LogLevel::Notice, format!("Creating AOF incr file {}", next.name));
@@ -334,12 +368,8 @@ impl Log {
         file.manifest.incremental.push(next);
         file.is_new = true;
         file.size += FIRST_LINE.len() as u64;
-        file.begin_at(
-            end,
-            selected,
-            file.stage == Stage::First || !file.is_syncing() && file.unconfirmed() == 0,
-        );
-        number
+        let is_confirmed = file.stage == Stage::First || !file.is_syncing() && file.unconfirmed() == 0;
+        (number, file.begin_at(end, selected, is_confirmed))
     }
 
     /// Writes the manifest.
@@ -354,6 +384,10 @@ impl Log {
         (file.base_size, file.size) = (size, size + (file.size - rewrite.size_before.min(file.size)));
         file.manifest.replace_base(rewrite.base.clone(), rewrite.follower.unwrap_or(u64::MAX));
         outs.push(Output::File(FileTask::Manifest(file.manifest.encode())));
+        let leftovers = file.names.take_leftovers();
+        if !leftovers.is_empty() {
+            outs.push(Output::File(FileTask::Delete(leftovers)));
+        }
         if !config.aof_disable_auto_gc {
             self.delete_replaced_files(outs);
         }
@@ -383,6 +417,10 @@ impl Log {
         if self.file.stage == Stage::First {
             self.file.stage = Stage::Complete;
         }
+        // After the base file, a sync may have failed again.
+        if self.file.gap.take_if(|gap| !matches!(*gap, Gap::Doubtful(end) if end > rewrite.at)).is_some() {
+            outs.release_paused();
+        }
         (rewrites.failures, rewrites.last_ok, rewrites.paused_until) = (0, true, Mono::ZERO);
         rewrites.last_duration = Some(now.mono.since(rewrite.began));
         outs.log(LogLevel::Notice, "Background AOF rewrite finished successfully");
@@ -391,15 +429,21 @@ impl Log {
     /// Handles the failure of the running rewrite.
     pub(crate) fn rewrite_failed(&mut self, now: Now, outs: &mut Outputs) {
         let Some(rewrite) = self.rewrites.running.take() else { return };
-        self.rewrites.note_failure(rewrite.began, now.mono, outs);
+        self.rewrites.note_failure(rewrite.began, self.file.gap, now.mono, outs);
         match self.file.stage {
             Stage::First => {
                 self.drop_first_incremental(outs);
                 self.file.stop(Stage::Planned);
                 self.rewrites.scheduled = true;
             }
-            Stage::Off => outs.push(Output::File(FileTask::Close)),
-            Stage::Planned | Stage::Complete => {}
+            stage @ (Stage::Off | Stage::Planned) => {
+                self.file.stop(stage);
+                outs.push(Output::File(FileTask::Close));
+            }
+            Stage::Complete => {}
+        }
+        if self.file.manifest.base.as_ref() != Some(&rewrite.base) {
+            self.file.names.give_up(rewrite.base);
         }
     }
 
@@ -417,7 +461,7 @@ impl Log {
 
     /// Cancels the running rewrite. Returns whether its base file is still being saved.
     fn abandon_rewrite(&mut self, outs: &mut Outputs) -> bool {
-        if self.rewrites.next.take().is_some() {
+        if self.give_up_next_file() {
             outs.log(LogLevel::Notice, "Cancelling the AOF rewrite");
         }
         if self.rewrites.before.take().is_some() {
@@ -431,25 +475,31 @@ impl Log {
         if self.file.stage == Stage::First {
             self.drop_first_incremental(outs);
         }
+        self.file.names.give_up(rewrite.base);
         true
     }
 
     /// Handles a failed file task before the new incremental file was listed: the rewrite ends, and the file before it
-    /// continues. Returns whether that is possible. Otherwise a rewrite would stop writes where no file can be created
-    /// or renamed.
+    /// continues. Returns whether that was the case. Otherwise a rewrite would stop writes where no file can be created or
+    /// renamed, and entries that its base file contains would be written again after it.
     pub(crate) fn return_to_last_file(&mut self, outs: &mut Outputs) -> bool {
-        let file = &mut self.file;
         let Some(before) = self.rewrites.before.take() else { return false };
         outs.release_paused();
-        let is_possible = file.return_to(before.end);
-        if is_possible {
-            (file.manifest, file.base_size, file.size) = (before.manifest, before.base_size, before.size);
-        }
-        is_possible
+        let file = &mut self.file;
+        file.return_to(before.file);
+        let unused = std::mem::replace(&mut file.manifest, before.manifest).incremental.pop();
+        unused.into_iter().for_each(|unused| file.names.give_up(unused));
+        (file.base_size, file.size) = (before.base_size, before.size);
+        true
     }
 
-    /// Whether the files do not contain all data yet, but a rewrite is running. Writes are not refused if it fails.
-    pub(crate) fn is_in_first_rewrite(&self) -> bool {
-        self.file.stage != Stage::Complete && self.rewrites.running.is_some()
+    /// Whether a failed task ends only the running rewrite, because no file in use depends on it. That is not so once the
+    /// manifest may list the files of a first rewrite.
+    pub(crate) fn fails_only_rewrite(&self) -> bool {
+        self.rewrites.running.as_ref().is_some_and(|rewrite| match self.file.stage {
+            Stage::Off | Stage::Planned => true,
+            Stage::First => rewrite.listed.is_none(),
+            Stage::Complete => false,
+        })
     }
 }

@@ -14,7 +14,9 @@ impl Repl {
     /// is complete.
     pub(crate) fn counted_on_disk(&self, log: &Log) -> Option<LogPos> {
         let is_limited = self.counts_synced || self.election.relies_on_disk();
-        is_limited.then(|| log.file.durable().unwrap_or_default())
+        // The state file vouches for the files in its own directory.
+        let is_elsewhere = log.file.place.has_moved() && self.election.relies_on_disk();
+        is_limited.then(|| log.file.durable().filter(|_| !is_elsewhere).unwrap_or_default())
     }
 
     /// Follows the settings and the progress of the append-only file. If the file is turned on at run time, entries count
@@ -24,6 +26,9 @@ impl Repl {
             && config.appendfsync == AppendFsync::Always
             && !config.no_appendfsync_on_rewrite;
         self.counts_synced = syncs_all && (self.counts_synced || log.file.durable().is_some());
+        if log.file.place.has_moved() {
+            return self.election.stop_relying_on_disk();
+        }
         // Without a role or a stream, nothing new counts.
         if self.is_replica() && !self.is_fresh_replica() {
             return;

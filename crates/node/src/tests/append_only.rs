@@ -1,5 +1,7 @@
 //! The append-only file, with a shell that keeps the files in memory.
 
+mod gaps;
+
 use super::World;
 use crate::{Entries, FileTask, FoundFiles, Input, Manifest, Next, Output, SessionId};
 use std::collections::{BTreeMap, VecDeque};
@@ -187,7 +189,7 @@ fn config(appendfsync: AppendFsync) -> ServerConfig {
 fn start(appendfsync: AppendFsync) -> (World, Files, SessionId) {
     let (mut w, mut files) = (World::with(config(appendfsync)), Files::default());
     let mut manifest = Manifest::default();
-    let base = found(Manifest::default()).names.next_base(crate::BaseFormat::Snapshot);
+    let base = found(Manifest::default()).names.new_base(crate::BaseFormat::Snapshot);
     files.files.insert(base.name.clone(), w.node.empty_base(w.now));
     manifest.base = Some(base);
     w.node.open_file(found(manifest), &mut w.outs);

@@ -129,8 +129,28 @@ impl World {
         let words: Vec<&[u8]> = line.split(' ').map(str::as_bytes).collect();
         let mut bytes = Vec::new();
         encode_command(&mut bytes, &words);
-        let (out, _) = self.raw(id, &bytes);
+        let (mut out, _) = self.raw(id, &bytes);
+        self.report_written(id, &mut out);
         decode(&out)
+    }
+
+    /// Reports the entries as written for which replies wait, as the shell does after a batch. Adds the replies that this
+    /// releases for a session to `out`.
+    fn report_written(&mut self, id: SessionId, out: &mut Vec<u8>) {
+        let end = self.outs.from(0).iter().rev().find_map(|output| match output {
+            Output::File(crate::FileTask::Append(new)) if new.by == crate::Appender::Caller => Some(new.end),
+            _ => None,
+        });
+        if end.is_some() {
+            let (first, took) = (self.outs.len(), std::time::Duration::ZERO);
+            self.node.step(self.now, crate::Input::FileWritten { end, took }, &mut self.outs);
+            for output in self.outs.split_off(first) {
+                match output {
+                    Output::Send { session, bytes } if session == id => out.extend(bytes),
+                    output => self.outs.push(output),
+                }
+            }
+        }
     }
 
     /// Sends one command, its arguments separated by spaces. Returns its only reply as text.

@@ -119,8 +119,10 @@ impl<F: FileSystem> LogFiles<F> {
     /// confirmed when the file is cut.
     fn fail(&self, host: &impl Host, error: &io::Error) {
         host.with_node(|node, now, outs| {
-            self.queue().fail();
-            node.step(now, Input::FileFailed(describe(error)), outs);
+            let is_news = self.queue().fail();
+            if is_news {
+                node.step(now, Input::FileFailed(describe(error)), outs);
+            }
         });
     }
 
@@ -166,10 +168,10 @@ impl<F: FileSystem> LogFiles<F> {
             }
             DiskTask::Prepare { number, name, manifest, current } => {
                 let result = self.prepare(host.fs(), name, manifest).await;
-                let result = match current.filter(|_| result.is_ok()) {
-                    Some(file) => sync_most(host, &file).await,
-                    None => result,
-                }; // OLD
+                if let Some(file) = current.filter(|_| result.is_ok()) {
+                    // A8: no later sync reports this failure again, so it concerns the entries and not only the rewrite.
+                    sync_most(host, &file).await?;
+                }
                 host.report(Input::FilePrepared { number, result: result.map_err(|error| describe(&error)) });
             }
         }

@@ -191,11 +191,16 @@ impl<F: FileSystem> Queue<F> {
         if is_next { self.tasks.pop_front() } else { None }
     }
 
-    /// Drops the tasks that follow a failed one.
-    pub(super) fn fail(&mut self) {
+    /// Drops the tasks that follow a failed one. Returns whether the node must get a report. It must not if it has already
+    /// asked to recover or close the file: it would take the tasks after that for dropped.
+    pub(super) fn fail(&mut self) -> bool {
+        let ends_failure =
+            |task: &FileTask| matches!(task, FileTask::Recover | FileTask::Close | FileTask::Enter(_));
+        let is_handled = self.tasks.iter().any(ends_failure);
         self.has_failed = true;
         self.disk_tasks.clear();
         self.listed.clear();
+        !is_handled
     }
 
     /// Forgets the files after the current one was closed.

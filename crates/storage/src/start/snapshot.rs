@@ -75,8 +75,7 @@ pub(super) async fn create_base(
     let (fs, location) = (host.fs(), Location::of(config));
     let empty = host.with_node(|node, now, _| node.empty_base(now));
     let is_snapshot = is_loaded || config.aof_use_rdb_preamble;
-    let base = found.names.next_base(if is_snapshot { BaseFormat::Snapshot } else { BaseFormat::Commands });
-    found.names.use_base(&base);
+    let base = found.names.new_base(if is_snapshot { BaseFormat::Snapshot } else { BaseFormat::Commands });
     let path = location.path(&base.name);
     let create = async {
         create_directory(fs, &location.dir).await?;

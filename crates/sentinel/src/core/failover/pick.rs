@@ -105,14 +105,14 @@ impl Promotion {
     }
 
     /// Chooses a node from these replies to fences, with the majority policy. Returns its index and what to send it. For
-    /// programs that lead an election themselves.
+    /// programs that lead an election themselves. `nodes` is the size of a group without quorum commit.
     #[must_use]
-    pub fn choose(replies: &[&Value]) -> Option<(usize, Promotion)> {
+    pub fn choose(replies: &[&Value], nodes: Option<usize>) -> Option<(usize, Promotion)> {
         let answers: Vec<_> = replies.iter().map(|reply| NodeStatus::parse(reply)).collect();
         let index = |ix: usize| NodeIx(u32::try_from(ix).unwrap_or(u32::MAX));
         let able = answers.iter().enumerate();
         let able: Vec<_> = able.filter_map(|(i, s)| Some(Candidate::new(index(i), s.as_ref()?))).collect();
-        let chosen = pick(&able, PickPolicy::Majority, usize::MAX, None)?;
+        let chosen = pick(&able, PickPolicy::Majority, nodes.unwrap_or(usize::MAX), None)?;
         let position = answers.iter().enumerate().position(|(i, _)| index(i) == chosen)?;
         Some((position, Promotion::of(answers[position].as_ref()?)))
     }

@@ -1,0 +1,99 @@
+//! No write is acknowledged that the files lack, and the files always load to the data of their position.
+
+use super::*;
+
+/// Lets time pass until scheduled rewrites have ended.
+fn wait(w: &mut World, files: &mut Files) {
+    for _ in 0..12 {
+        w.advance_ms(100);
+        files.settle(w);
+    }
+}
+
+fn loaded(files: &Files, line: &str) -> String {
+    let mut copy = files.load(config(AppendFsync::Always));
+    let d = copy.connect();
+    copy.run(d, line)
+}
+
+#[test]
+fn everysec_reply_waits_until_its_entry_is_written() {
+    let (mut w, mut files, c) = start(AppendFsync::EverySec);
+    assert_eq!(w.raw(c, b"SET a 1\r\n").0, b"");
+    files.settle(&mut w);
+    assert_eq!(files.take_sent(c), "+OK\r\n");
+    assert_eq!(loaded(&files, "GET a"), "1");
+}
+
+#[test]
+fn always_holds_writes_but_not_reads_until_replaced_data_has_a_base() {
+    let (mut w, mut files, c) = start(AppendFsync::Always);
+    w.run_settled(&mut files, c, "SET a 1");
+    w.node.restart_file(w.now, &mut w.outs);
+    w.advance_ms(0);
+    let (writer, reader) = (w.connect(), w.connect());
+    assert_eq!(w.raw(writer, b"SET a 2\r\n"), (Vec::new(), Next::Wait));
+    assert_eq!(w.run(reader, "GET a"), "1");
+    wait(&mut w, &mut files);
+    w.run_settled(&mut files, reader, "SET a 3");
+    assert_eq!(files.take_sent(reader), "+OK\r\n");
+    assert_eq!(loaded(&files, "GET a"), "3");
+}
+
+#[test]
+fn always_refuses_writes_if_the_missing_base_cannot_be_written() {
+    let (mut w, _, c) = start(AppendFsync::Always);
+    w.node.restart_file(w.now, &mut w.outs);
+    w.advance_ms(100);
+    w.node.step(w.now, Input::SaveWritten(Err("No space left on device".into())), &mut w.outs);
+    assert!(w.run(c, "SET a 1").starts_with("-MISCONF"));
+}
+
+#[test]
+fn cancelled_rewrites_do_not_pass_on_the_names_of_their_files() {
+    let (mut w, _, c) = start(AppendFsync::EverySec);
+    w.run(c, "BGREWRITEAOF");
+    for line in ["no", "yes", "no", "yes"] {
+        w.run(c, &format!("CONFIG SET appendonly {line}"));
+    }
+    let created = w.outs.drain().filter_map(|output| match output {
+        Output::File(FileTask::Prepare { name, .. } | FileTask::Open { name, is_new: true }) => Some(name),
+        Output::SaveBegin { base } => base,
+        _ => None,
+    });
+    let names = ["2.incr.aof", "3.incr.aof", "2.base.rdb", "4.incr.aof", "3.base.rdb"];
+    assert_eq!(created.collect::<Vec<_>>(), names.map(|name| format!("appendonly.aof.{name}")));
+}
+
+#[test]
+fn no_snapshot_begins_inside_a_transaction() {
+    for command in ["BGSAVE", "BGSAVE SCHEDULE", "BGREWRITEAOF", "CONFIG SET appendonly yes"] {
+        let (mut w, mut files, c) = start(AppendFsync::EverySec);
+        w.run_settled(&mut files, c, "CONFIG SET appendonly no");
+        for line in ["MULTI", "INCR n", command, "EXEC"] {
+            w.run(c, line);
+        }
+        assert!(!w.node.saving.is_running(), "{command}");
+        w.advance_ms(100);
+        assert!(w.outs.drain().any(|output| matches!(output, Output::SaveBegin { .. })), "{command}");
+    }
+}
+
+#[test]
+fn entries_that_a_failed_sync_may_have_dropped_count_as_durable_after_a_rewrite() {
+    let (mut w, mut files, c) = start(AppendFsync::No);
+    w.run_settled(&mut files, c, "INCR n");
+    wait(&mut w, &mut files);
+    let end = w.node.log.end();
+    w.node.step(w.now, Input::FileFailed("Input/output error".into()), &mut w.outs);
+    while w.node.log.file.failure().is_some() {
+        w.advance_ms(100);
+        files.settle(&mut w);
+    }
+    w.node.log.sync_file(&w.node.config, &w.node.saving, w.now, &mut w.outs);
+    files.settle(&mut w);
+    assert!(w.node.durable_end() < Some(end));
+    wait(&mut w, &mut files);
+    assert_eq!(w.node.durable_end(), Some(end));
+    assert_eq!(loaded(&files, "GET n"), "1");
+}
