@@ -14,6 +14,9 @@ use crate::verify::verify;
 /// Number of simulated seeds, starting with the first.
 const SEEDS: &str = "2000";
 
+/// The same for the stages that load files again and again.
+const FILE_SEEDS: &str = "300";
+
 /// Seconds per fuzz target. The eleven targets run in parallel on all cores: 75 seconds on two.
 const FUZZ_SECONDS: &str = "15";
 
@@ -43,6 +46,8 @@ pub(crate) fn ci() -> Result<()> {
     let computations = [
         IdleStep::new("sim", &simulator, &["--seeds", SEEDS]),
         IdleStep::new("sim of quorum commit", &simulator, &["--seeds", SEEDS, "--stage", "quorum-short"]),
+        IdleStep::new("sim of files", &simulator, &["--seeds", FILE_SEEDS, "--stage", "files"]),
+        IdleStep::new("sim of starts", &simulator, &["--seeds", FILE_SEEDS, "--stage", "starts"]),
         IdleStep::new("sabotage", &xtask, &["sabotage"]),
         IdleStep::new("fuzz targets", &xtask, &["fuzz", "--seconds", FUZZ_SECONDS, "--seed", FUZZ_SEED]),
     ];

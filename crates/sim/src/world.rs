@@ -116,7 +116,8 @@ impl World {
         let within = Duration::from_secs(MAX_LAG + 2) + plan.work.timeout;
         watch.require_replicas(plan.settings.min_replicas as usize, within);
         // A primary that resumes without an election loses writes that only it had.
-        if plan.faults.kinds.contains(&FaultKind::Wipe) || plan.settings.resumes {
+        let has_no_sentinels = plan.schedules > 0 && !plan.settings.commits;
+        if plan.faults.kinds.contains(&FaultKind::Wipe) || plan.settings.resumes || has_no_sentinels {
             watch.allow_loss();
         }
         watch.may_resume = plan.settings.resumes;
