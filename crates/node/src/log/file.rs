@@ -403,6 +403,7 @@ impl Log {
 
     /// Handles a confirmation of this and all earlier requests.
     pub(crate) fn file_confirmed(&mut self, number: u64, now: Now, outs: &mut Outputs) {
+        self.rewrite_confirmed(number, now, outs);
         let file = &mut self.file;
         let answered = file.requests.partition_point(|request| request.number <= number);
         let is_synced = file.requests.range(..answered).any(|request| request.sync);
@@ -420,7 +421,6 @@ impl Log {
             outs.log(LogLevel::Notice, "The disk has caught up: writes continue");
             outs.release_paused();
         }
-        self.rewrite_confirmed(number, now, outs);
     }
 
     /// Refuses writes after a failed task, until it succeeds.
