@@ -50,7 +50,7 @@ impl Node {
         }
         if self.config.appendonly && stage == Stage::Off {
             self.log.plan_file();
-            if self.snapshot_running() {
+            if self.snapshot_running() || !self.log.effects.is_empty() {
                 outs.log(
                     LogLevel::Notice,
                     "AOF was enabled but there is already another background operation. An AOF background was scheduled \

@@ -96,3 +96,16 @@ fn unsupported_command_prevents_startup_unless_data_is_salvaged() {
     let server = Server::start_in(dir, &["--appendonly", "yes", "--propagation-error-behavior", "salvage"]);
     assert_eq!(server.connect().command("GET a"), "1");
 }
+
+/// An operator may have copied them without the manifest.
+#[test]
+fn own_files_without_a_manifest_are_set_aside() {
+    let own = [b"#TANIST-FILE\r\n", COMMAND].concat();
+    let dir = directory("unlisted", &[(INCREMENT, &own)]);
+    let server = Server::start_in(dir.clone(), &["--appendonly", "yes"]);
+    assert_eq!(server.connect().command("SET b 1"), "OK");
+    assert!(dir.join(MANIFEST).exists(), "no write is acknowledged before a manifest leads to it");
+    assert_eq!(fs::read(dir.join(format!("{INCREMENT}.unlisted"))).unwrap(), own);
+    assert!(server.log().contains("is not loaded, because the manifest"));
+    drop(stopped(server));
+}

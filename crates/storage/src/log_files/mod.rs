@@ -10,7 +10,8 @@ mod queue;
 mod writer;
 
 use self::queue::{Confirm, DiskTask, Holder, Queue};
-use self::writer::{Writer, create, write_manifest};
+use self::writer::Writer;
+pub(crate) use self::writer::{create, write_manifest};
 use crate::{Host, Job};
 use std::io;
 use std::path::PathBuf;

@@ -5,9 +5,9 @@ use super::unusable;
 use crate::create_directory;
 use std::io;
 use std::os::unix::ffi::OsStrExt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::{SystemTime, UNIX_EPOCH};
-use tanist_aof::{FileEntry, FileNames, Manifest};
+use tanist_aof::{FIRST_LINE, FileEntry, FileNames, Manifest};
 use tanist_config::ServerConfig;
 use tanist_durable::{Access, FileSystem, Kind, describe, if_found, read_whole, replace};
 use tanist_node::{FoundFiles, Location};
@@ -47,6 +47,7 @@ pub async fn find(fs: &impl FileSystem, config: &ServerConfig) -> Result<Source,
                 location.manifest.display()
             ));
         }
+        set_aside_unlisted(fs, config, &location).await.map_err(failed)?;
         return Ok(Source::Snapshot);
     }
     let snapshot = lossless::path(&config.dbfilename);
@@ -106,9 +107,7 @@ async fn has_foreign_data(
     config: &ServerConfig,
     location: &Location,
 ) -> io::Result<bool> {
-    let present = if_found(names_in(fs, location).await)?.unwrap_or_default();
-    for name in FileNames::of(&config.appendfilename, &Manifest::default(), present).take_leftovers() {
-        let path = location.path(&name);
+    for path in unlisted(fs, config, location).await? {
         if is_by_tanist(fs, &path).await? == Some(false) {
             let contents = Contents::read(fs, &path).await?;
             let snapshot = if_found(Contents::read(fs, &lossless::path(&config.dbfilename)).await)?;
@@ -118,6 +117,45 @@ async fn has_foreign_data(
         }
     }
     Ok(false)
+}
+
+/// Renames the files with data in a directory without a manifest, so that no rewrite deletes them. They may be from a
+/// first rewrite that did not end, but an operator may also have copied them without their manifest.
+async fn set_aside_unlisted(
+    fs: &impl FileSystem,
+    config: &ServerConfig,
+    location: &Location,
+) -> io::Result<()> {
+    for path in unlisted(fs, config, location).await? {
+        if fs.metadata(&path).await?.len > FIRST_LINE.len() as u64
+            && Contents::read(fs, &path).await?.has_data
+        {
+            let mut kept = path.clone().into_os_string();
+            while if_found(fs.metadata(kept.as_ref()).await)?.is_some() {
+                kept.push(".unlisted");
+            }
+            fs.rename(&path, kept.as_ref()).await?;
+            tracing::warn!(
+                "{} is not loaded, because the manifest {} is missing. It was renamed to {}. To load it, stop the \
+                 server and restore the file's name and its manifest; otherwise delete it.",
+                path.display(),
+                location.manifest.display(),
+                kept.display()
+            );
+        }
+    }
+    Ok(())
+}
+
+/// Returns the base and incremental files in a directory without a manifest.
+async fn unlisted(
+    fs: &impl FileSystem,
+    config: &ServerConfig,
+    location: &Location,
+) -> io::Result<Vec<PathBuf>> {
+    let present = if_found(names_in(fs, location).await)?.unwrap_or_default();
+    let names = FileNames::of(&config.appendfilename, &Manifest::default(), present).take_leftovers();
+    Ok(names.iter().map(|name| location.path(name)).collect())
 }
 
 /// Before version 7, Redis had a single file in `dir`. It becomes the base file.

@@ -17,10 +17,13 @@ pub use find::{Source, existing_files, find};
 pub(crate) use snapshot::feed_snapshot;
 
 use crate::Host;
+use crate::log_files::{create, write_manifest};
 use std::io;
 use std::path::Path;
-use tanist_durable::describe;
-use tanist_node::Location;
+use tanist_aof::FIRST_LINE;
+use tanist_durable::{FileSystem, describe};
+use tanist_node::{FoundFiles, Location};
+use tanist_text::lossless;
 use tanist_types::Mono;
 
 /// Loads the data, and has the node open its append-only file. Clients get `-LOADING` until then.
@@ -44,11 +47,33 @@ pub async fn load(host: &impl Host, source: Source) -> Result<(), String> {
             append_only::load(host, &location, &mut found).await?;
         }
     }
+    if config.appendonly && found.manifest.incremental.is_empty() {
+        add_incremental(host.fs(), &location, &mut found).await;
+    }
     host.with_node(|node, now, outs| {
         node.load_files_end(now, outs);
         node.open_file(found, outs);
     });
     Ok(())
+}
+
+/// Creates and lists the first incremental file, so that no write is acknowledged before a manifest leads to it. If that
+/// fails, the node tries again and refuses writes meanwhile.
+async fn add_incremental(fs: &impl FileSystem, location: &Location, found: &mut FoundFiles) {
+    let (file, mut manifest) = (found.names.new_incremental(), found.manifest.clone());
+    manifest.incremental.push(file.clone());
+    let add = async {
+        create(fs, &location.path(&file.name), true).await?;
+        write_manifest(fs, &location.manifest, &manifest.encode()).await
+    };
+    match add.await {
+        Ok(()) => {
+            tracing::info!("Creating AOF incr file {} on server start", lossless::shown(&file.name));
+            found.size += FIRST_LINE.len() as u64;
+            found.manifest = manifest;
+        }
+        Err(_) => found.names.give_up(file),
+    }
 }
 
 /// Lets clients use the node between two parts of a file. Also applies `key-load-delay` to a load that began at `start`.

@@ -112,7 +112,8 @@ impl Promotion {
         let index = |ix: usize| NodeIx(u32::try_from(ix).unwrap_or(u32::MAX));
         let able = answers.iter().enumerate();
         let able: Vec<_> = able.filter_map(|(i, s)| Some(Candidate::new(index(i), s.as_ref()?))).collect();
-        let chosen = pick(&able, PickPolicy::Majority, nodes.map_or(usize::MAX, |nodes| nodes / 2 + 1), None)?;
+        let chosen =
+            pick(&able, PickPolicy::Majority, nodes.map_or(usize::MAX, |nodes| nodes / 2 + 1), None)?;
         let position = answers.iter().enumerate().position(|(i, _)| index(i) == chosen)?;
         Some((position, Promotion::of(answers[position].as_ref()?)))
     }
