@@ -119,7 +119,7 @@ impl<F: FileSystem> Queue<F> {
                 _ => None,
             });
         let entries = first_entries.filter(|by| *by != Appender::Syncer);
-        // Whoever appends these entries also passes on the tasks after them.
+        // The thread that appends these entries also passes on the tasks after them.
         let needs_writer = entries.is_none() && !self.tasks.is_empty();
         Pending {
             entries: entries.filter(|_| !matches!(self.writer, Holder::Changes)),
