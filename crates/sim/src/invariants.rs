@@ -31,6 +31,7 @@ struct Seen {
     votes: bool,
     /// The epoch in which it claims to have been primary without interruption.
     claims: Option<Epoch>,
+    is_starting: bool,
 }
 
 impl Seen {
@@ -45,6 +46,7 @@ impl Seen {
             end: s.key,
             votes: s.voting,
             claims: s.ex_primary,
+            is_starting: s.is_starting,
         }
     }
 }
@@ -264,10 +266,12 @@ impl InvariantChecker {
 
     /// W26: a data node has completed a command that was sent when `epoch` had a primary.
     pub(crate) fn served(&mut self, id: HostId, epoch: Epoch) {
-        // A node without its state file starts as a primary without replicas. A late reply is its predecessor's.
-        let is_new = |s: &Seen| s.accepted == Epoch::ZERO && s.claims.is_none();
-        let is_replaced = |s: &Seen| s.leads && s.accepted < epoch && !is_new(s);
-        if self.commits.is_some() && self.last.get(&id).is_some_and(is_replaced) {
+        // A node without its state file is a primary until it has loaded its files. A reply that arrives in that time
+        // is from the previous process.
+        let is_replaced = |s: &Seen| s.leads && s.accepted < epoch && !s.is_starting;
+        // B5: the only node of a group continues without its state file, in epoch zero.
+        let has_others = self.last.len() > 1;
+        if self.commits.is_some() && has_others && self.last.get(&id).is_some_and(is_replaced) {
             self.fail(format!(
                 "W26: {id} served a client although the primary of epoch {epoch} had replaced it"
             ));
@@ -403,6 +407,7 @@ mod tests {
             ex_primary: None,
             members: 0,
             is_member: false,
+            is_starting: false,
         }
     }
 
@@ -412,6 +417,19 @@ mod tests {
             watch.check_node(HostId::node(0), s);
         }
         watch.broken.unwrap_or_default()
+    }
+
+    #[test]
+    fn new_node_that_serves_beside_the_primary_is_detected() {
+        let fails = |is_starting| {
+            let (mut watch, id) = (InvariantChecker::default(), HostId::node(0));
+            watch.expect_commits();
+            watch.check_node(HostId::node(1), &node_status("idle", 2, 0, 9, 0));
+            watch.check_node(id, &NodeStatus { is_starting, ..node_status("primary", 1, 0, 9, 0) });
+            watch.served(id, Epoch(1));
+            watch.broken.is_some_and(|problem| problem.starts_with("W26"))
+        };
+        assert_eq!([false, true].map(fails), [true, false]);
     }
 
     #[test]

@@ -35,6 +35,8 @@ pub struct NodeStatus<'a> {
     pub members: usize,
     /// Whether it is one of them.
     pub is_member: bool,
+    /// Whether it still loads its files. It serves no client then, and its role is not final.
+    pub is_starting: bool,
 }
 
 /// A node's part in quorum commit.
@@ -76,6 +78,7 @@ impl Repl {
             ex_primary: self.election.ex_primary(),
             members: log.lineage.members().map_or(0, |members| members.nodes().len()),
             is_member: log.lineage.members().is_some_and(|members| members.contains(durable.node)),
+            is_starting: log.awaits_file,
         }
     }
 
