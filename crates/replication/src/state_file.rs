@@ -100,7 +100,7 @@ pub fn encode_state(state: &PersistentState) -> Vec<u8> {
         None => {}
     }
     if let Some(end) = state.file_end {
-        let _ = writeln!(text, "file-end {end}");
+        let _ = writeln!(text, "flushed-end {end}");
     }
     let crc = crc(text.as_bytes());
     let _ = writeln!(text, "checksum {crc}");
@@ -180,7 +180,7 @@ pub fn decode_state(bytes: &[u8]) -> Result<PersistentState, StateFileError> {
             Some(("created", value)) => durable.created = Some(parse(("created", value))?),
             Some(("restore", "requested")) => durable.restoration = Some(Restoration::Requested),
             Some(("restore", id)) => durable.restoration = Some(Restoration::Began(parse(("restore", id))?)),
-            Some(("file-end", value)) => durable.file_end = Some(LogPos(parse(("file-end", value))?)),
+            Some(("flushed-end", value)) => durable.file_end = Some(LogPos(parse(("flushed-end", value))?)),
             _ => {}
         }
     }

@@ -59,6 +59,8 @@ fn record_flush(ctx: &mut Ctx<'_>, args: Args<'_, '_>, keys: u64) {
     if keys == 0 {
         let words: Vec<&[u8]> = args.iter().collect();
         ctx.effect(&words);
+    } else {
+        ctx.node.repl.note_flush(&ctx.node.log);
     }
 }
 

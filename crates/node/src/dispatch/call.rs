@@ -73,6 +73,7 @@ impl Node {
             self.note_stream_changes(command, args);
         }
         self.stats.dirty_since_save += self.log.dirty;
+        self.log.changes += self.log.dirty;
         if self.log.dirty > 0 && !self.log.rewritten && self.log.records_changes(&self.repl) {
             self.log.effects.add_verbatim(db, args);
         }

@@ -80,9 +80,9 @@ impl Node {
     }
 
     /// Records in the state file that the data files have everything. Then a member of a group with quorum commit keeps its
-    /// vote, and a primary detects that its append-only file was cut.
+    /// vote, and a primary detects that a flush was cut off its append-only file.
     pub(crate) fn close_state(&mut self, now: Now, outs: &mut Outputs) {
-        if let Some(end) = self.repl.file_end_to_record(&self.log, &self.config) {
+        if let Some(end) = self.file_end_to_record() {
             self.repl.election.note_file_end(end);
         }
         if self.log.lineage.members().is_some() {
@@ -101,6 +101,7 @@ impl Node {
             self.repl.needs_followup = true;
             self.stop_writes(now, outs);
         }
+        let has_record = self.log.lineage.members().is_some() || self.file_end_to_record().is_some();
         // E2: data with a part of an entry is not saved. The files stay as they are.
         let is_partial = self.repl.stalls.has_partial_entry();
         let (receives_data, can_save) = (self.receives_data() || is_partial, !self.snapshot_running());
@@ -116,8 +117,6 @@ impl Node {
             return;
         }
         if !ending.saves(&self.config) || is_partial {
-            let has_record = self.log.lineage.members().is_some()
-                || self.repl.file_end_to_record(&self.log, &self.config).is_some();
             if !self.log.file.is_on() || !has_record {
                 return exit(outs);
             }

@@ -38,6 +38,8 @@ pub(crate) struct Log {
     pub(crate) effects: Effects,
     /// Number of changes made by the running command.
     pub(crate) dirty: u64,
+    /// Number of changes made by the commands that have ended.
+    pub(crate) changes: u64,
     /// The running command has added its effects itself.
     pub(crate) rewritten: bool,
     pub(crate) file: LogFile,
@@ -62,6 +64,7 @@ impl Log {
             selected: None,
             effects: Effects::default(),
             dirty: 0,
+            changes: 0,
             rewritten: false,
             file: LogFile::default(),
             rewrites: Rewrites::default(),

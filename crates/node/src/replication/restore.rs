@@ -21,6 +21,8 @@ pub(crate) struct Restore {
     pub(crate) files: Files,
     /// The directory that they were loaded from.
     dir: String,
+    /// [`Log::changes`] after the last `FLUSHALL` or `FLUSHDB` that removed keys.
+    flushed_at: Option<u64>,
     /// Until then sentinels elect this node, and cannot make it a replica.
     claim: Option<Mono>,
     /// The members before the restore. They accept the log of this node, although it does not list them (R8).
@@ -35,7 +37,7 @@ pub(crate) enum Files {
     Own,
     /// The whole log of a primary that was shut down.
     Complete,
-    /// An append-only file that is shorter than when the primary was shut down.
+    /// An append-only file without the flush that had emptied the primary before it was shut down.
     Cut,
     /// A snapshot that this node has not saved.
     Replaced,
@@ -63,10 +65,16 @@ impl Repl {
         };
     }
 
-    /// The end of the append-only file that the next start must find, if this primary's files have its whole log.
-    pub(crate) fn file_end_to_record(&self, log: &Log, config: &ServerConfig) -> Option<LogPos> {
+    /// Records that the running command flushes keys.
+    pub(crate) fn note_flush(&mut self, log: &Log) {
+        self.restore.flushed_at = Some(log.changes + log.dirty);
+    }
+
+    /// Returns the end of the append-only file, if it has this primary's whole log and the last change is a flush.
+    pub(crate) fn end_of_flushed_file(&self, log: &Log, config: &ServerConfig) -> Option<LogPos> {
         let is_read_again = self.keeps_state() && !self.is_replica() && self.restore.dir == config.dir;
-        log.file.durable().filter(|end| is_read_again && *end == log.end())
+        let is_flushed = self.restore.flushed_at == Some(log.changes);
+        log.file.durable().filter(|end| is_read_again && is_flushed && *end == log.end())
     }
 
     /// Begins the claim of a restored node. Called before it becomes the primary.

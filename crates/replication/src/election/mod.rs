@@ -126,7 +126,8 @@ pub struct PersistentState {
     pub created: Option<u128>,
     /// B6: its last restore.
     pub restoration: Option<Restoration>,
-    /// The process has ended as a primary whose append-only file ended here. The next one removes this.
+    /// The process has ended as a primary that a flush had emptied, and its append-only file ended here.
+    /// The next one removes this.
     pub file_end: Option<LogPos>,
 }
 

@@ -101,7 +101,7 @@ impl ElectionState {
         is_complete
     }
 
-    /// Records where the append-only file of a primary ends, when its process does.
+    /// Records where the append-only file of a primary ends that is shut down after a flush.
     pub fn note_file_end(&mut self, end: LogPos) {
         self.durable.file_end = Some(end);
         self.changed();

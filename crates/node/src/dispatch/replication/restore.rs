@@ -5,7 +5,7 @@ use crate::node::Node;
 use crate::output::{LogLevel, Outputs};
 use crate::replication::Source;
 use tanist_replication::{Address, Members};
-use tanist_types::Now;
+use tanist_types::{LogPos, Now};
 
 impl Node {
     /// Makes this node the primary with the data that it has, and the only member if its group uses quorum commit.
@@ -42,6 +42,13 @@ impl Node {
         let end = self.log.end();
         self.log.backlog.reset(end);
         self.repl.needs_followup = true;
+    }
+
+    /// Returns the end of the append-only file, if the next start is to restore a shorter one. Damage and its repair
+    /// shorten a file too, so this is limited to a primary that a flush has emptied: its replicas have nothing to lose.
+    pub(crate) fn file_end_to_record(&self) -> Option<LogPos> {
+        let is_empty = self.data.total_keys() == 0 && self.scripting.libraries.count().0 == 0;
+        self.repl.end_of_flushed_file(&self.log, &self.config).filter(|_| is_empty)
     }
 
     /// Leaves this node's group as a new node, and copies the data of `primary`.

@@ -75,12 +75,12 @@ impl Node {
         }
     }
 
-    /// Becomes the primary with a backup: the operator replaced the snapshot file or cut the append-only file while the
-    /// node was down, so that data is served although replicas have newer data. Sentinels that have elected another
-    /// primary since (`watched`) are overridden only by an explicit restore.
+    /// Becomes the primary with a backup: the operator replaced the snapshot file or cut a flush off the append-only file
+    /// while the node was down, so that data is served although replicas have newer data. Sentinels that have elected
+    /// another primary since (`watched`) are overridden only by an explicit restore.
     fn serve_backup(&mut self, watched: bool, now: Now, outs: &mut Outputs) {
         let what = match self.repl.restore.files {
-            Files::Cut => "The append-only file is shorter than when this node was shut down",
+            Files::Cut => "The flush that emptied this node was cut off its append-only file",
             _ => "The snapshot file is not the one that this node saved",
         };
         outs.log(
