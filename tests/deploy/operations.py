@@ -144,15 +144,21 @@ def maintenance(hosts, page, package, program, old):
     [backup] = backups.blocks("Back up", 1)
     [restore] = backups.blocks("Restore", 1)
     backups.require_complete()
-    primary, replicas = group.primary()
-    primary.run(profile + "printf 'SET kept 1\\nWAIT 2 5000\\n' | redis-cli")
-    replicas[0].run(profile + backup)
-    primary.run(profile + "redis-cli SET kept 2")
-    replicas[0].run(profile + restore)
-    group.status(replicas[0])
-    for host in group.hosts:
-        value = host.run(profile + "redis-cli GET kept").strip()
-        assert value == "1", f"{host.name} has {value} instead of the value of the backup"
+    for role in ("primary", "replica"):
+        primary, replicas = group.primary()
+        restored = primary if role == "primary" else replicas[0]
+        await_value = f"""
+            for _ in $(seq 300); do [ "$(redis-cli GET kept)" != {role} ] || exit 0; sleep 0.1; done
+            echo "the value is not '{role}'"
+            exit 1
+        """
+        primary.run(profile + f"redis-cli SET kept {role}")
+        restored.run(profile + await_value)
+        restored.run(profile + backup)
+        primary.run(profile + "redis-cli SET kept later")
+        restored.run(profile + restore)
+        each(await_value, group.hosts)
+        assert group.primary()[0] is restored, f"the restored {role} was not elected"
 
 
 def replace_valkey(hosts, page, package, program):

@@ -52,6 +52,15 @@ pub fn tcp(bind: &[String], port: u16, backlog: i32) -> Result<Vec<TcpListener>,
     Ok(listeners)
 }
 
+/// Returns whether another socket listens on this port at one of the addresses of a `bind` directive.
+#[must_use]
+pub fn is_in_use(bind: &[String], port: u16) -> bool {
+    bind.iter().any(|entry| {
+        let result = listen(entry.strip_prefix('-').unwrap_or(entry), port, 1);
+        matches!(result, Err(Failure::Step(_, error)) if error.kind() == io::ErrorKind::AddrInUse)
+    })
+}
+
 /// Why listening on one address failed.
 enum Failure {
     Resolve,

@@ -3,7 +3,7 @@
 //! It only changes files, so it needs neither passwords nor certificates. The node does the rest (rule B6).
 
 use std::fs::{self, File};
-use std::io;
+use std::io::{self, Seek as _};
 use std::os::unix::fs::{MetadataExt as _, chown};
 use std::path::{Path, PathBuf};
 
@@ -14,6 +14,7 @@ use tanist_replication::{PersistentState, Restoration, decode_state, encode_stat
 use tanist_runtime::durable::{
     self, Access, AtomicFile, FileSystem as _, Lock, Os, run_blocking, temporary_beside,
 };
+use tanist_runtime::listen;
 use tanist_text::lossless;
 use tanist_types::Rng;
 
@@ -40,8 +41,15 @@ impl Restore {
     /// Puts the backup in place, and records the request in the node's state file.
     pub fn execute(&self) -> Result<()> {
         let config = self.read_config()?;
-        let dir = lossless::path(&config.dir);
-        let state = dir.join(format!("tanist-{}.state", config.main_port()));
+        let (dir, port) = (fs::canonicalize(lossless::path(&config.dir))?, config.main_port());
+        let state = dir.join(format!("tanist-{port}.state"));
+        if lossless::path(&config.dir).is_relative() && !state.exists() && !self.is_for_directory(&dir) {
+            bail!(
+                "'dir' is relative, and {} has no state file of this node. Name its directory: add -- --dir <path>",
+                dir.display()
+            );
+        }
+        require_free_port(&config)?;
         let lock = state.with_extension("lock");
         let _lock = match Lock::acquire(&lock) {
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
@@ -51,16 +59,37 @@ impl Restore {
         };
         give_to_owner(&lock, &dir)?;
         let snapshot = dir.join(lossless::path(&config.dbfilename));
-        let log_dir = dir.join(lossless::path(&config.appenddirname));
-        match &self.backup {
-            Some(backup) => install(backup, &snapshot, &log_dir, &dir)?,
-            None if snapshot.exists() || config.appendonly && log_dir.exists() => {}
-            None => bail!("{} has no data files: name a backup", dir.display()),
-        }
+        // A node also loads the single append-only file of Redis 6.
+        let logs = [&config.appenddirname, &config.appendfilename].map(|name| dir.join(lossless::path(name)));
+        let source = match &self.backup {
+            Some(backup) => {
+                install(backup, &snapshot, &logs)?;
+                give_to_owner(&snapshot, &dir)?;
+                backup
+            }
+            None => {
+                let logs = logs.iter().filter(|_| config.appendonly);
+                let own = logs.chain([&snapshot]).find(|path| path.exists());
+                own.with_context(|| format!("{} has no data files: name a backup", dir.display()))?
+            }
+        };
         request(&state).with_context(|| format!("cannot write {}", state.display()))?;
         give_to_owner(&state, &dir)?;
-        print_result("Start the node now. It becomes the primary, and its data replaces that of its group.")?;
+        print_result(format_args!(
+            "Now start the node with port {port} and directory {}. It becomes the primary, and the data of {} replaces \
+             that of its group.",
+            dir.display(),
+            source.display()
+        ))?;
         Ok(())
+    }
+
+    /// Returns whether the arguments point to this directory. A relative `dir` in a file does not: it depends on where
+    /// the node is started.
+    fn is_for_directory(&self, dir: &Path) -> bool {
+        let Some(file) = &self.config else { return true };
+        self.directives.iter().any(|word| word.eq_ignore_ascii_case("--dir"))
+            || fs::canonicalize(file).is_ok_and(|file| file.parent().is_some_and(|at| dir.starts_with(at)))
     }
 
     fn read_config(&self) -> Result<ServerConfig> {
@@ -71,28 +100,51 @@ impl Restore {
             None => Vec::new(),
         };
         let path = std::path::absolute(self.config.as_deref().unwrap_or(Path::new("tanist.conf")))?;
-        let text = CommandLine::parse(&self.directives).text(&file, &[]);
+        let line = CommandLine::parse(&self.directives);
+        if line.file.is_some() {
+            bail!("name the configuration file with --config, and only directives after --");
+        }
+        let text = line.text(&file, &[]);
         Ok(tanist_server::check_config(&path, &text).map_err(Error::msg)?.config)
     }
 }
 
-/// Checks the backup and makes it the snapshot file. The former data files are kept under other names.
-fn install(backup: &Path, snapshot: &Path, log_dir: &Path, dir: &Path) -> Result<()> {
-    let open = || File::open(backup).with_context(|| format!("cannot open {}", backup.display()));
-    tanist_server::check_snapshot(open()?)
+/// Fails if a process listens on the node's port. A standalone node has no state file, so it holds no lock.
+fn require_free_port(config: &ServerConfig) -> Result<()> {
+    let port = config.main_port();
+    if port != 0 && listen::is_in_use(&config.bind, port) {
+        bail!("port {port} is in use: the node is running. Stop it first; nothing was changed");
+    }
+    Ok(())
+}
+
+/// Checks the backup and makes it the snapshot file. That file and the append-only `logs` are kept under other names.
+fn install(backup: &Path, snapshot: &Path, logs: &[PathBuf]) -> Result<()> {
+    if backup.is_dir() || backup.extension().is_some_and(|e| e == "aof" || e == "manifest") {
+        bail!(
+            "{} is no snapshot file. Put append-only files in the place of the node's own ones, and name no backup",
+            backup.display()
+        );
+    }
+    let mut file = File::open(backup).with_context(|| format!("cannot open {}", backup.display()))?;
+    tanist_server::check_snapshot(&mut file)
         .map_err(Error::msg)
-        .with_context(|| format!("{} is no complete snapshot; nothing was changed", backup.display()))?;
+        .with_context(|| format!("nothing was changed: {} is no complete snapshot", backup.display()))?;
+    file.rewind().with_context(|| format!("cannot read {} again", backup.display()))?;
+    let failed = || format!("cannot write {}", snapshot.display());
+    let former = fs::metadata(snapshot);
     let copy =
-        run_blocking(AtomicFile::create(&Os, snapshot, |path| temporary_beside(&Os, path), Access::Public))?;
-    let prepare = || -> Result<()> {
-        io::copy(&mut open()?, &mut copy.file())?;
+        run_blocking(AtomicFile::create(&Os, snapshot, |path| temporary_beside(&Os, path), Access::Public))
+            .with_context(failed)?;
+    let mut prepare = || -> Result<()> {
+        io::copy(&mut file, &mut copy.file())?;
         run_blocking(Os.sync(copy.file()))?;
-        set_aside(log_dir)?;
+        logs.iter().try_for_each(|path| set_aside(path))?;
         set_aside(&Os.target(snapshot).0)
     };
     let prepared = prepare().map_err(|error| io::Error::other(format!("{error:#}")));
-    run_blocking(copy.commit(&Os, prepared))?;
-    give_to_owner(snapshot, dir)
+    run_blocking(copy.commit(&Os, prepared)).with_context(failed)?;
+    former.map_or(Ok(()), |former| fs::set_permissions(snapshot, former.permissions())).with_context(failed)
 }
 
 /// Renames a file or directory, if it exists, to a name that is not in use.
