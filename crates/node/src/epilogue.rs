@@ -1,6 +1,8 @@
 //! What follows every input: all entry points of the node end here.
 
+use crate::clients::session::SessionId;
 use crate::dispatch::Stopped;
+use crate::log::gate::Revealed;
 use crate::node::Node;
 use crate::output::Outputs;
 use tanist_types::Now;
@@ -30,11 +32,42 @@ impl Node {
         self.output_removed_values(outs);
         self.clients.count_sent(outs, before, &mut self.stats);
         self.follow_up(outs);
-        let revealed = self.log.revealed(&self.config, &self.repl);
+        let revealed = self.revealed();
+        if !self.log.gate.is_open(revealed) {
+            self.pass_gate(revealed, before, now, outs);
+        }
+        if !self.config_changes.is_empty() {
+            self.continue_config_changes(now, outs);
+        }
+    }
+
+    /// What output for clients may reveal, if some of it must wait.
+    #[inline]
+    pub(crate) fn revealed(&self) -> Option<Revealed> {
+        let revealed = self.log.revealed(&self.config, &self.repl)?;
+        Some(revealed.with_unlogged(self.scripting.has_unlogged_effects()))
+    }
+
+    /// Holds and releases output. What is held counts for the limits of its session.
+    fn pass_gate(&mut self, revealed: Option<Revealed>, before: usize, now: Now, outs: &mut Outputs) {
         if let Some(revealed) = revealed {
             self.clients.recent_changes.committed(revealed.up_to);
         }
-        self.log.gate_outputs(revealed, &self.clients.sessions, before, now, outs);
+        self.log.gate_outputs(revealed, &mut self.clients.sessions, before, now, outs);
+        while let Some(id) = self.log.gate.next_resized() {
+            self.clients.count_client(id, now.mono, &mut self.stats, outs);
+            self.clients.enforce_output_limit(id, &self.config, now.mono, &mut self.stats, outs);
+        }
+    }
+
+    /// Lets the outputs from index `first` on wait only for the earlier output of their session. They reveal no data, and
+    /// were added after the end of a step.
+    pub(crate) fn send_in_order(&mut self, id: SessionId, first: usize, now: Now, outs: &mut Outputs) {
+        self.clients.count_sent(outs, first, &mut self.stats);
+        let Some(session) = self.clients.sessions.get_mut(id) else { return };
+        for output in outs.split_off(first) {
+            self.log.pass_in_order(session, output, now, outs);
+        }
     }
 
     /// Does what components have asked for, after each command and input.

@@ -3,6 +3,7 @@
 use crate::clients::session::SessionId;
 use crate::host::HostInfo;
 use tanist_config::ServerConfig;
+use tanist_resp::ProtocolError;
 use tanist_types::{Mono, NodeId, RunId};
 
 /// The two ends of a connection, as text for display and `CLIENT KILL`.
@@ -58,8 +59,9 @@ pub enum Input {
     },
     /// The unparsed input of a session exceeds `client-query-buffer-limit`: the shell closes the connection.
     QueryBufferExceeded(SessionId),
-    /// A session has violated the protocol: the shell sends an error and closes the connection.
-    Malformed,
+    /// A session has violated the protocol, and the shell runs no more of its commands. The node sends an error after
+    /// the replies to the earlier ones, and closes the connection.
+    Malformed(SessionId, ProtocolError),
     /// The connection requested with [`crate::Output::PrimaryConnect`] is open. Its bytes go to
     /// [`crate::Node::primary_bytes`].
     PrimaryConnected {

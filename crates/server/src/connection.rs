@@ -16,7 +16,7 @@ use std::pin::Pin;
 use std::rc::Rc;
 use std::task::{Context, Poll, Waker};
 use tanist_node::{BatchResult, Next, SessionId};
-use tanist_resp::{Limits, Proto, ProtocolError, Reply};
+use tanist_resp::{Limits, ProtocolError};
 use tanist_runtime::listen::describe;
 use tanist_runtime::stream::Stream;
 
@@ -382,7 +382,8 @@ impl Connection {
                     Ok(progress) => done += progress.commands,
                     Err(error) => {
                         self.reject(error, out);
-                        return None;
+                        // Nothing resumes this batch.
+                        return Some(0);
                     }
                 }
             }
@@ -451,20 +452,13 @@ impl Connection {
         }
     }
 
-    /// Sends the protocol error and closes the connection.
+    /// Reports a protocol error. The node sends it and closes the connection, after the replies that it still holds.
     fn reject(&mut self, error: ProtocolError, out: &mut Vec<u8>) {
         tracing::debug!("Protocol error from client id={}: {error}", self.session.0);
-        let is_replica = self.io.shared.with_node(|node, now, outs| {
-            node.step(now, tanist_node::Input::Malformed, outs);
-            node.serves_replica(self.session)
-        });
-        // A replica would read the error as part of the replication stream.
-        if !is_replica {
-            let mut text = b"ERR ".to_vec();
-            error.write_to(&mut text);
-            Reply::new(out, Proto::Resp2).error_bytes(&text);
-        }
-        self.handle.request_close(Closing::Flush);
+        let input = tanist_node::Input::Malformed(self.session, error);
+        self.io.shared.with_node(|node, now, outs| node.step(now, input, outs));
+        self.io.deliver();
+        append(out, self.handle.inbox.take());
     }
 
     /// Writes the replies of a batch, after earlier output.

@@ -256,6 +256,17 @@ fn large_value_is_stored_and_returned() {
 }
 
 #[test]
+fn protocol_error_follows_the_replies_that_wait_for_the_disk() {
+    for appendfsync in ["always", "everysec"] {
+        let server = Server::start("overtake", &["--appendonly", "yes", "--appendfsync", appendfsync]);
+        let mut client = server.connect();
+        client.send(b"INCR n\r\nCONFIG GET timeout\r\nINCR n\r\n*1\r\nfoo\r\n");
+        let replies = ":1\r\n*2\r\n$7\r\ntimeout\r\n$1\r\n0\r\n:2\r\n";
+        assert_eq!(client.read_to_end(), format!("{replies}-ERR Protocol error: expected '$', got 'f'\r\n"));
+    }
+}
+
+#[test]
 fn protocol_error_is_reported_and_closes() {
     let server = Server::start("protocol", &["--save", ""]);
     for (input, output) in [

@@ -3,7 +3,7 @@
 //!
 //! A connection reports its pending output only if it could not write everything at once, so a client that
 //! reads its replies costs nothing here. The limits are enforced on each report, and by a timer for clients
-//! that stay above the soft limit. Replicas have their own check
+//! that stay above the soft limit. Output that waits in the reply gate counts too. Replicas have their own check
 //! ([`tanist_replication::Replicas::too_slow`]): they share the log instead of having a buffer each.
 
 use super::Clients;
@@ -19,6 +19,9 @@ use tanist_types::Mono;
 /// Maximum pending output, in bytes, of a client that has not authenticated. It only gets error replies,
 /// which must not pile up.
 const UNAUTHENTICATED_LIMIT: u64 = 1024;
+
+/// Held output of such a client counts only beyond this size: its socket would have taken that much.
+const SOCKET_BUFFER: usize = 64 << 10;
 
 /// Buffer state that is not kept per session.
 #[derive(Clone, Debug, Default)]
@@ -113,10 +116,11 @@ impl Clients {
     ) {
         let Some(s) = self.sessions.get(id).filter(|s| !s.close_after_reply) else { return };
         let mut limit = output_limit(config, s.kind);
+        let mut size = s.pending_output() as u64;
         if !self.is_authenticated(id) {
             limit.hard = UNAUTHENTICATED_LIMIT;
+            size -= s.held.bytes().min(SOCKET_BUFFER) as u64;
         }
-        let size = s.unsent as u64;
         if limit.soft == 0 || size < limit.soft {
             self.buffers.above_soft.remove(&id);
         } else {
@@ -159,7 +163,7 @@ impl Clients {
         stats: &mut Stats,
         outs: &mut Outputs,
     ) {
-        let has_pending = |s: &&Session| s.unsent > 0 && s.kind != SessionKind::Replica;
+        let has_pending = |s: &&Session| s.pending_output() > 0 && s.kind != SessionKind::Replica;
         for id in self.sessions.others().filter(has_pending).map(|s| s.id).collect::<Vec<_>>() {
             self.enforce_output_limit(id, config, now, stats, outs);
         }

@@ -6,6 +6,7 @@ use crate::clients::tracking::{Mode, Tracking};
 use crate::clients::watch::{Multi, WatchedKey};
 use crate::command::Command;
 use crate::input::Peer;
+use crate::log::held::HeldOutput;
 use hashbrown::HashMap;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -14,6 +15,9 @@ use tanist_types::{DbIndex, LogPos, Mono};
 
 /// Approximate memory of a tracked prefix in addition to its bytes; it is in two trees.
 const PREFIX_OVERHEAD: usize = 64;
+
+/// The channels to which sentinels subscribe.
+const SENTINEL_CHANNELS: [&[u8]; 2] = [b"__sentinel__:hello", b"__tanist__:state"];
 
 /// Id of a session, as printed by `CLIENT ID`. Unique within a run.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
@@ -120,8 +124,10 @@ pub(crate) struct Session {
     pub(crate) last_write: LogPos,
     /// Has sent a command that identifies it as a sentinel.
     pub(crate) sentinel: bool,
-    /// Has read or changed data with quorum commit. Its output waits for the majority even if it seems to be a sentinel.
+    /// Has read or changed data. It is treated like any client even if it seems to be a sentinel.
     pub(crate) uses_data: bool,
+    /// Stayed connected through a change of the node's role because it seemed to be a sentinel.
+    pub(crate) outlived_role: bool,
     /// Close the connection after the replies written so far are sent.
     pub(crate) close_after_reply: bool,
     pub(crate) last_command: Option<&'static Command>,
@@ -134,8 +140,10 @@ pub(crate) struct Session {
     pub(crate) spare: usize,
     /// Size with which it is included in the client memory sum (`maxmemory-clients`).
     pub(crate) counted: Counted,
-    /// Bytes of pending output.
+    /// Bytes of output that the shell has not sent yet.
     pub(crate) unsent: usize,
+    /// Output that waits in the reply gate.
+    pub(crate) held: HeldOutput,
 }
 
 impl Session {
@@ -175,6 +183,7 @@ impl Session {
             last_write: LogPos::ZERO,
             sentinel: false,
             uses_data: false,
+            outlived_role: false,
             close_after_reply: false,
             last_command: None,
             commands: 0,
@@ -184,6 +193,7 @@ impl Session {
             spare: 0,
             counted: Counted::default(),
             unsent: 0,
+            held: HeldOutput::default(),
         };
         session.become_default(user);
         session
@@ -201,13 +211,24 @@ impl Session {
         self.user = user;
     }
 
-    /// Whether the client is a sentinel. Its connection stays open when the node's role changes.
+    /// Whether the client seems to be a sentinel.
     pub(crate) fn is_sentinel(&self) -> bool {
-        let listens = |channel: &[u8]| self.channels.contains(channel);
         self.sentinel
             || self.name.starts_with(b"sentinel-")
-            || listens(b"__sentinel__:hello")
-            || listens(b"__tanist__:state")
+            || SENTINEL_CHANNELS.iter().any(|channel| self.channels.contains(*channel))
+    }
+
+    /// Whether the client seems to be a sentinel, and has nothing to do with data. Its messages wait for no commit, and
+    /// its connection stays open when the node's role changes.
+    pub(crate) fn is_only_sentinel(&self) -> bool {
+        !self.uses_data
+            && self.is_sentinel()
+            && self.channels.iter().all(|channel| SENTINEL_CHANNELS.contains(&&**channel))
+            && self.patterns.is_empty()
+            && self.shard_channels.is_empty()
+            && self.watched.is_empty()
+            && self.tracking.is_none()
+            && !self.monitor
     }
 
     /// Whether this is the connection on which a Tanist sentinel sends commands. Other clients may ask for
@@ -238,6 +259,11 @@ impl Session {
         self.multi.iter().flat_map(|m| &m.queue).map(|q| q.args.memory()).sum()
     }
 
+    /// Bytes of output that the socket has not got yet.
+    pub(crate) fn pending_output(&self) -> usize {
+        self.unsent + self.held.bytes()
+    }
+
     /// Estimated memory in bytes, including the shell's buffers.
     pub(crate) fn memory(&self) -> usize {
         let names: usize = [&self.channels, &self.patterns, &self.shard_channels]
@@ -253,7 +279,7 @@ impl Session {
         size_of::<Session>()
             + self.query_buffer
             + self.spare
-            + self.unsent
+            + self.pending_output()
             + self.queued_memory()
             + names
             + prefixes

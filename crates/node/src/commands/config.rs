@@ -1,9 +1,8 @@
 //! `CONFIG`: reads, changes and rewrites the configuration; resets the statistics.
 //!
-//! A change that can fail outside of the node (a port, a working directory, an OOM score) is first applied by
-//! the shell and takes effect when it succeeds; the client is blocked until then. Other changes take effect
-//! at once, and the shell is notified.
+//! Most changes take effect at once, and the shell is notified. The others wait in [`super::config_changes`].
 
+use super::config_changes::Change;
 use super::reply_help;
 use crate::clients::session::{SessionId, Waiting};
 use crate::context::Ctx;
@@ -11,20 +10,12 @@ use crate::error::{Error, Outcome};
 use crate::node::Node;
 use crate::output::{LogLevel, Output, Outputs};
 use crate::stats::observe::Thresholds;
-use tanist_config::{ServerConfig, SetError};
+use tanist_config::ServerConfig;
 use tanist_keyspace::EncodingPolicy;
 use tanist_keyspace::collections::Limit;
 use tanist_resp::Args;
 use tanist_text::lossless;
 use tanist_types::Now;
-
-/// Directives that the shell must apply first, because that can fail.
-const EXTERNAL: [&str; 5] = ["bind", "dir", "oom-score-adj", "oom-score-adj-values", "port"];
-
-/// Directives for TLS are applied by the shell, too: their files may be unusable.
-fn is_external(name: &str) -> bool {
-    EXTERNAL.contains(&name) || name.starts_with("tls-")
-}
 
 /// `CONFIG GET pattern [pattern ...]`
 pub(crate) fn get(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
@@ -46,45 +37,32 @@ pub(crate) fn set(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     if !args.len().is_multiple_of(2) {
         return Err(Error::SYNTAX);
     }
-    let texts: Vec<String> = args.iter().skip(2).map(lossless::text).collect();
-    let (pairs, _) = texts.as_chunks::<2>();
-    let pairs: Vec<(&str, &str)> =
-        pairs.iter().map(|[name, value]| (name.as_str(), value.as_str())).collect();
-    if ctx.node.is_loading() && pairs.iter().any(|(name, _)| name.eq_ignore_ascii_case("dir")) {
+    let words: Vec<String> = args.iter().skip(2).map(lossless::text).collect();
+    if ctx.node.is_loading() && words.iter().step_by(2).any(|name| name.eq_ignore_ascii_case("dir")) {
         // The snapshot that is being loaded is in the current directory.
         return Err(Error::LOADING);
     }
-    let checked = ctx.node.config.check_set(&pairs, ctx.session.peer.local).map_err(|e| set_error(&e))?;
+    let change = Change { session: ctx.session.id, is_local: ctx.session.peer.local, words };
+    let checked = ctx.node.check_change(&change)?;
     let no_effect = checked.config.without_effect();
     for directive in checked.directives.iter().filter(|d| no_effect.contains(&d.name)) {
         ctx.log(LogLevel::Warning, tanist_config::without_effect(directive.name));
     }
-    // More connections need more file descriptors, which the system may not allow.
-    let external = checked.directives.iter().any(|d| is_external(d.name))
-        || checked.config.maxclients > ctx.node.config.maxclients;
-    let sets_quorum = checked.directives.iter().any(|d| d.name == "quorum-commit");
-    let config = Box::new(checked.config);
-    if !external {
-        ctx.node.configure(config, ctx.now, ctx.outs);
-        if sets_quorum {
-            ctx.node.begin_group(ctx.now, ctx.outs);
-        }
-        ctx.adopt_users();
-        ctx.reply().ok();
-        return Ok(());
-    }
-    if ctx.in_transaction {
+    let needs_shell = ctx.node.needs_shell(&checked);
+    if needs_shell && ctx.in_transaction {
         return Err(Error::new(
             "ERR bind, dir, port, tls-*, oom-score-adj and a higher maxclients cannot be set inside a transaction",
         ));
     }
-    ctx.session.waiting = Some(Waiting::Busy);
-    ctx.outs.push(Output::Reconfigure { session: ctx.session.id, config });
+    if needs_shell || !ctx.in_transaction && ctx.node.ends_open_promises(&checked.config) {
+        ctx.session.waiting = Some(Waiting::Busy);
+        ctx.node.config_changes.push(change);
+        return Ok(());
+    }
+    ctx.node.apply_change(checked, ctx.now, ctx.outs);
+    ctx.adopt_users();
+    ctx.reply().ok();
     Ok(())
-}
-
-fn set_error(error: &SetError) -> Error {
-    Error::new(format!("ERR {error}"))
 }
 
 /// `CONFIG RESETSTAT`
@@ -166,27 +144,6 @@ impl Node {
             stream_entries: to_usize(config.stream_node_max_entries),
         };
         self.data.set_policy(policy);
-    }
-
-    /// Handles the result of a change that the shell had to apply first.
-    pub(crate) fn reconfigured(
-        &mut self,
-        session: SessionId,
-        result: Result<Box<ServerConfig>, (String, String)>,
-        now: Now,
-        outs: &mut Outputs,
-    ) {
-        let reply = match result {
-            Ok(config) => {
-                self.configure(config, now, outs);
-                "+OK\r\n".to_owned()
-            }
-            Err((name, reason)) => {
-                self.stats.count_error("ERR");
-                format!("-ERR {}\r\n", SetError::failed(&name, &reason))
-            }
-        };
-        self.clients.release(session, reply.as_bytes(), outs);
     }
 
     /// Handles the result of rewriting the configuration file.

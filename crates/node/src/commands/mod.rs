@@ -7,6 +7,7 @@ pub(crate) mod client;
 pub(crate) mod cluster;
 pub(crate) mod command_info;
 pub(crate) mod config;
+pub(crate) mod config_changes;
 pub(crate) mod connection;
 pub(crate) mod database;
 pub(crate) mod debug;

@@ -39,6 +39,7 @@ impl Node {
         let before = if timed { run.watch.read() } else { run.now.mono };
         let start = run.out.len();
         let db = session.db;
+        session.uses_data |= command.flags.has(Flags::READONLY.and(Flags::WRITE));
         let outer_changes = (self.log.dirty, self.log.rewritten);
         (self.log.dirty, self.log.rewritten) = (0, false);
         let stalled_before = self.stats.stalled;

@@ -20,6 +20,8 @@ pub(super) enum Gate {
     Refuse(Error),
     /// Delay the command and the rest of the session's batch.
     Hold,
+    /// Close the connection without a reply.
+    Close,
 }
 
 impl Node {
@@ -51,7 +53,7 @@ impl Node {
         {
             return Gate::Refuse(error);
         }
-        self.gate(run, session, command, args)
+        self.gate(run, session, index, command, args)
     }
 
     /// Returns the error for a command that must be enabled by a directive.
@@ -86,6 +88,7 @@ impl Node {
         &mut self,
         run: &mut Run<'_>,
         session: &mut Session,
+        index: CommandIndex,
         command: &'static Command,
         args: Args<'_, '_>,
     ) -> Gate {
@@ -100,6 +103,9 @@ impl Node {
         } else {
             CallTraits::of(command)
         };
+        if self.gated && session.outlived_role && self.is_replica() && traits.uses_data() {
+            return Gate::Close;
+        }
         if self.repl.awaits_primary() && self.waits_for_primary(session, command, traits) {
             return Gate::Hold;
         }
@@ -108,7 +114,12 @@ impl Node {
         {
             return Gate::Refuse(redirection);
         }
-        if self.gated && traits.uses_data() {
+        // Also commands that do not look up keys may reveal what is not committed.
+        let reveals_log = self.gated
+            && !traits.uses_data()
+            && self.repl.commits_by_quorum(&self.log)
+            && self.reveals_data(session, index, command, args);
+        if self.gated && traits.uses_data() || reveals_log {
             if self.repl.commits_by_quorum(&self.log) {
                 if !self.repl.has_quorum() {
                     return Gate::Refuse(Error::NO_QUORUM);
@@ -151,13 +162,52 @@ impl Node {
         {
             return busy.map_or(Gate::Hold, Gate::Refuse);
         }
-        if self.must_wait(session, command, traits) {
+        if self.must_wait(session, command, traits) || reveals_log && self.holds_reads() {
             return Gate::Hold;
         }
         if traits.uses_data() && self.repl.commits_by_quorum(&self.log) {
             self.observe(session, command, traits, args);
+        } else if reveals_log {
+            session.uses_data = true;
+            self.log.gate.observe(ANY_CHANGE);
         }
         Gate::Pass
+    }
+
+    /// Whether the reply to a command, or to one in the transaction that it runs, may reveal data.
+    fn reveals_data(
+        &self,
+        session: &Session,
+        index: CommandIndex,
+        command: &Command,
+        args: Args<'_, '_>,
+    ) -> bool {
+        match &session.multi {
+            Some(multi) if command.full_name == "exec" => {
+                multi.queue.iter().any(|q| self.table.reveals_data(q.index, q.args.as_args()))
+            }
+            _ => self.table.reveals_data(index, args),
+        }
+    }
+
+    /// Whether a command must wait until the session's earlier replies have left. An administrative command may end the
+    /// rule that they wait for, and the log that follows `PSYNC` does not wait at all.
+    #[cold]
+    pub(super) fn waits_for_replies(&self, run: &Run<'_>, session: &Session, command: &Command) -> bool {
+        let is_admin = |command: &Command| command.flags.has(Flags::ADMIN);
+        let is_behind = !session.held.is_empty();
+        let follows_data = session.uses_data && run.has_output();
+        match &session.multi {
+            _ if matches!(command.full_name, "psync" | "sync") => {
+                is_behind || follows_data && self.revealed().is_some()
+            }
+            Some(multi)
+                if command.full_name != "exec" || !multi.queue.iter().any(|q| is_admin(q.command)) =>
+            {
+                false
+            }
+            _ => follows_data && self.log.has_open_promises(&self.config, &self.repl),
+        }
     }
 
     /// Whether a primary with quorum commit, and no other condition, can run this command for data without more checks.
@@ -200,8 +250,8 @@ impl Node {
 
     /// The end of the last change of the keys that a command refers to; the maximum if it may read others.
     fn last_change(&self, command: &Command, args: Args<'_, '_>) -> LogPos {
-        // Functions are data too, but have no key.
-        if command.group == Group::Scripting {
+        // Functions are data too, but have no key. Administrative commands may show any part of the log.
+        if command.group == Group::Scripting || command.flags.has(Flags::ADMIN) {
             return ANY_CHANGE;
         }
         if let Some(last) = self.clients.recent_changes.last_if_committed() {
@@ -280,9 +330,10 @@ impl Node {
         if (self.shutdown.holds_writes() || frozen) && traits.logs() {
             return true;
         }
-        // With quorum commit a read needs entries too: for its confirmation, and to remove expired data.
-        let reads_need_log = !self.is_replica() && self.repl.needs_confirmation(&self.log);
-        if reads_need_log && self.is_log_frozen() && traits.uses_data() {
+        if traits.uses_data() && self.holds_reads() {
+            return true;
+        }
+        if self.config_changes.drains_until().is_some() && traits.logs() && !session.is_sentinel() {
             return true;
         }
         let awaits_rewrite = self.log.awaits_rewrite(&self.config) && self.log.rewrites.failures == 0;
@@ -294,12 +345,19 @@ impl Node {
         (self.migration.running.is_some() || self.saving.reloading.is_some()) && traits.may_write()
     }
 
+    /// Whether all commands for data must wait.
+    fn holds_reads(&self) -> bool {
+        // With quorum commit a read needs entries too: for its confirmation, and to remove expired data.
+        let reads_need_log = !self.is_replica() && self.repl.needs_confirmation(&self.log);
+        reads_need_log && self.is_log_frozen() || self.config_changes.drains_until().is_some()
+    }
+
     /// Whether the command must wait until the new primary is known. In the last step of a `FAILOVER` these
     /// are writes, `WAIT`, and reads that `replica-serve-stale-data no` forbids; otherwise only commands that
     /// will be redirected.
     #[cold]
     fn waits_for_primary(&self, session: &Session, command: &'static Command, traits: CallTraits) -> bool {
-        if session.redirects && (traits.writes() || traits.reads() && !session.readonly) {
+        if session.redirects && (traits.writes() || traits.uses_data() && !session.readonly) {
             return true;
         }
         let waits = traits.writes()
@@ -318,12 +376,12 @@ impl Node {
                     && !self.repl.is_fresh_replica())
     }
 
-    /// Returns the redirection to the primary for clients that support it. Reads are redirected too, except
+    /// Returns the redirection to the primary for clients that support it. Reads and scripts are redirected too, except
     /// after `READONLY`.
     pub(crate) fn redirection(&self, session: &Session, traits: CallTraits) -> Option<Error> {
         let primary =
             self.repl.upstream.as_ref().filter(|_| session.redirects && !self.repl.is_without_role())?;
-        let reads = traits.reads() && !session.readonly;
+        let reads = traits.uses_data() && !session.readonly;
         let address = &primary.address;
         (reads || traits.writes()).then(|| Error::new(format!("REDIRECT {}:{}", address.host, address.port)))
     }
@@ -342,6 +400,7 @@ impl Node {
         }
         let has_conditions = self.clients.pause.is_some()
             || self.scripting.is_suspended()
+            || self.config_changes.drains_until().is_some()
             || self.is_loading()
             || self.log.file.is_stalled()
             || self.log.holds_writes()

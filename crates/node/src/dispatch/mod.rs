@@ -34,12 +34,12 @@ mod window;
 
 use crate::clients::buffers::{close_for_large_replies, reply_limit};
 use crate::clients::session::{ReplyMode, Session, SessionId, SessionKind, Waiting};
-use crate::command::Command;
+use crate::command::{Command, Flags};
 use crate::context::Ctx;
 use crate::error::Error;
 use crate::input::{BatchResult, Next, Stopwatch};
 use crate::node::Node;
-use crate::output::Outputs;
+use crate::output::{Output, Outputs};
 use gates::Gate;
 use queue::is_queued;
 use std::time::Duration;
@@ -82,7 +82,7 @@ impl Node {
         let (begin, sent) = (out.len(), outs.len());
         let mut run = Run::new(now, out, outs, watch);
         let mut done = from;
-        let result = loop {
+        let mut result = loop {
             let result = self.run_windows(&mut run, &mut session, batch, buf, done);
             self.clients.batch_reply_limit = usize::MAX;
             if !self.has_ready_clients() {
@@ -101,6 +101,7 @@ impl Node {
             done = result.done;
         };
         self.update_fast_cost(&run);
+        let waits_for_replies = run.waits_for_replies;
         let written = (run.out.len() - begin) as u64;
         session.bytes_out += written;
         if result.next == Next::Continue {
@@ -109,10 +110,18 @@ impl Node {
         self.stats.net_out += written;
         self.clients.sessions.put_back(session);
         self.clients.count_client(id, now.mono, &mut self.stats, outs);
-        let revealed = self.log.revealed(&self.config, &self.repl);
-        let changes = &self.clients.recent_changes;
-        let result = self.log.hold_reply(revealed, &self.repl, changes, id, out, begin, result, now, watch);
+        let revealed = self.revealed();
+        if !self.log.gate.is_open(revealed) {
+            let clients = &mut self.clients;
+            self.log.gate.close_void(&mut clients.sessions, sent, outs);
+            result = self.log.hold_reply(revealed, &self.repl, clients, id, out, begin, result, now, watch);
+        }
         self.end_step(now, sent, outs);
+        if waits_for_replies {
+            let first = outs.len();
+            outs.push(Output::Resume(id));
+            self.send_in_order(id, first, now, outs);
+        }
         result
     }
 
@@ -199,8 +208,16 @@ impl Node {
                     let error = self.abort_exec(session, command, error);
                     self.refuse(run.out, session, &error);
                 }
+                Gate::Close => session.close_after_reply = true,
                 Gate::Pass if session.multi.is_some() && is_queued(command) => {
                     self.queue(run, session, index, command, args);
+                }
+                Gate::Pass
+                    if (command.flags.has(Flags::ADMIN) || session.multi.is_some())
+                        && self.waits_for_replies(run, session, command) =>
+                {
+                    run.waits_for_replies = true;
+                    return false;
                 }
                 Gate::Pass => {
                     self.call(run, session, args, index, command, prepared.hash, false);
@@ -239,7 +256,7 @@ impl Node {
         run.is_retry = true;
         match self.resolve(args, self.table.find(args.at(0))) {
             Ok((index, command)) => match self.check(run, session, args, index, command) {
-                Gate::Hold => return false,
+                Gate::Hold | Gate::Close => return false,
                 Gate::Refuse(error) => {
                     self.stats.commands[index.slot()].rejected += 1;
                     self.refuse(run.out, session, &error);
@@ -282,6 +299,10 @@ pub(crate) struct Run<'a> {
     out: &'a mut Vec<u8>,
     pub(crate) outs: &'a mut Outputs,
     watch: &'a dyn Stopwatch,
+    /// The lengths of `out` and `outs` at the beginning.
+    began: (usize, usize),
+    /// The batch has stopped before a command that runs when the session's earlier replies have left.
+    waits_for_replies: bool,
     /// The command of a blocked client runs again; `MONITOR` has already shown it.
     is_retry: bool,
     /// Total duration of the commands that were timed individually.
@@ -297,7 +318,23 @@ impl<'a> Run<'a> {
         outs: &'a mut Outputs,
         watch: &'a dyn Stopwatch,
     ) -> Run<'a> {
-        Run { now, out, outs, watch, is_retry: false, timed: Duration::ZERO, untimed: 0 }
+        let began = (out.len(), outs.len());
+        Run {
+            now,
+            out,
+            outs,
+            watch,
+            began,
+            waits_for_replies: false,
+            is_retry: false,
+            timed: Duration::ZERO,
+            untimed: 0,
+        }
+    }
+
+    /// Whether earlier commands have produced replies or messages.
+    fn has_output(&self) -> bool {
+        (self.out.len(), self.outs.len()) != self.began
     }
 
     /// Returns the context for a command outside of a transaction whose first key is not hashed yet.

@@ -5,13 +5,14 @@
 //!   `failure`: decides whether that log continues after an error.
 //! - `file`: writes the append-only file; `rewrite`: replaces its beginning by a snapshot; `load`: loads it;
 //!   `location`: where it is; `written`: which of its entries replies wait for, if not for a sync.
-//! - `gate`: output for clients that waits until entries are durable.
+//! - `gate`: output for clients that waits until entries are durable; `held`: its queues.
 
 pub(crate) mod apply;
 pub(crate) mod effects;
 pub(crate) mod failure;
 pub(crate) mod file;
-mod gate;
+pub(crate) mod gate;
+pub(crate) mod held;
 pub(crate) mod load;
 pub(crate) mod location;
 pub(crate) mod rewrite;

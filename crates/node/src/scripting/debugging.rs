@@ -24,7 +24,7 @@ pub(crate) fn debug<'a>(
     run: impl FnOnce(&mut Ctx<'a>, &mut Option<Box<Debugger>>) -> Outcome,
 ) -> Outcome {
     let watch = ctx.watch;
-    let link = watch.debug_link().filter(|_| ctx.session.unsent == 0).ok_or(Error::fixed(
+    let link = watch.debug_link().filter(|_| ctx.session.pending_output() == 0).ok_or(Error::fixed(
         "ERR scripts cannot be debugged on this connection, or while it has unread replies",
     ))?;
     let is_forked = ctx.session.debug == DebugMode::Forked;

@@ -153,6 +153,12 @@ impl Scripting {
         self.suspended.is_some()
     }
 
+    /// Returns whether suspended work has made changes. They are logged when it ends.
+    #[inline]
+    pub(crate) fn has_unlogged_effects(&self) -> bool {
+        self.suspended.as_ref().is_some_and(|s| !s.effects.is_empty())
+    }
+
     /// Returns whether the suspended work can continue at once.
     pub(crate) fn has_slice_to_run(&self) -> bool {
         self.suspended.as_ref().is_some_and(|s| !s.awaits_target)

@@ -6,6 +6,7 @@ mod client;
 mod cluster;
 mod connection;
 mod database;
+mod exempt;
 mod generic;
 mod geo;
 mod hash;
@@ -26,6 +27,7 @@ use name::{Name, first_word, slot_of};
 
 use crate::command::{Action, Command, OrderPrefetch};
 use tanist_config::{Rename, ServerConfig};
+use tanist_resp::Args;
 
 /// Index of a command in the table and in its statistics.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -108,6 +110,8 @@ struct Row {
     order_prefetch: OrderPrefetch,
     /// Not O(1), so its time is measured per call.
     timed: bool,
+    /// Its reply reveals no data.
+    is_exempt: bool,
 }
 
 /// Marks an unused slot.
@@ -133,6 +137,14 @@ impl CommandTable {
         table
     }
 
+    /// Whether the reply to a call may reveal data.
+    pub(crate) fn reveals_data(&self, index: CommandIndex, args: Args<'_, '_>) -> bool {
+        let row = &self.rows[index.slot()];
+        let is_exempt_debug =
+            || row.command.full_name == "debug" && args.get(1).is_some_and(exempt::is_exempt_debug);
+        !row.is_exempt && !is_exempt_debug()
+    }
+
     fn add(&mut self, command: &'static Command, name: &str, parent: Option<CommandIndex>) -> CommandIndex {
         let index = CommandIndex(self.rows.len() as u16);
         let timed = !command.complexity.starts_with("O(1)");
@@ -145,6 +157,7 @@ impl CommandTable {
             element,
             order_prefetch: places,
             timed,
+            is_exempt: exempt::is_exempt(command),
         });
         index
     }

@@ -20,6 +20,7 @@ mod eviction;
 mod expiry;
 mod failover;
 mod full_sync;
+mod gate;
 mod geo;
 mod hashes;
 mod importing;

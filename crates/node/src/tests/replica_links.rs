@@ -154,5 +154,5 @@ fn soft_limit_spares_replica_within_backlog() {
     w.advance_ms(5000);
     w.run(client, "SET b 1");
     assert!(!w.outs.drain().any(|o| matches!(o, Output::Close { .. })));
-    assert!(w.node.serves_replica(link));
+    assert!(w.node.clients.sessions.get(link).is_some_and(|s| s.kind == crate::SessionKind::Replica));
 }

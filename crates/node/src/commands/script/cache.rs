@@ -55,7 +55,7 @@ pub(crate) fn debug(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
         return Err(wrong_subcommand("SCRIPT", args.at(1)));
     }
     // The debugger writes to the connection directly, so no replies may be pending.
-    if !ctx.out.is_empty() || ctx.session.unsent > 0 {
+    if !ctx.out.is_empty() || ctx.session.pending_output() > 0 {
         return Err(Error::fixed("ERR SCRIPT DEBUG must be called outside a pipeline"));
     }
     if let Some(name) = args.get(3).filter(|name| !name.eq_ignore_ascii_case(b"lua")) {

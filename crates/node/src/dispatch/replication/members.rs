@@ -29,7 +29,7 @@ impl Node {
         self.repl.update_roster(&mut self.log);
         if self.repl.refresh_quorum(&self.log, now) {
             outs.log(LogLevel::Warning, "The majority of the members is lost: commands for data are refused");
-            self.log.close_held_sessions(outs);
+            self.log.close_held_sessions();
         }
     }
 

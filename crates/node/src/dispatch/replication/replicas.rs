@@ -1,6 +1,6 @@
 //! Inputs and commands of replicas, and what is due for them.
 
-use crate::clients::session::{Session, SessionId, SessionKind};
+use crate::clients::session::{Session, SessionId};
 use crate::memory::usage::StoredUse;
 use crate::node::Node;
 use crate::output::{LogLevel, Outputs};
@@ -48,12 +48,6 @@ impl Node {
             }
         }
         self.serve_replicas(now, outs);
-    }
-
-    /// Returns whether a connection carries a snapshot or the log, and no replies.
-    #[must_use]
-    pub fn serves_replica(&self, id: SessionId) -> bool {
-        self.clients.sessions.get(id).is_some_and(|s| s.kind == SessionKind::Replica)
     }
 
     /// Handles an acknowledgement.

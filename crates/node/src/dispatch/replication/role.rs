@@ -119,7 +119,7 @@ impl Node {
     /// Ends waits of the clients of a former primary and closes them. `WAIT` gets an error first: client libraries
     /// repeat a command whose connection was closed, and on a new connection `WAIT` confirms nothing.
     pub(crate) fn release_clients(&mut self, by: Option<SessionId>, outs: &mut Outputs) {
-        self.log.close_held_sessions(outs);
+        self.log.close_held_sessions();
         self.repl.unblock_waiters(&mut self.clients, outs);
         self.close_clients(by, outs);
     }
@@ -189,18 +189,23 @@ impl Node {
     }
 
     /// Closes the normal and pubsub clients that `matches` selects, except sentinels. Blocked commands get no reply.
+    /// A client that only seems to be a sentinel is closed at its first command for data.
     fn close_sessions(&mut self, matches: impl Fn(&Session) -> bool, outs: &mut Outputs) {
         let close: Vec<SessionId> = self
             .clients
             .sessions
             .others()
-            .filter(|s| s.kind != SessionKind::Replica && !s.is_sentinel() && matches(s))
+            .filter(|s| s.kind != SessionKind::Replica && matches(s))
             .filter(|s| self.repl.replicas.get(LinkId(s.id.0)).is_none())
             // A closed connection is the sign that `SHUTDOWN` has succeeded.
             .filter(|s| !self.shutdown.blocks(s.id))
             .map(|s| s.id)
             .collect();
         for session in close {
+            if let Some(spared) = self.clients.sessions.get_mut(session).filter(|s| s.is_only_sentinel()) {
+                spared.outlived_role = true;
+                continue;
+            }
             self.clients.blocking.forget(session);
             outs.push(Output::Close { session, flush: true });
         }

@@ -152,3 +152,45 @@ fn members_refuse_changes_outside_of_the_log() {
     let take_over = format!("PSYNC {} 1 FAILOVER", c.field(1, "replid"));
     assert!(c.run(1, &take_over).starts_with("-ERR This node is a member"));
 }
+
+#[test]
+fn messages_of_a_suspended_script_wait_for_its_commit() {
+    let mut c = leased_group();
+    let (listener, writer) = (Client::new(&mut c, &["SUBSCRIBE news"]), Client::new(&mut c, &[]));
+    stall(&mut c);
+    let script = "redis.call('publish', 'news', 'stored') for i = 1, 5000 do redis.call('ping') end";
+    writer.send(&mut c, &format!("EVAL \"{script}\" 0"));
+    assert_eq!(listener.received_after_commit(&mut c), ["[message news stored]"]);
+}
+
+#[test]
+fn commands_without_keys_reveal_no_uncommitted_change() {
+    let mut c = leased_group();
+    c.members[0].world.node.config.enable_debug_command = tanist_config::choice::ProtectedAction::Yes;
+    let client = Client::new(&mut c, &[]);
+    stall(&mut c);
+    for line in ["FUNCTION LIST", "DEBUG DIGEST", "DEBUG OBJECT a", "SLOWLOG GET", "COMMANDLOG GET 1 slow"] {
+        c.run(0, "SET a 2");
+        assert_eq!(c.run(0, "DEBUG SLEEP 0"), "OK");
+        assert!(!client.send_held(&mut c, line).is_empty());
+    }
+}
+
+#[test]
+fn end_of_quorum_commit_acknowledges_only_committed_writes() {
+    let mut c = group(3);
+    let (writer, operator) = (Client::new(&mut c, &[]), Client::new(&mut c, &[]));
+    stall(&mut c);
+    writer.send(&mut c, "SET a 1");
+    assert_eq!(operator.send_held(&mut c, "CONFIG SET quorum-commit no"), "OK");
+    assert_eq!(writer.received(&mut c), ["OK"]);
+
+    let mut c = group(3);
+    let (writer, operator) = (Client::new(&mut c, &[]), Client::new(&mut c, &[]));
+    stall(&mut c);
+    writer.send(&mut c, "SET a 1");
+    operator.send(&mut c, "CONFIG SET quorum-commit no");
+    c.advance_ms(1_000);
+    assert_eq!((operator.received(&mut c), writer.received(&mut c)), (vec!["OK".to_owned()], Vec::new()));
+    assert!(c.members[0].world.node.clients.sessions.get(writer.0).is_none());
+}

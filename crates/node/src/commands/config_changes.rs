@@ -1,0 +1,191 @@
+//! Changes of `CONFIG SET` that cannot take effect at once. They run one after the other, and their clients wait.
+//!
+//! - A change that can fail outside of the node is applied by the shell first. Other clients may change other directives
+//!   meanwhile, so a change is kept as its names and values, and is applied to the configuration of the moment.
+//! - A change that weakens what a reply promises waits until the replies to earlier commands have left. Commands for
+//!   data wait with it. After [`DRAIN_TIME`] it takes effect anyway, and those replies are never sent.
+
+use crate::clients::session::SessionId;
+use crate::error::Error;
+use crate::node::Node;
+use crate::output::{Output, Outputs};
+use std::collections::VecDeque;
+use std::time::Duration;
+use tanist_config::choice::AppendFsync;
+use tanist_config::{CheckedSet, ServerConfig, SetError};
+use tanist_types::{LogPos, Mono, Now};
+
+/// How long a change waits for the replies to earlier commands.
+const DRAIN_TIME: Duration = Duration::from_secs(1);
+
+/// Directives that the shell must apply first, because that can fail.
+const EXTERNAL: [&str; 5] = ["bind", "dir", "oom-score-adj", "oom-score-adj-values", "port"];
+
+/// The arguments of one `CONFIG SET`.
+#[derive(Debug)]
+pub(super) struct Change {
+    pub(super) session: SessionId,
+    /// The client is on this host.
+    pub(super) is_local: bool,
+    /// Names and values, alternating.
+    pub(super) words: Vec<String>,
+}
+
+/// The changes that wait.
+#[derive(Debug, Default)]
+pub(crate) struct ConfigChanges {
+    queue: VecDeque<Change>,
+    /// Of the first one.
+    stage: Stage,
+    /// The `dir` of the first one, which the shell has made absolute.
+    dir: Option<String>,
+}
+
+#[derive(Debug, Default)]
+enum Stage {
+    #[default]
+    New,
+    /// The shell has got [`Output::Reconfigure`].
+    AtShell,
+    /// The shell could not apply it.
+    Refused(Error),
+    /// The shell has nothing more to do.
+    Accepted,
+    /// It waits until the log is committed up to `end` and no output is held.
+    Draining { end: LogPos, until: Mono },
+}
+
+impl ConfigChanges {
+    pub(super) fn push(&mut self, change: Change) {
+        self.queue.push_back(change);
+    }
+
+    #[inline]
+    pub(crate) fn is_empty(&self) -> bool {
+        self.queue.is_empty()
+    }
+
+    /// Until when commands for data wait at most, if they do.
+    pub(crate) fn drains_until(&self) -> Option<Mono> {
+        if let Stage::Draining { until, .. } = self.stage { Some(until) } else { None }
+    }
+}
+
+impl Node {
+    /// Returns the current configuration with a change.
+    pub(super) fn check_change(&self, change: &Change) -> Result<CheckedSet, Error> {
+        let (pairs, _) = change.words.as_chunks::<2>();
+        let pairs: Vec<(&str, &str)> =
+            pairs.iter().map(|[name, value]| (name.as_str(), value.as_str())).collect();
+        self.config.check_set(&pairs, change.is_local).map_err(|error| set_error(&error))
+    }
+
+    /// Whether the shell must apply a change first. The files for TLS may be unusable, and more connections need more
+    /// file descriptors, which the system may not allow.
+    pub(super) fn needs_shell(&self, checked: &CheckedSet) -> bool {
+        checked.directives.iter().any(|d| EXTERNAL.contains(&d.name) || d.name.starts_with("tls-"))
+            || checked.config.maxclients > self.config.maxclients
+    }
+
+    /// Whether `config` ends quorum commit or `appendfsync always` while output depends on them.
+    pub(super) fn ends_open_promises(&self, config: &ServerConfig) -> bool {
+        let syncs = |config: &ServerConfig| config.appendonly && config.appendfsync == AppendFsync::Always;
+        let is_weaker =
+            self.config.quorum_commit && !config.quorum_commit || syncs(&self.config) && !syncs(config);
+        is_weaker && self.log.has_open_promises(&self.config, &self.repl)
+    }
+
+    /// Puts a change into force.
+    pub(super) fn apply_change(&mut self, checked: CheckedSet, now: Now, outs: &mut Outputs) {
+        if self.ends_open_promises(&checked.config) {
+            self.log.close_held_sessions();
+        }
+        self.configure(Box::new(checked.config), now, outs);
+        if checked.directives.iter().any(|d| d.name == "quorum-commit") {
+            self.begin_group(now, outs);
+        }
+    }
+
+    /// Handles the result of a change that the shell had to apply first.
+    pub(crate) fn reconfigured(&mut self, result: Result<Box<ServerConfig>, (String, String)>) {
+        self.config_changes.stage = match result {
+            _ if !matches!(self.config_changes.stage, Stage::AtShell) => return,
+            Ok(config) => {
+                self.config_changes.dir = Some(config.dir);
+                Stage::Accepted
+            }
+            Err((name, reason)) => Stage::Refused(set_error(&SetError::failed(&name, &reason))),
+        };
+    }
+
+    /// Continues the changes that wait. Called when the outputs of a step have passed the reply gate.
+    #[cold]
+    pub(crate) fn continue_config_changes(&mut self, now: Now, outs: &mut Outputs) {
+        // The steps of the changes themselves find an empty queue.
+        let mut queue = std::mem::take(&mut self.config_changes.queue);
+        while let Some(change) = queue.front() {
+            let before = outs.len();
+            let outcome = self.advance_change(change, now, outs);
+            self.end_step(now, before, outs);
+            let Some(outcome) = outcome else { break };
+            let reply = match outcome {
+                Ok(()) => "+OK\r\n".to_owned(),
+                Err(error) => {
+                    self.stats.count_error(error.code());
+                    format!("-{}\r\n", error.text())
+                }
+            };
+            let before = outs.len();
+            self.clients.release(change.session, reply.as_bytes(), outs);
+            self.send_in_order(change.session, before, now, outs);
+            queue.pop_front();
+        }
+        self.config_changes.queue = queue;
+    }
+
+    /// Takes the first change as far as possible. Returns its outcome if it has ended.
+    fn advance_change(&mut self, change: &Change, now: Now, outs: &mut Outputs) -> Option<Result<(), Error>> {
+        let must_wait = match self.config_changes.stage {
+            Stage::AtShell => true,
+            Stage::Draining { end, until } => {
+                now.mono < until && !self.log.has_released(end, &self.config, &self.repl)
+            }
+            _ => false,
+        };
+        // Nothing may begin in the middle of a script, for example a rewrite.
+        if must_wait || self.scripting.is_suspended() {
+            return None;
+        }
+        let stage = std::mem::take(&mut self.config_changes.stage);
+        if matches!(stage, Stage::Draining { .. }) {
+            outs.release_paused();
+        }
+        let mut checked = match (self.check_change(change), &stage) {
+            (_, Stage::Refused(error)) => return Some(Err(error.clone())),
+            (Err(error), _) => return Some(Err(error)),
+            (Ok(checked), _) => checked,
+        };
+        if matches!(stage, Stage::New) && self.needs_shell(&checked) {
+            if self.is_loading() && checked.directives.iter().any(|d| d.name == "dir") {
+                return Some(Err(Error::LOADING));
+            }
+            self.config_changes.stage = Stage::AtShell;
+            outs.push(Output::Reconfigure { session: change.session, config: Box::new(checked.config) });
+            return None;
+        }
+        if !matches!(stage, Stage::Draining { .. }) && self.ends_open_promises(&checked.config) {
+            self.config_changes.stage = Stage::Draining { end: self.log.end(), until: now.mono + DRAIN_TIME };
+            outs.refresh_gates();
+            return None;
+        }
+        if let Some(dir) = self.config_changes.dir.take() {
+            checked.config.dir = dir;
+        }
+        self.apply_change(checked, now, outs);
+        Some(Ok(()))
+    }
+}
+
+fn set_error(error: &SetError) -> Error {
+    Error::new(format!("ERR {error}"))
+}

@@ -1,0 +1,213 @@
+//! The outputs that wait in the reply gate, and what each session has among them. [`super::gate`] decides what waits.
+
+use crate::clients::session::{Session, SessionId, Sessions};
+use crate::output::{Output, Outputs};
+use std::collections::{BTreeSet, VecDeque};
+use tanist_types::{LogPos, Mono};
+
+/// Fewer waiting bytes than this are not checked against the limits of a session.
+const NOTABLE_BYTES: usize = 1024;
+
+/// The waiting output of one session.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct HeldOutput {
+    outputs: usize,
+    bytes: usize,
+    state: State,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+enum State {
+    #[default]
+    Open,
+    /// Some of it waits for the end of a script, and so does all that follows.
+    Parked,
+    /// It was dropped. The client would take a later reply for that of another command, so it gets none.
+    Dropped,
+}
+
+impl HeldOutput {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.outputs == 0
+    }
+
+    pub(crate) fn bytes(&self) -> usize {
+        self.bytes
+    }
+
+    pub(super) fn is_dropped(&self) -> bool {
+        self.state == State::Dropped
+    }
+}
+
+/// What an output waits for. The positions are as in [`Held::needs`].
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Condition {
+    /// Entries are committed.
+    Commit(Option<LogPos>),
+    /// Members confirm that this node is the primary.
+    Confirmation(Option<LogPos>),
+    /// The entry of a suspended script or transaction is in the log, and committed.
+    ScriptEnd,
+}
+
+#[derive(Debug)]
+pub(super) struct Held {
+    /// The log must be committed, or received, up to here. `None`: up to the next entry that is sent to the members, which
+    /// shows that this node is still the primary (Q1). Such outputs are the last ones.
+    pub(super) needs: Option<LogPos>,
+    pub(super) since: Mono,
+    session: SessionId,
+    output: Output,
+}
+
+impl Held {
+    fn bytes(&self) -> usize {
+        if let Output::Send { bytes, .. } = &self.output { bytes.len() } else { 0 }
+    }
+}
+
+/// Outputs in order.
+#[derive(Debug, Default)]
+struct Queue(VecDeque<Held>);
+
+impl Queue {
+    fn awaits_entry(&self) -> bool {
+        self.0.back().is_some_and(|held| held.needs.is_none())
+    }
+
+    fn assign(&mut self, end: LogPos) {
+        for held in self.0.iter_mut().rev().take_while(|held| held.needs.is_none()) {
+            held.needs = Some(end);
+        }
+    }
+
+    /// Removes the outputs whose condition is met; all, if `up_to` is `None`.
+    fn release(&mut self, up_to: Option<LogPos>) -> impl Iterator<Item = Held> {
+        let is_met = |held: &Held| up_to.is_none_or(|up_to| held.needs.is_some_and(|needs| needs <= up_to));
+        let ready = self.0.partition_point(is_met);
+        self.0.drain(..ready)
+    }
+}
+
+/// All waiting outputs: one queue for each [`Condition`].
+#[derive(Debug, Default)]
+pub(super) struct Queues {
+    commits: Queue,
+    confirmations: Queue,
+    parked: Queue,
+    /// Number of outputs in all of them.
+    len: usize,
+    /// Memory of the outputs of sessions that were closed since the last sweep, in bytes.
+    abandoned: usize,
+    /// Sessions whose waiting output has changed its size notably.
+    pub(super) resized: Vec<SessionId>,
+}
+
+impl Queues {
+    #[inline]
+    pub(super) fn is_empty(&self) -> bool {
+        self.len == 0
+    }
+
+    /// Whether outputs wait for an entry that does not exist yet. New ones wait for the same: otherwise a session's later
+    /// output could leave before.
+    pub(super) fn awaits_entry(&self) -> bool {
+        self.commits.awaits_entry() || self.confirmations.awaits_entry()
+    }
+
+    /// Lets the outputs that wait for an entry wait for the one that ends at `end`.
+    pub(super) fn assign(&mut self, end: LogPos) {
+        self.commits.assign(end);
+        self.confirmations.assign(end);
+    }
+
+    /// The output that has waited longest for disks or members.
+    pub(super) fn oldest(&self) -> Option<&Held> {
+        let first = [&self.commits, &self.confirmations].into_iter().filter_map(|queue| queue.0.front());
+        first.min_by_key(|held| held.since)
+    }
+
+    pub(super) fn hold(&mut self, session: &mut Session, output: Output, condition: Condition, since: Mono) {
+        let own = &mut session.held;
+        let (queue, needs) = match (own.state, condition) {
+            (State::Dropped, _) => return,
+            (State::Parked, _) | (_, Condition::ScriptEnd) => {
+                own.state = State::Parked;
+                (&mut self.parked, None)
+            }
+            (_, Condition::Commit(needs)) => (&mut self.commits, needs),
+            (_, Condition::Confirmation(needs)) => (&mut self.confirmations, needs),
+        };
+        let held = Held { needs, since, session: session.id, output };
+        own.outputs += 1;
+        own.bytes += held.bytes();
+        if own.bytes >= NOTABLE_BYTES {
+            self.resized.push(session.id);
+        }
+        self.len += 1;
+        queue.0.push_back(held);
+    }
+
+    /// Lets the outputs that waited for the end of a script wait for the commit of its entry.
+    pub(super) fn unpark(&mut self, needs: Option<LogPos>, sessions: &mut Sessions) {
+        while let Some(held) = self.parked.0.pop_front() {
+            if let Some(session) = sessions.get_mut(held.session) {
+                session.held.state = State::Open;
+            }
+            self.commits.0.push_back(Held { needs, ..held });
+        }
+    }
+
+    /// Passes on the outputs that need no more than is committed and received; with `None`, all that are not parked.
+    pub(super) fn release(
+        &mut self,
+        committed: Option<LogPos>,
+        received: Option<LogPos>,
+        sessions: &mut Sessions,
+        outs: &mut Outputs,
+    ) {
+        // A session's replies in the first queue are older than those in the second one.
+        for held in self.confirmations.release(received).chain(self.commits.release(committed)) {
+            self.len -= 1;
+            let Some(Session { held: own, .. }) = sessions.get_mut(held.session) else { continue };
+            if own.bytes >= NOTABLE_BYTES {
+                self.resized.push(held.session);
+            }
+            own.outputs -= 1;
+            own.bytes -= held.bytes();
+            outs.push(held.output);
+        }
+    }
+
+    /// Frees the output of a closed session. The queues are searched only when that frees as much as they occupy, so that
+    /// closing many sessions takes linear time.
+    pub(super) fn forget(&mut self, closed: &Session, sessions: &Sessions) {
+        if closed.held.is_empty() {
+            return;
+        }
+        self.abandoned += closed.held.bytes + closed.held.outputs * size_of::<Held>();
+        if self.abandoned >= self.len * size_of::<Held>() {
+            self.abandoned = 0;
+            self.retain(|id| sessions.get(id).is_some() || sessions.is_running(id));
+        }
+    }
+
+    /// Drops the waiting and all later output of these sessions.
+    pub(super) fn drop_output_of(&mut self, ids: &BTreeSet<SessionId>, sessions: &mut Sessions) {
+        self.retain(|id| !ids.contains(&id));
+        for id in ids {
+            if let Some(session) = sessions.get_mut(*id) {
+                session.held = HeldOutput { state: State::Dropped, ..HeldOutput::default() };
+            }
+        }
+    }
+
+    fn retain(&mut self, keeps: impl Fn(SessionId) -> bool) {
+        self.len = 0;
+        for queue in [&mut self.commits, &mut self.confirmations, &mut self.parked] {
+            queue.0.retain(|held| keeps(held.session));
+            self.len += queue.0.len();
+        }
+    }
+}
