@@ -467,7 +467,7 @@ impl NodeProcess {
     fn perform_one(&mut self, output: Output, ctx: &mut Ctx<'_>) {
         match output {
             Output::Send { session, bytes } => {
-                if is_promise(&bytes) {
+                if is_promise(&bytes) && !(self.node.is_replica() && is_status_of_primary(&bytes)) {
                     let status = self.node.node_status();
                     ctx.watch.answered_fence(ctx.me, &status);
                     if status.role == "idle" && position_after(OFFSET, &bytes) != Some(status.key.pos) {
@@ -613,6 +613,11 @@ fn position_after(name: &[u8], bytes: &[u8]) -> Option<LogPos> {
 fn is_promise(bytes: &[u8]) -> bool {
     const FIELD: &[u8] = b"promised-epoch";
     bytes.len() < 2_000 && bytes.starts_with(b"*") && memchr::memmem::find(bytes, FIELD).is_some()
+}
+
+/// Whether this is the status of a primary. The reply gate may hold it until the node has stepped down.
+fn is_status_of_primary(bytes: &[u8]) -> bool {
+    memchr::memmem::find(bytes, b"\r\nrole\r\n$7\r\nprimary\r\n").is_some()
 }
 
 /// Whether a replica requests the log or acknowledges a position.
