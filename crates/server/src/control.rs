@@ -205,6 +205,11 @@ async fn apply(
     let addresses = |config: &ServerConfig| (config.port, config.tls_port, config.bind.clone());
     if addresses(&config) != addresses(&old) && listeners.rebind(&config, &old).await.is_err() {
         shared.settings().tls.set(before);
+        if config.dir != old.dir
+            && let Err(error) = std::env::set_current_dir(lossless::path(&old.dir))
+        {
+            tracing::warn!("Can't return to the directory {}: {}", lossless::shown(&old.dir), listen::describe(&error));
+        }
         let unusable =
             |name: &str| (name.to_owned(), "Unable to listen on this port. Check server logs.".to_owned());
         return Err(if config.port != old.port {

@@ -24,6 +24,9 @@ use tanist_node::{Appender, FileTask, Input, SLOW_WRITE};
 const GATHER_SHARE: u32 = 8;
 const MAX_SYNC_TIME: Duration = Duration::from_millis(16);
 
+/// The time that a write may take for each byte before it counts towards [`SLOW_WRITE`]: 200 MB/s.
+const NANOS_PER_BYTE: u64 = 5;
+
 /// See [`sync_most`].
 const SHORT_SYNC: Duration = Duration::from_millis(1);
 const MAX_SYNCS: usize = 5;
@@ -106,7 +109,9 @@ impl<F: FileSystem> LogFiles<F> {
     async fn append(&self, host: &impl Host<Fs = F>, writer: &mut Writer<F>) {
         let run = self.queue().take_run(writer);
         if !run.entries.is_empty() {
-            let start = host.now();
+            // Copying a large value takes time also if the disk is idle.
+            let start = host.now() + Duration::from_nanos(NANOS_PER_BYTE * run.entries.len() as u64);
+            self.queue().writer = Holder::Appends(start);
             match writer.append(host.fs(), &run.entries).await {
                 Ok(()) if run.awaited.is_none() => {}
                 Ok(()) => host.report(Input::FileWritten { end: run.awaited, took: host.now().since(start) }),
