@@ -208,7 +208,11 @@ async fn apply(
         if config.dir != old.dir
             && let Err(error) = std::env::set_current_dir(lossless::path(&old.dir))
         {
-            tracing::warn!("Can't return to the directory {}: {}", lossless::shown(&old.dir), listen::describe(&error));
+            tracing::warn!(
+                "Can't return to the directory {}: {}",
+                lossless::shown(&old.dir),
+                listen::describe(&error)
+            );
         }
         let unusable =
             |name: &str| (name.to_owned(), "Unable to listen on this port. Check server logs.".to_owned());

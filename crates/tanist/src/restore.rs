@@ -50,6 +50,13 @@ impl Restore {
             );
         }
         require_free_port(&config)?;
+        if let Some(other) = state_file_in(&dir).filter(|_| !state.exists()) {
+            bail!(
+                "{} has the state file {other}, but none for port {port}. Name the node's port, or delete that file \
+                 if the port has changed; nothing was changed",
+                dir.display()
+            );
+        }
         let lock = state.with_extension("lock");
         let _lock = match Lock::acquire(&lock) {
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
@@ -107,6 +114,12 @@ impl Restore {
         let text = line.text(&file, &[]);
         Ok(tanist_server::check_config(&path, &text).map_err(Error::msg)?.config)
     }
+}
+
+/// Returns the name of any node's state file in a directory.
+fn state_file_in(dir: &Path) -> Option<String> {
+    let mut names = fs::read_dir(dir).ok()?.flatten().filter_map(|file| file.file_name().into_string().ok());
+    names.find(|name| name.starts_with("tanist-") && name.ends_with(".state"))
 }
 
 /// Fails if a process listens on the node's port. A standalone node has no state file, so it holds no lock.

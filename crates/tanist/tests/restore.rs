@@ -371,6 +371,8 @@ fn mistakes_change_nothing() {
     refuses(&group, 1, Some(&backup), "cannot read");
     group.configure(1, "");
     refuses(&group, 1, None, "has no data files");
+    fs::write(group.file(1, "tanist-1.state"), "").unwrap();
+    refuses(&group, 1, Some(&backup), "but none for port");
     fs::write(group.file(1, "tanist.conf"), format!("port {}\ndir ./\n", group.port(1))).unwrap();
     refuses(&group, 1, Some(&backup), "'dir' is relative");
     group.start(0);

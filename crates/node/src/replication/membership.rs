@@ -70,15 +70,12 @@ impl Repl {
         }
     }
 
-    /// B5: a node without a state file is a new one, so it does not lead the members in its data files. The exception
-    /// is the first list of a group: the node continues as a single one, but under its new id, which other members
-    /// would not recognise (R8).
+    /// B5: a node without a state file is a new one, so it does not lead the members in its data files. That also holds
+    /// for a list of one: the group may have grown since the files were written.
     pub(crate) fn check_loaded_members(&mut self, log: &Log) {
-        let Some(members) = log.lineage.members().filter(|_| !self.is_replica()) else { return };
-        self.election.await_members();
-        self.outdated = true;
-        if members.version() == 1 {
-            self.election.note_members(&Members::founded_by(self.own_membership(), Some(members)));
+        if log.lineage.members().is_some() && !self.is_replica() {
+            self.election.await_members();
+            self.outdated = true;
         }
     }
 }

@@ -112,7 +112,10 @@ pub(super) fn restore(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
         return Err(Error::new("ERR this node is shutting down"));
     }
     match from {
-        None => ctx.node.restore(Some(ctx.session.id), ctx.now, ctx.outs),
+        None => {
+            ctx.node.check_whole_entries()?;
+            ctx.node.restore(Some(ctx.session.id), ctx.now, ctx.outs);
+        }
         Some(primary) => ctx.node.restore_from(primary, ctx.session.id, ctx.now, ctx.outs),
     }
     ctx.reply().ok();

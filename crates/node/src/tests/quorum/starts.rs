@@ -42,6 +42,19 @@ fn single_member_restarts_with_its_files() {
     assert_eq!((c.run(0, "GET a"), members(&mut c, 0)), ("1".into(), 1));
 }
 
+/// The group may have grown since the files were written.
+#[test]
+fn single_member_without_its_state_file_waits_for_the_operator() {
+    let mut c = group(1);
+    ["SET a 1", "SAVE"].iter().for_each(|line| drop(c.run(0, line)));
+    c.stop(0);
+    let fresh = crate::PersistentState::fresh(&mut tanist_types::Rng::from_seed(9));
+    c.members[0].states = vec![tanist_replication::encode_state(&fresh)];
+    c.start(0, 2);
+    assert!(c.run(0, "SET a 2").starts_with('-'));
+    assert_eq!(["TANIST RESTORE", "GET a"].map(|line| c.run(0, line)), ["OK", "1"]);
+}
+
 #[test]
 fn restored_replica_stays_the_primary_and_is_copied() {
     let mut c = group(3);
