@@ -80,6 +80,7 @@ impl Node {
             self.stats.net_in += batch.consumed() as u64;
         }
         let (begin, sent) = (out.len(), outs.len());
+        let (last_write, changes) = (session.last_write, self.log.changes);
         let mut run = Run::new(now, out, outs, watch);
         let mut done = from;
         let mut result = loop {
@@ -108,13 +109,25 @@ impl Node {
             session.query_buffer = buf.len().saturating_sub(batch.consumed() + batch.bytes_parsed());
         }
         self.stats.net_out += written;
+        let has_written = session.last_write != last_write && self.log.changes != changes;
         self.clients.sessions.put_back(session);
         self.clients.count_client(id, now.mono, &mut self.stats, outs);
         let revealed = self.revealed();
         if !self.log.gate.is_open(revealed) {
             let clients = &mut self.clients;
             self.log.gate.close_void(&mut clients.sessions, sent, outs);
-            result = self.log.hold_reply(revealed, &self.repl, clients, id, out, begin, result, now, watch);
+            result = self.log.hold_reply(
+                revealed,
+                &self.repl,
+                clients,
+                id,
+                out,
+                begin,
+                result,
+                has_written,
+                now,
+                watch,
+            );
         }
         self.end_step(now, sent, outs);
         if waits_for_replies {

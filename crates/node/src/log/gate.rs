@@ -169,7 +169,8 @@ impl Log {
     }
 
     /// Holds the reply of a batch, the bytes of `out` from `begin` on, if it must wait. The shell then sends nothing.
-    /// `revealed` is the result of [`Log::revealed`].
+    /// `revealed` is the result of [`Log::revealed`]. `has_written`: the batch has changed data, which a transaction can
+    /// also do after it has stalled the files itself.
     #[inline]
     #[allow(clippy::too_many_arguments)]
     pub(crate) fn hold_reply(
@@ -181,6 +182,7 @@ impl Log {
         out: &mut Vec<u8>,
         begin: usize,
         result: BatchResult,
+        has_written: bool,
         now: Now,
         watch: &dyn Stopwatch,
     ) -> BatchResult {
@@ -202,8 +204,9 @@ impl Log {
             }
             Some(revealed) if !revealed.confirms_reads => {
                 // The only member must answer `PING` and `INFO` while its disk fails.
-                let is_exempt = observed.is_none() && revealed.is_stalled;
-                (!is_exempt && self.must_hold(revealed, false)).then(|| Condition::Commit(self.needed()))
+                let is_exempt = observed.is_none() && revealed.is_stalled && !has_written;
+                (!is_exempt && self.must_hold(revealed, has_written))
+                    .then(|| Condition::Commit(self.needed()))
             }
             // `PING` also works without a majority.
             Some(revealed) => observed.and_then(|change| {

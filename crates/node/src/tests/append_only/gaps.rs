@@ -41,6 +41,19 @@ fn always_holds_writes_but_not_reads_until_replaced_data_has_a_base() {
 }
 
 #[test]
+fn transaction_that_turns_on_always_waits_for_the_missing_base() {
+    let (mut w, mut files, c) = start(AppendFsync::EverySec);
+    w.node.restart_file(w.now, &mut w.outs);
+    for line in ["MULTI", "CONFIG SET appendfsync always", "SET a 1"] {
+        w.run(c, line);
+    }
+    assert!(w.replies(c, "EXEC").is_empty());
+    wait(&mut w, &mut files);
+    assert_eq!(files.take_sent(c), "*2\r\n+OK\r\n+OK\r\n");
+    assert_eq!(loaded(&files, "GET a"), "1");
+}
+
+#[test]
 fn always_refuses_writes_if_the_missing_base_cannot_be_written() {
     let (mut w, _, c) = start(AppendFsync::Always);
     w.node.restart_file(w.now, &mut w.outs);
