@@ -765,8 +765,12 @@ fn copy(from: &Path, to: &Path) {
 
 /// Connects to the primary, which may be any node after a restart.
 fn connect_to_primary(dir: &ClusterDir) -> Client {
-    let primary = dir.status()["primary"].as_str().unwrap().parse().unwrap();
-    Client::connect(primary, Duration::from_secs(60)).unwrap()
+    let mut primary = None;
+    wait_until("a primary", || {
+        primary = dir.status()["primary"].as_str().map(|address| address.parse().unwrap());
+        primary.is_some()
+    });
+    Client::connect(primary.unwrap(), Duration::from_secs(60)).unwrap()
 }
 
 /// A copy neither writes to the original nor stops it.

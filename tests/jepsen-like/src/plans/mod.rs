@@ -178,7 +178,8 @@ mod tests {
     #[test]
     fn every_plan_expects_events_that_it_can_cause() {
         for plan in PLANS {
-            assert!(plan.events(true).next().is_some(), "{}", plan.name);
+            // Plans with Redis never run with quorum commit.
+            assert!(plan.events(!plan.has_redis()).next().is_some(), "{}", plan.name);
             for event in plan.events(false).map(|name| Event::parse(name).unwrap()) {
                 let by_operator = event.needs_no_fault() && plan.options.contains(&"--operator");
                 assert!(by_operator || plan.faults().any(|f| f.can_cause(event)), "{}: {event:?}", plan.name);
