@@ -28,8 +28,10 @@ fn seeds_pass_on_every_stage() {
         Stage::Starts,
         Stage::Files,
     ] {
+        // Runs end early when too many nodes have lost their files.
+        let seeds = if matches!(stage, Stage::Starts | Stage::Files) { 16 } else { 4 };
         let batch =
-            Batch { stage: Some(stage), start: 1, seeds: 4, threads: 2, twice_every: 4, max_failures: 1 };
+            Batch { stage: Some(stage), start: 1, seeds, threads: 2, twice_every: 4, max_failures: 1 };
         let outcome = batch.run();
         let failed: Vec<_> = outcome.failed.iter().map(|r| (r.plan.seed, &r.failure)).collect();
         assert!(failed.is_empty(), "{stage:?}: {failed:?}");
