@@ -62,6 +62,9 @@ pub enum Input {
     /// A session has violated the protocol, and the shell runs no more of its commands. The node sends an error after
     /// the replies to the earlier ones, and closes the connection.
     Malformed(SessionId, ProtocolError),
+    /// A client has closed its side of the connection, and all its commands have run. It may still read, so the node
+    /// closes the connection after the replies that it holds.
+    InputEnded(SessionId),
     /// The connection requested with [`crate::Output::PrimaryConnect`] is open. Its bytes go to
     /// [`crate::Node::primary_bytes`].
     PrimaryConnected {

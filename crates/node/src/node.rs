@@ -164,6 +164,7 @@ impl Node {
                 self.clients.query_buffer_exceeded(id, now.mono, &mut self.stats, outs)
             }
             Input::Malformed(id, error) => return self.malformed(id, error, now, outs),
+            Input::InputEnded(id) => return self.input_ended(id, now, outs),
             Input::PrimaryConnected { attempt, peer } => {
                 self.repl.primary_connected(attempt, peer, &self.log, &self.config, now, outs);
             }
@@ -292,6 +293,12 @@ impl Node {
             Reply::new(&mut bytes, Proto::Resp2).error_bytes(&text);
             outs.push(Output::Send { session: id, bytes });
         }
+        outs.push(Output::Close { session: id, flush: true });
+        self.send_in_order(id, first, now, outs);
+    }
+
+    fn input_ended(&mut self, id: SessionId, now: Now, outs: &mut Outputs) {
+        let first = outs.len();
         outs.push(Output::Close { session: id, flush: true });
         self.send_in_order(id, first, now, outs);
     }

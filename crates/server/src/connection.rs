@@ -155,6 +155,8 @@ enum Input {
     Buffered(Box<Buffer>),
     /// A batch that is suspended before command `from`.
     Halted { buffer: Box<Buffer>, from: usize },
+    /// No more commands are read. The node closes the connection after its last reply.
+    Ended,
 }
 
 /// Memory that a connection uses for its buffers, in bytes.
@@ -261,6 +263,10 @@ impl Connection {
             }
             Input::Buffered(buffer) => (buffer, None),
             Input::Halted { buffer, from } => (buffer, Some(from)),
+            Input::Ended => {
+                self.input = Input::Ended;
+                return Ok(());
+            }
         };
         let mut received = 0;
         for reads in 0.. {
@@ -274,8 +280,8 @@ impl Connection {
                     break;
                 }
             }
-            if self.handle.closing.get() != Closing::No {
-                return if self.is_sent() { Err(Closed) } else { Ok(()) };
+            if self.handle.closing.get() != Closing::No || matches!(self.input, Input::Ended) {
+                return self.close_if_done();
             }
             let large = halted.is_none() && buffer.awaits_large_arg() && received < LARGE_ARG_BYTES_PER_POLL;
             if reads >= READS_PER_POLL && !large || self.has_more {
@@ -288,6 +294,11 @@ impl Connection {
             }
             match read {
                 Poll::Pending => break,
+                Poll::Ready(Ok(0)) if halted.is_none() => {
+                    self.io.return_buffer(buffer);
+                    self.end_input(tanist_node::Input::InputEnded(self.session));
+                    return Ok(());
+                }
                 Poll::Ready(Ok(0) | Err(_)) => return Err(Closed),
                 Poll::Ready(Ok(n)) => {
                     buffer.commit_read(n);
@@ -315,6 +326,18 @@ impl Connection {
         if self.handle.is_aborted() { Err(Closed) } else { Ok(()) }
     }
 
+    /// Ends the connection if the node has closed it and all output is sent.
+    fn close_if_done(&self) -> Result<(), Closed> {
+        if self.handle.closing.get() != Closing::No && self.is_sent() { Err(Closed) } else { Ok(()) }
+    }
+
+    /// Stops reading, and reports why to the node.
+    fn end_input(&mut self, cause: tanist_node::Input) {
+        self.input = Input::Ended;
+        self.io.shared.with_node(|node, now, outs| node.step(now, cause, outs));
+        self.io.deliver();
+    }
+
     /// Logs a failed TLS handshake. After a successful one the client may be a certain user.
     fn follow_handshake(&mut self, read: &Poll<io::Result<usize>>) {
         if let Poll::Ready(Err(error)) = read {
@@ -335,6 +358,7 @@ impl Connection {
     /// Stores the remaining input where it takes the least memory.
     fn stash_input(&mut self, buffer: Box<Buffer>, halted: Option<usize>) {
         self.input = match halted {
+            _ if matches!(self.input, Input::Ended) => Input::Ended,
             Some(from) => Input::Halted { buffer, from },
             None if buffer.len() > MAX_STASHED => Input::Buffered(buffer),
             None => {
@@ -455,9 +479,7 @@ impl Connection {
     /// Reports a protocol error. The node sends it and closes the connection, after the replies that it still holds.
     fn reject(&mut self, error: ProtocolError, out: &mut Vec<u8>) {
         tracing::debug!("Protocol error from client id={}: {error}", self.session.0);
-        let input = tanist_node::Input::Malformed(self.session, error);
-        self.io.shared.with_node(|node, now, outs| node.step(now, input, outs));
-        self.io.deliver();
+        self.end_input(tanist_node::Input::Malformed(self.session, error));
         append(out, self.handle.inbox.take());
     }
 

@@ -266,6 +266,24 @@ fn protocol_error_follows_the_replies_that_wait_for_the_disk() {
     }
 }
 
+/// Such as `nc -N`.
+#[test]
+fn client_that_closes_its_side_gets_the_replies_that_wait_for_the_disk() {
+    for appendfsync in ["always", "everysec"] {
+        let server = Server::start("half-closed", &["--appendonly", "yes", "--appendfsync", appendfsync]);
+        for n in 1..=20 {
+            let (garbage, error) =
+                [("", ""), ("*1\r\nfoo\r\n", "-ERR Protocol error: expected '$', got 'f'\r\n")][n % 2];
+            let mut client = server.connect();
+            client.send(format!("INCR n\r\n{garbage}").as_bytes());
+            // The server may have closed the connection already.
+            let _ = client.stream.shutdown(std::net::Shutdown::Write);
+            assert_eq!(client.read_to_end(), format!(":{n}\r\n{error}"), "{appendfsync}");
+        }
+        wait_until(|| server.connect().command("INFO clients").contains("connected_clients:1\r"));
+    }
+}
+
 #[test]
 fn protocol_error_is_reported_and_closes() {
     let server = Server::start("protocol", &["--save", ""]);
@@ -503,7 +521,7 @@ fn stopped(mut server: Server) -> Server {
 
 #[test]
 fn config_set_port_opens_the_port_or_fails() {
-    let server = Server::start("port", &["--bind", "127.0.0.1"]);
+    let server = Server::start("port", &["--bind", "127.0.0.1", "--enable-protected-configs", "yes"]);
     let mut c = server.connect();
     let taken = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let port = taken.local_addr().unwrap().port();
@@ -512,6 +530,11 @@ fn config_set_port_opens_the_port_or_fails() {
         "ERR CONFIG SET failed (possibly related to argument 'port') - Unable to listen on this port. Check server logs."
     );
     assert_eq!(c.command("CONFIG GET port"), "port 0");
+    let other = server.dir.join("other");
+    std::fs::create_dir(&other).unwrap();
+    assert!(c.command(&format!("CONFIG SET dir {} port {port}", path(&other))).starts_with("ERR"));
+    assert_eq!(c.command("SAVE"), "OK");
+    assert!(server.dir.join("dump.rdb").exists(), "a refused change leaves the directory as it was");
     drop(taken);
     assert_eq!(c.command(&format!("CONFIG SET port {port}")), "OK");
     let mut tcp = std::net::TcpStream::connect(("127.0.0.1", port)).unwrap();
