@@ -373,6 +373,7 @@ impl Log {
     /// Periodic work: the sync of each second, and repeating what failed.
     pub(crate) fn file_tick(&mut self, config: &ServerConfig, saving: &Saving, now: Now, outs: &mut Outputs) {
         self.file.writes.tick(now.mono);
+        self.insist_on_first_rewrite(config, now, outs);
         let file = &self.file;
         if !file.is_on() {
             return;

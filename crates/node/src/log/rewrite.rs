@@ -18,6 +18,7 @@ use crate::snapshot::Saving;
 use std::time::Duration;
 use tanist_aof::{BaseFormat, FIRST_LINE, FileEntry, Manifest};
 use tanist_config::ServerConfig;
+use tanist_config::choice::AppendFsync;
 use tanist_types::{LogPos, Mono, Now};
 
 /// After this many failures in a row, automatic rewrites wait: one minute, then twice as long each time.
@@ -178,6 +179,22 @@ impl Log {
         self.rewrites.scheduled = true;
         // Earlier failures delay only automatic rewrites.
         self.rewrites.paused_until = Mono::ZERO;
+    }
+
+    /// With `appendfsync always`, stops acknowledging writes if a file that was turned on cannot be written: it has
+    /// failed so often that it would not be tried again for minutes.
+    pub(super) fn insist_on_first_rewrite(&mut self, config: &ServerConfig, now: Now, outs: &mut Outputs) {
+        let is_given_up = self.file.stage == Stage::Planned && now.mono < self.rewrites.paused_until;
+        let is_promised = config.appendfsync == AppendFsync::Always && self.lineage.members().is_none();
+        if is_given_up && is_promised && self.file.gap.is_none() {
+            self.file.gap = Some(Gap::NoBase(LogPos::ZERO));
+            self.rewrites.paused_until = now.mono + GAP_PAUSE;
+            outs.log(
+                LogLevel::Warning,
+                "The first AOF rewrite keeps failing. Writes are refused until it succeeds",
+            );
+            outs.release_paused();
+        }
     }
 
     /// Stops writing, because `appendonly` was turned off. Returns whether a base file is being saved, which must be

@@ -63,6 +63,21 @@ fn always_refuses_writes_if_the_missing_base_cannot_be_written() {
 }
 
 #[test]
+fn always_refuses_writes_if_the_first_rewrite_keeps_failing() {
+    for (appendfsync, reply) in [(AppendFsync::Always, "-MISCONF"), (AppendFsync::EverySec, "OK")] {
+        let mut w = World::with(ServerConfig { appendonly: false, ..config(appendfsync) });
+        let c = w.connect();
+        assert_eq!(w.run(c, "CONFIG SET appendonly yes"), "OK");
+        for _ in 0..3 {
+            assert_eq!(w.run(c, "SET a 1"), "OK");
+            w.node.step(w.now, Input::SaveWritten(Err("No space left on device".into())), &mut w.outs);
+            w.advance_ms(100);
+        }
+        assert!(w.run(c, "SET a 2").starts_with(reply));
+    }
+}
+
+#[test]
 fn cancelled_rewrites_do_not_pass_on_the_names_of_their_files() {
     let (mut w, _, c) = start(AppendFsync::EverySec);
     w.run(c, "BGREWRITEAOF");
