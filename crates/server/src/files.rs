@@ -13,7 +13,8 @@ use std::sync::mpsc::{Receiver, Sender, channel};
 use std::sync::{Arc, OnceLock};
 use std::thread::{self, Thread};
 use std::time::Duration;
-use tanist_node::{Appender, FileTask, Node, Outputs};
+use tanist_config::ServerConfig;
+use tanist_node::{Appender, FileTask, Location, Node, Outputs};
 use tanist_runtime::KernelTimer;
 use tanist_runtime::durable::{Os, run_blocking};
 use tanist_storage::{Host, Job, LogFiles, StateFile, Turn};
@@ -43,6 +44,16 @@ impl Files {
     pub(crate) fn new() -> (Files, Receiver<State>) {
         let (states, receiver) = channel();
         (Files { log: LogFiles::default(), threads: OnceLock::new(), states }, receiver)
+    }
+
+    /// Makes sure that no other server uses the append-only file, if that is on. The error is for the log.
+    pub(crate) fn claim(&self, config: &ServerConfig) -> Result<(), String> {
+        if !config.appendonly {
+            return Ok(());
+        }
+        let location = Location::of(config);
+        let claimed = self.log.claim(&Os, &location);
+        claimed.map_err(|why| format!("Can't use the append-only file in {}: {why}", location.dir.display()))
     }
 
     /// Adds a task. The caller holds the node's lock, and calls [`Files::write`] soon.
@@ -162,6 +173,10 @@ impl Host for FileThread<'_> {
 
     fn fs(&self) -> &Os {
         &Os
+    }
+
+    fn log_files(&self) -> &LogFiles<Os> {
+        &self.shared.files().log
     }
 
     fn with_node<R>(&self, action: impl FnOnce(&mut Node, Now, &mut Outputs) -> R) -> R {

@@ -202,6 +202,8 @@ fn serve(
     load_users(&mut node)?;
     let mut state_file = StateFile::new(&lossless::path(&node.config().dir), main_port);
     let durable = run_blocking(state_file.read(&Os, configured_primary, &mut rng))?;
+    let (files, states) = Files::new();
+    files.claim(node.config())?;
     let source = run_blocking(tanist_storage::find(&Os, node.config()))?;
     if let Some(durable) = durable {
         node.restore_state(durable);
@@ -210,7 +212,6 @@ fn serve(
         node.declare_primary();
     }
     let (disk, disk_requests) = Disk::new();
-    let (files, states) = Files::new();
     let primary = Arc::new(primary::LinkQueue::default());
     let (control, changes) = Control::new();
     let (migrate_requests, migrate_receiver) = tokio::sync::mpsc::unbounded_channel();

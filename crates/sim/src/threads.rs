@@ -122,6 +122,10 @@ impl Host for Shared {
         &self.calls
     }
 
+    fn log_files(&self) -> &LogFiles<Calls> {
+        &self.log_files
+    }
+
     fn with_node<R>(&self, action: impl FnOnce(&mut Node, Now, &mut Outputs) -> R) -> R {
         let mut lent = self.lent.borrow_mut();
         let (node, now, outs) = lent.as_mut().expect("a thread is running");

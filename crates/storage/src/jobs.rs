@@ -62,6 +62,7 @@ impl<F: FileSystem> Jobs<F> {
             Job::SaveBase(path) => {
                 self.cancel(fs).await;
                 let begin = async {
+                    host.log_files().claim_last(fs)?;
                     // The first base file may be written before there is any other file.
                     create_directory(fs, directory_of(&path)).await?;
                     Save::begin(fs, &path, |_| temporary_base(fs)).await

@@ -39,6 +39,8 @@ pub trait Host {
 
     /// Returns the file system.
     fn fs(&self) -> &Self::Fs;
+    /// Returns the tasks on the append-only file.
+    fn log_files(&self) -> &LogFiles<Self::Fs>;
     /// Runs `action` while no other thread uses the node. The shell performs the outputs.
     fn with_node<R>(&self, action: impl FnOnce(&mut Node, Now, &mut Outputs) -> R) -> R;
     /// Passes a job to the thread for snapshots and deletions.

@@ -109,3 +109,58 @@ fn own_files_without_a_manifest_are_set_aside() {
     assert!(server.log().contains("is not loaded, because the manifest"));
     drop(stopped(server));
 }
+
+/// Each would append to the files of the other, and delete them in a rewrite.
+#[test]
+fn two_servers_do_not_share_an_append_only_file() {
+    let first = Server::start("shared", &["--appendonly", "yes", "--appendfsync", "always"]);
+    assert_eq!(first.connect().command("SET a 1"), "OK");
+    let files = || {
+        let files = fs::read_dir(first.dir.join("appendonlydir")).unwrap().map(|file| file.unwrap().path());
+        files.map(|file| (fs::read(&file).unwrap(), file)).collect::<std::collections::BTreeSet<_>>()
+    };
+    let (before, socket) = (files(), first.dir.join("second.sock"));
+    let output = run(&[
+        "--port",
+        "0",
+        "--unixsocket",
+        path(&socket),
+        "--dir",
+        path(&first.dir),
+        "--appendonly",
+        "yes",
+    ]);
+    let text = String::from_utf8_lossy(&output.stdout).into_owned();
+    assert!(output.status.code() == Some(1) && text.contains("another server uses it"), "{text}");
+
+    let dir = directory("sharing", &[("log", b"")]);
+    let log = dir.join("log");
+    let second = Server::start_in(dir, &["--enable-protected-configs", "yes", "--logfile", path(&log)]);
+    let mut client = second.connect();
+    assert_eq!(client.command(&format!("CONFIG SET dir {}", path(&first.dir))), "OK");
+    for command in ["BGREWRITEAOF", "CONFIG SET appendonly yes"] {
+        let failures = || second.log().matches("another server uses it").count();
+        let earlier = failures();
+        assert!(!client.command(command).starts_with("ERR"));
+        super::wait_until(|| failures() > earlier);
+    }
+    assert_eq!(files(), before);
+}
+
+#[test]
+fn sort_with_an_expired_field_is_replayed_with_the_same_result() {
+    let args = ["--appendonly", "yes", "--enable-debug-command", "yes"];
+    let server = Server::start("sort", &args);
+    let mut client = server.connect();
+    for command in
+        ["DEBUG SET-ACTIVE-EXPIRE 0", "RPUSH ids 1", "HSET h1 f old g 1", "HPEXPIRE h1 1 FIELDS 1 f"]
+    {
+        assert!(!client.command(command).starts_with("ERR"));
+    }
+    std::thread::sleep(std::time::Duration::from_millis(5));
+    client.command("SORT ids GET h*->f STORE result");
+    assert_eq!(client.command("LRANGE result 0 -1"), "");
+    let first = stopped(server);
+    let second = Server::start_in(first.dir.clone(), &args);
+    assert_eq!(second.connect().command("LRANGE result 0 -1"), "");
+}

@@ -4,11 +4,13 @@
 //! done by one thread for the disk, while the others append. After each call the shell wakes the threads that
 //! [`LogFiles::pending`] names.
 //!
-//! - `queue`: the tasks; `writer`: the current file.
+//! - `queue`: the tasks; `writer`: the current file; `claim`: the lock against other servers.
 
+mod claim;
 mod queue;
 mod writer;
 
+use self::claim::Claim;
 use self::queue::{Confirm, DiskTask, Holder, Queue};
 use self::writer::Writer;
 pub(crate) use self::writer::{create, write_manifest};
@@ -18,7 +20,7 @@ use std::path::PathBuf;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tanist_durable::{FileSystem, describe};
-use tanist_node::{Appender, FileTask, Input, SLOW_WRITE};
+use tanist_node::{Appender, FileTask, Input, Location, SLOW_WRITE};
 
 /// Share of a sync's duration, up to a maximum, for which the next one waits for more entries.
 const GATHER_SHARE: u32 = 8;
@@ -34,6 +36,7 @@ const MAX_SYNCS: usize = 5;
 /// The queue of tasks, and the files.
 pub struct LogFiles<F: FileSystem> {
     queue: Mutex<Queue<F>>,
+    claim: Mutex<Claim<F>>,
 }
 
 /// What can be done next.
@@ -58,7 +61,7 @@ pub enum Turn {
 
 impl<F: FileSystem> Default for LogFiles<F> {
     fn default() -> Self {
-        LogFiles { queue: Mutex::new(Queue::new()) }
+        LogFiles { queue: Mutex::new(Queue::new()), claim: Mutex::new(Claim::none()) }
     }
 }
 
@@ -76,6 +79,26 @@ impl<F: FileSystem> LogFiles<F> {
     /// Returns the path of a file that the node names after all tasks so far.
     pub fn path(&self, name: &str) -> PathBuf {
         self.queue().last_location.path(name)
+    }
+
+    /// Makes sure that no other server uses the append-only file at `location`, from now on.
+    ///
+    /// # Errors
+    /// If one does.
+    pub fn claim(&self, fs: &F, location: &Location) -> io::Result<()> {
+        self.claim.lock().unwrap_or_else(PoisonError::into_inner).take(fs, location)
+    }
+
+    /// Claims the files that the node names after all tasks so far.
+    pub(crate) fn claim_last(&self, fs: &F) -> io::Result<()> {
+        let location = self.queue().last_location.clone();
+        self.claim(fs, &location)
+    }
+
+    /// Claims the files of the running task, and returns where they are.
+    fn claimed(&self, fs: &F) -> io::Result<Location> {
+        let location = self.queue().location.clone();
+        self.claim(fs, &location).map(|()| location)
     }
 
     /// Returns what can be done next.
@@ -169,8 +192,9 @@ impl<F: FileSystem> LogFiles<F> {
             DiskTask::Confirm(confirm) => return self.confirm(host, &confirm).await,
             DiskTask::Manifest(bytes) => return self.list(host.fs(), bytes).await,
             DiskTask::Delete(names) => {
-                let paths = names.iter().map(|name| self.queue().location.path(name)).collect();
-                host.submit(Job::Delete(paths));
+                if let Ok(location) = self.claimed(host.fs()) {
+                    host.submit(Job::Delete(names.iter().map(|name| location.path(name)).collect()));
+                }
             }
             DiskTask::Prepare { number, name, manifest, current } => {
                 let result = self.prepare(host.fs(), name, manifest).await;
@@ -186,7 +210,7 @@ impl<F: FileSystem> LogFiles<F> {
 
     /// Creates and lists the next file.
     async fn prepare(&self, fs: &F, name: String, manifest: Vec<u8>) -> io::Result<()> {
-        let path = self.queue().location.path(&name);
+        let path = self.claimed(fs)?.path(&name);
         let file = create(fs, &path, true).await?;
         self.list(fs, manifest).await?;
         self.queue().prepared = Some((name, file));
@@ -197,7 +221,7 @@ impl<F: FileSystem> LogFiles<F> {
     async fn list(&self, fs: &F, manifest: Vec<u8>) -> io::Result<()> {
         let listed = std::mem::take(&mut self.queue().listed);
         if listed != manifest {
-            let path = self.queue().location.manifest.clone();
+            let path = self.claimed(fs)?.manifest;
             write_manifest(fs, &path, &manifest).await?;
         }
         self.queue().listed = manifest;
@@ -238,6 +262,7 @@ impl<F: FileSystem> LogFiles<F> {
                 if self.queue().has_failed || writer.writes_to(&path) {
                     return Ok(());
                 }
+                self.claimed(fs)?;
                 let prepared = self.queue().prepared.take().filter(|(prepared, _)| *prepared == name);
                 writer.open(fs, path, is_new, prepared.map(|(_, file)| file)).await?;
                 let mut queue = self.queue();
