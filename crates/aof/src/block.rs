@@ -17,6 +17,9 @@ const SUM: usize = 8;
 /// Maximum length of the line.
 const MAX_LINE: usize = BLOCK.len() + SUM + 2 * 21 + 2;
 
+/// A lost sector within a block leaves at least twice this many zero bytes.
+const MIN_HOLE: usize = 32;
+
 /// Appends the line before a block of `length` bytes, which must follow. `unsynced` is the number of bytes before the
 /// line that may not be durable. Afterwards [`seal_block`] must be called with the line and the block.
 pub fn begin_block(length: usize, unsynced: u64, out: &mut Vec<u8>) {
@@ -78,6 +81,26 @@ impl Block {
             Some(_) => Block::Damaged,
         }
     }
+}
+
+/// Whether the block at the start of `bytes`, which is not whole, has other damage than a power failure leaves. That
+/// shortens a file or leaves zeros in place of sectors, but does not change single bytes. If the block is incomplete,
+/// `bytes` must end with the file.
+pub(crate) fn is_altered(bytes: &[u8]) -> bool {
+    let head = &bytes[..bytes.len().min(MAX_LINE)];
+    let Some(newline) = memchr::memchr2(b'\n', 0, head) else { return head.len() == MAX_LINE };
+    let (line, rest) = (&head[..newline], &bytes[newline + 1..]);
+    let Some((expected, length, unsynced)) = parse(line).filter(|_| head[newline] != 0) else {
+        return head[newline] != 0;
+    };
+    let Some(entries) = rest.get(..length) else {
+        // The entries may be complete, and only their length wrong.
+        let mut block = Vec::new();
+        begin_block(rest.len(), unsynced, &mut block);
+        block.extend_from_slice(rest);
+        return sum(&block[BLOCK.len() + SUM..]) == expected;
+    };
+    entries.last() != Some(&0) && !entries.chunks_exact(MIN_HOLE).any(|part| part == [0; MIN_HOLE])
 }
 
 /// Parses a line without its line feed: checksum, length and the number of bytes that were not synced.

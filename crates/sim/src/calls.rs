@@ -31,7 +31,7 @@ pub(crate) struct Calls {
     pub(crate) wait: Cell<Option<Duration>>,
     /// Number of calls that may have changed what a power failure leaves.
     pub(crate) changes: Cell<u64>,
-    /// A fault of the disk has made a call fail.
+    /// A fault of the disk has made a call fail, or has damaged a file.
     pub(crate) has_failed: Cell<bool>,
     /// The calls since the last step, if there is a trace.
     pub(crate) trace: RefCell<Option<Vec<String>>>,
@@ -68,7 +68,7 @@ impl Calls {
             max_read: usize::MAX,
             wait: Cell::new(None),
             changes: Cell::new(0),
-            has_failed: Cell::new(false),
+            has_failed: Cell::new(disk.is_damaged()),
             trace: RefCell::new(None),
             numbers: Cell::new(0),
         }

@@ -1,8 +1,9 @@
 //! The disk of a host: its files, its fault, and what operators and failures do to it.
 
-use crate::volume::{ROOTS, Volume};
+use crate::volume::{File, ROOTS, Volume};
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
+use tanist_aof::Manifest;
 use tanist_types::Rng;
 
 /// The state file of a data node.
@@ -45,6 +46,15 @@ pub(crate) struct Disk {
     /// The configuration file of the data node names the second of [`ROOTS`] as `dir`.
     pub(crate) is_moved: bool,
     backup: Option<Volume>,
+    damage: Option<Damage>,
+}
+
+/// A block of an append-only file with a changed byte.
+#[derive(Debug)]
+struct Damage {
+    file: String,
+    /// Where the block begins.
+    at: usize,
 }
 
 impl Disk {
@@ -76,6 +86,41 @@ impl Disk {
     /// Deletes the files whose paths are `chosen`.
     pub(crate) fn delete(&mut self, chosen: impl Fn(&str) -> bool) {
         self.volume.borrow_mut().copy_from(&Volume::default(), chosen);
+    }
+
+    /// Changes a byte in the last block of the append-only file, unless one is damaged. Returns whether it did.
+    pub(crate) fn damage_last_block(&mut self) -> bool {
+        let dir = format!("{}/appendonlydir", self.dir());
+        let manifest = self.read(&format!("{dir}/appendonly.aof.manifest")).unwrap_or_default();
+        let manifest = Manifest::parse(&manifest).unwrap_or_default();
+        let last = manifest.incremental.iter().rev().find_map(|entry| {
+            let file = format!("{dir}/{}", entry.name);
+            Some(Damage { at: memchr::memmem::rfind(&self.read(&file)?, b"#SUM:")?, file })
+        });
+        let Some(damage) = last.filter(|_| self.damage.is_none()) else { return false };
+        self.change(&damage.file, |file| file.write(file.content.len() - 3, b"!"));
+        self.damage = Some(damage);
+        true
+    }
+
+    /// Whether a block is damaged.
+    pub(crate) fn is_damaged(&self) -> bool {
+        self.damage.is_some()
+    }
+
+    /// Cuts the append-only file before its damaged block, with a tool that knows no state file.
+    pub(crate) fn cut_damage(&mut self) {
+        if let Some(damage) = self.damage.take() {
+            self.change(&damage.file, |file| file.truncate(damage.at));
+        }
+    }
+
+    /// Changes a file durably.
+    fn change(&self, path: &str, change: impl FnOnce(&mut File)) {
+        if let Some(file) = self.volume.borrow().file(path) {
+            change(&mut file.borrow_mut());
+            file.borrow_mut().sync();
+        }
     }
 
     /// Applies the end of the process or host.

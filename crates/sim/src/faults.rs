@@ -135,6 +135,10 @@ impl World {
                 let id = self.any_node();
                 self.put_back(id)
             }
+            FaultKind::Damage => {
+                let id = self.any_node();
+                self.damage_last_write(id)
+            }
             FaultKind::ReplicaOf => {
                 let id = self.any_node();
                 self.send_replicaof(id);

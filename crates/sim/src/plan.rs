@@ -153,6 +153,9 @@ pub enum FaultKind {
     LoseState,
     /// The files of a running data node are copied; the next time, it restarts with a part of that copy.
     PutBack,
+    /// A data node ends, and a byte of its last write changes on the disk. If it refuses to start, an operator cuts the
+    /// file.
+    Damage,
     /// An operator or a Redis sentinel sends `REPLICAOF` to a data node.
     ReplicaOf,
     /// Exactly one of the next calls of a data node to its disk fails.
@@ -371,12 +374,12 @@ impl Plan {
     /// Whether the group must recover without an operator: its members sync every entry and lose no files, or are only
     /// shut down.
     pub(crate) fn keeps_votes(&self) -> bool {
-        use FaultKind::{ChangeDir, LoseLog, LoseState, Rollback, Wipe};
+        use FaultKind::{ChangeDir, Damage, LoseLog, LoseState, Rollback, Wipe};
         let loses_entries = self
             .faults
             .kinds
             .iter()
-            .any(|kind| matches!(kind, Wipe | LoseLog | LoseState | Rollback | ChangeDir));
+            .any(|kind| matches!(kind, Wipe | LoseLog | LoseState | Rollback | ChangeDir | Damage));
         let stops_cleanly = self.faults.kinds == [FaultKind::Shutdown];
         self.settings.commits && (stops_cleanly || self.syncs_always() && !loses_entries)
     }

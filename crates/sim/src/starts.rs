@@ -1,5 +1,6 @@
 //! Operators who disturb the start of a member of quorum commit: they delete its state file, put back older copies of
-//! its files, and send `REPLICAOF` at any moment. None of this may lose a committed write or create a second primary.
+//! its files, cut damaged files, and send `REPLICAOF` at any moment. None of this may lose a committed write or create a
+//! second primary.
 
 use crate::disk::{STATE, StopKind};
 use crate::faults::ActiveFault;
@@ -20,7 +21,7 @@ pub(crate) enum Files {
 
 /// Sets the size of the group and the faults of a plan with short schedules.
 pub(crate) fn plan(plan: &mut Plan) {
-    use FaultKind::{Elect, Isolate, Kill, LoseState, Pause, Power, PutBack, ReplicaOf, Save};
+    use FaultKind::{Damage, Elect, Isolate, Kill, LoseState, Pause, Power, PutBack, ReplicaOf, Save};
     let mut rng = Rng::from_seed(plan.seed ^ 0x57a7);
     plan.nodes = [3, 3, 1, 2, 3, 4, 3, 5][plan.seed as usize % 8];
     // A single node keeps acknowledged writes only on its disk.
@@ -34,6 +35,8 @@ pub(crate) fn plan(plan: &mut Plan) {
         } else {
             &[LoseState, PutBack, PutBack]
         });
+    } else if plan.nodes > 1 && !plan.settings.fsync.is_empty() {
+        plan.faults.kinds.push(Damage);
     }
 }
 
@@ -89,6 +92,16 @@ impl World {
     fn would_notice_older_data(&self, id: HostId, end: LogEnd) -> bool {
         let state = self.hosts.get(id).and_then(|host| decode_state(&host.disk.read(STATE)?).ok());
         state.and_then(|state| state.synced).is_none_or(|synced| synced > end)
+    }
+
+    /// Ends a data node, and changes a byte in the last block of its append-only file.
+    pub(crate) fn damage_last_write(&mut self, id: HostId) -> Option<ActiveFault> {
+        let ended = self.end_process(id, StopKind::Process)?;
+        if self.hosts.get_mut(id)?.disk.damage_last_block() {
+            self.trace.line(self.now, format_args!("FAULT changes a byte in the files of {id}"));
+            self.watch.lost_data(id);
+        }
+        Some(ended)
     }
 
     /// Sends `REPLICAOF NO ONE` to a data node, or `REPLICAOF` with the address of another one or of none.

@@ -315,6 +315,9 @@ impl World {
                 }
                 Action::Exit => {
                     self.end(id, StopKind::Process);
+                    if let Some(host) = self.hosts.get_mut(id) {
+                        host.disk.cut_damage();
+                    }
                     self.restart_soon(id);
                     return;
                 }

@@ -36,6 +36,39 @@ impl<F: FileSystem> StateFile<F> {
         StateFile { path: dir.join(format!("tanist-{port}.state")), lock: None, disabled: false }
     }
 
+    /// Returns the state files in a directory.
+    ///
+    /// # Errors
+    /// If it cannot be listed.
+    pub async fn all_in(fs: &F, dir: &Path) -> io::Result<Vec<Self>> {
+        let names = fs.list(dir).await?;
+        let ports = names
+            .iter()
+            .filter_map(|name| name.to_str()?.strip_prefix("tanist-")?.strip_suffix(".state")?.parse().ok());
+        Ok(ports.map(|port| StateFile::new(dir, port)).collect())
+    }
+
+    /// The path of the file.
+    #[must_use]
+    pub fn path(&self) -> &Path {
+        &self.path
+    }
+
+    /// B3: removes the record that the append-only file has all entries that have counted, before a tool removes some
+    /// of them.
+    ///
+    /// # Errors
+    /// Errors of the disk, and [`io::ErrorKind::WouldBlock`] if the node is running.
+    pub async fn distrust_log(&self, fs: &F, rng: &mut Rng) -> io::Result<()> {
+        let _lock = fs.lock(&self.path.with_extension("lock"))?;
+        let bytes = read_whole(fs, &self.path, MAX_FILE_BYTES).await?.unwrap_or_default();
+        let Some(state) = decode_state(&bytes).ok().filter(|state| state.synced.is_some()) else {
+            return Ok(());
+        };
+        let state = PersistentState { synced: None, ..renew_if_copied(fs, &self.path, state, rng).await? };
+        write(fs, &self.path, &encode_state(&state)).await
+    }
+
     /// Reads the state file, if there is one. A corrupted file is renamed; the node is then a new one, and idle until
     /// it is assigned a role. `primary` is the primary in the configuration.
     ///

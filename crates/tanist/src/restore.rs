@@ -15,6 +15,7 @@ use tanist_runtime::durable::{
     self, Access, AtomicFile, FileSystem as _, Lock, Os, run_blocking, temporary_beside,
 };
 use tanist_runtime::listen;
+use tanist_storage::StateFile;
 use tanist_text::lossless;
 use tanist_types::Rng;
 
@@ -42,7 +43,7 @@ impl Restore {
     pub fn execute(&self) -> Result<()> {
         let config = self.read_config()?;
         let (dir, port) = (fs::canonicalize(lossless::path(&config.dir))?, config.main_port());
-        let state = dir.join(format!("tanist-{port}.state"));
+        let state = StateFile::<Os>::new(&dir, port).path().to_owned();
         if lossless::path(&config.dir).is_relative() && !state.exists() && !self.is_for_directory(&dir) {
             bail!(
                 "'dir' is relative, and {} has no state file of this node. Name its directory: add -- --dir <path>",
@@ -50,11 +51,12 @@ impl Restore {
             );
         }
         require_free_port(&config)?;
-        if let Some(other) = state_file_in(&dir).filter(|_| !state.exists()) {
+        let states = run_blocking(StateFile::all_in(&Os, &dir)).unwrap_or_default();
+        if let Some(other) = states.first().filter(|_| !state.exists()) {
             bail!(
-                "{} has the state file {other}, but none for port {port}. Name the node's port, or delete that file \
-                 if the port has changed; nothing was changed",
-                dir.display()
+                "there is the state file {}, but none for port {port}. Name the node's port, or delete that file if \
+                 the port has changed; nothing was changed",
+                other.path().display()
             );
         }
         let lock = state.with_extension("lock");
@@ -114,12 +116,6 @@ impl Restore {
         let text = line.text(&file, &[]);
         Ok(tanist_server::check_config(&path, &text).map_err(Error::msg)?.config)
     }
-}
-
-/// Returns the name of any node's state file in a directory.
-fn state_file_in(dir: &Path) -> Option<String> {
-    let mut names = fs::read_dir(dir).ok()?.flatten().filter_map(|file| file.file_name().into_string().ok());
-    names.find(|name| name.starts_with("tanist-") && name.ends_with(".state"))
 }
 
 /// Fails if a process listens on the node's port. A standalone node has no state file, so it holds no lock.

@@ -2,10 +2,11 @@
 //!
 //! After a power failure, a file may end with zero bytes (its length was stored, the data was not), and parts of what was
 //! not synced may be missing. That is an incomplete end. If a later block says that the part had been synced, the file is
-//! damaged in another way, and cutting it there would lose data that was safe.
+//! damaged in another way, and cutting it there would lose data that was safe. The same holds for changed bytes, even in
+//! the last block: they are not what a power failure leaves.
 
 use super::{Scanner, count_lines};
-use crate::block::{BLOCK, Block};
+use crate::block::{BLOCK, Block, is_altered};
 use crate::fault::{Fault, ScanError};
 
 /// Damage, and what is known about it so far.
@@ -19,7 +20,7 @@ pub(super) struct Damage {
     only_zeros: bool,
     /// It may not have been synced: it follows a whole block directly, or a later block says so.
     may_be_unsynced: bool,
-    /// A later block says that it was synced.
+    /// A later block says that it was synced, or no power failure explains it.
     was_synced: bool,
 }
 
@@ -28,12 +29,20 @@ impl Scanner {
     ///
     /// # Errors
     /// The same, if it is within a block whose checksum is right.
-    pub(super) fn begin_search(&mut self, error: ScanError) -> Result<(), ScanError> {
+    pub(super) fn begin_search(&mut self, mut error: ScanError) -> Result<(), ScanError> {
         if self.checked.is_some_and(|end| self.at < end) {
             return Err(error);
         }
         // Another server may have appended commands without a checksum.
         let is_foreign = self.buf[self.used] == b'*';
+        let is_altered = match error.fault {
+            Fault::BadChecksum | Fault::IncompleteWrite => is_altered(&self.buf[self.used..]),
+            Fault::ExpectedCommand(found) => found != 0 && self.checked.is_some(),
+            _ => false,
+        };
+        if is_altered && error.fault == Fault::IncompleteWrite {
+            error.fault = Fault::BadChecksum;
+        }
         let good = (error.at - self.at) as usize;
         self.damage = Some(Damage {
             error,
@@ -41,7 +50,7 @@ impl Scanner {
             offset: error.at,
             only_zeros: true,
             may_be_unsynced: self.checked == Some(self.at) && !is_foreign,
-            was_synced: false,
+            was_synced: is_altered,
         });
         self.used += good;
         Ok(())

@@ -206,9 +206,9 @@ fn blocks(contents: &[&str], unsynced: usize) -> (Vec<u8>, Vec<usize>) {
 
 const SET: &str = "*3\r\n$3\r\nSET\r\n$1\r\na\r\n$5\r\n#SUM:\r\n";
 
-/// What changes within data that was synced is an error, unless nothing after it says so.
+/// No power failure changes a byte, so this also holds in the last block.
 #[test]
-fn changed_byte_in_synced_data_is_an_error() {
+fn changed_byte_is_an_error() {
     let two = SET.repeat(2);
     let (file, ends) = blocks(&[SET, &two, SET, SET], 1);
     assert_eq!(scan([&file[..]]).error, None);
@@ -224,8 +224,17 @@ fn changed_byte_in_synced_data_is_an_error() {
             continue;
         };
         assert_eq!(outcome.whole, start as u64);
-        // Up to the end of the third block; the line of the fourth says that they are safe.
-        assert_eq!(error.is_incomplete_end(), at >= ends[3], "{at}: {error}");
+        assert!(!error.is_incomplete_end(), "{at}: {error}");
+    }
+}
+
+#[test]
+fn zeros_are_an_error_only_in_data_that_was_synced() {
+    let (file, ends) = blocks(&[SET, SET, SET], 1);
+    for block in 1..=3 {
+        let mut damaged = file.clone();
+        damaged[ends[block] - 5..ends[block]].fill(0);
+        assert_eq!(scan([&damaged[..]]).error.map(|error| error.is_incomplete_end()), Some(block == 3));
     }
 }
 

@@ -15,6 +15,14 @@ impl Node {
         self.log.open_file(&self.config, found, outs);
     }
 
+    /// B3: gives up the vote that depends on the append-only file, because that is damaged and an operator will cut it.
+    /// Returns whether the state file records that.
+    pub fn distrust_file(&mut self, now: Now, outs: &mut Outputs) -> bool {
+        self.repl.election.stop_relying_on_disk();
+        self.repl.write_state_if_due(&self.log, now, outs);
+        !self.repl.election.relies_on_disk()
+    }
+
     /// Returns a base file without data, for a new append-only file.
     #[must_use]
     pub fn empty_base(&mut self, now: Now) -> Vec<u8> {

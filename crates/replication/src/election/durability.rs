@@ -18,6 +18,8 @@ pub(super) struct Durability {
     since: Option<LogEnd>,
     /// The first state without the record.
     revoked: PersistId,
+    /// The end in the last record, and when the next one may follow.
+    recorded: Option<LogEnd>,
     next_record: Mono,
 }
 
@@ -34,8 +36,10 @@ impl ElectionState {
         if synced < since || !self.voting(synced) {
             return;
         }
-        if self.durable.synced.replace(synced) != Some(synced) && now >= self.durability.next_record {
-            self.durability.next_record = now + RECORD_PERIOD;
+        let recorded = self.durability.recorded.or(self.durable.synced.replace(synced));
+        self.durability.recorded = recorded;
+        if recorded != Some(synced) && now >= self.durability.next_record {
+            (self.durability.recorded, self.durability.next_record) = (Some(synced), now + RECORD_PERIOD);
             self.changed();
         }
     }
@@ -56,5 +60,28 @@ impl ElectionState {
             Some(synced) if loaded >= Some(synced) => self.durable.floor = Some(AckFloor(synced)),
             _ => self.stop_relying_on_disk(),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::election::PersistentState;
+    use tanist_types::{Epoch, LogPos, Rng, RunId};
+
+    #[test]
+    fn last_synced_end_is_recorded_although_no_entry_follows() {
+        let mut rng = Rng::from_seed(1);
+        let mut state = ElectionState::start(PersistentState::fresh(&mut rng), RunId::random(&mut rng));
+        let mut written_after = |pos, millis| {
+            let (end, lineage) =
+                (LogEnd { epoch: Epoch::ZERO, pos: LogPos(pos) }, state.durable.lineage.clone());
+            state.rely_on_disk(end, end, Mono::from_millis(millis));
+            state.take_write(&lineage, end.pos).and_then(|(_, written)| Some(written.synced?.pos.0))
+        };
+        assert_eq!(written_after(10, 0), Some(10));
+        assert_eq!(written_after(20, 1), None);
+        assert_eq!(written_after(20, 10_000), Some(20));
+        assert_eq!(written_after(20, 30_000), None);
     }
 }

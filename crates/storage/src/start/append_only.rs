@@ -5,10 +5,14 @@ use super::pace;
 use crate::{CHUNK, Host, lacks_space, write_again};
 use std::io;
 use std::path::Path;
+use std::time::Duration;
 use tanist_durable::{FileSystem, Mode, describe};
 use tanist_node::{FileError, FoundFiles, Location};
 use tanist_text::lossless;
 use tanist_types::Mono;
+
+/// Time for which a failed start waits until the state file is written.
+const STATE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Loads the files of `found` in their order, and records their sizes there.
 pub(super) async fn load(
@@ -32,6 +36,9 @@ pub(super) async fn load(
     for (index, entry) in found.manifest.files().enumerate() {
         let is_last = index >= last;
         let loaded = load_file(host, &location.path(&entry.name), is_last, start).await;
+        if loaded.as_ref().is_err_and(|failure| failure.is_damage(is_last)) {
+            give_up_vote(host).await;
+        }
         let is_durable =
             loaded.map_err(|failure| explain(&failure, &lossless::shown(&entry.name), is_last))?;
         found.is_doubtful |= !is_durable;
@@ -39,6 +46,21 @@ pub(super) async fn load(
     let seconds = host.now().since(start).as_secs_f64();
     tracing::info!("DB loaded from append only file: {seconds:.3} seconds");
     Ok(())
+}
+
+/// B3: has the state file record that the files may lack committed entries, before the process ends. A repair removes
+/// entries, and the next start could not tell that.
+async fn give_up_vote(host: &impl Host) {
+    let start = host.now();
+    while !host.with_node(|node, now, outs| node.distrust_file(now, outs)) {
+        if host.now().since(start) >= STATE_TIMEOUT {
+            tracing::warn!(
+                "The state file cannot be written. Delete it before you repair the append-only file."
+            );
+            return;
+        }
+        host.pause(Duration::from_millis(1)).await;
+    }
 }
 
 /// `DEBUG LOADAOF`
@@ -54,6 +76,17 @@ pub(crate) async fn reload(host: &impl Host, location: &Location) -> Result<(), 
 enum Failure {
     Io(io::Error),
     File(FileError),
+}
+
+impl Failure {
+    /// Whether data is damaged that may have been durable.
+    fn is_damage(&self, is_last: bool) -> bool {
+        match self {
+            Failure::File(FileError::Format(error)) => !(is_last && error.is_incomplete_end()),
+            Failure::File(FileError::Snapshot(_)) => true,
+            Failure::File(FileError::Command { .. }) | Failure::Io(_) => false,
+        }
+    }
 }
 
 impl From<io::Error> for Failure {

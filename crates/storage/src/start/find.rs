@@ -70,6 +70,17 @@ pub async fn find(fs: &impl FileSystem, config: &ServerConfig) -> Result<Source,
 /// # Errors
 /// Errors of the disk. A directory that this process cannot use at all counts as empty.
 pub async fn existing_files(fs: &impl FileSystem, config: &ServerConfig) -> io::Result<FoundFiles> {
+    // The files of a manifest that cannot be read count as leftovers.
+    let manifest = read_manifest(fs, &Location::of(config)).await.unwrap_or_default();
+    files_beside(fs, config, manifest).await
+}
+
+/// Like [`existing_files`], for a manifest that was read already.
+pub(super) async fn files_beside(
+    fs: &impl FileSystem,
+    config: &ServerConfig,
+    manifest: Manifest,
+) -> io::Result<FoundFiles> {
     use io::ErrorKind::{InvalidFilename, NotADirectory, NotFound, PermissionDenied};
     let location = Location::of(config);
     let present = match names_in(fs, &location).await {
@@ -80,8 +91,6 @@ pub async fn existing_files(fs: &impl FileSystem, config: &ServerConfig) -> io::
         }
         names => names?,
     };
-    // The files of a manifest that cannot be read count as leftovers.
-    let manifest = read_manifest(fs, &location).await.unwrap_or_default();
     let names = FileNames::of(&config.appendfilename, &manifest, present);
     Ok(FoundFiles { manifest, names, ..FoundFiles::default() })
 }

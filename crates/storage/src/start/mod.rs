@@ -33,17 +33,18 @@ use tanist_types::Mono;
 pub async fn load(host: &impl Host, source: Source) -> Result<(), String> {
     let config = host.with_node(|node, _, _| node.config().clone());
     let location = Location::of(&config);
-    let existing = existing_files(host.fs(), &config).await;
-    let mut found = existing.map_err(|error| unusable(&location.dir, &error))?;
+    let unusable = |error| unusable(&location.dir, &error);
+    let mut found;
     match source {
         Source::Snapshot => {
+            found = existing_files(host.fs(), &config).await.map_err(unusable)?;
             let is_loaded = snapshot::load(host, &config).await?;
             if config.appendonly {
                 snapshot::create_base(host, &config, is_loaded, &mut found).await?;
             }
         }
         Source::Files(manifest) => {
-            found.manifest = manifest;
+            found = find::files_beside(host.fs(), &config, manifest).await.map_err(unusable)?;
             append_only::load(host, &location, &mut found).await?;
         }
     }

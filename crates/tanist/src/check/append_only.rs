@@ -8,7 +8,7 @@ use anyhow::{Context, Error, Result, bail};
 use tanist_aof::{Item, Manifest};
 use tanist_text::lossless;
 
-use super::repair::{self, Repair};
+use super::repair::{self, Removed, Repair};
 use super::{print, report, scan};
 
 /// Returns the manifest in a directory, if there is one.
@@ -87,7 +87,7 @@ pub(super) fn check_file(path: &Path, is_last: bool, repair: Repair) -> Result<V
         );
     }
     if repair.permits(path, rest, size, is_incomplete) {
-        repair::cut(path, good)?;
+        repair::cut(path, good, Removed::at(Some(fault)))?;
         out.push(format!("removed the last {rest} bytes ({fault})"));
     } else if is_incomplete {
         out.push(format!(

@@ -149,7 +149,7 @@ impl Check {
         if !self.fix {
             return Err(format!("AOF {name} is not valid. Use the --fix option to try fixing it."));
         }
-        truncate(path, name, size, good, is_last)
+        truncate(path, name, size, &scanned, is_last)
     }
 
     /// Counts lines. Also returns the offset of the first annotation with a later time than `until`.
@@ -178,19 +178,20 @@ impl Check {
     }
 }
 
-/// Removes everything from offset `good` on, after a question.
-fn truncate(path: &Path, name: &str, size: u64, good: u64, is_last: bool) -> Result<(), String> {
+/// Removes everything after the whole entries, after a question.
+fn truncate(path: &Path, name: &str, size: u64, scanned: &Scanned, is_last: bool) -> Result<(), String> {
     if !is_last {
         return Err(format!("Failed to truncate AOF {name} because it is not the last file"));
     }
-    let rest = size - good;
+    let (good, rest) = (scanned.whole, size - scanned.whole);
     let question = format_args!(
         "This will shrink the AOF {name} from {size} bytes, with {rest} bytes, to {good} bytes\nContinue?"
     );
     if !confirm(question) {
         return Err("Aborting...".to_owned());
     }
-    repair::cut(path, good).map_err(|error| format!("Failed to truncate AOF {name}: {error:#}"))?;
+    repair::cut(path, good, repair::Removed::at(scanned.fault))
+        .map_err(|error| format!("Failed to truncate AOF {name}: {error:#}"))?;
     print(format_args!("Successfully truncated AOF {name}"));
     Ok(())
 }
@@ -206,7 +207,7 @@ fn truncate_to_time(path: &Path, name: &str, at: u64, until: u64, is_last: bool)
              Remove the lines of the later files from the manifest first."
         ));
     }
-    repair::cut(path, at)
+    repair::cut(path, at, repair::Removed::Entries)
         .map_err(|error| format!("Failed to truncate AOF {name} to timestamp {until}: {error:#}"))?;
     print(format_args!("Successfully truncated AOF {name} to timestamp {until}"));
     Ok(())
