@@ -181,12 +181,17 @@ impl Layout {
         Ok(())
     }
 
+    /// Returns the certificate that clients must trust, if the cluster uses TLS.
+    pub fn authority(&self) -> Option<PathBuf> {
+        self.tls.then(|| certificates::authority(self))
+    }
+
     /// Returns the `redis-cli` command to connect to a member.
     pub fn cli(&self, member: &Member) -> String {
         let ask = if self.password(member.kind).is_some() { " --askpass" } else { "" };
-        let tls = match self.tls {
-            true => format!(" --tls --cacert {}", for_shell(certificates::authority(self).as_os_str())),
-            false => String::new(),
+        let tls = match self.authority() {
+            Some(file) => format!(" --tls --cacert {}", for_shell(file.as_os_str())),
+            None => String::new(),
         };
         let host = match member.ip {
             Ipv4Addr::LOCALHOST => String::new(),

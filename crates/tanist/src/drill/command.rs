@@ -187,7 +187,7 @@ impl Drill {
         if cluster.layout.nodes().count() < 2 {
             bail!(
                 "the cluster in {} has only one node, but a drill needs a replica. Create another cluster with \
-                 `tanist up --detach --dir NEW --nodes 3`",
+                 `tanist up --detach --dir NEW --port PORT --sentinel-port PORT`",
                 dir.display()
             );
         }

@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 
-use crate::cluster::Layout;
+use crate::cluster::{Kind, Layout};
 use crate::suggest::command;
 
 /// Returns commands and code to connect to the cluster, ready to be copied.
@@ -11,10 +11,10 @@ pub(super) fn text(layout: &Layout, primary: SocketAddr, detached: bool) -> Stri
     let node = layout.at(primary).map(|n| layout.cli(n)).unwrap_or_default();
     let sentinel = layout.sentinels().next().map(|s| layout.cli(s)).unwrap_or_default();
     let sentinels: Vec<String> = layout.sentinels().map(|s| format!("(\"{}\", {})", s.ip, s.port)).collect();
-    let py_auth = layout.password.as_ref().map_or("", |_| ", password=\"<password>\"");
-    let sentinel_py_auth = match layout.sentinel_password {
-        Some(_) => ", sentinel_kwargs={\"password\": \"<password>\"}",
-        None => "",
+    let node_arguments = python_arguments(layout, Kind::Node);
+    let sentinel_arguments = match python_arguments(layout, Kind::Sentinel).strip_prefix(", ") {
+        Some(arguments) => format!(", sentinel_kwargs=dict({arguments})"),
+        None => String::new(),
     };
     let drill = command("drill crash", &layout.dir);
     let stop = if detached {
@@ -31,8 +31,8 @@ pub(super) fn text(layout: &Layout, primary: SocketAddr, detached: bool) -> Stri
 primary:        {node}
 sentinels:      {sentinel} sentinel get-master-addr-by-name {name}
 Python client:  from redis.sentinel import Sentinel
-                s = Sentinel([{}]{sentinel_py_auth})
-                s.master_for("{name}"{py_auth}).set("key", "value")
+                s = Sentinel([{}]{sentinel_arguments})
+                s.master_for("{name}"{node_arguments}).set("key", "value")
 test failover:  {drill}
 
 {stop}
@@ -40,6 +40,18 @@ test failover:  {drill}
 "#,
         sentinels.join(", ")
     )
+}
+
+/// Returns the arguments with which redis-py connects to members of this kind, each after a comma.
+fn python_arguments(layout: &Layout, kind: Kind) -> String {
+    let password = layout.password(kind).map_or("", |_| ", password=\"<password>\"");
+    match layout.authority() {
+        // Python reads a string of JSON.
+        Some(file) => {
+            format!("{password}, ssl=True, ssl_ca_certs={}", serde_json::json!(file.to_string_lossy()))
+        }
+        None => password.to_owned(),
+    }
 }
 
 /// Returns a warning if the cluster cannot survive the loss of a member.

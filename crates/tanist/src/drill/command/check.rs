@@ -50,20 +50,24 @@ impl Drill {
             bail!("cut-off cannot be used with --dir: it needs a temporary cluster, whose links it can cut");
         }
         let restart = |option: &str| {
-            let dir = dir.display();
-            format!("restart it with `tanist down --dir {dir}` and `tanist up --detach --dir {dir} {option}`")
+            let (down, up) =
+                (crate::suggest::command("down", dir), crate::suggest::command("up --detach", dir));
+            format!("restart it with `{down}` and `{up} {option}`")
         };
         let create = |option: &str| {
-            format!("create another cluster with `tanist up --detach --dir NEW {option}` and use that")
+            format!(
+                "create another cluster with `tanist up --detach --dir NEW --port PORT --sentinel-port PORT{option}` and \
+                 use that"
+            )
         };
         let Some(option) = self.temporary_option() else { return Ok(()) };
         let instead = match option {
             "--down-after" => restart("--down-after MS"),
             "--directive" | "--sentinel-directive" => restart(&format!("{option} LINE")),
-            "--nodes" | "--sentinels" => create(&format!("{option} N")),
+            "--nodes" | "--sentinels" => create(&format!(" {option} N")),
             "--proxies" => "run cut-off without --dir".to_owned(),
-            "--port" => create("--port PORT --sentinel-port PORT"),
-            _ => create(&format!("{option} PATH")),
+            "--port" => create(""),
+            _ => create(&format!(" {option} PATH")),
         };
         bail!(
             "{option} cannot be used with --dir: the cluster in {} is running and keeps its settings. Omit the option, or \
