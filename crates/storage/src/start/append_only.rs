@@ -144,7 +144,7 @@ async fn load_file(host: &impl Host, path: &Path, is_last: bool, start: Mono) ->
 
 /// The log line for a file that cannot be loaded.
 fn explain(failure: &Failure, name: &str, is_last: bool) -> String {
-    let fix = "make a backup of your AOF file, then use ./redis-check-aof --fix <filename.manifest>";
+    let fix = "make a backup of your AOF file, then run `tanist check --fix <filename.manifest>`";
     match failure {
         Failure::Io(error) => format!("Can't read the AOF file {name}: {}", describe(error)),
         Failure::File(FileError::Format(error)) if error.is_incomplete_end() && !is_last => {

@@ -99,6 +99,10 @@ pub(crate) const COMMANDS: &[Command] = &[
         "tanist",
         Group::Server,
         &[
+            Command::sub("help", "tanist|help", 2, Group::Server, tanist::help)
+                .flags(Flags::LOADING.and(Flags::STALE))
+                .since("7.2.0")
+                .about("Lists the subcommands.", "O(1)"),
             Command::sub("status", "tanist|status", 2, Group::Server, tanist::status)
                 .flags(TANIST)
                 .since("7.2.0")

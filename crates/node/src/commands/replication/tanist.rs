@@ -16,6 +16,21 @@ use tanist_types::{Epoch, LogPos, NodeId, RunId};
 /// Maximum time for which one command can hold writes.
 const MAX_PAUSE: Duration = Duration::from_secs(60);
 
+/// `TANIST HELP`
+pub(super) fn help(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
+    crate::commands::reply_help(
+        ctx,
+        "TANIST",
+        &[
+            ("STATUS", "Return this node's state in elections."),
+            ("FORGET <node-id>", "Remove a stopped node from the members of quorum commit."),
+            ("RESTORE", "Make this node the primary, and replace the data of its group with its own."),
+            ("RESTORE FROM <host> <port>", "Copy the restored primary at this address, as a new node."),
+            ("FENCE, FOLLOW, PAUSE, POLICY, PREPARE, PROBE, PROMOTE, RESUME", "Only sentinels send these."),
+        ],
+    )
+}
+
 /// `TANIST STATUS`
 pub(super) fn status(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
     ctx.session.sentinel = true;
