@@ -196,3 +196,4 @@ complete -c tanist -n "__fish_tanist_using_subcommand proxy" -s h -l help -d 'Pr
 complete -c tanist -n "__fish_tanist_using_subcommand server" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c tanist -n "__fish_tanist_using_subcommand sentinel" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c tanist -n "__fish_tanist_using_subcommand container" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c tanist -n "__fish_tanist_using_subcommand drill" -f -a "crash hang reboot planned cut-off outage"

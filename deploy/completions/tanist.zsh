@@ -60,7 +60,7 @@ _arguments "${_arguments_options[@]}" : \
 '--any-host[Accept certificates of the authorities for any host]' \
 '-h[Print help (see more with '\''--help'\'')]' \
 '--help[Print help (see more with '\''--help'\'')]' \
-'*::hosts -- All hosts of the group, with this one, as addresses or names:_default' \
+'*:hosts -- All hosts of the group, with this one, as addresses or names:_default' \
 && ret=0
 ;;
 (status)
@@ -207,7 +207,7 @@ _arguments "${_arguments_options[@]}" : \
 '--yes[With --fix\: do not ask]' \
 '-h[Print help (see more with '\''--help'\'')]' \
 '--help[Print help (see more with '\''--help'\'')]' \
-'*::files -- Files such as redis.conf, sentinel.conf, users.acl, dump.rdb, appendonly.aof.manifest or a state file, or the directory of an append-only file or a cluster:_files' \
+'*:files -- Files such as redis.conf, sentinel.conf, users.acl, dump.rdb, appendonly.aof.manifest or a state file, or the directory of an append-only file or a cluster:_files' \
 && ret=0
 ;;
 (restore)
@@ -216,7 +216,7 @@ _arguments "${_arguments_options[@]}" : \
 '-h[Print help (see more with '\''--help'\'')]' \
 '--help[Print help (see more with '\''--help'\'')]' \
 '::backup -- A snapshot file \[default\: the node'\''s own files, such as an append-only file that was cut or put back\]:_files' \
-'*::directives -- The options that the node is started with, such as --dir and --port:_default' \
+'*:directives -- The options that the node is started with, such as --dir and --port:_default' \
 && ret=0
 ;;
 (health)
@@ -263,21 +263,21 @@ _arguments "${_arguments_options[@]}" : \
 _arguments "${_arguments_options[@]}" : \
 '-h[Print help (see more with '\''--help'\'')]' \
 '--help[Print help (see more with '\''--help'\'')]' \
-'*::args -- Configuration file and directives:_default' \
+'*:args -- Configuration file and directives:_default' \
 && ret=0
 ;;
 (sentinel)
 _arguments "${_arguments_options[@]}" : \
 '-h[Print help (see more with '\''--help'\'')]' \
 '--help[Print help (see more with '\''--help'\'')]' \
-'*::args -- Configuration file and directives:_default' \
+'*:args -- Configuration file and directives:_default' \
 && ret=0
 ;;
 (container)
 _arguments "${_arguments_options[@]}" : \
 '-h[Print help (see more with '\''--help'\'')]' \
 '--help[Print help (see more with '\''--help'\'')]' \
-'*::args -- Configuration file and directives:_default' \
+'*:args -- Configuration file and directives:_default' \
 && ret=0
 ;;
         esac

@@ -10,6 +10,7 @@ use std::path::Path;
 use std::{env, fs};
 
 use clap::Command;
+use clap::builder::PossibleValue;
 use clap_complete::Shell;
 use clap_mangen::Man;
 
@@ -21,14 +22,33 @@ fn generate() -> BTreeMap<String, Vec<u8>> {
     let mut tanist = tanist::cli::command().disable_help_subcommand(true);
     let mut files = BTreeMap::new();
     for shell in [Shell::Bash, Shell::Fish, Shell::Zsh] {
-        let mut script = Vec::new();
-        clap_complete::generate(shell, &mut tanist.clone(), "tanist", &mut script);
-        files.insert(format!("deploy/completions/tanist.{shell}"), script);
+        files.insert(format!("deploy/completions/tanist.{shell}"), completions(shell, &tanist).into_bytes());
     }
     tanist.build();
     files.insert("docs/reference/command-line.md".to_owned(), reference::page(&tanist).into_bytes());
     files.extend(tanist.get_subcommands().chain([&tanist]).map(manual_page));
     files
+}
+
+fn completions(shell: Shell, tanist: &Command) -> String {
+    let mut script = Vec::new();
+    clap_complete::generate(shell, &mut tanist.clone(), "tanist", &mut script);
+    let script = String::from_utf8(script).unwrap();
+    match shell {
+        // With two colons, zsh completes no file as the first argument of `server` or `restore`.
+        Shell::Zsh => script.replace("'*::", "'*:"),
+        // The generator leaves out the values of positional arguments, such as the faults of a drill.
+        Shell::Fish => script + &tanist.get_subcommands().filter_map(fish_values).collect::<String>(),
+        _ => script,
+    }
+}
+
+fn fish_values(command: &Command) -> Option<String> {
+    let values = command.get_positionals().next()?.get_possible_values();
+    let names: Vec<&str> = values.iter().map(PossibleValue::get_name).collect();
+    let condition = format!("__fish_tanist_using_subcommand {}", command.get_name());
+    (!names.is_empty())
+        .then(|| format!("complete -c tanist -n \"{condition}\" -f -a \"{}\"\n", names.join(" ")))
 }
 
 fn manual_page(command: &Command) -> (String, Vec<u8>) {
