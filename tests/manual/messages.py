@@ -1,0 +1,259 @@
+"""Runs the commands and the code that the program prints: the help of `tanist up`, and the remedies in messages."""
+
+import dataclasses
+import re
+import shlex
+
+from pages import ROOT, Mistake
+from sandbox import retry
+from sources import is_instance
+
+
+@dataclasses.dataclass
+class Remedy:
+    """A message that suggests commands, which are then run as it says. The scripts can use the functions of scenes.sh."""
+
+    # Causes the problem.
+    given: str
+    # Prints the message. It may fail, and it is repeated until the message appears.
+    message: str
+    # The commands exactly as the message has them.
+    commands: list[str]
+    # Succeeds if they have helped.
+    then: str
+    # What a reader puts in the place of each placeholder.
+    fill: dict[str, str] = dataclasses.field(default_factory=dict)
+    # The client for commands that are not for a shell.
+    client: str = "redis-cli"
+
+    def __str__(self):
+        return f"the remedy `{self.commands[-1]}`"
+
+    def run(self, sandbox):
+        def read_message():
+            output = sandbox.run(self.message, check=False)
+            for command in self.commands:
+                text = re.escape(command)
+                if not re.search(rf"`{text}`|'{text}'|(?<![`']){text}(?![\w-]| -)", " ".join(output.split())):
+                    raise Mistake(f"`{self.message}` does not suggest `{command}`:\n{output}")
+
+        sandbox.run(self.given)
+        retry(read_message)
+        for command in self.commands:
+            for placeholder, value in self.fill.items():
+                command = command.replace(placeholder, value)
+            sandbox.run(f"{self.client} {command}" if command.split()[0].isupper() else command)
+        sandbox.run(self.then)
+
+
+@dataclasses.dataclass
+class ConnectHelp:
+    """Runs everything that `tanist up` prints with these options."""
+
+    options: str
+
+    def __str__(self):
+        return f"the help of `tanist up {self.options}`"
+
+    def run(self, sandbox):
+        output = sandbox.run(f"tanist up --detach {self.options}")
+        parts = re.findall(r"^(\w[\w ]+): +(.*(?:\n {16}.*)*)", output[output.index("\nprimary:") :], re.MULTILINE)
+        lines = {label: text.replace("\n" + " " * 16, "\n") for label, text in parts}
+        if list(lines) != ["primary", "sentinels", "Python client", "test failover", "show status", "stop"]:
+            raise Mistake(f"this test does not run all of these lines:\n{output}")
+        password = "echo secret | " if "--askpass" in lines["primary"] else ""
+        sandbox.run(f"python3 -c {shlex.quote(lines['Python client'].replace('<password>', 'secret'))}")
+        sandbox.run(f"{password}prints value {lines['primary']} GET key; {password}prints master {lines['primary']} ROLE")
+        sandbox.run(f"{password}prints 6379 {lines['sentinels']}")
+        # Without --dir, the drill has a temporary group, so it is the same for all options.
+        if "--dir" in lines["test failover"] or not self.options:
+            sandbox.run(f"{lines['test failover']} --rate 100")
+        sandbox.run(f"eventually {lines['show status']}; {lines['stop']}; fails {lines['show status']}")
+
+
+SMALL = "--nodes 2 --sentinels 1"
+# A path that a shell needs quoted.
+DIR = "--dir '/run/session/my group'"
+PASSWORDS = "--directive 'requirepass secret' --sentinel-directive 'requirepass secret'"
+RUNS = f"tanist status {DIR} --wait 60"
+ANOTHER = "tanist up --detach --dir NEW --port PORT --sentinel-port PORT"
+OTHER_PORTS = {"--port PORT": "--port 7000", "--sentinel-port PORT": "--sentinel-port 27000"}
+ACCEPTS_WRITES = "eventually redis-cli SET key value"
+# A primary that has crashed after it had a replica, and waits for that replica without a limit.
+RESTARTED = """
+    node "appendonly yes" "primary-resume-timeout 0" "repl-diskless-sync-delay 0"
+    mkdir replica
+    tanist-server --port 6380 --dir replica --replicaof 127.0.0.1 6379 --daemonize yes
+    eventually prints state=online redis-cli INFO replication
+    {}
+    redis-cli SET key value
+    redis-cli -p 6380 SHUTDOWN NOSAVE
+    kill -9 $(cat node.pid)
+    eventually tanist-server tanist.conf --daemonize yes
+"""
+# A sentinel for the node of `node`.
+SENTINEL = """
+    printf '%s\\n' "sentinel monitor mymaster 127.0.0.1 6379 1" {} >sentinel.conf
+    tanist-sentinel sentinel.conf --daemonize yes --logfile sentinel.log
+"""
+ACCEPTED = "eventually grep 'accepts us again' sentinel.log"
+# The help of `tanist-server` ends with an example of options.
+SERVER_EXAMPLE = "tanist-server --help | sed -n 's/^Options are .*: /tanist-server /p'"
+
+CASES = [
+    # The slowest case starts first.
+    Remedy(
+        f"group {SMALL}; mkdir -p cluster/node-1/dump.rdb/kept; redis-cli SET key value",
+        "tanist down",
+        ["tanist down --force"],
+        "fails redis-cli PING",
+    ),
+    ConnectHelp(""),
+    ConnectHelp(f"{DIR} --name other --quorum-commit {PASSWORDS}"),
+    ConnectHelp("--tls"),
+    ConnectHelp(f"{DIR} --tls {PASSWORDS}"),
+    ConnectHelp('--topology "$REPOSITORY/deploy/docker/topology.conf"'),
+    Remedy(
+        "",
+        SERVER_EXAMPLE,
+        ["tanist-server --port 7777 --replicaof 127.0.0.1 8888"],
+        "prints master_port:8888 redis-cli -p 7777 INFO",
+        fill={"8888": "8888 --daemonize yes"},
+    ),
+    Remedy("", f"tanist status {DIR}", [f"tanist up {DIR}"], RUNS, fill={" up ": " up --detach "}),
+    Remedy(f"group {SMALL} {DIR}", f"tanist up {DIR}", [f"tanist status {DIR}", f"tanist down {DIR}"], f"group {DIR}"),
+    Remedy(
+        f"group {SMALL}; tanist down; cp -a cluster 'my group'; group {DIR}",
+        "tanist up --detach",
+        [f"tanist down {DIR}"],
+        "group",
+    ),
+    Remedy(
+        f"group {SMALL} {DIR}",
+        f"tanist drill crash {DIR} --directive 'maxmemory 1gb'",
+        [f"tanist down {DIR}", f"tanist up --detach {DIR} --directive LINE"],
+        "prints 1073741824 redis-cli CONFIG GET maxmemory",
+        fill={"LINE": "'maxmemory 1gb'"},
+    ),
+    Remedy(
+        "group --nodes 1 --sentinels 1",
+        "tanist drill crash --dir cluster",
+        [ANOTHER],
+        "tanist drill planned --dir NEW --rate 100",
+        fill=OTHER_PORTS,
+    ),
+    Remedy(
+        f"group {SMALL}",
+        "tanist drill crash --dir cluster --nodes 3",
+        [f"{ANOTHER} --nodes N"],
+        "tanist status --dir NEW",
+        fill={**OTHER_PORTS, "--nodes N": "--nodes 3"},
+    ),
+    Remedy(
+        f"group {SMALL}; tanist down",
+        "tanist up --detach --sentinel-directive 'sentinel pick-policy %name% majority' >>up.log 2>&1 & cat up.log",
+        ["redis-cli -p 26379 sentinel failover mymaster accept-loss"],
+        "tanist status --wait 60",
+    ),
+    Remedy(
+        'node "quorum-commit yes"',
+        "redis-cli SET key value",
+        ["tanist restore --help", "CONFIG SET quorum-commit yes"],
+        ACCEPTS_WRITES,
+    ),
+    Remedy(RESTARTED.format(""), "redis-cli GET key", ["tanist restore --help", "REPLICAOF NO ONE"], ACCEPTS_WRITES),
+    Remedy(
+        RESTARTED.format("redis-cli CONFIG SET quorum-commit yes; eventually prints members:2 redis-cli INFO replication"),
+        "redis-cli GET key",
+        ["TANIST RESTORE"],
+        f"eventually prints value redis-cli GET key; {ACCEPTS_WRITES}",
+    ),
+    Remedy(
+        "group --quorum-commit",
+        "redis-cli -p 6380 REPLICAOF NO ONE",
+        ["SENTINEL FAILOVER"],
+        "eventually prints slave redis-cli ROLE",
+        fill={"FAILOVER": "FAILOVER mymaster"},
+        client="eventually redis-cli -p 26379",
+    ),
+    Remedy(
+        'node "replicaof 127.0.0.1 6380"; redis-cli TANIST RESTORE',
+        "cat node.log",
+        ["CONFIG REWRITE"],
+        "fails grep '^replicaof 127' tanist.conf",
+    ),
+    Remedy(
+        "node",
+        "redis-cli -h 10.0.0.1 PING",
+        ["CONFIG SET protected-mode no", "CONFIG REWRITE"],
+        "redis-cli -h 10.0.0.1 PING; grep 'protected-mode no' tanist.conf",
+    ),
+    Remedy(
+        "saved_files; echo garbage | tee -a appendonlydir/*.incr.aof",
+        "tanist-server tanist.conf --logfile ''",
+        ["tanist check --fix <filename.manifest>"],
+        "tanist-server tanist.conf --daemonize yes; prints value redis-cli GET key",
+        fill={"<filename.manifest>": "appendonlydir/appendonly.aof.manifest --yes"},
+    ),
+    Remedy(
+        "node",
+        "redis-cli TANIST UNKNOWN",
+        ["TANIST HELP"],
+        # Every supported command with subcommands has this error.
+        "redis-cli COMMAND LIST | sed -n 's/|.*//p' | sort -u | grep -vx -e cluster -e module | xargs -I % redis-cli % HELP",
+    ),
+    Remedy(
+        "node",
+        "redis-cli LATENCY DOCTOR",
+        ["CONFIG SET latency-monitor-threshold <milliseconds>"],
+        "fails prints 'is off' redis-cli LATENCY DOCTOR",
+        fill={"<milliseconds>": "100"},
+    ),
+    Remedy(
+        'node "requirepass secret"' + SENTINEL.format(""),
+        "cat sentinel.log",
+        ["SENTINEL SET mymaster auth-pass <password>"],
+        ACCEPTED,
+        fill={"<password>": "secret"},
+        client="redis-cli -p 26379",
+    ),
+    Remedy(
+        "node" + SENTINEL.format('"sentinel auth-pass mymaster secret"'),
+        "cat sentinel.log",
+        ['SENTINEL SET mymaster auth-pass ""'],
+        "fails grep secret sentinel.conf; eventually prints 'status=ok' redis-cli -p 26379 INFO sentinel",
+        client="redis-cli -p 26379",
+    ),
+    Remedy(
+        'node "user default on nopass ~* &* +@all -ping"' + SENTINEL.format(""),
+        "cat sentinel.log",
+        ["ACL SETUSER"],
+        ACCEPTED,
+        fill={"SETUSER": "SETUSER default +ping"},
+    ),
+]
+
+# Suggestions that another test runs: the beginning of the command, that test, and the text with which it runs it.
+ELSEWHERE = [
+    ("tanist drill crash", "tests/manual/messages.py", "lines['test failover']"),
+    ("systemctl start tanist-server", "tests/deploy/operations.py", "systemctl start tanist-server"),
+]
+
+# Texts that look like suggestions but need no test, and why.
+NO_TEST = {
+    "SENTINEL FAILOVER name COORDINATED": "advice for Valkey's sentinels",
+    "tanist serve": "the status page names the command that serves it",
+}
+
+
+def check_is_run(suggestion):
+    """Fails unless a test runs a command that the source code suggests."""
+    commands = [command for case in CASES if isinstance(case, Remedy) for command in case.commands]
+    if suggestion in NO_TEST or any(is_instance(command, suggestion) for command in commands):
+        return
+    for beginning, test, text in ELSEWHERE:
+        if suggestion.startswith(beginning):
+            if text not in (ROOT / test).read_text():
+                raise Mistake(f"{test} no longer runs `{beginning}`")
+            return
+    raise Mistake(f"no test runs the suggested command `{suggestion}`. Add it to tests/manual/messages.py")

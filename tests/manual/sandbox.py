@@ -1,0 +1,135 @@
+"""A shell on a machine of its own, as far as commands can tell.
+
+A sandbox has its own processes, a network without a way out, and private copies of the directories that an installation
+changes. So commands can use the default ports and paths, and many sandboxes can run side by side. Everything in it ends
+when it is closed, or when the test is killed. Needs root, unshare, nsenter and iproute2.
+"""
+
+import contextlib
+import os
+import pathlib
+import shutil
+import signal
+import subprocess
+import sys
+import tempfile
+import time
+
+from pages import ROOT, Mistake
+
+HERE = pathlib.Path(__file__).resolve().parent
+UNSHARE = ["unshare", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"]
+# Time limit of each command and of each wait, in seconds.
+TIMEOUT = 240
+RETRY_TIMEOUT = 60
+# The first process of the sandbox. It ends with its standard input.
+BOOT = r"""
+mount -t tmpfs tmpfs /run
+mkdir /run/session /run/scratch /run/bin
+for directory in /etc /usr/bin /usr/local/bin /var/lib /var/log; do
+    copy=/run/overlay$directory
+    mkdir -p $copy/{files,work}
+    mount -t overlay overlay $directory -o lowerdir=$directory,upperdir=$copy/files,workdir=$copy/work
+done
+echo "127.0.0.1 localhost" >/etc/hosts
+ip -batch - <<END
+link set lo up
+address add 10.0.0.1/32 dev lo
+address add 10.0.0.2/32 dev lo
+address add 10.0.0.3/32 dev lo
+END
+for name in tanist tanist-server tanist-sentinel; do ln -sf "$1" /usr/bin/$name; done
+# An error reply must fail the command. As in a terminal, replies are quoted where the page shows them.
+printf '#!/bin/sh\nexec %s -e $REPLY_FORMAT "$@"\n' "$2" >/run/bin/redis-cli
+chmod +x /run/bin/redis-cli
+ln -s "$3" /run/bin/python3
+: >/run/variables
+echo ready
+read -r || true
+"""
+# Exported variables are kept from one script to the next.
+PROLOGUE = """set -eu -o pipefail
+cd /run/session
+. /run/variables
+. "$REPOSITORY/tests/manual/scenes.sh"
+trap 'export -p >/run/variables.$$; mv /run/variables.$$ /run/variables' EXIT
+"""
+
+
+def is_available():
+    return os.geteuid() == 0 and subprocess.run([*UNSHARE, "true"], capture_output=True).returncode == 0
+
+
+def retry(attempt):
+    """Calls a function until it raises no `Mistake`, since replicas and sentinels need a moment. Returns its result."""
+    deadline = time.monotonic() + RETRY_TIMEOUT
+    while True:
+        try:
+            return attempt()
+        except Mistake:
+            if time.monotonic() > deadline:
+                raise
+            time.sleep(0.1)
+
+
+class Process:
+    """A script that runs in a sandbox. Its output goes to a file, which processes in the background may keep open."""
+
+    def __init__(self, command, script, environment):
+        self.script = script
+        self.file = tempfile.NamedTemporaryFile()
+        streams = {"stdin": subprocess.DEVNULL, "stdout": self.file, "stderr": self.file}
+        self.child = subprocess.Popen(command, env=environment, start_new_session=True, **streams)
+
+    def output(self):
+        return os.pread(self.file.fileno(), 1 << 20, 0).decode(errors="replace")
+
+    def mistake(self, what):
+        return Mistake(f"{what}:\n{self.script.strip()}\n--- its output:\n{self.output()[-3000:]}")
+
+    def wait(self, check=True):
+        """Waits for the end, which must be a success if `check` is set. Returns the output."""
+        try:
+            status = self.child.wait(TIMEOUT)
+        except subprocess.TimeoutExpired:
+            raise self.mistake(f"this does not end within {TIMEOUT} s; a command that keeps running needs `until`") from None
+        if check and status != 0:
+            raise self.mistake(f"this ends with the exit status {status}")
+        return self.output()
+
+    def interrupt(self):
+        """Presses Ctrl-C, after which the script must succeed. Returns the output."""
+        if self.child.poll() is not None:
+            raise self.mistake("this should keep running, but has ended")
+        os.killpg(self.child.pid, signal.SIGINT)
+        return self.wait()
+
+
+class Sandbox(contextlib.AbstractContextManager):
+    def __init__(self, program, python_path):
+        boot = [*UNSHARE, "bash", "-eu", "-c", BOOT, "-", program, shutil.which("redis-cli"), sys.executable]
+        self.boot = subprocess.Popen(boot, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+        assert self.boot.stdout.readline() == "ready\n", "the sandbox does not start"
+        self.init = pathlib.Path(f"/proc/{self.boot.pid}/task/{self.boot.pid}/children").read_text().strip()
+        self.environment = {
+            "PATH": "/run/bin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
+            "LC_ALL": "C.UTF-8",
+            "TMPDIR": "/run/scratch",
+            "REPOSITORY": str(ROOT),
+            "PYTHONPATH": str(python_path),
+        }
+
+    def __exit__(self, *_):
+        self.boot.communicate()
+
+    def start(self, script):
+        # nsenter must survive Ctrl-C to report the exit status, but the script must not inherit that.
+        enter = ["env", "--ignore-signal=INT", "nsenter", "--target", self.init, "--net", "--mount", "--pid"]
+        return Process([*enter, "env", "--default-signal=INT", "bash", "-c", PROLOGUE + script], script, self.environment)
+
+    def run(self, script, check=True):
+        """Runs a script, which must succeed if `check` is set. Returns its output."""
+        return self.start(script).wait(check)
+
+    def write(self, path, text):
+        pathlib.Path(f"/proc/{self.init}/root{path}").write_text(text)
