@@ -62,7 +62,7 @@ complete -c tanist -n "__fish_tanist_using_subcommand up" -s h -l help -d 'Print
 complete -c tanist -n "__fish_tanist_using_subcommand join" -l name -d 'Name of the group' -r
 complete -c tanist -n "__fish_tanist_using_subcommand join" -l cacert -d 'Certificates of the authorities that issued those of the servers [default: the authorities of this system]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand join" -l cert -d 'Certificate to show to the servers (tls-auth-clients)' -r
-complete -c tanist -n "__fish_tanist_using_subcommand join" -l key -d 'Key of that certificate' -r
+complete -c tanist -n "__fish_tanist_using_subcommand join" -l key -d 'Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted' -r
 complete -c tanist -n "__fish_tanist_using_subcommand join" -l discard-data -d 'Replace the data of this host\'s node with that of the group'
 complete -c tanist -n "__fish_tanist_using_subcommand join" -l tls -d 'Connect with TLS; a temporary cluster then uses it, too'
 complete -c tanist -n "__fish_tanist_using_subcommand join" -l any-host -d 'Accept certificates of the authorities for any host'
@@ -72,7 +72,7 @@ complete -c tanist -n "__fish_tanist_using_subcommand status" -l sentinel -d 'A 
 complete -c tanist -n "__fish_tanist_using_subcommand status" -l name -d 'Name of the group, if the sentinel has several' -r
 complete -c tanist -n "__fish_tanist_using_subcommand status" -l cacert -d 'Certificates of the authorities that issued those of the servers [default: the authorities of this system]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand status" -l cert -d 'Certificate to show to the servers (tls-auth-clients)' -r
-complete -c tanist -n "__fish_tanist_using_subcommand status" -l key -d 'Key of that certificate' -r
+complete -c tanist -n "__fish_tanist_using_subcommand status" -l key -d 'Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted' -r
 complete -c tanist -n "__fish_tanist_using_subcommand status" -l wait -d 'Wait up to this many seconds until all members agree' -r
 complete -c tanist -n "__fish_tanist_using_subcommand status" -l tls -d 'Connect with TLS; a temporary cluster then uses it, too'
 complete -c tanist -n "__fish_tanist_using_subcommand status" -l any-host -d 'Accept certificates of the authorities for any host'
@@ -83,7 +83,7 @@ complete -c tanist -n "__fish_tanist_using_subcommand serve" -l sentinel -d 'A s
 complete -c tanist -n "__fish_tanist_using_subcommand serve" -l name -d 'Name of the group, if the sentinel has several' -r
 complete -c tanist -n "__fish_tanist_using_subcommand serve" -l cacert -d 'Certificates of the authorities that issued those of the servers [default: the authorities of this system]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand serve" -l cert -d 'Certificate to show to the servers (tls-auth-clients)' -r
-complete -c tanist -n "__fish_tanist_using_subcommand serve" -l key -d 'Key of that certificate' -r
+complete -c tanist -n "__fish_tanist_using_subcommand serve" -l key -d 'Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted' -r
 complete -c tanist -n "__fish_tanist_using_subcommand serve" -l listen -d 'Address to listen on' -r
 complete -c tanist -n "__fish_tanist_using_subcommand serve" -l tls -d 'Connect with TLS; a temporary cluster then uses it, too'
 complete -c tanist -n "__fish_tanist_using_subcommand serve" -l any-host -d 'Accept certificates of the authorities for any host'
@@ -92,7 +92,7 @@ complete -c tanist -n "__fish_tanist_using_subcommand failover" -l sentinel -d '
 complete -c tanist -n "__fish_tanist_using_subcommand failover" -l name -d 'Name of the group, if the sentinel has several' -r
 complete -c tanist -n "__fish_tanist_using_subcommand failover" -l cacert -d 'Certificates of the authorities that issued those of the servers [default: the authorities of this system]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand failover" -l cert -d 'Certificate to show to the servers (tls-auth-clients)' -r
-complete -c tanist -n "__fish_tanist_using_subcommand failover" -l key -d 'Key of that certificate' -r
+complete -c tanist -n "__fish_tanist_using_subcommand failover" -l key -d 'Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted' -r
 complete -c tanist -n "__fish_tanist_using_subcommand failover" -l timeout -d 'How long to wait for the new primary, in seconds' -r
 complete -c tanist -n "__fish_tanist_using_subcommand failover" -l tls -d 'Connect with TLS; a temporary cluster then uses it, too'
 complete -c tanist -n "__fish_tanist_using_subcommand failover" -l any-host -d 'Accept certificates of the authorities for any host'
@@ -101,7 +101,7 @@ complete -c tanist -n "__fish_tanist_using_subcommand watch" -l sentinel -d 'A s
 complete -c tanist -n "__fish_tanist_using_subcommand watch" -l name -d 'Name of the group, if the sentinel has several' -r
 complete -c tanist -n "__fish_tanist_using_subcommand watch" -l cacert -d 'Certificates of the authorities that issued those of the servers [default: the authorities of this system]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand watch" -l cert -d 'Certificate to show to the servers (tls-auth-clients)' -r
-complete -c tanist -n "__fish_tanist_using_subcommand watch" -l key -d 'Key of that certificate' -r
+complete -c tanist -n "__fish_tanist_using_subcommand watch" -l key -d 'Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted' -r
 complete -c tanist -n "__fish_tanist_using_subcommand watch" -l for -d 'End after this many seconds' -r
 complete -c tanist -n "__fish_tanist_using_subcommand watch" -l writers -d 'Number of clients that write' -r
 complete -c tanist -n "__fish_tanist_using_subcommand watch" -l rate -d 'Writes per second and client' -r
@@ -119,7 +119,7 @@ complete -c tanist -n "__fish_tanist_using_subcommand drill" -l sentinel -d 'A s
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -l name -d 'Name of the group, if the sentinel has several' -r
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -l cacert -d 'Certificates of the authorities that issued those of the servers [default: the authorities of this system]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -l cert -d 'Certificate to show to the servers (tls-auth-clients)' -r
-complete -c tanist -n "__fish_tanist_using_subcommand drill" -l key -d 'Key of that certificate' -r
+complete -c tanist -n "__fish_tanist_using_subcommand drill" -l key -d 'Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted' -r
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -l writers -d 'Number of clients that write' -r
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -l confirming -d 'How many of these clients send WAIT 1 after each write' -r
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -l pipeline -d 'Writes that a client sends before it reads the replies' -r
@@ -171,7 +171,7 @@ complete -c tanist -n "__fish_tanist_using_subcommand restore" -s h -l help -d '
 complete -c tanist -n "__fish_tanist_using_subcommand health" -l port -d 'Port of the node or sentinel [default: that of the node in TANIST_TOPOLOGY, or 6379]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand health" -l cacert -d 'Certificates of the authorities that issued those of the servers [default: the authorities of this system]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand health" -l cert -d 'Certificate to show to the servers (tls-auth-clients)' -r
-complete -c tanist -n "__fish_tanist_using_subcommand health" -l key -d 'Key of that certificate' -r
+complete -c tanist -n "__fish_tanist_using_subcommand health" -l key -d 'Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted' -r
 complete -c tanist -n "__fish_tanist_using_subcommand health" -l ready -d 'Also require that a node can serve clients: as a primary, or as a replica in sync'
 complete -c tanist -n "__fish_tanist_using_subcommand health" -l tls -d 'Connect with TLS; a temporary cluster then uses it, too'
 complete -c tanist -n "__fish_tanist_using_subcommand health" -l any-host -d 'Accept certificates of the authorities for any host'
@@ -180,7 +180,7 @@ complete -c tanist -n "__fish_tanist_using_subcommand step-down" -l port -d 'Por
 complete -c tanist -n "__fish_tanist_using_subcommand step-down" -l timeout -d 'Give up after this many seconds' -r
 complete -c tanist -n "__fish_tanist_using_subcommand step-down" -l cacert -d 'Certificates of the authorities that issued those of the servers [default: the authorities of this system]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand step-down" -l cert -d 'Certificate to show to the servers (tls-auth-clients)' -r
-complete -c tanist -n "__fish_tanist_using_subcommand step-down" -l key -d 'Key of that certificate' -r
+complete -c tanist -n "__fish_tanist_using_subcommand step-down" -l key -d 'Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted' -r
 complete -c tanist -n "__fish_tanist_using_subcommand step-down" -l tls -d 'Connect with TLS; a temporary cluster then uses it, too'
 complete -c tanist -n "__fish_tanist_using_subcommand step-down" -l any-host -d 'Accept certificates of the authorities for any host'
 complete -c tanist -n "__fish_tanist_using_subcommand step-down" -s h -l help -d 'Print help (see more with \'--help\')'
@@ -188,7 +188,7 @@ complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l port -d 'Port to
 complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l bind -d 'Address to listen on' -r
 complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l cacert -d 'Certificates of the authorities that issued those of the servers [default: the authorities of this system]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l cert -d 'Certificate to show to the servers (tls-auth-clients)' -r
-complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l key -d 'Key of that certificate' -r
+complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l key -d 'Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted' -r
 complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l encrypt -d 'Connect to the primary with TLS for clients that do not use it. They need no certificate: use it with --bind 127.0.0.1'
 complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l tls -d 'Connect with TLS; a temporary cluster then uses it, too'
 complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l any-host -d 'Accept certificates of the authorities for any host'

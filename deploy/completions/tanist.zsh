@@ -54,7 +54,7 @@ _arguments "${_arguments_options[@]}" : \
 '--name=[Name of the group]:NAME:_default' \
 '--cacert=[Certificates of the authorities that issued those of the servers \[default\: the authorities of this system\]]:FILE:_default' \
 '--cert=[Certificate to show to the servers (tls-auth-clients)]:FILE:_default' \
-'--key=[Key of that certificate]:FILE:_default' \
+'--key=[Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted]:FILE:_default' \
 '--discard-data[Replace the data of this host'\''s node with that of the group]' \
 '--tls[Connect with TLS; a temporary cluster then uses it, too]' \
 '--any-host[Accept certificates of the authorities for any host]' \
@@ -70,7 +70,7 @@ _arguments "${_arguments_options[@]}" : \
 '--name=[Name of the group, if the sentinel has several]:NAME:_default' \
 '--cacert=[Certificates of the authorities that issued those of the servers \[default\: the authorities of this system\]]:FILE:_default' \
 '--cert=[Certificate to show to the servers (tls-auth-clients)]:FILE:_default' \
-'--key=[Key of that certificate]:FILE:_default' \
+'--key=[Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted]:FILE:_default' \
 '--wait=[Wait up to this many seconds until all members agree]:S:_default' \
 '--tls[Connect with TLS; a temporary cluster then uses it, too]' \
 '--any-host[Accept certificates of the authorities for any host]' \
@@ -86,7 +86,7 @@ _arguments "${_arguments_options[@]}" : \
 '--name=[Name of the group, if the sentinel has several]:NAME:_default' \
 '--cacert=[Certificates of the authorities that issued those of the servers \[default\: the authorities of this system\]]:FILE:_default' \
 '--cert=[Certificate to show to the servers (tls-auth-clients)]:FILE:_default' \
-'--key=[Key of that certificate]:FILE:_default' \
+'--key=[Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted]:FILE:_default' \
 '--listen=[Address to listen on]:HOST:PORT:_default' \
 '--tls[Connect with TLS; a temporary cluster then uses it, too]' \
 '--any-host[Accept certificates of the authorities for any host]' \
@@ -100,7 +100,7 @@ _arguments "${_arguments_options[@]}" : \
 '--name=[Name of the group, if the sentinel has several]:NAME:_default' \
 '--cacert=[Certificates of the authorities that issued those of the servers \[default\: the authorities of this system\]]:FILE:_default' \
 '--cert=[Certificate to show to the servers (tls-auth-clients)]:FILE:_default' \
-'--key=[Key of that certificate]:FILE:_default' \
+'--key=[Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted]:FILE:_default' \
 '--timeout=[How long to wait for the new primary, in seconds]:TIMEOUT:_default' \
 '--tls[Connect with TLS; a temporary cluster then uses it, too]' \
 '--any-host[Accept certificates of the authorities for any host]' \
@@ -114,7 +114,7 @@ _arguments "${_arguments_options[@]}" : \
 '--name=[Name of the group, if the sentinel has several]:NAME:_default' \
 '--cacert=[Certificates of the authorities that issued those of the servers \[default\: the authorities of this system\]]:FILE:_default' \
 '--cert=[Certificate to show to the servers (tls-auth-clients)]:FILE:_default' \
-'--key=[Key of that certificate]:FILE:_default' \
+'--key=[Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted]:FILE:_default' \
 '--for=[End after this many seconds]:S:_default' \
 '--writers=[Number of clients that write]:WRITERS:_default' \
 '--rate=[Writes per second and client]:RATE:_default' \
@@ -142,7 +142,7 @@ _arguments "${_arguments_options[@]}" : \
 '--name=[Name of the group, if the sentinel has several]:NAME:_default' \
 '--cacert=[Certificates of the authorities that issued those of the servers \[default\: the authorities of this system\]]:FILE:_default' \
 '--cert=[Certificate to show to the servers (tls-auth-clients)]:FILE:_default' \
-'--key=[Key of that certificate]:FILE:_default' \
+'--key=[Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted]:FILE:_default' \
 '--writers=[Number of clients that write]:WRITERS:_default' \
 '--confirming=[How many of these clients send WAIT 1 after each write]:CONFIRMING:_default' \
 '--pipeline=[Writes that a client sends before it reads the replies]:PIPELINE:_default' \
@@ -224,7 +224,7 @@ _arguments "${_arguments_options[@]}" : \
 '--port=[Port of the node or sentinel \[default\: that of the node in TANIST_TOPOLOGY, or 6379\]]:PORT:_default' \
 '--cacert=[Certificates of the authorities that issued those of the servers \[default\: the authorities of this system\]]:FILE:_default' \
 '--cert=[Certificate to show to the servers (tls-auth-clients)]:FILE:_default' \
-'--key=[Key of that certificate]:FILE:_default' \
+'--key=[Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted]:FILE:_default' \
 '--ready[Also require that a node can serve clients\: as a primary, or as a replica in sync]' \
 '--tls[Connect with TLS; a temporary cluster then uses it, too]' \
 '--any-host[Accept certificates of the authorities for any host]' \
@@ -238,7 +238,7 @@ _arguments "${_arguments_options[@]}" : \
 '--timeout=[Give up after this many seconds]:TIMEOUT:_default' \
 '--cacert=[Certificates of the authorities that issued those of the servers \[default\: the authorities of this system\]]:FILE:_default' \
 '--cert=[Certificate to show to the servers (tls-auth-clients)]:FILE:_default' \
-'--key=[Key of that certificate]:FILE:_default' \
+'--key=[Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted]:FILE:_default' \
 '--tls[Connect with TLS; a temporary cluster then uses it, too]' \
 '--any-host[Accept certificates of the authorities for any host]' \
 '-h[Print help (see more with '\''--help'\'')]' \
@@ -251,7 +251,7 @@ _arguments "${_arguments_options[@]}" : \
 '--bind=[Address to listen on]:BIND:_default' \
 '--cacert=[Certificates of the authorities that issued those of the servers \[default\: the authorities of this system\]]:FILE:_default' \
 '--cert=[Certificate to show to the servers (tls-auth-clients)]:FILE:_default' \
-'--key=[Key of that certificate]:FILE:_default' \
+'--key=[Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted]:FILE:_default' \
 '--encrypt[Connect to the primary with TLS for clients that do not use it. They need no certificate\: use it with --bind 127.0.0.1]' \
 '--tls[Connect with TLS; a temporary cluster then uses it, too]' \
 '--any-host[Accept certificates of the authorities for any host]' \

@@ -237,6 +237,7 @@ CASES = [
 ELSEWHERE = [
     ("tanist drill crash", "tests/manual/messages.py", "lines['test failover']"),
     ("systemctl start tanist-server", "tests/deploy/operations.py", "systemctl start tanist-server"),
+    ("openssl ", "crates/runtime/tests/tls/recipes.rs", "follow_advice(&files, &error.why)"),
 ]
 
 # Texts that look like suggestions but need no test, and why.

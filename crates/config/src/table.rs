@@ -42,7 +42,8 @@ directives! {
     "unixsocket" [] unixsocket: String = String::new(), Text::ANY, Startup, Active;
     /// Permissions of the Unix socket; 0 leaves them to the umask.
     "unixsocketperm" [] unixsocketperm: u32 = 0, Octal, Startup, Active;
-    "unixsocketgroup" [] unixsocketgroup: String = String::new(), Text::ANY, Startup, NoEffect;
+    /// Group that owns the Unix socket; empty for that of the process.
+    "unixsocketgroup" [] unixsocketgroup: String = String::new(), Text::ANY, Startup, Active;
     /// Maximum number of connections waiting to be accepted.
     "tcp-backlog" [] tcp_backlog: u32 = 511, Int::new(0, I32_MAX), Startup, Active;
     /// Seconds between TCP keepalive probes; 0 disables them.
@@ -53,7 +54,8 @@ directives! {
     "protected-mode" [] protected_mode: bool = true, Bool, Runtime, Active;
     /// Local address for the connection to the primary; empty for any.
     "bind-source-addr" [] bind_source_addr: String = String::new(), Text::ANY, Runtime, Active;
-    "socket-mark-id" [] socket_mark_id: u32 = 0, Int::new(0, U32_MAX), Startup, NoEffect;
+    /// Mark of the listening sockets and their connections, for routing and firewalls; 0 for none.
+    "socket-mark-id" [] socket_mark_id: u32 = 0, Int::new(0, U32_MAX), Startup, Active;
     "mptcp" [] mptcp: bool = false, Bool, Startup, NoEffect;
     /// Maximum number of clients.
     "maxclients" [] maxclients: u32 = 10000, Int::new(1, U32_MAX), Runtime, Active;
@@ -162,12 +164,17 @@ directives! {
     /// Format of timestamps in the log.
     "log-timestamp-format" [] log_timestamp_format: LogTimestamp = LogTimestamp::Legacy, Word::<LogTimestamp>::new(), Runtime, Active;
     "always-show-logo" [] always_show_logo: bool = false, Bool, Startup, NoEffect;
-    "set-proc-title" [] set_proc_title: bool = true, Bool, Startup, NoEffect;
-    "proc-title-template" [] proc_title_template: String = "{title} {listen-addr} {server-mode}".to_owned(), Text::with_default(title_template), Runtime, NoEffect;
+    /// Whether a title replaces the arguments in the list of processes.
+    "set-proc-title" [] set_proc_title: bool = true, Bool, Startup, Active;
+    /// The title, with `{variables}`.
+    "proc-title-template" [] proc_title_template: String = "{title} {listen-addr} {server-mode}".to_owned(), Text::with_default(title_template), Runtime, Active;
     "locale-collate" [] locale_collate: String = String::new(), Text::ANY, Runtime, NoEffect;
-    "syslog-enabled" [] syslog_enabled: bool = false, Bool, Startup, NoEffect;
-    "syslog-ident" [] syslog_ident: String = "tanist".to_owned(), Text::with_default(|_| Ok(())), Startup, NoEffect;
-    "syslog-facility" [] syslog_facility: SyslogFacility = SyslogFacility::Local0, Word::<SyslogFacility>::new(), Startup, NoEffect;
+    /// Whether log messages are also sent to syslog.
+    "syslog-enabled" [] syslog_enabled: bool = false, Bool, Startup, Active;
+    /// Name of the program in syslog.
+    "syslog-ident" [] syslog_ident: String = "tanist".to_owned(), Text::with_default(|_| Ok(())), Startup, Active;
+    /// Facility of the messages in syslog.
+    "syslog-facility" [] syslog_facility: SyslogFacility = SyslogFacility::Local0, Word::<SyslogFacility>::new(), Startup, Active;
     "crash-log-enabled" [] crash_log_enabled: bool = true, Bool, Runtime, NoEffect;
     "crash-memcheck-enabled" [] crash_memcheck_enabled: bool = true, Bool, Runtime, NoEffect;
     "use-exit-on-panic" [] use_exit_on_panic: bool = false, Bool, Runtime, NoEffectHidden;
@@ -186,8 +193,10 @@ directives! {
     /// Availability zone of this node, shown by `INFO`.
     "availability-zone" [] availability_zone: String = String::new(), Text::ANY, Runtime, Active;
     "extended-redis-compatibility" [] extended_redis_compatibility: bool = false, Bool, Runtime, NoEffect;
-    "server-cpulist" ["server_cpulist"] server_cpulist: String = String::new(), Text::ANY, Startup, NoEffect;
-    "bio-cpulist" ["bio_cpulist"] bio_cpulist: String = String::new(), Text::ANY, Startup, NoEffect;
+    /// CPUs of the threads that serve clients; empty for all.
+    "server-cpulist" ["server_cpulist"] server_cpulist: String = String::new(), Text::ANY, Startup, Active;
+    /// CPUs of all other threads; empty for all.
+    "bio-cpulist" ["bio_cpulist"] bio_cpulist: String = String::new(), Text::ANY, Startup, Active;
     "bgsave-cpulist" ["bgsave_cpulist"] bgsave_cpulist: String = String::new(), Text::ANY, Startup, NoEffect;
     "aof-rewrite-cpulist" ["aof_rewrite_cpulist"] aof_rewrite_cpulist: String = String::new(), Text::ANY, Startup, NoEffect;
     "watchdog-period" [] watchdog_period: u32 = 0, Int::new(0, I32_MAX), Runtime, NoEffectHidden;
@@ -195,8 +204,10 @@ directives! {
     "debug-context" [] debug_context: String = String::new(), Text::ANY, Runtime, NoEffectHidden;
     /// Only shown by `INFO`: background work runs when it is due, not at a fixed rate.
     "hz" [] hz: u32 = 10, Int::new(0, I32_MAX).clamped(1, 500), Runtime, NoEffect;
-    "jemalloc-bg-thread" [] jemalloc_bg_thread: bool = true, Bool, Runtime, NoEffect;
-    "hash-seed" [] hash_seed: String = String::new(), Text::ANY, Startup, NoEffect;
+    /// Whether a thread of the allocator returns free memory to the kernel.
+    "jemalloc-bg-thread" [] jemalloc_bg_thread: bool = true, Bool, Runtime, Active;
+    /// Determines the order of `SCAN`; empty for a random one.
+    "hash-seed" [] hash_seed: String = String::new(), Text::ANY, Startup, Active;
 
     // Snapshots
     /// When snapshots are written automatically.
@@ -207,7 +218,8 @@ directives! {
     "rdbcompression" [] rdbcompression: bool = true, Bool, Runtime, Active;
     /// Whether to write and verify the checksum of snapshots.
     "rdbchecksum" [] rdbchecksum: bool = true, Bool, Startup, Active;
-    "rdb-version-check" [] rdb_version_check: RdbVersionCheck = RdbVersionCheck::Strict, Word::<RdbVersionCheck>::new(), Runtime, NoEffect;
+    /// Whether snapshots and `RESTORE` payloads of newer versions are read.
+    "rdb-version-check" [] rdb_version_check: RdbVersionCheck = RdbVersionCheck::Strict, Word::<RdbVersionCheck>::new(), Runtime, Active;
     "rdb-del-sync-files" [] rdb_del_sync_files: bool = false, Bool, Runtime, NoEffect;
     "rdb-save-incremental-fsync" [] rdb_save_incremental_fsync: bool = true, Bool, Runtime, NoEffect;
     /// Whether to reject writes after a failed snapshot.

@@ -1,6 +1,6 @@
 //! Compares the table with the directives of Valkey, and tests get, set and rewrite for all directives.
 
-use tanist_config::{Directive, Loaded, Mutability, ServerConfig, Support, rewritten};
+use tanist_config::{Directive, Loaded, Mutability, ServerConfig, rewritten};
 
 /// Directives with a default of our own, and the reason.
 const OWN_DEFAULT: [(&str, &str); 1] = [("syslog-ident", "the program's own name")];
@@ -203,9 +203,11 @@ fn only_ineffective_directives_cause_warnings() {
 fn documentation_lists_the_ineffective_directives() {
     let text = include_str!("../../../docs/reference/configuration.md");
     let (_, list) = text.split_once("## Known, without effect").expect("the section");
-    let named: Vec<&str> = list.split('`').skip(1).step_by(2).filter(|name| *name != "CONFIG GET").collect();
+    let first_cells = list.lines().filter_map(|line| line.strip_prefix('|')?.split('|').next());
+    let mut named: Vec<&str> = first_cells.flat_map(|cell| cell.split('`').skip(1).step_by(2)).collect();
+    named.sort_unstable();
     let mut without_effect: Vec<&str> =
-        Directive::all().iter().filter(|d| d.state == Support::NoEffect).map(|d| d.name).collect();
+        Directive::all().iter().filter(|d| !d.state.has_effect()).map(|d| d.name).collect();
     without_effect.sort_unstable();
     assert_eq!(named, without_effect);
 }

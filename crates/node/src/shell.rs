@@ -37,9 +37,14 @@ impl Node {
         self.clients.is_authenticated(id)
     }
 
-    /// Logs in a client whose TLS certificate names this user. Without such a user it stays the default one.
-    pub fn log_in_certified(&mut self, id: SessionId, name: &str) {
-        let user = self.clients.users.get(name.as_bytes()).filter(|user| user.enabled).cloned();
+    /// Logs in a client as the first enabled user that its TLS certificate names. Without one it stays the default user.
+    pub fn log_in_certified(&mut self, id: SessionId, names: &[String]) {
+        if names.is_empty() {
+            return;
+        }
+        let users = &self.clients.users;
+        let user =
+            names.iter().find_map(|name| users.get(name.as_bytes()).filter(|user| user.enabled)).cloned();
         match (user, self.clients.sessions.get_mut(id)) {
             (Some(user), Some(session)) => session.set_user(user, true),
             _ => self.stats.denied.certificate += 1,

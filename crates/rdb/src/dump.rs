@@ -9,7 +9,7 @@ use crate::cursor::{Cursor, Stop};
 use crate::encoder::Encoder;
 use crate::parts::{Part, Parts, Step, resolve, unsupported};
 use crate::value::TypeCode;
-use crate::version::RdbVersion;
+use crate::version::{NewerVersions, RdbVersion};
 use std::ops::Range;
 
 /// Bytes of version and checksum.
@@ -45,13 +45,13 @@ pub struct Payload<'a> {
 }
 
 /// Checks version and checksum. Returns the bytes before them.
-pub(crate) fn body(payload: &[u8]) -> Result<&[u8], RdbError> {
+pub(crate) fn body(payload: &[u8], newer: NewerVersions) -> Result<&[u8], RdbError> {
     let truncated = RdbError::Truncated(payload.len() as u64);
     let (body, footer) =
         payload.split_at_checked(payload.len().saturating_sub(FOOTER)).ok_or(truncated.clone())?;
     let [v0, v1, crc @ ..] = footer else { return Err(truncated) };
     let number = u16::from_le_bytes([*v0, *v1]);
-    if RdbVersion::from_number(number).is_none() {
+    if newer.version(number).is_none() {
         return Err(RdbError::Version(number.to_string()));
     }
     let stored = crc.try_into().map(u64::from_le_bytes).map_err(|_| truncated.clone())?;
@@ -68,7 +68,19 @@ impl<'a> Payload<'a> {
     /// # Errors
     /// If the version is unknown, the checksum is wrong, or the type is not supported.
     pub fn open(payload: &'a [u8], max_string: u64) -> Result<Payload<'a>, RdbError> {
-        let body = body(payload)?;
+        Payload::open_with(payload, max_string, NewerVersions::Refused)
+    }
+
+    /// Like [`Payload::open`], with a choice for newer versions.
+    ///
+    /// # Errors
+    /// As for [`Payload::open`].
+    pub fn open_with(
+        payload: &'a [u8],
+        max_string: u64,
+        newer: NewerVersions,
+    ) -> Result<Payload<'a>, RdbError> {
+        let body = body(payload, newer)?;
         let truncated = RdbError::Truncated(payload.len() as u64);
         let kind = TypeCode(*body.first().ok_or(truncated)?);
         let parts = Parts::of(kind).ok_or_else(|| unsupported(kind, 0))?;

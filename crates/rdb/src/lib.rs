@@ -42,7 +42,7 @@ pub use parts::Part;
 pub use reader::{Item, Limits, Reader};
 pub use stream::{StreamInfo, StreamPast};
 pub use value::{Attributes, Str, TypeCode};
-pub use version::RdbVersion;
+pub use version::{NewerVersions, RdbVersion};
 pub use writer::{Aux, Writer};
 
 /// Codes of everything that is not a value.

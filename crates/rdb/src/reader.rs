@@ -11,7 +11,7 @@ use crate::opcode;
 use crate::parts::{FoundPart, Part, Parts, Step, resolve, unsupported};
 use crate::string::{self, Text};
 use crate::value::{Attributes, Str, TypeCode};
-use crate::version::RdbVersion;
+use crate::version::{NewerVersions, RdbVersion};
 use std::ops::Range;
 use std::time::Duration;
 use tanist_types::{DbIndex, UnixMs};
@@ -128,6 +128,7 @@ pub struct Reader {
     need: usize,
     crc: Crc64,
     version: Option<RdbVersion>,
+    newer: NewerVersions,
     state: State,
     attributes: Attributes,
     key: Vec<u8>,
@@ -147,6 +148,7 @@ impl Reader {
             need: RdbVersion::MAGIC_LEN,
             crc: Crc64::new(),
             version: None,
+            newer: NewerVersions::Refused,
             state: State::Magic,
             attributes: Attributes::default(),
             key: Vec::new(),
@@ -196,6 +198,11 @@ impl Reader {
     #[must_use]
     pub fn done(&self) -> bool {
         self.state == State::Done
+    }
+
+    /// Sets what happens to a snapshot of a newer version.
+    pub fn set_newer_versions(&mut self, newer: NewerVersions) {
+        self.newer = newer;
     }
 
     /// The snapshot's version, once its first bytes have been read.
@@ -263,7 +270,7 @@ impl Reader {
             Cursor::new(&self.buf[self.start..], self.base + self.start as u64, self.limits.max_string);
         match &self.state {
             State::Magic => {
-                self.version = Some(RdbVersion::parse(cur.bytes(RdbVersion::MAGIC_LEN)?)?);
+                self.version = Some(RdbVersion::parse(cur.bytes(RdbVersion::MAGIC_LEN)?, self.newer)?);
                 self.state = State::Item;
                 Ok((Found::Nothing, cur.pos()))
             }

@@ -6,6 +6,24 @@ use crate::RdbError;
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct RdbVersion(u16);
 
+/// What happens to data of a version that is newer than the supported ones (`rdb-version-check`).
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub enum NewerVersions {
+    /// It is refused.
+    #[default]
+    Refused,
+    /// It is read as the newest supported version. Unknown types are still errors.
+    Read,
+}
+
+impl NewerVersions {
+    /// Returns the version as which data with this number is read.
+    pub(crate) fn version(self, number: u16) -> Option<RdbVersion> {
+        RdbVersion::from_number(number)
+            .or(RdbVersion::newest_before(number).filter(|_| self == NewerVersions::Read))
+    }
+}
+
 impl RdbVersion {
     /// Length in bytes of the magic with its version digits.
     pub(crate) const MAGIC_LEN: usize = 9;
@@ -37,6 +55,15 @@ impl RdbVersion {
         }
     }
 
+    /// Returns the newest supported version of the same product if `number` is a later one.
+    pub(crate) const fn newest_before(number: u16) -> Option<RdbVersion> {
+        match number {
+            13..=79 => Some(RdbVersion::V12),
+            81.. => Some(RdbVersion::VALKEY80),
+            _ => None,
+        }
+    }
+
     /// The first nine bytes of a snapshot of this version.
     #[must_use]
     pub fn magic(self) -> [u8; 9] {
@@ -50,7 +77,7 @@ impl RdbVersion {
     }
 
     /// Parses the first nine bytes of a snapshot.
-    pub(crate) fn parse(magic: &[u8]) -> Result<RdbVersion, RdbError> {
+    pub(crate) fn parse(magic: &[u8], newer: NewerVersions) -> Result<RdbVersion, RdbError> {
         let text = || String::from_utf8_lossy(magic).into_owned();
         let (digits, valkey) = match (magic.strip_prefix(b"REDIS"), magic.strip_prefix(b"VALKEY")) {
             (Some(digits), _) => (digits, false),
@@ -61,7 +88,7 @@ impl RdbVersion {
             return Err(RdbError::BadMagic(text()));
         }
         let number = digits.iter().fold(0u16, |n, d| n * 10 + u16::from(d - b'0'));
-        let version = RdbVersion::from_number(number).filter(|v| valkey == (*v == RdbVersion::VALKEY80));
+        let version = newer.version(number).filter(|v| valkey == (*v == RdbVersion::VALKEY80));
         version.ok_or_else(|| RdbError::Version(text()))
     }
 }
@@ -73,7 +100,7 @@ mod tests {
     #[test]
     fn magic_is_parsed_back() {
         for v in [RdbVersion::V10, RdbVersion::V11, RdbVersion::V12, RdbVersion::VALKEY80] {
-            assert_eq!(RdbVersion::parse(&v.magic()), Ok(v));
+            assert_eq!(RdbVersion::parse(&v.magic(), NewerVersions::Refused), Ok(v));
         }
         assert_eq!(RdbVersion::V11.magic(), *b"REDIS0011");
         assert_eq!(RdbVersion::VALKEY80.magic(), *b"VALKEY080");
@@ -82,10 +109,16 @@ mod tests {
     #[test]
     fn unsupported_versions_are_rejected() {
         for bad in [b"REDIS0013", b"REDIS0000", b"REDIS0080", b"VALKEY011", b"REDIS9999", b"VALKEY999"] {
-            assert!(matches!(RdbVersion::parse(bad), Err(RdbError::Version(_))), "{bad:?}");
+            assert!(
+                matches!(RdbVersion::parse(bad, NewerVersions::Refused), Err(RdbError::Version(_))),
+                "{bad:?}"
+            );
         }
         for bad in [b"RADIS0011", b"REDIS00a1", b"\0\0\0\0\0\0\0\0\0"] {
-            assert!(matches!(RdbVersion::parse(bad), Err(RdbError::BadMagic(_))), "{bad:?}");
+            assert!(
+                matches!(RdbVersion::parse(bad, NewerVersions::Refused), Err(RdbError::BadMagic(_))),
+                "{bad:?}"
+            );
         }
     }
 }

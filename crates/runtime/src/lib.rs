@@ -5,11 +5,13 @@
 
 #![deny(unsafe_code)]
 
+pub mod affinity;
 pub mod clock;
 pub mod config_dir;
 pub mod cpu;
 pub mod daemon;
 pub mod fork;
+mod group;
 pub mod http;
 pub mod include;
 pub mod kernel_timer;
@@ -17,10 +19,12 @@ pub mod limits;
 pub mod listen;
 pub mod log;
 pub mod notify;
+pub mod oom;
 pub mod seed;
 pub mod signals;
 pub mod stream;
 pub mod tcp;
+pub mod title;
 pub mod tls;
 
 pub use clock::{Clock, Wall};

@@ -43,6 +43,17 @@ fn raise_fd_limit(needed: u64) -> OpenFiles {
     }
 }
 
+/// Tries to raise the limit so that `files` more can be open beside `needed` clients. Returns how many fit.
+pub(crate) fn add_files(needed: u32, files: u32) -> u32 {
+    // More than any process reserves for other files than those of clients.
+    const OTHERS: u64 = 128;
+    let needed = u64::from(needed) + OTHERS;
+    match raise_fd_limit(needed + u64::from(files)) {
+        OpenFiles::Enough | OpenFiles::Raised { .. } => files,
+        OpenFiles::Limited { at, .. } => u32::try_from(at.saturating_sub(needed)).unwrap_or(files),
+    }
+}
+
 /// Ensures that `clients` connections and `others` other files can be open, and logs a change. Returns the
 /// number of clients that fit, at most `clients`.
 pub fn clients_allowed(clients: u32, others: u32) -> u32 {

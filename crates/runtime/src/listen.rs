@@ -5,12 +5,14 @@
 pub use tanist_durable::describe;
 
 use rustix::io::Errno;
-use socket2::{Domain, Protocol, SockAddr, Socket, Type};
+use socket2::{Domain, Protocol, SockAddr, SockRef, Socket, Type};
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener, ToSocketAddrs};
 use std::os::unix::fs::PermissionsExt;
 use std::os::unix::net::UnixListener;
 use std::path::Path;
+use tanist_config::ServerConfig;
+use tanist_text::lossless;
 
 /// A listening socket could not be opened. The text matches the log of Redis and Valkey.
 #[derive(Debug, thiserror::Error)]
@@ -48,6 +50,24 @@ pub fn tcp(bind: &[String], port: u16, backlog: i32) -> Result<Vec<TcpListener>,
                 return Err(ListenError::Tcp { address: address.to_owned(), port, why });
             }
         }
+    }
+    Ok(listeners)
+}
+
+/// Listens on the addresses of a configuration, and sets its `socket-mark-id`. Accepted connections inherit the mark.
+///
+/// # Errors
+/// As for [`tcp`].
+pub fn tcp_of(config: &ServerConfig, port: u16, backlog: i32) -> Result<Vec<TcpListener>, ListenError> {
+    let listeners = tcp(&config.bind, port, backlog)?;
+    if config.socket_mark_id != 0
+        && let Err(error) =
+            listeners.iter().try_for_each(|socket| SockRef::from(socket).set_mark(config.socket_mark_id))
+    {
+        tracing::warn!(
+            "Can't set socket-mark-id on port {port}, which needs CAP_NET_ADMIN: {}",
+            describe(&error)
+        );
     }
     Ok(listeners)
 }
@@ -110,22 +130,42 @@ fn open(address: SocketAddr, backlog: i32) -> Result<TcpListener, Failure> {
     Ok(socket.into())
 }
 
-/// Listens on a unix socket and replaces any file at `path`. `mode` sets its permissions; 0 keeps the
-/// default.
+/// Listens on the `unixsocket` of a configuration, with its permissions and group.
 ///
 /// # Errors
-/// If the socket cannot be created.
-pub fn unix(path: &Path, mode: u32, backlog: i32) -> Result<UnixListener, ListenError> {
+/// If the socket cannot be created, or the group does not exist.
+pub fn unix_of(config: &ServerConfig) -> Result<UnixListener, ListenError> {
+    let name = &config.unixsocketgroup;
+    let unknown = || ListenError::Unix(format!("unixsocketgroup '{}': No such group", lossless::shown(name)));
+    let group = (!name.is_empty())
+        .then(|| crate::group::id(&lossless::bytes(name)).ok_or_else(unknown))
+        .transpose()?;
+    let backlog = i32::try_from(config.tcp_backlog).unwrap_or(i32::MAX);
+    unix(&lossless::path(&config.unixsocket), config.unixsocketperm, group, backlog)
+}
+
+/// Listens on a unix socket and replaces any file at `path`. `mode` sets its permissions; 0 keeps the default.
+fn unix(path: &Path, mode: u32, group: Option<u32>, backlog: i32) -> Result<UnixListener, ListenError> {
     let fail = |step: &str, error: &io::Error| ListenError::Unix(format!("{step}: {}", describe(error)));
     // Removes the socket of an earlier process. Other problems show when binding.
     let _ = std::fs::remove_file(path);
     let socket = Socket::new(Domain::UNIX, Type::STREAM, None).map_err(|e| fail("socket", &e))?;
     let address = SockAddr::unix(path).map_err(|e| fail("bind", &e))?;
     socket.bind(&address).map_err(|e| fail("bind", &e))?;
-    socket.listen(backlog).map_err(|e| fail("listen", &e))?;
+    if group.is_some()
+        && let Err(error) = std::os::unix::fs::chown(path, None, group)
+    {
+        tracing::warn!(
+            "Can't give the Unix socket to unixsocketgroup: {}. The user of this process must be in that group, and its \
+             systemd unit needs PrivateUsers=no and SystemCallFilter=@chown",
+            describe(&error)
+        );
+    }
     if mode != 0 {
         std::fs::set_permissions(path, PermissionsExt::from_mode(mode)).map_err(|e| fail("chmod", &e))?;
     }
+    // Last, so that no client connects under the wrong permissions.
+    socket.listen(backlog).map_err(|e| fail("listen", &e))?;
     socket.set_nonblocking(true).map_err(|e| fail("fcntl", &e))?;
     Ok(socket.into())
 }
@@ -169,13 +209,13 @@ mod tests {
     #[test]
     fn unix_socket_replaces_a_stale_file() {
         let path = std::env::temp_dir().join(format!("tanist-listen-{}.sock", std::process::id()));
-        drop(unix(&path, 0o700, 16).unwrap());
-        let listener = unix(&path, 0o700, 16).unwrap();
+        drop(unix(&path, 0o700, None, 16).unwrap());
+        let listener = unix(&path, 0o700, None, 16).unwrap();
         let mode = std::fs::metadata(&path).unwrap().permissions().mode();
         assert_eq!(mode & 0o777, 0o700);
         drop(listener);
         std::fs::remove_file(&path).unwrap();
-        let error = unix(Path::new("/nonexistent/x.sock"), 0, 16).unwrap_err();
+        let error = unix(Path::new("/nonexistent/x.sock"), 0, None, 16).unwrap_err();
         assert_eq!(error.to_string(), "Failed opening Unix socket: bind: No such file or directory");
     }
 }

@@ -1,10 +1,14 @@
 //! TLS with files as people have them: who may connect, and what the errors say.
 
+#[path = "tls/recipes.rs"]
+mod recipes;
+
 use rcgen::{
     BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair, SanType, date_time_ymd,
 };
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::SystemTime;
 use tanist_config::ServerConfig;
 use tanist_config::choice::{TlsAuthClients, TlsAuthUser};
@@ -70,18 +74,21 @@ impl Drop for Files {
 
 /// Connects two servers and sends something in both directions. Returns the accepted connection, or the errors of both.
 async fn connect(server: &ServerConfig, client: &ServerConfig) -> Result<Stream, (String, String)> {
-    let (server, client) = (Tls::load(server).unwrap(), Tls::load(client).unwrap());
+    connect_with(&Tls::load(server).unwrap(), Tls::load(client).unwrap().client().unwrap()).await
+}
+
+async fn connect_with(server: &Tls, client: Arc<rustls::ClientConfig>) -> Result<Stream, (String, String)> {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let port = listener.local_addr().unwrap().port();
     let accept = async {
-        let mut stream = Stream::accept_tls(listener.accept().await.unwrap().0, &server);
+        let mut stream = Stream::accept_tls(listener.accept().await.unwrap().0, server);
         let mut bytes = [0; 4];
         stream.read_exact(&mut bytes).await?;
         stream.write_all(&bytes).await?;
         stream.flush().await?;
         Ok::<Stream, std::io::Error>(stream)
     };
-    let connector = Connector { tls: client.client(), ..Connector::default() };
+    let connector = Connector { tls: Some(client), ..Connector::default() };
     let open = async {
         let mut stream = connector.connect("127.0.0.1", port).await?;
         stream.write_all(b"PING").await?;
@@ -151,9 +158,9 @@ async fn certificate_names_the_user() {
         params.subject_alt_names.push(SanType::URI("spiffe://example/app".try_into().unwrap()));
     });
     let stream = connect(&files.config("app"), &files.config("app")).await.unwrap();
-    assert_eq!(stream.certified_user(TlsAuthUser::Cn).as_deref(), Some("app"));
-    assert_eq!(stream.certified_user(TlsAuthUser::Uri).as_deref(), Some("spiffe://example/app"));
-    assert_eq!(stream.certified_user(TlsAuthUser::Off), None);
+    assert_eq!(stream.certified_users(TlsAuthUser::Cn), ["app"]);
+    assert_eq!(stream.certified_users(TlsAuthUser::Uri), ["spiffe://example/app"]);
+    assert_eq!(stream.certified_users(TlsAuthUser::Off), [""; 0]);
 }
 
 /// `openssl req -x509` creates such a certificate: it is its own authority.

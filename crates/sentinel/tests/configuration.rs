@@ -238,12 +238,9 @@ fn password_of_a_user_line_is_required() {
 #[test]
 fn directives_without_effect_are_reported() {
     let named = |text: &str| Config::parse(text).expect("a good file").without_effect().collect::<Vec<_>>();
-    assert_eq!(
-        named("timeout 3\ntls-auth-clients-user CN\nmaxclients 3\n"),
-        ["timeout", "tls-auth-clients-user"]
-    );
+    assert_eq!(named("timeout 3\ntls-auth-clients-user CN\nmaxclients 3\n"), [""; 0]);
     let commands = "rename-command PING PONG\nclient-output-buffer-limit pubsub 1mb 1mb 60\n";
-    assert_eq!(named(commands), ["client-output-buffer-limit", "rename-command"]);
+    assert_eq!(named(commands), ["client-output-buffer-limit"]);
     assert_eq!(named("protected-mode no\nTLS-PORT 0\nunixsocket \"\"\nsave 60 1\n"), [""; 0]);
 }
 

@@ -348,9 +348,8 @@ impl Connection {
         }
         self.handle.in_handshake.set(false);
         self.must_authenticate = self.io.shared.with_node(|node, _, _| {
-            if let Some(name) = self.stream.certified_user(node.config().tls_auth_clients_user) {
-                node.log_in_certified(self.session, &name);
-            }
+            let names = self.stream.certified_users(node.config().tls_auth_clients_user);
+            node.log_in_certified(self.session, &names);
             !node.is_authenticated(self.session)
         });
     }

@@ -1,11 +1,10 @@
-//! Applies `CONFIG SET` to the process: listening sockets, working directory, log, `oom-score-adj`.
+//! Applies `CONFIG SET` to the process: listening sockets, working directory, log, title, `oom-score-adj`.
 //!
 //! Runs as a task on the first I/O thread, outside of the node's lock, so that opening a socket does not block the
 //! node.
 
 use crate::accept::{self, Listener};
 use crate::host::HostInfoCollector;
-use crate::oom::OomScore;
 use crate::shared_node::SharedNode;
 use crate::start::{RESERVED_FILES, log_format, log_timestamps};
 use std::os::unix::ffi::OsStrExt as _;
@@ -16,7 +15,8 @@ use tanist_config::choice::Choice;
 use tanist_node::{Input, SessionId};
 use tanist_runtime::durable::{Os, run_blocking};
 use tanist_runtime::listen::ListenError;
-use tanist_runtime::{KernelTimer, limits, listen, log, tls};
+use tanist_runtime::oom::OomScore;
+use tanist_runtime::{KernelTimer, limits, listen, log, title, tls};
 use tanist_text::lossless;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::task::JoinHandle;
@@ -103,11 +103,11 @@ pub(crate) fn tcp_listeners(config: &ServerConfig) -> Result<Vec<Listener>, List
     let backlog = i32::try_from(config.tcp_backlog).unwrap_or(i32::MAX);
     let mut listeners = Vec::new();
     if config.port != 0 {
-        let sockets = listen::tcp(&config.bind, config.port, backlog)?;
+        let sockets = listen::tcp_of(config, config.port, backlog)?;
         listeners.extend(sockets.into_iter().map(Listener::Tcp));
     }
     if config.tls_port != 0 {
-        let sockets = listen::tcp(&config.bind, config.tls_port, backlog)?;
+        let sockets = listen::tcp_of(config, config.tls_port, backlog)?;
         listeners.extend(sockets.into_iter().map(Listener::Tls));
     }
     Ok(listeners)
@@ -131,11 +131,11 @@ pub(crate) async fn run(
     loop {
         certificates.follow(&current, &shared.settings().tls);
         host_info.report(&shared);
-        oom.follow_role(&shared);
+        shared.with_node(|node, _, _| oom.follow(node.config(), node.is_replica()));
         tokio::select! {
             change = changes.0.recv() => match change {
                 Some(Change::Follow(config)) => {
-                    follow(&log, &config);
+                    follow(&log, &config, &current);
                     if std::mem::replace(&mut io_threads, config.io_threads) != config.io_threads {
                         tracing::warn!("io-threads {} takes effect at the next start", config.io_threads);
                     }
@@ -157,7 +157,13 @@ pub(crate) async fn run(
     }
 }
 
-fn follow(log: &log::Handle, config: &ServerConfig) {
+fn follow(log: &log::Handle, config: &ServerConfig, old: &ServerConfig) {
+    title::follow(config);
+    if config.jemalloc_bg_thread != old.jemalloc_bg_thread
+        && let Err(why) = crate::memory::tune_allocator(config.jemalloc_bg_thread)
+    {
+        tracing::warn!("Can't apply jemalloc-bg-thread: {why}");
+    }
     log.set_level(log::Level::parse(config.loglevel.word()).unwrap_or_default());
     log.set_format(log_format(config), log_timestamps(config));
 }

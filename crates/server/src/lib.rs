@@ -13,7 +13,7 @@
 //! - `primary`: the connection to the primary; `migrate_io`: connections to other servers (`MIGRATE`).
 //! - `files`: the threads for the append-only file and the state file; `disk`: the thread for all other files.
 //! - `timer`: wakes the node for its deadlines; `control`: applies `CONFIG SET` to sockets, log and process; `host`:
-//!   data for `INFO`; `memory`: allocator settings and the lazyfree thread; `oom`: `oom-score-adj`;
+//!   data for `INFO`; `memory`: allocator settings and the lazyfree thread;
 //!   `service_status`: the status for systemd.
 
 #![forbid(unsafe_code)]
@@ -32,7 +32,6 @@ mod mailbox;
 mod memory;
 mod metrics;
 mod migrate_io;
-mod oom;
 mod options;
 mod output_channels;
 mod primary;

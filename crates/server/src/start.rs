@@ -25,12 +25,13 @@ use std::time::Duration;
 use tanist_config::choice::Choice;
 use tanist_config::{CommandLine, Loaded, ServerConfig};
 use tanist_node::{Address, Identity, Node, Output, Outputs, Seeds, ShutdownRequest};
+use tanist_runtime::affinity::{self, Work};
 use tanist_runtime::daemon::Startup;
 use tanist_runtime::durable::{Os, run_blocking};
 use tanist_runtime::listen::ListenError;
 use tanist_runtime::notify::Supervisor;
 use tanist_runtime::signals::{Signals, Stop};
-use tanist_runtime::{Clock, KernelTimer, daemon, limits, listen, log, seed, tls};
+use tanist_runtime::{Clock, KernelTimer, daemon, limits, listen, log, seed, title, tls};
 use tanist_storage::{Source, StateFile};
 use tanist_text::lossless;
 use tanist_types::{NodeId, Rng, RunId};
@@ -87,6 +88,7 @@ fn start(args: &[String]) -> Result<i32, String> {
     }
     let log = start_log(config)?;
     log_startup(&options);
+    title::start(config, options.file.as_deref(), "");
     Ok(serve(options, log, &supervisor, &startup).unwrap_or_else(|text| {
         for line in text.lines() {
             tracing::warn!("{line}");
@@ -109,6 +111,7 @@ fn start_log(config: &ServerConfig) -> Result<log::Handle, String> {
         format: log_format(config),
         timestamps: log_timestamps(config),
         role: log::Role::Primary,
+        syslog: log::Syslog::of(config),
     };
     log::init(options).map_err(|e| format!("Can't open the log file: {}", listen::describe(&e)))
 }
@@ -165,8 +168,11 @@ fn serve(
         options.loaded.seen.contains_key("replicaof") && options.loaded.config.replicaof.is_none();
     let mut config = options.loaded.config;
     config.maxclients = limits::clients_allowed(config.maxclients, RESERVED_FILES);
+    let default_threads = default_io_threads();
+    affinity::configure(&config);
     if !options.loaded.seen.contains_key("io-threads") {
-        config.io_threads = default_io_threads();
+        let cpus = affinity::cpus_for_clients().and_then(|cpus| u16::try_from(cpus).ok());
+        config.io_threads = default_threads.min(cpus.unwrap_or(u16::MAX));
     }
     if let Ok(dir) = std::env::current_dir() {
         // `CONFIG GET` shows the resolved directory.
@@ -191,7 +197,7 @@ fn serve(
         node_id: NodeId::random(&mut rng),
         pid: std::process::id(),
     };
-    let seeds = Seeds { hash: [rng.next_u64(), rng.next_u64()], rng: rng.next_u64() };
+    let seeds = Seeds { hash: hash_seed(&config, &mut rng), rng: rng.next_u64() };
     if let Err(why) = tune_allocator(config.jemalloc_bg_thread) {
         tracing::warn!("Can't configure jemalloc, using its defaults: {why}");
     }
@@ -230,6 +236,7 @@ fn serve(
     metrics::start(&shared, &config)?;
     tracing::info!("Server initialized");
 
+    affinity::enter(Work::Clients);
     let io_threads = start_threads(&shared)?;
     let runtime = runtime().map_err(|e| e.to_string())?;
     let result = runtime.block_on(async {
@@ -278,6 +285,15 @@ fn serve(
     remove(&unixsocket, "Removing the unix socket file.");
     remove(&pid_file, "Removing the pid file.");
     result
+}
+
+/// Returns the key of the hash function for keys. With the same `hash-seed`, nodes scan their keys in the same order.
+fn hash_seed(config: &ServerConfig, rng: &mut Rng) -> [u64; 2] {
+    let mix = |state: u64, byte: &u8| Rng::from_seed(state ^ u64::from(*byte)).next_u64();
+    match &*lossless::bytes(&config.hash_seed) {
+        [] => [rng.next_u64(), rng.next_u64()],
+        text => [0, u64::MAX].map(|start| text.iter().fold(start, mix)),
+    }
 }
 
 /// Loads the data, and opens the append-only file.
@@ -343,11 +359,8 @@ fn open_listeners(config: &ServerConfig) -> Result<Vec<Listener>, String> {
         ListenError::Unix(_) => error.to_string(),
     })?;
     if !config.unixsocket.is_empty() {
-        let path = &config.unixsocket;
-        let backlog = i32::try_from(config.tcp_backlog).unwrap_or(i32::MAX);
-        let socket =
-            listen::unix(&lossless::path(path), config.unixsocketperm, backlog).map_err(|e| e.to_string())?;
-        listeners.push(Listener::Unix(socket, path.clone()));
+        let socket = listen::unix_of(config).map_err(|e| e.to_string())?;
+        listeners.push(Listener::Unix(socket, config.unixsocket.clone()));
     }
     if listeners.is_empty() {
         return Err("Configured to not listen anywhere, exiting.".into());

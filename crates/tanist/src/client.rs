@@ -29,7 +29,7 @@ pub struct TlsOptions {
     /// Certificate to show to the servers (tls-auth-clients)
     #[arg(long, value_name = "FILE", requires = "tls", requires = "key")]
     cert: Option<String>,
-    /// Key of that certificate
+    /// Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted
     #[arg(long, value_name = "FILE", requires = "cert")]
     key: Option<String>,
     /// Accept certificates of the authorities for any host

@@ -215,7 +215,9 @@ impl Loader {
             databases: data.databases(),
             checksum: config.rdbchecksum && checksum,
         };
-        Loader { is_lfu: usage.is_lfu(), ..Loader::new(data, limits, expires, now) }
+        let mut loader = Loader { is_lfu: usage.is_lfu(), ..Loader::new(data, limits, expires, now) };
+        loader.reader.set_newer_versions(super::newer_versions(config));
+        loader
     }
 
     /// Creates a loader with an empty keyspace like `like`: the same hash seeds and number of databases.

@@ -16,3 +16,15 @@ pub use loader::LoadError;
 pub(crate) use loader::{Loaded, Loader, Progress};
 pub(crate) use producer::{Format, PIECE_THRESHOLD, Producer, RdbFormat, SnapshotInfo};
 pub(crate) use rdb::empty_snapshot;
+
+use tanist_config::ServerConfig;
+use tanist_config::choice::RdbVersionCheck;
+use tanist_rdb::NewerVersions;
+
+/// Returns what `rdb-version-check` sets for snapshots and payloads.
+pub(crate) fn newer_versions(config: &ServerConfig) -> NewerVersions {
+    match config.rdb_version_check {
+        RdbVersionCheck::Strict => NewerVersions::Refused,
+        RdbVersionCheck::Relaxed => NewerVersions::Read,
+    }
+}

@@ -77,6 +77,14 @@ impl Visit for Fields {
     }
 }
 
+/// Formats the event without the time, level and role.
+pub(super) fn message(event: &Event<'_>) -> String {
+    let mut fields = Fields::default();
+    event.record(&mut fields);
+    push_pairs(&mut fields.message, &fields.others);
+    fields.message.trim_end().to_owned()
+}
+
 impl Line {
     /// Formats the event as a line, including the line end.
     pub(super) fn render(&self, event: &Event<'_>) -> String {

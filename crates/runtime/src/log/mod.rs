@@ -5,8 +5,10 @@
 
 mod format;
 mod output;
+mod syslog;
 
 pub use format::{Format, Timestamps};
+pub use syslog::Syslog;
 
 use output::Output;
 use std::io;
@@ -91,6 +93,8 @@ pub struct Options {
     pub timestamps: Timestamps,
     /// Role of the process.
     pub role: Role,
+    /// Sends the messages to syslog, too.
+    pub syslog: Option<Syslog>,
 }
 
 #[derive(Debug)]
@@ -100,6 +104,7 @@ struct Shared {
     format: AtomicU8,
     timestamps: AtomicU8,
     output: Mutex<Output>,
+    syslog: Option<Mutex<syslog::Sender>>,
 }
 
 /// Changes the log's settings at runtime. Copies control the same log.
@@ -134,6 +139,13 @@ pub fn init(options: Options) -> io::Result<Handle> {
     let (layer, handle) = layer(options)?;
     let subscriber = tracing_subscriber::registry().with(layer);
     tracing::subscriber::set_global_default(subscriber).map_err(io::Error::other)?;
+    let connect = |sender: &Mutex<syslog::Sender>| sender.lock().ok()?.connect().err();
+    if let Some(error) = handle.shared.syslog.as_ref().and_then(connect) {
+        tracing::warn!(
+            "syslog-enabled is set, but /dev/log takes no messages now: {}",
+            crate::listen::describe(&error)
+        );
+    }
     Ok(handle)
 }
 
@@ -144,6 +156,7 @@ fn layer(options: Options) -> io::Result<(LogLayer, Handle)> {
         format: AtomicU8::new(options.format as u8),
         timestamps: AtomicU8::new(options.timestamps as u8),
         output: Mutex::new(Output::open(options.file)?),
+        syslog: options.syslog.map(|settings| Mutex::new(syslog::Sender::new(settings))),
     });
     Ok((LogLayer { shared: shared.clone() }, Handle { shared }))
 }
@@ -179,6 +192,10 @@ impl<S: Subscriber> Layer<S> for LogLayer {
         };
         let text = line.render(event);
         shared.output.lock().unwrap_or_else(PoisonError::into_inner).write(&text);
+        if let Some(syslog) = &shared.syslog {
+            let text = format::message(event);
+            syslog.lock().unwrap_or_else(PoisonError::into_inner).send(line.level, line.time, &text);
+        }
     }
 }
 

@@ -1,7 +1,7 @@
-//! Connections of threads that wait for them: the client of the `tanist` command, and the port for metrics.
+//! Connections of threads that wait for them, for the client of the `tanist` command.
 
-use crate::tls::{Tls, explained};
-use rustls::{ClientConfig, ClientConnection, ServerConnection, StreamOwned};
+use crate::tls::explained;
+use rustls::{ClientConfig, ClientConnection, StreamOwned};
 use std::io::{self, Read, Write};
 use std::net::TcpStream;
 use std::sync::Arc;
@@ -12,7 +12,6 @@ use std::sync::Arc;
 pub enum BlockingStream {
     Plain(TcpStream),
     Client(Box<StreamOwned<ClientConnection, TcpStream>>),
-    Server(Box<StreamOwned<ServerConnection, TcpStream>>),
 }
 
 impl BlockingStream {
@@ -26,22 +25,12 @@ impl BlockingStream {
         Ok(BlockingStream::Client(Box::new(StreamOwned::new(connection, stream))))
     }
 
-    /// Uses TLS on an accepted connection.
-    ///
-    /// # Errors
-    /// If the configuration cannot be used.
-    pub fn accept_tls(stream: TcpStream, tls: &Tls) -> io::Result<BlockingStream> {
-        let connection = ServerConnection::new(tls.server.clone()).map_err(io::Error::other)?;
-        Ok(BlockingStream::Server(Box::new(StreamOwned::new(connection, stream))))
-    }
-
     /// The socket, to set its options.
     #[must_use]
     pub fn socket(&self) -> &TcpStream {
         match self {
             BlockingStream::Plain(stream) => stream,
             BlockingStream::Client(stream) => &stream.sock,
-            BlockingStream::Server(stream) => &stream.sock,
         }
     }
 
@@ -53,7 +42,6 @@ impl BlockingStream {
         match self {
             BlockingStream::Plain(_) => {}
             BlockingStream::Client(stream) => stream.conn.send_close_notify(),
-            BlockingStream::Server(stream) => stream.conn.send_close_notify(),
         }
         self.flush()
     }
@@ -64,7 +52,6 @@ impl Read for BlockingStream {
         match self {
             BlockingStream::Plain(stream) => stream.read(buffer),
             BlockingStream::Client(stream) => stream.read(buffer).map_err(explained),
-            BlockingStream::Server(stream) => stream.read(buffer).map_err(explained),
         }
     }
 }
@@ -74,7 +61,6 @@ impl Write for BlockingStream {
         match self {
             BlockingStream::Plain(stream) => stream.write(bytes),
             BlockingStream::Client(stream) => stream.write(bytes).map_err(explained),
-            BlockingStream::Server(stream) => stream.write(bytes).map_err(explained),
         }
     }
 
@@ -82,7 +68,6 @@ impl Write for BlockingStream {
         match self {
             BlockingStream::Plain(stream) => stream.flush(),
             BlockingStream::Client(stream) => stream.flush().map_err(explained),
-            BlockingStream::Server(stream) => stream.flush().map_err(explained),
         }
     }
 }

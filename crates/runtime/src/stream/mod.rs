@@ -2,8 +2,10 @@
 
 pub mod blocking;
 pub mod debugger;
+mod handshakes;
 
 use crate::tls::{self, Tls, explained};
+use handshakes::{Handshake, Side};
 use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::os::fd::{AsFd, BorrowedFd};
@@ -22,9 +24,8 @@ use tokio_rustls::{TlsAcceptor, TlsConnector, TlsStream};
 pub enum Stream {
     Tcp(TcpStream),
     Unix(UnixStream),
-    /// The TLS handshake of an accepted connection continues when the connection is read or written, so that it needs no
-    /// task of its own.
-    Accepting(Box<FallibleAccept<TcpStream>>),
+    /// The TLS handshake of an accepted connection begins when the connection is first read or written.
+    Accepting(Box<Handshake<FallibleAccept<TcpStream>>>),
     Tls(Box<TlsStream<TcpStream>>),
 }
 
@@ -43,7 +44,8 @@ impl Stream {
     /// Uses TLS on an accepted connection.
     #[must_use]
     pub fn accept_tls(stream: TcpStream, tls: &Tls) -> Stream {
-        Stream::Accepting(Box::new(TlsAcceptor::from(tls.server.clone()).accept(stream).into_fallible()))
+        let accept = TlsAcceptor::from(tls.server.clone()).accept(stream).into_fallible();
+        Stream::Accepting(Box::new(Handshake::new(Side::Accepted, accept)))
     }
 
     /// Continues the TLS handshake, if there is one.
@@ -75,11 +77,11 @@ impl Stream {
         matches!(self, Stream::Accepting(_))
     }
 
-    /// The user that the client's certificate names (`tls-auth-clients-user`).
+    /// The user names in the client's certificate (`tls-auth-clients-user`), in their order.
     #[must_use]
-    pub fn certified_user(&self, from: TlsAuthUser) -> Option<String> {
-        let Stream::Tls(stream) = self else { return None };
-        tls::user_of(stream.get_ref().1, from)
+    pub fn certified_users(&self, from: TlsAuthUser) -> Vec<String> {
+        let Stream::Tls(stream) = self else { return Vec::new() };
+        tls::users_of(stream.get_ref().1, from)
     }
 
     /// The addresses of the other side and of this one, if it is an open TCP connection.
@@ -226,7 +228,8 @@ impl Connector {
         crate::tcp::configure(&stream, self.keepalive)?;
         let Some(tls) = &self.tls else { return Ok(Stream::Tcp(stream)) };
         let name = rustls_pki_types::ServerName::try_from(host.to_owned()).map_err(io::Error::other)?;
-        let connected = TlsConnector::from(tls.clone()).connect(name, stream).await.map_err(explained)?;
+        let connect = TlsConnector::from(tls.clone()).connect(name, stream);
+        let connected = Handshake::new(Side::Opened, connect).await.map_err(explained)?;
         Ok(Stream::Tls(Box::new(connected.into())))
     }
 }

@@ -34,7 +34,7 @@ pub fn load(config: &ServerConfig) -> Result<Option<Arc<Tls>>, TlsError> {
         return Ok(None);
     }
     let tls = Tls::load(config)?;
-    for problem in tls.certificates.invalid(SystemTime::now()) {
+    for problem in tls.certificates.invalid(SystemTime::now()).chain(tls.warnings.iter().cloned()) {
         tracing::warn!("{problem}");
     }
     Ok(Some(Arc::new(tls)))

@@ -1,23 +1,27 @@
 //! Files with certificates and keys, and what operators need to know about them.
 
 use super::TlsError;
-use crate::durable;
+use super::authorities::Authorities;
+use super::explain::{ISSUE, NEW_KEY};
+use super::keys::{self, KeyError};
+use super::x509::Fields;
 use crate::listen::describe;
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
-use pkcs8::EncryptedPrivateKeyInfoRef;
-use pkcs8::der::SecretDocument;
+use rustls::crypto::CryptoProvider;
+use rustls::sign::{CertifiedKey, SingleCertAndKey};
+use rustls_pki_types::CertificateDer;
 use rustls_pki_types::pem::PemObject;
-use rustls_pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer};
-use std::fmt::Write as _;
-use std::path::Path;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
-use tanist_config::choice::TlsAuthUser;
+use std::io::Read as _;
+use std::sync::Arc;
+use std::time::{Duration, SystemTime};
 use tanist_text::lossless;
-use x509_cert::certificate::{CertificateInner, Raw};
-use x509_cert::der::Decode;
-use x509_cert::ext::pkix::SubjectAltName;
-use x509_cert::ext::pkix::name::GeneralName;
+use tanist_text::plain::plain;
+use x509_cert::der::Decode as _;
+use x509_cert::der::asn1::AnyRef;
+
+/// A directive or option, and its value.
+pub(super) type Setting<'a> = (&'static str, &'a str);
 
 /// A certificate from a file.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -66,155 +70,173 @@ pub(super) fn date(time: SystemTime) -> String {
     }
 }
 
-fn parse(der: &[u8]) -> Option<CertificateInner<Raw>> {
-    CertificateInner::from_der(der).ok()
+/// A certificate with its contents.
+#[derive(Clone, Debug)]
+pub(super) struct Loaded {
+    /// The directive that names its file or directory.
+    directive: &'static str,
+    pub(super) der: CertificateDer<'static>,
+    pub(super) fields: Fields,
+    pub(super) facts: Certificate,
 }
 
-fn validity_of(certificate: &CertificateInner<Raw>) -> Validity {
-    let validity = certificate.tbs_certificate().validity();
-    Validity {
-        from: UNIX_EPOCH + validity.not_before.to_unix_duration(),
-        until: UNIX_EPOCH + validity.not_after.to_unix_duration(),
+impl Loaded {
+    pub(super) fn error(&self, why: String) -> TlsError {
+        TlsError::new(self.directive, &self.facts.file, why)
     }
 }
 
-/// The validity of a certificate that another program has sent.
-pub(super) fn validity(der: &[u8]) -> Option<Validity> {
-    parse(der).map(|certificate| validity_of(&certificate))
-}
+/// Maximum size of a file in bytes. The authorities of a system have a few hundred KiB.
+const MAX_FILE: u64 = 16 << 20;
 
-/// The name of a client, from the field of its certificate that `tls-auth-clients-user` chooses.
-pub(super) fn user(der: &[u8], from: TlsAuthUser) -> Option<String> {
-    let certificate = parse(der)?;
-    let certificate = certificate.tbs_certificate();
-    match from {
-        TlsAuthUser::Off => None,
-        TlsAuthUser::Cn => certificate.subject().common_name().ok()?.map(|name| name.value().into_owned()),
-        TlsAuthUser::Uri => {
-            let (_, names) = certificate.get_extension::<SubjectAltName>().ok()??;
-            names.0.into_iter().find_map(|name| match name {
-                GeneralName::UniformResourceIdentifier(uri) => Some(uri.as_str().to_owned()),
-                _ => None,
-            })
-        }
+/// Returns a file name as an argument for a shell.
+pub(super) fn argument(file: &str) -> String {
+    let file = lossless::shown(file);
+    match file.chars().all(|c| c.is_alphanumeric() || "/._-".contains(c)) {
+        true => file.into_owned(),
+        false => format!("'{}'", file.replace('\'', r"'\''")),
     }
 }
 
-/// Reads a text file in any encoding in which people save it.
-fn read(directive: &'static str, file: &str) -> Result<Vec<u8>, TlsError> {
+/// Reads a file in PEM format, as people save it. `tool` is the `openssl` command that converts its contents from DER.
+fn read((directive, file): Setting<'_>, tool: &str) -> Result<Vec<u8>, TlsError> {
     if file.is_empty() {
         return Err(TlsError::new(directive, "", "is missing: TLS needs it"));
     }
-    durable::read_text(&lossless::path(file))
-        .map_err(|error| TlsError::new(directive, file, describe(&error)))
+    let fail = |why: String| TlsError::new(directive, file, why);
+    let mut bytes = Vec::new();
+    std::fs::File::open(lossless::path(file))
+        .and_then(|opened| opened.take(MAX_FILE + 1).read_to_end(&mut bytes))
+        .map_err(|error| fail(describe(&error)))?;
+    if bytes.len() as u64 > MAX_FILE {
+        return Err(fail(format!("is larger than {} MiB", MAX_FILE >> 20)));
+    }
+    if let Ok(fields) = Vec::<AnyRef<'_>>::from_der(&bytes) {
+        let file = argument(file);
+        // PKCS #12 begins with its version, 3.
+        return Err(fail(match fields.first().is_some_and(|first| first.value() == [3]) {
+            true => format!(
+                "is in PKCS #12 format, not PEM. Convert it with `openssl pkcs12 -in {file} -nodes -out new.pem`"
+            ),
+            false => format!(
+                "is in DER format, not PEM. Convert it with `openssl {tool} -inform DER -in {file} -out new.pem`"
+            ),
+        }));
+    }
+    plain(&bytes).map(<[u8]>::to_vec).map_err(|why| fail(why.to_string()))
 }
 
 /// Returns the certificates of a file, or why it has none.
-fn certificates(
-    directive: &'static str,
-    file: &str,
-) -> Result<Vec<(CertificateDer<'static>, Certificate)>, TlsError> {
-    let text = read(directive, file)?;
+fn certificates((directive, file): Setting<'_>) -> Result<Vec<Loaded>, TlsError> {
+    let text = read((directive, file), "x509")?;
     let fail = |why: String| TlsError::new(directive, file, why);
     let mut found = Vec::new();
     for der in CertificateDer::pem_slice_iter(&text) {
         let der = der.map_err(|error| fail(format!("not valid PEM: {error}")))?;
-        let certificate = parse(&der).ok_or_else(|| fail("has a certificate that cannot be read".into()))?;
-        let validity = validity_of(&certificate);
-        let mut serial = String::new();
-        for byte in certificate.tbs_certificate().serial_number().as_bytes() {
-            let _ = write!(serial, "{byte:02X}");
-        }
-        found.push((der, Certificate { file: file.to_owned(), serial, validity }));
+        let fields =
+            Fields::parse(&der).ok_or_else(|| fail("has a certificate that cannot be read".into()))?;
+        let facts =
+            Certificate { file: file.to_owned(), serial: fields.serial(), validity: fields.validity() };
+        found.push(Loaded { directive, der, fields, facts });
     }
     if found.is_empty() {
-        return Err(fail("has no certificate in PEM format (-----BEGIN CERTIFICATE-----)".into()));
+        let (text, file) = (String::from_utf8_lossy(&text), argument(file));
+        let remedy = if text.contains("CERTIFICATE REQUEST-----") {
+            format!(". It is a request: issue its certificate with `{}`", ISSUE.replace("new.csr", &file))
+        } else if text.contains("BEGIN TRUSTED CERTIFICATE") {
+            format!(". Remove its trust settings with `openssl x509 -in {file} -out new.crt`")
+        } else if text.contains("BEGIN PKCS7") {
+            format!(". Convert it with `openssl pkcs7 -print_certs -in {file} -out new.crt`")
+        } else {
+            String::new()
+        };
+        return Err(fail(format!("has no certificate in PEM format (-----BEGIN CERTIFICATE-----){remedy}")));
     }
     Ok(found)
 }
 
-/// Returns the certificates of the authorities in a file and in the files of a directory. Other files in the directory are
-/// ignored.
-pub(super) fn authorities(
-    file: &str,
-    directory: &str,
-) -> Result<Vec<(CertificateDer<'static>, Certificate)>, TlsError> {
-    let mut found = match file {
-        "" => Vec::new(),
-        file => certificates("tls-ca-cert-file", file)?,
-    };
-    if !directory.is_empty() {
-        let fail = |why: String| TlsError::new("tls-ca-cert-dir", directory, why);
-        let entries = std::fs::read_dir(lossless::path(directory)).map_err(|error| fail(describe(&error)))?;
-        let mut paths: Vec<_> = entries.flatten().map(|entry| entry.path()).filter(|p| p.is_file()).collect();
-        paths.sort_unstable();
-        let texts = paths.iter().map(|path| lossless::text(path_bytes(path)));
-        let before = found.len();
-        // The same certificate often has two names there.
-        for (der, facts) in texts.flat_map(|path| certificates("tls-ca-cert-dir", &path).unwrap_or_default())
-        {
-            if !found.iter().any(|(other, _)| *other == der) {
-                found.push((der, facts));
-            }
-        }
-        if found.len() == before {
-            return Err(fail("has no file with a certificate".into()));
+/// Returns the certificates in a file and in the files of a directory, each once. Other files in the directory are ignored.
+pub(super) fn trusted(
+    file: Setting<'_>,
+    (directive, directory): Setting<'_>,
+) -> Result<Vec<Loaded>, TlsError> {
+    let mut found = if file.1.is_empty() { Vec::new() } else { certificates(file)? };
+    if directory.is_empty() {
+        return Ok(found);
+    }
+    let fail = |why: String| TlsError::new(directive, directory, why);
+    let entries = std::fs::read_dir(lossless::path(directory)).map_err(|error| fail(describe(&error)))?;
+    let mut paths: Vec<_> = entries.flatten().map(|entry| entry.path()).filter(|p| p.is_file()).collect();
+    paths.sort_unstable();
+    let files = paths.iter().map(|path| lossless::text(path.as_os_str().as_encoded_bytes()));
+    let listed: Vec<_> =
+        files.flat_map(|file| certificates((directive, &file)).unwrap_or_default()).collect();
+    if listed.is_empty() {
+        return Err(fail("has no file with a certificate".into()));
+    }
+    for certificate in listed {
+        if found.iter().all(|other| other.der != certificate.der) {
+            found.push(certificate);
         }
     }
     Ok(found)
-}
-
-fn path_bytes(path: &Path) -> &[u8] {
-    use std::os::unix::ffi::OsStrExt as _;
-    path.as_os_str().as_bytes()
 }
 
 /// A certificate with its issuers, and its key.
+#[derive(Clone)]
 pub(super) struct Identity {
-    pub(super) chain: Vec<CertificateDer<'static>>,
-    pub(super) key: PrivateKeyDer<'static>,
+    pub(super) resolver: Arc<SingleCertAndKey>,
     pub(super) certificate: Certificate,
+    /// Why other Tanist processes refuse it, although it can be used here.
+    pub(super) warning: Option<TlsError>,
 }
 
 impl Identity {
-    /// Reads both files, each given with its directive.
+    /// Reads both files, and checks that they belong together.
     pub(super) fn read(
-        (cert_directive, cert_file): (&'static str, &str),
-        (key_directive, key_file): (&'static str, &str),
-        password: &str,
+        [cert_file, key_file, password]: [Setting<'_>; 3],
+        authorities: &Authorities,
+        provider: &CryptoProvider,
     ) -> Result<Identity, TlsError> {
-        let chain = certificates(cert_directive, cert_file)?;
-        let certificate = chain[0].1.clone();
-        let key = read(key_directive, key_file)?;
-        let key = private_key(&key, password).map_err(|why| TlsError::new(key_directive, key_file, why))?;
-        Ok(Identity { chain: chain.into_iter().map(|(der, _)| der).collect(), key, certificate })
-    }
-}
-
-fn private_key(text: &[u8], password: &str) -> Result<PrivateKeyDer<'static>, String> {
-    const ENCRYPTED: &str = "-----BEGIN ENCRYPTED PRIVATE KEY-----";
-    let shown = String::from_utf8_lossy(text);
-    if shown.contains("Proc-Type: 4,ENCRYPTED") {
-        return Err("is encrypted in an old format; `openssl pkcs8 -topk8` converts it".into());
-    }
-    let Some(start) = shown.find(ENCRYPTED) else {
-        return PrivateKeyDer::from_pem_slice(text).map_err(|error| match error {
-            rustls_pki_types::pem::Error::NoItemsFound => {
-                "has no private key in PEM format (-----BEGIN PRIVATE KEY-----)".into()
-            }
-            error => format!("not valid PEM: {error}"),
+        let certificates = certificates(cert_file)?;
+        let own = &certificates[0];
+        let text = read(key_file, "pkey")?;
+        let bad_key = |why: String| TlsError::new(key_file.0, key_file.1, why);
+        let key = keys::read(&text, password.1)
+            .map_err(|error: KeyError| bad_key(error.explain(password.0, &argument(key_file.1))))?;
+        let key = provider.key_provider.load_private_key(key).map_err(|_| {
+            let key = own.fields.unsupported_key().unwrap_or_else(|| "a key of this type or size".to_owned());
+            bad_key(format!(
+                "{key} is not supported. Make a new one with `{NEW_KEY}`, and its certificate with `{ISSUE}`"
+            ))
+        })?;
+        let belongs = |certificate: &Loaded| {
+            key.public_key().is_none_or(|key| certificate.fields.public_key().as_deref() == Some(&*key))
+        };
+        if !belongs(own) {
+            return Err(match certificates.iter().any(belongs) {
+                true => own.error(format!(
+                    "begins with another certificate than that of {}. Put that one first, and its issuers after it",
+                    key_file.0
+                )),
+                false => bad_key("does not belong to the certificate".into()),
+            });
+        }
+        let is_supported = |algorithm: Vec<u8>| {
+            provider.signature_verification_algorithms.all.iter().any(|a| *a.signature_alg_id() == *algorithm)
+        };
+        let is_weak =
+            !own.fields.is_self_issued() && !own.fields.signature_algorithm().is_some_and(is_supported);
+        let warning = is_weak.then(|| {
+            own.error(format!(
+                "has a signature that other Tanist processes refuse, such as SHA-1. Issue it again with `{ISSUE}`"
+            ))
         });
-    };
-    if password.is_empty() {
-        return Err("is encrypted, and its password is not set".into());
+        let mut chain: Vec<_> = certificates.iter().map(|certificate| certificate.der.clone()).collect();
+        if chain.len() == 1 {
+            chain.extend(authorities.issuers_of(&own.fields));
+        }
+        let resolver = Arc::new(CertifiedKey::new(chain, key).into());
+        Ok(Identity { resolver, certificate: own.facts.clone(), warning })
     }
-    let end = shown[start..].find("-----END ENCRYPTED PRIVATE KEY-----").ok_or("is cut off")? + start;
-    let pem = format!("{}-----END ENCRYPTED PRIVATE KEY-----\n", &shown[start..end]);
-    let (_, document) = SecretDocument::from_pem(&pem).map_err(|error| format!("not valid PEM: {error}"))?;
-    let encrypted = EncryptedPrivateKeyInfoRef::try_from(document.as_bytes())
-        .map_err(|error| format!("cannot be read: {error}"))?;
-    let key = encrypted
-        .decrypt(lossless::bytes(password))
-        .map_err(|_| "cannot be decrypted: the password is wrong, or the cipher is not supported")?;
-    Ok(PrivatePkcs8KeyDer::from(key.as_bytes().to_vec()).into())
 }

@@ -4,27 +4,34 @@
 //! members of a group it may be for any host name, as in Redis and Valkey: their certificates rarely contain the addresses
 //! that sentinels announce.
 
+mod adapted;
+mod authorities;
 mod ciphers;
 mod current;
+mod explain;
 mod files;
+mod keys;
 mod names;
 mod sessions;
 mod verify;
+mod x509;
 
+use adapted::HostName;
+use authorities::Authorities;
 use files::Identity;
-use rustls::server::{NoServerSessionStorage, WebPkiClientVerifier};
-use rustls::{ClientConfig, CommonState, RootCertStore};
-use rustls_pki_types::CertificateDer;
+use rustls::server::NoServerSessionStorage;
+use rustls::{ClientConfig, CommonState};
 use sessions::Sessions;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 use tanist_config::ServerConfig;
 use tanist_config::choice::{TlsAuthClients, TlsAuthUser};
+use tanist_text::lossless;
 
 pub use current::{Current, Watch, load};
+pub use explain::{explain, explained};
 pub use files::{Certificate, Validity};
 pub use names::note_host_name;
-pub use verify::{explain, explained};
 
 /// A `tls-*` directive cannot be applied.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
@@ -52,6 +59,8 @@ pub struct Tls {
     client: Option<Arc<ClientConfig>>,
     /// The certificates in use.
     pub certificates: Certificates,
+    /// Own certificates that can be used here, but that other processes refuse.
+    pub warnings: Vec<TlsError>,
 }
 
 /// The certificates in use; the one that expires first if there are several.
@@ -98,56 +107,59 @@ impl Tls {
     pub fn load(config: &ServerConfig) -> Result<Tls, TlsError> {
         let provider = Arc::new(ciphers::provider(config)?);
         let versions = ciphers::versions(&config.tls_protocols)?;
-        let identity = Identity::read(
-            ("tls-cert-file", &config.tls_cert_file),
-            ("tls-key-file", &config.tls_key_file),
-            &config.tls_key_file_pass,
+        let trusted = files::trusted(
+            ("tls-ca-cert-file", &config.tls_ca_cert_file),
+            ("tls-ca-cert-dir", &config.tls_ca_cert_dir),
         )?;
-        let own_client_identity = if config.tls_client_cert_file.is_empty() {
+        let authority =
+            trusted.iter().map(|trusted| &trusted.facts).min_by_key(|a| a.validity.until).cloned();
+        let authorities = Arc::new(Authorities::new(trusted, provider.signature_verification_algorithms)?);
+        let identity = Identity::read(
+            [
+                ("tls-cert-file", &config.tls_cert_file),
+                ("tls-key-file", &config.tls_key_file),
+                ("tls-key-file-pass", &config.tls_key_file_pass),
+            ],
+            &authorities,
+            &provider,
+        )?;
+        let client_identity = if config.tls_client_cert_file.is_empty() {
             None
         } else {
-            Some(Identity::read(
+            let settings: [files::Setting<'_>; 3] = [
                 ("tls-client-cert-file", &config.tls_client_cert_file),
                 ("tls-client-key-file", &config.tls_client_key_file),
-                &config.tls_client_key_file_pass,
-            )?)
+                ("tls-client-key-file-pass", &config.tls_client_key_file_pass),
+            ];
+            Some(Identity::read(settings, &authorities, &provider)?)
         };
-        let authorities = files::authorities(&config.tls_ca_cert_file, &config.tls_ca_cert_dir)?;
         let needs_authority =
             config.tls_auth_clients != TlsAuthClients::No || config.tls_replication || config.tls_cluster;
-        if needs_authority && authorities.is_empty() {
+        if needs_authority && authority.is_none() {
             let why =
                 "is missing: tls-auth-clients, tls-replication and tls-cluster need it or tls-ca-cert-dir";
             return Err(TlsError::new("tls-ca-cert-file", "", why));
         }
         let certificates = Certificates {
             server: Some(identity.certificate.clone()),
-            client: own_client_identity.as_ref().map(|identity| identity.certificate.clone()),
-            authority: authorities.iter().map(|(_, facts)| facts).min_by_key(|a| a.validity.until).cloned(),
+            client: client_identity.as_ref().map(|identity| identity.certificate.clone()),
+            authority,
         };
-        let trusted: Arc<[CertificateDer<'static>]> =
-            authorities.iter().map(|(der, _)| der.clone()).collect();
-        let roots = Arc::new(roots(&authorities)?);
+        let warnings =
+            client_identity.iter().chain([&identity]).filter_map(|own| own.warning.clone()).collect();
 
-        let verifier = match config.tls_auth_clients {
-            TlsAuthClients::No => WebPkiClientVerifier::no_client_auth(),
-            level => {
-                let builder = WebPkiClientVerifier::builder_with_provider(roots.clone(), provider.clone());
-                let builder = match level {
-                    TlsAuthClients::Optional => builder.allow_unauthenticated(),
-                    _ => builder,
-                };
-                let inner = builder.build().map_err(|e| TlsError::new("tls-ca-cert-file", "", e))?;
-                Arc::new(verify::Clients { inner, trusted: trusted.clone() })
-            }
-        };
-        let bad_key = |error| TlsError::new("tls-key-file", &config.tls_key_file, explain(&error));
-        let mut server = rustls::ServerConfig::builder_with_provider(provider.clone())
+        let bad_versions = |error| TlsError::new("tls-protocols", &config.tls_protocols, explain(&error));
+        let builder = rustls::ServerConfig::builder_with_provider(provider.clone())
             .with_protocol_versions(&versions)
-            .map_err(|e| TlsError::new("tls-protocols", &config.tls_protocols, explain(&e)))?
-            .with_client_cert_verifier(verifier)
-            .with_single_cert(identity.chain.clone(), identity.key.clone_key())
-            .map_err(bad_key)?;
+            .map_err(bad_versions)?;
+        let builder = match config.tls_auth_clients {
+            TlsAuthClients::No => builder.with_no_client_auth(),
+            level => builder.with_client_cert_verifier(Arc::new(verify::Clients {
+                authorities: authorities.clone(),
+                is_mandatory: level == TlsAuthClients::Yes,
+            })),
+        };
+        let mut server = builder.with_cert_resolver(identity.resolver.clone());
         server.ignore_client_order = config.tls_prefer_server_ciphers;
         if config.tls_session_caching {
             let timeout = Duration::from_secs(config.tls_session_cache_timeout.into());
@@ -159,24 +171,21 @@ impl Tls {
             server.send_tls13_tickets = 0;
         }
 
-        let client = if authorities.is_empty() {
+        let client = if certificates.authority.is_none() {
             None
         } else {
-            let identity = own_client_identity.unwrap_or(identity);
-            let verifier = verify::Servers::new(roots, trusted, &provider, verify::HostName::Any)
-                .map_err(|e| TlsError::new("tls-ca-cert-file", &config.tls_ca_cert_file, e))?;
             let client = ClientConfig::builder_with_provider(provider)
                 .with_protocol_versions(&versions)
-                .map_err(|e| TlsError::new("tls-protocols", &config.tls_protocols, explain(&e)))?
+                .map_err(bad_versions)?
                 .dangerous()
-                .with_custom_certificate_verifier(Arc::new(verifier))
-                .with_client_auth_cert(identity.chain, identity.key)
-                .map_err(|e| {
-                    TlsError::new("tls-client-key-file", &config.tls_client_key_file, explain(&e))
-                })?;
+                .with_custom_certificate_verifier(Arc::new(verify::Servers {
+                    authorities,
+                    host_name: HostName::Any,
+                }))
+                .with_client_cert_resolver(client_identity.unwrap_or(identity).resolver);
             Some(Arc::new(client))
         };
-        Ok(Tls { server: Arc::new(server), client, certificates })
+        Ok(Tls { server: Arc::new(server), client, certificates, warnings })
     }
 
     /// For connections to other servers.
@@ -197,53 +206,57 @@ pub struct ClientFiles {
     pub any_host: bool,
 }
 
+/// Environment variable with the password of the key in [`ClientFiles`]. An option would show it in the list of processes.
+pub const KEY_PASSWORD_VARIABLE: &str = "TANIST_TLS_KEY_FILE_PASS";
+
 /// Returns what a program needs that only opens connections.
 ///
 /// # Errors
 /// If a file cannot be used. The directive is then the option without its dashes.
 pub fn client(files: &ClientFiles) -> Result<Arc<ClientConfig>, TlsError> {
+    let password = std::env::var_os(KEY_PASSWORD_VARIABLE).unwrap_or_default();
+    client_with_password(files, &lossless::text(password.as_encoded_bytes()))
+}
+
+/// Like [`client`], with the password of the key.
+///
+/// # Errors
+/// If a file cannot be used.
+pub fn client_with_password(files: &ClientFiles, password: &str) -> Result<Arc<ClientConfig>, TlsError> {
     let provider = rustls::crypto::aws_lc_rs::default_provider();
     let provider = Arc::new(ciphers::with_usual_key_exchange(provider));
-    let authorities = match &files.authorities {
-        Some(file) => files::authorities(file, "")?,
-        None => files::authorities("", SYSTEM_AUTHORITIES)?,
+    let (file, directory) = match files.authorities.as_deref() {
+        Some(directory) if lossless::path(directory).is_dir() => ("", directory),
+        Some(file) => (file, ""),
+        None => ("", SYSTEM_AUTHORITIES),
     };
-    let trusted = authorities.iter().map(|(der, _)| der.clone()).collect();
-    let host_name = if files.any_host { verify::HostName::Any } else { verify::HostName::Checked };
-    let verifier = verify::Servers::new(Arc::new(roots(&authorities)?), trusted, &provider, host_name)
-        .map_err(|e| TlsError::new("cacert", files.authorities.as_deref().unwrap_or_default(), e))?;
+    let trusted = files::trusted(("cacert", file), ("cacert", directory))?;
+    let authorities = Arc::new(Authorities::new(trusted, provider.signature_verification_algorithms)?);
+    let identity = files.identity.as_ref().map(|(cert, key)| {
+        Identity::read(
+            [("cert", cert), ("key", key), (KEY_PASSWORD_VARIABLE, password)],
+            &authorities,
+            &provider,
+        )
+    });
+    let host_name = if files.any_host { HostName::Any } else { HostName::Checked };
     let builder = ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
         .map_err(|e| TlsError::new("tls", "", explain(&e)))?
         .dangerous()
-        .with_custom_certificate_verifier(Arc::new(verifier));
-    let config = match &files.identity {
+        .with_custom_certificate_verifier(Arc::new(verify::Servers { authorities, host_name }));
+    Ok(Arc::new(match identity.transpose()? {
         None => builder.with_no_client_auth(),
-        Some((cert, key)) => {
-            let identity = Identity::read(("cert", cert), ("key", key), "")?;
-            builder
-                .with_client_auth_cert(identity.chain, identity.key)
-                .map_err(|e| TlsError::new("key", key, explain(&e)))?
-        }
-    };
-    Ok(Arc::new(config))
+        Some(identity) => builder.with_client_cert_resolver(identity.resolver),
+    }))
 }
 
 /// Where Debian and others keep the authorities that they trust.
 const SYSTEM_AUTHORITIES: &str = "/etc/ssl/certs";
 
-fn roots(authorities: &[(CertificateDer<'static>, Certificate)]) -> Result<RootCertStore, TlsError> {
-    let mut roots = RootCertStore::empty();
-    for (der, facts) in authorities {
-        roots
-            .add(der.clone())
-            .map_err(|error| TlsError::new("tls-ca-cert-file", &facts.file, explain(&error)))?;
-    }
-    Ok(roots)
-}
-
-/// The user name that `tls-auth-clients-user` takes from the client's certificate.
-pub(crate) fn user_of(connection: &CommonState, from: TlsAuthUser) -> Option<String> {
-    let certificate = connection.peer_certificates()?.first()?;
-    files::user(certificate, from)
+/// The user names that `tls-auth-clients-user` takes from the client's certificate.
+pub(crate) fn users_of(connection: &CommonState, from: TlsAuthUser) -> Vec<String> {
+    let certificate =
+        connection.peer_certificates().and_then(<[_]>::first).filter(|_| from != TlsAuthUser::Off);
+    certificate.and_then(|der| x509::Fields::parse(der)).map_or_else(Vec::new, |fields| fields.users(from))
 }

@@ -132,6 +132,13 @@ pub enum Input {
         /// Our own address and port.
         local: String,
     },
+    /// The TLS certificate of a session names users (`tls-auth-clients-user`).
+    Certified {
+        /// The session.
+        session: SessionId,
+        /// The names, in the order of the certificate.
+        users: Vec<String>,
+    },
     /// Bytes were read from a session; the commands in them follow as [`Input::Command`].
     Received {
         /// The session.

@@ -13,6 +13,7 @@
 mod access;
 mod acl;
 mod addr;
+mod admission;
 mod busy;
 mod commands;
 mod conf;
@@ -205,6 +206,7 @@ impl Sentinel {
             Input::LinkDown { link, why } => self.link_down(link, why),
             Input::LinkReply { link, value } => self.link_reply(link, value),
             Input::SessionOpened { session, remote, local } => self.session_opened(session, remote, local),
+            Input::Certified { session, users } => self.log_in_certified(session, &users),
             Input::Received { session, bytes } => self.received(session, bytes),
             Input::Command { session, args } => self.command(session, args),
             Input::SessionClosed { session } => self.session_closed(session),

@@ -88,6 +88,8 @@ pub(crate) struct Sessions {
     pub(crate) counts: Counts,
     /// Our own IP address, as used for outgoing connections.
     pub(crate) our_ip: Option<IpAddr>,
+    /// When idle clients are closed next (`timeout`).
+    pub(crate) idle_check_at: Option<Mono>,
 }
 
 impl Sessions {
@@ -114,11 +116,13 @@ impl Sessions {
 }
 
 impl Sentinel {
-    /// Adds a connection, or rejects it beyond `maxclients`.
+    /// Adds a connection, or rejects it beyond `maxclients` and in protected mode.
     pub(crate) fn session_opened(&mut self, id: SessionId, remote: String, local: String) {
-        if self.sessions.all.len() >= self.globals.max_clients as usize {
+        let is_full = self.sessions.all.len() >= self.globals.max_clients as usize;
+        if is_full || self.is_kept_out(&remote) {
+            let error = if is_full { TOO_MANY } else { super::admission::PROTECTED };
             self.sessions.counts.rejected += 1;
-            self.out.push(Output::Reply { session: id, bytes: TOO_MANY.to_vec() });
+            self.out.push(Output::Reply { session: id, bytes: error.to_vec() });
             self.out.push(Output::Hangup { session: id });
             return;
         }
@@ -151,6 +155,7 @@ impl Sentinel {
             queue: VecDeque::new(),
         };
         self.sessions.all.insert(id, session);
+        self.schedule_idle_check();
     }
 
     /// Removes a connection that has ended.
@@ -179,7 +184,7 @@ impl Sentinel {
             s.queue.push_back(args);
             return;
         }
-        self.execute(id, args);
+        self.execute_renamed(id, args);
     }
 
     /// Handles the result of a lookup, and executes the commands that waited for it.
@@ -260,7 +265,7 @@ impl Sentinel {
                 return;
             }
             let Some(args) = s.queue.pop_front() else { return };
-            self.execute(id, args);
+            self.execute_renamed(id, args);
         }
     }
 

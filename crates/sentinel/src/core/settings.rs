@@ -105,6 +105,7 @@ pub(crate) struct Globals {
     pub(crate) loglevel: String,
     /// `maxclients`: maximum number of incoming connections.
     pub(crate) max_clients: u32,
+    pub(crate) admission: super::admission::Admission,
 }
 
 /// Default of `maxclients`, as in Redis.
@@ -127,6 +128,7 @@ impl Default for Globals {
             acl_all_channels: false,
             loglevel: "notice".to_owned(),
             max_clients: MAX_CLIENTS,
+            admission: super::admission::Admission::default(),
         }
     }
 }

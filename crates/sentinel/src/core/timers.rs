@@ -17,6 +17,8 @@ pub enum Timer {
     TiltEnd,
     /// A script is started or killed.
     Scripts,
+    /// Idle clients are closed.
+    IdleClients,
     /// A link is opened.
     Open { group: u32, instance: u32 },
     /// An attempt to open a link timed out.
@@ -87,6 +89,7 @@ impl Sentinel {
             (self.disk.deadline(), Timer::Disk),
             (self.tilt_until, Timer::TiltEnd),
             (scripts, Timer::Scripts),
+            (self.sessions.idle_check_at, Timer::IdleClients),
         ] {
             if let Some(at) = at {
                 keep_earlier(&mut first, at, timer);
@@ -108,6 +111,9 @@ impl Sentinel {
         if self.tilt_until.is_some_and(|at| at <= now) {
             self.tilt_until = None;
             self.event_text(None, super::Level::Warning, "-tilt", "#tilt mode exited");
+        }
+        if self.sessions.idle_check_at.is_some_and(|at| at <= now) {
+            self.close_idle_sessions();
         }
         let mut next = self.groups.keys().next().copied();
         while let Some(id) = next {

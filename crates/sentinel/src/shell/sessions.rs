@@ -6,12 +6,14 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
+use tanist_config::ServerConfig;
+use tanist_config::choice::TlsAuthUser;
 use tanist_resp::{Batch, Limits};
 use tanist_runtime::stream::Stream;
 use tanist_runtime::{tcp, tls};
 use tanist_types::Mono;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::{TcpListener, TcpStream, UnixListener, UnixStream};
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 
 /// Maximum output buffer of a session in bytes; beyond it the session is closed.
@@ -40,7 +42,11 @@ struct Session {
 pub(super) struct Sessions {
     all: HashMap<SessionId, Session>,
     next: u64,
+    /// Idle time before TCP keepalive probes; zero disables them.
     keepalive: Duration,
+    user_field: TlsAuthUser,
+    /// `client-query-buffer-limit`
+    max_unparsed: u64,
     tls: Arc<tls::Current>,
     inputs: UnboundedSender<Input>,
     max_input: RecentPeak,
@@ -48,15 +54,34 @@ pub(super) struct Sessions {
     output_overflows: u64,
 }
 
-/// A connection, and whether the client connected to the port for TLS.
-pub(super) struct Accepted(TcpStream, bool);
+/// A new connection.
+pub(super) enum Accepted {
+    Tcp(TcpStream),
+    Tls(TcpStream),
+    /// With the path of the socket.
+    Unix(UnixStream, String),
+}
+
+/// A listening socket.
+pub(super) enum Listener {
+    Tcp(TcpListener),
+    Tls(TcpListener),
+    Unix(UnixListener, String),
+}
 
 /// Accepts connections on a listener until the process ends.
-pub(super) async fn accept(listener: TcpListener, with_tls: bool, accepted: UnboundedSender<Accepted>) {
+pub(super) async fn accept(listener: Listener, accepted: UnboundedSender<Accepted>) {
     loop {
-        match listener.accept().await {
-            Ok((stream, _)) => {
-                if accepted.send(Accepted(stream, with_tls)).is_err() {
+        let connection = match &listener {
+            Listener::Tcp(socket) => socket.accept().await.map(|(stream, _)| Accepted::Tcp(stream)),
+            Listener::Tls(socket) => socket.accept().await.map(|(stream, _)| Accepted::Tls(stream)),
+            Listener::Unix(socket, path) => {
+                socket.accept().await.map(|(stream, _)| Accepted::Unix(stream, path.clone()))
+            }
+        };
+        match connection {
+            Ok(connection) => {
+                if accepted.send(connection).is_err() {
                     return;
                 }
             }
@@ -67,9 +92,8 @@ pub(super) async fn accept(listener: TcpListener, with_tls: bool, accepted: Unbo
 }
 
 impl Sessions {
-    /// `keepalive`: idle time before TCP keepalive probes; zero disables them.
     pub(super) fn new(
-        keepalive: Duration,
+        config: &ServerConfig,
         tls: Arc<tls::Current>,
         inputs: UnboundedSender<Input>,
     ) -> Sessions {
@@ -77,7 +101,9 @@ impl Sessions {
         Sessions {
             all: HashMap::new(),
             next: 1,
-            keepalive,
+            keepalive: Duration::from_secs(config.tcp_keepalive.into()),
+            user_field: config.tls_auth_clients_user,
+            max_unparsed: config.client_query_buffer_limit,
             tls,
             inputs,
             max_input,
@@ -87,13 +113,20 @@ impl Sessions {
     }
 
     /// Starts to serve a connection. Returns the input for the core.
-    pub(super) fn open(&mut self, Accepted(stream, with_tls): Accepted) -> Option<Input> {
-        let (remote, local) = (stream.peer_addr().ok()?, stream.local_addr().ok()?);
-        let _ = tcp::configure(&stream, self.keepalive);
-        let mut stream = match with_tls {
-            true => Stream::accept_tls(stream, &*self.tls.get()?),
-            false => Stream::Tcp(stream),
+    pub(super) fn open(&mut self, accepted: Accepted) -> Option<Input> {
+        let (remote, local) = match &accepted {
+            Accepted::Tcp(stream) | Accepted::Tls(stream) => {
+                let _ = tcp::configure(stream, self.keepalive);
+                (stream.peer_addr().ok()?.to_string(), stream.local_addr().ok()?.to_string())
+            }
+            Accepted::Unix(_, path) => (format!("{path}:0"), format!("{path}:0")),
         };
+        let mut stream = match accepted {
+            Accepted::Tcp(stream) => Stream::Tcp(stream),
+            Accepted::Tls(stream) => Stream::accept_tls(stream, &*self.tls.get()?),
+            Accepted::Unix(stream, _) => Stream::Unix(stream),
+        };
+        let (user_field, max_unparsed) = (self.user_field, self.max_unparsed);
         let session = SessionId(self.next);
         self.next += 1;
         let (out, outgoing) = unbounded_channel();
@@ -101,14 +134,20 @@ impl Sessions {
         let (inputs, count) = (self.inputs.clone(), pending.clone());
         tokio::spawn(async move {
             match tokio::time::timeout(HANDSHAKE_TIMEOUT, stream.handshake()).await {
-                Ok(Ok(())) => serve(session, stream, outgoing, &inputs, &count).await,
+                Ok(Ok(())) => {
+                    let users = stream.certified_users(user_field);
+                    if !users.is_empty() {
+                        let _ = inputs.send(Input::Certified { session, users });
+                    }
+                    serve(session, stream, outgoing, &inputs, &count, max_unparsed).await;
+                }
                 Ok(Err(error)) => tracing::debug!("Error accepting a client connection: {error}"),
                 Err(_) => {}
             }
             let _ = inputs.send(Input::SessionClosed { session });
         });
         self.all.insert(session, Session { out, pending });
-        Some(Input::SessionOpened { session, remote: remote.to_string(), local: local.to_string() })
+        Some(Input::SessionOpened { session, remote, local })
     }
 
     /// Sends a reply. A session whose output buffer is full is closed.
@@ -163,6 +202,7 @@ async fn serve(
     mut outgoing: UnboundedReceiver<Outgoing>,
     inputs: &UnboundedSender<Input>,
     pending: &AtomicUsize,
+    max_unparsed: u64,
 ) {
     let (mut reader, mut writer) = tokio::io::split(stream);
     let (reject, mut rejected) = unbounded_channel::<Vec<u8>>();
@@ -181,6 +221,9 @@ async fn serve(
                 let _ = reject.send(error);
                 // The writer sends the error and closes the connection.
                 std::future::pending::<()>().await;
+            }
+            if buffer.len() as u64 > max_unparsed {
+                return tracing::warn!("Closing a client whose command exceeds client-query-buffer-limit");
             }
         }
     };

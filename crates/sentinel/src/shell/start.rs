@@ -6,7 +6,7 @@ use super::event_loop::Shell;
 use super::links::Links;
 use super::metrics;
 use super::scripts::Scripts;
-use super::sessions::{self, Sessions};
+use super::sessions::{self, Listener, Sessions};
 use super::usage::LoopStats;
 use crate::core::{BadConfig, Config, Input, ProcessInfo, Sentinel};
 use std::io::Write as _;
@@ -16,13 +16,15 @@ use std::sync::Arc;
 use std::time::Duration;
 use tanist_config::choice::{Choice, LogFormat, LogTimestamp};
 use tanist_config::{CommandLine, ServerConfig};
+use tanist_runtime::affinity::{self, Work};
 use tanist_runtime::config_dir::ConfigDir;
 use tanist_runtime::daemon::{self, Role, Startup};
 use tanist_runtime::durable;
 use tanist_runtime::notify::Supervisor;
+use tanist_runtime::oom::OomScore;
 use tanist_runtime::signals::Signals;
 use tanist_runtime::tls::{self, Tls};
-use tanist_runtime::{Clock, limits, listen, log, seed};
+use tanist_runtime::{Clock, limits, listen, log, seed, title};
 use tanist_text::lossless;
 use tanist_text::plain::plain;
 use tokio::sync::mpsc::unbounded_channel;
@@ -84,6 +86,9 @@ fn start(args: &[String]) -> Result<u8, String> {
     check_files(&mut config, Path::new(""), &file.display().to_string())?;
     let handle = log::init(log_options(&server)).map_err(|e| format!("Can't open the log file: {e}"))?;
     tracing::warn!("Tanist sentinel {VERSION} is starting, PID: {}", std::process::id());
+    title::start(&server, Some(&file), "[sentinel]");
+    affinity::configure(&server);
+    OomScore::default().follow(&server, false);
     if let Some(warning) = supervisor.complaint(server.supervised) {
         tracing::warn!("{warning}");
     }
@@ -91,7 +96,13 @@ fn start(args: &[String]) -> Result<u8, String> {
         tracing::warn!("'{name}' is accepted but has no effect on a sentinel");
     }
     let certificates = tls::load(&server).map_err(|error| format!("Failed to configure TLS. {error}"))?;
-    let listeners = open_listeners(&server)?;
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build()
+        .map_err(|e| format!("Can't start the event loop: {e}"))?;
+    let listeners = runtime.block_on(async { open_listeners(&server) })?;
+    let socket =
+        path(&server.unixsocket).filter(|_| listeners.iter().any(|l| matches!(l, Listener::Unix(..))));
     config.limit_clients(limits::clients_allowed(config.max_clients(), OTHER_FILES));
     let pidfile = path(&server.pidfile);
     if let Some(Err(error)) = pidfile.as_deref().map(daemon::write_pid_file) {
@@ -103,10 +114,6 @@ fn start(args: &[String]) -> Result<u8, String> {
     // mount, or the other way round.
     let unwritable = durable::write_secret(&file, &lossless::bytes(&text)).err().filter(durable::is_denied);
     let unwritable = unwritable.map(|error| listen::describe(&error));
-    let runtime = tokio::runtime::Builder::new_current_thread()
-        .enable_all()
-        .build()
-        .map_err(|e| format!("Can't start the event loop: {e}"))?;
     tracing::warn!("Running mode=sentinel, port={}.", port(&server));
     let status = runtime.block_on(run(
         config,
@@ -115,8 +122,8 @@ fn start(args: &[String]) -> Result<u8, String> {
         handle,
         (&supervisor, &startup),
     ))?;
-    if let Some(pidfile) = &pidfile {
-        let _ = std::fs::remove_file(pidfile);
+    for file in pidfile.iter().chain(&socket) {
+        let _ = std::fs::remove_file(file);
     }
     tracing::warn!("Sentinel is now ready to exit, bye bye...");
     // Do not wait for name lookups or disk writes that hang.
@@ -127,16 +134,15 @@ fn start(args: &[String]) -> Result<u8, String> {
 async fn run(
     config: Config,
     (path, unwritable): (&Path, Option<String>),
-    (listeners, certificates): (Vec<(std::net::TcpListener, bool)>, Option<Arc<Tls>>),
+    (listeners, certificates): (Vec<Listener>, Option<Arc<Tls>>),
     log: log::Handle,
     (supervisor, startup): (&Supervisor, &Startup),
 ) -> Result<u8, String> {
     let clock = Clock::start();
     let (inputs, receiver) = unbounded_channel();
     let (accepting, accepted) = unbounded_channel();
-    for (listener, with_tls) in listeners {
-        let listener = tokio::net::TcpListener::from_std(listener).map_err(|e| e.to_string())?;
-        tokio::spawn(sessions::accept(listener, with_tls, accepting.clone()));
+    for listener in listeners {
+        tokio::spawn(sessions::accept(listener, accepting.clone()));
     }
     let current = Arc::new(tls::Current::default());
     current.set(certificates);
@@ -149,7 +155,6 @@ async fn run(
     let disk = Disk::start(path.to_owned(), inputs.clone())
         .map_err(|e| format!("Can't start the disk thread: {e}"))?;
     let server = config.server();
-    let keepalive = Duration::from_secs(server.tcp_keepalive.into());
     let source = match server.bind_source_addr.as_str() {
         "" => None,
         text => Some(text.parse().map_err(|_| format!("'bind-source-addr' is not an IP address: {text}"))?),
@@ -171,6 +176,8 @@ async fn run(
     let seed = seed::seed().map_err(|e| e.to_string())?;
     let metrics = metrics::start(server, &current)?;
     let links = Links::new(inputs.clone(), source, server.tls_replication.then(|| current.clone()));
+    let sessions = Sessions::new(server, current, inputs.clone());
+    affinity::enter(Work::Clients);
     let core = Sentinel::new(config, facts, clock.now(), seed);
     supervisor.ready("Ready to accept connections");
     startup.ready();
@@ -179,7 +186,7 @@ async fn run(
         log,
         disk,
         links,
-        sessions: Sessions::new(keepalive, current, inputs.clone()),
+        sessions,
         scripts: Scripts::new(inputs.clone()),
         turns: LoopStats::default(),
         inputs,
@@ -190,19 +197,32 @@ async fn run(
     Ok(status)
 }
 
-/// Opens the ports. Each listener says whether its clients use TLS.
-fn open_listeners(server: &ServerConfig) -> Result<Vec<(std::net::TcpListener, bool)>, String> {
+/// Opens the ports and the Unix socket. Needs a runtime.
+fn open_listeners(server: &ServerConfig) -> Result<Vec<Listener>, String> {
     let backlog = i32::try_from(server.tcp_backlog).unwrap_or(i32::MAX);
     let mut listeners = Vec::new();
     for (port, with_tls) in [(server.port, false), (server.tls_port, true)] {
         if port == 0 {
             continue;
         }
-        let opened = listen::tcp(&server.bind, port, backlog).map_err(|error| {
+        let opened = listen::tcp_of(server, port, backlog).map_err(|error| {
             tracing::warn!("{error}");
             format!("Failed listening on port {port} (TCP), aborting: {error}")
         })?;
-        listeners.extend(opened.into_iter().map(|listener| (listener, with_tls)));
+        for socket in opened {
+            let socket = tokio::net::TcpListener::from_std(socket).map_err(|e| e.to_string())?;
+            listeners.push(if with_tls { Listener::Tls(socket) } else { Listener::Tcp(socket) });
+        }
+    }
+    if !server.unixsocket.is_empty() {
+        match listen::unix_of(server) {
+            Ok(socket) => {
+                let socket = tokio::net::UnixListener::from_std(socket).map_err(|e| e.to_string())?;
+                listeners.push(Listener::Unix(socket, server.unixsocket.clone()));
+            }
+            // Failovers need only the ports.
+            Err(error) => tracing::warn!("{error}"),
+        }
     }
     if listeners.is_empty() { Err("No address to listen on".into()) } else { Ok(listeners) }
 }
@@ -254,6 +274,7 @@ fn log_options(server: &ServerConfig) -> log::Options {
             LogTimestamp::Milliseconds => log::Timestamps::Milliseconds,
         },
         role: log::Role::Sentinel,
+        syslog: log::Syslog::of(server),
     }
 }
 

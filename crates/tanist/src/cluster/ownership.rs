@@ -79,7 +79,7 @@ fn started_manually(layout: &Layout, member: &Member, tables: &SocketTables) -> 
     let port = format!(":{port}");
     let is_server = |pid| {
         let named = |arg: &std::ffi::OsString| {
-            // Redis replaces its arguments with its address.
+            // The process title replaces the arguments with the address.
             Path::new(arg).file_name() == conf.file_name() || ends_with(arg, port.as_bytes())
         };
         arguments(pid).iter().any(named)

@@ -122,6 +122,7 @@ pub(super) fn command(layout: &Layout, member: &Member) -> Result<Command> {
     let dir = layout.member_dir(member);
     let log = File::options().create(true).append(true).open(dir.join("log"))?;
     command.arg(layout.conf(member)).current_dir(&dir).process_group(0);
+    command.env(tanist_runtime::title::KEEP_ARGUMENTS_VARIABLE, "yes");
     command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log);
     Ok(command)
 }

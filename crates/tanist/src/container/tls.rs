@@ -13,6 +13,8 @@ pub(crate) struct TlsFiles {
     pub(super) authority: String,
     /// `TANIST_TLS_AUTH_CLIENTS`: the value of `tls-auth-clients`.
     auth_clients: Option<String>,
+    /// The value of `tls-key-file-pass`.
+    key_password: Option<String>,
 }
 
 impl TlsFiles {
@@ -22,7 +24,8 @@ impl TlsFiles {
             [None, None, None] => Ok(None),
             [Some(certificate), Some(key), Some(authority)] => {
                 let auth_clients = variable("TANIST_TLS_AUTH_CLIENTS");
-                Ok(Some(TlsFiles { certificate, key, authority, auth_clients }))
+                let key_password = variable(tanist_runtime::tls::KEY_PASSWORD_VARIABLE);
+                Ok(Some(TlsFiles { certificate, key, authority, auth_clients, key_password }))
             }
             _ => bail!("TLS needs all of {}", FILES.join(", ")),
         }
@@ -37,6 +40,7 @@ impl TlsFiles {
             ("tls-ca-cert-file", &self.authority),
         ];
         directives.extend(self.auth_clients.as_deref().map(|value| ("tls-auth-clients", value)));
+        directives.extend(self.key_password.as_deref().map(|value| ("tls-key-file-pass", value)));
         directives
     }
 }
@@ -54,6 +58,8 @@ mod tests {
         assert_eq!(read(&["TANIST_TLS_AUTH_CLIENTS"]), Ok(None));
         let files = read(&FILES).unwrap().unwrap();
         assert_eq!(files.directives()[3], ("tls-ca-cert-file", "tanist_tls_ca_file"));
+        let encrypted = read(&[FILES[0], FILES[1], FILES[2], "TANIST_TLS_KEY_FILE_PASS"]).unwrap().unwrap();
+        assert_eq!(encrypted.directives()[4], ("tls-key-file-pass", "tanist_tls_key_file_pass"));
         assert!(read(&FILES[1..]).unwrap_err().contains("TANIST_TLS_CERT_FILE"));
     }
 }

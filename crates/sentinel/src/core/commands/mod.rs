@@ -211,7 +211,8 @@ fn arity_fits(arity: i32, n: usize) -> bool {
     if arity >= 0 { n == arity } else { n >= -arity }
 }
 
-fn unknown(call: &Call<'_>) -> String {
+/// Returns the error for a command that does not exist.
+pub(crate) fn unknown(call: &Call<'_>) -> String {
     let mut args = String::new();
     for i in 1..call.args.len() {
         if args.len() >= 128 {

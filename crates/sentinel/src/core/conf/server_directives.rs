@@ -2,6 +2,7 @@
 //! sentinel; those that restrict access are applied or rejected, so that no sentinel is open by mistake.
 //! Others that would matter but have no effect cause a warning.
 
+use crate::core::admission::Admission;
 use crate::core::settings::Globals;
 use tanist_config::choice::{AclPubsubDefault, Choice};
 use tanist_config::{Loaded, ServerConfig};
@@ -20,22 +21,11 @@ pub(super) fn apply_server_directives(globals: &mut Globals, server: &ServerConf
     globals.requirepass = Some(&server.requirepass).filter(|pass| !pass.is_empty()).cloned();
     globals.loglevel = server.loglevel.word().to_owned();
     globals.max_clients = server.maxclients;
+    globals.admission = Admission::of(server);
     globals.acl_file.clone_from(&server.aclfile);
     globals.acl_log_max = server.acllog_max_len;
     globals.acl_all_channels = server.acl_pubsub_default == AclPubsubDefault::AllChannels;
 }
 
 /// Directives without effect, each with the value that causes no warning.
-pub(super) const WITHOUT_EFFECT: &[(&str, &str)] = &[
-    ("protected-mode", "no"),
-    ("timeout", "0"),
-    ("unixsocket", ""),
-    ("syslog-enabled", "no"),
-    ("oom-score-adj", "no"),
-    ("tls-auth-clients-user", "off"),
-    ("server-cpulist", ""),
-    ("server_cpulist", ""),
-    ("client-output-buffer-limit", ""),
-    ("client-query-buffer-limit", "1gb"),
-    ("rename-command", ""),
-];
+pub(super) const WITHOUT_EFFECT: &[(&str, &str)] = &[("client-output-buffer-limit", "")];

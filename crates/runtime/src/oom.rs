@@ -3,23 +3,22 @@
 //! The value that `/proc/self/oom_score_adj` had before the first change is the base for `relative`, and is restored
 //! when the directive is set to `no`. With `no` from the start, the file is not touched.
 
-use crate::shared_node::SharedNode;
 use std::io;
 use std::path::{Path, PathBuf};
 use tanist_config::ServerConfig;
 use tanist_config::choice::OomScoreAdj;
-use tanist_runtime::listen;
 
 /// Values that the kernel accepts.
 const RANGE: std::ops::RangeInclusive<i32> = -1000..=1000;
 
 /// The file, and the change made to it.
-pub(crate) struct OomScore {
+#[derive(Debug)]
+pub struct OomScore {
     file: PathBuf,
     state: Option<Adjusted>,
 }
 
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Debug)]
 struct Adjusted {
     /// Value before the first change.
     base: i32,
@@ -36,7 +35,10 @@ impl Default for OomScore {
 impl OomScore {
     /// Writes the score that the configuration sets for this role, if it differs from the current one. After an error
     /// nothing has changed.
-    pub(crate) fn adjust(&mut self, config: &ServerConfig, is_replica: bool) -> io::Result<()> {
+    ///
+    /// # Errors
+    /// If the kernel refuses the score.
+    pub fn adjust(&mut self, config: &ServerConfig, is_replica: bool) -> io::Result<()> {
         let value = config.oom_score_adj_values[usize::from(is_replica)];
         let base = || self.state.map_or_else(|| self.read(), |adjusted| Ok(adjusted.base));
         let target = match config.oom_score_adj {
@@ -60,11 +62,10 @@ impl OomScore {
         Ok(())
     }
 
-    /// Applies the score of the current role. Errors are only logged.
-    pub(crate) fn follow_role(&mut self, shared: &SharedNode) {
-        let result = shared.with_node(|node, _, _| self.adjust(node.config(), node.is_replica()));
-        if let Err(error) = result {
-            tracing::warn!("Unable to write oom_score_adj: {}", listen::describe(&error));
+    /// Like [`OomScore::adjust`], but only logs errors.
+    pub fn follow(&mut self, config: &ServerConfig, is_replica: bool) {
+        if let Err(error) = self.adjust(config, is_replica) {
+            tracing::warn!("Unable to write oom_score_adj: {}", crate::listen::describe(&error));
         }
     }
 
