@@ -139,7 +139,7 @@ def main():
     parser.add_argument("--full", action="store_true", help="ignore the comments `shorten`")
     parser.add_argument("--jobs", type=int, default=JOBS, help="number of sandboxes that run side by side")
     parser.add_argument("--verbose", action="store_true", help="print how each block is tested")
-    options = parser.parse_args()
+    options = parser.parse_intermixed_args()
     if not sandbox.is_available():
         print("skipped: the sandboxes of this test need root and namespaces")
         return
