@@ -52,6 +52,7 @@ impl Node {
     fn pass_gate(&mut self, revealed: Option<Revealed>, before: usize, now: Now, outs: &mut Outputs) {
         if let Some(revealed) = revealed {
             self.clients.recent_changes.committed(revealed.up_to);
+            self.repl.note_committed(revealed.up_to);
         }
         self.log.gate_outputs(revealed, &mut self.clients.sessions, before, now, outs);
         while let Some(id) = self.log.gate.next_resized() {

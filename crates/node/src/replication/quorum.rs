@@ -24,6 +24,8 @@ pub(crate) struct Quorum {
     changed_at: LogPos,
     /// That entry is committed, also if the majority was lost since.
     is_settled: bool,
+    /// The highest position that this primary has seen committed. Only reports use it.
+    highest_committed: LogPos,
 }
 
 impl Repl {
@@ -59,6 +61,18 @@ impl Repl {
         let synced = log.lineage.members().and_then(|_| self.counted_on_disk(log));
         let own = synced.or(confirmed).unwrap_or(log.end());
         self.reached_by_majority(log, own, |acked| counted(acked, confirmed.is_some()))
+    }
+
+    /// Records that the log is committed up to here.
+    #[inline]
+    pub(crate) fn note_committed(&mut self, up_to: LogPos) {
+        self.quorum.highest_committed = self.quorum.highest_committed.max(up_to);
+    }
+
+    /// The committed position for operators. [`Repl::committed`] counts only connected members, and so falls when one is
+    /// lost; an entry stays committed nevertheless.
+    pub(super) fn reported_committed(&self, log: &Log) -> LogPos {
+        self.committed(log).max(self.quorum.highest_committed)
     }
 
     /// The end of the part of the log that a majority of the members has at least in memory.
@@ -146,6 +160,7 @@ impl Repl {
             connecting_until: now.mono + CONNECT,
             changed_at: log.end(),
             is_settled: false,
+            highest_committed: LogPos::ZERO,
         };
         self.leases = Leases::default();
     }

@@ -84,7 +84,7 @@ impl Repl {
             line("tanist_quorum_members", &members.nodes().len());
             if is_primary {
                 line("tanist_quorum_reached", &u8::from(self.has_quorum()));
-                line("tanist_committed_offset", &self.committed(log));
+                line("tanist_committed_offset", &self.reported_committed(log));
                 line("tanist_writes_wait_for", &log.unusual_wait(self, now));
             }
             for (i, member) in members.nodes().iter().enumerate() {

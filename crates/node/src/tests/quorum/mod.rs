@@ -62,6 +62,29 @@ fn info_shows_why_writes_wait() {
     assert!(replica.contains("tanist_member2:id=") && !replica.contains("state=lost"), "{replica}");
 }
 
+#[test]
+fn committed_offset_does_not_fall_when_members_are_lost() {
+    let mut c = group(3);
+    let offset = |c: &mut Cluster| -> u64 {
+        let info = c.run(0, "INFO replication");
+        info.lines().find_map(|line| line.strip_prefix("tanist_committed_offset:")?.parse().ok()).unwrap()
+    };
+    let before = offset(&mut c);
+    freeze(&mut c, &[2], true);
+    assert_eq!(c.run(0, "SET a 1"), "OK");
+    let committed = offset(&mut c);
+    assert!(committed > before);
+    freeze(&mut c, &[1], true);
+    assert_eq!(c.run(0, "SET a 2"), "(none)");
+    // First only the member that lags is left, and then none.
+    for lost in [1, 2] {
+        while let Some(w) = c.wires.iter().position(|w| w.touches(lost)) {
+            c.cut(w);
+        }
+        assert_eq!(offset(&mut c), committed, "without node {lost}");
+    }
+}
+
 /// Q1: another node may be the primary by now, so a reply without new data could be outdated.
 #[test]
 fn read_waits_until_a_majority_confirms_the_primary() {
