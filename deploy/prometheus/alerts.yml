@@ -1,44 +1,58 @@
 # Alerts for Tanist, Redis and Valkey with sentinels. The metrics come from metrics-port or from redis_exporter.
-# Each runbook is a section of docs/operate/monitoring.md.
+# Each runbook is a section of docs/operate/monitoring.md. The sentinels of a group must be in the same job.
 groups:
   - name: tanist-group
     rules:
       - alert: NoPrimary
-        expr: max by (master_name) (redis_sentinel_master_status) == 0
+        expr: max by (job, namespace, master_name) (redis_sentinel_master_status) == 0
         for: 30s
         labels: { severity: critical }
         annotations:
           summary: "Group {{ $labels.master_name }} has no primary"
           runbook_url: https://github.com/tanist/tanist/blob/main/docs/operate/monitoring.md#noprimary
       - alert: SentinelsDisagree
-        expr: count by (master_name) (count by (master_name, master_address) (redis_sentinel_master_status)) > 1
+        expr: count by (job, namespace, master_name) (count by (job, namespace, master_name, master_address) (redis_sentinel_master_status)) > 1
         for: 1m
         labels: { severity: critical }
         annotations:
           summary: "Sentinels name different primaries for {{ $labels.master_name }}"
           runbook_url: https://github.com/tanist/tanist/blob/main/docs/operate/monitoring.md#sentinelsdisagree
       - alert: NoFailoverPossible
-        expr: max by (master_name) (redis_sentinel_master_ckquorum_status) == 0
+        expr: max by (job, namespace, master_name) (redis_sentinel_master_ckquorum_status) == 0
         for: 1m
         labels: { severity: critical }
         annotations:
           summary: "Too few sentinels of {{ $labels.master_name }} can be reached for a failover"
           runbook_url: https://github.com/tanist/tanist/blob/main/docs/operate/monitoring.md#nofailoverpossible
       - alert: NoReplica
-        expr: max by (master_name) (redis_sentinel_master_ok_slaves) < 1
+        expr: max by (job, namespace, master_name) (redis_sentinel_master_ok_slaves) < 1
         for: 1m
         labels: { severity: critical }
         annotations:
           summary: "No replica of {{ $labels.master_name }} can take over"
           runbook_url: https://github.com/tanist/tanist/blob/main/docs/operate/monitoring.md#noreplica
+      - alert: MemberMissing
+        # Also for a pod that is gone, and so is no target of Prometheus any more.
+        expr: >-
+          min by (job, namespace, master_name) (
+            redis_sentinel_master_slaves - redis_sentinel_master_ok_slaves
+            + redis_sentinel_master_sentinels - redis_sentinel_master_ok_sentinels
+          ) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The sentinels of {{ $labels.master_name }} cannot reach {{ $value }} of its members"
+          runbook_url: https://github.com/tanist/tanist/blob/main/docs/operate/monitoring.md#membermissing
       - alert: FrequentFailovers
-        expr: changes(redis_sentinel_master_config_epoch[10m]) > 2
+        # The address of the primary is a label, so each primary has a series of its own.
+        expr: sum without (master_address) (changes(redis_sentinel_master_config_epoch[10m]) + 1) - 1 > 2
         labels: { severity: warning }
         annotations:
           summary: "Group {{ $labels.master_name }} changed its primary several times in 10 minutes"
           runbook_url: https://github.com/tanist/tanist/blob/main/docs/operate/monitoring.md#frequentfailovers
       - alert: SentinelTilt
-        expr: redis_sentinel_tilt == 1
+        # A Tanist sentinel tilts for only a second, which a scrape rarely sees.
+        expr: redis_sentinel_tilt == 1 or increase(tanist_sentinel_tilts_total[10m]) > 2.5
         for: 1m
         labels: { severity: warning }
         annotations:
@@ -48,12 +62,20 @@ groups:
   - name: tanist-node
     rules:
       - alert: NodeDown
-        expr: up{job=~"tanist.*|redis.*|valkey.*"} == 0 or redis_up == 0
+        expr: up{job=~".*(tanist|redis|valkey).*"} == 0 or redis_up == 0 or
+          (up == 0 and on (job, instance) count_over_time(redis_up[1d]))
         for: 1m
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} does not reply"
           runbook_url: https://github.com/tanist/tanist/blob/main/docs/operate/monitoring.md#nodedown
+      - alert: NoMajority
+        expr: tanist_quorum_reached == 0
+        for: 30s
+        labels: { severity: critical }
+        annotations:
+          summary: "Primary {{ $labels.instance }} refuses commands: the majority of its members is not connected"
+          runbook_url: https://github.com/tanist/tanist/blob/main/docs/operate/monitoring.md#nomajority
       - alert: ReplicaDisconnected
         expr: redis_master_link_up == 0
         for: 1m
@@ -81,20 +103,23 @@ groups:
           summary: "Replica {{ $labels.slave_ip }}:{{ $labels.slave_port }} is {{ $value }} s behind"
           runbook_url: https://github.com/tanist/tanist/blob/main/docs/operate/monitoring.md#replicalags
       - alert: RepeatedFullSync
-        expr: increase(redis_replica_resyncs_full[15m]) > 2
+        # Each replica of a new primary may need one.
+        expr: >-
+          redis_replica_resyncs_full - min_over_time(redis_replica_resyncs_full[15m]) > 2
+          unless redis_replica_resyncs_full - min_over_time(redis_replica_resyncs_full[15m]) <= redis_connected_slaves
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} sends its whole data set again and again"
           runbook_url: https://github.com/tanist/tanist/blob/main/docs/operate/monitoring.md#repeatedfullsync
       - alert: WritesRefused
-        expr: rate(tanist_refused_total{reason=~"disk|memory|replicas"}[2m]) > 0
+        expr: rate(tanist_refused_total{reason=~"disk|majority|memory|replicas"}[2m]) > 0
         for: 1m
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} refuses writes ({{ $labels.reason }})"
           runbook_url: https://github.com/tanist/tanist/blob/main/docs/operate/monitoring.md#writesrefused
       - alert: SavingFails
-        expr: redis_rdb_last_bgsave_status == 0 or redis_aof_last_write_status == 0
+        expr: redis_rdb_last_bgsave_status == 0 or redis_aof_last_write_status == 0 or redis_aof_last_bgrewrite_status == 0
         for: 1m
         labels: { severity: critical }
         annotations:

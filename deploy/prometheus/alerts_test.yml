@@ -172,6 +172,70 @@ tests:
       - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
         eval_time: 3m
         exp_samples: [{ labels: '{alertname="CertificateExpires"}', value: 1 }]
+  - name: NoPrimary, beside a healthy group of the same name
+    interval: 1m
+    input_series:
+      - { series: 'redis_sentinel_master_status{job="a/tanist",master_name="g",master_address="a:1"}', values: '0x10' }
+      - { series: 'redis_sentinel_master_status{job="b/tanist",master_name="g",master_address="b:1"}', values: '1x10' }
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 3m
+        exp_samples: [{ labels: '{alertname="NoPrimary"}', value: 1 }]
+  - name: NodeDown, in the job of the chart's PodMonitor
+    interval: 1m
+    input_series:
+      - { series: 'up{job="default/shop-tanist",instance="n1"}', values: '0x10' }
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 3m
+        exp_samples: [{ labels: '{alertname="NodeDown"}', value: 1 }]
+  - name: NodeDown, only for our targets in a shared job
+    interval: 1m
+    input_series:
+      - { series: 'up{job="pods",instance="n1"}', values: '1 0x30' }
+      - { series: 'redis_up{job="pods",instance="n1"}', values: '1 stale' }
+      - { series: 'up{job="pods",instance="other"}', values: '1 0x30' }
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 30m
+        exp_samples: [{ labels: '{alertname="NodeDown"}', value: 1 }]
+  - name: FrequentFailovers, to three nodes in turn
+    interval: 1m
+    input_series:
+      - { series: 'redis_sentinel_master_config_epoch{master_name="g",instance="s1",master_address="a:1"}', values: '0 stale _ 3' }
+      - { series: 'redis_sentinel_master_config_epoch{master_name="g",instance="s1",master_address="b:1"}', values: '_ 1 stale' }
+      - { series: 'redis_sentinel_master_config_epoch{master_name="g",instance="s1",master_address="c:1"}', values: '_ _ 2 stale' }
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 3m
+        exp_samples: [{ labels: '{alertname="FrequentFailovers"}', value: 1 }]
+  - name: FrequentFailovers, only two
+    interval: 1m
+    input_series:
+      - { series: 'redis_sentinel_master_config_epoch{master_name="g",instance="s1",master_address="a:1"}', values: '0 stale' }
+      - { series: 'redis_sentinel_master_config_epoch{master_name="g",instance="s1",master_address="b:1"}', values: '_ 1 stale' }
+      - { series: 'redis_sentinel_master_config_epoch{master_name="g",instance="s1",master_address="c:1"}', values: '_ _ 7 7' }
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 3m
+        exp_samples: []
+  - name: SentinelTilt, a single suspension
+    interval: 1m
+    input_series:
+      - { series: 'tanist_sentinel_tilts_total{instance="s1"}', values: '0x5 1x10' }
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 10m
+        exp_samples: []
+  - name: RepeatedFullSync, once for each of four replicas
+    interval: 1m
+    input_series:
+      - { series: 'redis_replica_resyncs_full{instance="n1"}', values: '0 4x10' }
+      - { series: 'redis_connected_slaves{instance="n1"}', values: '0 4x10' }
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 3m
+        exp_samples: []
   - name: healthy
     interval: 1m
     input_series:

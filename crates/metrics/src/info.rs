@@ -1,17 +1,18 @@
 //! The fields of `INFO` that data nodes and sentinels have.
 
 use crate::names::{COUNTERS, GAUGES};
-use crate::text::Text;
+use crate::text::{Text, counter, gauge};
 use std::collections::HashMap;
 
 /// Adds all fields that are a number, and what identifies the process.
 pub(crate) fn common(fields: &HashMap<&str, &str>, text: &mut Text) {
-    text.put("redis_up", "gauge", &[], 1);
+    text.put(gauge("redis_up", "Always 1: the process has replied."), &[], 1);
     instance(fields, text);
-    for (table, kind) in [(GAUGES, "gauge"), (COUNTERS, "counter")] {
-        for (name, metric) in table {
+    for (table, only_grows) in [(GAUGES, false), (COUNTERS, true)] {
+        for (name, metric, help) in table {
             if let Some(value) = fields.get(name).and_then(|value| number(value)) {
-                text.put(&format!("redis_{metric}"), kind, &[], value);
+                let name = format!("redis_{metric}");
+                text.put(if only_grows { counter(&name, help) } else { gauge(&name, help) }, &[], value);
             }
         }
     }
@@ -41,16 +42,23 @@ fn instance(fields: &HashMap<&str, &str>, text: &mut Text) {
         ("tanist_version", field("tanist_version")),
         ("tcp_port", field("tcp_port")),
     ];
-    text.put("redis_instance_info", "gauge", &labels, 1);
+    text.put(gauge("redis_instance_info", "Always 1; the labels describe the process."), &labels, 1);
     let times = number(field("server_time_usec")).zip(number(field("uptime_in_seconds")));
     if let Some((now, uptime)) = times {
-        text.put("redis_start_time_seconds", "gauge", &[], (now / 1e6 - uptime).round());
+        let started = gauge("redis_start_time_seconds", "Unix time at which the process started.");
+        text.put(started, &[], (now / 1e6 - uptime).round());
     }
-    for metric in
-        ["tanist_epoch", "tanist_quorum_members", "tanist_quorum_reached", "tanist_committed_offset"]
-    {
-        if let Some(value) = number(field(metric)) {
-            text.put(metric, "gauge", &[], value);
+    for (name, help) in [
+        ("tanist_epoch", "Current epoch, which increases with each failover."),
+        ("tanist_quorum_members", "Nodes that quorum commit counts."),
+        ("tanist_quorum_reached", "1 if the majority of the members is connected to this primary."),
+    ] {
+        if let Some(value) = number(field(name)) {
+            text.put(gauge(name, help), &[], value);
         }
+    }
+    // A new primary reports 0 until its first entry is committed: it cannot tell how far its predecessor came.
+    if let Some(offset) = number(field("tanist_committed_offset")).filter(|offset| *offset > 0.0) {
+        text.put(gauge("tanist_committed_offset", "End of the committed part of the log."), &[], offset);
     }
 }

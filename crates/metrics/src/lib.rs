@@ -32,9 +32,10 @@ mod tests {
     #[test]
     fn metrics_of_alerts_and_dashboard_exist() {
         let fields = names::GAUGES.iter().chain(names::COUNTERS);
-        let mut info: String = fields.map(|(field, _)| format!("{field}:1\r\n")).collect();
+        let mut info: String = fields.map(|(field, ..)| format!("{field}:1\r\n")).collect();
         info += "master_link_status:up\r\nslave0:ip=a,port=1,state=online,offset=1,lag=0\r\n\
             cmdstat_get:calls=1\r\nlatency_percentiles_usec_get:p99=1\r\nsentinel_tilt:0\r\ntanist_epoch:1\r\n\
+            sentinel_total_tilt:0\r\n\
             tanist_committed_offset:1\r\ntanist_quorum_members:1\r\ntanist_quorum_reached:1\r\n\
             tanist_apply_state:ok\r\ntanist_apply_failures:1\r\n\
             tls_server_cert_serial:1\r\ntls_server_cert_expires_in_seconds:1\r\n";

@@ -1,7 +1,7 @@
 //! The metrics of a data node.
 
 use crate::info::{common, number};
-use crate::text::Text;
+use crate::text::{Text, counter, gauge, summary};
 use std::collections::HashMap;
 use std::time::Duration;
 
@@ -48,20 +48,18 @@ pub fn node(info: &str, config: Config, slow_log: SlowLog) -> String {
     let field = |name: &str| fields.get(name).copied().unwrap_or_default();
     let mut text = Text::default();
     common(&fields, &mut text);
-    for (name, value) in [
-        ("io_threads", config.io_threads),
-        ("maxclients", config.maxclients),
-        ("maxmemory", config.maxmemory),
-    ] {
-        text.put(&format!("redis_config_{name}"), "gauge", &[], value);
-    }
+    text.put(gauge("redis_config_io_threads", "Value of io-threads."), &[], config.io_threads);
+    text.put(gauge("redis_config_maxclients", "Value of maxclients."), &[], config.maxclients);
+    text.put(gauge("redis_config_maxmemory", "Value of maxmemory, in bytes."), &[], config.maxmemory);
     if let Some(time) = number(field("latest_fork_usec")) {
-        text.put("redis_latest_fork_seconds", "gauge", &[], time / 1e6);
+        let metric = gauge("redis_latest_fork_seconds", "Always 0, because snapshots do not fork.");
+        text.put(metric, &[], time / 1e6);
     }
     let (id, time) = slow_log.last.unwrap_or_default();
-    text.put("redis_slowlog_length", "gauge", &[], slow_log.length);
-    text.put("redis_slowlog_last_id", "gauge", &[], id);
-    text.put("redis_last_slow_execution_duration_seconds", "gauge", &[], time.as_secs_f64());
+    text.put(gauge("redis_slowlog_length", "Entries in the log of slow commands."), &[], slow_log.length);
+    text.put(gauge("redis_slowlog_last_id", "Id of the last slow command."), &[], id);
+    let slowest = gauge("redis_last_slow_execution_duration_seconds", "Duration of the last slow command.");
+    text.put(slowest, &[], time.as_secs_f64());
     certificates(&field, &mut text);
     databases(&fields, config.databases, &mut text);
     commands(lines(), &mut text);
@@ -83,7 +81,8 @@ fn certificates<'i>(field: &impl Fn(&str) -> &'i str, text: &mut Text) {
         if !matches!(field(&format!("tls_{name}_cert_serial")), "" | "none")
             && let Some(seconds) = number(field(&format!("tls_{name}_cert_expires_in_seconds")))
         {
-            text.put("tanist_certificate_expires_seconds", "gauge", &[("certificate", label)], seconds);
+            let metric = gauge("tanist_certificate_expires_seconds", "Time until a TLS certificate expires.");
+            text.put(metric, &[("certificate", label)], seconds);
         }
     }
 }
@@ -98,13 +97,13 @@ fn databases(fields: &HashMap<&str, &str>, count: u32, text: &mut Text) {
         })
         .collect();
     for (metric, part_name, scale) in [
-        ("redis_db_keys", "keys", 1.0),
-        ("redis_db_keys_expiring", "expires", 1.0),
-        ("redis_db_avg_ttl_seconds", "avg_ttl", 1e-3),
+        (gauge("redis_db_keys", "Keys in a database."), "keys", 1.0),
+        (gauge("redis_db_keys_expiring", "Keys with an expiry in a database."), "expires", 1.0),
+        (gauge("redis_db_avg_ttl_seconds", "Estimated mean time until these keys expire."), "avg_ttl", 1e-3),
     ] {
         for (db, line) in &databases {
             if let Some(value) = number(part(line, part_name)) {
-                text.put(metric, "gauge", &[("db", db)], value * scale);
+                text.put(metric, &[("db", db)], value * scale);
             }
         }
     }
@@ -114,14 +113,14 @@ fn commands<'i>(lines: impl Iterator<Item = (&'i str, &'i str)>, text: &mut Text
     let commands: Vec<_> =
         lines.filter_map(|(name, line)| Some((name.strip_prefix("cmdstat_")?, line))).collect();
     for (metric, name, scale) in [
-        ("redis_commands_total", "calls", 1.0),
-        ("redis_commands_duration_seconds_total", "usec", 1e-6),
-        ("redis_commands_rejected_calls_total", "rejected_calls", 1.0),
-        ("redis_commands_failed_calls_total", "failed_calls", 1.0),
+        (counter("redis_commands_total", "Calls of a command."), "calls", 1.0),
+        (counter("redis_commands_duration_seconds_total", "Time spent in a command."), "usec", 1e-6),
+        (counter("redis_commands_rejected_calls_total", "Calls that did not run."), "rejected_calls", 1.0),
+        (counter("redis_commands_failed_calls_total", "Calls that ran and failed."), "failed_calls", 1.0),
     ] {
         for (command, line) in &commands {
             if let Some(value) = number(part(line, name)) {
-                text.put(metric, "counter", &[("cmd", command)], value * scale);
+                text.put(metric, &[("cmd", command)], value * scale);
             }
         }
     }
@@ -135,7 +134,9 @@ fn latencies<'i>(lines: impl Iterator<Item = (&'i str, &'i str)>, text: &mut Tex
                 && let (Some(quantile), Some(value)) = (quantile.strip_prefix('p'), number(value))
             {
                 let labels = [("cmd", command), ("quantile", quantile)];
-                text.put("redis_latency_percentiles_usec", "summary", &labels, value);
+                let metric =
+                    summary("redis_latency_percentiles_usec", "Percentiles of a command's duration.");
+                text.put(metric, &labels, value);
             }
         }
     }
@@ -146,7 +147,7 @@ fn errors<'i>(lines: impl Iterator<Item = (&'i str, &'i str)>, text: &mut Text) 
         .filter_map(|(name, line)| Some((name.strip_prefix("errorstat_")?, number(part(line, "count"))?)))
         .collect();
     for (code, count) in &errors {
-        text.put("redis_errors_total", "counter", &[("err", code)], count);
+        text.put(counter("redis_errors_total", "Error replies, by their code."), &[("err", code)], count);
     }
     let mut reasons: Vec<&str> = REFUSALS.iter().map(|(_, reason)| *reason).collect();
     reasons.sort_unstable();
@@ -156,7 +157,8 @@ fn errors<'i>(lines: impl Iterator<Item = (&'i str, &'i str)>, text: &mut Text) 
         let is_counted = |code: &str| REFUSALS.contains(&(code, reason));
         let counted = errors.iter().filter(|(code, _)| is_counted(code));
         let count = counted.fold(0.0, |sum, (_, count)| sum + count);
-        text.put("tanist_refused_total", "counter", &[("reason", reason)], count);
+        let metric = counter("tanist_refused_total", "Commands refused because of the node's state.");
+        text.put(metric, &[("reason", reason)], count);
     }
 }
 
@@ -174,24 +176,30 @@ fn replication<'i>(
     if field("role") == "slave" {
         let labels = [("master_host", field("master_host")), ("master_port", field("master_port"))];
         let is_up = u8::from(field("master_link_status") == "up");
-        text.put("redis_master_link_up", "gauge", &labels, is_up);
-        for (metric, name) in [
-            ("redis_master_last_io_seconds_ago", "master_last_io_seconds_ago"),
-            ("redis_master_sync_in_progress", "master_sync_in_progress"),
-            ("redis_slave_repl_offset", "slave_repl_offset"),
+        text.put(
+            gauge("redis_master_link_up", "1 while the replica follows its primary's log."),
+            &labels,
+            is_up,
+        );
+        for (name, help) in [
+            ("master_last_io_seconds_ago", "Time since the last message of the primary, or -1."),
+            ("master_sync_in_progress", "1 during a full resync."),
+            ("slave_repl_offset", "End of the part of the log that the replica has applied."),
         ] {
             if let Some(value) = number(field(name)) {
-                text.put(metric, "gauge", &labels, value);
+                text.put(gauge(&format!("redis_{name}"), help), &labels, value);
             }
         }
         let read_only = field("slave_read_only");
-        text.put("redis_slave_info", "gauge", &[labels[0], labels[1], ("read_only", read_only)], 1);
+        let metric = gauge("redis_slave_info", "Always 1; the labels describe the replica.");
+        text.put(metric, &[labels[0], labels[1], ("read_only", read_only)], 1);
     }
     let replicas: Vec<&str> = lines.filter(|(name, _)| is_replica(name)).map(|(_, line)| line).collect();
     let end = number(field("master_repl_offset")).unwrap_or(0.0);
-    for (metric, name) in
-        [("redis_connected_slave_lag_seconds", "lag"), ("redis_connected_slave_offset_bytes", "offset")]
-    {
+    for (metric, name) in [
+        (gauge("redis_connected_slave_lag_seconds", "Time since a replica's last acknowledgement."), "lag"),
+        (gauge("redis_connected_slave_offset_bytes", "Offset that a replica has acknowledged."), "offset"),
+    ] {
         for line in &replicas {
             let labels = [
                 ("slave_ip", part(line, "ip")),
@@ -199,14 +207,16 @@ fn replication<'i>(
                 ("slave_state", part(line, "state")),
             ];
             if let Some(value) = number(part(line, name)) {
-                text.put(metric, "gauge", &labels, value);
+                text.put(metric, &labels, value);
             }
         }
     }
     for line in &replicas {
         if let Some(offset) = number(part(line, "offset")) {
             let labels = [("slave_ip", part(line, "ip")), ("slave_port", part(line, "port"))];
-            text.put("tanist_replica_lag_bytes", "gauge", &labels, (end - offset).max(0.0));
+            let metric =
+                gauge("tanist_replica_lag_bytes", "Part of the log that a replica has not acknowledged.");
+            text.put(metric, &labels, (end - offset).max(0.0));
         }
     }
 }
@@ -214,8 +224,9 @@ fn replication<'i>(
 /// Adds whether the node has stopped at an entry that it cannot apply, and how often it has.
 fn stalls<'i>(field: &impl Fn(&str) -> &'i str, text: &mut Text) {
     if let Some(failures) = number(field("tanist_apply_failures")) {
-        text.put("tanist_apply_stopped", "gauge", &[], u8::from(field("tanist_apply_state") != "ok"));
-        text.put("tanist_apply_failures_total", "counter", &[], failures);
+        let stopped = gauge("tanist_apply_stopped", "1 while the replica cannot apply an entry of the log.");
+        text.put(stopped, &[], u8::from(field("tanist_apply_state") != "ok"));
+        text.put(counter("tanist_apply_failures_total", "Entries that could not be applied."), &[], failures);
     }
 }
 
@@ -264,6 +275,15 @@ mod tests {
             assert!(text.contains(&format!("\ntanist_apply_stopped {stopped}\n")), "{text}");
             assert!(text.contains("\ntanist_apply_failures_total 3\n"), "{text}");
         }
+    }
+
+    #[test]
+    fn unknown_committed_offset_has_no_sample() {
+        let text = |offset| {
+            node(&format!("tanist_committed_offset:{offset}\r\n"), Config::default(), SlowLog::default())
+        };
+        assert!(text(7).contains("\ntanist_committed_offset 7\n"));
+        assert!(!text(0).contains("tanist_committed_offset"));
     }
 
     /// Prometheus refuses a page in which the samples of a metric are not together.

@@ -2,7 +2,7 @@
 
 use crate::info::{common, number};
 use crate::status::PastFailover;
-use crate::text::Text;
+use crate::text::{Text, counter, gauge};
 use std::collections::{HashMap, VecDeque};
 use std::time::Duration;
 
@@ -54,16 +54,20 @@ pub fn sentinel(info: &str, groups: &[Group]) -> String {
     let fields: HashMap<&str, &str> = info.lines().filter_map(|line| line.split_once(':')).collect();
     let mut text = Text::default();
     common(&fields, &mut text);
-    for name in [
-        "sentinel_masters",
-        "sentinel_tilt",
-        "sentinel_running_scripts",
-        "sentinel_scripts_queue_length",
-        "sentinel_simulate_failure_flags",
+    let value = |name: &str| fields.get(name).and_then(|value| number(value));
+    for (name, help) in [
+        ("sentinel_masters", "Groups that this sentinel monitors."),
+        ("sentinel_tilt", "1 while the sentinel decides nothing because its process was suspended."),
+        ("sentinel_running_scripts", "Scripts that are running."),
+        ("sentinel_scripts_queue_length", "Scripts that are running or waiting."),
+        ("sentinel_simulate_failure_flags", "Above 0 after SENTINEL SIMULATE-FAILURE."),
     ] {
-        if let Some(value) = fields.get(name).and_then(|value| number(value)) {
-            text.put(&format!("redis_{name}"), "gauge", &[], value);
+        if let Some(value) = value(name) {
+            text.put(gauge(&format!("redis_{name}"), help), &[], value);
         }
+    }
+    if let Some(tilts) = value("sentinel_total_tilt") {
+        text.put(counter("tanist_sentinel_tilts_total", "Suspensions that began TILT mode."), &[], tilts);
     }
     for group in groups {
         let labels = [
@@ -71,46 +75,61 @@ pub fn sentinel(info: &str, groups: &[Group]) -> String {
             ("master_address", &*group.address),
             ("master_status", group.status),
         ];
-        text.put("redis_sentinel_master_status", "gauge", &labels, u8::from(group.status == "ok"));
+        let metric = gauge("redis_sentinel_master_status", "1 unless the primary is down.");
+        text.put(metric, &labels, u8::from(group.status == "ok"));
     }
     for group in groups {
         let labels = [("master_name", &*group.name)];
-        text.put("redis_sentinel_master_ckquorum_status", "gauge", &labels, u8::from(group.can_elect));
+        let metric = gauge("redis_sentinel_master_ckquorum_status", "1 if enough sentinels can vote.");
+        text.put(metric, &labels, u8::from(group.can_elect));
     }
-    let values: [(&str, Value); 10] = [
-        ("slaves", |group| group.replicas as f64),
-        ("ok_slaves", |group| group.ok_replicas as f64),
-        ("sentinels", |group| group.sentinels as f64),
-        ("ok_sentinels", |group| group.ok_sentinels as f64),
-        ("setting_ckquorum", |group| group.quorum.into()),
-        ("setting_failover_timeout", |group| group.failover_timeout.as_millis() as f64),
-        ("setting_parallel_syncs", |group| group.parallel_syncs.into()),
-        ("setting_down_after_milliseconds", |group| group.down_after.as_millis() as f64),
-        ("config_epoch", |group| group.config_epoch as f64),
-        ("last_ok_ping_reply_seconds", |group| group.last_reply.as_secs_f64()),
+    let values: [(&str, &str, Value); 10] = [
+        ("slaves", "Known replicas.", |group| group.replicas as f64),
+        ("ok_slaves", "Replicas that reply.", |group| group.ok_replicas as f64),
+        ("sentinels", "Known sentinels, with this one.", |group| group.sentinels as f64),
+        ("ok_sentinels", "Sentinels that reply, with this one.", |group| group.ok_sentinels as f64),
+        ("setting_ckquorum", "Sentinels that must see the primary as down.", |group| group.quorum.into()),
+        ("setting_failover_timeout", "Value of failover-timeout, in milliseconds.", |group| {
+            group.failover_timeout.as_millis() as f64
+        }),
+        ("setting_parallel_syncs", "Value of parallel-syncs.", |group| group.parallel_syncs.into()),
+        ("setting_down_after_milliseconds", "Value of down-after-milliseconds.", |group| {
+            group.down_after.as_millis() as f64
+        }),
+        ("config_epoch", "Epoch in which the primary was elected.", |group| group.config_epoch as f64),
+        ("last_ok_ping_reply_seconds", "Time since the primary's last valid reply.", |group| {
+            group.last_reply.as_secs_f64()
+        }),
     ];
-    for (name, value) in values {
+    for (name, help, value) in values {
         for group in groups {
             let labels = [("master_name", &*group.name), ("master_address", &*group.address)];
-            text.put(&format!("redis_sentinel_master_{name}"), "gauge", &labels, value(group));
+            text.put(gauge(&format!("redis_sentinel_master_{name}"), help), &labels, value(group));
         }
     }
     for group in groups {
         if let Some(candidate) = &group.candidate {
             let labels = [("master_name", &*group.name), ("address", candidate)];
-            text.put("tanist_failover_candidate", "gauge", &labels, 1);
+            let metric =
+                gauge("tanist_failover_candidate", "1 for the replica that a switchover would promote.");
+            text.put(metric, &labels, 1);
         }
     }
     for group in groups {
         for (reason, result, count) in &group.failovers.counts {
             let labels = [("master_name", &*group.name), ("reason", reason), ("result", result)];
-            text.put("tanist_failovers_total", "counter", &labels, count);
+            text.put(
+                counter("tanist_failovers_total", "Failovers that this sentinel has led."),
+                &labels,
+                count,
+            );
         }
     }
     for group in groups {
         for (step, duration) in &group.failovers.steps {
             let labels = [("master_name", &*group.name), ("step", step)];
-            text.put("tanist_last_failover_seconds", "gauge", &labels, duration.as_secs_f64());
+            let metric = gauge("tanist_last_failover_seconds", "Duration of a step of the last failover.");
+            text.put(metric, &labels, duration.as_secs_f64());
         }
     }
     text.finish()
@@ -136,9 +155,10 @@ mod tests {
             ..Group::default()
         };
         let other = Group { name: "other".to_owned(), ..group.clone() };
-        let text = sentinel("sentinel_masters:2\r\n", &[group, other]);
+        let text = sentinel("sentinel_masters:2\r\nsentinel_total_tilt:4\r\n", &[group, other]);
         for line in [
             "redis_sentinel_masters 2",
+            "tanist_sentinel_tilts_total 4",
             r#"redis_sentinel_master_status{master_name="a\"b",master_address="10.0.0.1:6379",master_status="sdown"} 0"#,
             r#"redis_sentinel_master_setting_down_after_milliseconds{master_name="other",master_address="10.0.0.1:6379"} 1000"#,
             r#"tanist_failover_candidate{master_name="other",address="10.0.0.2:6379"} 1"#,

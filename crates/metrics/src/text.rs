@@ -2,6 +2,30 @@
 
 use std::fmt::{Display, Write};
 
+/// The description of a metric.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Metric<'a> {
+    name: &'a str,
+    kind: &'static str,
+    /// One line without backslashes.
+    help: &'static str,
+}
+
+/// Describes a metric whose value can fall.
+pub(crate) fn gauge<'a>(name: &'a str, help: &'static str) -> Metric<'a> {
+    Metric { name, kind: "gauge", help }
+}
+
+/// Describes a metric whose value only grows.
+pub(crate) fn counter<'a>(name: &'a str, help: &'static str) -> Metric<'a> {
+    Metric { name, kind: "counter", help }
+}
+
+/// Describes a metric with the label `quantile`.
+pub(crate) fn summary<'a>(name: &'a str, help: &'static str) -> Metric<'a> {
+    Metric { name, kind: "summary", help }
+}
+
 /// Collects metrics. All samples of a metric must follow each other.
 #[derive(Default)]
 pub(crate) struct Text {
@@ -10,18 +34,14 @@ pub(crate) struct Text {
 }
 
 impl Text {
-    /// Adds a sample. `kind` is `gauge`, `counter` or `summary`.
-    pub(crate) fn put(&mut self, name: &str, kind: &str, labels: &[(&str, &str)], value: impl Display) {
+    /// Adds a sample, and the description of its metric before the first one.
+    pub(crate) fn put(&mut self, metric: Metric<'_>, labels: &[(&str, &str)], value: impl Display) {
+        let Metric { name, kind, help } = metric;
         // Writing to a string cannot fail.
         if self.last != name {
-            let _ = writeln!(self.out, "# TYPE {name} {kind}");
+            let _ = writeln!(self.out, "# HELP {name} {help}\n# TYPE {name} {kind}");
             name.clone_into(&mut self.last);
         }
-        self.sample(name, labels, value);
-    }
-
-    /// Adds a sample without a type, such as the sum of a summary.
-    pub(crate) fn sample(&mut self, name: &str, labels: &[(&str, &str)], value: impl Display) {
         self.out.push_str(name);
         for (i, (label, text)) in labels.iter().enumerate() {
             let _ = write!(self.out, "{}{label}=\"", if i == 0 { '{' } else { ',' });
@@ -48,12 +68,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn labels_are_quoted() {
+    fn metrics_are_described_once_and_labels_are_quoted() {
         let mut text = Text::default();
-        text.put("a", "gauge", &[], 1);
-        text.put("b", "counter", &[("x", "1\"\\\n"), ("y", "ü")], 2.5);
-        text.put("b", "counter", &[], 3);
-        let expected = "# TYPE a gauge\na 1\n# TYPE b counter\nb{x=\"1\\\"\\\\\\n\",y=\"ü\"} 2.5\nb 3\n";
+        text.put(gauge("a", "One."), &[], 1);
+        text.put(counter("b", "Two."), &[("x", "1\"\\\n"), ("y", "ü")], 2.5);
+        text.put(counter("b", "Two."), &[], 3);
+        let expected = "# HELP a One.\n# TYPE a gauge\na 1\n# HELP b Two.\n# TYPE b counter\n\
+            b{x=\"1\\\"\\\\\\n\",y=\"ü\"} 2.5\nb 3\n";
         assert_eq!(text.finish(), expected);
     }
 }

@@ -1,0 +1,351 @@
+#!/usr/bin/env python3
+"""Causes the fault of each alert on real processes, and waits until a Prometheus with the shipped rules fires it.
+
+Usage: alerts.py PROGRAM [--real-time] [--rules FILE] [CASE...]
+
+PROGRAM is `tanist`. The cases run side by side, each as a job of its own. An alert must be silent before its fault, and a
+healthy group must cause none. Only the `for` times of the rules are shortened; with --real-time they are not, and
+Prometheus scrapes every 15 seconds, which takes about seven minutes. Needs prometheus, promtool, redis-cli, openssl and cc.
+"""
+
+import argparse
+import concurrent.futures
+import contextlib
+import os
+import pathlib
+import re
+import resource
+import signal
+import socket
+import subprocess
+import sys
+import tempfile
+import time
+
+from observed import Machine, Member, Prometheus
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+# Makes each sync take four seconds while the file "slow" exists in the working directory.
+SLOW_DISK = """
+#include <sys/syscall.h>
+#include <unistd.h>
+static int slowly(long call, int file) { if (!access("slow", F_OK)) sleep(4); return syscall(call, file); }
+int fsync(int file) { return slowly(SYS_fsync, file); }
+int fdatasync(int file) { return slowly(SYS_fdatasync, file); }
+"""
+# The functions of the cases, with the alerts that they test.
+CASES = {}
+
+
+def fires(*alerts):
+    """Registers a case. Its function starts the members, yields, and then causes the fault."""
+
+    def register(function):
+        CASES[function] = alerts
+        return function
+
+    return register
+
+
+class Case:
+    """The members of one case, and its view of Prometheus."""
+
+    def __init__(self, function, machine, timeout):
+        self.name, self.alerts = function.__name__, CASES[function]
+        self.machine, self.timeout = machine, timeout
+        # As the Prometheus operator names the job of the chart's PodMonitor.
+        self.job = f"{self.name}/shop-tanist"
+        self.members = []
+        self.prometheus = None
+        self.steps = function(self)
+
+    def node(self, *lines, primary=None, environment=None):
+        lines += (f"replicaof 127.0.0.1 {primary.port}",) if primary else ()
+        common = ['save ""', "repl-diskless-sync-delay 0", "io-threads 1"]
+        node = Member(self.machine, "server", *common, *lines, environment=environment)
+        self.members.append(node)
+        self.wait("the start of a node", lambda: node.call("PING") == "PONG")
+        if primary:
+            self.wait("a replica in sync", lambda: "master_link_status:up" in node.call("INFO", "replication"))
+        return node
+
+    def sentinel(self, primary, quorum=1):
+        """All cases use the same name for their groups, as the releases of a chart do."""
+        monitor = f"sentinel monitor mymaster 127.0.0.1 {primary.port} {quorum}"
+        sentinel = Member(self.machine, "sentinel", monitor, "sentinel down-after-milliseconds mymaster 3000")
+        self.members.append(sentinel)
+        return sentinel
+
+    def group(self, nodes, sentinels, *lines, quorum_commit=False):
+        """Starts a group, and waits until its sentinels have found all members. Returns its nodes and sentinels."""
+        primary = self.node(*lines)
+        if quorum_commit:
+            primary.call("CONFIG", "SET", "quorum-commit", "yes")
+        replicas = [self.node(*lines, primary=primary) for _ in range(nodes - 1)]
+        if quorum_commit:
+            self.wait("all members", lambda: f"tanist_quorum_members:{nodes}" in primary.call("INFO", "replication"))
+        watching = [self.sentinel(primary, sentinels // 2 + 1) for _ in range(sentinels)]
+        found = f"slaves={nodes - 1},sentinels={sentinels}"
+        self.wait("the sentinels", lambda: all(found in sentinel.call("INFO", "sentinel") for sentinel in watching))
+        return [primary, *replicas], watching
+
+    def wait(self, what, condition):
+        deadline = time.monotonic() + self.timeout
+        while not condition():
+            assert time.monotonic() < deadline, f"timed out waiting for {what}"
+            time.sleep(0.25)
+
+    def series(self, metric, labels="", condition=""):
+        return self.prometheus.query(f'{metric}{{job="{self.job}",{labels}}} {condition}')
+
+    def active(self, state=".*"):
+        return {series["alertname"] for series in self.series("ALERTS", f'alertstate=~"{state}"')}
+
+    def await_alerts(self, action=lambda: None):
+        """Repeats the action until each alert of this case has fired."""
+        missing = set(self.alerts)
+
+        def have_fired():
+            action()
+            missing.difference_update(self.active("firing"))
+            return not missing
+
+        self.wait(missing, have_fired)
+
+    def run(self):
+        self.wait("the first scrape", lambda: len(self.series("redis_up")) == len(self.members))
+        self.wait("silence before the fault", lambda: not self.active() & set(self.alerts))
+        # A case that yields an action needs it repeated, like the writes of an application.
+        self.await_alerts(next(self.steps, None) or (lambda: None))
+        self.steps.close()
+
+
+@fires()
+def healthy(case):
+    nodes, sentinels = case.group(3, 3, "appendonly yes", "maxmemory 1gb", quorum_commit=True)
+    nodes[0].call("SET", "key", "value", "EX", "1000")
+    nodes[0].call("NO-SUCH-COMMAND")
+    yield
+    for member in (nodes[0], nodes[1], sentinels[0]):
+        lint = subprocess.run(["promtool", "check", "metrics"], input=member.metrics(), capture_output=True, text=True, check=False)
+        # The names and types of redis_exporter do not all follow the conventions.
+        inherited = re.compile(r'redis_\w+ (.*"_total" suffix|.*abbreviated units|use base unit)')
+        problems = [line for line in lint.stderr.splitlines() if not inherited.match(line)]
+        assert not problems, problems
+
+
+@fires("NodeDown", "NoReplica", "NoMajority", "WritesRefused", "MemberMissing")
+def two_of_three_members_die(case):
+    nodes, _ = case.group(3, 1, quorum_commit=True)
+    yield
+    for node in nodes[1:]:
+        node.kill()
+    case.wait("the refusal", lambda: "tanist_quorum_reached:0" in nodes[0].call("INFO", "replication"))
+    yield lambda: nodes[0].call("SET", "key", "value")
+
+
+@fires("NodeDown")
+def node_dies_in_a_job_of_any_name(case):
+    case.job = "cache"
+    node = case.node()
+    yield
+    node.kill()
+
+
+@fires("NoPrimary", "ReplicaDisconnected")
+def first_of_two_hosts_dies(case):
+    nodes, sentinels = case.group(2, 2)
+    yield
+    sentinels[0].kill()
+    nodes[0].kill()
+
+
+@fires("NoPrimary")
+def group_waits_for_an_operator_after_an_outage(case):
+    nodes, _ = case.group(3, 1, "appendonly yes", quorum_commit=True)
+    yield
+    for node in nodes:
+        node.process.send_signal(signal.SIGSTOP)
+    for node in nodes:
+        node.kill()
+    for node in nodes:
+        node.start()
+    # The alert must last while the nodes reply.
+    restarted = "> 5 and changes(redis_process_id[1h]) > 0"
+    case.wait("the restart", lambda: len(case.series("redis_uptime_in_seconds", "", restarted)) == 3)
+
+
+@fires("NoFailoverPossible", "MemberMissing")
+def pod_of_a_sentinel_disappears(case):
+    _, sentinels = case.group(1, 2)
+    case.members.remove(sentinels[1])
+    yield
+    sentinels[1].kill()
+
+
+@fires("SentinelsDisagree")
+def sentinel_monitors_another_primary(case):
+    _, sentinels = case.group(1, 2)
+    other = case.node()
+    yield
+    sentinels[1].call("SENTINEL", "REMOVE", "mymaster")
+    sentinels[1].call("SENTINEL", "MONITOR", "mymaster", "127.0.0.1", other.port, 2)
+
+
+@fires("FrequentFailovers")
+def primary_changes_three_times(case):
+    _, [sentinel] = case.group(2, 1)
+    yield
+    for epoch in range(3):
+        case.wait("a switchover", lambda: sentinel.call("SENTINEL", "FAILOVER", "mymaster") == "OK")
+        case.wait("its scrape", lambda epoch=epoch: case.series("redis_sentinel_master_config_epoch", "", f"> {epoch}"))
+
+
+@fires("SentinelTilt")
+def sentinel_is_suspended_three_times(case):
+    _, [sentinel] = case.group(1, 1)
+    sentinel.call("SENTINEL", "DEBUG", "TILT-TRIGGER", 500)
+    yield
+    while not re.search(r"sentinel_total_tilt:[3-9]", sentinel.call("INFO", "sentinel")):
+        sentinel.process.send_signal(signal.SIGSTOP)
+        time.sleep(1.5)
+        sentinel.process.send_signal(signal.SIGCONT)
+        case.wait("the end of the tilt", lambda: "sentinel_tilt:0" in sentinel.call("INFO", "sentinel"))
+
+
+@fires("ReplicaCannotApply", "RepeatedFullSync")
+def replica_lacks_a_command(case):
+    primary = case.node()
+    case.node('rename-command APPEND ""', primary=primary)
+    yield
+    yield lambda: primary.call("APPEND", "key", "x")
+
+
+@fires("LoggedCommandsFail")
+def writable_replica_has_other_data(case):
+    primary = case.node()
+    replica = case.node("replica-read-only no", primary=primary)
+    yield
+    replica.call("SET", "key", "text")
+    primary.call("LPUSH", "key", "element")
+
+
+@fires("ReplicaLags")
+def replica_hangs(case):
+    primary = case.node("repl-timeout 3600")
+    replica = case.node(primary=primary)
+    yield
+    replica.process.send_signal(signal.SIGSTOP)
+
+
+@fires("WritesRefused")
+def replica_is_missing_for_writes(case):
+    primary = case.node("min-replicas-to-write 1")
+    replica = case.node(primary=primary)
+    yield
+    replica.kill()
+    yield lambda: primary.call("SET", "key", "value")
+
+
+@fires("MemoryAlmostFull", "WritesRefused")
+def memory_fills_up(case):
+    node = case.node("maxmemory 32mb")
+    yield
+    for key in range(40):
+        node.call("SETRANGE", key, 1 << 20, "x")
+    yield lambda: node.call("SET", "key", "value")
+
+
+@fires("SavingFails", "WritesRefused")
+def disk_fills_up(case):
+    node = case.node("appendonly yes")
+    yield
+    resource.prlimit(node.process.pid, resource.RLIMIT_FSIZE, (1, 1))
+    yield lambda: node.call("SET", "key", "value")
+
+
+@fires("SavingFails")
+def snapshot_cannot_be_replaced(case):
+    node = case.node()
+    yield
+    (node.directory / "dump.rdb/other").mkdir(parents=True)
+    node.call("BGSAVE")
+
+
+@fires("SlowDisk")
+def syncs_take_seconds(case):
+    library = case.machine.directory / "slow.so"
+    subprocess.run(["cc", "-shared", "-fPIC", "-o", library, "-xc", "-"], input=SLOW_DISK, text=True, check=True)
+    node = case.node("appendonly yes", environment={**os.environ, "LD_PRELOAD": str(library)})
+    yield
+    (node.directory / "slow").touch()
+    yield lambda: node.call("SET", "key", "value")
+
+
+@fires("ManyConnections")
+def clients_leak_connections(case):
+    node = case.node("maxclients 20")
+    yield
+    with contextlib.ExitStack() as stack:
+        for _ in range(17):
+            stack.enter_context(socket.create_connection(("127.0.0.1", node.port)))
+        yield
+
+
+@fires("CertificateExpires")
+def certificate_has_ten_days_left(case):
+    def issue(days):
+        path = case.machine.directory / f"{days}.pem"
+        request = ["openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", "/CN=node", "-days", str(days)]
+        subprocess.run([*request, "-keyout", f"{path}.key", "-out", path], check=True, capture_output=True)
+        return {"tls-cert-file": path, "tls-key-file": f"{path}.key"}
+
+    files = [f"{name} {path}" for name, path in issue(90).items()]
+    node = case.node(f"tls-port {case.machine.free_port()}", "tls-auth-clients no", *files)
+    yield
+    assert node.call("CONFIG", "SET", *[word for pair in issue(10).items() for word in pair]) == "OK"
+
+
+def shortened(rules):
+    """Returns the rules with one second of `for` time in place of each minute, and two at least."""
+    return re.sub(r"for: (\d+)([sm])", lambda time: f"for: {max(2, int(time[1]) if time[2] == 'm' else 0)}s", rules)
+
+
+def main():
+    parser = argparse.ArgumentParser(usage=__doc__)
+    parser.add_argument("program", type=pathlib.Path)
+    parser.add_argument("cases", nargs="*")
+    parser.add_argument("--real-time", action="store_true")
+    parser.add_argument("--rules", type=pathlib.Path, default=ROOT / "deploy/prometheus/alerts.yml")
+    options = parser.parse_intermixed_args()
+    rules = options.rules.read_text()
+    runbook = (ROOT / "docs/operate/monitoring.md").read_text()
+    for alert in re.findall(r"alert: (\w+)", rules):
+        assert any(alert in alerts for alerts in CASES.values()), f"no case causes {alert}"
+        assert f"\n### {alert}\n" in runbook and f"#{alert.lower()}\n" in rules, f"{alert} has no runbook"
+    with (
+        tempfile.TemporaryDirectory() as directory,
+        Machine(pathlib.Path(directory), options.program.resolve()) as machine,
+        concurrent.futures.ThreadPoolExecutor(len(CASES)) as pool,
+    ):
+        chosen = [function for function in CASES if function.__name__ in options.cases or not options.cases]
+        cases = [Case(function, machine, 480 if options.real_time else 90) for function in chosen]
+        list(pool.map(lambda case: next(case.steps), cases))
+        path = machine.directory / "rules.yml"
+        path.write_text(rules if options.real_time else shortened(rules))
+        jobs = {case.job: case.members for case in cases}
+        prometheus = Prometheus(machine, jobs, 15 if options.real_time else 1, [path])
+        for case in cases:
+            case.prometheus = prometheus
+        runs = {case: pool.submit(case.run) for case in cases}
+        concurrent.futures.wait(runs.values())
+        for case in cases:
+            # On a busy machine a scrape can fail, but no alert of a healthy group lasts.
+            if not case.alerts and not runs[case].exception():
+                runs[case] = pool.submit(case.wait, "silence", lambda case=case: not case.active())
+        failed = [f"{case.name}: {run.exception()!r}; active: {case.active()}" for case, run in runs.items() if run.exception()]
+    print(*failed, f"{len(cases) - len(failed)} passed, {len(failed)} failed", sep="\n")
+    sys.exit(bool(failed))
+
+
+main()
