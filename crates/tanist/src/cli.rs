@@ -4,6 +4,7 @@ use std::ffi::OsString;
 use std::process::ExitCode;
 
 use anyhow::{Result, bail};
+use clap::error::{ContextKind, ContextValue};
 use clap::{Args, CommandFactory, Parser, Subcommand};
 
 use crate::check::Check;
@@ -79,10 +80,11 @@ pub fn command() -> clap::Command {
 
 /// Runs the command in `args`, which start with the program name.
 pub fn run(args: Vec<OsString>) -> ExitCode {
-    let cli = match Cli::try_parse_from(args) {
+    let cli = match Cli::try_parse_from(&args) {
         Ok(cli) => cli,
         Err(e) => {
             // This also prints --help and --version, which exit with 0. Errors such as a closed pipe are ignored.
+            let e = with_advice(e, &args);
             let _ = e.print();
             return ExitCode::from(e.exit_code() as u8);
         }
@@ -95,6 +97,20 @@ pub fn run(args: Vec<OsString>) -> ExitCode {
             ExitCode::from(2)
         }
     }
+}
+
+/// Adds advice to the error about an unexpected argument, if the command takes directives and that was meant as one.
+fn with_advice(mut error: clap::Error, args: &[OsString]) -> clap::Error {
+    let cli = command();
+    let called = args.get(1).and_then(|name| cli.find_subcommand(name));
+    if called.is_some_and(|called| called.get_arguments().any(|option| option.get_id() == "directive"))
+        && error.kind() == clap::error::ErrorKind::UnknownArgument
+        && let Some(ContextValue::String(unexpected)) = error.get(ContextKind::InvalidArg)
+        && let Some(advice) = crate::suggest::for_unexpected(args, unexpected)
+    {
+        error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![advice.into()]));
+    }
+    error
 }
 
 /// Returns `false` if the command worked but its result is negative (exit status 1).

@@ -212,6 +212,14 @@ pub fn text(value: &Value) -> Option<String> {
     }
 }
 
+/// Returns a reply as text for a message.
+pub(crate) fn shown(value: &Value) -> String {
+    match value {
+        Value::Null => "(nil)".to_owned(),
+        other => text(other).unwrap_or_else(|| "(not a string)".to_owned()),
+    }
+}
+
 /// Returns the elements of an array, a set or a push message; empty for other values.
 pub fn items(value: &Value) -> &[Value] {
     match value {

@@ -1,9 +1,11 @@
-//! Builds the commands that messages suggest, so that users can paste them into a shell.
+//! What messages suggest: commands that users can paste into a shell, and corrections of what they have typed.
 
 use std::ffi::{OsStr, OsString};
 use std::fmt::Write as _;
 use std::os::unix::ffi::OsStrExt;
 use std::path::Path;
+
+use tanist_config::Directive;
 
 /// The default directory of a cluster.
 pub const DEFAULT_DIR: &str = "cluster";
@@ -49,6 +51,28 @@ pub fn for_shell(word: &OsStr) -> String {
             out + "'"
         }
     }
+}
+
+/// Returns the known word that is nearest to this one, if a typing mistake can explain the difference.
+pub(crate) fn similar<'k>(word: &str, known: impl IntoIterator<Item = &'k str>) -> Option<&'k str> {
+    let max_distance = (word.len() / 4).clamp(1, 4);
+    let of_like_length = known.into_iter().filter(|known| known.len().abs_diff(word.len()) <= max_distance);
+    let nearest = of_like_length.map(|known| (strsim::osa_distance(word, known), known)).min()?;
+    (nearest.0 <= max_distance).then_some(nearest.1)
+}
+
+/// Returns advice for a command that takes `--directive`, if its `unexpected` argument was meant as a directive or as the
+/// value of one.
+pub(crate) fn for_unexpected(args: &[OsString], unexpected: &str) -> Option<String> {
+    let args: Vec<_> = args.iter().map(|arg| arg.to_string_lossy()).collect();
+    if let Some(name) = unexpected.strip_prefix("--").filter(|name| Directive::find(name).is_some()) {
+        return Some(format!("to set this directive on the nodes, use --directive '{name} VALUE'"));
+    }
+    args.windows(3).find_map(|words| {
+        let (option, name, value) = (&words[0], &words[1], &words[2]);
+        let is_split = matches!(&**option, "--directive" | "--sentinel-directive") && value == unexpected;
+        is_split.then(|| format!("put quotes around a directive and its value: {option} '{name} {value}'"))
+    })
 }
 
 #[cfg(test)]

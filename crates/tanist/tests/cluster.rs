@@ -572,6 +572,83 @@ fn drill_outage_keeps_writes_with_an_append_only_file() {
 }
 
 #[test]
+fn durability_with_quorum_commit_reports_that_an_outage_needs_an_operator() {
+    let quorum = ["durability", "--fault", "outage", "--rate", "100", "--directive", "quorum-commit yes"];
+    for (when, needs_operator) in [("appendfsync everysec", true), ("appendfsync always", false)] {
+        let result = tanist(&[&quorum[..], &["--directive", when]].concat());
+        let report = text(&result).split_whitespace().collect::<Vec<_>>().join(" ");
+        assert!(result.status.success(), "{report}");
+        assert_eq!(report.contains("waited for an operator"), needs_operator, "{report}");
+        assert!(report.contains("No fault lost an acknowledged write"), "{report}");
+    }
+}
+
+#[test]
+fn drill_keeps_the_data_and_backups_of_a_running_cluster() {
+    let dir = ClusterDir::new("drill-own-data");
+    let port = ports::free_block(6).unwrap();
+    assert!(dir.up(port).status.success());
+    let on_all_nodes = |command: &[&str]| {
+        for port in port..port + 3 {
+            let mut node = Client::connect(([127, 0, 0, 1], port).into(), Duration::from_secs(60)).unwrap();
+            assert_eq!(node.call(command).unwrap(), Reply::Simple(b"OK".to_vec()));
+        }
+    };
+    let drill = |fault: &str, more: &[&str]| {
+        tanist(&[&["drill", fault, "--dir", dir.arg(), "--rate", "100", "--warm-up", "100"], more].concat())
+    };
+    let is_kept = || connect_to_primary(&dir).call(&["GET", "mine"]).unwrap() == Reply::Bulk(b"1".to_vec());
+    connect_to_primary(&dir).call(&["SET", "mine", "1"]).unwrap();
+    let backup = dir.0.join("node-1/backup.rdb");
+    std::fs::write(&backup, "").unwrap();
+    for fault in ["reboot", "outage"] {
+        let result = drill(fault, &[]);
+        assert!(result.status.success() && is_kept() && backup.exists(), "{}", text(&result));
+    }
+    on_all_nodes(&["CONFIG", "SET", "appendonly", "no"]);
+    let refused = drill("outage", &[]);
+    assert_eq!(refused.status.code(), Some(2));
+    assert!(text(&refused).contains("would delete the data") && is_kept(), "{}", text(&refused));
+    let accepted = drill("outage", &["--accept-loss"]);
+    assert!(text(&accepted).contains("All nodes were killed"), "{}", text(&accepted));
+}
+
+#[test]
+fn drill_shows_why_writes_are_refused() {
+    let dir = ClusterDir::new("drill-refused");
+    std::fs::create_dir_all(&dir.0).unwrap();
+    let mut command = Command::new(env!("CARGO_BIN_EXE_tanist"));
+    command.args(["drill", "crash", "--warm-up", "0", "--directive", "maxmemory 1"]).env("TMPDIR", &dir.0);
+    let output = text(&command.output().unwrap());
+    assert!(output.contains("OOM command not allowed") && output.contains("reached maxmemory"), "{output}");
+}
+
+#[test]
+fn mistakes_in_options_of_drills_start_nothing() {
+    let dir = ClusterDir::new("drill-mistakes");
+    std::fs::create_dir_all(&dir.0).unwrap();
+    for (options, expected) in [
+        (&["--directive", "quorum-comit yes"][..], "Did you mean 'quorum-commit'?"),
+        (&["--directive", "appendonly", "yes"], "--directive 'appendonly yes'"),
+        (&["--quorum-commit"], "--directive 'quorum-commit VALUE'"),
+        (&["--directive", "failover-timeout 5000"], "use --sentinel-directive"),
+        (&["--directive", "min-replicas-to-write 3"], "Use --nodes 4"),
+        (&["--server-bin", "./nowhere"], "there is no such program"),
+        (&["--rate", "-1"], "such as 100"),
+        (&["--rate", "1e-300"], "such as 100"),
+        (&["--down-after", "0"], "--down-after"),
+    ] {
+        for command in [&["drill", "crash"][..], &["durability"]] {
+            let mut tanist = Command::new(env!("CARGO_BIN_EXE_tanist"));
+            let result = tanist.args(command).args(options).env("TMPDIR", &dir.0).output().unwrap();
+            assert_eq!(result.status.code(), Some(2), "{options:?}: {}", text(&result));
+            assert!(text(&result).contains(expected), "{options:?}: {}", text(&result));
+        }
+    }
+    assert_eq!(std::fs::read_dir(&dir.0).unwrap().count(), 0);
+}
+
+#[test]
 fn drill_reports_the_active_settings() {
     let dir = ClusterDir::new("drill-settings");
     let port = ports::free_block(6).unwrap();

@@ -10,6 +10,7 @@ pub(crate) mod redis_check_rdb;
 mod repair;
 mod report;
 mod scan;
+mod topology;
 
 use std::fs::File;
 use std::io::Read;
@@ -25,8 +26,8 @@ use repair::Repair;
 
 /// Check files or a whole cluster before a start
 ///
-/// Checks configuration, ACL, state, snapshot and append-only files as the server and the sentinel do. The exit status is
-/// 0 if all are good, else 1.
+/// Checks configuration, topology, ACL, state, snapshot and append-only files as the server and the sentinel do. The exit
+/// status is 0 if all are good, else 1.
 #[derive(Args, Debug)]
 pub struct Check {
     /// Files such as redis.conf, sentinel.conf, users.acl, dump.rdb, appendonly.aof.manifest or a state file, or the
@@ -83,6 +84,7 @@ enum Kind {
     Manifest,
     State,
     Users,
+    Topology,
     Sentinel,
     Node,
 }
@@ -113,6 +115,7 @@ fn check(path: &Path, repair: Repair) -> Result<Vec<String>> {
         Kind::Manifest => append_only::check(path, repair),
         Kind::State => report::state(&durable::read_text(path)?),
         Kind::Users => report::users(path),
+        Kind::Topology => topology::check(path),
         Kind::Sentinel => report::sentinel(path, &durable::read_text(path)?),
         Kind::Node => report::node(path, &durable::read_text(path)?),
     }
@@ -143,6 +146,9 @@ fn by_lines(path: &Path, text: &[u8]) -> Kind {
     // A file that cannot be parsed is reported by the check itself.
     let file = ConfigFile::parse(text).unwrap_or_default();
     let is = |name: &'static str| move |statement: &Statement| statement.name == name;
+    if topology::is_topology(&file) || path.file_name().is_some_and(|name| name == "topology.conf") {
+        return Kind::Topology;
+    }
     if file.statements().any(is("sentinel")) || path.file_name().is_some_and(|name| name == "sentinel.conf") {
         return Kind::Sentinel;
     }
@@ -179,5 +185,9 @@ mod tests {
         assert_eq!(of("users.acl", b"nonsense"), Kind::Users);
         assert_eq!(of("redis.conf", b"user default on\nport 1\n"), Kind::Node);
         assert_eq!(of("redis.conf", b""), Kind::Node);
+        assert_eq!(of("shop", b"sentinel a\r\nNODE a\r\n"), Kind::Topology);
+        assert_eq!(of("shop.conf", b"group shop\nsentinel a\n"), Kind::Topology);
+        assert_eq!(of("topology.conf", b"nodes a\n"), Kind::Topology);
+        assert_eq!(of("redis.conf", b"port 1\ngroup redis\n"), Kind::Node);
     }
 }

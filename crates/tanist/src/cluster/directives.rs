@@ -2,70 +2,55 @@
 
 use std::collections::BTreeSet;
 
-use anyhow::{Context, Result, anyhow, bail};
-use tanist_config::LoadError;
+use anyhow::{Context, Result, bail};
+use tanist_runtime::config_dir::ConfigDir;
 
-use super::config::{read_node, read_sentinel};
 use super::layout::{Kind, Layout, Program};
 use crate::output::print_stderr;
 use crate::topology::Directives;
-use crate::topology::directives::{sentinel_line, words};
+use crate::topology::directives::words;
+use crate::topology::mistakes::Line;
 
-/// Rejects directives that are invalid or that `tanist up` sets itself.
-pub(super) fn check(directives: &Directives, layout: &Layout) -> Result<()> {
-    let place = |option: &str, line: &String| match directives.places.get(line) {
-        Some(place) => format!("{place}: '{line}'"),
-        None => format!("{option} '{line}'"),
-    };
-    for (kind, option) in [(Kind::Node, "--directive"), (Kind::Sentinel, "--sentinel-directive")] {
-        for line in directives.lines(kind) {
-            check_line(layout, kind, line).with_context(|| place(option, line))?;
+/// Rejects directives that are invalid or that `tanist up` sets itself. Returns the warnings.
+pub(super) fn check(directives: &Directives, layout: &Layout) -> Result<Vec<String>> {
+    let mut warnings = Vec::new();
+    directives.check_each(&layout.name, |line, place| {
+        let found = check_line(layout, line).context(place.to_owned())?;
+        warnings.extend(found.iter().map(|why| format!("{place}: {why}")));
+        Ok(())
+    })?;
+    for (_, _, line) in &directives.member {
+        if words(line).is_ok_and(|words| words[0].eq_ignore_ascii_case("requirepass")) {
+            let place = directives.places.get(line).map_or(String::new(), |place| format!("{place}: "));
+            bail!("{place}'{line}': all nodes need the same password, and so do all sentinels");
         }
     }
-    for (kind, _, line) in &directives.member {
-        let is_password = words(line).is_ok_and(|words| words[0].eq_ignore_ascii_case("requirepass"));
-        let checked = match is_password {
-            true => Err(anyhow!("all nodes need the same password, and so do all sentinels")),
-            false => check_line(layout, *kind, line),
-        };
-        checked.with_context(|| place("directive", line))?;
-    }
-    Ok(())
+    Ok(warnings)
 }
 
-fn check_line(layout: &Layout, kind: Kind, line: &str) -> Result<()> {
-    let words = words(line)?;
-    let Some((name, args)) = words.split_first().filter(|_| !line.contains(['\n', '\r'])) else {
-        bail!("not a directive (expected 'name value')");
+/// Prints warnings. They are also in the members' logs, where users rarely look.
+pub(super) fn warn(warnings: &[String]) {
+    warnings.iter().for_each(|warning| print_stderr(format_args!("warning: {warning}")));
+}
+
+fn check_line(layout: &Layout, line: Line<'_>) -> Result<Vec<String>> {
+    let words = words(line.text)?;
+    let Some((name, args)) = words.split_first().filter(|_| !line.text.contains(['\n', '\r'])) else {
+        bail!(
+            "not a directive (expected 'name value'; give each one its own {})",
+            line.origin.word(line.kind)
+        );
     };
-    if let Some(why) = why_reserved(layout, kind, &name.to_ascii_lowercase(), args) {
+    if let Some(why) = why_reserved(layout, line.kind, &name.to_ascii_lowercase(), args) {
         bail!("{why}");
     }
-    let Some(member) = layout.members.iter().find(|m| m.kind == kind) else { return Ok(()) };
-    if *layout.program(kind) != Program::Own {
-        // Directives of other programs are not checked.
-        return Ok(());
-    }
-    match kind {
-        Kind::Node => match read_node(layout, member, line.as_bytes()) {
-            Ok(loaded) => {
-                // Also in the nodes' logs, where users rarely look.
-                loaded
-                    .warnings
-                    .iter()
-                    .for_each(|why| print_stderr(format_args!("warning: --directive '{line}': {why}")));
-                Ok(())
-            }
-            Err(LoadError::Line(bad)) => bail!("{}", bad.reason),
-            Err(bad) => bail!("{bad}"),
-        },
-        Kind::Sentinel => {
-            let (group, port) = (&layout.name, member.port);
-            let line = sentinel_line(line, group);
-            read_sentinel(layout, member, &format!("sentinel monitor {group} 127.0.0.1 {port} 1\n{line}\n"))
-                .map(drop)
-                .map_err(|bad| anyhow!("{}", bad.why))
+    match layout.members.iter().find(|m| m.kind == line.kind) {
+        Some(member) if *layout.program(line.kind) == Program::Own => {
+            let dir = ConfigDir::at(layout.member_dir(member));
+            line.check(&mut |pattern| dir.include(pattern))
         }
+        // Directives of other programs are not checked.
+        _ => Ok(Vec::new()),
     }
 }
 
@@ -120,7 +105,7 @@ mod tests {
     fn checked(node: &[&str], sentinel: &[&str]) -> Result<(), String> {
         let own = |lines: &[&str]| lines.iter().map(|l| (*l).to_owned()).collect();
         let directives = Directives { node: own(node), sentinel: own(sentinel), ..Directives::default() };
-        check(&directives, &Layout::sample()).map_err(|e| format!("{e:#}"))
+        check(&directives, &Layout::sample()).map(drop).map_err(|e| format!("{e:#}"))
     }
 
     #[test]
@@ -133,7 +118,10 @@ mod tests {
     #[test]
     fn invalid_directives_are_named() {
         let bad = "Bad directive or wrong number of arguments";
-        assert_eq!(checked(&["maxmemroy 1gb"], &[]), Err(format!("--directive 'maxmemroy 1gb': {bad}")));
+        assert_eq!(
+            checked(&["maxmemroy 1gb"], &[]),
+            Err(format!("--directive 'maxmemroy 1gb': {bad}. Did you mean 'maxmemory'?"))
+        );
         assert!(checked(&["maxmemory much"], &[]).unwrap_err().starts_with("--directive 'maxmemory much': "));
         assert!(checked(&["requirepass \"a"], &[]).unwrap_err().contains("Unbalanced quotes"));
         assert_eq!(checked(&[], &["nonsense 1"]), Err(format!("--sentinel-directive 'nonsense 1': {bad}")));
@@ -150,7 +138,7 @@ mod tests {
         layout.members[1].ip = [127, 0, 0, 2].into();
         let checked = |line: &str| {
             let directives = Directives { node: vec![line.to_owned()], ..Directives::default() };
-            check(&directives, &layout).map_err(|e| format!("{e:#}"))
+            check(&directives, &layout).map(drop).map_err(|e| format!("{e:#}"))
         };
         assert_eq!(checked("bind * -::*"), Ok(()));
         assert!(checked("bind 127.0.0.1").unwrap_err().contains("'bind *'"));

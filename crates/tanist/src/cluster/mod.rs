@@ -74,14 +74,11 @@ const STOP_GRACE: Duration = Duration::from_secs(12);
 const REPLY_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl Cluster {
-    /// Creates the directory and the configuration files, and starts nothing.
-    pub fn create(spec: &ClusterSpec) -> Result<Cluster> {
-        let mut layout = plan(spec)?;
+    /// Checks the description of a new cluster, and changes nothing. Returns its layout and the warnings.
+    pub(crate) fn check(spec: &ClusterSpec) -> Result<(Layout, Vec<String>)> {
+        let layout = plan(spec)?;
         let directives = &spec.topology.directives;
-        directives::check(directives, &layout)?;
-        if layout.network != Network::Namespaces {
-            ports::require_free(layout.addresses())?;
-        }
+        let warnings = directives::check(directives, &layout)?;
         for (program, option) in [(&spec.server, "--server-bin"), (&spec.sentinel, "--sentinel-bin")] {
             if let Program::Path(path) = program
                 && !program_exists(path)
@@ -89,11 +86,21 @@ impl Cluster {
                 bail!("{option} {}: there is no such program", path.display());
             }
         }
-        let text = |layout: &Layout, member| config::first(layout, member, directives);
         for member in &layout.members {
-            config::require_usable(&layout, member, text(&layout, member).as_bytes())
+            config::require_usable(&layout, member, config::first(&layout, member, directives).as_bytes())
                 .context("with these directives")?;
         }
+        Ok((layout, warnings))
+    }
+
+    /// Creates the directory and the configuration files, and starts nothing.
+    pub fn create(spec: &ClusterSpec) -> Result<Cluster> {
+        let (mut layout, warnings) = Cluster::check(spec)?;
+        directives::warn(&warnings);
+        if layout.network != Network::Namespaces {
+            ports::require_free(layout.addresses())?;
+        }
+        let text = |layout: &Layout, member| config::first(layout, member, &spec.topology.directives);
         fs::create_dir_all(&layout.dir).with_context(|| {
             format!("cannot create the directory {}; choose another --dir", layout.dir.display())
         })?;
@@ -180,7 +187,7 @@ impl Cluster {
                 self.layout.dir.display()
             );
         }
-        directives::check(directives, &self.layout)?;
+        directives::warn(&directives::check(directives, &self.layout)?);
         let dir = self.layout.dir.clone();
         let addition = |member: &Member| config::addition(&self.layout, member, directives);
         let (up, down): (Vec<&Member>, Vec<&Member>) = self.layout.members.iter().partition(|m| m.alive());

@@ -15,7 +15,7 @@ use indicatif::{ProgressBar, ProgressStyle};
 use super::existing::replace_primary;
 use super::report::{Report, Run};
 use super::temporary::{ClusterOptions, abandon_on_stop, version};
-use super::{Fault, Options, PHASES, run, stopped};
+use super::{Fault, Options, PHASES, own_data, run, stopped};
 use crate::cluster::{Cluster, view};
 use crate::output;
 use crate::remote::{self, Remote};
@@ -41,6 +41,9 @@ pub enum FaultName {
 /// Heading of the options that apply only to a temporary cluster.
 const TEMPORARY: &str = "Options for the temporary cluster (without --dir and --sentinel)";
 
+/// Limit of the times in options: a year.
+const MAX_SECONDS: u64 = 365 * 24 * 3600;
+
 /// Make the primary fail and report which writes were lost.
 #[derive(Args, Debug)]
 pub struct Drill {
@@ -55,6 +58,9 @@ pub struct Drill {
     /// Use the running cluster in this directory instead of a temporary one
     #[arg(long)]
     dir: Option<PathBuf>,
+    /// With --dir: also cause a fault that deletes the cluster's own data, such as an outage without append-only files
+    #[arg(long, requires = "dir")]
+    accept_loss: bool,
     #[command(flatten)]
     remote: Remote,
     /// Number of clients that write
@@ -67,13 +73,13 @@ pub struct Drill {
     #[arg(long, default_value_t = 1, value_parser = at_least_one)]
     pipeline: usize,
     /// Maximum writes per second and client [default: no limit]
-    #[arg(long)]
+    #[arg(long, value_parser = rate, allow_negative_numbers = true)]
     rate: Option<f64>,
     /// Time of writing before the fault, in milliseconds
-    #[arg(long, value_name = "MS", default_value_t = 1000)]
+    #[arg(long, value_name = "MS", default_value_t = 1000, value_parser = clap::value_parser!(u64).range(..=MAX_SECONDS * 1000))]
     warm_up: u64,
     /// Time limit for the failover, and then for the recovery, in seconds
-    #[arg(long, value_name = "S", default_value_t = 60)]
+    #[arg(long, value_name = "S", default_value_t = 60, value_parser = clap::value_parser!(u64).range(1..=MAX_SECONDS))]
     patience: u64,
     /// How long the primary stays down, stopped or cut off, in milliseconds [default: 0 for reboot and outage, 8000 for
     /// cut-off, else until the failover is complete]
@@ -193,6 +199,9 @@ impl Drill {
         }
         let check_stopped = || if stop.load(Ordering::Relaxed) { Err(stopped()) } else { Ok(()) };
         cluster.wait_agreement(Duration::from_secs(self.patience), check_stopped)?;
+        if !self.accept_loss {
+            own_data::require_safe(&cluster.layout, &self.options(stop))?;
+        }
         let run = run(&mut cluster, &self.options(stop), &mut |phase| show(bar, phase))?;
         Ok((run, version(&cluster.layout)))
     }
@@ -229,4 +238,12 @@ pub fn at_least_one(text: &str) -> Result<usize, String> {
         Ok(n) => Ok(n),
         Err(e) => Err(format!("{e}")),
     }
+}
+
+/// Parses writes per second; 0 stands for no limit.
+pub fn rate(text: &str) -> Result<f64, String> {
+    let rate = text.parse().ok().filter(|rate: &f64| *rate == 0.0 || *rate >= 0.01);
+    rate.ok_or_else(|| {
+        "expected writes per second, such as 100, and at least 0.01; omit it for no limit".to_owned()
+    })
 }

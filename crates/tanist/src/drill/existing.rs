@@ -13,6 +13,7 @@ use tanist_metrics::status::NodeStatus;
 
 use super::events::{EventLog, Listeners};
 use super::finder::Finder;
+use super::refusals::why_no_write;
 use super::report::Run;
 use super::settings::Settings;
 use super::timeline::{Timeline, after};
@@ -68,8 +69,7 @@ impl Clients {
         let clients = Clients { plan, writers, finder, listeners, events, sentinels: sentinels.len() };
         while clients.writers.acked() == 0 {
             if clients.plan.start_time.elapsed() > TIMEOUT {
-                let errors = clients.stop().1.into_iter().flat_map(|log| log.errors).next();
-                bail!("no write was acknowledged: {}", errors.as_deref().unwrap_or("no primary replies"));
+                bail!("no write was acknowledged: {}", why_no_write(&distinct_errors(&clients.stop().1)));
             }
             sleep(Duration::from_millis(5));
         }

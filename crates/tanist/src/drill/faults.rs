@@ -1,12 +1,15 @@
 //! The faults of a drill, and how each is undone.
 
 use std::fs;
+use std::io::ErrorKind;
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, bail};
+use tanist_config::ServerConfig;
+use tanist_text::lossless;
 
-use crate::client::{Client, Value, text};
-use crate::cluster::{Cluster, Identity, Layout, Signal};
+use crate::client::{Client, Value, shown, text};
+use crate::cluster::{Cluster, Identity, Layout, Signal, config};
 use crate::links::Links;
 use crate::switchover::request;
 
@@ -164,23 +167,24 @@ fn planned(layout: &Layout, coordinated: bool) -> Result<Instant> {
         match request(&mut client, &layout.name, coordinated) {
             Ok(Value::Error(e)) => error = String::from_utf8_lossy(&e).into_owned(),
             Ok(reply) if text(&reply).is_some() => return Ok(at),
-            Ok(other) => error = format!("unexpected reply {other:?}"),
+            Ok(other) => error = format!("unexpected reply {}", shown(&other)),
             Err(e) => error = e.to_string(),
         }
     }
     bail!("SENTINEL FAILOVER {} was refused: {error}", layout.name)
 }
 
-/// Deletes the data files. The state file, which has the node's identity, stays.
+/// Deletes the files that the node would load. Its state file, which has its identity, stays, and so do copies that the user
+/// keeps in the directory.
 fn delete_data(layout: &Layout, victim: usize) -> Result<()> {
-    let dir = layout.member_dir(&layout.members[victim]);
-    for entry in fs::read_dir(&dir)? {
-        let path = entry?.path();
-        if path.extension().is_some_and(|e| e == "rdb") {
-            fs::remove_file(&path)?;
-        } else if path.ends_with("appendonlydir") {
-            fs::remove_dir_all(&path)?;
-        }
+    let member = &layout.members[victim];
+    // The configuration of another program may be unreadable here.
+    let loaded = config::read_node(layout, member, &fs::read(layout.conf(member))?);
+    let names = loaded.map_or_else(|_| ServerConfig::default(), |loaded| loaded.config);
+    let path = |name: &str| layout.member_dir(member).join(lossless::path(name));
+    for removed in [fs::remove_file(path(&names.dbfilename)), fs::remove_dir_all(path(&names.appenddirname))]
+    {
+        removed.or_else(|e| if e.kind() == ErrorKind::NotFound { Ok(()) } else { Err(e) })?;
     }
     Ok(())
 }

@@ -129,6 +129,8 @@ pub struct PrimaryConnector<'a> {
     /// Index of the sentinel to ask first; changes with each attempt.
     next_sentinel: usize,
     password: Option<String>,
+    /// The error reply with which a primary has refused the last connection.
+    refusal: Option<String>,
 }
 
 /// A connection to the primary that the sentinels named.
@@ -146,7 +148,7 @@ pub struct Link<'a> {
 impl<'a> PrimaryConnector<'a> {
     /// `next_sentinel` should differ between clients, to spread the requests.
     pub fn new(finder: &'a Finder, next_sentinel: usize, password: Option<String>) -> PrimaryConnector<'a> {
-        PrimaryConnector { finder, next_sentinel, password }
+        PrimaryConnector { finder, next_sentinel, password, refusal: None }
     }
 
     /// Tries to connect once. After a failure it waits briefly or until the next switch.
@@ -160,10 +162,19 @@ impl<'a> PrimaryConnector<'a> {
         link
     }
 
-    fn attempt(&self, generation: u64) -> Option<Link<'a>> {
+    /// Returns the error reply to the last failed login, once.
+    pub fn take_refusal(&mut self) -> Option<String> {
+        self.refusal.take()
+    }
+
+    fn attempt(&mut self, generation: u64) -> Option<Link<'a>> {
         let addr = self.finder.ask(self.next_sentinel)?;
         let timeout = Duration::from_millis(500);
-        let client = self.finder.connect(addr, timeout, self.password.as_deref()).ok()?;
+        let client = self.finder.connect(addr, timeout, self.password.as_deref());
+        let is_reply =
+            |e: &&io::Error| matches!(e.kind(), io::ErrorKind::PermissionDenied | io::ErrorKind::Other);
+        self.refusal = client.as_ref().err().filter(is_reply).map(ToString::to_string);
+        let client = client.ok()?;
         // Longer than a failover; a switch ends the wait earlier.
         client.set_timeout(Some(Duration::from_secs(15))).ok()?;
         let registration = self.finder.register(generation, addr, client.handle().ok()?)?;

@@ -6,8 +6,11 @@ pub(crate) mod existing;
 pub mod faults;
 pub mod finder;
 pub mod loss;
+mod outage;
+mod own_data;
 pub mod probe;
 mod promise;
+pub(crate) mod refusals;
 pub mod report;
 pub mod settings;
 mod sides;
@@ -78,10 +81,19 @@ pub fn run(cluster: &mut Cluster, options: &Options, phase: &mut dyn FnMut(usize
     let (drill, writers) = Drill::start(cluster, options)?;
     phase(0);
     let mut findings = Findings::new(&drill);
-    let injected = drill.warm_up(&writers).and_then(|()| {
-        phase(1);
-        options.fault.strike(cluster, drill.victim, options.coordinated)
-    });
+    if !drill.warm_up(&writers) {
+        let (logs, is_stopped) = (writers.finish(), drill.stopped());
+        drill.abandon(&logs);
+        if is_stopped {
+            return Err(stopped());
+        }
+        bail!(
+            "no write was acknowledged before the fault: {}",
+            refusals::why_no_write(&distinct_errors(&logs))
+        );
+    }
+    phase(1);
+    let injected = options.fault.strike(cluster, drill.victim, options.coordinated);
     let fault = match injected {
         Ok(at) => at,
         Err(e) => {
@@ -179,19 +191,17 @@ impl<'a> Drill<'a> {
         Ok((drill, writers))
     }
 
-    fn warm_up(&self, writers: &Writers) -> Result<()> {
+    /// Lets the clients write before the fault. Returns whether a write was acknowledged and the drill continues.
+    fn warm_up(&self, writers: &Writers) -> bool {
         let warm_up_end = Instant::now() + self.options.warm_up;
         let deadline = warm_up_end + Duration::from_secs(5);
         while Instant::now() < warm_up_end || writers.acked() == 0 {
-            if self.stopped() {
-                return Err(stopped());
-            }
-            if Instant::now() > deadline {
-                bail!("no write was acknowledged before the fault; see the log of the primary");
+            if self.stopped() || Instant::now() > deadline && writers.acked() == 0 {
+                return false;
             }
             sleep(Duration::from_millis(10));
         }
-        Ok(())
+        true
     }
 
     /// Number of sentinels that can replace the primary.
@@ -240,8 +250,11 @@ impl<'a> Drill<'a> {
         let cut_off = cut_off_writers(self.options.fault, logs);
         findings.times.read_writers(&logs[cut_off..], fault - self.start_time, findings.new_primary);
         let password = self.layout.password.as_deref();
-        let writers = verify::read_back(findings.new_primary, password, &self.tag, logs)
-            .with_context(|| format!("cannot read back from {}", findings.new_primary))?;
+        let writers =
+            verify::read_back(findings.new_primary, password, &self.tag, logs).with_context(|| {
+                let before: String = findings.problems.iter().map(|problem| format!("{problem}; ")).collect();
+                format!("{before}cannot check the writes on {}", findings.new_primary)
+            })?;
         let content = if self.options.own_cluster {
             kill_sentinels(cluster);
             let same = verify::same_content(&cluster.layout, Duration::from_secs(20));
@@ -324,7 +337,13 @@ impl Findings {
         self.returned = Some(now);
         match result {
             Ok(()) => self.times.returned = Some(after(fault, now)),
-            Err(e) => self.problems.push(format!("{e:#}")),
+            Err(e) => return self.problems.push(format!("{e:#}")),
+        }
+        if drill.options.fault == Fault::Outage {
+            // Also after Ctrl-C, since the fault is not undone while the group has no primary.
+            let deadline = now + drill.options.patience;
+            let accepted = outage::accept_loss_if_needed(&cluster.layout, &drill.settings, deadline);
+            self.times.loss_accepted = accepted.map(|at| after(fault, at));
         }
     }
 

@@ -60,7 +60,7 @@ pub struct Report {
 pub(super) type Pick = fn(&Timeline) -> Option<f64>;
 
 /// Rows of the report: name in JSON, label in the text, value.
-pub(super) const ROWS: [(&str, &str, Pick); 11] = [
+pub(super) const ROWS: [(&str, &str, Pick); 12] = [
     ("sdown_ms", "first +sdown", |t| t.sdown),
     ("odown_ms", "first +odown", |t| t.odown),
     ("elected_ms", "leader elected", |t| t.elected),
@@ -70,11 +70,26 @@ pub(super) const ROWS: [(&str, &str, Pick); 11] = [
     ("switch_all_ms", "+switch-master on every sentinel", |t| t.switched_all),
     ("first_ack_ms", "first write on the new primary", |t| t.first_ack),
     ("returned_ms", "old primary started or continued", |t| t.returned),
+    ("accept_loss_ms", "ACCEPT-LOSS sent by the drill", |t| t.loss_accepted),
     ("rejoined_ms", "old primary in sync as a replica", |t| t.rejoined),
     ("gap_ms", "longest gap in acknowledged writes", |t| Some(t.gap)),
 ];
 
 impl Run {
+    /// Describes that the group waited for an operator; `None` if it continued by itself.
+    pub(crate) fn operator_note(&self) -> Option<String> {
+        self.times.loss_accepted?;
+        let remedy = match self.settings.node_value("quorum-commit") {
+            Some("yes") => " With appendonly yes and appendfsync always, the group continues by itself.",
+            _ => "",
+        };
+        Some(format!(
+            "The group then waited for an operator, as its settings demand: no node could prove that it had all \
+             writes. The drill sent SENTINEL FAILOVER <group> ACCEPT-LOSS. After a real outage, writes stop until you \
+             do that.{remedy}"
+        ))
+    }
+
     /// Describes the broken promises and other problems; empty for a good run.
     pub fn violations(&self, fault: Fault) -> Vec<String> {
         let t = &self.tally;

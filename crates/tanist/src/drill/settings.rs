@@ -117,6 +117,13 @@ impl Settings {
         values.all(|value| value == Some(first)).then_some(first)
     }
 
+    /// Whether all nodes sync every write to their disks.
+    pub(crate) fn syncs_always(&self) -> bool {
+        self.node_value("appendonly") == Some("yes")
+            && self.node_value("appendfsync") == Some("always")
+            && self.node_value("no-appendfsync-on-rewrite") != Some("yes")
+    }
+
     /// Returns the directives that decide which acknowledged writes are kept, with the values that the nodes report, such
     /// as `appendonly no`. Values that differ between nodes are joined with "or".
     pub fn durability(&self) -> Vec<String> {

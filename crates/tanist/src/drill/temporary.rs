@@ -4,14 +4,15 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, bail};
 use clap::Args;
+use tanist_replication::MAX_MEMBERS;
 
 use super::report::Run;
 use super::settings::ExtraDirectives;
 use super::{Fault, Options, run, unique};
 use crate::cluster::{
-    Cluster, ClusterSpec, Directives, Identity, Layout, Network, Program, Signal, Topology, Watcher,
+    Cluster, ClusterSpec, Directives, Identity, Layout, Network, Program, Signal, Topology, Watcher, config,
     lock_starts, ports,
 };
 use crate::links::namespaces;
@@ -22,7 +23,7 @@ use crate::signals;
 #[derive(Args, Clone, Debug)]
 pub struct ClusterOptions {
     /// down-after-milliseconds of the sentinels [default: 1000]
-    #[arg(long, value_name = "MS")]
+    #[arg(long, value_name = "MS", value_parser = clap::value_parser!(u64).range(1..=u64::from(u32::MAX)))]
     pub(super) down_after: Option<u64>,
     /// Number of nodes, at least 2 [default: 3]
     #[arg(long, value_parser = clap::value_parser!(u16).range(2..))]
@@ -89,6 +90,34 @@ impl ClusterOptions {
         ExtraDirectives::new(&self.directive, &self.sentinel_directive)
     }
 
+    /// Rejects options with which the cluster cannot start, or cannot accept a write. Starts nothing.
+    pub(crate) fn check(&self, faults: &[Fault]) -> Result<()> {
+        let spec = self.spec(Network::Direct)?;
+        let (layout, _) = Cluster::check(&spec)?;
+        // Network namespaces have ports of their own.
+        if self.port.is_some() && faults != [Fault::CutOff] {
+            remove_left_over(&std::env::temp_dir());
+            ports::require_free(layout.addresses())?;
+        }
+        let Some(node) = layout.nodes().next() else { return Ok(()) };
+        let text = config::first(&layout, node, &spec.topology.directives);
+        // Other programs may have other directives.
+        let Ok(loaded) = config::read_node(&layout, node, text.as_bytes()) else { return Ok(()) };
+        let (nodes, needed) = (self.nodes(), loaded.config.min_replicas_to_write);
+        if loaded.config.min_replicas_max_lag > 0 && u64::from(needed) >= u64::from(nodes) {
+            bail!(
+                "with min-replicas-to-write {needed}, a primary with {replicas} replicas refuses every write \
+                 (NOREPLICAS). Use --nodes {}, or 'min-replicas-to-write {replicas}'",
+                u64::from(needed) + 1,
+                replicas = nodes - 1
+            );
+        }
+        if loaded.config.quorum_commit && usize::from(nodes) > MAX_MEMBERS {
+            bail!("quorum commit counts at most {MAX_MEMBERS} nodes. Use --nodes {MAX_MEMBERS}");
+        }
+        Ok(())
+    }
+
     /// Runs a drill on a cluster of its own. Returns the result, and the name and version of the server.
     pub fn drill(
         &self,
@@ -122,7 +151,8 @@ impl ClusterOptions {
         self.sentinels.unwrap_or(3)
     }
 
-    fn down_after(&self) -> u64 {
+    /// Returns `down-after-milliseconds`.
+    pub(crate) fn down_after(&self) -> u64 {
         self.down_after.unwrap_or(1000)
     }
 

@@ -3,6 +3,7 @@
 use std::fmt::Write as _;
 
 use super::faults::Fault;
+use super::refusals::explained;
 use super::report::{ROWS, Report, Run, median};
 use super::verify::{Content, Tally};
 
@@ -80,6 +81,9 @@ impl Report {
 impl Run {
     fn write_events(&self, out: &mut String, fault: Fault) {
         paragraph(out, &format!("{} {}", self.describe_fault(fault), self.describe_new_primary()));
+        if let Some(note) = self.operator_note() {
+            paragraph(out, &note);
+        }
         paragraph(out, &format!("No write was acknowledged for {}.", format_time(self.times.gap)));
         self.write_losses(out);
         let t = &self.tally;
@@ -106,7 +110,7 @@ impl Run {
             None => {}
         }
         if !self.errors.is_empty() {
-            paragraph(out, &format!("Errors that clients received: {}", self.errors.join("; ")));
+            paragraph(out, &format!("Errors that clients received: {}", explained(&self.errors)));
         }
         for violation in self.violations(fault) {
             paragraph(out, &format!("BROKEN: {violation}"));

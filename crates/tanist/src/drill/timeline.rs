@@ -30,6 +30,8 @@ pub struct Timeline {
     pub gap: f64,
     /// The old primary was started again, or continued.
     pub returned: Option<f64>,
+    /// The drill sent `ACCEPT-LOSS`, because the group waited for an operator after an outage.
+    pub loss_accepted: Option<f64>,
     /// The old primary was a replica in sync again.
     pub rejoined: Option<f64>,
 }

@@ -9,7 +9,7 @@ use anyhow::{Context, Result, bail};
 
 use super::loss::{ClientLoss, LossTime};
 use super::writers::{Log, Outcome, key, value};
-use crate::client::{Client, Value, text};
+use crate::client::{Client, Value, shown, text};
 use crate::cluster::{Layout, Member};
 
 /// Counts of all writes by outcome and by what was found afterwards.
@@ -107,7 +107,7 @@ pub fn read_back(
                 let value_is_correct = match client.read()? {
                     Value::Null => None,
                     Value::Bulk(bytes) => Some(bytes == value(log.id, seq).as_bytes()),
-                    other => return Err(io::Error::other(format!("unexpected reply to GET: {other:?}"))),
+                    other => return Err(io::Error::other(format!("GET returned {}", shown(&other)))),
                 };
                 counts.count(log.outcomes[seq], value_is_correct);
                 if matches!(log.outcomes[seq], Outcome::Acked | Outcome::Confirmed)
@@ -163,7 +163,9 @@ pub fn same_content(layout: &Layout, limit: Duration) -> Result<Content> {
                     return contents.into_iter().next().context("there is no node");
                 }
                 if is_last {
-                    bail!("the nodes have different data: {contents:?}");
+                    let digests: Vec<&str> =
+                        contents.iter().map(|c| c.digest.as_deref().unwrap_or("?")).collect();
+                    bail!("the nodes have different data; their digests are {}", digests.join(", "));
                 }
                 // A digest reads all data.
                 sleep(Duration::from_secs(1));
@@ -177,10 +179,10 @@ pub fn same_content(layout: &Layout, limit: Duration) -> Result<Content> {
 
 fn keys(layout: &Layout, node: &Member) -> Result<i64> {
     let mut client = Client::login(node.addr(), Duration::from_secs(20), layout.password.as_deref())?;
-    let Value::Int(keys) = client.call(&["DBSIZE"])? else {
-        bail!("{} does not reply to DBSIZE", node.label())
-    };
-    Ok(keys)
+    match client.call(&["DBSIZE"])? {
+        Value::Int(keys) => Ok(keys),
+        other => bail!("DBSIZE on {} returned {}", node.label(), shown(&other)),
+    }
 }
 
 fn content(layout: &Layout, node: &Member) -> Result<Content> {

@@ -137,7 +137,12 @@ impl Writer {
         let finder = self.finder.clone();
         let mut connector = PrimaryConnector::new(&finder, self.log.id, self.plan.password.clone());
         while !self.stopped() {
-            let Some(link) = connector.connect() else { continue };
+            let Some(link) = connector.connect() else {
+                if let Some(error) = connector.take_refusal() {
+                    self.record_error(error);
+                }
+                continue;
+            };
             match self.write_to(link.client, link.addr) {
                 DisconnectReason::Done => break,
                 // Retry at once: the next sentinel may return the new primary.

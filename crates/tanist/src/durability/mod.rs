@@ -10,7 +10,7 @@ use anyhow::Result;
 use clap::{Args, ValueEnum};
 use indicatif::{ProgressBar, ProgressStyle};
 
-use crate::drill::command::{FaultName, at_least_one};
+use crate::drill::command::{FaultName, at_least_one, rate};
 use crate::drill::settings::ExtraDirectives;
 use crate::drill::temporary::{ClusterOptions, abandon_on_stop};
 use crate::drill::{Fault, Options, PHASES};
@@ -30,7 +30,7 @@ pub struct Durability {
     #[arg(long, default_value_t = 8, value_parser = at_least_two)]
     writers: usize,
     /// Maximum writes per second and client [default: no limit]
-    #[arg(long)]
+    #[arg(long, value_parser = rate, allow_negative_numbers = true)]
     rate: Option<f64>,
     /// Send SENTINEL FAILOVER with COORDINATED, for Valkey; Tanist's failover is always coordinated
     #[arg(long)]
@@ -42,7 +42,7 @@ pub struct Durability {
     cluster: ClusterOptions,
 }
 
-/// Time limit for each failover and each recovery. Longer than Redis needs for a second attempt.
+/// Time limit for each failover and each recovery, after the fault is detected. Longer than Redis needs for a second attempt.
 const PATIENCE: Duration = Duration::from_secs(30);
 
 /// The missing directives are tested only if the drills took less time than this, so that the whole command takes less
@@ -52,6 +52,7 @@ const MAX_TIME_BEFORE_TEST: Duration = Duration::from_secs(85);
 impl Durability {
     /// Runs all drills and prints the result. Returns whether every promise was kept.
     pub fn execute(&self) -> Result<bool> {
+        self.cluster.check(&self.faults())?;
         let start = Instant::now();
         let temporary_dir = Arc::new(Mutex::new(None));
         abandon_on_stop(temporary_dir.clone())?;
@@ -100,7 +101,7 @@ impl Durability {
             rate: self.rate.filter(|rate| *rate > 0.0),
             warm_up: Duration::from_secs(1),
             down_for: fault.default_downtime(),
-            patience: PATIENCE,
+            patience: PATIENCE + Duration::from_millis(self.cluster.down_after()),
             own_cluster: true,
             coordinated: self.coordinated,
             extra_directives: ExtraDirectives::default(),

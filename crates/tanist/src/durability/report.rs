@@ -5,6 +5,7 @@ use std::fmt::Write as _;
 use serde_json::{Value, json};
 
 use crate::drill::Fault;
+use crate::drill::refusals::explained;
 use crate::drill::report::Run;
 use crate::drill::temporary::ClusterOptions;
 use crate::drill::text::{format_time, paragraph, writes};
@@ -87,6 +88,14 @@ impl Report {
             outcome.write_row(&mut out);
         }
         for outcome in &self.outcomes {
+            let run = outcome.result.as_ref().ok();
+            if let Some(note) = run.and_then(Run::operator_note) {
+                paragraph(&mut out, &format!("{}: {note}", outcome.fault.name()));
+            }
+            if let Some(run) = run.filter(|run| run.tally.refused > 0) {
+                let (refused, why) = (writes(run.tally.refused, "refused"), explained(&run.errors));
+                paragraph(&mut out, &format!("{}: {refused}: {why}", outcome.fault.name()));
+            }
             for violation in outcome.violations() {
                 paragraph(&mut out, &format!("BROKEN: {}: {violation}", outcome.fault.name()));
             }

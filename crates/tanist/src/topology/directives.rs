@@ -7,7 +7,7 @@ use tanist_text::words::{UnbalancedQuotes, split};
 use super::Kind;
 
 /// Settings of a group on its sentinels. Their lines need not contain `sentinel` and the name of the group.
-const GROUP_SETTINGS: [&str; 11] = [
+pub(super) const GROUP_SETTINGS: [&str; 11] = [
     "auth-pass",
     "auth-user",
     "client-reconfig-script",

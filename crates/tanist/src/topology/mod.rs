@@ -5,6 +5,7 @@
 
 pub(crate) mod directives;
 mod file;
+pub(crate) mod mistakes;
 
 use std::fmt;
 

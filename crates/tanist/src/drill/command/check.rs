@@ -21,8 +21,23 @@ impl Drill {
             (Some(_), Some(_)) => bail!("--dir and --sentinel are two clusters: use one of them"),
             (Some(dir), None) => self.check_existing(dir),
             (None, Some(_)) => self.check_group(),
-            (None, None) => Ok(()),
+            (None, None) => self.check_temporary(),
         }
+    }
+
+    fn check_temporary(&self) -> Result<()> {
+        let down_after = Duration::from_millis(self.cluster.down_after());
+        let waits_for_failover = self.fault() == Fault::Hang && self.down_for.is_none();
+        if waits_for_failover && down_after >= Duration::from_secs(self.patience) {
+            bail!(
+                "--down-after {} is too long for --patience {}: the sentinels would not detect the hang in time. Use \
+                 --patience {} or more",
+                down_after.as_millis(),
+                self.patience,
+                down_after.saturating_add(STABLE_TIME).as_millis().div_ceil(1000)
+            );
+        }
+        self.cluster.check(&[self.fault()])
     }
 
     /// `--patience` must leave time to see that a primary that returned before a failover stays the primary.
@@ -161,13 +176,30 @@ mod tests {
             ["--server-bin", "valkey-server"],
             ["--sentinel-bin", "valkey-sentinel"],
         ] {
-            assert_eq!(checked(&option), Ok(()));
+            // The port may be in use here, and the programs may be missing.
+            assert!(checked(&option).is_ok() || option[0] == "--port" || option[0].ends_with("-bin"));
             let error = checked(&[&["--dir", "c"], &option[..]].concat()).unwrap_err();
             assert!(error.starts_with(&format!("{} cannot be used with --dir", option[0])), "{error}");
             assert!(error.contains("`tanist up --detach --dir "), "{error}");
             assert!(error.contains(&format!(" {} ", option[0])), "the remedy is missing: {error}");
         }
         assert_eq!(checked(&["--dir", "c", "--writers", "2", "--warm-up", "1", "--keep"]), Ok(()));
+    }
+
+    #[test]
+    fn settings_under_which_the_drill_cannot_work_are_rejected() {
+        let (three, quorum) = ("min-replicas-to-write 3", "quorum-commit yes");
+        for (options, expected) in [
+            (&["--down-after", "60000"][..], "Use --patience 65 or more"),
+            (&["--directive", three], "Use --nodes 4, or 'min-replicas-to-write 2'"),
+            (&["--directive", quorum, "--nodes", "6"], "Use --nodes 5"),
+        ] {
+            let error = checked_for("hang", options).unwrap_err();
+            assert!(error.ends_with(expected), "{error}");
+        }
+        assert_eq!(checked_for("hang", &["--down-after", "60000", "--down-for", "100"]), Ok(()));
+        assert_eq!(checked(&["--directive", three, "--nodes", "4"]), Ok(()));
+        assert_eq!(checked(&["--directive", three, "--directive", "min-replicas-max-lag 0"]), Ok(()));
     }
 
     #[test]
