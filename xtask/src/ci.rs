@@ -60,6 +60,8 @@ fn test_real_processes() -> Result<()> {
     let package = package::build(&tanist, &target_dir().join("dist"))?;
     step("package", Command::new(root().join("tests/deploy/package.sh")).arg(&package))?;
     step("dashboard", Command::new(root().join("tests/deploy/dashboard.py")).arg(&tanist))?;
+    step("alerts under faults", Command::new(root().join("tests/deploy/alerts.py")).arg(&tanist))?;
+    step("units", Command::new(root().join("tests/deploy/units.py")).arg(&package).arg(RELEASED))?;
     let mut maintenance = Command::new(root().join("tests/deploy/operations.py"));
     maintenance.arg(&package).arg("--old").arg(released_binary()?);
     step("maintenance", &mut maintenance)?;
