@@ -35,12 +35,12 @@ CASES = [
     ),
     (
         {"auth": {"existingSecret": "mine", "existingSecretPasswordKey": "key"}, "replica": {"replicaCount": 5}},
-        ["secretName: mine", "key: key", "\n    node r-tanist-2.r-tanist-headless.ns.svc.cluster.local\n"],
+        ['secretName: "mine"', 'key: "key"', "\n    node r-tanist-2.r-tanist-headless.ns.svc.cluster.local\n"],
     ),
     (
         {"tls": {"enabled": True, "existingSecret": "certificates", "certCAFilename": "own.crt", "authClients": False}},
         [
-            "secretName: certificates",
+            'secretName: "certificates"',
             "value: /etc/tanist/tls/own.crt",
             'TANIST_TLS_AUTH_CLIENTS\n              value: "no"',
             "\n    node-directive tls-auto-reload-interval 60\n",
@@ -67,6 +67,56 @@ CASES = [
         },
         ["requiredDuringScheduling", "emptyDir", "\n    maxmemory-policy allkeys-lru\n", "--metrics-port 9122"],
     ),
+    # Values that YAML reads as numbers or booleans where Kubernetes needs text, and forms of other charts.
+    (
+        {
+            "auth": {"password": 12345678, "existingSecretPasswordKey": 7},
+            "tls": {"enabled": True, "existingSecret": 2026, "authClients": "optional"},
+            "image": {"tag": 20261226, "pullSecrets": [{"name": "registry"}, 5]},
+            "sentinel": {"masterSet": 10000000, "failoverTimeout": 1800000, "downAfterMilliseconds": "900"},
+            "service": {"annotations": {"internal": True}},
+            "pdb": {"maxUnavailable": ""},
+            "replica": {
+                "persistence": {"storageClass": "-", "size": 10000000000},
+                "podAntiAffinityPreset": None,
+                "podLabels": {"version": 2},
+                "podAnnotations": {"prometheus.io/scrape": True, "prometheus.io/port": 9121},
+                "nodeSelector": {"fast": True},
+                "priorityClassName": 1000,
+                "configuration": "  maxmemory 1gb\r\n\r\nsave 60 1\r\n",
+            },
+        },
+        [
+            '"7": "MTIzNDU2Nzg="',
+            '"tanist:20261226"',
+            'value: "optional"',
+            "group 10000000\n",
+            "failover-timeout 1800000\n",
+            "maxUnavailable: 1\n",
+            'storageClassName: ""',
+            '- name: "registry"',
+        ],
+    ),
+]
+
+# Arguments of `--set`, and a text that the objects or the error must contain.
+OPTIONS = [
+    ("auth.password=123456", '"MTIzNDU2"'),
+    ("auth.password=0", '"MA=="'),
+    ("auth.password=007", '"MDA3"'),
+    ("auth.password=123456789012345678", '"MTIzNDU2Nzg5MDEyMzQ1Njc4"'),
+    ("replica.persistence.storageClass=-", 'storageClassName: ""'),
+    ("pdb.minAvailable=2", "spec:\n  minAvailable: 2\n  selector"),
+    ("metrics.enabled=true,metrics.podMonitor.enabled=true,metrics.podMonitor.additionalLabels.a=1", 'a: "1"'),
+]
+
+# Values that would be changed silently, and the beginning of the error.
+REFUSED = [
+    ({"auth": {"password": 1.5}}, "auth.password was not read as text"),
+    ({"auth": {"password": True}}, "auth.password was not read as text"),
+    ({"auth": {"password": 12345678901234567890}}, "auth.password was not read as text"),
+    ({"sentinel": {"downAfterMilliseconds": "5s"}}, "sentinel.downAfterMilliseconds must be a whole number"),
+    ({"sentinel": {"masterSet": "my master"}}, "sentinel.masterSet must be a name"),
 ]
 
 
@@ -80,13 +130,13 @@ def install():
     sys.exit(subprocess.run([VENV / "bin/python", __file__, *sys.argv[1:]]).returncode)
 
 
-def helm(*arguments, values):
-    """Runs Helm with the values as its input, and returns its output."""
+def helm(*arguments, values, fails=False):
+    """Runs Helm with the values as its input, and returns its output, or its error if it is meant to fail."""
     command = [HELM, *arguments, "--values", "-"]
     run = subprocess.run(command, input=json.dumps(values), capture_output=True, text=True)
-    if run.returncode != 0:
+    if (run.returncode != 0) != fails:
         sys.exit(f"{' '.join(map(str, command))} with {values}:\n{run.stdout}{run.stderr}")
-    return run.stdout
+    return run.stderr if fails else run.stdout
 
 
 def main():
@@ -110,6 +160,12 @@ def main():
             for item in filter(None, yaml.safe_load_all(text)):
                 objects += 1
                 kubernetes_validate.validate(item, version, strict=True)
+    # YAML would read this name of a release as a boolean.
+    template = ["template", "on", CHART, "--kube-version", VERSIONS[-1]]
+    for option, expected in OPTIONS:
+        assert expected in helm(*template, "--set", option, values={}), f"{expected} missing with {option}"
+    for values, expected in REFUSED:
+        assert expected in helm(*template, values=values, fails=True), f"{values} is not refused with '{expected}'"
     print(f"{objects} objects are valid")
 
 

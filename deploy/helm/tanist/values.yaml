@@ -11,7 +11,7 @@ auth:
   enabled: true
   # Sentinels require the password too
   sentinel: true
-  # Default: random, and kept by upgrades. After a change, delete all pods at once
+  # Default: random, and kept by upgrades. After a change, delete all pods at once. Quote it if it begins with 0
   password: ""
   # A secret of yours instead
   existingSecret: ""
@@ -45,6 +45,7 @@ replica:
       memory: 256Mi
   persistence:
     enabled: true
+    # Empty: the default class; "-": no class
     storageClass: ""
     accessModes: [ReadWriteOnce]
     size: 8Gi
@@ -91,6 +92,8 @@ service:
 pdb:
   create: true
   maxUnavailable: 1
+  # Replaces maxUnavailable
+  minAvailable: ""
 
 # Pages for Prometheus and browsers, without a password: nodes on port 9121, sentinels on 9122
 metrics:

@@ -1,10 +1,39 @@
+{{/* A value as text. Helm reads the numbers of a values file as floats, and would print 12345678 as 1.2345678e+07. */}}
+{{- define "tanist.text" -}}
+{{- if kindIs "invalid" . }}
+{{- else if and (kindIs "float64" .) (eq (float64 .) (floor .)) }}{{ printf "%.0f" . }}
+{{- else }}{{ toString . }}
+{{- end }}
+{{- end }}
+
+{{/* A value as a string of YAML. */}}
+{{- define "tanist.string" -}}
+{{ include "tanist.text" . | quote }}
+{{- end }}
+
+{{/* Labels or annotations. Kubernetes accepts only strings as their values. */}}
+{{- define "tanist.strings" -}}
+{{- $strings := dict }}
+{{- range $key, $value := . }}
+{{- if not (kindIs "invalid" $value) }}{{ $_ := set $strings $key (include "tanist.text" $value) }}{{ end }}
+{{- end }}
+{{- toYaml $strings }}
+{{- end }}
+
+{{/* A whole number. Takes a list of the setting's name and its value. */}}
+{{- define "tanist.number" -}}
+{{- $text := include "tanist.text" (last .) }}
+{{- if not (regexMatch "^[0-9]+$" $text) }}{{ fail (printf "%s must be a whole number without a unit, not '%s'" (first .) $text) }}{{ end }}
+{{- $text }}
+{{- end }}
+
 {{- define "tanist.name" -}}
 {{- if contains "tanist" .Release.Name }}{{ .Release.Name | trunc 50 | trimSuffix "-" }}{{ else }}{{ printf "%s-tanist" (.Release.Name | trunc 43 | trimSuffix "-") }}{{ end }}
 {{- end }}
 
 {{- define "tanist.selector" -}}
 app.kubernetes.io/name: tanist
-app.kubernetes.io/instance: {{ .Release.Name }}
+app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- end }}
 
 {{- define "tanist.labels" -}}
@@ -15,7 +44,11 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{- end }}
 
 {{- define "tanist.secret" -}}
-{{ .Values.auth.existingSecret | default (include "tanist.name" .) }}
+{{ include "tanist.text" (.Values.auth.existingSecret | default (include "tanist.name" .)) }}
+{{- end }}
+
+{{- define "tanist.passwordKey" -}}
+{{ include "tanist.text" .Values.auth.existingSecretPasswordKey | default "redis-password" }}
 {{- end }}
 
 {{/* Domain of the pods' host names, by which all members know each other. */}}
@@ -25,7 +58,7 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 
 {{/* What all containers share. */}}
 {{- define "tanist.container" -}}
-image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
+image: "{{ .Values.image.repository }}:{{ include "tanist.text" .Values.image.tag | default .Chart.AppVersion }}"
 imagePullPolicy: {{ .Values.image.pullPolicy }}
 securityContext:
   allowPrivilegeEscalation: false
@@ -50,7 +83,7 @@ env:
   - name: TANIST_TLS_CA_FILE
     value: /etc/tanist/tls/{{ .certCAFilename }}
   - name: TANIST_TLS_AUTH_CLIENTS
-    value: {{ ternary "yes" "no" .authClients | quote }}
+    value: {{ get (dict "true" "yes" "false" "no" "no" "no" "optional" "optional") (toString .authClients) | default "yes" | quote }}
   {{- end }}
   {{- end }}
   {{- if .Values.auth.enabled }}

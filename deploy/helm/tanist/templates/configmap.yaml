@@ -5,14 +5,18 @@ metadata:
   labels: {{- include "tanist.labels" . | nindent 4 }}
 data:
   topology.conf: |
-    group {{ .Values.sentinel.masterSet }}
+    {{- $group := include "tanist.text" .Values.sentinel.masterSet }}
+    {{- if not (regexMatch `^[!$-&(-+\--\[\]-~]+$` $group) }}
+    {{- fail "sentinel.masterSet must be a name without spaces, commas, quotes, backslashes or '#'" }}
+    {{- end }}
+    group {{ $group }}
     # Enough to find the others. A list of all would restart every pod when their number changes.
     {{- range $i := until (min 3 .Values.replica.replicaCount | int) }}
     node {{ include "tanist.name" $ }}-{{ $i }}.{{ include "tanist.domain" $ }}
     {{- end }}
-    sentinel-directive down-after-milliseconds {{ int .Values.sentinel.downAfterMilliseconds }}
-    sentinel-directive failover-timeout {{ int .Values.sentinel.failoverTimeout }}
-    sentinel-directive parallel-syncs {{ int .Values.sentinel.parallelSyncs }}
+    sentinel-directive down-after-milliseconds {{ include "tanist.number" (list "sentinel.downAfterMilliseconds" .Values.sentinel.downAfterMilliseconds) }}
+    sentinel-directive failover-timeout {{ include "tanist.number" (list "sentinel.failoverTimeout" .Values.sentinel.failoverTimeout) }}
+    sentinel-directive parallel-syncs {{ include "tanist.number" (list "sentinel.parallelSyncs" .Values.sentinel.parallelSyncs) }}
     {{- if (.Values.tls).enabled }}
     # A renewed certificate is used without a restart.
     node-directive tls-auto-reload-interval 60

@@ -6,7 +6,7 @@ metadata:
   labels:
     {{- include "tanist.labels" . | nindent 4 }}
     {{- with .Values.metrics.podMonitor.additionalLabels }}
-    {{- toYaml . | nindent 4 }}
+    {{- include "tanist.strings" . | nindent 4 }}
     {{- end }}
 spec:
   selector:

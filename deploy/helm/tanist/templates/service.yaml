@@ -6,7 +6,7 @@ metadata:
   name: {{ $name }}
   labels: {{- include "tanist.labels" . | nindent 4 }}
   {{- with .Values.service.annotations }}
-  annotations: {{- toYaml . | nindent 4 }}
+  annotations: {{- include "tanist.strings" . | nindent 4 }}
   {{- end }}
 spec:
   type: {{ .Values.service.type }}
@@ -45,7 +45,7 @@ metadata:
   name: {{ $name }}-master
   labels: {{- include "tanist.labels" . | nindent 4 }}
   {{- with .Values.service.annotations }}
-  annotations: {{- toYaml . | nindent 4 }}
+  annotations: {{- include "tanist.strings" . | nindent 4 }}
   {{- end }}
 spec:
   type: {{ .Values.service.type }}

@@ -6,7 +6,7 @@ metadata:
   labels: {{- include "tanist.labels" . | nindent 4 }}
 spec:
   serviceName: {{ $name }}-headless
-  replicas: {{ .Values.replica.replicaCount }}
+  replicas: {{ include "tanist.number" (list "replica.replicaCount" .Values.replica.replicaCount) }}
   # After a loss of all pods, the sentinels need a majority to choose the primary.
   podManagementPolicy: Parallel
   selector:
@@ -16,25 +16,25 @@ spec:
       labels:
         {{- include "tanist.selector" . | nindent 8 }}
         {{- with .Values.replica.podLabels }}
-        {{- toYaml . | nindent 8 }}
+        {{- include "tanist.strings" . | nindent 8 }}
         {{- end }}
       annotations:
         # Restarts the pods one by one when the configuration changes.
         checksum/config: {{ include (print $.Template.BasePath "/configmap.yaml") . | sha256sum }}
         {{- with .Values.replica.podAnnotations }}
-        {{- toYaml . | nindent 8 }}
+        {{- include "tanist.strings" . | nindent 8 }}
         {{- end }}
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
       terminationGracePeriodSeconds: {{ .Values.replica.terminationGracePeriodSeconds }}
       {{- with .Values.replica.priorityClassName }}
-      priorityClassName: {{ . }}
+      priorityClassName: {{ include "tanist.string" . }}
       {{- end }}
       {{- with .Values.image.pullSecrets }}
       imagePullSecrets:
         {{- range . }}
-        - name: {{ . }}
+        - name: {{ if kindIs "map" . }}{{ include "tanist.string" .name }}{{ else }}{{ include "tanist.string" . }}{{ end }}
         {{- end }}
       {{- end }}
       securityContext:
@@ -47,14 +47,14 @@ spec:
           type: RuntimeDefault
       {{- if .Values.replica.affinity }}
       affinity: {{- toYaml .Values.replica.affinity | nindent 8 }}
-      {{- else if eq .Values.replica.podAntiAffinityPreset "hard" }}
+      {{- else if eq (toString .Values.replica.podAntiAffinityPreset) "hard" }}
       affinity:
         podAntiAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:
             - topologyKey: kubernetes.io/hostname
               labelSelector:
                 matchLabels: {{- include "tanist.selector" . | nindent 18 }}
-      {{- else if eq .Values.replica.podAntiAffinityPreset "soft" }}
+      {{- else if eq (toString .Values.replica.podAntiAffinityPreset) "soft" }}
       affinity:
         podAntiAffinity:
           preferredDuringSchedulingIgnoredDuringExecution:
@@ -68,7 +68,7 @@ spec:
       topologySpreadConstraints: {{- toYaml . | nindent 8 }}
       {{- end }}
       {{- with .Values.replica.nodeSelector }}
-      nodeSelector: {{- toYaml . | nindent 8 }}
+      nodeSelector: {{- include "tanist.strings" . | nindent 8 }}
       {{- end }}
       {{- with .Values.replica.tolerations }}
       tolerations: {{- toYaml . | nindent 8 }}
@@ -155,15 +155,15 @@ spec:
         {{- if .Values.auth.enabled }}
         - name: secret
           secret:
-            secretName: {{ include "tanist.secret" . }}
+            secretName: {{ include "tanist.secret" . | quote }}
             items:
-              - key: {{ .Values.auth.existingSecretPasswordKey }}
+              - key: {{ include "tanist.passwordKey" . | quote }}
                 path: password
         {{- end }}
         {{- if (.Values.tls).enabled }}
         - name: tls
           secret:
-            secretName: {{ required "tls.enabled needs tls.existingSecret" .Values.tls.existingSecret }}
+            secretName: {{ include "tanist.string" (required "tls.enabled needs tls.existingSecret" .Values.tls.existingSecret) }}
         {{- end }}
         {{- if not .Values.replica.persistence.enabled }}
         - name: data
@@ -179,10 +179,10 @@ spec:
       spec:
         accessModes: {{- toYaml .accessModes | nindent 10 }}
         {{- with .storageClass }}
-        storageClassName: {{ . }}
+        storageClassName: {{ if eq (toString .) "-" }}""{{ else }}{{ include "tanist.string" . }}{{ end }}
         {{- end }}
         resources:
           requests:
-            storage: {{ .size }}
+            storage: {{ include "tanist.string" .size }}
   {{- end }}
   {{- end }}
