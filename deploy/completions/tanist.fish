@@ -136,6 +136,7 @@ complete -c tanist -n "__fish_tanist_using_subcommand drill" -l sentinel-directi
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -l server-bin -d 'Server program to test, such as /usr/bin/redis-server [default: Tanist]' -r -F
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -l sentinel-bin -d 'Sentinel program to test, such as /usr/bin/redis-sentinel [default: Tanist]' -r -F
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -l json -d 'Print the report as JSON'
+complete -c tanist -n "__fish_tanist_using_subcommand drill" -l accept-loss -d 'With --dir: also cause a fault that deletes the cluster\'s own data, such as an outage without append-only files'
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -l tls -d 'Connect with TLS; a temporary cluster then uses it, too'
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -l any-host -d 'Accept certificates of the authorities for any host'
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -l coordinated -d 'Send SENTINEL FAILOVER with COORDINATED, for Valkey; Tanist\'s failover is always coordinated'

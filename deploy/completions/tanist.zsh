@@ -159,6 +159,7 @@ _arguments "${_arguments_options[@]}" : \
 '--server-bin=[Server program to test, such as /usr/bin/redis-server \[default\: Tanist\]]:PATH:_files' \
 '--sentinel-bin=[Sentinel program to test, such as /usr/bin/redis-sentinel \[default\: Tanist\]]:PATH:_files' \
 '--json[Print the report as JSON]' \
+'--accept-loss[With --dir\: also cause a fault that deletes the cluster'\''s own data, such as an outage without append-only files]' \
 '--tls[Connect with TLS; a temporary cluster then uses it, too]' \
 '--any-host[Accept certificates of the authorities for any host]' \
 '--coordinated[Send SENTINEL FAILOVER with COORDINATED, for Valkey; Tanist'\''s failover is always coordinated]' \

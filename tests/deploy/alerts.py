@@ -93,7 +93,7 @@ class Case:
         deadline = time.monotonic() + self.timeout
         while not condition():
             assert time.monotonic() < deadline, f"timed out waiting for {what}"
-            time.sleep(0.25)
+            time.sleep(0.5)
 
     def series(self, metric, labels="", condition=""):
         return self.prometheus.query(f'{metric}{{job="{self.job}",{labels}}} {condition}')
@@ -211,6 +211,8 @@ def sentinel_is_suspended_three_times(case):
         time.sleep(1.5)
         sentinel.process.send_signal(signal.SIGCONT)
         case.wait("the end of the tilt", lambda: "sentinel_tilt:0" in sentinel.call("INFO", "sentinel"))
+    # The alert must outlast the tilt.
+    case.wait("its scrape", lambda: case.series("tanist_sentinel_tilts_total", "", ">= 3 and redis_sentinel_tilt == 0"))
 
 
 @fires("ReplicaCannotApply", "RepeatedFullSync")
@@ -306,11 +308,6 @@ def certificate_has_ten_days_left(case):
     assert node.call("CONFIG", "SET", *[word for pair in issue(10).items() for word in pair]) == "OK"
 
 
-def shortened(rules):
-    """Returns the rules with one second of `for` time in place of each minute, and two at least."""
-    return re.sub(r"for: (\d+)([sm])", lambda time: f"for: {max(2, int(time[1]) if time[2] == 'm' else 0)}s", rules)
-
-
 def main():
     parser = argparse.ArgumentParser(usage=__doc__)
     parser.add_argument("program", type=pathlib.Path)
@@ -318,13 +315,15 @@ def main():
     parser.add_argument("--real-time", action="store_true")
     parser.add_argument("--rules", type=pathlib.Path, default=ROOT / "deploy/prometheus/alerts.yml")
     options = parser.parse_intermixed_args()
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
     rules = options.rules.read_text()
     runbook = (ROOT / "docs/operate/monitoring.md").read_text()
     for alert in re.findall(r"alert: (\w+)", rules):
         assert any(alert in alerts for alerts in CASES.values()), f"no case causes {alert}"
         assert f"\n### {alert}\n" in runbook and f"#{alert.lower()}\n" in rules, f"{alert} has no runbook"
     with (
-        tempfile.TemporaryDirectory() as directory,
+        # In memory, so that a busy disk causes no alerts of its own.
+        tempfile.TemporaryDirectory(dir="/dev/shm") as directory,
         Machine(pathlib.Path(directory), options.program.resolve()) as machine,
         concurrent.futures.ThreadPoolExecutor(len(CASES)) as pool,
     ):
@@ -332,9 +331,9 @@ def main():
         cases = [Case(function, machine, 480 if options.real_time else 90) for function in chosen]
         list(pool.map(lambda case: next(case.steps), cases))
         path = machine.directory / "rules.yml"
-        path.write_text(rules if options.real_time else shortened(rules))
+        path.write_text(rules if options.real_time else re.sub(r"for: \d+[sm]", "for: 2s", rules))
         jobs = {case.job: case.members for case in cases}
-        prometheus = Prometheus(machine, jobs, 15 if options.real_time else 1, [path])
+        prometheus = Prometheus(machine, jobs, 15 if options.real_time else 2, [path])
         for case in cases:
             case.prometheus = prometheus
         runs = {case: pool.submit(case.run) for case in cases}

@@ -601,14 +601,27 @@ fn drill_keeps_the_data_and_backups_of_a_running_cluster() {
     connect_to_primary(&dir).call(&["SET", "mine", "1"]).unwrap();
     let backup = dir.0.join("node-1/backup.rdb");
     std::fs::write(&backup, "").unwrap();
+    let assert_refused = || {
+        let refused = drill("outage", &[]);
+        assert_eq!(refused.status.code(), Some(2), "{}", text(&refused));
+        assert!(text(&refused).contains("would delete the data") && is_kept(), "{}", text(&refused));
+    };
+    on_all_nodes(&["CONFIG", "SET", "appendonly", "no"]);
+    on_all_nodes(&["CONFIG", "REWRITE"]);
+    assert_refused();
+    // The remedy that the message names; half of it is not enough.
+    on_all_nodes(&["CONFIG", "SET", "appendonly", "yes"]);
+    assert_refused();
+    on_all_nodes(&["CONFIG", "REWRITE"]);
+    for port in port..port + 3 {
+        let mut node = Client::connect(([127, 0, 0, 1], port).into(), Duration::from_secs(60)).unwrap();
+        wait_until("the first rewrite", || node.info("persistence").unwrap()["aof_base_size"] != "0");
+    }
     for fault in ["reboot", "outage"] {
         let result = drill(fault, &[]);
         assert!(result.status.success() && is_kept() && backup.exists(), "{}", text(&result));
     }
     on_all_nodes(&["CONFIG", "SET", "appendonly", "no"]);
-    let refused = drill("outage", &[]);
-    assert_eq!(refused.status.code(), Some(2));
-    assert!(text(&refused).contains("would delete the data") && is_kept(), "{}", text(&refused));
     let accepted = drill("outage", &["--accept-loss"]);
     assert!(text(&accepted).contains("All nodes were killed"), "{}", text(&accepted));
 }

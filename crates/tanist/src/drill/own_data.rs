@@ -7,26 +7,35 @@ use anyhow::{Context, Result, bail};
 
 use super::{Fault, Options};
 use crate::client::Client;
-use crate::cluster::{Layout, Member};
+use crate::cluster::{Layout, Member, config};
 
-/// The fields of a node's `INFO`.
-struct Info(BTreeMap<String, String>);
+/// What a node reports, and how it would start again.
+struct Info {
+    /// The fields of `INFO`.
+    fields: BTreeMap<String, String>,
+    /// Its configuration file has `appendonly yes`, which `CONFIG SET` alone does not change.
+    loads_append_only_file: bool,
+}
 
 impl Info {
     fn read(layout: &Layout, node: &Member) -> Result<Info> {
         let client = Client::login(node.addr(), Duration::from_secs(5), layout.password.as_deref());
         let fields = client.and_then(|mut client| client.info("default"));
-        Ok(Info(fields.with_context(|| format!("cannot check the data of {}", node.label()))?))
+        let fields = fields.with_context(|| format!("cannot check the data of {}", node.label()))?;
+        let loaded = config::read_node(layout, node, &std::fs::read(layout.conf(node))?);
+        // The file of another program may be unreadable here.
+        Ok(Info { fields, loads_append_only_file: loaded.map_or(true, |loaded| loaded.config.appendonly) })
     }
 
     fn is(&self, name: &str, value: &str) -> bool {
-        self.0.get(name).is_some_and(|found| found == value)
+        self.fields.get(name).is_some_and(|found| found == value)
     }
 
     /// Whether the node has keys in any database, or functions.
     fn has_data(&self) -> bool {
         let is_database = |name: &String| name.strip_prefix("db").is_some_and(|n| n.parse::<u32>().is_ok());
-        self.0.keys().any(is_database) || self.0.get("number_of_libraries").is_some_and(|count| count != "0")
+        self.fields.keys().any(is_database)
+            || self.fields.get("number_of_libraries").is_some_and(|count| count != "0")
     }
 
     /// Whether the node's files have all its data if it is killed now.
@@ -36,11 +45,14 @@ impl Info {
             && !(self.is("aof_rewrite_in_progress", "0")
                 && self.is("aof_rewrite_scheduled", "0")
                 && self.is("aof_last_bgrewrite_status", "ok"));
-        self.is("aof_enabled", "1") && self.is("aof_last_write_status", "ok") && !is_first_rewrite
+        self.loads_append_only_file
+            && self.is("aof_enabled", "1")
+            && self.is("aof_last_write_status", "ok")
+            && !is_first_rewrite
     }
 
     fn is_tanist(&self) -> bool {
-        self.0.contains_key("tanist_version")
+        self.fields.contains_key("tanist_version")
     }
 }
 
@@ -67,7 +79,9 @@ fn danger(nodes: &[Info], fault: Fault, is_timed: bool) -> Option<(&'static str,
     let emptied = "a Redis or Valkey primary that returns without its data empties its replicas";
     match fault {
         _ if !nodes.iter().any(Info::has_data) => None,
-        Fault::Outage if !is_stored => Some(("not every node has a complete append-only file", store)),
+        Fault::Outage if !is_stored => {
+            Some(("not every node would restart from a complete append-only file", store))
+        }
         Fault::Crash if returns_as_primary && !is_stored => Some((emptied, store)),
         Fault::Reboot if returns_as_primary => Some((emptied, "Use the fault crash")),
         _ => None,
@@ -84,7 +98,8 @@ mod tests {
     fn is_refused(fault: Fault, is_timed: bool, nodes: &[&[&str]]) -> bool {
         let info = |parts: &&[&str]| {
             let fields = parts.iter().flat_map(|part| part.split(' ')).filter_map(|f| f.split_once(':'));
-            Info(fields.map(|(name, value)| (name.to_owned(), value.to_owned())).collect())
+            let fields = fields.map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
+            Info { fields, loads_append_only_file: true }
         };
         danger(&nodes.iter().map(info).collect::<Vec<_>>(), fault, is_timed).is_some()
     }
