@@ -58,10 +58,14 @@ pub(crate) fn ci() -> Result<()> {
 fn test_real_processes() -> Result<()> {
     let tanist = release_binary()?;
     let package = package::build(&tanist, &target_dir().join("dist"))?;
-    step("package", Command::new(root().join("tests/deploy/package.sh")).arg(&package))?;
+    let script = |name: &str| Command::new(root().join("tests/deploy").join(name));
+    std::thread::scope(|scope| {
+        let alerts = scope.spawn(|| step("alerts under faults", script("alerts.py").arg(&tanist)));
+        step("package", script("package.sh").arg(&package))?;
+        step("units", script("units.py").arg(&package).arg(RELEASED))?;
+        alerts.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+    })?;
     step("dashboard", Command::new(root().join("tests/deploy/dashboard.py")).arg(&tanist))?;
-    step("alerts under faults", Command::new(root().join("tests/deploy/alerts.py")).arg(&tanist))?;
-    step("units", Command::new(root().join("tests/deploy/units.py")).arg(&package).arg(RELEASED))?;
     let mut maintenance = Command::new(root().join("tests/deploy/operations.py"));
     maintenance.arg(&package).arg("--old").arg(released_binary()?);
     step("maintenance", &mut maintenance)?;

@@ -297,7 +297,9 @@ impl Findings {
         let sentinel_count = drill.electing_sentinels();
         let mut watcher = Watcher::new(Duration::from_millis(200));
         let mut events_read = 0;
-        while fault.elapsed() < drill.options.patience && !drill.stopped() {
+        // The time limit begins again when the drill has acted as the operator.
+        let waited = |times: &Timeline| Duration::from_secs_f64(times.loss_accepted.unwrap_or(0.0) / 1e3);
+        while fault.elapsed() < drill.options.patience + waited(&self.times) && !drill.stopped() {
             if drill.options.down_for.is_some_and(|time| fault.elapsed() >= time) {
                 self.bring_back(drill, cluster, fault);
             }
@@ -314,7 +316,8 @@ impl Findings {
                 // It is refused if a failover is already in progress.
                 let _ = drill.options.fault.inject(cluster, drill.victim, drill.options.coordinated);
             }
-            let is_stable = self.returned.is_some_and(|at| at.elapsed() > STABLE_TIME);
+            let is_stable = self.times.loss_accepted.is_some()
+                || self.returned.is_some_and(|at| at.elapsed() > STABLE_TIME);
             if is_stable && times.switched.is_none() && watcher.poll(&cluster.layout).agreement().is_ok() {
                 return;
             }

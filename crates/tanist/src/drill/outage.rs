@@ -22,7 +22,7 @@ pub(super) fn accept_loss_if_needed(
     deadline: Instant,
 ) -> Option<Instant> {
     let is_set = |name, value| settings.node_value(name) == Some(value);
-    let mut patience = match (is_set("quorum-commit", "yes"), settings.syncs_always()) {
+    let patience = match (is_set("quorum-commit", "yes"), settings.syncs_always()) {
         // The group promises to continue by itself, and the drill tests that.
         (true, true) => return None,
         (true, false) => CONNECT_TIME,
@@ -41,7 +41,7 @@ pub(super) fn accept_loss_if_needed(
         {
             accepted.get_or_insert_with(Instant::now);
             // It is repeated if the sentinels abort the failover.
-            (waiting_since, patience) = (None, STABLE_TIME);
+            waiting_since = None;
         }
         sleep(Duration::from_millis(20));
     }

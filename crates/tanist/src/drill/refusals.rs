@@ -12,7 +12,7 @@ const CAUSES: [(&str, &str); 12] = [
     ("NOQUORUM", "The majority of the members of quorum commit was not connected to the primary."),
     ("NOREPLICAS", "The primary had fewer replicas in sync than min-replicas-to-write requires."),
     ("OOM", "The primary had reached maxmemory: raise it, or lower --rate."),
-    ("READONLY", "A node that was no longer the primary refused writes."),
+    ("READONLY", "A node that was not the primary refused writes."),
     ("WRONGPASS", "The nodes refuse the password: check REDISCLI_AUTH or TANIST_PASSWORD."),
 ];
 
