@@ -119,6 +119,9 @@ REFUSED = [
     ({"sentinel": {"masterSet": "my master"}}, "sentinel.masterSet must be a name"),
 ]
 
+# Values of `replica`, and for how many seconds each container then keeps serving after SIGTERM.
+DRAINS = [({}, "5"), ({"drainSeconds": None}, "5"), ({"drainSeconds": 0}, "0"), ({"terminationGracePeriodSeconds": 6}, "3")]
+
 
 def install():
     """Runs this program again with the packages that it needs."""
@@ -166,6 +169,12 @@ def main():
         assert expected in helm(*template, "--set", option, values={}), f"{expected} missing with {option}"
     for values, expected in REFUSED:
         assert expected in helm(*template, values=values, fails=True), f"{values} is not refused with '{expected}'"
+    for values, seconds in DRAINS:
+        items = yaml.safe_load_all(helm(*template, values={"replica": values}))
+        [pod] = [item["spec"]["template"] for item in items if item and item["kind"] == "StatefulSet"]
+        assert pod["metadata"]["labels"]["app.kubernetes.io/instance"] == "on"
+        drain = {"name": "TANIST_DRAIN_SECONDS", "value": seconds}
+        assert [drain in container["env"] for container in pod["spec"]["containers"]] == [True] * 3, values
     print(f"{objects} objects are valid")
 
 

@@ -1,7 +1,44 @@
 //! Signals for a clean shutdown.
 
 use std::io;
+use std::time::Duration;
 use tokio::signal::unix::{Signal, SignalKind, signal};
+use tokio::sync::oneshot;
+
+/// The variable with the seconds for which the process keeps serving after SIGTERM. A load balancer, such as a service of
+/// Kubernetes, sends new connections for a while after that signal.
+const DRAIN_VARIABLE: &str = "TANIST_DRAIN_SECONDS";
+
+/// The delay between SIGTERM and the shutdown.
+#[derive(Debug)]
+struct Drain {
+    time: Duration,
+    /// Set while the delay runs. Its sender is dropped at the end.
+    timer: Option<oneshot::Receiver<()>>,
+}
+
+impl Drain {
+    fn from_environment() -> io::Result<Drain> {
+        let value = std::env::var_os(DRAIN_VARIABLE).filter(|value| !value.is_empty());
+        let value = value.as_ref().map_or("0".into(), |value| value.to_string_lossy());
+        let seconds: u16 = value.trim().parse().map_err(|_| {
+            io::Error::other(format!("{DRAIN_VARIABLE} is '{value}'; set it to whole seconds, such as 5"))
+        })?;
+        Ok(Drain { time: Duration::from_secs(seconds.into()), timer: None })
+    }
+
+    /// Begins the delay. It is measured by a thread, because the runtime of a node has no timers. Without a thread, the
+    /// delay ends at once.
+    fn begin(&mut self) {
+        tracing::warn!("Shutting down in {} s because of SIGTERM ({DRAIN_VARIABLE}).", self.time.as_secs());
+        let (time, (sender, receiver)) = (self.time, oneshot::channel());
+        self.timer = Some(receiver);
+        let _ = std::thread::Builder::new().spawn(move || {
+            std::thread::sleep(time);
+            drop(sender);
+        });
+    }
+}
 
 /// The signal that requested the shutdown.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -26,6 +63,7 @@ impl Stop {
 /// Handlers of the shutdown signals. SIGHUP is ignored while this exists, SIGPIPE always.
 #[derive(Debug)]
 pub struct Signals {
+    drain: Drain,
     terminate: Signal,
     interrupt: Signal,
     _hangup: Signal,
@@ -35,9 +73,10 @@ impl Signals {
     /// Sets the handlers. Call it in a runtime.
     ///
     /// # Errors
-    /// If a handler cannot be set.
+    /// If a handler cannot be set, or `TANIST_DRAIN_SECONDS` is invalid.
     pub fn listen() -> io::Result<Signals> {
         Ok(Signals {
+            drain: Drain::from_environment()?,
             terminate: signal(SignalKind::terminate())?,
             interrupt: signal(SignalKind::interrupt())?,
             _hangup: signal(SignalKind::hangup())?,
@@ -45,10 +84,29 @@ impl Signals {
     }
 
     /// Waits for a shutdown signal. Can be called again: a second signal requests an immediate end.
+    ///
+    /// With `TANIST_DRAIN_SECONDS`, SIGTERM is returned that much later, or at the next signal. The delay continues if the
+    /// future is dropped.
     pub async fn stop(&mut self) -> Stop {
+        if self.drain.timer.is_none() {
+            match Signals::receive(&mut self.terminate, &mut self.interrupt).await {
+                Stop::Terminate if !self.drain.time.is_zero() => self.drain.begin(),
+                stop => return stop,
+            }
+        }
+        let Some(timer) = &mut self.drain.timer else { return Stop::Terminate };
+        let stop = tokio::select! {
+            stop = Signals::receive(&mut self.terminate, &mut self.interrupt) => stop,
+            _ = timer => Stop::Terminate,
+        };
+        self.drain.timer = None;
+        stop
+    }
+
+    async fn receive(terminate: &mut Signal, interrupt: &mut Signal) -> Stop {
         tokio::select! {
-            _ = self.terminate.recv() => Stop::Terminate,
-            _ = self.interrupt.recv() => Stop::Interrupt,
+            _ = terminate.recv() => Stop::Terminate,
+            _ = interrupt.recv() => Stop::Interrupt,
         }
     }
 }

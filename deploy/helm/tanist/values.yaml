@@ -61,6 +61,8 @@ replica:
   priorityClassName: ""
   # Seconds for the switchover and for saving the data
   terminationGracePeriodSeconds: 120
+  # Seconds that a stopping pod keeps serving, until the services no longer lead to it; at most half of the time above
+  drainSeconds: 5
 
 sentinel:
   # The name that clients ask for

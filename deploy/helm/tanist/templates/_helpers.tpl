@@ -51,6 +51,12 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{ include "tanist.text" .Values.auth.existingSecretPasswordKey | default "redis-password" }}
 {{- end }}
 
+{{/* Seconds that containers keep serving after SIGTERM. `helm upgrade --reuse-values` leaves the value unset. */}}
+{{- define "tanist.drain" -}}
+{{- $seconds := include "tanist.number" (list "replica.drainSeconds" (include "tanist.text" .Values.replica.drainSeconds | default 5)) }}
+{{- min $seconds (div (.Values.replica.terminationGracePeriodSeconds | default 30 | int) 2) }}
+{{- end }}
+
 {{/* Domain of the pods' host names, by which all members know each other. */}}
 {{- define "tanist.domain" -}}
 {{ include "tanist.name" . }}-headless.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
@@ -74,6 +80,8 @@ env:
     value: $(POD_NAME).{{ include "tanist.domain" . }}
   - name: TANIST_TOPOLOGY
     value: /etc/tanist/topology.conf
+  - name: TANIST_DRAIN_SECONDS
+    value: {{ include "tanist.drain" . | quote }}
   {{- with .Values.tls }}
   {{- if .enabled }}
   - name: TANIST_TLS_CERT_FILE

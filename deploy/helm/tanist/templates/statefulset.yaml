@@ -140,6 +140,7 @@ spec:
         {{- if .Values.masterService.enabled }}
         - name: proxy
           {{- include "tanist.container" . | nindent 10 }}
+          # The service leads here for a while after SIGTERM; TANIST_DRAIN_SECONDS keeps the port open.
           args: [tanist, proxy]
           ports:
             - name: primary
