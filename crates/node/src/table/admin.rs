@@ -19,10 +19,7 @@ pub(super) const COMMANDS: &[Command] = &[
             Command::sub("deluser", "acl|deluser", -3, Group::Server, acl::deluser)
                 .flags(Flags::ADMIN.and(Flags::NOSCRIPT).and(Flags::LOADING).and(Flags::STALE))
                 .since("6.0.0")
-                .about(
-                    "Deletes users and closes their connections.",
-                    "O(N) where N is the number of connections",
-                )
+                .about("Deletes users and closes their connections.", "O(N) for N connections")
                 .tips(&["request_policy:all_nodes", "response_policy:all_succeeded"])
                 .args(&[Arg::new("username", "string").multiple()]),
             Command::sub("dryrun", "acl|dryrun", -4, Group::Server, acl::dryrun)
@@ -30,7 +27,7 @@ pub(super) const COMMANDS: &[Command] = &[
                 .since("7.0.0")
                 .about(
                     "Checks whether a user may run a command, without running it.",
-                    "O(N) where N is the number of rules of the user",
+                    "O(N) for N rules of the user",
                 )
                 .args(&[
                     Arg::new("username", "string"),
@@ -45,7 +42,7 @@ pub(super) const COMMANDS: &[Command] = &[
             Command::sub("getuser", "acl|getuser", 3, Group::Server, acl::getuser)
                 .flags(Flags::ADMIN.and(Flags::NOSCRIPT).and(Flags::LOADING).and(Flags::STALE))
                 .since("6.0.0")
-                .about("Returns the rules of a user.", "O(N) where N is the number of rules of the user")
+                .about("Returns the rules of a user.", "O(N) for N rules of the user")
                 .args(&[Arg::new("username", "string")]),
             Command::sub("help", "acl|help", 2, Group::Server, acl::help)
                 .flags(Flags::LOADING.and(Flags::STALE))
@@ -54,20 +51,20 @@ pub(super) const COMMANDS: &[Command] = &[
             Command::sub("list", "acl|list", 2, Group::Server, acl::list)
                 .flags(Flags::ADMIN.and(Flags::NOSCRIPT).and(Flags::LOADING).and(Flags::STALE))
                 .since("6.0.0")
-                .about("Lists the users and their rules.", "O(N) where N is the number of users"),
+                .about("Lists the users and their rules.", "O(N) for N users"),
             Command::sub("load", "acl|load", 2, Group::Server, acl::load)
                 .flags(Flags::ADMIN.and(Flags::NOSCRIPT).and(Flags::LOADING).and(Flags::STALE))
                 .since("6.0.0")
                 .about(
                     "Reloads the users from the ACL file; if one line is invalid, nothing changes.",
-                    "O(N) where N is the number of users",
+                    "O(N) for N users",
                 ),
             Command::sub("log", "acl|log", -2, Group::Server, acl::log)
                 .flags(Flags::ADMIN.and(Flags::NOSCRIPT).and(Flags::LOADING).and(Flags::STALE))
                 .since("6.0.0")
                 .about(
                     "Returns or clears the log of denied commands and logins.",
-                    "O(N) where N is the number of entries shown",
+                    "O(N) for N entries in the reply",
                 )
                 .args(&[Arg::one_of(
                     "operation",
@@ -77,18 +74,18 @@ pub(super) const COMMANDS: &[Command] = &[
             Command::sub("save", "acl|save", 2, Group::Server, acl::save)
                 .flags(Flags::ADMIN.and(Flags::NOSCRIPT).and(Flags::LOADING).and(Flags::STALE))
                 .since("6.0.0")
-                .about("Writes the users to the ACL file.", "O(N) where N is the number of users")
+                .about("Writes the users to the ACL file.", "O(N) for N users")
                 .tips(&["request_policy:all_nodes", "response_policy:all_succeeded"]),
             Command::sub("setuser", "acl|setuser", -3, Group::Server, acl::setuser)
                 .flags(Flags::ADMIN.and(Flags::NOSCRIPT).and(Flags::LOADING).and(Flags::STALE))
                 .since("6.0.0")
-                .about("Creates a user or changes its rules.", "O(N) where N is the number of rules given")
+                .about("Creates a user or changes its rules.", "O(N) for N rules in the command")
                 .tips(&["request_policy:all_nodes", "response_policy:all_succeeded"])
                 .args(&[Arg::new("username", "string"), Arg::new("rule", "string").optional().multiple()]),
             Command::sub("users", "acl|users", 2, Group::Server, acl::users)
                 .flags(Flags::ADMIN.and(Flags::NOSCRIPT).and(Flags::LOADING).and(Flags::STALE))
                 .since("6.0.0")
-                .about("Lists the names of the users.", "O(N) where N is the number of users"),
+                .about("Lists the names of the users.", "O(N) for N users"),
             Command::sub("whoami", "acl|whoami", 2, Group::Server, acl::whoami)
                 .flags(Flags::NOSCRIPT.and(Flags::LOADING).and(Flags::STALE))
                 .since("6.0.0")
@@ -111,7 +108,7 @@ pub(super) const COMMANDS: &[Command] = &[
     Command::new("command", -1, Group::Server, command_info::command)
         .flags(Flags::LOADING.and(Flags::STALE))
         .since("2.8.13")
-        .about("Describes all commands.", "O(N) where N is the number of commands")
+        .about("Describes all commands.", "O(N) for N commands")
         .acl(&["connection"])
         .tips(&["nondeterministic_output_order"])
         .with(&[
@@ -123,17 +120,14 @@ pub(super) const COMMANDS: &[Command] = &[
             Command::sub("docs", "command|docs", -2, Group::Server, docs::docs)
                 .flags(Flags::LOADING.and(Flags::STALE))
                 .since("7.0.0")
-                .about(
-                    "Returns the documentation of commands.",
-                    "O(N) where N is the number of commands asked for",
-                )
+                .about("Returns the documentation of commands.", "O(N) for N commands in the command")
                 .acl(&["connection"])
                 .tips(&["nondeterministic_output_order"])
                 .args(&[Arg::new("command-name", "string").optional().multiple()]),
             Command::sub("getkeys", "command|getkeys", -3, Group::Server, command_info::getkeys)
                 .flags(Flags::LOADING.and(Flags::STALE))
                 .since("2.8.13")
-                .about("Returns the keys in a command line.", "O(N) where N is the number of arguments")
+                .about("Returns the keys in a command line.", "O(N) for N arguments")
                 .acl(&["connection"])
                 .args(&[Arg::new("command", "string"), Arg::new("arg", "string").optional().multiple()]),
             Command::sub(
@@ -145,10 +139,7 @@ pub(super) const COMMANDS: &[Command] = &[
             )
             .flags(Flags::LOADING.and(Flags::STALE))
             .since("7.0.0")
-            .about(
-                "Returns the keys in a command line and how each is accessed.",
-                "O(N) where N is the number of arguments",
-            )
+            .about("Returns the keys in a command line and how each is accessed.", "O(N) for N arguments")
             .acl(&["connection"])
             .args(&[Arg::new("command", "string"), Arg::new("arg", "string").optional().multiple()]),
             Command::sub("help", "command|help", 2, Group::Server, command_info::help)
@@ -159,14 +150,14 @@ pub(super) const COMMANDS: &[Command] = &[
             Command::sub("info", "command|info", -2, Group::Server, command_info::info)
                 .flags(Flags::LOADING.and(Flags::STALE))
                 .since("2.8.13")
-                .about("Describes the given commands.", "O(N) where N is the number of commands asked for")
+                .about("Describes the given commands.", "O(N) for N commands in the command")
                 .acl(&["connection"])
                 .tips(&["nondeterministic_output_order"])
                 .args(&[Arg::new("command-name", "string").optional().multiple()]),
             Command::sub("list", "command|list", -2, Group::Server, command_info::list)
                 .flags(Flags::LOADING.and(Flags::STALE))
                 .since("7.0.0")
-                .about("Lists the names of the commands.", "O(N) where N is the number of commands")
+                .about("Lists the names of the commands.", "O(N) for N commands")
                 .acl(&["connection"])
                 .tips(&["nondeterministic_output_order"])
                 .args(&[Arg::one_of(
@@ -189,7 +180,7 @@ pub(super) const COMMANDS: &[Command] = &[
                 .since("2.0.0")
                 .about(
                     "Returns the values of configuration directives.",
-                    "O(N) where N is the number of directives asked for",
+                    "O(N) for N directives in the command",
                 )
                 .args(&[Arg::new("parameter", "string").multiple()]),
             Command::sub("help", "config|help", 2, Group::Server, config::help)
@@ -211,7 +202,7 @@ pub(super) const COMMANDS: &[Command] = &[
                 .since("2.0.0")
                 .about(
                     "Changes configuration directives; if one value is invalid, nothing changes.",
-                    "O(N) where N is the number of directives given",
+                    "O(N) for N directives in the command",
                 )
                 .tips(&["request_policy:all_nodes", "response_policy:all_succeeded"])
                 .args(&[Arg::block("data", &[Arg::new("parameter", "string"), Arg::new("value", "string")])
@@ -244,7 +235,7 @@ pub(super) const COMMANDS: &[Command] = &[
             Command::sub("list", "module|list", 2, Group::Server, server::module_list)
                 .flags(Flags::ADMIN.and(Flags::NOSCRIPT))
                 .since("4.0.0")
-                .about("Lists the loaded modules.", "O(N) where N is the number of modules")
+                .about("Lists the loaded modules.", "O(N) for N modules")
                 .tips(&["nondeterministic_output_order"]),
             Command::sub("load", "module|load", -3, Group::Server, server::module_load)
                 .flags(GUARDED)
@@ -274,10 +265,7 @@ pub(super) const COMMANDS: &[Command] = &[
     .about("Manages modules; none can be loaded.", "Depends on the subcommand"),
     Command::new("save", 1, Group::Server, persistence::save)
         .flags(Flags::ADMIN.and(Flags::NOSCRIPT).and(Flags::NO_ASYNC_LOADING).and(Flags::NO_MULTI))
-        .about(
-            "Saves a snapshot and replies when it is written.",
-            "O(N) where N is the number of keys in all databases",
-        ),
+        .about("Saves a snapshot and replies when it is written.", "O(N) for N keys in all databases"),
     Command::new("shutdown", -1, Group::Server, shutdown::shutdown)
         .flags(
             Flags::ADMIN
@@ -289,7 +277,7 @@ pub(super) const COMMANDS: &[Command] = &[
         )
         .about(
             "Saves a snapshot if save points are configured, then stops the server.",
-            "O(N) where N is the number of keys if a snapshot is written",
+            "O(N) for N keys, if a snapshot is written",
         )
         .args(&[Arg::one_of(
             "abort-selector",

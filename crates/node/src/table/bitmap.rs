@@ -37,10 +37,10 @@ pub(super) const COMMANDS: &[Command] = &[
             flags: &["access", "update", "variable_flags"],
             begin: KeyBegin::Index(1),
             find: KeyFind::Range { last: 0, step: 1, limit: 0 },
-            notes: "This command allows both access and modification of the key",
+            notes: "GET reads the key; SET and INCRBY also change it",
         }])
         .since("3.2.0")
-        .about("Reads and writes integers of any width in a string.", "O(1) for each subcommand specified")
+        .about("Reads and writes integers of any width in a string.", "O(1) per operation")
         .acl(&["bitmap"])
         .args(&[
             Arg::key("key", 0),
@@ -96,7 +96,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .flags(Flags::READONLY.and(Flags::FAST))
         .keys(&[KeySpec::one(1, KeyAccess::Read, &["access"])])
         .since("6.0.0")
-        .about("Reads integers of any width in a string.", "O(1) for each subcommand specified")
+        .about("Reads integers of any width in a string.", "O(1) per operation")
         .acl(&["bitmap"])
         .args(&[
             Arg::key("key", 0),

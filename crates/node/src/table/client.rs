@@ -22,7 +22,7 @@ pub(super) const COMMANDS: &[Command] = &[Command::container(
         Command::sub("getname", "client|getname", 2, Group::Connection, run::getname)
             .flags(Flags::NOSCRIPT.and(Flags::LOADING).and(Flags::STALE).and(Flags::ALLOW_BUSY))
             .since("2.6.9")
-            .about("Returns the name of the connection.", "O(1)")
+            .about("Returns the name that this connection has set.", "O(1)")
             .acl(&["connection"]),
         Command::sub("getredir", "client|getredir", 2, Group::Connection, run::getredir)
             .flags(Flags::NOSCRIPT.and(Flags::LOADING).and(Flags::STALE).and(Flags::ALLOW_BUSY))
@@ -54,10 +54,7 @@ pub(super) const COMMANDS: &[Command] = &[Command::container(
         Command::sub("kill", "client|kill", -3, Group::Connection, run::kill)
             .flags(Flags::ADMIN.and(Flags::NOSCRIPT).and(Flags::LOADING).and(Flags::STALE))
             .since("2.4.0")
-            .about(
-                "Closes connections, selected by address or by filters.",
-                "O(N) where N is the number of connections",
-            )
+            .about("Closes connections, selected by address or by filters.", "O(N) for N connections")
             .acl(&["connection"])
             .args(&[Arg::one_of(
                 "filter",
@@ -152,7 +149,7 @@ pub(super) const COMMANDS: &[Command] = &[Command::container(
         Command::sub("list", "client|list", -2, Group::Connection, run::list)
             .flags(Flags::ADMIN.and(Flags::NOSCRIPT).and(Flags::LOADING).and(Flags::STALE))
             .since("2.4.0")
-            .about("Lists the connections.", "O(N) where N is the number of connections")
+            .about("Lists the connections.", "O(N) for N connections")
             .acl(&["connection"])
             .tips(&["nondeterministic_output"])
             .args(&[
@@ -286,7 +283,7 @@ pub(super) const COMMANDS: &[Command] = &[Command::container(
             .since("6.0.0")
             .about(
                 "Turns invalidation messages for client-side caching on or off.",
-                "O(1). Some options may introduce additional complexity.",
+                "O(1), plus the comparison of the prefixes with each other in broadcast mode",
             )
             .acl(&["connection"])
             .args(&[
@@ -306,10 +303,7 @@ pub(super) const COMMANDS: &[Command] = &[Command::container(
         Command::sub("unblock", "client|unblock", -3, Group::Connection, run::unblock)
             .flags(Flags::ADMIN.and(Flags::NOSCRIPT).and(Flags::LOADING).and(Flags::STALE))
             .since("5.0.0")
-            .about(
-                "Unblocks a client that waits in a blocking command.",
-                "O(log N) where N is the number of connections",
-            )
+            .about("Unblocks a client that waits in a blocking command.", "O(log N) for N connections")
             .acl(&["connection"])
             .args(&[
                 Arg::new("client-id", "integer"),
@@ -319,7 +313,7 @@ pub(super) const COMMANDS: &[Command] = &[Command::container(
         Command::sub("unpause", "client|unpause", 2, Group::Connection, run::unpause)
             .flags(Flags::ADMIN.and(Flags::NOSCRIPT).and(Flags::LOADING).and(Flags::STALE))
             .since("6.2.0")
-            .about("Ends a CLIENT PAUSE.", "O(N) where N is the number of paused connections")
+            .about("Ends a CLIENT PAUSE.", "O(N) for N paused connections")
             .acl(&["connection"]),
     ],
 )

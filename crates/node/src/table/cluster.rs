@@ -63,7 +63,7 @@ pub(super) const COMMANDS: &[Command] = &[
                 .since("3.0.0")
                 .about(
                     "Removes this node from its cluster.",
-                    "O(N) where N is the number of known nodes. The command may execute a FLUSHALL as a side effect.",
+                    "Constant: without cluster mode it only returns an error",
                 )
                 .args(&[Arg::one_of("reset-type", &[Arg::word("hard", "HARD"), Arg::word("soft", "SOFT")])
                     .optional()]),
@@ -86,18 +86,12 @@ pub(super) const COMMANDS: &[Command] = &[
         ],
     )
     .since("3.0.0")
-    .about(
-        "Commands for cluster mode, which is not supported.",
-        "Depends on the subcommand",
-    ),
+    .about("Commands for cluster mode, which is not supported.", "Depends on the subcommand"),
     Command::new("clusterscan", -2, Group::Cluster, run::disabled)
         .flags(Flags::READONLY)
         .keys(&[KeySpec::one(1, KeyAccess::Channel, &[])])
         .since("9.1.0")
-        .about(
-            "Iterates over the keys of a cluster.",
-            "O(1) for every call, O(N) for a complete iteration, N being the number of keys.",
-        )
+        .about("Iterates over the keys of a cluster.", "O(1): without cluster mode it only returns an error")
         .acl(&["keyspace"])
         .tips(&["nondeterministic_output", "request_policy:special", "response_policy:special"])
         .args(&[

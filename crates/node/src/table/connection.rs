@@ -9,7 +9,7 @@ const FREE: Flags = ANY.and(Flags::FAST).and(Flags::NO_AUTH).and(Flags::ALLOW_BU
 pub(super) const COMMANDS: &[Command] = &[
     Command::new("auth", -2, Group::Connection, run::auth)
         .flags(FREE)
-        .about("Authenticates the connection.", "O(N) where N is the number of passwords defined for the user")
+        .about("Authenticates the connection.", "O(N) for a user with N passwords")
         .args(&[Arg::new("username", "string").optional().since("6.0.0"), Arg::new("password", "string")]),
     Command::new("echo", 2, Group::Connection, run::echo)
         .flags(Flags::LOADING.and(Flags::STALE).and(Flags::FAST))

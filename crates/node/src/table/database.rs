@@ -13,7 +13,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .flags(Flags::WRITE)
         .about(
             "Deletes all keys of all databases.",
-            "O(N) where N is the total number of keys in all databases",
+            "O(D + W) for D databases and W keys that clients watch or wait for; the background thread frees the data",
         )
         .acl(&["keyspace", "dangerous"])
         .tips(&["request_policy:all_shards", "response_policy:all_succeeded"])
@@ -26,7 +26,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .flags(Flags::WRITE)
         .about(
             "Deletes all keys of the database.",
-            "O(N) where N is the number of keys in the selected database",
+            "O(W) for W keys that clients watch or wait for; the background thread frees the data",
         )
         .acl(&["keyspace", "dangerous"])
         .tips(&["request_policy:all_shards", "response_policy:all_succeeded"])
@@ -40,8 +40,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .since("4.0.0")
         .about(
             "Swaps two databases.",
-            "O(N) where N is the count of clients watching or blocking on keys from both \
-             databases.",
+            "O(W) for W keys that clients watch or wait for; no data is moved",
         )
         .acl(&["keyspace", "dangerous"])
         .args(&[Arg::new("index1", "integer"), Arg::new("index2", "integer")]),

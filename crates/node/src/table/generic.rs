@@ -4,11 +4,7 @@ use crate::command::{Arg, Command, Flags, Group, KeyAccess, KeyBegin, KeyFind, K
 use crate::commands::generic as run;
 
 /// Complexity of `RESTORE` and `RESTORE-ASKING`.
-const RESTORE_COMPLEXITY: &str = "O(1) to create the new key and additional O(N*M) to reconstruct the serialized \
-     value, where N is the number of objects composing the value and M their average \
-     size. For small string values the time complexity is thus O(1)+O(1*M) where M is \
-     small, so simply O(1). However for sorted set values the complexity is \
-     O(N*M*log(N)) because inserting values into sorted sets is O(log(N)).";
+const RESTORE_COMPLEXITY: &str = "O(1) for the key, plus O(B) to check and decode a payload of B bytes; a large sorted set of N members adds O(N log N)";
 
 /// Arguments of `RESTORE` and `RESTORE-ASKING`.
 const RESTORE_ARGS: &[Arg] = &[
@@ -31,8 +27,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .since("6.2.0")
         .about(
             "Copies the value of a key to another key.",
-            "O(N) worst case for collections, where N is the number of nested items. O(1) for \
-             string values.",
+            "O(B) for a value of B bytes; a large sorted set of N members adds up to O(N log N)",
         )
         .acl(&["keyspace"])
         .args(&[
@@ -44,13 +39,7 @@ pub(super) const COMMANDS: &[Command] = &[
     Command::new("del", -2, Group::Generic, run::del)
         .flags(Flags::WRITE)
         .keys(&[KeySpec::range(1, -1, 1, KeyAccess::Remove, &["delete"])])
-        .about(
-            "Deletes keys.",
-            "O(N) where N is the number of keys that will be removed. When a key to remove \
-             holds a value other than a string, the individual complexity for this key is \
-             O(M) where M is the number of elements in the list, set, sorted set or hash. \
-             Removing a single key that holds a string value is O(1).",
-        )
+        .about("Deletes keys.", "O(N) for N keys; the background thread frees large values")
         .acl(&["keyspace"])
         .tips(&["request_policy:multi_shard", "response_policy:agg_sum"])
         .args(&[Arg::key("key", 0).multiple()]),
@@ -60,9 +49,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .since("2.6.0")
         .about(
             "Returns the value of a key serialized for RESTORE.",
-            "O(1) to access the key and additional O(N*M) to serialize it, where N is the \
-             number of objects composing the value and M their average size. For small string \
-             values the time complexity is thus O(1)+O(1*M) where M is small, so simply O(1).",
+            "O(1) for the lookup, plus O(B) to encode a value of B bytes",
         )
         .acl(&["keyspace"])
         .tips(&["nondeterministic_output"])
@@ -70,7 +57,7 @@ pub(super) const COMMANDS: &[Command] = &[
     Command::new("exists", -2, Group::Generic, run::exists)
         .flags(Flags::READONLY.and(Flags::FAST))
         .keys(&[KeySpec::range(1, -1, 1, KeyAccess::Read, &[])])
-        .about("Counts which of the keys exist.", "O(N) where N is the number of keys to check.")
+        .about("Counts which of the keys exist.", "O(N) for N keys")
         .acl(&["keyspace"])
         .tips(&["request_policy:multi_shard", "response_policy:agg_sum"])
         .args(&[Arg::key("key", 0).multiple()]),
@@ -116,8 +103,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .flags(Flags::READONLY)
         .about(
             "Lists the keys that match a pattern.",
-            "O(N) with N being the number of keys in the database, under the assumption that \
-             the key names in the database and the given pattern have limited length.",
+            "O(N) comparisons with the pattern in a database of N keys",
         )
         .acl(&["keyspace", "dangerous"])
         .tips(&["request_policy:all_shards", "nondeterministic_output_order"])
@@ -137,9 +123,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .since("2.6.0")
         .about(
             "Moves keys to another server.",
-            "This command actually executes a DUMP+DEL in the source instance, and a RESTORE in the target instance. \
-             See the pages of these commands for time complexity. Also an O(N) data transfer between the two \
-             instances is performed.",
+            "O(B) to encode and send values of B bytes; writes wait until the target has replied",
         )
         .acl(&["keyspace", "dangerous"])
         .tips(&["nondeterministic_output"])
@@ -166,7 +150,7 @@ pub(super) const COMMANDS: &[Command] = &[
     Command::new("move", 3, Group::Generic, run::move_key)
         .flags(Flags::WRITE.and(Flags::FAST))
         .keys(&[KeySpec::one(1, KeyAccess::ReadWrite, &["access", "update"])])
-        .about("Moves a key to another database.", "O(1)")
+        .about("Transfers a key with its expiry time to a different database.", "O(1)")
         .acl(&["keyspace"])
         .args(&[Arg::key("key", 0), Arg::new("db", "integer")]),
     Command::container(
@@ -295,20 +279,14 @@ pub(super) const COMMANDS: &[Command] = &[
         .flags(Flags::WRITE.and(Flags::DENYOOM))
         .keys(&[KeySpec::one(1, KeyAccess::Overwrite, &["update"])])
         .since("2.6.0")
-        .about(
-            "Creates a key from a value serialized by DUMP.",
-            RESTORE_COMPLEXITY,
-        )
+        .about("Creates a key from a value serialized by DUMP.", RESTORE_COMPLEXITY)
         .acl(&["keyspace", "dangerous"])
         .args(RESTORE_ARGS),
     Command::new("restore-asking", -4, Group::Server, run::restore)
         .flags(Flags::WRITE.and(Flags::DENYOOM).and(Flags::ASKING))
         .keys(&[KeySpec::one(1, KeyAccess::Overwrite, &["update"])])
         .since("3.0.0")
-        .about(
-            "RESTORE for internal use in a cluster.",
-            RESTORE_COMPLEXITY,
-        )
+        .about("RESTORE for internal use in a cluster.", RESTORE_COMPLEXITY)
         .acl(&["keyspace", "dangerous"])
         .args(RESTORE_ARGS),
     Command::new("scan", -2, Group::Generic, run::scan)
@@ -316,9 +294,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .since("2.8.0")
         .about(
             "Iterates over the keys of the database.",
-            "O(1) for every call. O(N) for a complete iteration, including enough command \
-             calls for the cursor to return back to 0. N is the number of elements inside the \
-             collection.",
+            "O(1) per call with a fixed COUNT; visiting all N keys takes O(N)",
         )
         .acl(&["keyspace"])
         .tips(&["nondeterministic_output", "request_policy:special", "response_policy:special"])
@@ -349,9 +325,7 @@ pub(super) const COMMANDS: &[Command] = &[
         ])
         .about(
             "Sorts a list, set or sorted set and returns or stores the result.",
-            "O(N+M*log(M)) where N is the number of elements in the list or set to sort, and \
-             M the number of returned elements. When the elements are not sorted, complexity \
-             is O(N).",
+            "O(N log N) for N elements, also with LIMIT; O(N) if BY turns sorting off",
         )
         .acl(&["set", "sortedset", "list", "dangerous"])
         .args(&[
@@ -385,9 +359,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .since("7.0.0")
         .about(
             "Returns a list, set or sorted set in sorted order.",
-            "O(N+M*log(M)) where N is the number of elements in the list or set to sort, and \
-             M the number of returned elements. When the elements are not sorted, complexity \
-             is O(N).",
+            "O(N log N) for N elements, also with LIMIT; O(N) if BY turns sorting off",
         )
         .acl(&["set", "sortedset", "list", "dangerous"])
         .args(&[
@@ -409,10 +381,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .flags(Flags::READONLY.and(Flags::FAST))
         .keys(&[KeySpec::range(1, -1, 1, KeyAccess::Read, &[])])
         .since("3.2.1")
-        .about(
-            "Updates the access time of keys and counts those that exist.",
-            "O(N) where N is the number of keys that will be touched.",
-        )
+        .about("Updates the access time of keys and counts those that exist.", "O(N) for N keys")
         .acl(&["keyspace"])
         .tips(&["request_policy:multi_shard", "response_policy:agg_sum"])
         .args(&[Arg::key("key", 0).multiple()]),
@@ -435,9 +404,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .since("4.0.0")
         .about(
             "Deletes keys and frees their memory in the background.",
-            "O(1) for each key removed regardless of its size. Then the command does O(N) \
-             work in a different thread in order to reclaim memory, where N is the number of \
-             allocations the deleted objects where composed of.",
+            "O(1) per key; the background thread frees large values",
         )
         .acl(&["keyspace"])
         .tips(&["request_policy:multi_shard", "response_policy:agg_sum"])

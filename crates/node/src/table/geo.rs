@@ -74,7 +74,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .since("3.2.0")
         .about(
             "Adds members with their coordinates, or moves them.",
-            "O(log(N)) for each item added, where N is the number of elements in the sorted set.",
+            "O(log N) per point in a set of N points",
         )
         .args(&[
             Arg::key("key", 0),
@@ -107,13 +107,13 @@ pub(super) const COMMANDS: &[Command] = &[
         .flags(Flags::READONLY)
         .keys(&[KeySpec::one(1, KeyAccess::Read, &["access"])])
         .since("3.2.0")
-        .about("Returns the geohashes of members.", "O(1) for each member requested.")
+        .about("Returns the geohashes of members.", "O(1) per member")
         .args(&[Arg::key("key", 0), Arg::new("member", "string").multiple().optional()]),
     Command::new("geopos", -2, Group::Geo, run::geopos)
         .flags(Flags::READONLY)
         .keys(&[KeySpec::one(1, KeyAccess::Read, &["access"])])
         .since("3.2.0")
-        .about("Returns the longitude and latitude of members.", "O(1) for each member requested.")
+        .about("Returns the longitude and latitude of members.", "O(1) per member")
         .args(&[Arg::key("key", 0), Arg::new("member", "string").multiple().optional()]),
     Command::new("georadius", -6, Group::Geo, run::georadius)
         .flags(Flags::WRITE.and(Flags::DENYOOM).and(Flags::MOVABLE_KEYS))
@@ -216,7 +216,5 @@ pub(super) const COMMANDS: &[Command] = &[
         ]),
 ];
 
-const RADIUS_COMPLEXITY: &str = "O(N+log(M)) where N is the number of elements inside the bounding box of the circular area delimited by \
-                    center and radius and M is the number of items inside the index.";
-const SHAPE_COMPLEXITY: &str = "O(N+log(M)) where N is the number of elements in the grid-aligned bounding box area around the shape \
-                      provided as the filter and M is the number of items inside the shape";
+const RADIUS_COMPLEXITY: &str = "O(log N + C) for a set of N points, of which C are in the geohash cells that cover the circle; sorting M results adds O(M log M)";
+const SHAPE_COMPLEXITY: &str = "O(log N + C) for a set of N points, of which C are in the geohash cells that cover the area; sorting M results adds O(M log M)";

@@ -9,7 +9,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .prefetch_arg(2)
         .keys(&[KeySpec::one(1, KeyAccess::ReadWrite, &["delete"])])
         .since("2.0.0")
-        .about("Deletes fields of a hash.", "O(N) where N is the number of fields to be removed.")
+        .about("Deletes fields of a hash.", "O(N) for N fields in the command")
         .acl(&["hash"])
         .args(&[Arg::key("key", 0), Arg::new("field", "string").multiple()]),
     Command::new("hexists", 3, Group::Hash, run::hexists)
@@ -24,10 +24,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .flags(Flags::WRITE.and(Flags::FAST))
         .keys(&[KeySpec::one(1, KeyAccess::ReadWrite, &["update"])])
         .since("9.0.0")
-        .about(
-            "Sets the time to live of fields, in seconds.",
-            "O(N) where N is the number of specified fields.",
-        )
+        .about("Sets the time to live of fields, in seconds.", "O(N) for N fields in the command")
         .acl(&["hash"])
         .args(&[
             Arg::key("key", 0),
@@ -46,7 +43,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .since("9.0.0")
         .about(
             "Sets the expiry time of fields, as a Unix time in seconds.",
-            "O(N) where N is the number of specified fields.",
+            "O(N) for N fields in the command",
         )
         .acl(&["hash"])
         .args(&[
@@ -70,7 +67,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .since("9.0.0")
         .about(
             "Returns the expiry time of fields, as a Unix time in seconds.",
-            "O(N) where N is the number of specified fields.",
+            "O(N) for N fields in the command",
         )
         .acl(&["hash"])
         .args(&[
@@ -93,7 +90,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .flags(Flags::READONLY)
         .keys(&[KeySpec::one(1, KeyAccess::Read, &["access"])])
         .since("2.0.0")
-        .about("Returns all fields and values of a hash.", "O(N) where N is the size of the hash.")
+        .about("Returns all fields and values of a hash.", "O(N) for a hash of N fields")
         .acl(&["hash"])
         .tips(&["nondeterministic_output_order"])
         .args(&[Arg::key("key", 0)]),
@@ -101,10 +98,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .flags(Flags::WRITE.and(Flags::FAST))
         .keys(&[KeySpec::one(1, KeyAccess::ReadWrite, &["access", "delete"])])
         .since("9.1.0")
-        .about(
-            "Returns the values of fields and deletes the fields.",
-            "O(N) where N is the number of fields to be retrieved and deleted.",
-        )
+        .about("Returns the values of fields and deletes the fields.", "O(N) for N fields in the command")
         .acl(&["hash"])
         .args(&[
             Arg::key("key", 0),
@@ -120,7 +114,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .since("9.0.0")
         .about(
             "Returns the values of fields and sets or removes their expiry.",
-            "O(N) where N is the number of specified fields.",
+            "O(N) for N fields in the command",
         )
         .acl(&["hash"])
         .args(&[
@@ -162,7 +156,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .flags(Flags::READONLY)
         .keys(&[KeySpec::one(1, KeyAccess::Read, &["access"])])
         .since("2.0.0")
-        .about("Returns all fields of a hash.", "O(N) where N is the size of the hash.")
+        .about("Returns all fields of a hash.", "O(N) for a hash of N fields")
         .acl(&["hash"])
         .tips(&["nondeterministic_output_order"])
         .args(&[Arg::key("key", 0)]),
@@ -178,10 +172,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .prefetch_arg(2)
         .keys(&[KeySpec::one(1, KeyAccess::Read, &["access"])])
         .since("2.0.0")
-        .about(
-            "Returns the values of several fields.",
-            "O(N) where N is the number of fields being requested.",
-        )
+        .about("Returns the values of several fields.", "O(N) for N fields in the command")
         .acl(&["hash"])
         .args(&[Arg::key("key", 0), Arg::new("field", "string").multiple()]),
     Command::new("hmset", -4, Group::Hash, run::hmset)
@@ -189,7 +180,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .prefetch_arg(2)
         .keys(&[KeySpec::one(1, KeyAccess::ReadWrite, &["update"])])
         .since("2.0.0")
-        .about("Sets fields of a hash.", "O(N) where N is the number of fields being set.")
+        .about("Sets fields of a hash.", "O(N) for N fields in the command")
         .acl(&["hash"])
         .args(&[
             Arg::key("key", 0),
@@ -199,7 +190,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .flags(Flags::WRITE.and(Flags::FAST))
         .keys(&[KeySpec::one(1, KeyAccess::ReadWrite, &["update"])])
         .since("9.0.0")
-        .about("Removes the expiry of fields.", "O(N) where N is the number of specified fields.")
+        .about("Removes the expiry of fields.", "O(N) for N fields in the command")
         .acl(&["hash"])
         .args(&[
             Arg::key("key", 0),
@@ -213,10 +204,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .flags(Flags::WRITE.and(Flags::FAST))
         .keys(&[KeySpec::one(1, KeyAccess::ReadWrite, &["update"])])
         .since("9.0.0")
-        .about(
-            "Sets the time to live of fields, in milliseconds.",
-            "O(N) where N is the number of specified fields.",
-        )
+        .about("Sets the time to live of fields, in milliseconds.", "O(N) for N fields in the command")
         .acl(&["hash"])
         .args(&[
             Arg::key("key", 0),
@@ -239,7 +227,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .since("9.0.0")
         .about(
             "Sets the expiry time of fields, as a Unix time in milliseconds.",
-            "O(N) where N is the number of specified fields.",
+            "O(N) for N fields in the command",
         )
         .acl(&["hash"])
         .args(&[
@@ -263,7 +251,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .since("9.0.0")
         .about(
             "Returns the expiry time of fields, as a Unix time in milliseconds.",
-            "O(N) where N is the number of specified fields.",
+            "O(N) for N fields in the command",
         )
         .acl(&["hash"])
         .args(&[
@@ -278,10 +266,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .flags(Flags::READONLY.and(Flags::FAST))
         .keys(&[KeySpec::one(1, KeyAccess::Read, &["access"])])
         .since("9.0.0")
-        .about(
-            "Returns the time to live of fields, in milliseconds.",
-            "O(N) where N is the number of specified fields.",
-        )
+        .about("Returns the time to live of fields, in milliseconds.", "O(N) for N fields in the command")
         .acl(&["hash"])
         .args(&[
             Arg::key("key", 0),
@@ -295,7 +280,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .flags(Flags::READONLY)
         .keys(&[KeySpec::one(1, KeyAccess::Read, &["access"])])
         .since("6.2.0")
-        .about("Returns random fields of a hash.", "O(N) where N is the number of fields returned")
+        .about("Returns random fields of a hash.", "O(N) for N fields in the reply")
         .acl(&["hash"])
         .tips(&["nondeterministic_output"])
         .args(&[
@@ -312,9 +297,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .since("2.8.0")
         .about(
             "Iterates over the fields of a hash.",
-            "O(1) for every call. O(N) for a complete iteration, including enough command \
-             calls for the cursor to return back to 0. N is the number of elements inside the \
-             collection.",
+            "O(1) per call with a fixed COUNT; visiting all N fields takes O(N)",
         )
         .acl(&["hash"])
         .tips(&["nondeterministic_output"])
@@ -330,11 +313,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .prefetch_arg(2)
         .keys(&[KeySpec::one(1, KeyAccess::ReadWrite, &["update"])])
         .since("2.0.0")
-        .about(
-            "Sets fields of a hash.",
-            "O(1) for each field/value pair added, so O(N) to add N field/value pairs when \
-             the command is called with multiple field/value pairs.",
-        )
+        .about("Sets fields of a hash.", "O(1) per field")
         .acl(&["hash"])
         .args(&[
             Arg::key("key", 0),
@@ -344,10 +323,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .flags(Flags::WRITE.and(Flags::DENYOOM).and(Flags::FAST))
         .keys(&[KeySpec::one(1, KeyAccess::ReadWrite, &["insert"])])
         .since("9.0.0")
-        .about(
-            "Sets fields of a hash, optionally with an expiry.",
-            "O(N) where N is the number of specified fields.",
-        )
+        .about("Sets fields of a hash, optionally with an expiry.", "O(N) for N fields in the command")
         .acl(&["hash"])
         .args(&[
             Arg::key("key", 0),
@@ -387,17 +363,14 @@ pub(super) const COMMANDS: &[Command] = &[
         .prefetch_arg(2)
         .keys(&[KeySpec::one(1, KeyAccess::Read, &[])])
         .since("3.2.0")
-        .about("Returns the length of the value of a field.", "O(1)")
+        .about("Returns the number of bytes in a field's value.", "O(1)")
         .acl(&["hash"])
         .args(&[Arg::key("key", 0), Arg::new("field", "string")]),
     Command::new("httl", -5, Group::Hash, run::httl)
         .flags(Flags::READONLY.and(Flags::FAST))
         .keys(&[KeySpec::one(1, KeyAccess::Read, &["access"])])
         .since("9.0.0")
-        .about(
-            "Returns the time to live of fields, in seconds.",
-            "O(N) where N is the number of specified fields.",
-        )
+        .about("Returns the time to live of fields, in seconds.", "O(N) for N fields in the command")
         .acl(&["hash"])
         .args(&[
             Arg::key("key", 0),
@@ -411,7 +384,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .flags(Flags::READONLY)
         .keys(&[KeySpec::one(1, KeyAccess::Read, &["access"])])
         .since("2.0.0")
-        .about("Returns all values of a hash.", "O(N) where N is the size of the hash.")
+        .about("Returns all values of a hash.", "O(N) for a hash of N fields")
         .acl(&["hash"])
         .tips(&["nondeterministic_output_order"])
         .args(&[Arg::key("key", 0)]),

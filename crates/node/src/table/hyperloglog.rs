@@ -10,19 +10,17 @@ pub(super) const COMMANDS: &[Command] = &[
         .since("2.8.9")
         .about(
             "Adds elements to a HyperLogLog.",
-            "O(1) to add every element.",
+            "O(1) per element",
         )
         .acl(&["hyperloglog"])
         .args(&[Arg::key("key", 0), Arg::new("element", "string").optional().multiple()]),
     Command::new("pfcount", -2, Group::Hyperloglog, run::pfcount)
         .flags(Flags::READONLY.and(Flags::MAY_REPLICATE))
-        .keys(&[KeySpec { access: KeyAccess::ReadWrite, flags: &["access"], begin: KeyBegin::Index(1), find: KeyFind::Range { last: -1, step: 1, limit: 0 }, notes: "RW because it may change the internal representation of the key, and propagate to replicas" }])
+        .keys(&[KeySpec { access: KeyAccess::ReadWrite, flags: &["access"], begin: KeyBegin::Index(1), find: KeyFind::Range { last: -1, step: 1, limit: 0 }, notes: "Stores the estimate in the value, and that change is replicated" }])
         .since("2.8.9")
         .about(
             "Estimates the number of distinct elements in one or more HyperLogLogs.",
-            "O(1) with a very small average constant time when called with a single key. O(N) \
-             with N being the number of keys, and much bigger constant times, when called with \
-             multiple keys.",
+            "O(1) for one key, whose estimate is cached; with several keys, all 16384 registers of each are merged first",
         )
         .acl(&["hyperloglog"])
         .args(&[Arg::key("key", 0).multiple()]),
@@ -42,7 +40,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .since("2.8.9")
         .about(
             "Merges HyperLogLogs into one key.",
-            "O(N) to merge N HyperLogLogs, but with high constant times.",
+            "O(N) for N keys of 16384 registers each",
         )
         .acl(&["hyperloglog"])
         .args(&[Arg::key("destkey", 0), Arg::key("sourcekey", 1).optional().multiple()]),

@@ -11,10 +11,7 @@ pub(super) const COMMANDS: &[Command] = &[
             Command::sub("get", "commandlog|get", 4, Group::Server, slowlog::commandlog_get)
                 .flags(Flags::ADMIN.and(Flags::LOADING).and(Flags::STALE))
                 .since("8.1.0")
-                .about(
-                    "Returns the latest entries of a command log.",
-                    "O(N) where N is the number of entries shown",
-                )
+                .about("Returns the latest entries of a command log.", "O(N) for N entries in the reply")
                 .tips(&["request_policy:all_nodes", "nondeterministic_output"])
                 .args(&[
                     Arg::new("count", "integer"),
@@ -47,7 +44,7 @@ pub(super) const COMMANDS: &[Command] = &[
             Command::sub("reset", "commandlog|reset", 3, Group::Server, slowlog::commandlog_reset)
                 .flags(Flags::ADMIN.and(Flags::LOADING).and(Flags::STALE))
                 .since("8.1.0")
-                .about("Clears a command log.", "O(N) where N is the number of entries")
+                .about("Clears a command log.", "O(N) for N entries")
                 .tips(&["request_policy:all_nodes", "response_policy:all_succeeded"])
                 .args(&[Arg::one_of(
                     "type",
@@ -92,10 +89,7 @@ pub(super) const COMMANDS: &[Command] = &[
             Command::sub("histogram", "latency|histogram", -2, Group::Server, latency::histogram)
                 .flags(Flags::ADMIN.and(Flags::NOSCRIPT).and(Flags::LOADING).and(Flags::STALE))
                 .since("7.0.0")
-                .about(
-                    "Returns the latency distribution of commands.",
-                    "O(N) where N is the number of commands asked for",
-                )
+                .about("Returns the latency distribution of commands.", "O(N) for N commands in the command")
                 .tips(&["nondeterministic_output", "request_policy:all_nodes", "response_policy:special"])
                 .args(&[Arg::new("command", "string").optional().multiple()]),
             Command::sub("history", "latency|history", 3, Group::Server, latency::history)
@@ -152,7 +146,7 @@ pub(super) const COMMANDS: &[Command] = &[
                 .flags(Flags::READONLY)
                 .keys(&[KeySpec::one(2, KeyAccess::Read, &[])])
                 .since("4.0.0")
-                .about("Estimates the memory use of a key in bytes.", "O(N) where N is the number of samples")
+                .about("Estimates the memory use of a key in bytes.", "O(N) for N sampled elements")
                 .args(&[Arg::key("key", 0), Arg::new("count", "integer").after("SAMPLES").optional()]),
         ],
     )
@@ -168,10 +162,7 @@ pub(super) const COMMANDS: &[Command] = &[
             Command::sub("get", "slowlog|get", -2, Group::Server, slowlog::slowlog_get)
                 .flags(Flags::ADMIN.and(Flags::LOADING).and(Flags::STALE))
                 .since("2.2.12")
-                .about(
-                    "Returns the latest entries of the slow log.",
-                    "O(N) where N is the number of entries shown",
-                )
+                .about("Returns the latest entries of the slow log.", "O(N) for N entries in the reply")
                 .tips(&["request_policy:all_nodes", "nondeterministic_output"])
                 .args(&[Arg::new("count", "integer").optional()]),
             Command::sub("help", "slowlog|help", 2, Group::Server, slowlog::slowlog_help)
@@ -186,7 +177,7 @@ pub(super) const COMMANDS: &[Command] = &[
             Command::sub("reset", "slowlog|reset", 2, Group::Server, slowlog::slowlog_reset)
                 .flags(Flags::ADMIN.and(Flags::LOADING).and(Flags::STALE))
                 .since("2.2.12")
-                .about("Clears the slow log.", "O(N) where N is the number of entries")
+                .about("Clears the slow log.", "O(N) for N entries")
                 .tips(&["request_policy:all_nodes", "response_policy:all_succeeded"]),
         ],
     )

@@ -23,16 +23,14 @@ const fn keys(access: KeyAccess, flags: &'static [&'static str]) -> KeySpec {
         flags,
         begin: KeyBegin::Index(2),
         find: KeyFind::Count { count: 0, first: 1, step: 1 },
-        notes: "We cannot tell how the keys will be used so we assume the worst, RW and UPDATE",
+        notes: "The code may read and change each key that it is given",
     }
 }
 
 const READ_WRITE: &[KeySpec] = &[keys(KeyAccess::ReadWrite, &["access", "update"])];
 const READ_WRITE_BY_NAME: &[KeySpec] = &[KeySpec { notes: "", ..READ_WRITE[0] }];
-const READ_ONLY: &[KeySpec] = &[KeySpec {
-    notes: "We cannot tell how the keys will be used so we assume the worst, RO and ACCESS",
-    ..keys(KeyAccess::Read, &["access"])
-}];
+const READ_ONLY: &[KeySpec] =
+    &[KeySpec { notes: "The code may read each key that it is given", ..keys(KeyAccess::Read, &["access"]) }];
 const READ_ONLY_BY_NAME: &[KeySpec] = &[KeySpec { notes: "", ..READ_ONLY[0] }];
 
 const KEY: Arg = Arg::key("key", 0).optional().multiple();
@@ -45,7 +43,7 @@ const MODE: Arg =
 
 const fn runner(name: &'static str, handler: Handler, summary: &'static str) -> Command {
     Command::new(name, -3, Group::Scripting, handler)
-        .about(summary, "Depends on the script that is executed.")
+        .about(summary, "That of the Lua code and the commands that it calls")
 }
 
 const fn of_function(name: &'static str, full: &'static str, arity: i16, handler: Handler) -> Command {
@@ -93,16 +91,15 @@ pub(super) const COMMANDS: &[Command] = &[
         &[
             of_function("delete", "function|delete", 3, function::delete)
                 .flags(CHANGES)
-                .about("Deletes a library and its functions.", "O(1)")
+                .about("Removes a library with all functions that it has registered.", "O(1)")
                 .tips(ALL_SHARDS)
                 .args(&[Arg::new("library-name", "string")]),
-            of_function("dump", "function|dump", 2, payload::dump).flags(Flags::NOSCRIPT).about(
-                "Returns all libraries, serialized for FUNCTION RESTORE.",
-                "O(N) where N is the number of functions",
-            ),
+            of_function("dump", "function|dump", 2, payload::dump)
+                .flags(Flags::NOSCRIPT)
+                .about("Returns all libraries, serialized for FUNCTION RESTORE.", "O(N) for N functions"),
             of_function("flush", "function|flush", -2, function::flush)
                 .flags(CHANGES)
-                .about("Deletes all libraries.", "O(N) where N is the number of functions removed")
+                .about("Deletes all libraries.", "O(N) for N functions removed")
                 .tips(ALL_SHARDS)
                 .args(&[MODE]),
             of_function("help", "function|help", 2, function::help)
@@ -114,7 +111,7 @@ pub(super) const COMMANDS: &[Command] = &[
                 .tips(ONE_SHARD),
             of_function("list", "function|list", -2, function::list)
                 .flags(Flags::NOSCRIPT)
-                .about("Lists the libraries and their functions.", "O(N) where N is the number of functions")
+                .about("Lists the libraries and their functions.", "O(N) for N functions")
                 .tips(&["nondeterministic_output_order"])
                 .args(&[
                     Arg::new("library-name-pattern", "string").after("LIBRARYNAME").optional(),
@@ -127,10 +124,7 @@ pub(super) const COMMANDS: &[Command] = &[
                 .args(&[Arg::word("replace", "REPLACE").optional(), Arg::new("function-code", "string")]),
             of_function("restore", "function|restore", -3, payload::restore)
                 .flags(CHANGES.and(Flags::DENYOOM))
-                .about(
-                    "Loads the libraries serialized by FUNCTION DUMP.",
-                    "O(N) where N is the number of functions",
-                )
+                .about("Loads the libraries serialized by FUNCTION DUMP.", "O(N) for N functions")
                 .tips(ALL_SHARDS)
                 .args(&[
                     Arg::new("serialized-value", "string"),
@@ -169,15 +163,12 @@ pub(super) const COMMANDS: &[Command] = &[
                 ]),
             of_script("exists", "script|exists", -3, cache::exists)
                 .flags(KEEPS)
-                .about("Checks which scripts are cached.", "O(N) where N is the number of scripts asked for")
+                .about("Checks which scripts are cached.", "O(N) for N scripts in the command")
                 .tips(&["request_policy:all_shards", "response_policy:agg_logical_and"])
                 .args(&[Arg::new("sha1", "string").multiple()]),
             of_script("flush", "script|flush", -2, cache::flush)
                 .flags(KEEPS)
-                .about(
-                    "Removes all scripts from the cache.",
-                    "O(N) where N is the number of scripts in the cache",
-                )
+                .about("Removes all scripts from the cache.", "O(N) for N scripts in the cache")
                 .tips(ALL_NODES)
                 .args(&[MODE.since("6.2.0")]),
             of_script("help", "script|help", 2, cache::help)
@@ -190,7 +181,7 @@ pub(super) const COMMANDS: &[Command] = &[
                 .tips(ONE_SHARD),
             of_script("load", "script|load", 3, cache::load)
                 .flags(KEEPS)
-                .about("Caches a script.", "O(N) where N is the length of the script")
+                .about("Caches a script.", "O(B) for a script of B bytes")
                 .tips(ALL_NODES)
                 .args(&[Arg::new("script", "string")]),
             of_script("show", "script|show", 3, cache::show)

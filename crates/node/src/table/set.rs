@@ -8,11 +8,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .flags(Flags::WRITE.and(Flags::DENYOOM).and(Flags::FAST))
         .prefetch_arg(2)
         .keys(&[KeySpec::one(1, KeyAccess::ReadWrite, &["insert"])])
-        .about(
-            "Adds members to a set.",
-            "O(1) for each element added, so O(N) to add N elements when the command is \
-             called with multiple arguments.",
-        )
+        .about("Adds members to a set.", "O(1) per member")
         .acl(&["set"])
         .args(&[Arg::key("key", 0), Arg::new("member", "string").multiple()]),
     Command::new("scard", 2, Group::Set, run::scard)
@@ -24,10 +20,7 @@ pub(super) const COMMANDS: &[Command] = &[
     Command::new("sdiff", -2, Group::Set, run::sdiff)
         .flags(Flags::READONLY)
         .keys(&[KeySpec::range(1, -1, 1, KeyAccess::Read, &["access"])])
-        .about(
-            "Returns the difference of sets.",
-            "O(N) where N is the total number of elements in all given sets.",
-        )
+        .about("Returns the difference of sets.", "O(F * K) for K sets, the first of which has F members")
         .acl(&["set"])
         .tips(&["nondeterministic_output_order"])
         .args(&[Arg::key("key", 0).multiple()]),
@@ -37,10 +30,7 @@ pub(super) const COMMANDS: &[Command] = &[
             KeySpec::one(1, KeyAccess::Overwrite, &["update"]),
             KeySpec::range(2, -1, 1, KeyAccess::Read, &["access"]),
         ])
-        .about(
-            "Stores the difference of sets.",
-            "O(N) where N is the total number of elements in all given sets.",
-        )
+        .about("Stores the difference of sets.", "O(F * K) for K sets, the first of which has F members")
         .acl(&["set"])
         .args(&[Arg::key("destination", 0), Arg::key("key", 1).multiple()]),
     Command::new("sinter", -2, Group::Set, run::sinter)
@@ -48,8 +38,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .keys(&[KeySpec::range(1, -1, 1, KeyAccess::Read, &["access"])])
         .about(
             "Returns the intersection of sets.",
-            "O(N*M) worst case where N is the cardinality of the smallest set and M is the \
-             number of sets.",
+            "O(S * K) for K sets, the smallest of which has S members",
         )
         .acl(&["set"])
         .tips(&["nondeterministic_output_order"])
@@ -66,8 +55,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .since("7.0.0")
         .about(
             "Counts the members of the intersection of sets.",
-            "O(N*M) worst case where N is the cardinality of the smallest set and M is the \
-             number of sets.",
+            "O(S * K) for K sets, the smallest of which has S members",
         )
         .acl(&["set"])
         .args(&[
@@ -81,11 +69,7 @@ pub(super) const COMMANDS: &[Command] = &[
             KeySpec::one(1, KeyAccess::Overwrite, &["update"]),
             KeySpec::range(2, -1, 1, KeyAccess::Read, &["access"]),
         ])
-        .about(
-            "Stores the intersection of sets.",
-            "O(N*M) worst case where N is the cardinality of the smallest set and M is the \
-             number of sets.",
-        )
+        .about("Stores the intersection of sets.", "O(S * K) for K sets, the smallest of which has S members")
         .acl(&["set"])
         .args(&[Arg::key("destination", 0), Arg::key("key", 1).multiple()]),
     Command::new("sismember", 3, Group::Set, run::sismember)
@@ -98,7 +82,7 @@ pub(super) const COMMANDS: &[Command] = &[
     Command::new("smembers", 2, Group::Set, run::smembers)
         .flags(Flags::READONLY)
         .keys(&[KeySpec::one(1, KeyAccess::Read, &["access"])])
-        .about("Returns all members of a set.", "O(N) where N is the set cardinality.")
+        .about("Lists every member of a set, in no particular order.", "O(N) for a set of N members")
         .acl(&["set"])
         .tips(&["nondeterministic_output_order"])
         .args(&[Arg::key("key", 0)]),
@@ -107,10 +91,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .prefetch_arg(2)
         .keys(&[KeySpec::one(1, KeyAccess::Read, &["access"])])
         .since("6.2.0")
-        .about(
-            "Checks whether a set has each of several members.",
-            "O(N) where N is the number of elements being checked for membership",
-        )
+        .about("Checks whether a set has each of several members.", "O(N) for N members in the command")
         .acl(&["set"])
         .args(&[Arg::key("key", 0), Arg::new("member", "string").multiple()]),
     Command::new("smove", 4, Group::Set, run::smove)
@@ -120,28 +101,20 @@ pub(super) const COMMANDS: &[Command] = &[
             KeySpec::one(1, KeyAccess::ReadWrite, &["access", "delete"]),
             KeySpec::one(2, KeyAccess::ReadWrite, &["insert"]),
         ])
-        .about("Moves a member from one set to another.", "O(1)")
+        .about("Removes a member from a set and adds it to a second one, atomically.", "O(1)")
         .acl(&["set"])
         .args(&[Arg::key("source", 0), Arg::key("destination", 1), Arg::new("member", "string")]),
     Command::new("spop", -2, Group::Set, run::spop)
         .flags(Flags::WRITE.and(Flags::FAST))
         .keys(&[KeySpec::one(1, KeyAccess::ReadWrite, &["access", "delete"])])
-        .about(
-            "Removes and returns random members of a set.",
-            "Without the count argument O(1), otherwise O(N) where N is the value of the \
-             passed count.",
-        )
+        .about("Removes and returns random members of a set.", "O(M) for M members in the reply")
         .acl(&["set"])
         .tips(&["nondeterministic_output"])
         .args(&[Arg::key("key", 0), Arg::new("count", "integer").since("3.2.0").optional()]),
     Command::new("srandmember", -2, Group::Set, run::srandmember)
         .flags(Flags::READONLY)
         .keys(&[KeySpec::one(1, KeyAccess::Read, &["access"])])
-        .about(
-            "Returns random members of a set.",
-            "Without the count argument O(1), otherwise O(N) where N is the absolute value of \
-             the passed count.",
-        )
+        .about("Returns random members of a set.", "O(M) for M members in the reply")
         .acl(&["set"])
         .tips(&["nondeterministic_output"])
         .args(&[Arg::key("key", 0), Arg::new("count", "integer").since("2.6.0").optional()]),
@@ -149,7 +122,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .flags(Flags::WRITE.and(Flags::FAST))
         .prefetch_arg(2)
         .keys(&[KeySpec::one(1, KeyAccess::ReadWrite, &["delete"])])
-        .about("Removes members from a set.", "O(N) where N is the number of members to be removed.")
+        .about("Removes members from a set.", "O(N) for N members in the command")
         .acl(&["set"])
         .args(&[Arg::key("key", 0), Arg::new("member", "string").multiple()]),
     Command::new("sscan", -3, Group::Set, run::sscan)
@@ -158,9 +131,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .since("2.8.0")
         .about(
             "Iterates over the members of a set.",
-            "O(1) for every call. O(N) for a complete iteration, including enough command \
-             calls for the cursor to return back to 0. N is the number of elements inside the \
-             collection.",
+            "O(1) per call with a fixed COUNT; visiting all N members takes O(N)",
         )
         .acl(&["set"])
         .tips(&["nondeterministic_output"])
@@ -173,10 +144,7 @@ pub(super) const COMMANDS: &[Command] = &[
     Command::new("sunion", -2, Group::Set, run::sunion)
         .flags(Flags::READONLY)
         .keys(&[KeySpec::range(1, -1, 1, KeyAccess::Read, &["access"])])
-        .about(
-            "Returns the union of sets.",
-            "O(N) where N is the total number of elements in all given sets.",
-        )
+        .about("Returns the union of sets.", "O(T) for T members in all sets together")
         .acl(&["set"])
         .tips(&["nondeterministic_output_order"])
         .args(&[Arg::key("key", 0).multiple()]),
@@ -186,7 +154,7 @@ pub(super) const COMMANDS: &[Command] = &[
             KeySpec::one(1, KeyAccess::Overwrite, &["update"]),
             KeySpec::range(2, -1, 1, KeyAccess::Read, &["access"]),
         ])
-        .about("Stores the union of sets.", "O(N) where N is the total number of elements in all given sets.")
+        .about("Stores the union of sets.", "O(T) for T members in all sets together")
         .acl(&["set"])
         .args(&[Arg::key("destination", 0), Arg::key("key", 1).multiple()]),
 ];

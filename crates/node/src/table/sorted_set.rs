@@ -16,8 +16,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .since("7.0.0")
         .about(
             "Pops members from the first non-empty sorted set; blocks while all are empty.",
-            "O(K) + O(M*log(N)) where K is the number of provided keys, N being the number of \
-             elements in the sorted set, and M being the number of elements popped.",
+            "O(K + M log N) for K keys and M members popped from a set of N",
         )
         .acl(&["sortedset"])
         .args(&[
@@ -33,7 +32,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .since("5.0.0")
         .about(
             "Pops the member with the highest score from the first non-empty sorted set; blocks while all are empty.",
-            "O(log(N)) with N being the number of elements in the sorted set.",
+            "O(K + log N) for K keys and a set of N members",
         )
         .acl(&["sortedset"])
         .args(&[Arg::key("key", 0).multiple(), Arg::new("timeout", "double")]),
@@ -43,7 +42,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .since("5.0.0")
         .about(
             "Pops the member with the lowest score from the first non-empty sorted set; blocks while all are empty.",
-            "O(log(N)) with N being the number of elements in the sorted set.",
+            "O(K + log N) for K keys and a set of N members",
         )
         .acl(&["sortedset"])
         .args(&[Arg::key("key", 0).multiple(), Arg::new("timeout", "double")]),
@@ -55,8 +54,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .since("1.2.0")
         .about(
             "Adds members with scores, or updates the scores.",
-            "O(log(N)) for each item added, where N is the number of elements in the sorted \
-             set.",
+            "O(log N) per member in a set of N members",
         )
         .acl(&["sortedset"])
         .args(&[
@@ -84,7 +82,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .since("2.0.0")
         .about(
             "Counts the members in a range of scores.",
-            "O(log(N)) with N being the number of elements in the sorted set.",
+            "O(log N) for a set of N members, whatever the size of the range",
         )
         .acl(&["sortedset"])
         .args(&[Arg::key("key", 0), Arg::new("min", "double"), Arg::new("max", "double")]),
@@ -100,8 +98,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .since("6.2.0")
         .about(
             "Returns the difference of sorted sets.",
-            "O(L + (N-K)log(N)) worst case where L is the total number of elements in all the \
-             sets, N is the size of the first set, and K is the size of the result set.",
+            "O(F * K + M log M) for K sets, the first of which has F members, and a result of M members",
         )
         .acl(&["sortedset"])
         .args(&[
@@ -124,8 +121,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .since("6.2.0")
         .about(
             "Stores the difference of sorted sets.",
-            "O(L + (N-K)log(N)) worst case where L is the total number of elements in all the \
-             sets, N is the size of the first set, and K is the size of the result set.",
+            "O(F * K + M log M) for K sets, the first of which has F members, and a result of M members",
         )
         .acl(&["sortedset"])
         .args(&[Arg::key("destination", 0), Arg::new("numkeys", "integer"), Arg::key("key", 1).multiple()]),
@@ -137,7 +133,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .since("1.2.0")
         .about(
             "Increments the score of a member.",
-            "O(log(N)) where N is the number of elements in the sorted set.",
+            "O(log N) for a set of N members",
         )
         .acl(&["sortedset"])
         .args(&[Arg::key("key", 0), Arg::new("increment", "integer"), Arg::new("member", "string")]),
@@ -153,9 +149,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .since("6.2.0")
         .about(
             "Returns the intersection of sorted sets.",
-            "O(N*K)+O(M*log(M)) worst case with N being the smallest input sorted set, K being \
-             the number of input sorted sets and M being the number of elements in the \
-             resulting sorted set.",
+            "O(S * K + M log M) for K sets, the smallest of which has S members, and a result of M members",
         )
         .acl(&["sortedset"])
         .args(&[
@@ -182,8 +176,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .since("7.0.0")
         .about(
             "Counts the members of the intersection of sorted sets.",
-            "O(N*K) worst case with N being the smallest input sorted set, K being the number \
-             of input sorted sets.",
+            "O(S * K) for K sets, the smallest of which has S members",
         )
         .acl(&["sortedset"])
         .args(&[
@@ -206,9 +199,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .since("2.0.0")
         .about(
             "Stores the intersection of sorted sets.",
-            "O(N*K)+O(M*log(M)) worst case with N being the smallest input sorted set, K being \
-             the number of input sorted sets and M being the number of elements in the \
-             resulting sorted set.",
+            "O(S * K + M log M) for K sets, the smallest of which has S members, and a result of M members",
         )
         .acl(&["sortedset"])
         .args(&[
@@ -229,7 +220,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .since("2.8.9")
         .about(
             "Counts the members in a lexicographical range.",
-            "O(log(N)) with N being the number of elements in the sorted set.",
+            "O(log N) for a set of N members, whatever the size of the range",
         )
         .acl(&["sortedset"])
         .args(&[Arg::key("key", 0), Arg::new("min", "string"), Arg::new("max", "string")]),
@@ -245,8 +236,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .since("7.0.0")
         .about(
             "Pops members with the lowest or highest scores from the first non-empty sorted set.",
-            "O(K) + O(M*log(N)) where K is the number of provided keys, N being the number of \
-             elements in the sorted set, and M being the number of elements popped.",
+            "O(K + M log N) for K keys and M members popped from a set of N",
         )
         .acl(&["sortedset"])
         .args(&[
@@ -262,7 +252,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .since("6.2.0")
         .about(
             "Returns the scores of several members.",
-            "O(N) where N is the number of members being requested.",
+            "O(N) for N members in the command",
         )
         .acl(&["sortedset"])
         .args(&[Arg::key("key", 0), Arg::new("member", "string").multiple()]),
@@ -272,8 +262,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .since("5.0.0")
         .about(
             "Pops the members with the highest scores.",
-            "O(log(N)*M) with N being the number of elements in the sorted set, and M being the \
-              number of elements popped.",
+            "O(M log N) for M members popped from a set of N",
         )
         .acl(&["sortedset"])
         .args(&[Arg::key("key", 0), Arg::new("count", "integer").optional()]),
@@ -283,8 +272,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .since("5.0.0")
         .about(
             "Pops the members with the lowest scores.",
-            "O(log(N)*M) with N being the number of elements in the sorted set, and M being the \
-              number of elements popped.",
+            "O(M log N) for M members popped from a set of N",
         )
         .acl(&["sortedset"])
         .args(&[Arg::key("key", 0), Arg::new("count", "integer").optional()]),
@@ -292,7 +280,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .flags(Flags::READONLY)
         .keys(&[KeySpec::one(1, KeyAccess::Read, &["access"])])
         .since("6.2.0")
-        .about("Returns random members of a sorted set.", "O(N) where N is the number of members returned")
+        .about("Returns random members of a sorted set.", "O(M) for M members in the reply")
         .acl(&["sortedset"])
         .tips(&["nondeterministic_output"])
         .args(&[
@@ -309,8 +297,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .since("1.2.0")
         .about(
             "Returns a range of members by rank, score or lexicographical order.",
-            "O(log(N)+M) with N being the number of elements in the sorted set and M the number \
-              of elements returned.",
+            "O(log N + M) for a set of N members and M members in the reply",
         )
         .acl(&["sortedset"])
         .args(&[
@@ -333,9 +320,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .since("2.8.9")
         .about(
             "Returns the members in a lexicographical range.",
-            "O(log(N)+M) with N being the number of elements in the sorted set and M the number \
-              of elements being returned. If M is constant (e.g. always asking for the first 10 \
-              elements with LIMIT), you can consider it O(log(N)).",
+            "O(log N + M) for a set of N members and M members in the reply",
         )
         .acl(&["sortedset"])
         .args(&[
@@ -352,9 +337,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .since("1.0.5")
         .about(
             "Returns the members in a range of scores.",
-            "O(log(N)+M) with N being the number of elements in the sorted set and M the number \
-              of elements being returned. If M is constant (e.g. always asking for the first 10 \
-              elements with LIMIT), you can consider it O(log(N)).",
+            "O(log N + M) for a set of N members and M members in the reply",
         )
         .acl(&["sortedset"])
         .args(&[
@@ -375,8 +358,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .since("6.2.0")
         .about(
             "Stores a range of a sorted set at another key.",
-            "O(log(N)+M) with N being the number of elements in the sorted set and M the number \
-              of elements stored into the destination key.",
+            "O(log N + M log M) for M members copied from a set of N",
         )
         .acl(&["sortedset"])
         .args(&[
@@ -411,8 +393,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .since("1.2.0")
         .about(
             "Removes members from a sorted set.",
-            "O(M*log(N)) with N being the number of elements in the sorted set and M the number \
-              of elements to be removed.",
+            "O(M log N) for M members removed from a set of N",
         )
         .acl(&["sortedset"])
         .args(&[Arg::key("key", 0), Arg::new("member", "string").multiple()]),
@@ -422,8 +403,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .since("2.8.9")
         .about(
             "Removes the members in a lexicographical range.",
-            "O(log(N)+M) with N being the number of elements in the sorted set and M the number \
-              of elements removed by the operation.",
+            "O(M log N) for M members removed from a set of N",
         )
         .acl(&["sortedset"])
         .args(&[Arg::key("key", 0), Arg::new("min", "string"), Arg::new("max", "string")]),
@@ -433,8 +413,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .since("2.0.0")
         .about(
             "Removes the members in a range of ranks.",
-            "O(log(N)+M) with N being the number of elements in the sorted set and M the number \
-              of elements removed by the operation.",
+            "O(M log N) for M members removed from a set of N",
         )
         .acl(&["sortedset"])
         .args(&[Arg::key("key", 0), Arg::new("start", "integer"), Arg::new("stop", "integer")]),
@@ -444,8 +423,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .since("1.2.0")
         .about(
             "Removes the members in a range of scores.",
-            "O(log(N)+M) with N being the number of elements in the sorted set and M the number \
-              of elements removed by the operation.",
+            "O(M log N) for M members removed from a set of N",
         )
         .acl(&["sortedset"])
         .args(&[Arg::key("key", 0), Arg::new("min", "double"), Arg::new("max", "double")]),
@@ -455,8 +433,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .since("1.2.0")
         .about(
             "Returns the members in a range of ranks, highest score first.",
-            "O(log(N)+M) with N being the number of elements in the sorted set and M the number \
-              of elements returned.",
+            "O(log N + M) for a set of N members and M members in the reply",
         )
         .acl(&["sortedset"])
         .args(&[
@@ -471,9 +448,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .since("2.8.9")
         .about(
             "Returns the members in a lexicographical range, in reverse order.",
-            "O(log(N)+M) with N being the number of elements in the sorted set and M the number \
-              of elements being returned. If M is constant (e.g. always asking for the first 10 \
-              elements with LIMIT), you can consider it O(log(N)).",
+            "O(log N + M) for a set of N members and M members in the reply",
         )
         .acl(&["sortedset"])
         .args(&[
@@ -490,9 +465,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .since("2.2.0")
         .about(
             "Returns the members in a range of scores, highest first.",
-            "O(log(N)+M) with N being the number of elements in the sorted set and M the number \
-              of elements being returned. If M is constant (e.g. always asking for the first 10 \
-              elements with LIMIT), you can consider it O(log(N)).",
+            "O(log N + M) for a set of N members and M members in the reply",
         )
         .acl(&["sortedset"])
         .args(&[
@@ -523,9 +496,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .since("2.8.0")
         .about(
             "Iterates over the members and scores of a sorted set.",
-            "O(1) for every call. O(N) for a complete iteration, including enough command calls \
-              for the cursor to return back to 0. N is the number of elements inside the \
-             collection.",
+            "O(1) per call with a fixed COUNT; visiting all N members takes O(N)",
         )
         .acl(&["sortedset"])
         .tips(&["nondeterministic_output"])
@@ -556,8 +527,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .since("6.2.0")
         .about(
             "Returns the union of sorted sets.",
-            "O(N)+O(M*log(M)) with N being the sum of the sizes of the input sorted sets, and M \
-              being the number of elements in the resulting sorted set.",
+            "O(T log M) for T members in all sets together and a result of M members",
         )
         .acl(&["sortedset"])
         .args(&[
@@ -587,8 +557,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .since("2.0.0")
         .about(
             "Stores the union of sorted sets.",
-            "O(N)+O(M log(M)) with N being the sum of the sizes of the input sorted sets, and M \
-              being the number of elements in the resulting sorted set.",
+            "O(T log M) for T members in all sets together and a result of M members",
         )
         .acl(&["sortedset"])
         .args(&[

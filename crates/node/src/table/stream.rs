@@ -10,7 +10,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .since("5.0.0")
         .about(
             "Acknowledges entries of a consumer group.",
-            "O(1) for each message ID processed.",
+            "O(1) to find the group, then O(log P) per id among its P pending entries",
         )
         .acl(&["stream"])
         .args(&[Arg::key("key", 0), Arg::new("group", "string"), Arg::new("id", "string").multiple()]),
@@ -21,13 +21,12 @@ pub(super) const COMMANDS: &[Command] = &[
             flags: &["update"],
             begin: KeyBegin::Index(1),
             find: KeyFind::Range { last: 0, step: 1, limit: 0 },
-            notes: "UPDATE instead of INSERT because of the optional trimming feature",
+            notes: "MAXLEN and MINID remove existing entries",
         }])
         .since("5.0.0")
         .about(
             "Appends an entry to a stream.",
-            "O(1) when adding a new entry, O(N) when trimming where N being the number of \
-             entries evicted.",
+            "O(1) to append; trimming adds O(M) for M removed entries",
         )
         .acl(&["stream"])
         .tips(&["nondeterministic_output"])
@@ -55,7 +54,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .flags(Flags::WRITE.and(Flags::FAST))
         .keys(&[KeySpec::one(1, KeyAccess::ReadWrite, &["delete"])])
         .since("6.2.0")
-        .about("Takes over pending entries that have been idle for a given time.", "O(1) if COUNT is small.")
+        .about("Takes over pending entries that have been idle for a given time.", "O(1) to find the group, then at most ten pending entries per COUNT, each found in logarithmic time")
         .acl(&["stream"])
         .tips(&["nondeterministic_output"])
         .args(&[
@@ -73,7 +72,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .since("5.0.0")
         .about(
             "Takes over pending entries of other consumers.",
-            "O(log N) with N being the number of messages in the PEL of the consumer group.",
+            "O(log P + log N) per id, for P pending entries and a stream of N",
         )
         .acl(&["stream"])
         .tips(&["nondeterministic_output"])
@@ -96,7 +95,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .since("5.0.0")
         .about(
             "Deletes entries from a stream.",
-            "O(1) for each single item to delete in the stream, regardless of the stream size.",
+            "O(1) to find the stream, then O(log N) per id in a stream of N entries",
         )
         .acl(&["stream"])
         .args(&[Arg::key("key", 0), Arg::new("id", "string").multiple()]),
@@ -108,7 +107,7 @@ pub(super) const COMMANDS: &[Command] = &[
                 .flags(Flags::WRITE.and(Flags::DENYOOM))
                 .keys(&[KeySpec::one(2, KeyAccess::ReadWrite, &["insert"])])
                 .since("5.0.0")
-                .about("Creates a consumer group.", "O(1)")
+                .about("Adds a consumer group to a stream.", "O(1)")
                 .acl(&["stream"])
                 .args(&[
                     Arg::key("key", 0),
@@ -137,7 +136,7 @@ pub(super) const COMMANDS: &[Command] = &[
                 .since("5.0.0")
                 .about(
                     "Deletes a consumer group.",
-                    "O(N) where N is the number of entries in the group's pending entries list (PEL).",
+                    "O(P) for a group with P pending entries",
                 )
                 .acl(&["stream"])
                 .args(&[Arg::key("key", 0), Arg::new("group", "string")]),
@@ -150,7 +149,7 @@ pub(super) const COMMANDS: &[Command] = &[
                 .flags(Flags::WRITE)
                 .keys(&[KeySpec::one(2, KeyAccess::ReadWrite, &["update"])])
                 .since("5.0.0")
-                .about("Sets the last delivered id of a consumer group.", "O(1)")
+                .about("Changes the id after which a consumer group continues to read.", "O(1)")
                 .acl(&["stream"])
                 .args(&[
                     Arg::key("key", 0),
@@ -217,8 +216,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .since("5.0.0")
         .about(
             "Lists the pending entries of a consumer group.",
-            "O(N) with N being the number of elements returned, so asking for a small fixed number of entries per \
-             call is O(1). O(M), where M is the total number of entries scanned when used with the IDLE filter.",
+            "O(log P + M) for P pending entries, of which M are examined; the summary takes O(C) for C consumers",
         )
         .acl(&["stream"])
         .tips(&["nondeterministic_output"])
@@ -243,8 +241,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .since("5.0.0")
         .about(
             "Returns the entries in a range of ids.",
-            "O(N) with N being the number of elements being returned. If N is constant (e.g. \
-             always asking for the first 10 elements with COUNT), you can consider it O(1).",
+            "O(log N + M) for a stream of N entries and M entries in the reply",
         )
         .acl(&["stream"])
         .args(&[
@@ -265,7 +262,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .since("5.0.0")
         .about(
             "Returns the entries after given ids; can block until there are any.",
-            "O(N) for each stream, with N being the number of entries returned.",
+            "O(log N + M) per stream, for N entries in the stream and M in the reply",
         )
         .acl(&["stream"])
         .args(&[
@@ -286,7 +283,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .since("5.0.0")
         .about(
             "Delivers entries to a consumer of a group; can block until there are any.",
-            "O(M) for each stream, with M being the number of entries returned.",
+            "O(log N + M log P) per stream, for N entries in the stream, M in the reply and P pending ones",
         )
         .acl(&["stream"])
         .args(&[
@@ -303,8 +300,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .since("5.0.0")
         .about(
             "Returns the entries in a range of ids, in reverse order.",
-            "O(N) with N being the number of elements returned. If N is constant (e.g. always \
-             asking for the first 10 elements with COUNT), you can consider it O(1).",
+            "O(log N + M) for a stream of N entries and M entries in the reply",
         )
         .acl(&["stream"])
         .args(&[
@@ -331,9 +327,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .since("5.0.0")
         .about(
             "Removes the oldest entries of a stream.",
-            "O(N), with N being the number of evicted entries. Constant times are very small \
-             however, since entries are organized in macro nodes containing multiple entries \
-             that can be released with a single deallocation.",
+            "O(M) for M removed entries; whole nodes are dropped at once",
         )
         .acl(&["stream"])
         .tips(&["nondeterministic_output"])

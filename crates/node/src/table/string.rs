@@ -10,9 +10,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .since("2.0.0")
         .about(
             "Appends a string to the value of a key.",
-            "O(1). The amortized time complexity is O(1) assuming the appended value is small \
-             and the already present value is of any size, since the dynamic string library \
-             used by the server will double the free space available on every reallocation.",
+            "O(1) per appended byte on average: a string that grows gets spare capacity",
         )
         .acl(&["string"])
         .args(&[Arg::key("key", 0), Arg::new("value", "string")]),
@@ -51,7 +49,7 @@ pub(super) const COMMANDS: &[Command] = &[
     Command::new("getex", -2, Group::String, run::getex)
         .flags(Flags::WRITE.and(Flags::FAST))
         .keys(&[KeySpec {
-            notes: "RW and UPDATE because it changes the TTL",
+            notes: "Its options change the expiry time",
             ..KeySpec::one(1, KeyAccess::ReadWrite, &["access", "update"])
         }])
         .since("6.2.0")
@@ -75,12 +73,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .flags(Flags::READONLY)
         .keys(&[KeySpec::one(1, KeyAccess::Read, &["access"])])
         .since("2.4.0")
-        .about(
-            "Returns a part of a string.",
-            "O(N) where N is the length of the returned string. The complexity is ultimately \
-             determined by the returned length, but because creating a substring from an \
-             existing string is very cheap, it can be considered O(1) for small strings.",
-        )
+        .about("Returns a part of a string.", "O(B) for B bytes in the reply")
         .acl(&["string"])
         .args(&[Arg::key("key", 0), Arg::new("start", "integer"), Arg::new("end", "integer")]),
     Command::new("getset", 3, Group::String, run::getset)
@@ -114,7 +107,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .since("7.0.0")
         .about(
             "Finds the longest common subsequence of two strings.",
-            "O(N*M) where N and M are the lengths of s1 and s2, respectively",
+            "O(A * B) for strings of A and B bytes",
         )
         .acl(&["string"])
         .args(&[
@@ -128,7 +121,7 @@ pub(super) const COMMANDS: &[Command] = &[
     Command::new("mget", -2, Group::String, run::mget)
         .flags(Flags::READONLY.and(Flags::FAST))
         .keys(&[KeySpec::range(1, -1, 1, KeyAccess::Read, &["access"])])
-        .about("Returns the strings at several keys.", "O(N) where N is the number of keys to retrieve.")
+        .about("Returns the strings at several keys.", "O(N) for N keys")
         .acl(&["string"])
         .tips(&["request_policy:multi_shard"])
         .args(&[Arg::key("key", 0).multiple()]),
@@ -136,7 +129,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .flags(Flags::WRITE.and(Flags::DENYOOM))
         .keys(&[KeySpec::range(1, -1, 2, KeyAccess::Overwrite, &["update"])])
         .since("1.0.1")
-        .about("Sets several keys.", "O(N) where N is the number of keys to set.")
+        .about("Sets several keys.", "O(N) for N keys")
         .acl(&["string"])
         .tips(&["request_policy:multi_shard", "response_policy:all_succeeded"])
         .args(&[Arg::block("data", &[Arg::key("key", 0), Arg::new("value", "string")]).multiple()]),
@@ -150,10 +143,7 @@ pub(super) const COMMANDS: &[Command] = &[
             notes: "",
         }])
         .since("9.1.0")
-        .about(
-            "Sets several keys, optionally with an expiry or on a condition.",
-            "O(N) where N is the number of keys to set.",
-        )
+        .about("Sets several keys, optionally with an expiry or on a condition.", "O(N) for N keys")
         .acl(&["string"])
         .tips(&["request_policy:multi_shard", "response_policy:all_succeeded"])
         .args(&[
@@ -176,7 +166,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .flags(Flags::WRITE.and(Flags::DENYOOM))
         .keys(&[KeySpec::range(1, -1, 2, KeyAccess::Overwrite, &["insert"])])
         .since("1.0.1")
-        .about("Sets several keys if none of them exists.", "O(N) where N is the number of keys to set.")
+        .about("Sets several keys if none of them exists.", "O(N) for N keys")
         .acl(&["string"])
         .args(&[Arg::block("data", &[Arg::key("key", 0), Arg::new("value", "string")]).multiple()]),
     Command::new("psetex", 4, Group::String, run::psetex)
@@ -236,12 +226,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .flags(Flags::WRITE.and(Flags::DENYOOM))
         .keys(&[KeySpec::one(1, KeyAccess::ReadWrite, &["update"])])
         .since("2.2.0")
-        .about(
-            "Overwrites a part of a string.",
-            "O(1), not counting the time taken to copy the new string in place. Usually, this \
-             string is very small so the amortized complexity is O(1). Otherwise, complexity \
-             is O(M) with M being the length of the value argument.",
-        )
+        .about("Overwrites a part of a string.", "O(1) per written byte, including the zeros that fill a gap")
         .acl(&["string"])
         .args(&[Arg::key("key", 0), Arg::new("offset", "integer"), Arg::new("value", "string")]),
     Command::new("strlen", 2, Group::String, run::strlen)
@@ -254,12 +239,7 @@ pub(super) const COMMANDS: &[Command] = &[
     Command::new("substr", 4, Group::String, run::substr)
         .flags(Flags::READONLY)
         .keys(&[KeySpec::one(1, KeyAccess::Read, &["access"])])
-        .about(
-            "Old name of GETRANGE.",
-            "O(N) where N is the length of the returned string. The complexity is ultimately \
-             determined by the returned length, but because creating a substring from an \
-             existing string is very cheap, it can be considered O(1) for small strings.",
-        )
+        .about("Old name of GETRANGE.", "O(B) for B bytes in the reply")
         .acl(&["string"])
         .args(&[Arg::key("key", 0), Arg::new("start", "integer"), Arg::new("end", "integer")]),
 ];

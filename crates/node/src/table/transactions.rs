@@ -15,20 +15,20 @@ pub(super) const COMMANDS: &[Command] = &[
         .since("1.2.0")
         .about(
             "Runs the queued commands, unless a watched key has changed.",
-            "Depends on commands in the transaction",
+            "The sum for the queued commands",
         ),
     Command::new("discard", 1, Group::Transactions, run::discard)
         .flags(ALWAYS.and(Flags::ALLOW_BUSY))
         .since("2.0.0")
-        .about(
-            "Discards the queued commands and ends the transaction.",
-            "O(N), when N is the number of queued commands",
-        ),
+        .about("Discards the queued commands and ends the transaction.", "O(N) for N queued commands"),
     Command::new("watch", -2, Group::Transactions, run::watch)
         .flags(ALWAYS.and(Flags::NO_MULTI).and(Flags::ALLOW_BUSY))
         .keys(&[KeySpec::range(1, -1, 1, KeyAccess::Read, &[])])
         .since("2.2.0")
-        .about("Watches keys: EXEC runs nothing if one of them changes.", "O(1) for every key.")
+        .about(
+            "Watches keys: EXEC runs nothing if one of them changes.",
+            "O(1) per key, plus a comparison with the keys that the client already watches",
+        )
         .args(&[Arg::key("key", 0).multiple()]),
     Command::new("unwatch", 1, Group::Transactions, run::unwatch)
         .flags(ALWAYS.and(Flags::ALLOW_BUSY))

@@ -12,18 +12,25 @@ const MANAGE: &[&str] = &["admin", "noscript", "loading", "stale"];
 
 pub(super) const SUBCOMMANDS: &[Spec] = &[
     plain("caching", 3, ALWAYS, ANYONE, "Refused: a sentinel has no keys.", Sentinel::cmd_client_caching),
-    plain("getname", 2, ALWAYS, ANYONE, "Returns the name of the connection.", Sentinel::cmd_client_getname),
-    plain("getredir", 2, ALWAYS, ANYONE, "Returns -1: nothing is tracked.", Sentinel::cmd_client_getredir),
     plain(
-        "help",
+        "getname",
         2,
-        &["loading", "stale"],
+        ALWAYS,
         ANYONE,
-        "Returns helpful text about the subcommands.",
-        Sentinel::cmd_client_help,
+        "Returns the name that this connection has set.",
+        Sentinel::cmd_client_getname,
     ),
+    plain("getredir", 2, ALWAYS, ANYONE, "Returns -1: nothing is tracked.", Sentinel::cmd_client_getredir),
+    plain("help", 2, &["loading", "stale"], ANYONE, "Lists the subcommands.", Sentinel::cmd_client_help),
     plain("id", 2, ALWAYS, ANYONE, "Returns the id of the connection.", Sentinel::cmd_client_id),
-    plain("info", 2, QUERY, ANYONE, "Returns information about the connection.", Sentinel::cmd_client_info),
+    plain(
+        "info",
+        2,
+        QUERY,
+        ANYONE,
+        "Returns the line of CLIENT LIST for this connection.",
+        Sentinel::cmd_client_info,
+    ),
     plain("kill", -3, MANAGE, ADMIN, "Closes connections.", Sentinel::cmd_client_kill),
     plain("list", -2, MANAGE, ADMIN, "Lists open connections.", Sentinel::cmd_client_list),
     plain(
