@@ -135,7 +135,7 @@ impl Shutdown {
     /// The final save begins.
     pub(crate) fn begin_save(&mut self, outs: &mut Outputs) {
         self.awaits = Awaits::Save;
-        outs.log(LogLevel::Notice, "Saving the final RDB snapshot before exiting.");
+        outs.log(LogLevel::Notice, "The shutdown saves a snapshot first.");
     }
 }
 
@@ -223,7 +223,7 @@ impl Shutdowns {
         outs.log(LogLevel::Warning, why);
         outs.log(
             LogLevel::Warning,
-            "Errors trying to shut down the server. Check the logs for more information.",
+            "Errors trying to shut down: the node keeps running. The messages above name the cause.",
         );
         self.cancel(clients, outs);
     }

@@ -61,23 +61,19 @@ pub fn clients_allowed(clients: u32, others: u32) -> u32 {
     match raise_fd_limit(needed) {
         OpenFiles::Enough => clients,
         OpenFiles::Raised { from } => {
-            tracing::info!(
-                "Increased maximum number of open files to {needed} (it was originally set to {from})."
-            );
+            tracing::info!("The limit of open files was raised from {from} to {needed}.");
             clients
         }
         OpenFiles::Limited { at, error } => {
             let fit = clients_within(at, clients, others);
+            tracing::warn!("maxclients {clients} needs {needed} file descriptors.");
             tracing::warn!(
-                "You requested maxclients of {clients} requiring at least {needed} max file descriptors."
-            );
-            tracing::warn!(
-                "Server can't set maximum open files to {needed} because of OS error: {}.",
+                "The limit of open files cannot be raised to {needed}: {}.",
                 listen::describe(&error)
             );
             tracing::warn!(
-                "Current maximum open files is {at}. maxclients has been reduced to {fit} to compensate for low \
-                 ulimit. If you need higher maxclients increase 'ulimit -n'."
+                "The limit is {at}, so maxclients has been reduced to {fit}. For more clients, raise 'ulimit -n', or \
+                 LimitNOFILE in the systemd unit."
             );
             fit
         }

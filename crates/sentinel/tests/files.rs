@@ -99,3 +99,21 @@ fn daemon_launcher_reports_startup_errors() -> io::Result<()> {
     }
     fs::remove_dir_all(dir)
 }
+
+#[test]
+fn setting_adds_no_line_to_info() -> io::Result<()> {
+    let lines = format!("{MONITOR}availability-zone \"a\\r\\nrole:master\"\n");
+    let sentinel = Sentinel::start_ready("zone", lines.as_bytes(), || Command::new(PROGRAM))?;
+    let info = sentinel.ask("INFO server")?;
+    assert!(info.contains("\r\navailability_zone:a  role:master\r\n"), "{info}");
+    Ok(())
+}
+
+#[test]
+fn hello_checks_only_its_last_login() -> io::Result<()> {
+    let lines = format!("{MONITOR}user app on >new +@all\n");
+    let sentinel = Sentinel::start_ready("hello", lines.as_bytes(), || Command::new(PROGRAM))?;
+    assert!(sentinel.ask("HELLO 2 AUTH app old AUTH app new")?.starts_with('*'));
+    assert!(sentinel.ask("HELLO 2 AUTH app new AUTH app old")?.starts_with("-WRONGPASS"));
+    Ok(())
+}

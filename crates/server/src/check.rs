@@ -9,7 +9,7 @@ use tanist_node::{Census, Identity, Node, Seeds};
 use tanist_resp::Args;
 use tanist_runtime::{Clock, listen};
 use tanist_text::lossless;
-use tanist_types::{NodeId, Rng, RunId};
+use tanist_types::{NodeId, Now, Rng, RunId};
 
 /// Checks configuration text as a server started with this file does.
 pub fn check_config(file: &Path, text: &[u8]) -> Result<Loaded, String> {
@@ -37,11 +37,20 @@ pub fn check_users(file: &Path) -> Result<(), String> {
 }
 
 /// Checks a snapshot as a starting server does. Returns a summary of its contents; other data may follow it in the file.
-pub fn check_snapshot(mut file: impl Read) -> Result<Census, String> {
+pub fn check_snapshot(file: impl Read) -> Result<Census, String> {
+    read_snapshot(file, Node::check_begin)
+}
+
+/// Like [`check_snapshot`]; the summary also has the sizes of keys and values.
+pub fn measure_snapshot(file: impl Read) -> Result<Census, String> {
+    read_snapshot(file, Node::measure_begin)
+}
+
+fn read_snapshot(mut file: impl Read, begin: fn(&mut Node, Now)) -> Result<Census, String> {
     let clock = Clock::start();
     // The number of databases depends on the configuration, so accept any.
     let mut node = node(ServerConfig { databases: u16::MAX.into(), ..ServerConfig::default() });
-    node.check_begin(clock.now());
+    begin(&mut node, clock.now());
     let mut chunk = vec![0; 256 * 1024];
     loop {
         let read = file.read(&mut chunk).map_err(|error| listen::describe(&error))?;

@@ -196,7 +196,7 @@ async fn apply(
         }
     };
     oom.adjust(&config, is_replica).map_err(|error| {
-        tracing::warn!("Unable to write oom_score_adj: {}", listen::describe(&error));
+        tracing::warn!("The kernel refused the value for oom_score_adj: {}", listen::describe(&error));
         (
             "oom-score-adj".to_owned(),
             "Failed to apply new oom_score_adj configuration, check server logs.".to_owned(),

@@ -41,9 +41,9 @@ mod start;
 mod stream;
 mod timer;
 
-pub use check::{check_config, check_snapshot, check_users, command_check};
+pub use check::{check_config, check_snapshot, check_users, command_check, measure_snapshot};
 pub use start::main;
-pub use tanist_node::{Census, DatabaseCensus};
+pub use tanist_node::{Census, DatabaseCensus, Statistics, TypeStatistics};
 
 #[global_allocator]
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;

@@ -90,7 +90,11 @@ impl SharedNode {
 
     /// Runs `action` on the node under the lock, and then writes the new entries to the append-only file.
     pub(crate) fn with_node<R>(&self, action: impl FnOnce(&mut Node, Now, &mut Outputs) -> R) -> R {
-        let result = self.run_batch(action);
+        let result = self.run_batch(|node, now, outs| {
+            let result = action(node, now, outs);
+            node.count_event(self.clock.mono().since(now.mono));
+            result
+        });
         if self.files().has_added() {
             self.files().write(self);
         }

@@ -143,7 +143,7 @@ fn log_startup(options: &Options) {
     match &options.file {
         Some(_) => tracing::info!("Configuration loaded"),
         None => tracing::warn!(
-            "Warning: no config file specified, using the default config. In order to specify a config file use \
+            "All settings that are not on the command line have their defaults. To use a file, name it first: \
              tanist-server /path/to/tanist.conf"
         ),
     }
@@ -282,8 +282,8 @@ fn serve(
     });
     supervisor.stopping();
     stop_threads(&shared, io_threads);
-    remove(&unixsocket, "Removing the unix socket file.");
-    remove(&pid_file, "Removing the pid file.");
+    remove(&unixsocket, "Deleting the Unix socket.");
+    remove(&pid_file, "Deleting the file with the process id.");
     result
 }
 
@@ -457,7 +457,7 @@ async fn wait_for_end(shared: &SharedNode, signals: &mut Signals) -> i32 {
                 // An earlier shutdown may have been cancelled.
                 requested &= shared.with_node(|node, _, _| node.is_ending());
                 if requested && stop == Stop::Interrupt {
-                    tracing::warn!("You insist... exiting now.");
+                    tracing::warn!("A second SIGINT ends the process without waiting for the shutdown.");
                     disk::remove_unfinished(&shared.settings().snapshot_file());
                     return 1;
                 }

@@ -345,7 +345,7 @@ fn query_buffer_limit_closes_the_client() {
     let _ = client.stream.write_all(b"*2\r\n$3\r\nGET\r\n$3000000\r\n");
     let _ = client.stream.write_all(&vec![b'x'; 3_000_000]);
     assert_eq!(client.read_to_end(), "");
-    server.wait_for_log("reached max query buffer length");
+    server.wait_for_log("input exceeds client-query-buffer-limit");
 }
 
 #[test]
@@ -401,7 +401,7 @@ fn second_sigint_removes_the_partial_snapshot() {
         rustix::process::kill_process(pid, rustix::process::Signal::INT).unwrap();
     };
     interrupt(&server);
-    server.wait_for_log("Saving the final RDB snapshot");
+    server.wait_for_log("The shutdown saves a snapshot first");
     let partial = server.dir.join(format!("temp-{}.rdb", server.child.id()));
     let began = Instant::now();
     while !partial.exists() {

@@ -324,3 +324,44 @@ fn redis_check_rdb_prints_what_scripts_expect() {
     assert!(code == Some(1) && output.starts_with("Usage: "), "{output}");
     std::fs::remove_dir_all(dir).unwrap();
 }
+
+/// A string, an expired string, and a hash with two fields in database 1.
+const MIXED: &[u8] = b"REDIS0011\xfe\x00\x00\x01a\x03abc\xfc\x01\0\0\0\0\0\0\0\x00\x02bb\xc0\x0c\
+                       \xfe\x01\x04\x01h\x02\x01f\x01v\x01g\x04long\xff\0\0\0\0\0\0\0\0";
+
+#[test]
+fn redis_check_rdb_prints_statistics() {
+    let dir = directory("redis-check-rdb-stats");
+    std::fs::write(dir.join("d.rdb"), MIXED).unwrap();
+    let run = |options: &str, status, expected: &[&str]| {
+        let args: Vec<_> = options.split(' ').collect();
+        let (code, output) = run_as("valkey-check-rdb", &dir, &args, "");
+        assert_eq!(code, Some(status), "{output}");
+        for part in expected {
+            assert!(output.contains(part), "{part}: {output}");
+        }
+        output
+    };
+    run("d.rdb --stats --format info", 0, &["\n[info] db.0.type.string.keys.total:2\n"]);
+    run("d.rdb --stats", 0, &["\ndb.0.keys.size                \t3    \t0    \t"]);
+    assert!(!run("d.rdb --format csv", 0, &[]).contains("db.0"));
+    assert!(!run("--stats --format csv --output out d.rdb", 0, &["RDB looks OK"]).contains("db.0"));
+    let csv = std::fs::read_to_string(dir.join("out")).unwrap();
+    for line in [
+        "db.0.type.name,string,list,set,zset,hash,module,stream",
+        "db.0.already_expired.total,1,0,0,0,0,0,0",
+        "db.0.elements.size.avg,2.50,0.00,0.00,0.00,0.00,0.00,0.00",
+        "db.1.elements.num.max,0,0,0,0,2,0,0",
+        "db.1.elements.size,0,0,0,0,7,0,0",
+        "db.1.elements.size.p50,0.00,0.00,0.00,0.00,2.00,0.00,0.00",
+        "db.1.elements.size.p99,0.00,0.00,0.00,0.00,5.00,0.00,0.00",
+    ] {
+        assert!(csv.lines().any(|found| found == line), "{line}: {csv}");
+    }
+    run("d.rdb --stats --format xml", 1, &["Usage: ", "no format 'xml'"]);
+    run("d.rdb --output", 1, &["--output needs a value"]);
+    run("d.rdb --stat", 1, &["'--stat' is not an option"]);
+    run("d.rdb --stats --output none/out", 1, &["Cannot write none/out"]);
+    run("d.rdb --stats --output ./d.rdb", 1, &["would overwrite the snapshot"]);
+    std::fs::remove_dir_all(dir).unwrap();
+}

@@ -5,6 +5,7 @@
 pub mod acl;
 pub mod double;
 pub mod glob;
+pub mod line;
 pub mod long_double;
 pub mod lossless;
 pub mod plain;

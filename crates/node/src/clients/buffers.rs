@@ -101,7 +101,10 @@ impl Clients {
     ) {
         let Some(s) = self.sessions.get(id) else { return };
         let line = crate::commands::client::line(s, now, Running::default());
-        outs.log(LogLevel::Warning, format!("Closing client that reached max query buffer length: {line}"));
+        outs.log(
+            LogLevel::Warning,
+            format!("A client is disconnected because its input exceeds client-query-buffer-limit: {line}"),
+        );
         stats.query_buffer_limit_disconnections += 1;
     }
 
@@ -219,7 +222,9 @@ fn note_overflow(session: &Session, now: Mono, stats: &mut Stats, outs: &mut Out
     let line = crate::commands::client::line(session, now, Running::default());
     outs.log(
         LogLevel::Warning,
-        format!("Client {line} scheduled to be closed ASAP for overcoming of output buffer limits."),
+        format!(
+            "A client is disconnected because its pending output exceeds client-output-buffer-limit: {line}"
+        ),
     );
     stats.output_buffer_limit_disconnections += 1;
 }

@@ -19,9 +19,8 @@ impl Clients {
         }
         self.last_http_warning = Some(now);
         let text = format!(
-            "Possible SECURITY ATTACK detected. It looks like somebody is sending POST or Host: commands to Tanist. \
-             This is likely due to an attacker attempting to use Cross Protocol Scripting to compromise your \
-             instance. Connection from {} aborted.",
+            "The client {} sent an HTTP request and was disconnected. A web page or proxy may be trying to run \
+             commands here: check who can reach this port.",
             session.peer.addr
         );
         outs.log(LogLevel::Warning, text);

@@ -155,7 +155,7 @@ impl Node {
     ) {
         let reply = match result {
             Ok(()) => {
-                outs.log(LogLevel::Notice, "CONFIG REWRITE executed with success.");
+                outs.log(LogLevel::Notice, "CONFIG REWRITE has saved the current settings.");
                 "+OK\r\n".to_owned()
             }
             Err(why) => {

@@ -130,12 +130,13 @@ pub(crate) fn hello(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
             Err(_) => return Err(Error::new("ERR Protocol version is not an integer or out of range")),
         };
     }
-    let mut name = None;
+    // The last option of each kind counts, and none has an effect before all are parsed.
+    let (mut login, mut name) = (None, None);
     let mut i = 2;
     while i < args.len() {
         let rest = args.len() - i - 1;
         if args.at(i).eq_ignore_ascii_case(b"auth") && rest >= 2 {
-            log_in(ctx, args, args.at(i + 1), args.at(i + 2))?;
+            login = Some((args.at(i + 1), args.at(i + 2)));
             i += 3;
         } else if args.at(i).eq_ignore_ascii_case(b"setname") && rest >= 1 {
             check_name(args.at(i + 1))?;
@@ -147,6 +148,9 @@ pub(crate) fn hello(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
                 String::from_utf8_lossy(args.at(i))
             )));
         }
+    }
+    if let Some((user, password)) = login {
+        log_in(ctx, args, user, password)?;
     }
     if !ctx.session.authenticated && !ctx.node.clients.users.default().is_open() {
         return Err(Error::new(

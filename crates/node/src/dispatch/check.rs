@@ -3,14 +3,20 @@
 use crate::error::Error;
 use crate::node::Node;
 use crate::output::{Output, Outputs};
-use crate::snapshot::{Census, LoadError};
+use crate::snapshot::{Census, LoadError, Statistics};
 use tanist_resp::Args;
 use tanist_types::Now;
 
 impl Node {
     /// Starts to check a snapshot file. Its bytes are passed to [`Node::check_bytes`].
     pub fn check_begin(&mut self, now: Now) {
-        self.loading = Some(self.loader(false, now.wall()).counting());
+        self.loading = Some(self.loader(false, now.wall()).counting(Census::default()));
+    }
+
+    /// Like [`Node::check_begin`]; the result also has [`Census::statistics`].
+    pub fn measure_begin(&mut self, now: Now) {
+        let census = Census { statistics: Some(Statistics::at(now.wall())), ..Census::default() };
+        self.loading = Some(self.loader(false, now.wall()).counting(census));
     }
 
     /// Reads the next bytes of the file. Returns whether the snapshot is complete; other data may follow it.

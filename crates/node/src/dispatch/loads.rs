@@ -197,7 +197,10 @@ impl Node {
         self.load_files_end(now, outs);
         let reply: &[u8] = match result {
             Ok(()) => {
-                outs.log(LogLevel::Notice, "Append Only File loaded by DEBUG LOADAOF");
+                outs.log(
+                    LogLevel::Notice,
+                    "DEBUG LOADAOF has replaced the data by that of the append-only file",
+                );
                 b"+OK\r\n"
             }
             Err(why) => {
@@ -230,7 +233,7 @@ impl Node {
                 self.clients.invalidate_all(outs);
                 self.note_loaded(keys, now);
                 self.stats.load_expired_keys = expired;
-                outs.log(LogLevel::Warning, "DB reloaded by DEBUG RELOAD");
+                outs.log(LogLevel::Warning, "DEBUG RELOAD has loaded the snapshot file");
                 b"+OK\r\n"
             }
             Err(why) => {

@@ -61,8 +61,7 @@ impl Node {
             if self.snapshot_running() || !self.log.effects.is_empty() {
                 outs.log(
                     LogLevel::Notice,
-                    "AOF was enabled but there is already another background operation. An AOF background was scheduled \
-                     to start when possible.",
+                    "The first rewrite waits for a snapshot or transaction to end: AOF background was scheduled",
                 );
             }
             self.rewrite_if_due(now, outs);

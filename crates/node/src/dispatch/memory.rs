@@ -51,11 +51,13 @@ impl Node {
     pub(crate) fn remove_keys(&mut self, now: Now, outs: &mut Outputs, watch: &dyn Stopwatch) {
         let expires = self.debug.active_expire && !self.debug.cron_paused;
         let paused = self.is_paused_for_expiry();
+        let began = watch.read();
         let (memory, mut remover) = self.remover(outs);
         memory.expire_more = expires && !paused && memory.expire_slice(&mut remover, now.wall());
         if expires {
             memory.local_expiries.expire(&mut remover, now.wall());
         }
+        remover.stats.activity.expiry_time += watch.read().since(began);
         if memory.eviction.more || memory.eviction.is_stuck {
             let mut slice = Slice { now, watch, paused, running: None, evicted: Vec::new() };
             memory.evict_slice(&mut remover, &mut slice);

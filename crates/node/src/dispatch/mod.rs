@@ -101,7 +101,9 @@ impl Node {
             }
             done = result.done;
         };
-        self.update_fast_cost(&run);
+        let end = watch.read();
+        self.stats.count_cycle(end.since(now.mono));
+        self.update_fast_cost(&run, end);
         let waits_for_replies = run.waits_for_replies;
         let written = (run.out.len() - begin) as u64;
         session.bytes_out += written;
@@ -297,11 +299,11 @@ impl Node {
     }
 
     /// Updates the average duration of constant-time commands, which are not timed individually.
-    fn update_fast_cost(&mut self, run: &Run<'_>) {
+    fn update_fast_cost(&mut self, run: &Run<'_>, end: tanist_types::Mono) {
         if run.untimed == 0 {
             return;
         }
-        let all = run.watch.read().since(run.now.mono).saturating_sub(run.timed);
+        let all = end.since(run.now.mono).saturating_sub(run.timed);
         let mean = all / run.untimed;
         self.stats.fast_cost = (self.stats.fast_cost * 7 + mean) / 8;
     }

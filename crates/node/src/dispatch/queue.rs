@@ -48,13 +48,16 @@ impl Node {
     }
 
     /// A rejected `EXEC` ends its transaction. As in Valkey, the error is `EXECABORT` even without a
-    /// transaction.
+    /// transaction, except for a redirection, which the client follows.
     pub(super) fn abort_exec(&mut self, session: &mut Session, command: &Command, error: Error) -> Error {
         if command.full_name != "exec" {
             return error;
         }
         session.multi = None;
         self.unwatch_all(session);
+        if error.code() == "REDIRECT" {
+            return error;
+        }
         let reason = error.text().strip_prefix("ERR ").unwrap_or(error.text());
         Error::new(format!("EXECABORT Transaction discarded because of: {reason}"))
     }

@@ -48,7 +48,7 @@ impl Node {
     fn stop_writes(&mut self, now: Now, outs: &mut Outputs) {
         let has_time = self.shutdown.running.as_ref().is_some_and(|ending| ending.deadline() > now.mono);
         if has_time && !self.repl.have_all(&self.log) {
-            outs.log(LogLevel::Notice, "Waiting for replicas before shutting down.");
+            outs.log(LogLevel::Notice, "The shutdown waits until the replicas have caught up.");
         }
         outs.refresh_gates();
         if !self.receives_data() {

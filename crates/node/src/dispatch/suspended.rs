@@ -114,7 +114,6 @@ impl Node {
         }
         let id = session.id;
         if !is_closed {
-            session.bytes_out += reply.as_ref().map_or(0, Vec::len) as u64;
             self.clients.sessions.put_back(session);
             if let Some(bytes) = reply {
                 outs.push(Output::Send { session: id, bytes });

@@ -431,8 +431,9 @@ impl Log {
         file.requests.clear();
         file.is_slow = false;
         if file.failure().is_none_or(|before| before != why) {
-            let text =
-                format!("Error writing to the AOF file: {why}. Writes are refused until this works again");
+            let text = format!(
+                "The append-only file cannot be written: {why}. Writes are refused until this works again"
+            );
             outs.log(LogLevel::Warning, text);
         }
         file.failure = Some(Failure { why, retry: Some(now.mono + RETRY) });

@@ -130,7 +130,7 @@ impl Rewrites {
             let pause = (MIN_PAUSE * factor).min(MAX_PAUSE);
             self.paused_until = now + pause;
             let text = format!(
-                "Background AOF rewrite has repeatedly failed and triggered the limit, will retry in {} minutes",
+                "Failed rewrites have triggered the limit: the next automatic one begins in {} minutes",
                 pause.as_secs() / 60
             );
             outs.log(LogLevel::Warning, text);
@@ -280,7 +280,10 @@ impl Log {
             if !has_grown || is_paused {
                 return None;
             }
-            outs.log(LogLevel::Notice, format!("Starting automatic rewriting of AOF on {growth}% growth"));
+            outs.log(
+                LogLevel::Notice,
+                format!("The append-only file has grown by {growth}%, so it is rewritten"),
+            );
         }
         self.rewrites.scheduled = false;
         self.rewrites.begun += 1;

@@ -360,7 +360,7 @@ impl Repl {
         if gone.phase().is_some() {
             outs.log(
                 LogLevel::Notice,
-                format!("Connection with replica {}:{} lost.", gone.address().0, gone.address().1),
+                format!("Replica {}:{} has disconnected.", gone.address().0, gone.address().1),
             );
         }
         let any = self.replicas.any_attached() || self.is_replica();
@@ -381,7 +381,7 @@ impl Repl {
                 continue;
             }
             let text = format!(
-                "Lagging replica {}:{} reported offset {behind} behind master, lag={}, state={}.",
+                "Lagging replica {}:{} lacks {behind} bytes of the log (lag={}, state={}).",
                 replica.ip,
                 replica.port,
                 replica.lag.as_secs(),
@@ -390,10 +390,7 @@ impl Repl {
             outs.log(LogLevel::Notice, text);
         }
         if all > 0 {
-            outs.log(
-                LogLevel::Notice,
-                format!("{in_sync} of {all} replicas are in sync when shutting down."),
-            );
+            outs.log(LogLevel::Notice, format!("Shutting down: {in_sync} of {all} replicas are in sync."));
         }
     }
 

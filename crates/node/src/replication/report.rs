@@ -7,6 +7,7 @@ use crate::output::Outputs;
 use std::fmt::Write;
 use tanist_config::ServerConfig;
 use tanist_replication::Role;
+use tanist_text::line::{ListValue, OneLine};
 use tanist_types::Now;
 
 /// The channel that Tanist sentinels subscribe to.
@@ -29,7 +30,7 @@ impl Repl {
     pub(crate) fn info(&self, log: &Log, config: &ServerConfig, now: Now, out: &mut String) {
         let mut line = |name: &str, value: &dyn std::fmt::Display| {
             // Writing into a string cannot fail.
-            let _ = write!(out, "{name}:{value}\r\n");
+            let _ = write!(out, "{name}:{}\r\n", OneLine(value));
         };
         let end = log.end();
         if self.is_replica() && !self.is_resuming() {
@@ -46,7 +47,7 @@ impl Repl {
         for (i, replica) in self.replicas.lines(now.mono).enumerate() {
             let value = format!(
                 "ip={},port={},state={},offset={},lag={},type=replica",
-                replica.ip,
+                ListValue(&replica.ip),
                 replica.port,
                 replica.phase.info(),
                 replica.acked,
@@ -88,7 +89,7 @@ impl Repl {
                 line("tanist_writes_wait_for", &log.unusual_wait(self, now));
             }
             for (i, member) in members.nodes().iter().enumerate() {
-                let address = self.last_address(member).map_or("?".into(), ToString::to_string);
+                let address = self.last_address(member).map_or("?".into(), |at| ListValue(at).to_string());
                 let state = match member.id {
                     _ if !is_primary => "",
                     id if id == self.election.durable().node => ",state=primary",

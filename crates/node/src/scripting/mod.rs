@@ -167,7 +167,7 @@ pub(crate) fn run(ctx: &mut Ctx<'_>, mut script: Script, args: Args<'_, '_>) {
 pub(crate) fn finish(ctx: &mut Ctx<'_>, script: Script, failed: bool) {
     ctx.out.extend_from_slice(script.engine.output());
     for code in script.engine.uncounted_errors() {
-        ctx.node.stats.count_error(&String::from_utf8_lossy(code));
+        ctx.node.stats.errors.add_from_script(code);
     }
     if failed {
         ctx.node.count_failed(ctx.command);

@@ -136,8 +136,7 @@ impl Suspended {
         outs.log(
             LogLevel::Warning,
             format!(
-                "Slow script detected: still in execution after {} milliseconds. You can try killing the script \
-                 using the {command} command. Script name is: {}.",
+                "Slow script detected: it has run for {} ms, and {command} can end it. Its name is {}.",
                 running.as_millis(),
                 suspended.name
             ),

@@ -1,6 +1,7 @@
 //! Contents of a snapshot file that is checked without serving it: it is loaded as by a node, but only the types of the
 //! values are kept.
 
+use super::statistics::Statistics;
 use crate::values::type_name;
 use std::collections::BTreeMap;
 use tanist_keyspace::{Expiry, Keyspace, StrValue};
@@ -22,6 +23,8 @@ pub struct Census {
     pub log: Option<(ReplId, LogPos)>,
     /// Its length in bytes.
     pub bytes: u64,
+    /// The sizes of keys and values, if they were requested.
+    pub statistics: Option<Statistics>,
 }
 
 /// The keys of one database.
@@ -50,6 +53,9 @@ impl Census {
         let counts = self.databases.entry(db).or_default();
         *counts.types.entry(type_name(entry.value())).or_default() += 1;
         counts.expiring += u64::from(entry.expiry().is_some());
+        if let Some(statistics) = &mut self.statistics {
+            statistics.add(db, key, entry.value(), entry.expiry());
+        }
         data.db_mut(db).set(key, hash, StrValue::Int(0), Expiry::Clear);
         drop(data.take_garbage());
     }

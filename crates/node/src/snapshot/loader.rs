@@ -256,9 +256,9 @@ impl Loader {
         Loader { keep: false, ..self }
     }
 
-    /// Only counts the keys by type.
-    pub(crate) fn counting(mut self) -> Loader {
-        self.loaded.census = Some(Box::default());
+    /// Only adds the keys to a census.
+    pub(crate) fn counting(mut self, census: Census) -> Loader {
+        self.loaded.census = Some(Box::new(census));
         self.checking_only()
     }
 

@@ -9,6 +9,7 @@ mod file;
 mod loader;
 mod producer;
 mod rdb;
+mod statistics;
 
 pub use census::{Census, DatabaseCensus};
 pub(crate) use file::{NewSave, Reload, ReloadKeep, SaveKind, Saving, key_delay};
@@ -16,6 +17,7 @@ pub use loader::LoadError;
 pub(crate) use loader::{Loaded, Loader, Progress};
 pub(crate) use producer::{Format, PIECE_THRESHOLD, Producer, RdbFormat, SnapshotInfo};
 pub(crate) use rdb::empty_snapshot;
+pub use statistics::{Distribution, Statistics, TypeStatistics};
 
 use tanist_config::ServerConfig;
 use tanist_config::choice::RdbVersionCheck;

@@ -1,17 +1,22 @@
 //! Statistics of the node: counters for `INFO`, durations of commands, slow log and latency monitor.
 
+mod activity;
 pub(crate) mod command_log;
+mod errors;
 pub(crate) mod histogram;
 pub(crate) mod latency;
 pub(crate) mod observe;
+mod rates;
 
+use activity::Activity;
 use command_log::CommandLogs;
+use errors::ErrorCounts;
 use histogram::Histogram;
 use latency::LatencyMonitor;
 use observe::Thresholds;
+use rates::{Counters, Rates};
 
 use crate::table::CommandIndex;
-use std::collections::BTreeMap;
 use std::time::Duration;
 use tanist_types::Mono;
 
@@ -64,9 +69,7 @@ pub(crate) struct Stats {
     pub(crate) commands: Vec<CommandStats>,
     /// `latency-tracking no`
     untracked: bool,
-    /// By error code.
-    pub(crate) errors: BTreeMap<Box<str>, u64>,
-    pub(crate) total_errors: u64,
+    pub(crate) errors: ErrorCounts,
     /// Number of commands of a primary's log or an append-only file that failed.
     pub(crate) unexpected_errors: u64,
     pub(crate) total_commands: u64,
@@ -97,6 +100,7 @@ pub(crate) struct Stats {
     pub(crate) lazyfreed_objects: u64,
     /// Number of batches read from connections (`total_reads_processed`).
     pub(crate) batches: u64,
+    pub(crate) activity: Activity,
     pub(crate) rates: Rates,
     pub(crate) thresholds: Thresholds,
     /// Logs of slow commands and of large requests and replies.
@@ -108,29 +112,6 @@ pub(crate) struct Stats {
     pub(crate) fast_cost: Duration,
 }
 
-/// Rates over the last 1.6 seconds, as in Redis: the mean of sixteen samples of 100 ms.
-#[derive(Debug, Default)]
-pub(crate) struct Rates {
-    samples: [Sample; 16],
-    next: usize,
-    last: Totals,
-    at: Mono,
-}
-
-#[derive(Clone, Copy, Debug, Default)]
-struct Sample {
-    commands: u64,
-    net_in: u64,
-    net_out: u64,
-}
-
-#[derive(Clone, Copy, Debug, Default)]
-struct Totals {
-    commands: u64,
-    net_in: u64,
-    net_out: u64,
-}
-
 impl Stats {
     /// Creates statistics for a table of `commands` commands.
     pub(crate) fn new(commands: usize, thresholds: Thresholds) -> Stats {
@@ -138,14 +119,13 @@ impl Stats {
     }
 
     pub(crate) fn count_error(&mut self, code: &str) {
-        self.total_errors += 1;
-        // Same limit as Redis, so that a script cannot fill the memory with error codes.
-        const MAX_ERROR_CODES: usize = 128;
-        if let Some(n) = self.errors.get_mut(code) {
-            *n += 1;
-        } else if self.errors.len() < MAX_ERROR_CODES {
-            self.errors.insert(code.into(), 1);
-        }
+        self.errors.add(code);
+    }
+
+    /// Counts one use of the node that took this long.
+    #[inline]
+    pub(crate) fn count_cycle(&mut self, time: Duration) {
+        self.activity.add(time, self.total_commands);
     }
 
     /// Returns the latency histogram of a command; `None` if no call was tracked.
@@ -176,27 +156,16 @@ impl Stats {
 
     /// Samples the rates.
     pub(crate) fn sample(&mut self, now: Mono) {
-        let totals = Totals { commands: self.total_commands, net_in: self.net_in, net_out: self.net_out };
-        let rates = &mut self.rates;
-        let millis = now.since(rates.at).as_millis().max(1) as u64;
-        let rate = |new: u64, old: u64| new.saturating_sub(old) * 1000 / millis;
-        rates.samples[rates.next] = Sample {
-            commands: rate(totals.commands, rates.last.commands),
-            net_in: rate(totals.net_in, rates.last.net_in),
-            net_out: rate(totals.net_out, rates.last.net_out),
+        let counters = Counters {
+            commands: self.total_commands,
+            net_in: self.net_in,
+            net_out: self.net_out,
+            net_repl_in: self.net_repl_in,
+            net_repl_out: self.net_repl_out,
+            cycles: self.activity.cycles,
+            busy_micros: self.activity.time.as_micros() as u64,
         };
-        rates.next = (rates.next + 1) % rates.samples.len();
-        rates.last = totals;
-        rates.at = now;
-    }
-
-    pub(crate) fn commands_per_second(&self) -> u64 {
-        self.rates.mean(|s| s.commands)
-    }
-
-    /// Returns bytes read and written per second.
-    pub(crate) fn bytes_per_second(&self) -> (u64, u64) {
-        (self.rates.mean(|s| s.net_in), self.rates.mean(|s| s.net_out))
+        self.rates.sample(now, counters);
     }
 
     /// `CONFIG RESETSTAT`. Keeps statistics about the data, and ACL denials, because `ACL LOG` keeps them
@@ -212,13 +181,8 @@ impl Stats {
             latency: std::mem::take(&mut self.latency),
             stalled: self.stalled,
             fast_cost: self.fast_cost,
+            activity: self.activity.after_reset(),
             ..Stats::new(self.commands.len(), self.thresholds)
         };
-    }
-}
-
-impl Rates {
-    fn mean(&self, of: impl Fn(&Sample) -> u64) -> u64 {
-        self.samples.iter().map(of).sum::<u64>() / self.samples.len() as u64
     }
 }

@@ -141,7 +141,7 @@ fn query_buffer_limit_is_logged_and_counted() {
     let mut w = World::new();
     let (c, large) = (w.connect(), w.connect());
     w.node.step(w.now, Input::QueryBufferExceeded(large), &mut w.outs);
-    let logged = |o| matches!(o, Output::Log(_, text) if text.contains("max query buffer length: id=2 "));
+    let logged = |o| matches!(o, Output::Log(_, text) if text.contains("client-query-buffer-limit: id=2 "));
     assert!(w.outs.drain().any(logged));
     assert!(w.run(c, "INFO stats").contains("client_query_buffer_limit_disconnections:1\r"));
 }

@@ -229,3 +229,33 @@ fn client_unblock_works_only_if_command_has_timeout() {
     w.node.step(w.now, crate::Input::SaveWritten(Ok(())), &mut w.outs);
     assert_eq!(w.pushed(b), ["OK"]);
 }
+
+#[test]
+fn exec_on_a_new_replica_is_redirected_and_ends_the_transaction() {
+    let mut w = World::new();
+    let (a, admin) = (w.connect(), w.connect());
+    for line in ["CLIENT CAPA redirect", "MULTI", "INCR k"] {
+        w.run(a, line);
+    }
+    w.run(admin, "REPLICAOF 10.0.0.1 7000");
+    assert_eq!(w.run(a, "EXEC"), "-REDIRECT 10.0.0.1:7000");
+    assert_eq!(w.run(a, "EXEC"), "-ERR EXEC without MULTI");
+    w.run(a, "MULTI");
+    assert_eq!(w.run(a, "INCR k"), "-REDIRECT 10.0.0.1:7000");
+    assert!(w.run(a, "EXEC").starts_with("-EXECABORT "));
+}
+
+#[test]
+fn hello_checks_only_its_last_login_and_only_after_all_options() {
+    let mut w = World::new();
+    let c = w.connect();
+    w.run(c, "ACL SETUSER app on >new +@all");
+    for line in
+        ["HELLO 2 AUTH app new AUTH app old", "HELLO 2 AUTH app new NOSUCH", "HELLO 2 AUTH app new SETNAME é"]
+    {
+        assert!(w.run(c, line).starts_with('-'), "{line}");
+        assert_eq!(w.run(c, "ACL WHOAMI"), "default", "{line}");
+    }
+    w.run(c, "HELLO 2 AUTH app old AUTH app new");
+    assert_eq!(w.run(c, "ACL WHOAMI"), "app");
+}

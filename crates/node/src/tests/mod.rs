@@ -24,6 +24,7 @@ mod gate;
 mod geo;
 mod hashes;
 mod importing;
+mod info;
 mod key_permissions;
 mod length_first_sync;
 mod lists;

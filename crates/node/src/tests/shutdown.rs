@@ -53,10 +53,10 @@ fn repeated_shutdown_keeps_the_first_deadline() {
     w.node.shutdown_by_signal(w.now, ShutdownRequest::default(), &mut w.outs);
     assert_eq!(remaining_ms(w), Some(6000));
     w.advance_ms(5999);
-    assert_eq!(outcome(w), (false, vec!["Waiting for replicas before shutting down.".into()]));
+    assert_eq!(outcome(w), (false, vec!["The shutdown waits until the replicas have caught up.".into()]));
     w.advance_ms(1);
-    let lagging = "Lagging replica 10.0.0.1:7001 reported offset 50 behind master, lag=10, state=online.";
-    let sum = "0 of 1 replicas are in sync when shutting down.";
+    let lagging = "Lagging replica 10.0.0.1:7001 lacks 50 bytes of the log (lag=10, state=online).";
+    let sum = "Shutting down: 0 of 1 replicas are in sync.";
     assert_eq!(outcome(w), (true, vec![lagging.into(), sum.into()]));
 }
 

@@ -2,6 +2,7 @@
 
 use super::{Level, Role};
 use std::fmt::{self, Write};
+use tanist_text::line::{OneLine, is_disruptive};
 use tracing::Event;
 use tracing::field::{Field, Visit};
 
@@ -109,7 +110,7 @@ impl Line {
             Level::Notice => '*',
             Level::Warning | Level::Nothing => '#',
         };
-        let message = fields.message.replace(['\r', '\n'], " ");
+        let message = OneLine(&fields.message);
         let mut line = format!("{}:{role} {} {level} {message}", self.pid, self.timestamp());
         push_pairs(&mut line, &fields.others);
         line
@@ -186,7 +187,7 @@ fn quoted(text: &str) -> String {
             '\n' => out.push_str("\\n"),
             '\r' => out.push_str("\\r"),
             '\t' => out.push_str("\\t"),
-            c if u32::from(c) < 0x20 => {
+            c if is_disruptive(c) => {
                 // Writing to a string cannot fail.
                 let _ = write!(out, "\\u{:04x}", u32::from(c));
             }

@@ -242,6 +242,15 @@ mod tests {
     }
 
     #[test]
+    fn control_characters_reach_no_reader() {
+        for (format, shown) in [(Format::Legacy, "a [2J b c"), (Format::Json, r"a\u001b[2J\u2028b\u0085c")] {
+            let message = "a\x1b[2J\u{2028}b\u{85}c";
+            let text = logged(format, Timestamps::Milliseconds, |_| tracing::warn!("{message}"));
+            assert!(text.contains(shown), "{text}");
+        }
+    }
+
+    #[test]
     fn logfmt_and_json_are_escaped() {
         let text = logged(Format::Logfmt, Timestamps::Milliseconds, |_| tracing::warn!(n = 3, "say \"hi\""));
         let tail = " level=warning message=\"say \\\"hi\\\"\" n=3\n";

@@ -195,8 +195,7 @@ impl Sentinel {
                 self.disk.retry_at = Some(self.now.mono + RETRY_UNWRITABLE);
             }
             Err(why) => {
-                let line =
-                    format!("WARNING: Sentinel was not able to save the new configuration on disk!!!: {why}");
+                let line = format!("The configuration file cannot be saved: {why}");
                 self.log(Level::Warning, line);
                 self.disk.retry_at = Some(self.now.mono + RETRY_DELAY);
             }

@@ -64,7 +64,9 @@ const HELP: &str = "Usage: tanist-sentinel /path/to/sentinel.conf [--directive v
 
 fn start(args: &[String]) -> Result<u8, String> {
     let line = CommandLine::parse(args.get(1..).unwrap_or_default());
-    let Some(file) = &line.file else { return Err("Sentinel needs config file on disk, exiting!".into()) };
+    let Some(file) = &line.file else {
+        return Err("Name the configuration file, in which the sentinel also stores its state.".into());
+    };
     let file =
         std::path::absolute(lossless::path(file)).map_err(|e| format!("{}: {e}", lossless::shown(file)))?;
     let text = read_config(&file)?;

@@ -1,48 +1,119 @@
 //! `redis-check-rdb`: prints the lines that scripts read from the programs of Redis and Valkey.
 
 use std::ffi::OsString;
-use std::fs::File;
+use std::fs::{self, File};
 use std::io::{Read as _, Seek as _};
-use std::os::unix::fs::FileExt as _;
+use std::os::unix::fs::{FileExt as _, MetadataExt as _};
 use std::path::Path;
 use std::process::ExitCode;
 
 use tanist_rdb::{Item, Limits, Reader};
 use tanist_runtime::{Clock, listen};
+use tanist_server::Census;
 use tanist_types::UnixMs;
 
+use super::statistics::Format;
 use crate::output::{print_progress as print, print_stderr};
 
 /// Runs the program. The first argument is its name.
 pub(crate) fn main(args: &[OsString]) -> ExitCode {
-    let name = args[0].display();
-    match args {
-        [_, option] if option == "-v" || option == "--version" => {
-            print(super::redis_check_aof::version(&args[0]));
-            ExitCode::SUCCESS
+    if let [program, option] = args
+        && (option == "-v" || option == "--version")
+    {
+        print(super::redis_check_aof::version(program));
+        return ExitCode::SUCCESS;
+    }
+    match Options::parse(&args[1..]).and_then(|options| options.run()) {
+        Ok(true) => ExitCode::SUCCESS,
+        Ok(false) => ExitCode::FAILURE,
+        Err(Mistake::Usage(why)) => {
+            let options = "[--stats] [--format table|info|csv] [--output <file>]";
+            print_stderr(format_args!("Usage: {} <rdb-file-name> {options}\n{why}", args[0].display()));
+            ExitCode::FAILURE
         }
-        [_, path] if check(Path::new(path)).is_some() => ExitCode::SUCCESS,
-        [_, _] => ExitCode::FAILURE,
-        _ => {
-            print_stderr(format_args!("Usage: {name} <rdb-file-name>"));
+        Err(Mistake::Output(why)) => {
+            print_stderr(why);
             ExitCode::FAILURE
         }
     }
 }
 
+/// Why the program cannot do what its arguments request.
+enum Mistake {
+    Usage(String),
+    Output(String),
+}
+
+struct Options<'a> {
+    path: &'a Path,
+    /// The format of the statistics, if they are requested.
+    statistics: Option<Format>,
+    /// The file for the statistics, instead of standard output.
+    output: Option<&'a Path>,
+}
+
+impl<'a> Options<'a> {
+    fn parse(args: &'a [OsString]) -> Result<Options<'a>, Mistake> {
+        let (mut path, mut output, mut format, mut has_statistics) = (None, None, Format::Table, false);
+        let mut args = args.iter();
+        while let Some(arg) = args.next() {
+            let mut value =
+                || args.next().ok_or_else(|| Mistake::Usage(format!("{} needs a value.", arg.display())));
+            match arg.to_str() {
+                Some("--stats") => has_statistics = true,
+                Some("--output") => output = Some(Path::new(value()?)),
+                Some("--format") => {
+                    let name = value()?;
+                    let unknown = || Mistake::Usage(format!("There is no format '{}'.", name.display()));
+                    format = name.to_str().and_then(Format::parse).ok_or_else(unknown)?;
+                }
+                word if path.is_some() || word.is_some_and(|word| word.starts_with("--")) => {
+                    return Err(Mistake::Usage(format!("'{}' is not an option.", arg.display())));
+                }
+                _ => path = Some(Path::new(arg)),
+            }
+        }
+        let path = path.ok_or_else(|| Mistake::Usage("Name the file to check.".to_owned()))?;
+        let identity = |path| fs::metadata(path).ok().map(|file| (file.dev(), file.ino()));
+        if output.and_then(identity).is_some_and(|output| Some(output) == identity(path)) {
+            return Err(Mistake::Usage("--output would overwrite the snapshot.".to_owned()));
+        }
+        Ok(Options { path, statistics: has_statistics.then_some(format), output })
+    }
+
+    /// Returns whether the file is good. Only a good one has statistics.
+    fn run(&self) -> Result<bool, Mistake> {
+        let Some(format) = self.statistics else { return Ok(check(self.path).is_some()) };
+        let census = check_with(self.path, tanist_server::measure_snapshot);
+        let Some(statistics) = census.and_then(|census| census.statistics) else { return Ok(false) };
+        let text = format.render(&statistics);
+        match self.output {
+            Some(path) => fs::write(path, text).map_err(|error| {
+                Mistake::Output(format!("Cannot write {}: {}", path.display(), listen::describe(&error)))
+            })?,
+            None => print(text.trim_end_matches('\n')),
+        }
+        Ok(true)
+    }
+}
+
 /// Checks the snapshot at the beginning of a file. Returns its length if it is good.
 pub(super) fn check(path: &Path) -> Option<u64> {
+    check_with(path, tanist_server::check_snapshot).map(|census| census.bytes)
+}
+
+/// Prints the structure of a snapshot, and checks its values with `load`.
+fn check_with(path: &Path, load: fn(File) -> Result<Census, String>) -> Option<Census> {
     print(format_args!("[offset 0] Checking RDB file {}", path.display()));
     let mut counts = Counts::default();
     let result = File::open(path).map_err(|error| (0, listen::describe(&error))).and_then(|mut file| {
         let end = read(&mut file, &mut counts)?;
         // Again, with the values, whose contents the first pass skips.
         file.rewind().map_err(|error| (0, listen::describe(&error)))?;
-        tanist_server::check_snapshot(file).map_err(|error| (end, error))?;
-        Ok(end)
+        load(file).map_err(|error| (end, error))
     });
     match &result {
-        Ok(end) => print(format_args!("[offset {end}] \\o/ RDB looks OK! \\o/")),
+        Ok(census) => print(format_args!("[offset {}] \\o/ RDB looks OK! \\o/", census.bytes)),
         Err((at, why)) => print(format_args!("--- RDB ERROR DETECTED ---\n[offset {at}] {why}")),
     }
     let Counts { keys, expires, expired, functions } = counts;

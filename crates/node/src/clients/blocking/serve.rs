@@ -112,7 +112,6 @@ impl Clients {
             self.end_tracked_command(session, &mut pushes, outs);
         }
         if !pushes.is_empty() {
-            session.bytes_out += pushes.len() as u64;
             outs.push(Output::Send { session: session.id, bytes: pushes });
         }
     }
@@ -143,7 +142,6 @@ fn send_reply(session: &mut Session, mut reply: Vec<u8>, outs: &mut Outputs) {
     if session.reply_mode != ReplyMode::On {
         apply_reply_mode(session, &mut reply, 0);
     }
-    session.bytes_out += reply.len() as u64;
     if !reply.is_empty() {
         outs.push(Output::Send { session: session.id, bytes: reply });
     }

@@ -91,8 +91,7 @@ impl Node {
             outs.log(
                 LogLevel::Notice,
                 format!(
-                    "The user '{}' is disabled (there is no 'on' modifier in the user description). Make sure this is \
-                     not a configuration error.",
+                    "The user '{}' cannot log in. Add 'on' to its rules if that is not intended.",
                     String::from_utf8_lossy(&user.name)
                 ),
             );

@@ -23,7 +23,7 @@ pub(super) fn commandstats(from: &Source<'_>, f: &mut Fields) {
 }
 
 pub(super) fn errorstats(from: &Source<'_>, f: &mut Fields) {
-    for (code, count) in &from.node.stats.errors {
+    for (code, count) in from.node.stats.errors.iter() {
         f.put(&format!("errorstat_{code}"), format!("count={count}"));
     }
 }

@@ -20,6 +20,7 @@ use crate::error::Outcome;
 use crate::node::Node;
 use std::fmt::Write;
 use tanist_resp::Args;
+use tanist_text::line::OneLine;
 use tanist_types::Now;
 
 /// What the sections read.
@@ -82,10 +83,11 @@ const fn section(
 pub(super) struct Fields(String);
 
 impl Fields {
+    /// Adds a field. Its value may contain any text.
     pub(super) fn put(&mut self, name: &str, value: impl std::fmt::Display) {
         self.0.push_str(name);
         self.0.push(':');
-        let _ = write!(self.0, "{value}");
+        let _ = write!(self.0, "{}", OneLine(value));
         self.0.push_str("\r\n");
     }
 
@@ -113,6 +115,11 @@ pub(crate) fn info(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 }
 
 impl Node {
+    /// Counts the time that the shell has spent on the node outside of [`Node::run`], for the figures of load.
+    pub fn count_event(&mut self, time: std::time::Duration) {
+        self.stats.count_cycle(time);
+    }
+
     /// Returns the reply to `INFO ALL`, without a client.
     #[must_use]
     pub fn info(&self, now: Now) -> String {

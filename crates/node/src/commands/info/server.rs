@@ -99,7 +99,10 @@ pub(super) fn cpu(from: &Source<'_>, f: &mut Fields) {
     f.put("used_cpu_user_children", seconds(cpu.user_children));
     f.put("used_cpu_sys_main_thread", seconds(cpu.sys_main_thread));
     f.put("used_cpu_user_main_thread", seconds(cpu.user_main_thread));
-    f.put("used_active_time_main_thread", seconds(cpu.sys_main_thread + cpu.user_main_thread));
+    // The main thread and the node are each limited to one second per second: this shows the busier one.
+    let active =
+        (cpu.sys_main_thread + cpu.user_main_thread).max(from.node.stats.activity.time_since_start());
+    f.put("used_active_time_main_thread", seconds(active));
 }
 
 pub(super) fn cluster(_: &Source<'_>, f: &mut Fields) {
@@ -116,14 +119,12 @@ pub(super) fn scripting(from: &Source<'_>, f: &mut Fields) {
     f.put("engine_0", format!("name=LUA,module=built-in,abi_version=0,used_memory={used},memory_overhead=0"));
 }
 
-/// Fields of Valkey's event loop, which this server does not have.
-pub(super) fn debug(_: &Source<'_>, f: &mut Fields) {
-    f.zeros(&[
-        "eventloop_duration_aof_sum",
-        "eventloop_duration_cron_sum",
-        "eventloop_duration_max",
-        "eventloop_cmd_per_cycle_max",
-        "io_threaded_reads_pending",
-        "io_threaded_writes_pending",
-    ]);
+/// Files are written outside of the cycles, and no queue leads to the I/O threads.
+pub(super) fn debug(from: &Source<'_>, f: &mut Fields) {
+    let activity = &from.node.stats.activity;
+    f.put("eventloop_duration_aof_sum", 0);
+    f.put("eventloop_duration_cron_sum", (activity.time - activity.command_time).as_micros());
+    f.put("eventloop_duration_max", activity.max_time.as_micros());
+    f.put("eventloop_cmd_per_cycle_max", activity.max_commands);
+    f.zeros(&["io_threaded_reads_pending", "io_threaded_writes_pending"]);
 }

@@ -6,20 +6,20 @@ use tanist_types::DbIndex;
 pub(super) fn stats(from: &Source<'_>, f: &mut Fields) {
     let node = from.node;
     let s = &node.stats;
-    let (input, output) = s.bytes_per_second();
+    let rates = &s.rates;
     let kbps = |bytes: u64| format!("{:.2}", bytes as f64 / 1024.0);
     f.put("total_connections_received", s.connections);
     f.put("total_commands_processed", s.total_commands);
-    f.put("instantaneous_ops_per_sec", s.commands_per_second());
+    f.put("instantaneous_ops_per_sec", rates.per_second(|c| c.commands));
     f.put("total_net_input_bytes", s.net_in);
     f.put("total_net_output_bytes", s.net_out);
     f.put("total_net_repl_input_bytes", s.net_repl_in);
     f.put("total_net_repl_output_bytes", s.net_repl_out);
     f.zeros(&["total_net_cluster_slot_import_bytes", "total_net_cluster_slot_export_bytes"]);
-    f.put("instantaneous_input_kbps", kbps(input));
-    f.put("instantaneous_output_kbps", kbps(output));
-    f.put("instantaneous_input_repl_kbps", kbps(0));
-    f.put("instantaneous_output_repl_kbps", kbps(0));
+    f.put("instantaneous_input_kbps", kbps(rates.per_second(|c| c.net_in)));
+    f.put("instantaneous_output_kbps", kbps(rates.per_second(|c| c.net_out)));
+    f.put("instantaneous_input_repl_kbps", kbps(rates.per_second(|c| c.net_repl_in)));
+    f.put("instantaneous_output_repl_kbps", kbps(rates.per_second(|c| c.net_repl_out)));
     f.put("rejected_connections", s.rejected_connections);
     f.put("sync_full", s.sync_full);
     f.put("sync_partial_ok", s.sync_partial_ok);
@@ -29,7 +29,7 @@ pub(super) fn stats(from: &Source<'_>, f: &mut Fields) {
     f.put("expired_stale_perc", format!("{:.2}", node.memory.expiry.stale_percent));
     f.put("expired_keys_with_volatile_items_stale_perc", "0.00");
     f.put("expired_time_cap_reached_count", node.memory.expiry.cut_short);
-    f.zeros(&["expire_cycle_cpu_milliseconds"]);
+    f.put("expire_cycle_cpu_milliseconds", s.activity.expiry_time.as_millis());
     f.put("evicted_keys", s.evicted_keys);
     f.put("evicted_clients", s.evicted_clients);
     f.put("evicted_scripts", node.scripting.scripts.evicted());
@@ -56,7 +56,7 @@ pub(super) fn stats(from: &Source<'_>, f: &mut Fields) {
     f.put("tracking_total_items", node.clients.tracking.items());
     f.put("tracking_total_prefixes", node.clients.tracking.prefixes());
     f.put("unexpected_error_replies", s.unexpected_errors);
-    f.put("total_error_replies", s.total_errors);
+    f.put("total_error_replies", s.errors.total());
     f.put("dump_payload_sanitizations", 0);
     f.put("total_reads_processed", s.batches);
     f.put("total_writes_processed", s.batches);
@@ -71,15 +71,13 @@ pub(super) fn stats(from: &Source<'_>, f: &mut Fields) {
     ]);
     f.put("client_query_buffer_limit_disconnections", s.query_buffer_limit_disconnections);
     f.put("client_output_buffer_limit_disconnections", s.output_buffer_limit_disconnections);
-    f.zeros(&[
-        "reply_buffer_shrinks",
-        "reply_buffer_expands",
-        "eventloop_cycles",
-        "eventloop_duration_sum",
-        "eventloop_duration_cmd_sum",
-        "instantaneous_eventloop_cycles_per_sec",
-        "instantaneous_eventloop_duration_usec",
-    ]);
+    f.zeros(&["reply_buffer_shrinks", "reply_buffer_expands"]);
+    f.put("eventloop_cycles", s.activity.cycles);
+    f.put("eventloop_duration_sum", s.activity.time.as_micros());
+    f.put("eventloop_duration_cmd_sum", s.activity.command_time.as_micros());
+    let cycles = rates.per_second(|c| c.cycles);
+    f.put("instantaneous_eventloop_cycles_per_sec", cycles);
+    f.put("instantaneous_eventloop_duration_usec", rates.per_second(|c| c.busy_micros) / cycles.max(1));
     f.put("acl_access_denied_auth", s.denied.auth);
     f.put("acl_access_denied_cmd", s.denied.command);
     f.put("acl_access_denied_key", s.denied.key);

@@ -44,7 +44,7 @@ impl Node {
                 self.stats.sync_full += 1;
                 self.stats.sync_partial_err += u64::from(reason.is_some());
                 let reason = reason.map_or(String::new(), |r| format!(" ({r:?})"));
-                outs.log(LogLevel::Notice, format!("Full resync requested by replica {name}{reason}"));
+                outs.log(LogLevel::Notice, format!("Replica {name} gets a full resync{reason}"));
             }
         }
         self.serve_replicas(now, outs);

@@ -153,7 +153,7 @@ fn difference(seed: u64, steps: usize) -> Option<String> {
         ("replica", replicate(other_world(&mut other), &log)),
     ];
     copies.into_iter().find_map(|(name, mut copy)| {
-        let (failed, actual) = (copy.node.stats.total_errors, contents(&mut copy));
+        let (failed, actual) = (copy.node.stats.errors.total(), contents(&mut copy));
         let only = |these: &[String], those: &[String]| -> Vec<String> {
             these.iter().filter(|line| !those.contains(line)).cloned().collect()
         };

@@ -81,16 +81,14 @@ impl Sentinel {
                 }
             };
         }
-        let mut name = None;
+        // The last option of each kind counts.
+        let (mut login, mut name) = (None, None);
         let mut i = 2;
         while i < call.args.len() {
             let left = call.args.len() - i - 1;
             match call.word(i).as_str() {
                 "auth" if left >= 2 => {
-                    if !self.log_in(call, &call.args[i + 1], &call.args[i + 2]) {
-                        r.error("WRONGPASS invalid username-password pair or user is disabled.");
-                        return Done::Now;
-                    }
+                    login = Some((&call.args[i + 1], &call.args[i + 2]));
                     i += 3;
                 }
                 "setname" if left >= 1 => {
@@ -103,6 +101,14 @@ impl Sentinel {
                 }
             }
         }
+        if name.as_deref().is_some_and(|name| !super::client::is_plain(name)) {
+            r.error("ERR Client names cannot contain spaces, newlines or special characters.");
+            return Done::Now;
+        }
+        if login.is_some_and(|(user, password)| !self.log_in(call, user, password)) {
+            r.error("WRONGPASS invalid username-password pair or user is disabled.");
+            return Done::Now;
+        }
         let open = self.acl.users.default().is_open();
         let Some(s) = self.sessions.all.get_mut(&call.session) else { return Done::Later };
         if !s.authenticated && !open {
@@ -114,10 +120,6 @@ impl Sentinel {
             return Done::Now;
         }
         if let Some(name) = name {
-            if !super::client::is_plain(&name) {
-                r.error("ERR Client names cannot contain spaces, newlines or special characters.");
-                return Done::Now;
-            }
             s.name = name;
         }
         s.proto = proto;

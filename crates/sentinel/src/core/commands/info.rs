@@ -5,6 +5,7 @@ use super::{Call, Done};
 use crate::core::{Rate, Sentinel};
 use std::fmt::Write as _;
 use tanist_resp::Reply;
+use tanist_text::line::{ListValue, OneLine};
 
 const SECTIONS: &[&str] = &["server", "clients", "stats", "cpu", "sentinel"];
 
@@ -76,7 +77,7 @@ impl Sentinel {
         ];
         section(out, "Server", &lines);
         for (i, listener) in self.facts.listeners.iter().enumerate() {
-            let _ = write!(out, "listener{i}:{listener}\r\n");
+            let _ = write!(out, "listener{i}:{}\r\n", OneLine(listener));
         }
     }
 
@@ -251,7 +252,7 @@ impl Sentinel {
                 out,
                 "master{i}:name={},status={status},address={}:{},slaves={},sentinels={},can_failover={}\r\n",
                 g.name,
-                addr.shown(names),
+                ListValue(addr.shown(names)),
                 addr.port(),
                 g.nodes.len() - 1,
                 g.voters(),
@@ -264,6 +265,6 @@ impl Sentinel {
 fn section(out: &mut String, name: &str, lines: &[(&str, String)]) {
     let _ = write!(out, "# {name}\r\n");
     for (field, value) in lines {
-        let _ = write!(out, "{field}:{value}\r\n");
+        let _ = write!(out, "{field}:{}\r\n", OneLine(value));
     }
 }

@@ -139,7 +139,7 @@ impl Sentinel {
             if tanist_resp::begins_http_line(name.as_bytes()) {
                 self.log(
                     super::Level::Warning,
-                    "Possible SECURITY ATTACK detected: somebody sends POST or Host: commands. Connection aborted.",
+                    "A client sent an HTTP request and was disconnected: check who can reach this port.",
                 );
                 self.close_after_output(call.session);
                 return Done::Later;
