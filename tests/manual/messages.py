@@ -97,6 +97,17 @@ SENTINEL = """
     tanist-sentinel sentinel.conf --daemonize yes --logfile sentinel.log
 """
 ACCEPTED = "eventually grep 'accepts us again' sentinel.log"
+EDITED = "saved_files; sed -i s/value/other/ appendonlydir/*.incr.aof"
+HAS_ENDED = "eventually test ! -e node.pid"
+REPLACED_SNAPSHOT = f"""
+    node "appendonly yes"
+    redis-cli SET key value
+    redis-cli --rdb backup.rdb
+    redis-cli SET key later
+    redis-cli SHUTDOWN NOSAVE
+    {HAS_ENDED}
+    sleep 0.1
+    cp backup.rdb dump.rdb"""
 # The help of `tanist-server` ends with an example of options.
 SERVER_EXAMPLE = "tanist-server --help | sed -n 's/^Options are .*: /tanist-server /p'"
 
@@ -194,6 +205,27 @@ CASES = [
         ["tanist check --fix <filename.manifest>"],
         "tanist-server tanist.conf --daemonize yes; prints value redis-cli GET key",
         fill={"<filename.manifest>": "appendonlydir/appendonly.aof.manifest --yes"},
+    ),
+    Remedy(
+        EDITED,
+        "tanist-server tanist.conf --logfile ''",
+        ["tanist check --accept-edit <filename.manifest>"],
+        "tanist-server tanist.conf --daemonize yes; prints other redis-cli GET key",
+        fill={"<filename.manifest>": "appendonlydir/appendonly.aof.manifest"},
+    ),
+    Remedy(
+        EDITED,
+        "tanist check --accept-edit appendonlydir",
+        ["tanist restore --config <file>"],
+        "tanist-server tanist.conf --daemonize yes; eventually prints other redis-cli GET key",
+        fill={"<file>": "tanist.conf"},
+    ),
+    Remedy(
+        f"{REPLACED_SNAPSHOT}; tanist-server tanist.conf --daemonize yes; redis-cli SHUTDOWN; {HAS_ENDED}",
+        "sed 's,/[^ ]*/dump.rdb.not,dump.rdb.not,g' node.log",
+        ["tanist restore dump.rdb.not-loaded-1 --config <file>"],
+        "tanist-server tanist.conf --daemonize yes; eventually prints value redis-cli GET key",
+        fill={"<file>": "tanist.conf"},
     ),
     Remedy(
         "node",

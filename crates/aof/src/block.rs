@@ -4,7 +4,9 @@
 //! ones: zero bytes in the middle of a value, for example. The checksum shows that. Each line also says how many bytes
 //! before it were not synced yet. So a reader can tell an incomplete end from damaged data that had been safe.
 
+use crate::scanner::LIMITS;
 use crc_fast::{CrcAlgorithm, checksum};
+use tanist_resp::Batch;
 
 /// The first line of an incremental file. It is durable before anything follows, and says that blocks follow.
 pub const FIRST_LINE: &[u8] = b"#TANIST-FILE\r\n";
@@ -103,9 +105,42 @@ pub(crate) fn is_altered(bytes: &[u8]) -> bool {
     entries.last() != Some(&0) && !entries.chunks_exact(MIN_HOLE).any(|part| part == [0; MIN_HOLE])
 }
 
+/// Returns the stated length of the block after an annotation; `None` if it is another one. `line` has no line end.
+#[must_use]
+pub fn block_length(line: &[u8]) -> Option<usize> {
+    parse_fields(line).map(|(_, length, _)| length)
+}
+
+/// Whether the block at the start of `bytes` has whole commands, and the next block begins before its stated end. That is
+/// the result of deleting commands in an editor: a power failure leaves gaps, but moves nothing.
+pub(crate) fn is_shortened(bytes: &[u8]) -> bool {
+    let Some(newline) = memchr::memchr(b'\n', bytes) else { return false };
+    let Some((_, length, _)) = parse(&bytes[..newline]) else { return false };
+    let rest = &bytes[newline + 1..];
+    let (mut rest, mut batch) = (&rest[..rest.len().min(length)], Batch::new());
+    while !rest.starts_with(BLOCK) {
+        let used = match rest.first() {
+            Some(b'#') => {
+                memchr::memchr2(b'\n', 0, rest).filter(|&end| rest[end] != 0).map_or(0, |end| end + 1)
+            }
+            Some(b'*') => batch.parse_multibulk(rest, &LIMITS, 1).map_or(0, |progress| progress.consumed),
+            _ => 0,
+        };
+        if used == 0 {
+            return false;
+        }
+        rest = &rest[used..];
+    }
+    true
+}
+
 /// Parses a line without its line feed: checksum, length and the number of bytes that were not synced.
 fn parse(line: &[u8]) -> Option<(&[u8], usize, u64)> {
-    let fields = line.strip_prefix(BLOCK)?.strip_suffix(b"\r")?;
+    parse_fields(line.strip_suffix(b"\r")?)
+}
+
+fn parse_fields(line: &[u8]) -> Option<(&[u8], usize, u64)> {
+    let fields = line.strip_prefix(BLOCK)?;
     let (sum, numbers) = fields.split_at_checked(SUM)?;
     let (length, unsynced) = std::str::from_utf8(numbers.strip_prefix(b":")?).ok()?.split_once(':')?;
     Some((sum, length.parse().ok()?, unsynced.parse().ok()?))

@@ -16,7 +16,7 @@ mod names;
 mod scanner;
 
 pub use annotation::{Header, put_timestamp, timestamp};
-pub use block::{FIRST_LINE, begin_block, seal_block};
+pub use block::{FIRST_LINE, begin_block, block_length, seal_block};
 pub use fault::{Fault, ScanError};
 pub use manifest::{BaseFormat, FileEntry, Manifest, ManifestError, last_used, manifest_name};
 pub use names::FileNames;

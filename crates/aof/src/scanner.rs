@@ -15,7 +15,7 @@ const MAX_COMMANDS: usize = 256;
 /// Maximum length of an annotation in bytes. Redis and Valkey read 1023.
 const MAX_NOTE: usize = 64 * 1024;
 /// A server that loads its file accepts everything that it accepted before, whatever the limits for clients are.
-const LIMITS: Limits = Limits {
+pub(crate) const LIMITS: Limits = Limits {
     max_multibulk: fault::MAX_ARGS,
     max_bulk: Limits::MAX_COMMAND,
     max_inline: 64 * 1024,
@@ -63,6 +63,8 @@ pub struct Scanner {
     /// Offset from which the last block says that the file may not be durable.
     unsynced_from: Option<u64>,
     damage: Option<Damage>,
+    /// The lines before blocks are annotations like any other.
+    ignores_checksums: bool,
 }
 
 impl Scanner {
@@ -70,6 +72,12 @@ impl Scanner {
     #[must_use]
     pub fn new(at: u64) -> Scanner {
         Scanner { at, whole: at, ..Scanner::default() }
+    }
+
+    /// Like [`Scanner::new`], for a file that was edited: blocks are not checked.
+    #[must_use]
+    pub fn without_checksums(at: u64) -> Scanner {
+        Scanner { ignores_checksums: true, ..Scanner::new(at) }
     }
 
     /// Adds the next bytes of the file.
@@ -105,7 +113,7 @@ impl Scanner {
             self.set_whole(self.at);
         }
         let bytes = &self.buf[from..self.used];
-        if bytes == FIRST_LINE {
+        if bytes == FIRST_LINE && !self.ignores_checksums {
             self.checked = Some(self.at);
         }
         Ok(Some(if is_note {
@@ -148,7 +156,7 @@ impl Scanner {
     /// If the file is damaged, or ends within a command, a transaction, an annotation or a block, or with zero bytes. The
     /// offset of an incomplete end is [`Scanner::whole_up_to`].
     pub fn end(&mut self) -> Result<(), ScanError> {
-        if self.damage.is_none() && self.buf[self.used..].starts_with(BLOCK) {
+        if self.damage.is_none() && !self.ignores_checksums && self.buf[self.used..].starts_with(BLOCK) {
             // The length may be wrong: blocks may follow.
             self.begin_search(ScanError { at: self.at, fault: Fault::IncompleteWrite })?;
         }
@@ -172,7 +180,7 @@ impl Scanner {
     /// Returns the length of the next annotation; zero if more bytes are needed. The block after it is checked.
     fn note(&mut self) -> Result<usize, ScanError> {
         let rest = &self.buf[self.used..];
-        if rest.starts_with(BLOCK) {
+        if rest.starts_with(BLOCK) && !self.ignores_checksums {
             return match Block::read(rest) {
                 Block::Whole { line, length, unsynced } => {
                     self.checked = Some(self.at + length as u64);

@@ -54,6 +54,8 @@ pub struct Metadata {
     pub created: Option<SystemTime>,
     /// When it was last written, if the file system records that.
     pub modified: Option<SystemTime>,
+    /// When it was last written, renamed or given other attributes, if the file system records that.
+    pub changed: Option<SystemTime>,
 }
 
 /// A file system. Each call returns the errors of the system call with the same name.

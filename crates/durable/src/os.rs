@@ -9,6 +9,7 @@ use std::io::{self, Read, Write};
 use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt, PermissionsExt, fchown};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::{Duration, UNIX_EPOCH};
 
 /// The real files. Each call blocks its thread, so [`crate::run_blocking`] runs the code that uses them.
 #[derive(Clone, Copy, Debug, Default)]
@@ -162,6 +163,9 @@ fn facts(metadata: fs::Metadata) -> Metadata {
         len: metadata.len(),
         created: metadata.created().ok(),
         modified: metadata.modified().ok(),
+        changed: u64::try_from(metadata.ctime())
+            .ok()
+            .and_then(|seconds| UNIX_EPOCH.checked_add(Duration::new(seconds, metadata.ctime_nsec() as u32))),
     }
 }
 

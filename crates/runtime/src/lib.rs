@@ -15,6 +15,7 @@ mod group;
 pub mod http;
 pub mod include;
 pub mod kernel_timer;
+pub mod leftovers;
 pub mod limits;
 pub mod listen;
 pub mod log;

@@ -16,6 +16,9 @@ use tanist_runtime::config_dir;
 use tanist_runtime::durable::{self, Os, Unnamed, describe, run_blocking};
 use tanist_storage::{Host as _, Job, Jobs};
 
+/// The temporary files of full resyncs are named after this one, for the moment in which they have a name.
+const SPILL_NAME: &str = "replica.rdb";
+
 /// A request to the thread.
 #[derive(Debug)]
 pub(crate) enum DiskRequest {
@@ -112,7 +115,7 @@ type SpillFiles = BTreeMap<u64, Unnamed>;
 fn append(spill: &mut SpillFiles, file: u64, bytes: &[u8]) -> io::Result<()> {
     let file = match spill.entry(file) {
         Entry::Occupied(open) => open.into_mut(),
-        Entry::Vacant(none) => none.insert(Unnamed::create_or_in_memory(Path::new("replica.rdb"))?),
+        Entry::Vacant(none) => none.insert(Unnamed::create_or_in_memory(Path::new(SPILL_NAME))?),
     };
     file.append(bytes)
 }
@@ -127,4 +130,21 @@ pub(crate) fn remove_unfinished(path: &Path) {
         // Usually there is none.
         let _ = std::fs::remove_file(temporary);
     }
+}
+
+/// Deletes the temporary files that a crash of this node has left. The working directory is `dir`.
+pub(crate) fn remove_leftovers(config: &tanist_config::ServerConfig, config_file: Option<&Path>) {
+    let path = tanist_text::lossless::path;
+    let snapshot = path(&config.dbfilename);
+    let state = format!("tanist-{}.state", config.main_port());
+    let log_name = format!("{}.", config.appendfilename);
+    let mut found = tanist_runtime::leftovers::Leftovers::default()
+        .of_snapshots(&snapshot)
+        .of_rewrites(Path::new("."))
+        .replacing_any(&path(&config.appenddirname), |name| name.starts_with(&log_name));
+    let users = path(&config.aclfile);
+    for file in [&snapshot, &users, Path::new(&state), Path::new(SPILL_NAME)].into_iter().chain(config_file) {
+        found = found.replacing(file);
+    }
+    found.remove();
 }

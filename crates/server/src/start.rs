@@ -32,7 +32,7 @@ use tanist_runtime::listen::ListenError;
 use tanist_runtime::notify::Supervisor;
 use tanist_runtime::signals::{Signals, Stop};
 use tanist_runtime::{Clock, KernelTimer, daemon, limits, listen, log, seed, title, tls};
-use tanist_storage::{Source, StateFile};
+use tanist_storage::{Host as _, NewerSnapshot, Source, StateFile};
 use tanist_text::lossless;
 use tanist_types::{NodeId, Rng, RunId};
 use tokio::runtime::{Builder, LocalOptions, LocalRuntime};
@@ -206,6 +206,7 @@ fn serve(
         config.replicaof.as_ref().map(|p| Address { host: p.host.clone(), port: p.port });
     let mut node = Node::new(config, identity, seeds, clock.now());
     load_users(&mut node)?;
+    disk::remove_leftovers(node.config(), options.file.as_deref());
     let mut state_file = StateFile::new(&lossless::path(&node.config().dir), main_port);
     let durable = run_blocking(state_file.read(&Os, configured_primary, &mut rng))?;
     let (files, states) = Files::new();
@@ -305,9 +306,23 @@ async fn load(shared: &Arc<SharedNode>, source: Source, alarm: &KernelTimer) -> 
     // On a thread of its own, since syncing the files may take long and clients need replies meanwhile.
     let (sender, loaded) = tokio::sync::oneshot::channel();
     // Without a receiver the process is ending.
-    let load = move |host: &FileThread<'_>| _ = sender.send(run_blocking(tanist_storage::load(host, source)));
+    let load = move |host: &FileThread<'_>| _ = sender.send(run_blocking(load_files(host, source)));
     files::spawn("load", shared, load).map_err(|e| e.to_string())?;
     loaded.await.map_err(|_| "Loading the append-only file failed.".to_owned())?
+}
+
+/// Loads the append-only file, and reports a snapshot file that is newer.
+async fn load_files(host: &FileThread<'_>, source: Source) -> Result<(), String> {
+    let config = host.with_node(|node, _, _| node.config().clone());
+    let newer = match &source {
+        Source::Files(manifest) => NewerSnapshot::find(&Os, &config, manifest).await,
+        Source::Snapshot => None,
+    };
+    tanist_storage::load(host, source).await?;
+    if let Some(snapshot) = newer {
+        snapshot.report(host).await;
+    }
+    Ok(())
 }
 
 /// Loads the users from the configuration or the ACL file.

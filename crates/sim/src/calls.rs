@@ -187,11 +187,11 @@ fn check_new(volume: &Volume, path: &str) -> io::Result<()> {
 
 fn facts(entry: &Entry) -> Metadata {
     let Entry::File(inode) = entry else {
-        return Metadata { kind: Kind::Directory, len: 0, created: None, modified: None };
+        return Metadata { kind: Kind::Directory, len: 0, created: None, modified: None, changed: None };
     };
     let file = inode.borrow();
     let created = Some(UNIX_EPOCH + Duration::from_secs(file.created));
-    Metadata { kind: Kind::File, len: file.content.len() as u64, created, modified: None }
+    Metadata { kind: Kind::File, len: file.content.len() as u64, created, modified: None, changed: None }
 }
 
 impl FileSystem for Calls {

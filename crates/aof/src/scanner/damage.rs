@@ -6,7 +6,7 @@
 //! the last block: they are not what a power failure leaves.
 
 use super::{Scanner, count_lines};
-use crate::block::{BLOCK, Block, is_altered};
+use crate::block::{BLOCK, Block, is_altered, is_shortened};
 use crate::fault::{Fault, ScanError};
 
 /// Damage, and what is known about it so far.
@@ -28,10 +28,14 @@ impl Scanner {
     /// Begins to search for blocks after the error.
     ///
     /// # Errors
-    /// The same, if it is within a block whose checksum is right.
+    /// The same, if it is within a block whose checksum is right; a wrong checksum if the block was edited.
     pub(super) fn begin_search(&mut self, mut error: ScanError) -> Result<(), ScanError> {
         if self.checked.is_some_and(|end| self.at < end) {
             return Err(error);
+        }
+        if is_shortened(&self.buf[self.used..]) {
+            // Cutting the file here would drop the later writes, which the edit was meant to keep.
+            return Err(ScanError { at: self.at, fault: Fault::BadChecksum });
         }
         // Another server may have appended commands without a checksum.
         let is_foreign = self.buf[self.used] == b'*';
@@ -61,7 +65,7 @@ impl Scanner {
     /// # Errors
     /// If what is damaged had been synced.
     pub(super) fn search(&mut self, is_end: bool) -> Result<(), ScanError> {
-        let Scanner { buf, used, damage: Some(damage), .. } = self else { return Ok(()) };
+        let Scanner { buf, used, damage: Some(damage), ignores_checksums, .. } = self else { return Ok(()) };
         while !damage.was_synced {
             let rest = &buf[*used..];
             let found = memchr::memmem::find(rest, BLOCK);
@@ -74,6 +78,8 @@ impl Scanner {
                 return Ok(());
             }
             let length = match Block::read(&rest[before..]) {
+                // Commands that cannot be read in an edited file are a mistake, wherever they are.
+                Block::Whole { .. } if *ignores_checksums => return Err(damage.error),
                 Block::Whole { length, unsynced, .. } => {
                     damage.may_be_unsynced = true;
                     damage.was_synced = damage.offset.saturating_sub(unsynced) > damage.error.at;

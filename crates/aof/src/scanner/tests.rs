@@ -355,3 +355,27 @@ fn last_block_says_what_was_not_synced() {
     scan_into(&mut scanner, [&file[..]], &mut Vec::new()).unwrap();
     assert_eq!(scanner.unsynced(), Some(start as u64..end as u64));
 }
+
+#[test]
+fn deleted_command_is_no_incomplete_end_even_if_nothing_was_synced() {
+    const PING: &str = "*1\r\n$4\r\nPING\r\n";
+    const FLUSHALL: &str = "*1\r\n$8\r\nFLUSHALL\r\n";
+    for middle in [FLUSHALL.to_owned(), format!("#TS:1\r\n{PING}{FLUSHALL}{PING}")] {
+        let mut file = FIRST_LINE.to_vec();
+        for entries in [PING, &middle, PING] {
+            let mut block = Vec::new();
+            begin_block(entries.len(), file.len() as u64, &mut block);
+            block.extend_from_slice(entries.as_bytes());
+            seal_block(&mut block);
+            file.append(&mut block);
+        }
+        let edited = String::from_utf8(file).expect("text").replace(FLUSHALL, "").into_bytes();
+        assert!(error_of(&edited).contains("wrong checksum"), "{}", error_of(&edited));
+        assert_eq!(scan(edited.chunks(1)), scan([&edited[..]]));
+
+        let mut scanner = Scanner::without_checksums(0);
+        scanner.feed(&edited);
+        while scanner.next().expect("whole commands").is_some() {}
+        assert_eq!((scanner.end(), scanner.whole_up_to()), (Ok(()), edited.len() as u64));
+    }
+}

@@ -4,8 +4,9 @@ use crate::error::Error;
 use crate::node::Node;
 use crate::output::{Output, Outputs};
 use crate::snapshot::{Census, LoadError, Statistics};
+use tanist_replication::Lineage;
 use tanist_resp::Args;
-use tanist_types::Now;
+use tanist_types::{LogPos, Now};
 
 impl Node {
     /// Starts to check a snapshot file. Its bytes are passed to [`Node::check_bytes`].
@@ -41,6 +42,17 @@ impl Node {
         let census = loaded.census.take().unwrap_or_default();
         let libraries = loaded.functions.len();
         Ok(Census { version, libraries, log: loaded.log, empty: loaded.empty, bytes, ..*census })
+    }
+
+    /// Returns the end of this node's log, and whether it shares a replication id with the lineage of a snapshot.
+    #[must_use]
+    pub fn compare_log(&self, lineage: Option<&str>) -> (LogPos, bool) {
+        let is_known = |id| self.log.lineage.segments().iter().any(|own| own.id == id);
+        let other = lineage.and_then(|text| text.parse::<Lineage>().ok());
+        (
+            self.log.end(),
+            other.is_some_and(|other| other.segments().iter().any(|segment| is_known(segment.id))),
+        )
     }
 
     /// Checks the name and the number of arguments of a logged command.

@@ -112,6 +112,8 @@ fn start(args: &[String]) -> Result<u8, String> {
         tracing::warn!("{text}");
         startup.report(&text);
     }
+    let users = lossless::path(&server.aclfile);
+    tanist_runtime::leftovers::Leftovers::default().replacing(&file).replacing(&users).remove();
     // Only a write shows whether the file is writable: the directory may be writable and the file a read-only
     // mount, or the other way round.
     let unwritable = durable::write_secret(&file, &lossless::bytes(&text)).err().filter(durable::is_denied);

@@ -169,3 +169,109 @@ fn debug_loadaof_keeps_the_data_if_there_is_no_file() {
     assert_eq!(c.command("DEBUG LOADAOF"), "OK");
     assert_eq!(c.command("GET key"), "value");
 }
+
+fn exists(server: &Server, name: &str) -> bool {
+    server.dir.join(name).exists()
+}
+
+#[test]
+fn start_deletes_only_abandoned_temporary_files() {
+    let dir = directory("leftovers");
+    fs::create_dir(dir.join("appendonlydir")).unwrap();
+    let (part, whole) = (&b"REDIS0011 a part of it"[..], &b"REDIS0011\xff12345678"[..]);
+    let abandoned = [
+        "temp-7.rdb",
+        "temp-rewriteaof-bg-7.aof",
+        "temp-7-1.tanist-0.state",
+        "appendonlydir/temp-7-2.appendonly.aof.manifest",
+    ];
+    let others = [
+        ("temp-8.rdb", part),
+        ("temp-rewriteaof-bg-8.aof", part),
+        ("temp-9.rdb", whole),
+        ("temp-10.rdb", b"notes of a user"),
+        ("temp-20261226.rdb", part),
+        ("temp-2026-12.csv", part),
+    ];
+    let mut files = Vec::new();
+    for (name, contents) in others.into_iter().chain(abandoned.map(|name| (name, part))) {
+        fs::write(dir.join(name), contents).unwrap();
+        files.push(fs::File::options().append(true).open(dir.join(name)).unwrap());
+        files.last().unwrap().set_modified(std::time::UNIX_EPOCH).unwrap();
+    }
+    // The first two are those of a server that has not written for a long time.
+    files.truncate(2);
+    fs::write(dir.join("temp-11.rdb"), part).unwrap();
+    let server = Server::start_in(dir, &[]);
+    server.wait_for_log("temp-11.rdb (22 bytes)");
+    for name in abandoned.iter().chain(&["temp-11.rdb"]) {
+        // A process that another test is just starting may still have had the file open.
+        let began = std::time::Instant::now();
+        while exists(&server, name) {
+            assert!(began.elapsed() < TIMEOUT, "{name}: {}", server.log());
+            std::thread::yield_now();
+        }
+    }
+    for (name, _) in others {
+        assert!(exists(&server, name), "{name}");
+    }
+}
+
+/// Stops a server, and starts another one with the same files and a new log.
+fn restart(mut server: Server, args: &[&str], meanwhile: impl FnOnce(&Path)) -> Server {
+    assert_eq!(server.stop(), Some(0));
+    let dir = std::mem::take(&mut server.dir);
+    fs::remove_file(dir.join("log")).unwrap();
+    meanwhile(&dir);
+    Server::start_in(dir, args)
+}
+
+/// Waits until new files get a later time than the existing ones: the kernel's clock for files is coarse.
+fn await_later_time() {
+    std::thread::sleep(std::time::Duration::from_millis(30));
+}
+
+#[test]
+fn newer_snapshot_with_other_data_is_kept_and_named_in_the_log() {
+    const LOG: [&str; 4] = ["--appendonly", "yes", "--save", "3600 1"];
+    const KEPT: &str = "dump.rdb.not-loaded-1";
+    let mut server = Server::start_in(directory("newer"), &LOG);
+    let mut c = server.connect();
+    assert_eq!([c.command("SET k saved"), c.command("SAVE")], ["OK"; 2]);
+    let backup = fs::read(server.dir.join("dump.rdb")).unwrap();
+    c.command("SET k later");
+    for _ in 0..2 {
+        await_later_time();
+        server = restart(server, &LOG, |_| {});
+        assert!(!server.log().contains("dump.rdb") && !exists(&server, KEPT), "{}", server.log());
+    }
+
+    let unsaved = ["--appendonly", "yes", "--save", ""];
+    server = restart(server, &unsaved, |dir| {
+        await_later_time();
+        fs::remove_file(dir.join("dump.rdb")).unwrap();
+        fs::write(dir.join("dump.rdb"), &backup).unwrap();
+    });
+    for _ in 0..2 {
+        assert!(server.log().contains(&format!("{KEPT} --config")), "{}", server.log());
+        server = restart(server, &unsaved, |dir| {
+            // Loading may have written the end of the append-only file again.
+            for log in fs::read_dir(dir.join("appendonlydir")).unwrap() {
+                fs::File::open(log.unwrap().path()).unwrap().set_modified(std::time::UNIX_EPOCH).unwrap();
+            }
+        });
+    }
+    let mut c = server.connect();
+    assert_eq!([c.command("GET k"), c.command("SAVE")], ["later", "OK"]);
+    assert_eq!(fs::read(server.dir.join(KEPT)).unwrap(), backup);
+    assert!(!exists(&server, "dump.rdb.not-loaded-2"));
+}
+
+#[test]
+fn snapshot_of_a_run_without_the_append_only_file_is_kept() {
+    let server = Server::start_in(directory("run-without"), &["--appendonly", "yes"]);
+    let server = restart(server, &[], |_| await_later_time());
+    assert_eq!(server.connect().command("SET k v"), "OK");
+    let server = restart(server, &["--appendonly", "yes"], |_| {});
+    assert!(exists(&server, "dump.rdb.not-loaded-1"), "{}", server.log());
+}

@@ -25,7 +25,7 @@ pub(super) async fn load(
     for entry in found.manifest.files() {
         let file = host.fs().metadata(&location.path(&entry.name)).await.map_err(|error| {
             let (name, reason) = (lossless::shown(&entry.name), describe(&error));
-            format!("Unable to obtain the AOF file {name} length. stat: {reason}")
+            format!("The manifest lists {name} but it cannot be used: {reason}")
         })?;
         sizes.push(file.len);
     }
@@ -115,10 +115,10 @@ async fn load_file(host: &impl Host, path: &Path, is_last: bool, start: Mono) ->
     }
     let end = host.with_node(|node, now, outs| node.load_file_end(now, is_last, outs))?;
     if let Some(length) = end.cut {
-        tracing::warn!("!!! Warning: short read while loading the AOF file {name}!!!");
-        tracing::warn!("!!! Truncating the AOF {name} at offset {length} !!!");
         fs.set_len(&file, length).await?;
-        tracing::warn!("AOF {name} loaded anyway because aof-load-truncated is enabled");
+        tracing::warn!(
+            "The end of {name} was incomplete and is cut off at offset {length}, as aof-load-truncated allows"
+        );
     }
     let mut is_durable = true;
     if let Some(part) = end.unsynced
@@ -144,15 +144,21 @@ async fn load_file(host: &impl Host, path: &Path, is_last: bool, start: Mono) ->
 
 /// The log line for a file that cannot be loaded.
 fn explain(failure: &Failure, name: &str, is_last: bool) -> String {
-    let fix = "make a backup of your AOF file, then run `tanist check --fix <filename.manifest>`";
+    let fix = "copy the directory of the file, then run `tanist check --fix <filename.manifest>`";
     match failure {
         Failure::Io(error) => format!("Can't read the AOF file {name}: {}", describe(error)),
         Failure::File(FileError::Format(error)) if error.is_incomplete_end() && !is_last => {
-            format!("Fatal error: the truncated file is not the last file: {name}, {error}")
+            format!(
+                "Only the end of the last file can be cut off, and the truncated file is not the last file: {name}, {error}"
+            )
         }
         Failure::File(FileError::Format(error)) if error.is_incomplete_end() => format!(
-            "Unexpected end of file reading the append only file {name}. You can: 1) {fix}. 2) Alternatively you can \
-             set the 'aof-load-truncated' configuration option to yes and restart the server. ({error})"
+            "Unexpected end of file reading the append only file {name}. Either {fix}, or start with \
+             aof-load-truncated yes. ({error})"
+        ),
+        Failure::File(FileError::Format(error)) if error.fault == tanist_aof::Fault::BadChecksum => format!(
+            "Bad file format reading the append only file {name} ({error}). If you have edited it, run \
+             `tanist check --accept-edit <filename.manifest>`. Otherwise {fix}"
         ),
         Failure::File(FileError::Format(error)) => {
             format!("Bad file format reading the append only file {name}: {fix} ({error})")
@@ -165,7 +171,7 @@ fn explain(failure: &Failure, name: &str, is_last: bool) -> String {
             None => format!("Error reading the append only file {name}: {why} (after offset {at})"),
         },
         Failure::File(FileError::Snapshot(error)) => {
-            format!("Error reading the RDB base file {name}, AOF loading aborted: {error}")
+            format!("The snapshot in the base file {name} cannot be loaded: {error}")
         }
     }
 }

@@ -193,7 +193,7 @@ async fn adopt_single_file(
         fs.sync_directory_of(&moved).await?;
         fs.sync_directory_of(&old).await?;
         tracing::info!(
-            "Successfully migrated an old-style AOF file ({}) into the AOF directory ({}).",
+            "The single append-only file {} was moved to {} and is now the base file.",
             old.display(),
             location.dir.display()
         );

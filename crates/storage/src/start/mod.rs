@@ -69,7 +69,7 @@ async fn add_incremental(fs: &impl FileSystem, location: &Location, found: &mut 
     };
     match add.await {
         Ok(()) => {
-            tracing::info!("Creating AOF incr file {} on server start", lossless::shown(&file.name));
+            tracing::info!("New writes are appended to {}", lossless::shown(&file.name));
             found.size += FIRST_LINE.len() as u64;
             found.manifest = manifest;
         }

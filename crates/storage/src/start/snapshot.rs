@@ -87,7 +87,7 @@ pub(super) async fn create_base(
         new.commit(fs, written).await
     };
     create.await.map_err(|error| unusable(&location.dir, &error))?;
-    tracing::info!("Creating AOF base file {} on server start", lossless::shown(&base.name));
+    tracing::info!("Began the append-only file with the base file {}", lossless::shown(&base.name));
     found.manifest = Manifest { base: Some(base), ..Manifest::default() };
     Ok(())
 }

@@ -1,25 +1,21 @@
 //! Checks append-only files: all files of a manifest, or a single one.
 
 use std::fs::{self, File};
-use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Error, Result, bail};
-use tanist_aof::{Item, Manifest};
+use tanist_aof::{Fault, Manifest};
 use tanist_text::lossless;
 
 use super::repair::{self, Removed, Repair};
-use super::{print, report, scan};
+use super::{edit, print, report, scan};
 
 /// Returns the manifest in a directory, if there is one.
 pub(super) fn find_manifest(dir: &Path) -> Result<Option<PathBuf>> {
     let mut found = None;
     for entry in fs::read_dir(dir).context("cannot be read")? {
         let path = entry?.path();
-        let is_manifest = path.extension().is_some_and(|e| e == "manifest");
-        // An interrupted write leaves a file of this name.
-        if is_manifest && !path.file_name().is_some_and(|name| name.as_encoded_bytes().starts_with(b"temp-"))
-        {
+        if is_manifest(&path) {
             if found.is_some() {
                 bail!("contains several manifests; name the one to check");
             }
@@ -29,10 +25,20 @@ pub(super) fn find_manifest(dir: &Path) -> Result<Option<PathBuf>> {
     Ok(found)
 }
 
+/// Whether a file has the name of a manifest, and not that of an interrupted write.
+pub(super) fn is_manifest(path: &Path) -> bool {
+    path.extension().is_some_and(|e| e == "manifest")
+        && !path.file_name().is_some_and(|name| name.as_encoded_bytes().starts_with(b"temp-"))
+}
+
 /// Checks a manifest and prints the result for each of its files.
 pub(super) fn check(path: &Path, repair: Repair) -> Result<Vec<String>> {
     let manifest = Manifest::parse(&fs::read(path).context("cannot be read")?)?;
     let files: Vec<_> = manifest.files().map(|f| path.with_file_name(lossless::path(&f.name))).collect();
+    if let (Repair::AcceptEdit, Some(file)) = (repair, files.last()) {
+        let accepted = edit::accept(file)?;
+        return Ok([check(path, Repair::No)?, accepted].concat());
+    }
     // A missing file is reported when it is checked.
     let sizes: Vec<_> =
         files.iter().map(|file| fs::metadata(file).map_or(u64::MAX, |file| file.len())).collect();
@@ -49,7 +55,11 @@ pub(super) fn check(path: &Path, repair: Repair) -> Result<Vec<String>> {
 
 /// Checks a file with a snapshot, commands or both. Only the last file of a manifest with entries may be incomplete.
 pub(super) fn check_file(path: &Path, is_last: bool, repair: Repair) -> Result<Vec<String>> {
+    if repair == Repair::AcceptEdit {
+        return accept_edit(path, is_last);
+    }
     let mut file = File::open(path).context("cannot be opened")?;
+    repair::require_bytes_as_written(&mut file)?;
     let size = file.metadata()?.len();
     let (mut out, mut start) = (Vec::new(), 0);
     if scan::begins_with_snapshot(&mut file)? {
@@ -60,30 +70,30 @@ pub(super) fn check_file(path: &Path, is_last: bool, repair: Repair) -> Result<V
             return Ok(out);
         }
     }
-    let check = tanist_server::command_check();
-    let (mut commands, mut unsupported) = (0u64, None);
-    let scanned = scan::scan(&mut file, start, |item| {
-        if let Item::Commands { batch, bytes, at } = item {
-            for i in 0..batch.len() {
-                if let Err(why) = check(batch.args(i, bytes)) {
-                    unsupported = Some((at + batch.byte_range(i).start as u64, why));
-                    return ControlFlow::Break(());
-                }
-            }
-            commands += batch.len() as u64;
-        }
-        ControlFlow::Continue(())
-    })?;
-    if let Some((at, why)) = unsupported {
-        bail!("at offset {at}: {}", why.trim_start_matches("ERR "));
-    }
+    let mut check = scan::CommandCheck::new();
+    let scanned = scan::scan(&mut file, start, |item| check.visit(item))?;
+    let commands = check.finish()?;
     out.push(format!("{commands} commands{}", if scanned.fault.is_none() { ", complete" } else { "" }));
     let Some(fault) = scanned.fault else { return Ok(out) };
     let (good, rest) = (scanned.whole, size.saturating_sub(scanned.whole));
     let is_incomplete = fault.is_incomplete_end();
+    if edit::is_edited(&mut file, good)? {
+        if repair.accepts_edit(path) {
+            return accept_edit(path, is_last);
+        }
+        bail!(
+            "at offset {good}: the file was edited by hand\n--accept-edit keeps the edit and all later writes"
+        );
+    }
+    let if_edited = match fault.fault {
+        Fault::BadChecksum | Fault::IncompleteWrite => {
+            "\nIf you have edited the file, use --accept-edit instead"
+        }
+        _ => "",
+    };
     if !is_last {
         bail!(
-            "{fault}\nThe first {good} of {size} bytes are good. Only the end of the last file can be removed"
+            "{fault}\nThe first {good} of {size} bytes are good. Only the end of the last file can be removed{if_edited}"
         );
     }
     if repair.permits(path, rest, size, is_incomplete) {
@@ -92,12 +102,18 @@ pub(super) fn check_file(path: &Path, is_last: bool, repair: Repair) -> Result<V
     } else if is_incomplete {
         out.push(format!(
             "warning: {fault}. A server removes the last {rest} bytes when it starts, unless 'aof-load-truncated' is \
-             'no'; --fix removes them now"
+             'no'; --fix removes them now{if_edited}"
         ));
     } else {
         bail!(
-            "{fault}\nThe first {good} of {size} bytes are good. --fix --yes removes the rest; make a copy first"
+            "{fault}\nThe first {good} of {size} bytes are good. --fix --yes removes the rest; make a copy first{if_edited}"
         );
     }
     Ok(out)
+}
+
+/// Accepts the edit of a file, and checks the result.
+fn accept_edit(path: &Path, is_last: bool) -> Result<Vec<String>> {
+    let accepted = edit::accept(path)?;
+    Ok([check_file(path, is_last, Repair::No)?, accepted].concat())
 }

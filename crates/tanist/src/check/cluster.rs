@@ -11,6 +11,9 @@ use crate::cluster::{Kind, Layout, Member, Program, config};
 
 /// Prints the result for each file of each member.
 pub(super) fn check(dir: &Path, repair: Repair) -> Result<Vec<String>> {
+    if repair == Repair::AcceptEdit {
+        bail!("--accept-edit needs the directory of the append-only file that was edited");
+    }
     let layout = Layout::load(dir)?;
     let mut bad = 0;
     for member in &layout.members {

@@ -5,6 +5,7 @@
 
 mod append_only;
 mod cluster;
+mod edit;
 pub(crate) mod redis_check_aof;
 pub(crate) mod redis_check_rdb;
 mod repair;
@@ -35,18 +36,22 @@ pub struct Check {
     /// directory of an append-only file or a cluster
     #[arg(required = true)]
     files: Vec<PathBuf>,
-    /// Remove the incomplete or damaged end of an append-only file. Asks first
+    /// Remove the incomplete or damaged end of an append-only file, or accept an edit that is found in it. Asks first
     #[arg(long)]
     fix: bool,
     /// With --fix: do not ask
     #[arg(long, short, requires = "fix")]
     yes: bool,
+    /// Accept the commands of an append-only file as they are, after you have edited it by hand
+    #[arg(long, conflicts_with = "fix")]
+    accept_edit: bool,
 }
 
 impl Check {
     /// Prints the result for each file. Returns whether all are good.
     pub fn execute(&self) -> Result<bool> {
         let repair = match (self.fix, self.yes) {
+            _ if self.accept_edit => Repair::AcceptEdit,
             (false, _) => Repair::No,
             (true, false) => Repair::Ask,
             (true, true) => Repair::Yes,

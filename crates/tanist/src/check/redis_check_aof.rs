@@ -13,7 +13,7 @@ use tanist_runtime::listen::describe;
 use tanist_text::lossless;
 
 use super::scan::{self, Scanned};
-use super::{redis_check_rdb, repair};
+use super::{edit, redis_check_rdb, repair};
 use crate::output::{confirm, print_progress as print};
 
 /// Runs the program. The first argument is its name.
@@ -146,6 +146,17 @@ impl Check {
             print(format_args!("{label} {name} is valid"));
             return Ok(());
         }
+        if edit::is_edited(&mut file, good).map_err(cannot)? {
+            if self.fix {
+                return accept_edit(path, name);
+            }
+            print(format_args!("AOF {name} was edited by hand. --fix offers to accept that."));
+        } else if scanned
+            .fault
+            .is_some_and(|e| matches!(e.fault, Fault::BadChecksum | Fault::IncompleteWrite))
+        {
+            print("If you have edited the file, run 'tanist check --accept-edit' on it instead of --fix.");
+        }
         if !self.fix {
             return Err(format!("AOF {name} is not valid. Use the --fix option to try fixing it."));
         }
@@ -176,6 +187,16 @@ impl Check {
         self.lines += scanned.lines;
         Ok((scanned, later?))
     }
+}
+
+/// Accepts a file that was edited by hand, after a question.
+fn accept_edit(path: &Path, name: &str) -> Result<(), String> {
+    if !repair::confirm_edit(path) {
+        return Err("Aborting...".to_owned());
+    }
+    let findings = edit::accept(path).map_err(|error| format!("Failed to fix AOF {name}: {error:#}"))?;
+    print(format_args!("AOF {name}: {}", findings.join(". ")));
+    Ok(())
 }
 
 /// Removes everything after the whole entries, after a question.

@@ -1,12 +1,12 @@
 //! Removes the incomplete or damaged end of an append-only file.
 
 use std::fs::{File, Metadata, metadata, read_dir};
-use std::io::{ErrorKind, IsTerminal as _, stdin};
+use std::io::{ErrorKind, IsTerminal as _, Read as _, Seek as _, stdin};
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
 use anyhow::{Context, Result, bail};
-use tanist_aof::ScanError;
+use tanist_aof::{FIRST_LINE, ScanError};
 use tanist_runtime::durable::{Os, run_blocking};
 use tanist_storage::StateFile;
 use tanist_types::Rng;
@@ -21,18 +21,29 @@ pub(super) enum Repair {
     /// acknowledged as durable.
     Ask,
     Yes,
+    /// The files were edited by hand; their commands are accepted as they are.
+    AcceptEdit,
 }
 
 impl Repair {
     /// Whether the last `rest` of `size` bytes are to be removed.
     pub(super) fn permits(self, path: &Path, rest: u64, size: u64, is_incomplete: bool) -> bool {
         match self {
-            Repair::No => false,
+            Repair::No | Repair::AcceptEdit => false,
             Repair::Yes => true,
             Repair::Ask if stdin().is_terminal() => {
                 output::confirm(format_args!("Remove the last {rest} of {size} bytes of {}?", path.display()))
             }
             Repair::Ask => is_incomplete,
+        }
+    }
+
+    /// Whether a file with the signs of an edit is to be accepted.
+    pub(super) fn accepts_edit(self, path: &Path) -> bool {
+        match self {
+            Repair::No => false,
+            Repair::Yes | Repair::AcceptEdit => true,
+            Repair::Ask => stdin().is_terminal() && confirm_edit(path),
         }
     }
 }
@@ -63,9 +74,7 @@ impl Removed {
 /// If another process has it open: a server would continue to write after the removed part.
 pub(super) fn cut(path: &Path, length: u64, removed: Removed) -> Result<()> {
     let file = File::options().write(true).open(path).context("cannot be changed")?;
-    if let Some(process) = find_user(&file.metadata()?) {
-        bail!("cannot be changed while process {process} has it open");
-    }
+    require_unused(&file)?;
     if removed == Removed::Entries {
         withdraw_votes(path)?;
     }
@@ -89,6 +98,41 @@ pub(super) fn withdraw_votes(file: &Path) -> Result<()> {
         }
     }
     Ok(())
+}
+
+/// Asks whether an edit is to be accepted.
+pub(super) fn confirm_edit(path: &Path) -> bool {
+    output::confirm(format_args!(
+        "{} was edited by hand. Accept the edit and keep all later writes?",
+        path.display()
+    ))
+}
+
+/// Fails if another process has the file open.
+pub(super) fn require_unused(file: &File) -> Result<()> {
+    match find_user(&file.metadata()?) {
+        Some(process) => bail!("cannot be changed while process {process} has it open"),
+        None => Ok(()),
+    }
+}
+
+/// Fails if an editor has converted the file. Continues at the beginning.
+pub(super) fn require_bytes_as_written(file: &mut File) -> Result<()> {
+    let mut head = Vec::new();
+    file.rewind()?;
+    file.by_ref().take(FIRST_LINE.len() as u64).read_to_end(&mut head)?;
+    file.rewind()?;
+    let change = match head.as_slice() {
+        [0xef, 0xbb, 0xbf, ..] => "added a byte-order mark",
+        [0xff, 0xfe, ..] | [0xfe, 0xff, ..] => "converted it to UTF-16",
+        head if head.strip_prefix(FIRST_LINE.trim_ascii_end()).is_some_and(|end| end.starts_with(b"\n")) => {
+            "changed its line ends from CR LF to LF"
+        }
+        _ => return Ok(()),
+    };
+    bail!(
+        "an editor has {change}. Edit a copy of the original with one that keeps all bytes, such as 'vim -b'"
+    )
 }
 
 /// Returns another process that has the file open. Processes of other users are visible only to root.

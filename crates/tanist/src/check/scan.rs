@@ -5,6 +5,7 @@ use std::io::{ErrorKind, Read, Result, Seek, SeekFrom};
 use std::ops::ControlFlow;
 
 use tanist_aof::{Item, ScanError, Scanner};
+use tanist_resp::Args;
 
 /// How much of a file is good.
 pub(super) struct Scanned {
@@ -20,10 +21,18 @@ pub(super) struct Scanned {
 pub(super) fn scan(
     file: &mut File,
     from: u64,
+    visit: impl FnMut(&Item<'_>) -> ControlFlow<()>,
+) -> Result<Scanned> {
+    scan_with(Scanner::new(from), file, visit)
+}
+
+/// Like [`scan`], from the position of a new scanner on.
+pub(super) fn scan_with(
+    mut scanner: Scanner,
+    file: &mut File,
     mut visit: impl FnMut(&Item<'_>) -> ControlFlow<()>,
 ) -> Result<Scanned> {
-    file.seek(SeekFrom::Start(from))?;
-    let mut scanner = Scanner::new(from);
+    file.seek(SeekFrom::Start(scanner.position()))?;
     let mut chunk = vec![0; 256 * 1024];
     loop {
         let read = match file.read(&mut chunk) {
@@ -51,6 +60,43 @@ fn visit_all(
         }
     }
     Ok(ControlFlow::Continue(()))
+}
+
+type Check = dyn Fn(Args<'_, '_>) -> std::result::Result<(), String>;
+
+/// Counts commands, and stops at the first one that a node cannot run.
+pub(super) struct CommandCheck {
+    check: Box<Check>,
+    commands: u64,
+    /// The offset of that command, and the reason.
+    unsupported: Option<(u64, String)>,
+}
+
+impl CommandCheck {
+    pub(super) fn new() -> CommandCheck {
+        CommandCheck { check: Box::new(tanist_server::command_check()), commands: 0, unsupported: None }
+    }
+
+    pub(super) fn visit(&mut self, item: &Item<'_>) -> ControlFlow<()> {
+        if let Item::Commands { batch, bytes, at } = item {
+            for i in 0..batch.len() {
+                if let Err(why) = (self.check)(batch.args(i, bytes)) {
+                    self.unsupported = Some((at + batch.byte_range(i).start as u64, why));
+                    return ControlFlow::Break(());
+                }
+            }
+            self.commands += batch.len() as u64;
+        }
+        ControlFlow::Continue(())
+    }
+
+    /// Returns the number of commands.
+    pub(super) fn finish(self) -> anyhow::Result<u64> {
+        match self.unsupported {
+            Some((at, why)) => anyhow::bail!("at offset {at}: {}", why.trim_start_matches("ERR ")),
+            None => Ok(self.commands),
+        }
+    }
 }
 
 /// Whether the file begins with a snapshot. Continues at the beginning.

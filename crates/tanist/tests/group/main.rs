@@ -1,5 +1,6 @@
 //! Tests of a group of real processes with a password and a name of its own.
 
+mod edits;
 mod held_output;
 mod restore;
 

@@ -33,7 +33,7 @@ impl Group {
     }
 
     /// Restores on a stopped node, and starts it.
-    fn restore(&mut self, i: usize, backup: Option<&Path>) {
+    pub(super) fn restore(&mut self, i: usize, backup: Option<&Path>) {
         let output = self.run_restore(i, backup);
         assert!(output.status.success(), "{}", text(&output));
         self.start(i);
@@ -53,7 +53,7 @@ impl Group {
 
 const SETTINGS: [&str; 4] =
     ["appendonly no", "appendonly yes", "quorum-commit yes", "quorum-commit yes\nappendonly yes"];
-const FLUSHALL: &str = "*1\r\n$8\r\nFLUSHALL\r\n";
+pub(super) const FLUSHALL: &str = "*1\r\n$8\r\nFLUSHALL\r\n";
 
 /// Restores on the primary and on a replica, and then restarts the restored node.
 fn restore_with_sentinels(name: &str, settings: &str) {

@@ -1,0 +1,223 @@
+//! Accepts an append-only file that was edited by hand, for example to delete a `FLUSHALL`.
+//!
+//! The commands get new checksums. They no longer produce the data that the node had at any position of its group's log,
+//! so each block ends with a header that puts the log at position zero of a new replication id. Wherever the file is cut
+//! later, the node then gets no partial resync, has no vote (B3), and is behind all others, like a node that has lost its
+//! data. Only `tanist restore` gives the edited data to the group (B6). The list of members stays (B5).
+
+use std::fs::{self, File};
+use std::io::{self, BufRead as _, BufReader, Read as _, Seek as _, SeekFrom, Write as _};
+use std::ops::ControlFlow;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context, Error, Result, bail};
+use tanist_aof::{FIRST_LINE, Header, Item, Manifest, Scanner, begin_block, block_length, seal_block};
+use tanist_replication::Lineage;
+use tanist_runtime::durable::{Access, AtomicFile, Os, directory_of, run_blocking, temporary_beside};
+use tanist_text::lossless;
+use tanist_types::{Epoch, LogPos, ReplId, Rng};
+
+use super::{repair, scan};
+
+/// Size in bytes from which a new block begins.
+const BLOCK_BYTES: usize = 64 << 10;
+
+/// What to do after an edit was accepted.
+pub(super) const NEXT_STEP: &str = "A standalone node can start now. In a group, run 'tanist restore --config <file>' \
+                                    first; otherwise the node copies the data of the others again";
+
+/// Returns whether commands were removed from or added to the block at offset `from`, and the rest can be read. A faulty
+/// disk changes bytes, but does not move them.
+pub(super) fn is_edited(file: &mut File, from: u64) -> io::Result<bool> {
+    // The stated end of the first block, and the beginning of the second.
+    let (mut end, mut next) = (None, None);
+    let scanned = scan::scan_with(Scanner::without_checksums(from), file, |item| {
+        if let Item::Note { line, at } = item
+            && let Some(length) = block_length(line)
+        {
+            if *at == from {
+                end = Some(at.saturating_add(line.len() as u64 + 2).saturating_add(length as u64));
+            } else {
+                next.get_or_insert(*at);
+            }
+        }
+        ControlFlow::Continue(())
+    })?;
+    let is_readable = scanned.fault.is_none_or(|fault| fault.is_incomplete_end());
+    // A last block that is too short may also be incomplete.
+    Ok(is_readable && end.is_some_and(|end| next.map_or(scanned.whole > end, |next| next != end)))
+}
+
+/// Accepts the commands in `path` as they are. Returns the findings.
+///
+/// # Errors
+/// If a file of the same manifest is in use, or its commands cannot be read; nothing is changed then.
+pub(super) fn accept(path: &Path) -> Result<Vec<String>> {
+    let files = with_others(path)?;
+    let sizes: Vec<u64> = files.iter().map(|file| Ok(fs::metadata(file)?.len())).collect::<Result<_>>()?;
+    let (mut parts, mut last_header) = (Vec::new(), None);
+    for (i, path) in files.iter().enumerate() {
+        let is_last = i >= tanist_aof::last_used(&sizes);
+        let part = Part::read(path, is_last, &mut last_header);
+        parts.push(part.with_context(|| format!("nothing was changed because of {}", path.display()))?);
+    }
+    if !parts.iter().any(|part| part.has_marks) {
+        return Ok(vec!["Tanist has not written these commands, so an edit needs no acceptance".to_owned()]);
+    }
+    let mut rng = Rng::from_seed(tanist_runtime::seed::seed()?);
+    let mut lineage = Lineage::new(ReplId::random(&mut rng), Epoch::ZERO, LogPos::ZERO);
+    lineage.set_members(last_header.and_then(|former: Lineage| former.members().cloned()));
+    let header = Header { position: LogPos::ZERO, db: None, lineage: lineage.to_string() };
+    repair::withdraw_votes(path)?;
+    let mut findings = vec!["accepted the commands as they are".to_owned()];
+    // The last header counts. In this order, an interruption leaves no good checksums with the former position.
+    for (part, size) in parts.iter().zip(sizes).rev().filter(|(part, size)| part.start < *size || *size == 0)
+    {
+        part.rewrite(&header).with_context(|| format!("cannot write {}", part.path.display()))?;
+        if part.end < size {
+            findings.push(format!("removed the incomplete last {} bytes", size - part.end));
+        }
+    }
+    findings.push(NEXT_STEP.to_owned());
+    Ok(findings)
+}
+
+/// Returns the files of the manifest beside `path` that lists it, or else only `path`.
+fn with_others(path: &Path) -> Result<Vec<PathBuf>> {
+    for entry in fs::read_dir(directory_of(path))? {
+        let manifest = entry?.path();
+        if super::append_only::is_manifest(&manifest)
+            && let Ok(manifest) = Manifest::parse(&fs::read(manifest)?)
+        {
+            let files: Vec<_> =
+                manifest.files().map(|f| path.with_file_name(lossless::path(&f.name))).collect();
+            if files.iter().any(|file| file == path) {
+                return Ok(files);
+            }
+        }
+    }
+    Ok(vec![path.to_owned()])
+}
+
+/// The commands of one file.
+struct Part<'a> {
+    path: &'a Path,
+    /// Their offsets: after a snapshot, and before an incomplete end.
+    start: u64,
+    end: u64,
+    /// It has checksums or positions.
+    has_marks: bool,
+}
+
+impl Part<'_> {
+    /// Checks the commands, and stores the lineage of each header in `lineage`.
+    fn read<'a>(path: &'a Path, is_last: bool, lineage: &mut Option<Lineage>) -> Result<Part<'a>> {
+        let mut file = File::open(path)?;
+        repair::require_unused(&file)?;
+        repair::require_bytes_as_written(&mut file)?;
+        let mut start = 0;
+        if scan::begins_with_snapshot(&mut file)? {
+            start = tanist_server::check_snapshot(&mut file).map_err(Error::msg)?.bytes;
+        }
+        let (mut check, mut has_marks) = (scan::CommandCheck::new(), false);
+        let scanned = scan::scan_with(Scanner::without_checksums(start), &mut file, |item| {
+            if let Item::Note { line, .. } = item {
+                has_marks |= is_mark(line);
+                *lineage =
+                    Header::parse(line).and_then(|header| header.lineage.parse().ok()).or(lineage.take());
+            }
+            check.visit(item)
+        })?;
+        check.finish()?;
+        if let Some(fault) = scanned.fault
+            && !(is_last && fault.is_incomplete_end() && is_in_last_block(&mut file, scanned.whole)?)
+        {
+            bail!("{fault}; correct the edit");
+        }
+        Ok(Part { path, start, end: scanned.whole, has_marks })
+    }
+
+    /// Replaces the file by one with new blocks.
+    fn rewrite(&self, header: &Header) -> io::Result<()> {
+        let new = AtomicFile::create(&Os, self.path, |path| temporary_beside(&Os, path), Access::Public);
+        let new = run_blocking(new)?;
+        let written =
+            self.copy(Blocks { file: new.file(), header, entries: Vec::new(), is_in_transaction: false });
+        run_blocking(new.commit(&Os, written))
+    }
+
+    fn copy(&self, mut blocks: Blocks<'_>) -> io::Result<()> {
+        let mut old = File::open(self.path)?;
+        io::copy(&mut (&old).take(self.start), &mut blocks.file)?;
+        blocks.file.write_all(FIRST_LINE)?;
+        let mut result = Ok(());
+        scan::scan_with(Scanner::without_checksums(self.start), &mut old, |item| {
+            result = blocks.add(item, self.end);
+            if result.is_ok() { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
+        })?;
+        result.and_then(|()| blocks.finish_block())
+    }
+}
+
+/// Whether no block begins after this offset. Otherwise a wrong length or a missing `EXEC` hides later writes.
+fn is_in_last_block(file: &mut File, at: u64) -> io::Result<bool> {
+    file.seek(SeekFrom::Start(at))?;
+    for line in BufReader::new(file).split(b'\n').skip(1) {
+        if block_length(line?.trim_ascii_end()).is_some() {
+            return Ok(false);
+        }
+    }
+    Ok(true)
+}
+
+/// Whether an annotation is a checksum or a position.
+fn is_mark(line: &[u8]) -> bool {
+    line.starts_with(b"#TANIST-") || block_length(line).is_some()
+}
+
+/// Writes commands in blocks.
+struct Blocks<'a> {
+    file: &'a File,
+    header: &'a Header,
+    /// The contents of the next block.
+    entries: Vec<u8>,
+    is_in_transaction: bool,
+}
+
+impl Blocks<'_> {
+    /// Adds what precedes offset `end` of an item.
+    fn add(&mut self, item: &Item<'_>, end: u64) -> io::Result<()> {
+        match *item {
+            Item::Note { line, at } if at < end && !is_mark(line) => {
+                // A file is cut at a time only between blocks.
+                if !self.entries.is_empty() && !self.is_in_transaction {
+                    self.finish_block()?;
+                }
+                self.entries.extend_from_slice(line);
+                self.entries.extend_from_slice(b"\r\n");
+            }
+            Item::Note { .. } => {}
+            Item::Commands { batch, bytes, at } => {
+                for i in (0..batch.len()).take_while(|&i| at + (batch.byte_range(i).start as u64) < end) {
+                    let name = batch.args(i, bytes).at(0);
+                    self.is_in_transaction |= name.eq_ignore_ascii_case(b"MULTI");
+                    self.is_in_transaction &= !name.eq_ignore_ascii_case(b"EXEC");
+                    self.entries.extend_from_slice(&bytes[batch.byte_range(i)]);
+                    if self.entries.len() >= BLOCK_BYTES && !self.is_in_transaction {
+                        self.finish_block()?;
+                    }
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn finish_block(&mut self) -> io::Result<()> {
+        self.header.put(&mut self.entries);
+        let mut block = Vec::new();
+        begin_block(self.entries.len(), 0, &mut block);
+        block.append(&mut self.entries);
+        seal_block(&mut block);
+        self.file.write_all(&block)
+    }
+}
