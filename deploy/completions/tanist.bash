@@ -88,7 +88,7 @@ _tanist() {
             return 0
             ;;
         tanist__subcmd__check)
-            opts="-y -h --fix --yes --help"
+            opts="-y -h --fix --yes --accept-edit --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0

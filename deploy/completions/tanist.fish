@@ -164,8 +164,9 @@ complete -c tanist -n "__fish_tanist_using_subcommand durability" -l json -d 'Pr
 complete -c tanist -n "__fish_tanist_using_subcommand durability" -l proxies -d 'For cut-off: connect the hosts through local proxies, also as root'
 complete -c tanist -n "__fish_tanist_using_subcommand durability" -l keep -d 'Keep the directory of the temporary cluster'
 complete -c tanist -n "__fish_tanist_using_subcommand durability" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c tanist -n "__fish_tanist_using_subcommand check" -l fix -d 'Remove the incomplete or damaged end of an append-only file. Asks first'
+complete -c tanist -n "__fish_tanist_using_subcommand check" -l fix -d 'Remove the incomplete or damaged end of an append-only file, or accept an edit that is found in it. Asks first'
 complete -c tanist -n "__fish_tanist_using_subcommand check" -s y -l yes -d 'With --fix: do not ask'
+complete -c tanist -n "__fish_tanist_using_subcommand check" -l accept-edit -d 'Accept the commands of an append-only file as they are, after you have edited it by hand'
 complete -c tanist -n "__fish_tanist_using_subcommand check" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c tanist -n "__fish_tanist_using_subcommand restore" -l config -d 'The node\'s configuration file' -r -F
 complete -c tanist -n "__fish_tanist_using_subcommand restore" -s h -l help -d 'Print help (see more with \'--help\')'

@@ -203,9 +203,10 @@ outage\:"Kill all nodes at once and start them again"))' \
 ;;
 (check)
 _arguments "${_arguments_options[@]}" : \
-'--fix[Remove the incomplete or damaged end of an append-only file. Asks first]' \
+'--fix[Remove the incomplete or damaged end of an append-only file, or accept an edit that is found in it. Asks first]' \
 '-y[With --fix\: do not ask]' \
 '--yes[With --fix\: do not ask]' \
+'(--fix)--accept-edit[Accept the commands of an append-only file as they are, after you have edited it by hand]' \
 '-h[Print help (see more with '\''--help'\'')]' \
 '--help[Print help (see more with '\''--help'\'')]' \
 '*:files -- Files such as redis.conf, sentinel.conf, users.acl, dump.rdb, appendonly.aof.manifest or a state file, or the directory of an append-only file or a cluster:_files' \

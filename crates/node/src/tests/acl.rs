@@ -427,7 +427,7 @@ fn config_rewrite_keeps_and_adds_users() {
     let mut w = World::with(loaded.config);
     w.node.load_users(None, &mut w.outs).expect("users");
     assert!(
-        matches!(&w.outs.drain().next(), Some(Output::Log(_, text)) if text.contains("'bob' is disabled"))
+        matches!(&w.outs.drain().next(), Some(Output::Log(_, text)) if text.contains("'bob' cannot log in"))
     );
     let c = w.connect();
     assert_eq!(w.run(c, "ACL USERS"), "[bob default]");
