@@ -65,7 +65,10 @@ impl OomScore {
     /// Like [`OomScore::adjust`], but only logs errors.
     pub fn follow(&mut self, config: &ServerConfig, is_replica: bool) {
         if let Err(error) = self.adjust(config, is_replica) {
-            tracing::warn!("The kernel refused the value for oom_score_adj: {}", crate::listen::describe(&error));
+            tracing::warn!(
+                "The kernel refused the value for oom_score_adj: {}",
+                crate::listen::describe(&error)
+            );
         }
     }
 
