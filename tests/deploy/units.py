@@ -81,6 +81,8 @@ def debian(host, old, package):
         [ "$(show tanist-server MainPID)" != "$before" ]
         [ ! -e /{UNITS}/tanist-.service.d ]
         is data "$(redis-cli GET kept)" 1
+        # The released drop-in has restarted the failing backup up to its limit.
+        systemctl reset-failed
         systemctl restart tanist-own
         for unit in tanist-server tanist-sentinel tanist-own; do
             is "user of $unit" "$(user $unit)" tanist
