@@ -134,7 +134,7 @@ _tanist() {
             return 0
             ;;
         tanist__subcmd__drill)
-            opts="-h --runs --json --dir --accept-loss --sentinel --name --tls --cacert --cert --key --any-host --writers --confirming --pipeline --rate --warm-up --patience --down-for --coordinated --down-after --nodes --sentinels --port --directive --sentinel-directive --server-bin --sentinel-bin --proxies --keep --help crash hang reboot planned cut-off outage"
+            opts="-h --runs --json --dir --accept-loss --sentinel --name --tls --cacert --cert --key --any-host --writers --confirming --pipeline --rate --warm-up --patience --down-for --coordinated --down-after --nodes --sentinels --port --directive --sentinel-directive --server-bin --sentinel-bin --proxies --keep --help crash hang reboot planned cut-off outage full-disk"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -243,7 +243,7 @@ _tanist() {
             fi
             case "${prev}" in
                 --fault)
-                    COMPREPLY=($(compgen -W "crash hang reboot planned cut-off outage" -- "${cur}"))
+                    COMPREPLY=($(compgen -W "crash hang reboot planned cut-off outage full-disk" -- "${cur}"))
                     return 0
                     ;;
                 --writers)

@@ -143,12 +143,13 @@ complete -c tanist -n "__fish_tanist_using_subcommand drill" -l coordinated -d '
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -l proxies -d 'For cut-off: connect the hosts through local proxies, also as root'
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -l keep -d 'Keep the directory of the temporary cluster'
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c tanist -n "__fish_tanist_using_subcommand durability" -l fault -d 'Fault to test; can be repeated [default: all]' -r -f -a "crash\t'Kill the primary (SIGKILL); start it again after the failover'
+complete -c tanist -n "__fish_tanist_using_subcommand durability" -l fault -d 'Fault to test; can be repeated [default: all but full-disk]' -r -f -a "crash\t'Kill the primary (SIGKILL); start it again after the failover'
 hang\t'Stop the primary (SIGSTOP); continue it after the failover'
 reboot\t'Kill the primary, delete its data and start it again at once'
 planned\t'Replace the primary with SENTINEL FAILOVER; no write may be lost'
 cut-off\t'Separate the primary and the clients on its host from the group; reconnect them later'
-outage\t'Kill all nodes at once and start them again'"
+outage\t'Kill all nodes at once and start them again'
+full-disk\t'Let all writes to the primary\'s files fail until the failover; no write may be lost'"
 complete -c tanist -n "__fish_tanist_using_subcommand durability" -l writers -d 'Number of clients that write' -r
 complete -c tanist -n "__fish_tanist_using_subcommand durability" -l rate -d 'Maximum writes per second and client [default: no limit]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand durability" -l down-after -d 'down-after-milliseconds of the sentinels [default: 1000]' -r
@@ -198,4 +199,4 @@ complete -c tanist -n "__fish_tanist_using_subcommand proxy" -s h -l help -d 'Pr
 complete -c tanist -n "__fish_tanist_using_subcommand server" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c tanist -n "__fish_tanist_using_subcommand sentinel" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c tanist -n "__fish_tanist_using_subcommand container" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c tanist -n "__fish_tanist_using_subcommand drill" -f -a "crash hang reboot planned cut-off outage"
+complete -c tanist -n "__fish_tanist_using_subcommand drill" -f -a "crash hang reboot planned cut-off outage full-disk"

@@ -172,17 +172,19 @@ hang\:"Stop the primary (SIGSTOP); continue it after the failover"
 reboot\:"Kill the primary, delete its data and start it again at once"
 planned\:"Replace the primary with SENTINEL FAILOVER; no write may be lost"
 cut-off\:"Separate the primary and the clients on its host from the group; reconnect them later"
-outage\:"Kill all nodes at once and start them again"))' \
+outage\:"Kill all nodes at once and start them again"
+full-disk\:"Let all writes to the primary'\''s files fail until the failover; no write may be lost"))' \
 && ret=0
 ;;
 (durability)
 _arguments "${_arguments_options[@]}" : \
-'*--fault=[Fault to test; can be repeated \[default\: all\]]:FAULT:((crash\:"Kill the primary (SIGKILL); start it again after the failover"
+'*--fault=[Fault to test; can be repeated \[default\: all but full-disk\]]:FAULT:((crash\:"Kill the primary (SIGKILL); start it again after the failover"
 hang\:"Stop the primary (SIGSTOP); continue it after the failover"
 reboot\:"Kill the primary, delete its data and start it again at once"
 planned\:"Replace the primary with SENTINEL FAILOVER; no write may be lost"
 cut-off\:"Separate the primary and the clients on its host from the group; reconnect them later"
-outage\:"Kill all nodes at once and start them again"))' \
+outage\:"Kill all nodes at once and start them again"
+full-disk\:"Let all writes to the primary'\''s files fail until the failover; no write may be lost"))' \
 '--writers=[Number of clients that write]:WRITERS:_default' \
 '--rate=[Maximum writes per second and client \[default\: no limit\]]:RATE:_default' \
 '--down-after=[down-after-milliseconds of the sentinels \[default\: 1000\]]:MS:_default' \

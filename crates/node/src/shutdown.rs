@@ -1,5 +1,6 @@
 //! Clean shutdown: writes stop, replicas catch up, the data is saved if requested, and the process exits. With
-//! quorum commit, a primary first waits for a switchover.
+//! quorum commit or a failed disk, a primary first waits for a switchover. If the data cannot be saved, the process ends
+//! only by `FORCE`, or by a signal while another node has the data.
 //!
 //! [`Awaits`] has the current step; `SHUTDOWN ABORT` cancels any of them.
 
@@ -42,6 +43,17 @@ pub(crate) struct Shutdown {
     awaits: Awaits,
     /// The end of `shutdown-timeout`: other processes are not awaited after it.
     until: Mono,
+    /// The node that has all data of this one.
+    pub(crate) keeper: Option<Keeper>,
+}
+
+/// Another node that has all data of this one.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Keeper {
+    /// The primary, to which this node was connected when writes stopped.
+    Primary,
+    /// A connected replica.
+    Replica,
 }
 
 /// What the shutdown is waiting for.
@@ -105,16 +117,46 @@ impl Shutdown {
     pub(crate) fn end_wait_for_file(
         &mut self,
         is_complete: impl FnOnce() -> Result<bool, &'static str>,
+        outs: &mut Outputs,
     ) -> Result<(), &'static str> {
         if self.awaits != Awaits::File {
             return Ok(());
         }
         match is_complete() {
             Ok(false) if !self.request.force => {}
-            Err(why) if !self.request.force => return Err(why),
+            Err(why) if !self.may_end_unsaved(why, outs) => return Err(why),
             _ => self.awaits = Awaits::SaveSlot,
         }
         Ok(())
+    }
+
+    /// Returns whether the process ends although its data cannot be saved, and logs the reason. The sender of a signal
+    /// cannot get an error, so it is enough that another node has the data, unless a snapshot was demanded.
+    fn may_end_unsaved(&self, failure: &str, outs: &mut Outputs) -> bool {
+        if self.request.force {
+            return true;
+        }
+        let is_signal = self.clients.is_empty() && self.request.save != Some(true);
+        let keeper = match self.keeper {
+            Some(Keeper::Primary) => "its primary",
+            Some(Keeper::Replica) => "a replica",
+            None => {
+                let text = "No other node is known to have all data of this one. Repair the disk and stop the node \
+                            again, or give up the unsaved data with SHUTDOWN FORCE.";
+                outs.log(LogLevel::Warning, text);
+                return false;
+            }
+        };
+        let text = match is_signal {
+            true => {
+                format!("{failure}. This node exits with outdated files, because {keeper} has all its data.")
+            }
+            false => format!(
+                "{failure}. SHUTDOWN FORCE loses nothing, because {keeper} has all data of this node."
+            ),
+        };
+        outs.log(LogLevel::Warning, text);
+        is_signal
     }
 
     /// Whether only the final save is left, if there is one.
@@ -170,7 +212,8 @@ impl Shutdowns {
     ) {
         let awaits = switchover_from
             .map_or(Awaits::Replicas, |now| Awaits::Switchover { until: now + SWITCHOVER_TIMEOUT });
-        self.running = Some(Shutdown { request, clients: by.into_iter().collect(), awaits, until });
+        self.running =
+            Some(Shutdown { request, clients: by.into_iter().collect(), awaits, until, keeper: None });
     }
 
     /// Adds a request to the shutdown in progress, if there is one. Repeated requests never extend the deadline; `NOW`,
@@ -189,7 +232,7 @@ impl Shutdowns {
     /// Handles the end of the final save. `is_recorded`: the state file is up to date.
     pub(crate) fn saved(&mut self, ok: bool, is_recorded: bool, clients: &mut Clients, outs: &mut Outputs) {
         let Some(ending) = &mut self.running else { return };
-        if !ok && !ending.request.force {
+        if !ok && !ending.may_end_unsaved("The snapshot cannot be saved", outs) {
             return self.fail("Error trying to save the DB, can't exit.", clients, outs);
         }
         ending.awaits = Awaits::Record;

@@ -60,13 +60,15 @@ impl Stop {
     }
 }
 
-/// Handlers of the shutdown signals. SIGHUP is ignored while this exists, SIGPIPE always.
+/// Handlers of the shutdown signals. SIGHUP is ignored while this exists, SIGPIPE always. So is SIGXFSZ: a file that
+/// reaches the size limit of the process then fails like one on a full disk.
 #[derive(Debug)]
 pub struct Signals {
     drain: Drain,
     terminate: Signal,
     interrupt: Signal,
     _hangup: Signal,
+    _file_too_large: Signal,
 }
 
 impl Signals {
@@ -80,6 +82,7 @@ impl Signals {
             terminate: signal(SignalKind::terminate())?,
             interrupt: signal(SignalKind::interrupt())?,
             _hangup: signal(SignalKind::hangup())?,
+            _file_too_large: signal(SignalKind::from_raw(libc::SIGXFSZ))?,
         })
     }
 

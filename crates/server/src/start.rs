@@ -215,6 +215,9 @@ fn serve(
     if let Some(durable) = durable {
         node.restore_state(durable);
     }
+    if state_file.is_disabled() {
+        node.work_without_state_file();
+    }
     if declares_primary {
         node.declare_primary();
     }

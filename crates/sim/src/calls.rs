@@ -94,7 +94,7 @@ impl Calls {
         if waits_first {
             self.suspend(time).await;
         }
-        let error = self.error(effect);
+        let error = self.error(effect, path);
         self.has_failed.set(self.has_failed.get() || error.is_some());
         self.changes.set(self.changes.get() + u64::from(effect != Effect::Reads));
         let result = action(&mut self.volume.borrow_mut(), error.is_some());
@@ -134,10 +134,13 @@ impl Calls {
     }
 
     /// Draws whether a call fails.
-    fn error(&self, effect: Effect) -> Option<ErrorKind> {
+    fn error(&self, effect: Effect, path: &str) -> Option<ErrorKind> {
         let fails = match self.trouble.get() {
             DiskFault::None => false,
-            DiskFault::Full => return (effect == Effect::Grows).then_some(ErrorKind::StorageFull),
+            DiskFault::AlmostFull if path.ends_with(".state") => false,
+            DiskFault::Full | DiskFault::AlmostFull => {
+                return (effect == Effect::Grows).then_some(ErrorKind::StorageFull);
+            }
             DiskFault::Errors => {
                 self.rng.borrow_mut().chance(1, if effect == Effect::Syncs { 3 } else { 12 })
             }

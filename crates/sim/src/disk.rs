@@ -32,6 +32,8 @@ pub(crate) enum DiskFault {
     None,
     /// No file can be created or grow.
     Full,
+    /// No file can be created or grow, except for the small state file.
+    AlmostFull,
     /// Some calls fail.
     Errors,
     /// One call fails, after this many others.

@@ -216,6 +216,7 @@ impl World {
                 self.hosts.get(id)?.disk.trouble.set(trouble);
                 Some(ActiveFault::Disk(id))
             }
+            FaultKind::NodeDisk => self.break_disk_of_node(),
             FaultKind::DiskErrorOnce => {
                 let (id, after) = (self.any_node(), self.fault_rng.below(40));
                 self.hosts.get(id)?.disk.trouble.set(DiskFault::Once(after));
@@ -246,6 +247,8 @@ impl World {
                 None
             }
             FaultKind::Switchover => {
+                // Its target may have a failed disk, and pass the role on.
+                self.allow_moves(2);
                 let sentinel = HostId::sentinel(self.fault_rng.below(self.plan.sentinels as u64) as usize);
                 self.order(sentinel, &[b"SENTINEL", b"FAILOVER", GROUP.as_bytes()]);
                 None
@@ -320,7 +323,7 @@ impl World {
         Some(ActiveFault::Cut(links))
     }
 
-    fn any_node(&mut self) -> HostId {
+    pub(crate) fn any_node(&mut self) -> HostId {
         HostId::node(self.fault_rng.below(self.plan.nodes as u64) as usize)
     }
 
@@ -339,7 +342,7 @@ impl World {
     pub(crate) fn repair(&mut self, ailment: ActiveFault) {
         self.trace.line(self.now, format_args!("REPAIR {ailment:?}"));
         self.active_faults = self.active_faults.saturating_sub(1);
-        if ailment != ActiveFault::Slow {
+        if ailment != ActiveFault::Slow && !self.plan.faults.is_harmless() {
             self.disrupt();
         }
         match ailment {
@@ -406,6 +409,6 @@ impl World {
     }
 }
 
-fn choose<'a, T>(rng: &mut Rng, items: &'a [T]) -> &'a T {
+pub(crate) fn choose<'a, T>(rng: &mut Rng, items: &'a [T]) -> &'a T {
     &items[rng.below(items.len() as u64) as usize]
 }

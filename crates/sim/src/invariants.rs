@@ -264,6 +264,12 @@ impl InvariantChecker {
         self.primaries_by_epoch.last_key_value().map_or(Epoch::ZERO, |(epoch, _)| *epoch)
     }
 
+    /// How often an election has given the role of the primary to another node.
+    pub(crate) fn moves(&self) -> usize {
+        let primaries = || std::iter::once(HostId::node(0)).chain(self.elected.values().copied());
+        primaries().zip(primaries().skip(1)).filter(|(old, new)| old != new).count()
+    }
+
     /// W26: a data node has completed a command that was sent when `epoch` had a primary.
     pub(crate) fn served(&mut self, id: HostId, epoch: Epoch) {
         // A node without its state file is a primary until it has loaded its files. A reply that arrives in that time

@@ -20,6 +20,7 @@ mod calls;
 mod client;
 mod clock;
 mod disk;
+mod disk_failures;
 mod faults;
 mod forged_orders;
 mod host;

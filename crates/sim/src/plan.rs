@@ -117,6 +117,8 @@ pub enum FaultKind {
     DiskErrors,
     /// A disk is full.
     DiskFull,
+    /// The disk of a data node, usually the primary, is full, almost full or faulty. That alone must lose nothing.
+    NodeDisk,
     /// The network is slow.
     SlowNet,
     /// A connection is reset.
@@ -210,14 +212,17 @@ impl FaultKind {
     /// Whether this is an operation that must lose nothing.
     #[must_use]
     pub fn is_harmless(self) -> bool {
-        matches!(self, FaultKind::Switchover | FaultKind::Save | FaultKind::Impostor)
+        matches!(self, FaultKind::Switchover | FaultKind::Save | FaultKind::Impostor | FaultKind::NodeDisk)
     }
 }
 
 impl FaultKind {
     /// Whether writes to a disk fail.
     pub(crate) fn is_of_disk(self) -> bool {
-        matches!(self, FaultKind::DiskErrors | FaultKind::DiskFull | FaultKind::DiskErrorOnce)
+        matches!(
+            self,
+            FaultKind::DiskErrors | FaultKind::DiskFull | FaultKind::DiskErrorOnce | FaultKind::NodeDisk
+        )
     }
 }
 

@@ -78,6 +78,7 @@ impl World {
         }
         self.heal();
         self.recover()?;
+        self.check_moves();
         self.finish()
     }
 
@@ -145,7 +146,7 @@ impl World {
     }
 
     /// Ends a run in a repaired cluster.
-    fn finish(&mut self) -> Result<(), Failure> {
+    pub(crate) fn finish(&mut self) -> Result<(), Failure> {
         let done = self.oracle.tally.done;
         self.wait_until("clients can write again", ms(10_000), move |w| w.oracle.tally.done >= done + 3)?;
         self.stop_clients();
@@ -156,7 +157,7 @@ impl World {
     }
 
     /// Starts the cluster in the usual order: nodes, sentinels, clients.
-    fn boot(&mut self) -> Result<(), Failure> {
+    pub(crate) fn boot(&mut self) -> Result<(), Failure> {
         if let Some(host) = self.hosts.get_mut(HostId::node(0)).filter(|_| self.plan.starts_from_snapshot) {
             let mut volume = host.disk.volume.borrow_mut();
             volume.create_synced("/data/dump.rdb", &crate::client::snapshot_with_expired_keys());
@@ -187,7 +188,7 @@ impl World {
 
     /// Waits for the repaired cluster to recover by itself. If it rightly waits for the operator, accepts the
     /// loss.
-    fn recover(&mut self) -> Result<(), Failure> {
+    pub(crate) fn recover(&mut self) -> Result<(), Failure> {
         let timeout = self.recovery_timeout();
         let result = self.wait_until("the cluster has recovered", timeout, |w| w.has_recovered());
         if result.is_ok() || !self.needs_operator() {
@@ -256,7 +257,7 @@ impl World {
     }
 
     /// Runs until `holds` returns true, or fails after `timeout`.
-    fn wait_until(
+    pub(crate) fn wait_until(
         &mut self,
         what: &str,
         timeout: Duration,

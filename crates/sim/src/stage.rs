@@ -54,6 +54,8 @@ pub enum Stage {
     Starts,
     /// Short schedules in which operators rewrite, move and reconfigure files, while disks and nodes fail.
     Files,
+    /// The disks of nodes fill up or fail, one or all of them. Primaries hand over; with quorum commit nodes also crash.
+    FullDisks,
 }
 
 impl Stage {
@@ -89,6 +91,7 @@ impl Stage {
             Stage::Flushes => vec![Kill, Power, Pair, Reset, Force],
             Stage::Cascades => vec![Kill, Kill, Pair, Pair, Pause],
             Stage::Switchovers => vec![Switchover],
+            Stage::FullDisks => [vec![FaultKind::NodeDisk; 7], vec![Switchover]].concat(),
             Stage::Cutoffs => vec![Isolate, Split],
             Stage::Distances => vec![Switchover],
             Stage::Stragglers => vec![Kill, Kill, Pause, Pair, Force],
@@ -183,6 +186,7 @@ impl Stage {
                     plan.faults.kinds.extend([Kill, Pause, Pair]);
                 }
             }
+            Stage::FullDisks => crate::disk_failures::plan(&mut plan),
             Stage::QuorumShort => shorten(&mut plan),
             Stage::Files => {
                 shorten(&mut plan);

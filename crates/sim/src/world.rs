@@ -69,6 +69,8 @@ pub(crate) struct World {
     pub(crate) fault_rng: Rng,
     /// Number of active faults.
     pub(crate) active_faults: usize,
+    /// How often the injected faults and operations may move the role of the primary (W29).
+    pub(crate) allowed_moves: usize,
     /// Whether faults are injected.
     pub(crate) faults_enabled: bool,
     /// When the nodes' data is compared next.
@@ -142,6 +144,7 @@ impl World {
             now: Mono::ZERO,
             queue: Queue::new(),
             active_faults: 0,
+            allowed_moves: 0,
             faults_enabled: false,
             compare_at: Mono::ZERO,
             operator: BTreeMap::new(),
@@ -363,7 +366,7 @@ impl World {
         let (begin, takes) = host.use_disk(self.now, self.plan.disk);
         let end = begin + takes;
         let (run, fails) = match host.disk.trouble.get() {
-            DiskFault::None | DiskFault::Once(_) => (host.run, false),
+            DiskFault::None | DiskFault::Once(_) | DiskFault::AlmostFull => (host.run, false),
             DiskFault::Full => (host.run, true),
             DiskFault::Errors => (host.run, host.rng.chance(1, 2)),
         };

@@ -111,6 +111,12 @@ impl<F: FileSystem> StateFile<F> {
         }
     }
 
+    /// Whether the node works without a state file, because this process has no permission to write one.
+    #[must_use]
+    pub fn is_disabled(&self) -> bool {
+        self.disabled
+    }
+
     fn disable(&mut self, error: &io::Error) {
         self.disabled = true;
         self.lock = None;

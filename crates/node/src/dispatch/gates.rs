@@ -291,8 +291,11 @@ impl Node {
         });
         let alone = (!self.is_replica() && !self.repl.enough_replicas).then_some(Error::NO_REPLICAS);
         let reason = if in_script { alone.or(unsaved) } else { unsaved.or(alone) };
-        let is_read_only = || self.config.replica_read_only || self.repl.shares_data(&self.log);
-        reason.or_else(|| (self.is_replica() && is_read_only()).then_some(Error::READ_ONLY))
+        let is_read_only =
+            self.is_replica() && (self.config.replica_read_only || self.repl.shares_data(&self.log));
+        // Clients of a primary that was replaced because of its disk ask the sentinels again only after `READONLY`.
+        let reason = reason.filter(|_| !(is_read_only && self.repl.belongs_to_group()));
+        reason.or_else(|| is_read_only.then_some(Error::READ_ONLY))
     }
 
     /// Returns why the node rejects reads, or all commands.

@@ -131,6 +131,7 @@ impl Node {
             self.log.recover_file(&self.config, &self.saving, now, outs);
         } else if self.log.file.is_on() {
             self.log.refuse_writes(why, now, outs);
+            self.after_replication(now, outs);
             self.shutdown_step(now, outs);
         }
     }

@@ -117,6 +117,7 @@ impl Node {
 
     fn save_failed(&mut self, now: Now, why: &str, outs: &mut Outputs) {
         if let Some(kind) = self.saving.fail(&mut self.data, why, now, outs) {
+            why.clone_into(&mut self.repl.disk.save_error);
             self.save_ended(kind, false, now, outs);
         }
     }

@@ -3,7 +3,7 @@
 use crate::clients::session::SessionId;
 use crate::node::Node;
 use crate::output::{LogLevel, Outputs};
-use crate::shutdown::{ShutdownRequest, exit};
+use crate::shutdown::{Keeper, ShutdownRequest, exit};
 use crate::snapshot::SaveKind;
 use std::time::Duration;
 use tanist_types::Now;
@@ -30,9 +30,9 @@ impl Node {
         let until = now.mono + Duration::from_secs(u64::from(timeout));
         // A primary keeps its role until a script has ended.
         let hands_over = timeout > 0
-            && !self.is_replica()
+            && (!self.is_replica() || self.repl.disk.has_failed())
             && !self.scripting.is_suspended()
-            && self.repl.can_hand_over(&self.log, &self.clients);
+            && self.expects_switchover();
         self.shutdown.begin(request, by, until, hands_over.then_some(now.mono));
         if hands_over {
             outs.log(LogLevel::Notice, "Waiting for a switchover before shutting down.");
@@ -44,8 +44,21 @@ impl Node {
         self.follow_up(outs);
     }
 
+    /// Whether a switchover from this node can begin or is not complete yet.
+    fn expects_switchover(&self) -> bool {
+        match self.repl.disk.has_failed() {
+            true => self.repl.can_leave_failed_disk(&self.log, &self.clients),
+            false => self.repl.can_hand_over(&self.log, &self.clients),
+        }
+    }
+
     /// Stops the writes of clients and of the primary.
     fn stop_writes(&mut self, now: Now, outs: &mut Outputs) {
+        let has_own_keys = !self.config.replica_read_only && !self.repl.shares_data(&self.log);
+        let is_copy = self.repl.is_fresh_replica() && !self.repl.is_without_role() && !has_own_keys;
+        if let Some(ending) = &mut self.shutdown.running {
+            ending.keeper = is_copy.then_some(Keeper::Primary);
+        }
         let has_time = self.shutdown.running.as_ref().is_some_and(|ending| ending.deadline() > now.mono);
         if has_time && !self.repl.have_all(&self.log) {
             outs.log(LogLevel::Notice, "The shutdown waits until the replicas have caught up.");
@@ -93,8 +106,9 @@ impl Node {
 
     /// Continues the shutdown as far as possible. Called after acknowledgements, deadlines and saves.
     pub(crate) fn shutdown_step(&mut self, now: Now, outs: &mut Outputs) {
+        let can_follow = self.shutdown.awaits_switchover() && self.expects_switchover();
         let Some(ending) = &mut self.shutdown.running else { return };
-        if ending.end_wait_for_switchover(now.mono, self.repl.can_hand_over(&self.log, &self.clients)) {
+        if ending.end_wait_for_switchover(now.mono, can_follow) {
             if !self.is_replica() {
                 outs.log(LogLevel::Warning, "No other member was promoted: shutting down as the primary.");
             }
@@ -110,7 +124,10 @@ impl Node {
             self.repl.log_lagging_replicas(&self.log, now, outs);
             self.log.sync_file(&self.config, &self.saving, now, outs);
         }
-        if let Err(why) = ending.end_wait_for_file(|| self.log.is_complete_at_exit(receives_data)) {
+        if !self.repl.is_replica() {
+            ending.keeper = self.repl.has_replica_with_all(&self.log).then_some(Keeper::Replica);
+        }
+        if let Err(why) = ending.end_wait_for_file(|| self.log.is_complete_at_exit(receives_data), outs) {
             return self.shutdown.fail(&format!("{why}, can't exit."), &mut self.clients, outs);
         }
         if !ending.awaits_save_slot() {

@@ -1,6 +1,7 @@
 //! Quorum commit: a primary cannot pass on its role by itself, so it requests a switchover from the sentinels.
 //!
-//! The request is a field of `TANIST STATUS`. Its change is published, so that the sentinels act at once.
+//! The request is a field of `TANIST STATUS`. Its change is published, so that the sentinels act at once. A primary
+//! with a failed disk is replaced in any group (`disk`).
 
 use super::Repl;
 use super::report::CHANNEL;
@@ -39,5 +40,24 @@ impl Repl {
             && self.upstream.is_none()
             && (has_begun || self.has_quorum())
             && clients.pubsub.channels.contains_key(CHANNEL)
+    }
+
+    /// The same for a node whose disk has failed. Its switchover is complete when its successor has accepted its log.
+    pub(crate) fn can_leave_failed_disk(&self, log: &Log, clients: &Clients) -> bool {
+        if self.is_replica() {
+            return !self.is_fresh_replica() && clients.pubsub.channels.contains_key(CHANNEL);
+        }
+        let has_successor = self.hold.is_some() || self.replicas.online().next().is_some();
+        self.disk.refuses_writes && has_successor && clients.pubsub.channels.contains_key(CHANNEL)
+            || self.can_hand_over(log, clients)
+    }
+
+    /// Whether a connected replica of this primary has its whole log, and would keep it if this node restarted with less.
+    /// Only Tanist replicas send their data back, and only if the state file names them (T5).
+    pub(crate) fn has_replica_with_all(&self, log: &Log) -> bool {
+        let mut replicas = self.replicas.online().map(|(_, link)| link);
+        !self.disk.lacks_state_file
+            && self.election.remembers_replicas()
+            && replicas.any(|l| l.info.id.is_some() && l.info.keeps_data() && l.acked().received >= log.end())
     }
 }

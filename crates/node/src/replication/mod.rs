@@ -8,10 +8,11 @@
 //!   that `peers` has recorded; `hello`: hello messages of sentinels.
 //! - `quorum`: quorum commit; `durability`: what counts for it; `clones`: nodes that must not count; `handover`:
 //!   requests for a switchover; `foreign`: nodes of other groups; `membership`: how far it binds this node.
-//! - `restore`: backups, and the claim of a restored node.
+//! - `restore`: backups, and the claim of a restored node; `disk`: whether the files can be written.
 //! - `node_status`: the current state; `report`: `INFO`, and state changes published to sentinels.
 
 mod clones;
+mod disk;
 mod durability;
 mod failover;
 mod foreign;
@@ -41,7 +42,7 @@ pub(crate) use replicas::{SnapshotSource, ip_of};
 pub(crate) use restore::Files;
 pub(crate) use stall::Stalls;
 pub(crate) use sync::{Dataset, FullSync, LoadPlan, SyncStart};
-pub(crate) use upstream::{HeldBy, Upstream, attempt_of};
+pub(crate) use upstream::{HeldBy, Upstream, attach_request, attempt_of};
 pub(crate) use wait::{Waiter, write_count};
 
 use crate::log::Log;
@@ -118,6 +119,7 @@ pub(crate) struct Repl {
     min_replicas: MinReplicas,
     quorum: quorum::Quorum,
     pub(crate) handover: handover::Handover,
+    pub(crate) disk: disk::Disk,
     pub(crate) restore: restore::Restore,
     pub(crate) leases: Leases,
     /// `quorum-commit-lease`
@@ -198,7 +200,7 @@ struct Credit {
 }
 
 /// Time after which a failed write of the state file is retried.
-const WRITE_RETRY: Duration = Duration::from_secs(5);
+const WRITE_RETRY: Duration = Duration::from_secs(1);
 /// Maximum number of bytes in flight to one replica in the shell's buffers. They are copied and written at once, so
 /// this bounds the delay for other clients. On a slow link more is in the socket's buffer.
 const WINDOW: usize = 256 << 10;
@@ -273,6 +275,7 @@ impl Repl {
             min_replicas: MinReplicas::of(config),
             quorum: quorum::Quorum::default(),
             handover: handover::Handover::default(),
+            disk: disk::Disk::default(),
             restore: restore::Restore::default(),
             leases: Leases::default(),
             lease_length: lease_length(config),

@@ -136,6 +136,8 @@ impl Repl {
             ("handover", u8::from(self.requests_handover(log)).to_string()),
             ("foreign-primary", u8::from(self.has_foreign_primary()).to_string()),
             ("restored", u8::from(self.claims_group()).to_string()),
+            ("disk", self.disk.word().into()),
+            ("misconf", u8::from(self.disk.refuses_writes).to_string()),
         ]
     }
 

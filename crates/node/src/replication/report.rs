@@ -23,6 +23,8 @@ pub(super) struct LastReport {
     online: (usize, u64),
     is_isolated: bool,
     requests_handover: bool,
+    /// Its condition, and whether writes are refused because of it. `None` while it works.
+    disk: Option<(&'static str, bool)>,
 }
 
 impl Repl {
@@ -80,6 +82,7 @@ impl Repl {
         line("tanist_promised_epoch", &self.election.durable().promised.epoch);
         let retry_at = self.upstream.as_ref().map_or(now.mono, |up| up.not_before.max(now.mono));
         self.stalls.info(retry_at.since(now.mono), &mut line);
+        self.disk.info(&mut line);
         if let Some(members) = log.lineage.members() {
             let is_primary = !self.is_replica();
             line("tanist_quorum_members", &members.nodes().len());
@@ -151,7 +154,8 @@ impl Repl {
         let online = links.fold((0, 0u64), |(n, sum), (id, _)| (n + 1, sum.wrapping_add(id.0)));
         let role = self.role_name();
         let (is_isolated, requests_handover) = (self.is_isolated(log), self.requests_handover(log));
-        let report = LastReport { link, role, online, is_isolated, requests_handover };
+        let disk = Some((self.disk.word(), self.disk.refuses_writes)).filter(|(word, _)| *word != "ok");
+        let report = LastReport { link, role, online, is_isolated, requests_handover, disk };
         if report == self.last_report {
             return self.publish_caught_up(log, clients, outs);
         }
@@ -164,6 +168,9 @@ impl Repl {
         }
         if before.requests_handover != report.requests_handover {
             self.publish_state_event("handover", log, clients, outs);
+        }
+        if before.disk != report.disk {
+            self.publish_state_event("disk", log, clients, outs);
         }
         if before.link != report.link {
             self.publish_state_event("link", log, clients, outs);

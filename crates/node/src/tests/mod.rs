@@ -13,6 +13,7 @@ mod data_as_commands;
 mod databases;
 mod debug;
 mod debugging;
+mod disk_failure;
 mod effects;
 mod encodings;
 mod events;

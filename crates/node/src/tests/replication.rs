@@ -37,6 +37,8 @@ pub(super) struct Member {
     pub(super) down: bool,
     /// The process is frozen: it does nothing, and bytes sent to it wait.
     pub(super) frozen: bool,
+    /// The node has requested the end of its process.
+    pub(super) has_exited: bool,
 }
 
 /// Connection from the replica `from` to session `session` of the primary `to`.
@@ -105,6 +107,7 @@ impl Cluster {
                 dump_in_progress: Vec::new(),
                 down: false,
                 frozen: false,
+                has_exited: false,
             }
         };
         let (members, sentinels) = ((0..n).map(member).collect(), BTreeMap::new());
@@ -221,9 +224,14 @@ impl Cluster {
                     let member = &mut self.members[i].world;
                     member.node.step(member.now, Input::Drained(session), &mut member.outs);
                 }
+                Output::Exit(_) => self.members[i].has_exited = true,
                 Output::PrimaryHold { hold, .. } => self.members[i].held = hold,
                 Output::Exchange { number, port, bytes, .. } => self.exchange(i, number, port, &bytes),
                 Output::SaveBegin { .. } => self.members[i].dump_in_progress.clear(),
+                Output::SaveBytes { .. } if self.members[i].broken_disk => {
+                    let world = &mut self.members[i].world;
+                    world.node.step(world.now, Input::SaveWritten(Err("no space".into())), &mut world.outs);
+                }
                 Output::SaveBytes { bytes, last } => {
                     let member = &mut self.members[i];
                     member.dump_in_progress.extend(bytes);

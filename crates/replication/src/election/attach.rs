@@ -60,4 +60,9 @@ impl ElectionState {
         self.wait(Pending::Attach { id });
         Ok(())
     }
+
+    /// Lets an attach whose state could not be written wait for the next write.
+    pub fn retry_attach(&mut self, id: RequestId) {
+        self.wait(Pending::Attach { id });
+    }
 }

@@ -352,6 +352,9 @@ impl ElectionState {
     pub fn persist_failed(&mut self, id: PersistId) -> Vec<RequestId> {
         let (failed, rest) = std::mem::take(&mut self.pending).into_iter().partition(|(at, _)| *at <= id);
         self.pending = rest;
+        if let Some(prepared) = &mut self.prepared {
+            prepared.note_failure(id);
+        }
         // The disk has an older state than memory: no reply may depend on it without another write.
         self.newest = PersistId(self.newest.0 + 1);
         let failed: Vec<(PersistId, Pending)> = failed;

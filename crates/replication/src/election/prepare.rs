@@ -28,9 +28,16 @@ pub(super) struct Prepared {
     target: bool,
     /// The first state that includes them, as all later ones do.
     state: PersistId,
+    /// A write of that state or a later one has failed.
+    has_failed: bool,
 }
 
 impl Prepared {
+    /// Records that a state could not be written.
+    pub(super) fn note_failure(&mut self, id: PersistId) {
+        self.has_failed |= self.state <= id;
+    }
+
     /// Applies the changes to the state that is written.
     pub(super) fn put(&self, durable: &mut PersistentState) {
         if durable.promised.epoch < self.promise.epoch {
@@ -66,7 +73,7 @@ impl ElectionState {
         }
         self.changed();
         let (group, target, state) = (request.group.clone(), request.target, self.newest);
-        self.prepared = Some(Prepared { group, promise, target, state });
+        self.prepared = Some(Prepared { group, promise, target, state, has_failed: false });
         Ok(false)
     }
 
@@ -74,6 +81,12 @@ impl ElectionState {
     #[must_use]
     pub fn is_prepared(&self) -> bool {
         self.prepared.is_some()
+    }
+
+    /// Returns whether an attempt to save the preparation has failed.
+    #[must_use]
+    pub fn has_failed_to_prepare(&self) -> bool {
+        self.prepared.as_ref().is_some_and(|p| p.has_failed)
     }
 
     /// Cancels the preparation, also on disk. Does nothing after the fence, which needs it.

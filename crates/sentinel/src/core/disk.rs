@@ -51,6 +51,8 @@ pub(crate) struct Disk {
     dirty: bool,
     critical: bool,
     issued: PersistId,
+    /// The last version whose write has ended, with or without success.
+    tried: PersistId,
     gate: Option<WriteBarrier>,
     held: VecDeque<QueuedReply>,
     /// When to repeat a failed write.
@@ -88,6 +90,11 @@ impl Disk {
     /// Returns the version that this step will write, if the file is outdated.
     pub(crate) fn next_version(&self) -> PersistId {
         PersistId(self.issued.0 + 1)
+    }
+
+    /// Returns whether the write of this version has ended, with or without success.
+    pub(crate) fn has_tried(&self, version: PersistId) -> bool {
+        self.tried >= version
     }
 
     /// Returns whether replies and hello messages are held back.
@@ -188,6 +195,7 @@ impl Sentinel {
     pub(crate) fn persisted(&mut self, id: PersistId, result: Result<(), String>) {
         let saved = result.is_ok();
         self.disk.failing = !saved;
+        self.disk.tried = self.disk.tried.max(id);
         match result {
             Ok(()) => self.file_was_written(),
             // The warning at the start is enough.

@@ -54,13 +54,16 @@ impl Sentinel {
         if g.failover.is_some() || self.abstains() {
             return;
         }
-        if self.is_failed_over_elsewhere(g) {
+        // With a failed disk its own vote would not count, and the others would wait for its failover.
+        if self.is_failed_over_elsewhere(g) || !self.disk.can_vote() {
             return self.retry_election(g, timing::RANK_STEP * 2, timing::RANK_STEP * 4);
         }
         if g.is_odown() {
             self.start_election(g, Kind::Crash);
         } else if g.unfinished || self.needs_new_epoch(g) {
             self.start_election(g, Kind::Repair);
+        } else if self.is_disk_switchover_due(g) {
+            self.start_election(g, Kind::DiskFailure);
         } else if g.is_handover_due(self.now.mono) {
             self.start_election(g, Kind::Handover);
         }
@@ -194,7 +197,7 @@ impl Sentinel {
     fn lose_election(&mut self, g: &mut Group, low: Duration, high: Duration) {
         let kind = g.failover.as_ref().map(|f| f.kind);
         self.abort_failover(g, "-failover-abort-not-elected");
-        if g.is_odown() || g.unfinished || matches!(kind, Some(Kind::Repair | Kind::Handover)) {
+        if g.is_odown() || g.unfinished || kind.is_some_and(Kind::is_repeated) {
             self.retry_election(g, low, high);
         }
     }

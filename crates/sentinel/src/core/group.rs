@@ -6,7 +6,7 @@
 
 use super::addr::Addr;
 use super::detector::{Detector, Evidence};
-use super::failover::{Failover, Repoint};
+use super::failover::{DiskFailure, Failover, Repoint};
 use super::identity::Alias;
 use super::info::{NodeInfo, Role};
 use super::io::PersistId;
@@ -244,6 +244,8 @@ pub(crate) struct Group {
     pub(crate) unfinished: bool,
     /// When a failed switchover that the primary still requests may be repeated.
     pub(crate) handover_not_before: Mono,
+    /// Set while the primary refuses writes because of its disk.
+    pub(crate) disk_failure: Option<DiskFailure>,
     /// Whether the nodes use quorum commit.
     quorum_commit: bool,
     pub(crate) repoint: Option<Repoint>,
@@ -289,6 +291,7 @@ impl Group {
             failovers: Failovers::default(),
             unfinished: false,
             handover_not_before: Mono::ZERO,
+            disk_failure: None,
             quorum_commit: false,
             repoint: None,
             hello_at: now,

@@ -1,6 +1,7 @@
 //! Parses `INFO` of any server version: unknown lines and invalid values are skipped.
 
 use super::addr::Addr;
+use super::status::DiskState;
 use tanist_types::{NodeId, RunId};
 
 /// The role in `INFO`.
@@ -38,6 +39,8 @@ pub(crate) struct NodeInfo {
     /// The replicas of a primary.
     pub(crate) replicas: Vec<Addr>,
     pub(crate) loading: bool,
+    /// The result of the last writes of its data files.
+    pub(crate) disk: DiskState,
     /// `None` for other servers than Tanist.
     pub(crate) tanist_version: Option<String>,
     /// Only on Tanist nodes: primary, replica, idle or loading.
@@ -52,7 +55,8 @@ impl NodeInfo {
         let mut info = NodeInfo { priority: 100, announced: true, link_down_secs: -1, ..NodeInfo::default() };
         let (mut host, mut port) = (None, None);
         // Most lines can be skipped by their first byte.
-        let may_matter = |line: &&str| matches!(line.bytes().next(), Some(b'l' | b'm' | b'r' | b's' | b't'));
+        let may_matter =
+            |line: &&str| matches!(line.bytes().next(), Some(b'a' | b'l' | b'm' | b'r' | b's' | b't'));
         for line in text.split('\n').filter(may_matter) {
             let Some((key, value)) = line.trim_end().split_once(':') else { continue };
             match key {
@@ -67,6 +71,10 @@ impl NodeInfo {
                 "master_repl_offset" => info.primary_offset = value.parse().unwrap_or(0),
                 "replica_announced" => info.announced = value != "0",
                 "loading" => info.loading = value == "1",
+                "rdb_last_bgsave_status" if value == "err" => {
+                    info.disk = info.disk.max(DiskState::SnapshotFailed)
+                }
+                "aof_last_write_status" if value == "err" => info.disk = DiskState::Failed,
                 "tanist_version" => info.tanist_version = Some(value.to_owned()),
                 "tanist_role" => info.tanist_role = Some(value.to_owned()),
                 _ if key.starts_with("tanist_member") => info.members.extend(parse_member(value)),

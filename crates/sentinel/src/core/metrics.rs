@@ -4,6 +4,7 @@ use super::Sentinel;
 use super::addr::Addr;
 use super::failover::{Failover, Kind, Phase};
 use super::group::{DataNode, Group, NodeIx, Peer};
+use super::status::DiskState;
 use std::time::Duration;
 use tanist_metrics::QuorumStatus;
 use tanist_metrics::status::{GroupStatus, NodeStatus, PastFailover, SentinelStatus, Status};
@@ -14,6 +15,7 @@ impl Kind {
         match self {
             Kind::Crash => "crash",
             Kind::Planned | Kind::Handover => "planned",
+            Kind::DiskFailure => "disk",
             Kind::Forced => "forced",
             Kind::AcceptLoss => "accept-loss",
             Kind::Repair => "repair",
@@ -93,7 +95,11 @@ impl Sentinel {
         let end = g.primary().info.offset();
         let node = |node: &DataNode| {
             let is_primary = node.ix == g.primary;
-            let note = if !is_primary && !node.info.link_up { "no connection to its primary" } else { "" };
+            let note = match node.disk() {
+                DiskState::SnapshotFailed | DiskState::Failed => "its disk has failed",
+                _ if !is_primary && !node.info.link_up => "no connection to its primary",
+                _ => "",
+            };
             NodeStatus {
                 address: self.address(&node.addr),
                 role: if is_primary { "primary" } else { "replica" }.to_owned(),
@@ -119,6 +125,7 @@ impl Sentinel {
                 .to_owned(),
         };
         let trouble = match g.status() {
+            "ok" if g.has_failed_disk() => "The primary refuses writes because its disk has failed.",
             "ok" if self.can_elect(g) => "",
             "ok" => "Too few sentinels can be reached for a failover.",
             _ => "The primary does not reply.",

@@ -11,7 +11,7 @@ use super::hello::CHANNEL;
 use super::info::{NodeInfo, Role};
 use super::io::Level;
 use super::link::Awaiting;
-use super::status::{self, NodeRole, NodeStatus, PushKind, STATE_CHANNEL};
+use super::status::{self, DiskState, NodeRole, NodeStatus, PushKind, STATE_CHANNEL};
 use super::timing;
 use tanist_resp::Value;
 use tanist_types::{ConfigEpoch, Epoch, Mono};
@@ -193,8 +193,12 @@ impl Sentinel {
         }
         let tanist = n.is_tanist();
         let wants_push = tanist && !std::mem::replace(&mut n.state_subscribed, tanist);
+        // The last status may be older than the failure, if it was on its way when that was published.
+        let may_refuse_writes = tanist && is_primary && n.info.disk != DiskState::Working;
         if wants_push {
             self.subscribe_node(g, ix, STATE_CHANNEL);
+        }
+        if wants_push || may_refuse_writes && !g.has_failed_disk() {
             self.ask_status(g, ix);
         }
         if let Some(n) = g.nodes.get_mut(&ix)
@@ -344,6 +348,7 @@ impl Sentinel {
         record_place(g, ix);
         if ix == g.primary {
             self.adopt_epoch_of_primary(g);
+            self.note_disk_of_primary(g);
             self.note_handover_request(g);
         }
         self.failover_observed(g, ix);
@@ -408,10 +413,10 @@ impl Sentinel {
     /// change, so another one follows.
     fn request_status(&mut self, g: &mut Group, ix: NodeIx) {
         self.ask_status(g, ix);
-        match g.nodes.get_mut(&ix) {
-            Some(n) if n.cmd.awaits(Awaiting::Info) => n.info_requested = true,
-            _ => self.ask_info(g, ix),
+        if let Some(n) = g.nodes.get_mut(&ix) {
+            n.info_requested = true;
         }
+        self.ask_info(g, ix);
     }
 }
 

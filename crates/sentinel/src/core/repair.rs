@@ -123,8 +123,11 @@ impl Sentinel {
             self.check_majority(g);
         }
         self.update_stranded(g);
-        let reason =
-            g.is_odown() || g.unfinished || self.needs_new_epoch(g) || g.is_handover_due(self.now.mono);
+        let reason = g.is_odown()
+            || g.unfinished
+            || self.needs_new_epoch(g)
+            || g.is_handover_due(self.now.mono)
+            || self.is_disk_switchover_due(g);
         let free = g.failover.is_none() && g.repoint.is_none() && g.election_at.is_none() && !self.in_tilt();
         if reason && free {
             self.plan_election(g);

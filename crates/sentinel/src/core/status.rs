@@ -32,6 +32,19 @@ pub(crate) enum LinkWord {
     None,
 }
 
+/// State of a node's disk, from the best to the worst.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
+pub(crate) enum DiskState {
+    #[default]
+    Working,
+    /// It has failed a short time ago.
+    Recovered,
+    /// Snapshots fail. The node can still promise epochs and acknowledge entries.
+    SnapshotFailed,
+    /// The append-only file or the state file fails.
+    Failed,
+}
+
 /// Reply to `STATUS` and `FENCE`.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct NodeStatus {
@@ -64,6 +77,10 @@ pub(crate) struct NodeStatus {
     pub(crate) is_isolated: bool,
     /// As the primary it requests a switchover.
     pub(crate) requests_handover: bool,
+    /// The state of its disk; `None` for older versions.
+    pub(crate) disk: Option<DiskState>,
+    /// It refuses writes because of its disk.
+    pub(crate) is_misconf: bool,
     /// As a replica it has found a node of another group at the address of its primary.
     pub(crate) has_foreign_primary: bool,
     /// An operator has restored a backup on it, which no replica has copied yet.
@@ -105,6 +122,8 @@ impl NodeStatus {
                 || text("members").is_some_and(|ids| !ids.is_empty()),
             is_isolated: number("isolated") == Some(1),
             requests_handover: number("handover") == Some(1),
+            disk: text("disk").map(parse_disk),
+            is_misconf: number("misconf") == Some(1),
             has_foreign_primary: number("foreign-primary") == Some(1),
             is_restored: number("restored") == Some(1),
             boot: BootCount(number("boot").unwrap_or(0)),
@@ -146,6 +165,15 @@ fn parse_role(word: &str) -> Option<NodeRole> {
         "idle" => Some(NodeRole::Idle),
         "loading" => Some(NodeRole::Loading),
         _ => None,
+    }
+}
+
+fn parse_disk(word: &str) -> DiskState {
+    match word {
+        "ok" => DiskState::Working,
+        "recovered" => DiskState::Recovered,
+        "snapshot-failed" => DiskState::SnapshotFailed,
+        _ => DiskState::Failed,
     }
 }
 
@@ -217,6 +245,8 @@ pub(crate) mod tests {
             quorum_commit: false,
             is_isolated: false,
             requests_handover: false,
+            disk: None,
+            is_misconf: false,
             has_foreign_primary: false,
             is_restored: false,
             boot: BootCount(1),

@@ -19,6 +19,10 @@ pub(crate) struct Node {
     pub(crate) voting: bool,
     /// Whether it requests a switchover.
     pub(crate) handover: bool,
+    /// The state of its disk; empty if only `INFO` shows failures.
+    pub(crate) disk: String,
+    /// Whether it refuses writes because of its disk.
+    pub(crate) misconf: bool,
     /// Whether it is a member of quorum commit that does not recognise its primary.
     pub(crate) foreign_primary: bool,
     /// The stored pick policy; `None` if it does not report one.
@@ -36,7 +40,7 @@ pub(crate) struct Node {
     pub(crate) refuses: String,
     /// Error reply to `AUTH`; all other commands then fail, too.
     pub(crate) refuses_auth: String,
-    /// Reply to `PREPARE` instead of `OK`: `PENDING` or an error.
+    /// Reply to `PREPARE` instead of `OK`: `PENDING`, `UNSAVED` or an error. After `UNSAVED`, `FENCE` fails too.
     pub(crate) prepare: String,
     /// Error reply to `PROMOTE`.
     pub(crate) refuses_promote: String,
@@ -66,6 +70,8 @@ impl Node {
             priority: 100,
             voting: true,
             handover: false,
+            disk: String::new(),
+            misconf: false,
             foreign_primary: false,
             majority: None,
             paused: false,
@@ -164,9 +170,17 @@ impl Node {
                 if self.role == "master" {
                     self.role = "idle".into();
                 }
+                if self.prepare == "UNSAVED" {
+                    self.disk = "state-failed".into();
+                    return Value::Error(b"ERR the state file could not be written".to_vec());
+                }
                 self.status()
             }
             "PREPARE" if self.prepare == "PENDING" => Value::Simple(b"PENDING".to_vec()),
+            "PREPARE" if self.prepare == "UNSAVED" => {
+                self.disk = "state-failed".into();
+                Value::Simple(b"UNSAVED".to_vec())
+            }
             "PREPARE" if !self.prepare.is_empty() => Value::Error(self.prepare.clone().into_bytes()),
             "PROMOTE" if !self.refuses_promote.is_empty() => {
                 Value::Error(self.refuses_promote.clone().into_bytes())
@@ -239,7 +253,9 @@ impl Node {
             ("foreign-primary", u8::from(self.foreign_primary).to_string()),
         ];
         let majority = self.majority.map(|known| ("majority", u8::from(known).to_string()));
-        let fields = fields.into_iter().chain(majority);
+        let disk = [("disk", self.disk.clone()), ("misconf", u8::from(self.misconf).to_string())];
+        let fields =
+            fields.into_iter().chain(majority).chain(disk.into_iter().filter(|_| !self.disk.is_empty()));
         let bulk = |s: &str| Value::Bulk(s.as_bytes().to_vec());
         Value::Array(fields.flat_map(|(k, v)| [bulk(k), bulk(&v)]).collect())
     }
@@ -248,6 +264,9 @@ impl Node {
         let mut out = format!("# Server\r\nrun_id:{}\r\n", self.run);
         if self.tanist {
             out.push_str("tanist_version:0.1.0\r\n");
+        }
+        if self.misconf {
+            out.push_str("aof_last_write_status:err\r\n");
         }
         let primary = self.role == "master";
         // An idle node has no primary, but is no replica either.

@@ -117,6 +117,8 @@ impl World {
                 "script" => n.script = value.into(),
                 "majority" => n.majority = Some(value == "yes"),
                 "handover" => n.handover = value == "yes",
+                "disk" => n.disk = value.into(),
+                "misconf" => n.misconf = value == "yes",
                 "foreign-primary" => n.foreign_primary = value == "yes",
                 "voting" => n.voting = value == "yes",
                 "refuses" => n.refuses = value.replace('_', " "),

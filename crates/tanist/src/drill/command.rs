@@ -36,6 +36,8 @@ pub enum FaultName {
     CutOff,
     /// Kill all nodes at once and start them again
     Outage,
+    /// Let all writes to the primary's files fail until the failover; no write may be lost
+    FullDisk,
 }
 
 /// Heading of the options that apply only to a temporary cluster.
@@ -102,6 +104,7 @@ impl FaultName {
             FaultName::Planned => Fault::Planned,
             FaultName::CutOff => Fault::CutOff,
             FaultName::Outage => Fault::Outage,
+            FaultName::FullDisk => Fault::FullDisk,
         }
     }
 }

@@ -8,6 +8,7 @@ use anyhow::{Result, bail};
 use tanist_config::ServerConfig;
 use tanist_text::lossless;
 
+use super::full_disk;
 use crate::client::{Client, Value, shown, text};
 use crate::cluster::{Cluster, Identity, Layout, Signal, config};
 use crate::links::Links;
@@ -28,6 +29,8 @@ pub enum Fault {
     CutOff,
     /// `SIGKILL` for all nodes at once; all are started again.
     Outage,
+    /// All writes of the primary to its files fail until the failover is complete.
+    FullDisk,
 }
 
 impl Fault {
@@ -40,6 +43,7 @@ impl Fault {
             Fault::Planned => "planned",
             Fault::CutOff => "cut-off",
             Fault::Outage => "outage",
+            Fault::FullDisk => "full-disk",
         }
     }
 
@@ -54,6 +58,7 @@ impl Fault {
                 "the primary is cut off from the group, together with clients that keep writing to it"
             }
             Fault::Outage => "all nodes are killed at once",
+            Fault::FullDisk => "the primary's disk is full",
         }
     }
 
@@ -62,7 +67,7 @@ impl Fault {
         match self {
             Fault::Reboot | Fault::Outage => Some(Duration::ZERO),
             Fault::CutOff => Some(Duration::from_secs(8)),
-            Fault::Crash | Fault::Hang | Fault::Planned => None,
+            Fault::Crash | Fault::Hang | Fault::Planned | Fault::FullDisk => None,
         }
     }
 
@@ -82,6 +87,7 @@ impl Fault {
             Fault::Planned => planned(&cluster.layout, coordinated),
             Fault::CutOff => cut_off(cluster, victim),
             Fault::Outage => kill_nodes(cluster),
+            Fault::FullDisk => full_disk::fill(&cluster.layout, &cluster.layout.members[victim]),
             Fault::Crash | Fault::Hang | Fault::Reboot => self.signal(cluster, victim),
         }
     }
@@ -119,6 +125,7 @@ impl Fault {
             }
             Fault::CutOff => cluster.links().map_or(Ok(()), Links::heal),
             Fault::Outage => cluster.start_nodes(),
+            Fault::FullDisk => full_disk::free(&cluster.layout, &cluster.layout.members[victim]),
             Fault::Crash | Fault::Reboot | Fault::Planned => Ok(()),
         }
     }

@@ -5,6 +5,7 @@ pub mod events;
 pub(crate) mod existing;
 pub mod faults;
 pub mod finder;
+mod full_disk;
 pub mod loss;
 mod outage;
 mod own_data;

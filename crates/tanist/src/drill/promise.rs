@@ -30,7 +30,7 @@ impl Run {
     pub fn promised(&self, fault: Fault) -> Promised {
         let is_set = |name, value| self.settings.node_value(name) == Some(value);
         match fault {
-            Fault::Planned => Promised::Acknowledged,
+            Fault::Planned | Fault::FullDisk => Promised::Acknowledged,
             Fault::Outage if is_set("appendonly", "yes") && is_set("appendfsync", "always") => {
                 Promised::Acknowledged
             }
@@ -53,6 +53,10 @@ impl Run {
             }
             (Fault::Crash | Fault::Hang | Fault::Reboot | Fault::CutOff, Promised::Acknowledged) => {
                 return "All acknowledged writes: with quorum-commit a majority of the nodes has them."
+                    .to_owned();
+            }
+            (Fault::FullDisk, _) => {
+                return "All acknowledged writes: a primary with a full disk passes them on before it is replaced."
                     .to_owned();
             }
             (_, Promised::Acknowledged) => {

@@ -125,7 +125,8 @@ impl ClusterOptions {
         temporary_dir: &Own,
         phase: &mut dyn FnMut(usize),
     ) -> Result<(Run, String)> {
-        let spec = self.spec(self.network(options.fault))?;
+        let stored = (options.fault == Fault::FullDisk).then(|| self.clone().with_append_only_file());
+        let spec = stored.as_ref().unwrap_or(self).spec(self.network(options.fault))?;
         *temporary_dir.lock().unwrap_or_else(PoisonError::into_inner) = Some(spec.dir.clone());
         let mut throwaway = Throwaway::start(&spec, self.keep)?;
         let result = run(&mut throwaway.cluster, options, phase);

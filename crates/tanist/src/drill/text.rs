@@ -142,6 +142,9 @@ impl Run {
                 )
             }
             Fault::Outage => format!("All nodes were killed at once and {}.", returned("were started again")),
+            Fault::FullDisk => {
+                format!("The disk of the primary, {node}, was full and {}.", returned("had space again"))
+            }
             Fault::Planned => format!("The sentinels were asked to replace the primary, {node}."),
         }
     }

@@ -23,7 +23,7 @@ use report::{Outcome, Report};
 /// file, they have `appendonly yes`. This takes one to two minutes.
 #[derive(Args, Debug)]
 pub struct Durability {
-    /// Fault to test; can be repeated [default: all]
+    /// Fault to test; can be repeated [default: all but full-disk]
     #[arg(long, value_name = "FAULT")]
     fault: Vec<FaultName>,
     /// Number of clients that write
@@ -89,7 +89,9 @@ impl Durability {
 
     fn faults(&self) -> Vec<Fault> {
         let names = if self.fault.is_empty() { FaultName::value_variants() } else { &self.fault };
-        names.iter().map(|name| name.fault()).collect()
+        // A full disk loses nothing with any setting, and cannot be caused for other servers.
+        let is_chosen = |fault: &Fault| *fault != Fault::FullDisk || !self.fault.is_empty();
+        names.iter().map(|name| name.fault()).filter(is_chosen).collect()
     }
 
     fn options(&self, fault: Fault) -> Options {

@@ -117,6 +117,9 @@ pub(super) fn prepare(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     // Reply at once, without waiting for the disk: the sentinel would consider this node down.
     if done {
         ctx.reply().ok()
+    } else if ctx.node.repl.election.has_failed_to_prepare() {
+        // Not an error: older sentinels repeat the request after any other reply than `OK`.
+        ctx.reply().simple("UNSAVED")
     } else {
         ctx.reply().simple("PENDING")
     }

@@ -4,11 +4,12 @@
 //! - `role`: changes of role; `start`: the role after a restart; `recovery`: finding it; `failover`: `FAILOVER`.
 //! - `restore`: `TANIST RESTORE`.
 //! - `primary`: inputs from the primary; `sync`: replacing the data by its snapshot; `replicas`: serving replicas.
-//! - `stall`: an entry of the primary that cannot be applied.
+//! - `stall`: an entry of the primary that cannot be applied; `disk`: a disk that has failed.
 //!
 //! Invariants: a position is acknowledged only after its entry was applied; a change of the persistent state is passed
 //! to the shell in the same step; a demoted node closes its clients in the same step.
 
+mod disk;
 mod failover;
 mod members;
 mod primary;
@@ -74,6 +75,7 @@ impl Node {
             self.repl.send_to_all(&mut self.log, &mut self.stats, now, outs);
         }
         self.repl.write_state_if_due(&self.log, now, outs);
+        self.track_disk(now, outs);
         self.repl.handover.is_stopping = self.shutdown.awaits_switchover();
         self.repl.publish_state(&self.log, &self.clients, outs);
     }
@@ -90,6 +92,9 @@ impl Node {
         self.repl.end_write(id);
         match result {
             Ok(()) => {
+                if self.repl.disk.state_error.take().is_some() {
+                    outs.log(LogLevel::Notice, "The state file can be written again");
+                }
                 let relied_on_disk = self.repl.election.relies_on_disk();
                 let granted = self.repl.election.persisted(id);
                 if relied_on_disk && !self.repl.election.relies_on_disk() {
@@ -101,17 +106,25 @@ impl Node {
                 self.save_slice(now, outs, &Stopped(now.mono));
             }
             Err(why) => {
-                outs.log(LogLevel::Warning, format!("The state file could not be written: {why}"));
-                for request in self.repl.election.persist_failed(id) {
+                if self.repl.disk.state_error.as_ref() != Some(&why) {
+                    outs.log(LogLevel::Warning, format!("The state file could not be written: {why}"));
+                }
+                self.repl.disk.state_error = Some(why);
+                let failed = self.repl.election.persist_failed(id);
+                // It is retried after a while, with the next change, or at once for a request that has arrived meanwhile.
+                if !self.repl.election.has_waiters() {
+                    self.repl.delay_write(now);
+                }
+                for request in failed {
                     match attempt_of(request) {
                         Some(attempt) => self.attach_lost(attempt, now, outs),
                         None => self.answer(request, b"-ERR the state file could not be written\r\n", outs),
                     }
                 }
-                // It is retried after a while, or with the next change. New replicas need not wait for a disk that fails.
-                self.repl.delay_write(now);
+                // New replicas need not wait for a disk that fails.
                 self.repl.replicas.release();
                 self.save_unannounced(now, outs);
+                self.after_replication(now, outs);
                 return self.shutdown.recorded(outs);
             }
         }
@@ -126,6 +139,7 @@ impl Node {
         self.serve_replicas(now, outs);
         self.upstream_tick(now, outs);
         self.search_role(now, outs);
+        self.limit_unwritten_log(now, outs);
         self.repl.drop_slow_replicas(&self.log, &mut self.stats, now, outs);
         self.repl.release_waiters(&self.log, &mut self.clients, now, outs);
         self.failover_tick(now, outs);

@@ -3,7 +3,7 @@
 use crate::log::failure::Tolerance;
 use crate::node::Node;
 use crate::output::{LogLevel, Outputs};
-use crate::replication::Upstream;
+use crate::replication::{Upstream, attach_request};
 use tanist_replication::{AttachKind, Incoming, LinkFault, Sender};
 use tanist_types::{LogPos, Now, ReplId};
 
@@ -30,9 +30,10 @@ impl Node {
     }
 
     /// Whether this node may connect to a primary. While it loads its files, their rest would be applied to the primary's
-    /// data.
+    /// data. A node that shuts down connects only if it cannot save its data, to find out that its successor has it.
     pub(super) fn may_connect(&self) -> bool {
-        self.shutdown.running.is_none() && !self.is_loading()
+        let seeks_successor = self.shutdown.awaits_switchover() && self.repl.disk.has_failed();
+        (self.shutdown.running.is_none() || seeks_successor) && !self.is_loading()
     }
 
     /// Performs due actions of the link to the primary.
@@ -177,14 +178,17 @@ impl Node {
         }
     }
 
-    /// Handles that an attach could not be made durable. Without acknowledgements the primary closes the link after its
-    /// timeout. A full resync that waits for the write is aborted at once.
+    /// Handles that an attach could not be made durable. Acknowledgements begin when a later write succeeds. A full
+    /// resync that waits for the write is aborted at once.
     pub(super) fn attach_lost(&mut self, attempt: u64, now: Now, outs: &mut Outputs) {
-        let Some(up) = self.repl.connected_upstream(attempt) else { return };
-        up.end_grant();
+        if self.repl.connected_upstream(attempt).is_none() {
+            return;
+        }
         if self.repl.waits_to_flush() {
             let why = "the state file could not be written, so the old data cannot be replaced";
             self.upstream_failed(LinkFault::Snapshot(why.into()), now, outs);
+        } else {
+            self.repl.election.retry_attach(attach_request(attempt));
         }
     }
 

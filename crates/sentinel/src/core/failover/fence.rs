@@ -98,6 +98,10 @@ impl Sentinel {
             Some(status) => answers.insert(ix, Some(status)),
             None => answers.remove(&ix),
         };
+        if ix == g.primary && f.kind.is_switchover() && !answers.contains_key(&ix) {
+            // It may have stepped down without saving its promise.
+            self.ask_status(g, ix);
+        }
         self.check_fence(g, false);
     }
 
@@ -135,9 +139,10 @@ impl Sentinel {
         }
         // A switchover, or a repair while the primary is up, must lose nothing: until the primary has
         // promised, it may resume writes when its pause ends.
-        let promised = matches!(answers.get(&g.primary), Some(Some(_)));
+        let unsaved = g.end_of_unsaved_primary(self.me);
+        let promised = matches!(answers.get(&g.primary), Some(Some(_))) || unsaved.is_some();
         let needed = match f.kind {
-            super::Kind::Planned | super::Kind::Handover => true,
+            super::Kind::Planned | super::Kind::Handover | super::Kind::DiskFailure => true,
             super::Kind::Repair => repairs,
             super::Kind::Crash | super::Kind::Forced | super::Kind::AcceptLoss => false,
         };
@@ -155,6 +160,11 @@ impl Sentinel {
             _ => f.target,
         };
         let choice = self.choose(g, &candidates, prefer);
+        // Such a primary cannot be promoted again, so its successor must have all its data.
+        let chosen = candidates.iter().find(|c| Some(c.ix) == choice).map(|c| c.status.key);
+        if chosen < unsaved {
+            return self.await_answers(g);
+        }
         let Some(choice) = choice else {
             return self.fail(g, "-failover-abort-no-good-slave", true);
         };
@@ -174,9 +184,10 @@ impl Sentinel {
         let Some(f) = g.failover.as_ref().filter(|f| f.kind.is_switchover()) else { return false };
         let (Phase::Fencing { answers }, Some(target)) = (&f.phase, f.target) else { return false };
         let answer = |ix: &NodeIx| answers.get(ix).and_then(Option::as_ref);
-        let (Some(primary), Some(has)) = (answer(&g.primary), answer(&target)) else { return false };
+        let end = answer(&g.primary).map(|primary| primary.key).or(g.end_of_unsaved_primary(self.me));
+        let (Some(end), Some(has)) = (end, answer(&target)) else { return false };
         let reports = g.nodes.values().filter(|n| answer(&n.ix).is_none()).filter_map(|n| n.report.as_ref());
-        if has.key < primary.key || reports.map(|r| r.status.key).any(|key| key > has.key) {
+        if has.key < end || reports.map(|r| r.status.key).any(|key| key > has.key) {
             return false;
         }
         self.choose(g, &candidates(answers), Some(target)) == Some(target)

@@ -10,6 +10,7 @@
 //! quorum-commit protocol). If anything fails after that, the next attempt opens a new epoch.
 
 mod classic;
+mod disk_failure;
 mod fence;
 mod handover;
 mod pick;
@@ -20,6 +21,7 @@ mod promote;
 mod repoint;
 mod switch;
 
+pub(crate) use disk_failure::DiskFailure;
 pub use pick::Promotion;
 pub(crate) use repoint::{Repoint, epoch_accepted, epoch_of_primary};
 
@@ -44,6 +46,8 @@ pub(crate) enum Kind {
     Planned,
     /// The same, but the primary requested it.
     Handover,
+    /// The same, but the disk of the primary has failed.
+    DiskFailure,
     /// An operator requested it without waiting for the primary.
     Forced,
     /// An operator requested it, and accepts the loss of data that only missing or restarted nodes had.
@@ -55,7 +59,12 @@ pub(crate) enum Kind {
 impl Kind {
     /// Returns whether the primary pauses writes until the target has everything.
     fn is_switchover(self) -> bool {
-        matches!(self, Kind::Planned | Kind::Handover)
+        matches!(self, Kind::Planned | Kind::Handover | Kind::DiskFailure)
+    }
+
+    /// Returns whether its reason may still hold after a failed attempt, although the primary is up.
+    pub(crate) fn is_repeated(self) -> bool {
+        matches!(self, Kind::Repair | Kind::Handover | Kind::DiskFailure)
     }
 
     /// Returns whether an operator requested it.
@@ -214,6 +223,13 @@ impl Sentinel {
                 let target = self.planned_target(g);
                 self.begin_pause(g, target);
             }
+            Kind::DiskFailure if !g.has_failed_disk() => {
+                self.abort_failover(g, "-failover-abort-primary-is-back");
+            }
+            Kind::DiskFailure => {
+                let target = self.planned_target(g).filter(|target| g.can_write_at(*target));
+                self.begin_pause(g, target);
+            }
             _ => self.begin_selection(g),
         }
     }
@@ -223,6 +239,9 @@ impl Sentinel {
         match g.failover.as_ref().map(|f| &f.phase) {
             Some(Phase::Pausing(_)) => self.check_caught_up(g),
             Some(Phase::Polling) => self.check_poll(g),
+            Some(Phase::Fencing { .. }) if g.end_of_unsaved_primary(self.me).is_some() => {
+                self.check_fence(g, false);
+            }
             Some(Phase::Selecting) => self.check_selection(g),
             Some(Phase::Promoting) => self.check_promotion(g, ix),
             _ => {}
@@ -303,6 +322,9 @@ impl Sentinel {
             // Each attempt may hold writes.
             g.handover_not_before = self.now.mono + g.settings.failover_timeout;
         }
+        if let Some(failure) = g.disk_failure.as_mut().filter(|_| f.prepared || f.paused) {
+            failure.back_off(self.now.mono);
+        }
         if f.prepared {
             self.undo_preparation(g);
         } else if f.paused {
@@ -316,7 +338,7 @@ impl Sentinel {
     fn fail(&mut self, g: &mut Group, event: &str, no_candidate: bool) {
         let kind = g.failover.as_ref().map(|f| f.kind);
         self.abort_failover(g, event);
-        let persists = g.is_odown() || matches!(kind, Some(Kind::Repair | Kind::Handover)) || g.unfinished;
+        let persists = g.is_odown() || kind.is_some_and(Kind::is_repeated) || g.unfinished;
         if !persists {
             return;
         }

@@ -13,13 +13,13 @@ use tanist_resp::Value;
 use tanist_types::Epoch;
 
 impl Sentinel {
-    /// Returns the target of a planned switchover: a reachable, connected replica, by priority, then by
-    /// offset.
+    /// Returns the target of a planned switchover: a reachable, connected replica, by the state of its disk,
+    /// then by priority, then by offset.
     pub(crate) fn planned_target(&self, g: &Group) -> Option<NodeIx> {
         g.replicas()
             .filter(|n| n.is_reachable() && n.info.role == Some(Role::Replica) && n.info.priority != 0)
             .filter(|n| n.info.link_up)
-            .min_by_key(|n| (n.info.priority, std::cmp::Reverse(n.info.offset()), n.run_id))
+            .min_by_key(|n| (n.disk(), n.info.priority, std::cmp::Reverse(n.info.offset()), n.run_id))
             .map(|n| n.ix)
     }
 

@@ -64,7 +64,12 @@ impl Sentinel {
             self.fence_rejected(g, epoch, promised);
             return true;
         }
-        if f.kind == Kind::Handover && !g.is_handover_requested() {
+        let is_withdrawn = match f.kind {
+            Kind::Handover => !g.is_handover_requested(),
+            Kind::DiskFailure => !g.has_failed_disk(),
+            _ => false,
+        };
+        if is_withdrawn {
             self.abort_failover(g, "-failover-abort-primary-is-back");
             return true;
         }
@@ -72,6 +77,7 @@ impl Sentinel {
         let planned = f.kind.is_switchover();
         let choice =
             if planned { best_responding_replica(g, &answers) } else { self.choose(g, &candidates, None) };
+        let choice = choice.filter(|target| f.kind != Kind::DiskFailure || g.can_write_at(*target));
         let silent = ours().filter(|n| n.report_since(since).is_none()).map(|n| n.ix).collect();
         if let Some(f) = &mut g.failover {
             f.silent = silent;
@@ -93,6 +99,6 @@ pub(super) fn best_responding_replica(g: &Group, answers: &[(NodeIx, &NodeStatus
         .filter(|(ix, s)| *ix != g.primary && s.role == NodeRole::Replica && s.link == LinkWord::Up)
         .filter(|(_, s)| s.priority != 0 && s.voting)
         .filter(|(_, s)| s.members.as_ref().is_none_or(|members| members.contains(&s.node_id)))
-        .min_by_key(|(_, s)| (s.priority, Reverse(s.key), s.run_id))
+        .min_by_key(|(ix, s)| (g.nodes[ix].disk(), s.priority, Reverse(s.key), s.run_id))
         .map(|(ix, _)| *ix)
 }

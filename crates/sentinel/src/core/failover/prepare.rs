@@ -1,6 +1,7 @@
 //! Prepares a planned switchover. Before a Tanist primary pauses writes, the nodes save what must be durable
 //! later: all of them the promise for the fence, the target also the accepted epoch. After that nothing waits
 //! for a disk until clients write to the new primary. Slow or broken disks are found while writes continue.
+//! A switchover continues if the primary cannot save its promise (S-FO8).
 
 use super::super::Sentinel;
 use super::super::events::Subject;
@@ -8,10 +9,9 @@ use super::super::foreign::is_foreign_member;
 use super::super::group::{Group, NodeIx};
 use super::super::io::Level;
 use super::super::link::Awaiting;
-use super::super::settings::PickPolicy;
 use super::super::timing;
 use super::fence::fenced_by;
-use super::{Failover, Phase};
+use super::{Failover, Kind, Phase};
 use std::collections::BTreeSet;
 use tanist_resp::Value;
 use tanist_types::Epoch;
@@ -69,6 +69,8 @@ impl Sentinel {
         let Some(error) = value.as_error() else {
             if value.is_ok() {
                 self.node_prepared(g, ix);
+            } else if value.as_str() == Some("UNSAVED") {
+                self.prepare_unsaved(g, ix);
             }
             return;
         };
@@ -84,15 +86,39 @@ impl Sentinel {
         self.prepare_failed(g, ix);
     }
 
-    /// Records that a node is ready, and pauses writes once all nodes are ready that the fence will wait for.
+    /// Records that a node is ready.
     fn node_prepared(&mut self, g: &mut Group, ix: NodeIx) {
-        let needed = if g.pick_policy() == PickPolicy::Majority { g.fence_quorum() } else { 0 };
-        let Some(f) = &mut g.failover else { return };
-        let (Phase::Preparing { open, ready }, Some(target)) = (&mut f.phase, f.target) else { return };
-        *ready += usize::from(open.remove(&ix));
-        if *ready >= needed && !open.contains(&g.primary) && !open.contains(&target) {
+        let counts = g.counts_for_majority(ix);
+        if let Some(Failover { phase: Phase::Preparing { open, ready }, .. }) = &mut g.failover {
+            *ready += usize::from(open.remove(&ix) && counts);
+        }
+        self.pause_if_prepared(g);
+    }
+
+    /// Pauses writes once all nodes are ready that the fence will wait for.
+    fn pause_if_prepared(&mut self, g: &mut Group) {
+        let Some(f) = &g.failover else { return };
+        let (Phase::Preparing { open, ready }, Some(target)) = (&f.phase, f.target) else { return };
+        if *ready >= g.promises_needed() && !open.contains(&g.primary) && !open.contains(&target) {
             self.pause_writes(g, target);
         }
+    }
+
+    /// Handles a node whose disk has failed to save the preparation. A replica gets more time, unless clients already
+    /// wait for the switchover.
+    fn prepare_unsaved(&mut self, g: &mut Group, ix: NodeIx) {
+        let (needed, node) = (g.promises_needed(), self.describe(g, Subject::Node(ix)));
+        let Some(f) = &mut g.failover else { return };
+        let Phase::Preparing { open, ready } = &mut f.phase else { return };
+        if ix != g.primary && f.kind != Kind::DiskFailure || !open.remove(&ix) {
+            return;
+        }
+        if f.target == Some(ix) || *ready + open.len() < needed {
+            self.log(Level::Warning, format!("Switchover cancelled: {node} cannot save the new epoch"));
+            return self.fail(g, "-failover-abort-slave-timeout", false);
+        }
+        self.log(Level::Warning, format!("{node} cannot save the new epoch: the switchover continues"));
+        self.pause_if_prepared(g);
     }
 
     /// Handles a node that cannot prepare. The switchover needs only the primary and the target.

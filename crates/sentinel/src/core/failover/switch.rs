@@ -61,6 +61,7 @@ impl Sentinel {
         g.vote_asked_at = None;
         g.idle_since = None;
         g.unfinished = false;
+        g.disk_failure = None;
         g.hello_at = now;
         for n in g.nodes.values_mut() {
             n.reconf = Reconf::None;

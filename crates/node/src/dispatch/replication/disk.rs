@@ -1,0 +1,55 @@
+//! What a failed disk means for the node's part in its group.
+
+use crate::clients::session::Session;
+use crate::log::file::Stage;
+use crate::node::Node;
+use crate::output::{LogLevel, Output, Outputs};
+use tanist_types::Now;
+
+/// Maximum number of bytes that a replica keeps for an append-only file that fails, unless its backlog is larger.
+const MAX_UNWRITTEN: u64 = 64 << 20;
+
+impl Node {
+    /// Records that this process has no permission to write its state file. Called once, at the start.
+    pub fn work_without_state_file(&mut self) {
+        self.repl.disk.lacks_state_file = true;
+    }
+
+    /// Updates the state of the disk from that of the files.
+    pub(super) fn track_disk(&mut self, now: Now, outs: &mut Outputs) {
+        let file = &self.log.file;
+        let needs_base = file.is_stalled() || matches!(file.stage, Stage::Planned | Stage::First);
+        let lacks_base = needs_base && self.log.rewrites.failures > 0;
+        let lacks_snapshot = !self.saving.last_ok && !self.config.save.is_empty();
+        self.repl.disk.update(file.failure(), lacks_base, lacks_snapshot, now.mono);
+        let fails_to_append = self.log.write_failure(&self.config).is_some();
+        let refuses_writes = fails_to_append || self.cannot_save();
+        let refused_before = std::mem::replace(&mut self.repl.disk.refuses_writes, refuses_writes);
+        if fails_to_append && !refused_before && self.log.syncs_always(&self.config) {
+            self.close_waiting_sentinels(outs);
+        }
+    }
+
+    /// Closes the connections of sentinels on which a reply waits for the failed disk, and all later replies with it.
+    /// The sentinels connect again at once.
+    fn close_waiting_sentinels(&self, outs: &mut Outputs) {
+        let waits = |s: &&Session| s.is_tanist_sentinel() && !s.held.is_empty();
+        let mut ids: Vec<_> = self.clients.sessions.others().filter(waits).map(|s| s.id).collect();
+        // In order, so that equal inputs have equal outputs.
+        ids.sort_unstable();
+        ids.into_iter().for_each(|session| outs.push(Output::Close { session, flush: false }));
+    }
+
+    /// Bounds the memory of a replica whose append-only file fails: it cannot refuse the writes of its primary, so it
+    /// drops the entries that wait for the file. A rewrite then replaces the file when the disk works again.
+    pub(super) fn limit_unwritten_log(&mut self, now: Now, outs: &mut Outputs) {
+        let Some(from) = self.log.file.failure().and(self.log.file.needs_from()) else { return };
+        let limit = (MAX_UNWRITTEN / self.repl.scale as u64).max(self.config.repl_backlog_size);
+        if self.is_replica() && self.log.end().0.saturating_sub(from.0) > limit {
+            let text =
+                "Too many entries wait for the append-only file: it is rewritten when the disk works again";
+            outs.log(LogLevel::Warning, text);
+            self.restart_file(now, outs);
+        }
+    }
+}

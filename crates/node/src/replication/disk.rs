@@ -1,0 +1,98 @@
+//! The state of this node's disk, as sentinels and operators see it.
+//!
+//! A primary that refuses writes because of its disk reports that, and its sentinels replace it by a replica whose disk
+//! works. A disk counts as working only some time after its last failure, so that the role does not move back and forth
+//! between disks that are almost full.
+//!
+//! Rule (`docs/internals/invariants.md`): S-FO7. Design: `2026-12-26-handover-after-a-disk-failure.md` among the decisions.
+
+use std::time::Duration;
+use tanist_types::Mono;
+
+/// Time after the end of a failure in which this node does not take over from a primary with a failed disk.
+const RECOVERY_TIME: Duration = Duration::from_secs(10);
+
+/// A file that the node writes.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum DiskFile {
+    Snapshot,
+    AppendOnly,
+    State,
+}
+
+/// Whether the disk works.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+enum Condition {
+    #[default]
+    Working,
+    /// The last attempt to write this file has failed with this error.
+    Failed(DiskFile, String),
+    /// It works again, but is not trusted before this time.
+    Recovered(Mono),
+}
+
+/// The state of the disk.
+#[derive(Debug, Default)]
+pub(crate) struct Disk {
+    condition: Condition,
+    /// Writes of clients get `MISCONF`.
+    pub(crate) refuses_writes: bool,
+    /// The error of the last write of the state file, if that has failed.
+    pub(crate) state_error: Option<String>,
+    /// The error of the last failed snapshot or base file.
+    pub(crate) save_error: String,
+    /// The process has no permission to write a state file, so its writes only seem to succeed.
+    pub(crate) lacks_state_file: bool,
+}
+
+impl Disk {
+    /// Updates the condition. `append_only`: why that file cannot be written. `lacks_base`: it needs a rewrite, which
+    /// fails. `lacks_snapshot`: the last snapshot has failed.
+    pub(crate) fn update(
+        &mut self,
+        append_only: Option<&str>,
+        lacks_base: bool,
+        lacks_snapshot: bool,
+        now: Mono,
+    ) {
+        let save_error = if self.save_error.is_empty() { "see the log" } else { &self.save_error };
+        let failure = match (&self.state_error, append_only) {
+            (Some(error), _) => Some((DiskFile::State, error.as_str())),
+            (None, Some(error)) => Some((DiskFile::AppendOnly, error)),
+            _ if lacks_base => Some((DiskFile::AppendOnly, save_error)),
+            _ => lacks_snapshot.then_some((DiskFile::Snapshot, save_error)),
+        };
+        self.condition = match (failure, &self.condition) {
+            (Some(new), Condition::Failed(file, error)) if new == (*file, error.as_str()) => return,
+            (Some((file, error)), _) => Condition::Failed(file, error.to_owned()),
+            (None, Condition::Failed(..)) => Condition::Recovered(now + RECOVERY_TIME),
+            (None, Condition::Recovered(until)) if *until <= now => Condition::Working,
+            (None, _) => return,
+        };
+    }
+
+    /// Whether the last attempt to write one of the files has failed.
+    pub(crate) fn has_failed(&self) -> bool {
+        matches!(self.condition, Condition::Failed(..))
+    }
+
+    /// The condition in `TANIST STATUS` and `INFO`.
+    pub(super) fn word(&self) -> &'static str {
+        match self.condition {
+            Condition::Working => "ok",
+            Condition::Recovered(_) => "recovered",
+            Condition::Failed(DiskFile::Snapshot, _) => "snapshot-failed",
+            Condition::Failed(DiskFile::AppendOnly, _) => "append-only-failed",
+            Condition::Failed(DiskFile::State, _) => "state-failed",
+        }
+    }
+
+    /// Writes the lines of `INFO`.
+    pub(super) fn info(&self, line: &mut dyn FnMut(&str, &dyn std::fmt::Display)) {
+        line("tanist_disk_state", &self.word());
+        if let Condition::Failed(_, error) = &self.condition {
+            // It may contain the name of a file.
+            line("tanist_disk_error", &error.replace(char::is_control, " "));
+        }
+    }
+}

@@ -1,0 +1,173 @@
+//! A node whose disk has failed: what it reports, its part in a switchover, and when a signal ends it.
+
+use super::replication::{Cluster, leader, promote_line};
+use crate::{Input, ShutdownRequest};
+
+/// Returns a primary with a replica. Both have save points.
+fn pair() -> Cluster {
+    let mut c = Cluster::new(2);
+    c.follow(1, 0);
+    assert_eq!(c.run(0, "SET a 1"), "OK");
+    c.advance_ms(100);
+    c
+}
+
+/// Fills the disk of a node, which a snapshot then finds.
+fn fill_disk(c: &mut Cluster, i: usize) {
+    c.members[i].broken_disk = true;
+    c.run(i, "BGSAVE");
+    c.advance_ms(100);
+}
+
+/// Sends SIGTERM to a node.
+fn terminate(c: &mut Cluster, i: usize) {
+    let world = &mut c.members[i].world;
+    world.node.shutdown_by_signal(world.now, ShutdownRequest::default(), &mut world.outs);
+    c.advance_ms(100);
+}
+
+/// Promotes node 1, as a leader does if node 0 cannot save its promise.
+fn switch_over(c: &mut Cluster) {
+    let fence = format!("TANIST FENCE g 4 {} 0", leader("1"));
+    assert_eq!(c.run(0, &fence), "-ERR the state file could not be written");
+    assert_eq!((c.field(0, "role"), c.field(0, "promised-epoch")), ("idle".into(), "4".into()));
+    c.run(1, &fence);
+    let promote = promote_line(c, 1, 4);
+    assert_eq!(c.run(1, &promote), "OK");
+    c.run(0, "TANIST FOLLOW g 4 h 7001 -");
+    c.advance_ms(100);
+}
+
+#[test]
+fn failed_disk_is_reported_and_not_trusted_at_once_after_its_repair() {
+    let mut c = pair();
+    let report = |c: &mut Cluster| format!("{} {}", c.field(0, "disk"), c.field(0, "misconf"));
+    assert_eq!(report(&mut c), "ok 0");
+    fill_disk(&mut c, 0);
+    assert_eq!(report(&mut c), "snapshot-failed 1");
+    c.run(0, "TANIST POLICY g majority");
+    assert_eq!(report(&mut c), "state-failed 1");
+    assert!(
+        c.run(0, "INFO replication").contains("tanist_disk_state:state-failed\r\ntanist_disk_error:no space")
+    );
+    c.members[0].broken_disk = false;
+    c.advance_ms(1_000);
+    assert_eq!(report(&mut c), "snapshot-failed 1");
+    c.run(0, "CONFIG SET stop-writes-on-bgsave-error no");
+    c.advance_ms(100);
+    assert_eq!(report(&mut c), "snapshot-failed 0");
+    c.run(0, "BGSAVE");
+    c.advance_ms(100);
+    assert_eq!(report(&mut c), "recovered 0");
+    c.advance_ms(10_000);
+    assert_eq!(report(&mut c), "ok 0");
+}
+
+#[test]
+fn preparation_is_unsaved_only_after_its_own_write_has_failed() {
+    let mut c = pair();
+    fill_disk(&mut c, 0);
+    c.run(0, "TANIST POLICY g majority");
+    let prepare = format!("TANIST PREPARE g 4 {} 10000", leader("1"));
+    assert_eq!([c.run(0, &prepare), c.run(0, &prepare)], ["PENDING", "UNSAVED"]);
+    c.members[0].broken_disk = false;
+    c.advance_ms(1_000);
+    assert_eq!(c.run(0, &prepare), "OK");
+}
+
+/// R1
+#[test]
+fn former_primary_follows_at_once_and_acknowledges_when_its_disk_works() {
+    let mut c = pair();
+    fill_disk(&mut c, 0);
+    switch_over(&mut c);
+    assert!(c.run(0, "SET b 1").starts_with("-READONLY"), "clients look for the new primary");
+    assert_eq!((c.run(1, "SET b 1"), c.run(0, "GET b")), ("OK".into(), "1".into()));
+    let has_acknowledged = |c: &mut Cluster| {
+        c.advance_ms(1_000);
+        let world = &c.members[1].world;
+        world.node.repl.have_all(&world.node.log)
+    };
+    assert!(!has_acknowledged(&mut c));
+    c.members[0].broken_disk = false;
+    assert!(has_acknowledged(&mut c));
+}
+
+#[test]
+fn signal_ends_a_node_that_cannot_save_only_if_another_one_has_its_data() {
+    type Change = fn(&mut Cluster);
+    let cases: [(usize, Change, bool); 7] = [
+        (0, |_| {}, true),
+        (1, |_| {}, true),
+        (0, |c| c.stop(1), false),
+        (1, |c| c.stop(0), false),
+        (0, |c| c.members[0].world.node.work_without_state_file(), false),
+        (1, |c| drop(c.run(1, "CONFIG SET replica-read-only no")), false),
+        (
+            0,
+            |c| {
+                c.members[1].frozen = true;
+                c.run(0, "SET b 1");
+            },
+            false,
+        ),
+    ];
+    for (case, (i, change, ends)) in cases.into_iter().enumerate() {
+        let mut c = pair();
+        change(&mut c);
+        c.members[i].broken_disk = true;
+        terminate(&mut c, i);
+        (0..12).for_each(|_| c.advance_ms(1_000));
+        assert_eq!(c.members[i].has_exited, ends, "case {case}");
+        assert_eq!(c.members[i].world.node.is_ending(), ends, "case {case}");
+    }
+}
+
+#[test]
+fn shutdown_command_still_reports_that_it_cannot_save() {
+    let mut c = pair();
+    c.members[1].broken_disk = true;
+    let world = &mut c.members[1].world;
+    let client = world.connect();
+    world.replies(client, "SHUTDOWN");
+    c.advance_ms(100);
+    assert!(c.members[1].replies[&client].starts_with(b"-ERR Errors trying to SHUTDOWN"));
+    // With a failed append-only file it fails at once.
+    let world = &mut c.members[1].world;
+    world.node.log.file.pretend_complete();
+    world.node.step(world.now, Input::FileFailed("no space".into()), &mut world.outs);
+    c.advance_ms(1);
+    assert!(c.run(1, "SHUTDOWN").starts_with("-ERR Errors trying to SHUTDOWN"));
+    assert!(!c.members[1].has_exited);
+}
+
+#[test]
+fn signal_lets_a_primary_with_a_failed_disk_wait_for_its_successor() {
+    let mut c = pair();
+    c.run(0, "SUBSCRIBE __tanist__:state");
+    fill_disk(&mut c, 0);
+    terminate(&mut c, 0);
+    assert!(!c.members[0].has_exited);
+    switch_over(&mut c);
+    (0..2).for_each(|_| c.advance_ms(1_000));
+    assert!(c.members[0].has_exited);
+    assert_eq!(c.run(1, "GET a"), "1");
+}
+
+#[test]
+fn replica_keeps_a_bounded_log_for_a_file_that_fails() {
+    let mut c = pair();
+    let world = &mut c.members[1].world;
+    world.node.config.repl_backlog_size = 16 << 10;
+    world.node.repl.configure(&world.node.config, &mut world.node.log, world.now);
+    world.node.repl.scale = 4096;
+    world.node.log.file.pretend_complete();
+    world.node.step(world.now, Input::FileFailed("no space".into()), &mut world.outs);
+    let needs_log = |c: &mut Cluster, writes| {
+        (0..writes).for_each(|_| drop(c.run(0, &format!("SET b {}", "x".repeat(1_000)))));
+        c.advance_ms(100);
+        c.members[1].world.node.log.file.needs_from().is_some()
+    };
+    assert_eq!([needs_log(&mut c, 10), needs_log(&mut c, 10)], [true, false]);
+    assert_eq!(c.end(1), c.end(0));
+}

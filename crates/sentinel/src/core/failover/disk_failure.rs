@@ -1,0 +1,122 @@
+//! Replaces a primary that refuses writes because its disk has failed, by a switchover to a replica whose disk works.
+//! Without such a replica nothing happens: the primary still serves reads.
+//!
+//! A sentinel often shares its disk with a node. So each one writes its file before it runs for leader: otherwise it would
+//! collect votes that it cannot use, and the others would wait for its failover.
+//!
+//! Rules (`docs/internals/invariants.md`): S-FO7, S-FO8.
+
+use super::super::Sentinel;
+use super::super::events::Subject;
+use super::super::group::{DataNode, Group, NodeIx};
+use super::super::io::{Level, PersistId};
+use super::super::settings::PickPolicy;
+use super::super::status::{DiskState, LogEnd, NodeRole};
+use super::super::timing;
+use super::Phase;
+use super::poll::best_responding_replica;
+use tanist_types::{Mono, RunId};
+
+/// The state of a group while its primary refuses writes because of its disk.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) struct DiskFailure {
+    /// The version of our configuration file whose write tests our own disk.
+    probe: PersistId,
+    /// Number of switchovers that we have led and aborted.
+    aborted: u32,
+    not_before: Mono,
+}
+
+impl DiskFailure {
+    /// Delays the next attempt, except after the first one: that often only finds the full disk of its target.
+    pub(super) fn back_off(&mut self, now: Mono) {
+        if let Some(repeats) = self.aborted.checked_sub(1) {
+            let (low, high) = timing::ELECTION_BACKOFF;
+            self.not_before = now + low.saturating_mul(1 << repeats.min(8)).min(high);
+        }
+        self.aborted = self.aborted.saturating_add(1);
+    }
+}
+
+impl DataNode {
+    /// Returns the state of its disk. Redis, Valkey and older versions show failures only in `INFO`.
+    pub(crate) fn disk(&self) -> DiskState {
+        self.status_of_run().and_then(|status| status.disk).unwrap_or(self.info.disk)
+    }
+}
+
+impl Group {
+    /// Whether, by its last status, the primary refuses writes because of its disk.
+    pub(crate) fn has_failed_disk(&self) -> bool {
+        self.primary().status_of_run().is_some_and(|s| s.role == NodeRole::Primary && s.is_misconf)
+    }
+
+    /// Whether clients could write after a switchover to `target`, as far as disks are concerned.
+    pub(super) fn can_write_at(&self, target: NodeIx) -> bool {
+        let can_count = |n: &&DataNode| {
+            n.is_reachable() && n.disk() <= DiskState::SnapshotFailed && self.counts_for_majority(n.ix)
+        };
+        self.nodes.get(&target).is_some_and(|n| n.disk() == DiskState::Working)
+            && self.nodes.values().filter(can_count).count() >= self.promises_needed()
+    }
+
+    /// Returns the number of durable promises that a switchover needs besides that of its target: a majority, if the
+    /// policy demands one.
+    pub(super) fn promises_needed(&self) -> usize {
+        let members = self.primary().status_of_run().and_then(|status| status.members.as_ref());
+        match self.pick_policy() {
+            PickPolicy::Majority => members.map_or(self.fence_quorum(), |members| members.len() / 2 + 1),
+            PickPolicy::BestEffort => 0,
+        }
+    }
+
+    /// Whether the promise of a node counts for [`Group::promises_needed`].
+    pub(super) fn counts_for_majority(&self, ix: NodeIx) -> bool {
+        let members = self.primary().status_of_run().and_then(|status| status.members.as_ref());
+        let id = self.nodes.get(&ix).and_then(DataNode::node_id);
+        members.is_none_or(|members| id.is_some_and(|id| members.contains(&id)))
+    }
+
+    /// S-FO8: returns the end of the primary's log if it has stepped down for the switchover of `leader`, but could not
+    /// save its promise. That log is final, but the promise ends with the process and counts for no majority.
+    pub(super) fn end_of_unsaved_primary(&self, leader: RunId) -> Option<LogEnd> {
+        let f = self.failover.as_ref().filter(|f| f.kind.is_switchover())?;
+        let Phase::Fencing { answers } = &f.phase else { return None };
+        let status = self.primary().report_since(f.since).filter(|_| !answers.contains_key(&self.primary))?;
+        let is_fenced = (status.promised, status.promised_leader) == (f.epoch, Some(leader));
+        (is_fenced && status.role == NodeRole::Idle).then_some(status.key)
+    }
+}
+
+impl Sentinel {
+    /// Handles a status of the primary.
+    pub(crate) fn note_disk_of_primary(&mut self, g: &mut Group) {
+        if !g.has_failed_disk() {
+            g.disk_failure = None;
+        } else if g.disk_failure.is_none() {
+            self.event(g, Level::Warning, "+disk-failure", Subject::Group, "");
+            let probe = self.disk.next_version();
+            self.disk.mark();
+            g.disk_failure = Some(DiskFailure { probe, aborted: 0, not_before: Mono::ZERO });
+        }
+    }
+
+    /// Whether a switchover away from a failed disk can begin.
+    pub(crate) fn is_disk_switchover_due(&self, g: &Group) -> bool {
+        let Some(failure) = g.disk_failure.filter(|_| g.has_failed_disk()) else { return false };
+        let can_lead = self.disk.has_tried(failure.probe)
+            && self.disk.can_vote()
+            && 1 + g.reachable_peers() >= g.votes_needed();
+        if !can_lead || self.now.mono < failure.not_before || !g.primary().is_reachable() {
+            return false;
+        }
+        let target = if g.is_tanist() {
+            let replicas = g.replicas().filter(|n| n.is_reachable());
+            let reports: Vec<_> = replicas.filter_map(|n| Some((n.ix, n.status_of_run()?))).collect();
+            best_responding_replica(g, &reports)
+        } else {
+            self.planned_target(g)
+        };
+        target.is_some_and(|target| g.can_write_at(target))
+    }
+}
