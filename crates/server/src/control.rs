@@ -1,4 +1,4 @@
-//! Applies `CONFIG SET` to the process: listening sockets, working directory, log, title, `oom-score-adj`.
+//! Applies `CONFIG SET` to the process: listening sockets, working directory, log, `oom-score-adj`.
 //!
 //! Runs as a task on the first I/O thread, outside of the node's lock, so that opening a socket does not block the
 //! node.
@@ -16,7 +16,7 @@ use tanist_node::{Input, SessionId};
 use tanist_runtime::durable::{Os, run_blocking};
 use tanist_runtime::listen::ListenError;
 use tanist_runtime::oom::OomScore;
-use tanist_runtime::{KernelTimer, limits, listen, log, title, tls};
+use tanist_runtime::{KernelTimer, limits, listen, log, tls};
 use tanist_text::lossless;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::task::JoinHandle;
@@ -158,7 +158,6 @@ pub(crate) async fn run(
 }
 
 fn follow(log: &log::Handle, config: &ServerConfig, old: &ServerConfig) {
-    title::follow(config);
     if config.jemalloc_bg_thread != old.jemalloc_bg_thread
         && let Err(why) = crate::memory::tune_allocator(config.jemalloc_bg_thread)
     {

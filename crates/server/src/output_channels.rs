@@ -81,6 +81,8 @@ impl OutputChannels {
             Output::Configured(config) => {
                 // Applied at once: the next command may depend on the new limits or file names.
                 settings.follow(&config);
+                // Here, so that the title has changed when `CONFIG SET` replies.
+                tanist_runtime::title::follow(&config);
                 self.control.send(Change::Follow(config));
             }
             Output::Reconfigure { session, config } => self.control.send(Change::Apply { session, config }),

@@ -207,6 +207,23 @@ fn relaxed_version_check_reads_newer_snapshots_and_payloads() {
     fs::write(process.dir.join("dump.rdb"), b"REDIS0013\xfe\0\0\x01k\x01v\xff\0\0\0\0\0\0\0\0").unwrap();
     let process = process.start(&["--rdb-version-check", "relaxed"]);
     assert_eq!(text(&process.call(&["GET", "k"])).unwrap(), "v");
+
+    let options = ["--rdb-version-check", "relaxed", "--appendonly", "yes"];
+    let mut process = Process::new("payload", "server").start(&options);
+    let body = b"\0\x01w\x51\0";
+    let payload = [&body[..], &tanist_rdb::Crc64::of(body).to_le_bytes()].concat();
+    let restore = |process: &Process, key: &[u8]| {
+        let mut client = Client::connect(process.addr(), TIMEOUT).unwrap();
+        text(&client.call(&[&b"RESTORE"[..], key, b"0", &payload]).unwrap()).unwrap()
+    };
+    assert_eq!(restore(&process, b"a"), "OK");
+
+    // The append-only file has that payload, and loads without the setting.
+    let _ = Client::connect(process.addr(), TIMEOUT).unwrap().call(&["SHUTDOWN"]);
+    assert!(process.child.take().unwrap().wait().unwrap().success());
+    let process = process.start(&["--appendonly", "yes"]);
+    assert_eq!(text(&process.call(&["GET", "a"])).unwrap(), "w");
+    assert!(restore(&process, b"b").contains("DUMP payload version"));
 }
 
 #[test]

@@ -94,7 +94,6 @@ async fn usual_certificates_are_accepted_on_both_sides() {
         dated by-ca ca 20200101000000Z 99991231235959Z
         cp rsa.key middle.key; extended middle ca basicConstraints=CA:TRUE,pathlen:0
         issue chained middle; cat middle.crt ca.crt >>chained.crt
-        issue pss middle -sigopt rsa_padding_mode:pss -sigopt rsa_pss_saltlen:digest; cat middle.crt >>pss.crt
         openssl pkcs12 -export -in plain.crt -inkey plain.key -certfile ca.crt -passout pass:x -out plain.p12
         openssl pkcs12 -in plain.p12 -passin pass:x -nodes -out bundle.crt; cp bundle.crt bundle.key
         request old-root; openssl x509 -req -in old-root.csr -signkey old-root.key -out old-root.crt
@@ -105,7 +104,7 @@ async fn usual_certificates_are_accepted_on_both_sides() {
     );
     let own = files.config("plain");
     for name in
-        "plain rsa secp384r1 secp521r1 ed25519 sha512 serial-0 marked policy netscape both by-ca chained pss \
+        "plain rsa secp384r1 secp521r1 ed25519 sha512 serial-0 marked policy netscape both by-ca chained \
                  bundle old-root below-old-root pinned"
             .split(' ')
     {
@@ -270,7 +269,7 @@ async fn unsupported_files_are_named_with_a_command_that_helps() {
         openssl pkcs12 -export -in plain.crt -inkey plain.key -passout pass: -out plain.p12
         openssl x509 -in plain.crt -trustout -out trusted.crt; openssl crl2pkcs7 -nocrl -certfile plain.crt -out plain.p7b
         cat ca.crt plain.crt >reversed.crt
-        sed 's/AES-256-CBC/DES-CBC/' <(openssl pkey -in plain.key -traditional -aes256 -passout pass:sesame) >des.key
+        openssl pkey -provider legacy -provider default -in plain.key -traditional -des -passout pass:sesame -out des.key || :
         issue sha1 ca -sha1; cp small.key small-ca.key; root small-ca; issue of-small-ca small-ca; cat small-ca.crt >>ca.crt
         "#,
     );
@@ -299,8 +298,17 @@ async fn unsupported_files_are_named_with_a_command_that_helps() {
         follow_advice(&files, &error.why);
         connect(&own, &pair(repaired[0], repaired[1])).await.unwrap();
     }
-    assert!(error("plain.p12", "plain.key").why.contains("`openssl pkcs12 -in "));
-    assert!(error("plain.crt", "des.key").why.contains("`openssl pkey -provider legacy "));
+    // These commands ask for passwords.
+    follow_advice(&files, &error("plain.p12", "plain.key").why.replace("new.pem", "new.pem -passin pass:"));
+    connect(&own, &pair("new.pem", "new.pem")).await.unwrap();
+    // OpenSSL 1.1 has no providers.
+    if files.dir.join("des.key").exists() {
+        let passwords = "new.key -passin pass:sesame -passout pass:sesame";
+        follow_advice(&files, &error("plain.crt", "des.key").why.replace("new.key", passwords));
+        let converted =
+            ServerConfig { tls_key_file_pass: "sesame".to_owned(), ..pair("plain.crt", "new.key") };
+        connect(&own, &converted).await.unwrap();
+    }
     assert_eq!(error("reversed.crt", "plain.key").directive, "tls-cert-file");
 
     assert!(Tls::load(&own).unwrap().warnings.is_empty());

@@ -147,7 +147,11 @@ fn without_checksum(payload: &[u8]) -> Vec<u8> {
 fn read_payload(payload: &[u8], ctx: &Ctx<'_>) -> Result<Restored, Error> {
     const BAD_DATA: Error = Error::fixed("ERR Bad data format");
     let (max_len, policy) = (ctx.max_string_len(), ctx.node.data.policy());
-    let newer = crate::snapshot::newer_versions(&ctx.node.config);
+    // A logged payload was accepted when it first ran, whatever the setting is here and now.
+    let newer = match ctx.session.is_primary() {
+        true => tanist_rdb::NewerVersions::Read,
+        false => crate::snapshot::newer_versions(&ctx.node.config),
+    };
     let mut payload = Payload::open_with(payload, max_len, newer).map_err(|e| match e {
         RdbError::Version(_) | RdbError::Checksum { .. } => BAD_PAYLOAD,
         RdbError::Truncated(len) if len < 10 => BAD_PAYLOAD,
