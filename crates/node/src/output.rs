@@ -112,6 +112,8 @@ pub enum Output {
         host: String,
         /// TCP port.
         port: u16,
+        /// Whether to use TLS.
+        tls: bool,
     },
     /// Send bytes to the primary.
     PrimarySend {

@@ -38,7 +38,7 @@ pub use blocks::BLOCK;
 pub use election::{
     AckFloor, Address, AttachKind, DurableRole, ElectionState, FenceAnswer, FenceGrant, FenceRequest,
     FollowRequest, Granted, PersistId, PersistentState, PrepareRequest, Promise, PromoteRequest, Refusal,
-    RequestId, Restoration, Role, RoleChange,
+    RequestId, Restoration, RestoreSource, Role, RoleChange,
 };
 pub use lease::Leases;
 pub use lineage::{BadLineage, Lineage, LogEnd, MAX_SEGMENTS, Relation, Segment};

@@ -6,7 +6,8 @@
 //!    majority names another node, it follows that one.
 //! 3. Before it resumes, it asks its former replicas. It follows one that was promoted. If one has a longer log, the
 //!    missing part is copied back first.
-//! 4. If nothing is decided within the timeout, the node resumes with the data it has. Without a timeout it waits.
+//! 4. If nothing is decided within the timeout, the node resumes with the data it has. Without a timeout it waits. It
+//!    also waits for a former replica that is running but refuses to report or send its data.
 //!
 //! A node that has moved waits longer, as the sentinels still look for it at its old address: they promote a former
 //! replica after their own timeouts. If it resumed before, it would remain a second primary, unknown to the sentinels.
@@ -32,8 +33,8 @@ const GRACE: Duration = Duration::from_millis(500);
 const ASSIGNMENT_TIME: Duration = Duration::from_secs(1);
 /// Time in which Tanist sentinels replace a node that has moved.
 const REPLACEMENT_TIME: Duration = Duration::from_secs(60);
-/// Maximum number of attempts to copy missing data from one former replica.
-const RESTORE_ATTEMPTS: usize = 3;
+/// Pause after a failed attempt to copy missing data.
+const COPY_RETRY: Duration = Duration::from_secs(1);
 
 /// A question to a peer.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -60,6 +61,8 @@ pub enum Answer {
     Position(Option<ReplicaReport>),
     /// Whether the address leads to this process.
     Identity(bool),
+    /// The peer is a running sentinel or Tanist node, but does not accept this node's password.
+    Refused,
 }
 
 /// Current role of a former replica.
@@ -112,6 +115,8 @@ pub enum Awaited {
     Sentinels,
     /// The former replicas to report their positions.
     Replicas,
+    /// A former replica to accept this node's password.
+    Access,
 }
 
 /// Reason for a decision.
@@ -168,6 +173,8 @@ pub struct Observed<'a> {
 #[derive(Clone, Debug)]
 pub struct Recovery {
     began: Mono,
+    /// The timeout counts from here: the last time at which sentinels were replacing this node.
+    timed_from: Mono,
     timeout: Option<Duration>,
     /// The address under which sentinels named this node before the restart.
     own_address: Option<Address>,
@@ -178,10 +185,10 @@ pub struct Recovery {
     unknown_peers: bool,
     /// Whether the first of `histories` began with a restore.
     is_restored: bool,
+    /// Whether the node was shut down as the primary and has loaded everything, so that no replica has more.
+    pub has_whole_log: bool,
     /// When a peer first gave an answer that allows a decision.
     informed: Option<Mono>,
-    /// Failed attempts to copy missing data, one entry with the replica's address for each.
-    failures: Vec<Address>,
     /// When [`verdict`](Self::verdict) was last called.
     last_verdict: Mono,
 }
@@ -198,6 +205,7 @@ impl Recovery {
         let replicas = peers.replicas().iter().map(|a| Peer::new(a.clone(), Question::Position, now));
         let mut recovery = Recovery {
             began: now,
+            timed_from: now,
             timeout,
             own_address: peers.own_address().cloned(),
             histories: Vec::new(),
@@ -206,8 +214,8 @@ impl Recovery {
                 && *peers == Peers::default()
                 && stored.lineage.members().is_none(),
             is_restored: false,
+            has_whole_log: false,
             informed: None,
-            failures: Vec::new(),
             last_verdict: now,
         };
         recovery.learn(&stored.lineage);
@@ -240,7 +248,14 @@ impl Recovery {
     /// Returns whether the peer at this address has answered.
     #[must_use]
     pub fn has_answer(&self, address: &Address) -> bool {
-        self.peers.iter().any(|p| p.address == *address && p.answer.is_some())
+        let is_useful = |p: &Peer| p.answer.as_ref().is_some_and(|answer| *answer != Answer::Refused);
+        self.peers.iter().any(|p| p.address == *address && is_useful(p))
+    }
+
+    /// Returns whether the last question to a peer has reached it.
+    #[must_use]
+    pub fn is_reached(&self, ix: PeerIx) -> bool {
+        self.peers.get(ix.0).is_some_and(|peer| peer.answer.is_some())
     }
 
     /// Returns the questions to send now. A repeated question replaces the previous one.
@@ -257,7 +272,8 @@ impl Recovery {
     #[must_use]
     pub fn deadline(&self) -> Mono {
         let replaced = self.timeout.map(|_| self.began + REPLACEMENT_TIME);
-        let timeouts = [self.timeout.map(|t| self.began + t), self.informed.map(|at| at + GRACE), replaced];
+        let timeouts =
+            [self.timeout.map(|t| self.timed_from + t), self.informed.map(|at| at + GRACE), replaced];
         let timeouts = timeouts.into_iter().flatten().filter(|at| *at > self.last_verdict);
         self.peers.iter().map(Peer::due).chain(timeouts).fold(Mono::NEVER, Mono::min)
     }
@@ -286,14 +302,14 @@ impl Recovery {
 
     /// Records the end of an attempt to copy from a former replica. All peers are asked again, because roles may have
     /// changed. `lineage` is that of the data that this node has now.
-    pub fn restored(&mut self, from: &Address, lineage: &Lineage, complete: bool, now: Mono) {
+    pub fn restored(&mut self, lineage: &Lineage, complete: bool, now: Mono) {
         self.learn(lineage);
-        if !complete {
-            self.failures.push(from.clone());
-        }
+        let next = if complete { now } else { now + COPY_RETRY };
         for peer in &mut self.peers {
-            (peer.asked, peer.next, peer.answer) = (None, now, None);
+            (peer.asked, peer.next, peer.answer) = (None, next, None);
         }
+        // Copying may have taken longer than the timeout, and the peers need time to answer.
+        self.timed_from = next;
         self.informed = None;
     }
 
@@ -302,7 +318,11 @@ impl Recovery {
         self.last_verdict = now;
         let sentinels = self.peers.iter().filter(|p| matches!(p.question, Question::Primary { .. })).count();
         let majority = sentinels / 2 + 1;
-        let over = self.timeout.is_some_and(|timeout| now >= self.began + timeout);
+        // The sentinels switch one by one, and the timeout must not end the search between their answers.
+        if now >= self.began + ASSIGNMENT_TIME && self.is_being_replaced(majority, now) {
+            self.timed_from = self.timed_from.max(now);
+        }
+        let over = self.timeout.is_some_and(|timeout| now >= self.timed_from + timeout);
         if observed.assigning < majority
             && now >= self.began + ASSIGNMENT_TIME
             && let Some(primary) = self.named_by_assigning(majority)
@@ -313,7 +333,7 @@ impl Recovery {
         let answering = self.peers.iter().filter(|p| matches!(p.answer, Some(Answer::Assigns(_)))).count();
         // After the timeout only connected sentinels count: others monitor another node.
         let assigning = if over { observed.assigning } else { answering.max(observed.assigning) };
-        if assigning >= majority || over && self.is_being_replaced(majority, now) {
+        if assigning >= majority {
             return Verdict::Wait(Awaited::Assignment);
         }
         let mut reason = Reason::Alone;
@@ -322,6 +342,12 @@ impl Recovery {
             reason = match named.and_then(|primary| Some((self.is_this(&primary, over, now)?, primary))) {
                 Some((true, _)) => Reason::Sentinels,
                 Some((false, primary)) => return Verdict::Follow(primary, Reason::Sentinels),
+                None if self.is_locked_out(majority, now) => {
+                    // They cannot tell this node what they decide, but its former replicas show it.
+                    let successor =
+                        self.successor(now).map(|primary| Verdict::Follow(primary, Reason::Replicas));
+                    return successor.unwrap_or(Verdict::Wait(Awaited::Sentinels));
+                }
                 None if over => Reason::Timeout,
                 None => return Verdict::Wait(Awaited::Sentinels),
             };
@@ -331,12 +357,43 @@ impl Recovery {
 
     /// Whether a majority of Tanist sentinels names the address that this node had, and no longer has.
     fn is_being_replaced(&mut self, majority: usize, now: Mono) -> bool {
-        let has_replicas = self.peers.iter().any(|p| p.question == Question::Position);
-        has_replicas
-            && now < self.began + REPLACEMENT_TIME
+        self.may_be_replaced(now)
             && self.named_by_assigning(majority).is_some_and(|named| {
                 Some(&named) == self.own_address.as_ref() && self.is_this(&named, false, now) != Some(true)
             })
+    }
+
+    /// Whether a majority of the sentinels is running and may be replacing this node, but refuses its questions.
+    fn is_locked_out(&self, majority: usize, now: Mono) -> bool {
+        let refusing = self.refusing().filter(|p| matches!(p.question, Question::Primary { .. }));
+        let may_wait = self.timeout.is_none() || self.may_be_replaced(now);
+        may_wait && now >= self.began + ASSIGNMENT_TIME && refusing.count() >= majority
+    }
+
+    fn may_be_replaced(&self, now: Mono) -> bool {
+        now < self.began + REPLACEMENT_TIME && self.peers.iter().any(|p| p.question == Question::Position)
+    }
+
+    fn refusing(&self) -> impl Iterator<Item = &Peer> {
+        self.peers.iter().filter(|p| p.answer == Some(Answer::Refused))
+    }
+
+    /// Returns a former replica that does not accept this node's password.
+    #[must_use]
+    pub fn refusing_replica(&self) -> Option<&Address> {
+        self.refusing().find(|p| p.question == Question::Position).map(|p| &p.address)
+    }
+
+    /// The primary that a former replica is, or follows.
+    fn successor(&mut self, now: Mono) -> Option<Address> {
+        self.reports().into_iter().find_map(|(address, report)| match report.role {
+            ReplicaRole::Primary => Some(address),
+            // A replica may not have noticed yet that this node was down.
+            ReplicaRole::Following(primary) if self.is_this(&primary, false, now) == Some(false) => {
+                Some(primary)
+            }
+            _ => None,
+        })
     }
 
     /// The primary that a majority of the sentinels names.
@@ -374,27 +431,21 @@ impl Recovery {
     }
 
     fn consult_replicas(&mut self, own: Position, reason: Reason, over: bool, now: Mono) -> Verdict {
-        let reports = self.reports();
-        for (address, report) in &reports {
-            match &report.role {
-                ReplicaRole::Primary => return Verdict::Follow(address.clone(), Reason::Replicas),
-                // A replica may not have noticed yet that this node was down.
-                ReplicaRole::Following(primary) if self.is_this(primary, false, now) == Some(false) => {
-                    return Verdict::Follow(primary.clone(), Reason::Replicas);
-                }
-                _ => {}
-            }
+        if let Some(primary) = self.successor(now) {
+            return Verdict::Follow(primary, Reason::Replicas);
         }
+        if !self.has_whole_log && self.refusing_replica().is_some() {
+            return Verdict::Wait(Awaited::Access);
+        }
+        let reports = self.reports();
         let all = !self.unknown_peers
             && self.peers.iter().all(|p| p.question != Question::Position || p.answer.is_some());
         let enough = self.timeout.is_some() && self.informed.is_some_and(|at| now >= at + GRACE);
         if !all && !enough && !over {
             return Verdict::Wait(Awaited::Replicas);
         }
-        let longest = reports
-            .iter()
-            .filter(|(address, report)| report.restores && self.is_able(address))
-            .max_by_key(|(_, report)| self.rank(report));
+        let longest =
+            reports.iter().filter(|(_, report)| report.restores).max_by_key(|(_, report)| self.rank(report));
         match longest {
             // It should rather be the primary, and decides by the same rules.
             Some((_, r)) if r.role == ReplicaRole::Recovering && self.has_more(r, own) && !over => {
@@ -406,12 +457,6 @@ impl Recovery {
             _ if all => Verdict::Resume(Reason::Alone),
             _ => Verdict::Resume(Reason::Timeout),
         }
-    }
-
-    /// Whether to copy from a former replica. Without a time limit no other one will do: it may lack something.
-    fn is_able(&self, address: &Address) -> bool {
-        self.timeout.is_none()
-            || self.failures.iter().filter(|failed| *failed == address).count() < RESTORE_ATTEMPTS
     }
 
     /// Returns a former replica that has newer data but cannot send it.

@@ -6,7 +6,7 @@
 //! Version 2 added the lines from `sentinels` on: peers, and the checksums of the node's own snapshot file. A file of
 //! version 1 is read without them.
 
-use crate::election::{AckFloor, Address, DurableRole, PersistentState, Promise, Restoration};
+use crate::election::{AckFloor, Address, DurableRole, PersistentState, Promise, Restoration, RestoreSource};
 use crate::lineage::{Lineage, LogEnd};
 use crate::own_snapshots::OwnSnapshots;
 use crate::peers::{KnownSentinel, Peers};
@@ -95,9 +95,19 @@ pub fn encode_state(state: &PersistentState) -> Vec<u8> {
         let _ = writeln!(text, "created {created}");
     }
     match state.restoration {
-        Some(Restoration::Requested) => text.push_str("restore requested\n"),
+        Some(Restoration::Requested(source)) => {
+            text.push_str("restore requested\n");
+            let _ = match source {
+                Some(RestoreSource::Snapshot(sum)) => writeln!(text, "restore-snapshot {}", sum.unwrap_or(0)),
+                Some(RestoreSource::Log(size)) => writeln!(text, "restore-log {size}"),
+                None => Ok(()),
+            };
+        }
         Some(Restoration::Began(id)) => text.push_str(&format!("restore {id}\n")),
         None => {}
+    }
+    for port in &state.ports {
+        let _ = writeln!(text, "port {port}");
     }
     if let Some(end) = state.file_end {
         let _ = writeln!(text, "flushed-end {end}");
@@ -157,6 +167,7 @@ pub fn decode_state(bytes: &[u8]) -> Result<PersistentState, StateFileError> {
         created: None,
         restoration: None,
         file_end: None,
+        ports: Vec::new(),
     };
     if head == HEADER_V1 {
         return Ok(durable);
@@ -178,7 +189,16 @@ pub fn decode_state(bytes: &[u8]) -> Result<PersistentState, StateFileError> {
             Some(("synced", value)) => durable.synced = Some(parse_with(("synced", value), parse_log_end)?),
             Some(("roster", value)) => durable.roster = parse_with(("roster", value), Roster::parse)?,
             Some(("created", value)) => durable.created = Some(parse(("created", value))?),
-            Some(("restore", "requested")) => durable.restoration = Some(Restoration::Requested),
+            Some(("restore", "requested")) => durable.restoration = Some(Restoration::Requested(None)),
+            Some(("restore-snapshot", sum)) => {
+                let sum = Some(parse(("restore-snapshot", sum))?).filter(|sum| *sum != 0);
+                durable.restoration = Some(Restoration::Requested(Some(RestoreSource::Snapshot(sum))));
+            }
+            Some(("restore-log", size)) => {
+                let source = RestoreSource::Log(parse(("restore-log", size))?);
+                durable.restoration = Some(Restoration::Requested(Some(source)));
+            }
+            Some(("port", port)) => durable.ports.push(parse(("port", port))?),
             Some(("restore", id)) => durable.restoration = Some(Restoration::Began(parse(("restore", id))?)),
             Some(("flushed-end", value)) => durable.file_end = Some(LogPos(parse(("flushed-end", value))?)),
             _ => {}
@@ -335,6 +355,7 @@ mod tests {
         durable.created = Some(1 << 70);
         durable.restoration = Some(Restoration::Began(ReplId::random(&mut rng)));
         durable.file_end = Some(LogPos(600));
+        durable.ports = vec![6380, 6379];
         durable
     }
 
@@ -344,7 +365,7 @@ mod tests {
         let odd = PersistentState {
             group: Some("-".into()),
             role: DurableRole::Idle,
-            restoration: Some(Restoration::Requested),
+            restoration: Some(Restoration::Requested(Some(RestoreSource::Snapshot(Some(u64::MAX))))),
             snapshots: OwnSnapshots::new(Some(Vec::new())),
             ..fresh.clone()
         };
@@ -417,6 +438,7 @@ mod tests {
             created: None,
             restoration: None,
             file_end: None,
+            ports: Vec::new(),
             ..stored
         };
         assert_eq!(decode_state(old.as_bytes()), Ok(expected));

@@ -26,7 +26,7 @@ const STEPS_PER_POLL: usize = 4;
 /// A request of the node.
 #[derive(Debug)]
 pub(crate) enum LinkRequest {
-    Connect { attempt: u64, host: String, port: u16 },
+    Connect { attempt: u64, host: String, port: u16, tls: bool },
     Send { attempt: u64, bytes: Vec<u8> },
     Hold { attempt: u64, hold: bool },
     Close { attempt: u64 },
@@ -119,8 +119,8 @@ impl Upstream {
 
     fn handle_request(&mut self, request: LinkRequest) {
         match request {
-            LinkRequest::Connect { attempt, host, port } => {
-                let connecting = Box::pin(connect(self.shared.clone(), host, port));
+            LinkRequest::Connect { attempt, host, port, tls } => {
+                let connecting = Box::pin(connect(self.shared.clone(), host, port, tls));
                 self.disconnect();
                 self.state = State::Connecting { attempt, connecting };
             }
@@ -241,9 +241,9 @@ impl Future for Upstream {
     }
 }
 
-async fn connect(shared: Arc<SharedNode>, host: String, port: u16) -> io::Result<Stream> {
+async fn connect(shared: Arc<SharedNode>, host: String, port: u16, tls: bool) -> io::Result<Stream> {
     let config = shared.with_node(|node, _, _| node.config().clone());
-    connector(&shared, &config, config.tls_replication)?.connect(&host, port).await
+    connector(&shared, &config, tls)?.connect(&host, port).await
 }
 
 /// Returns how to connect to another server.

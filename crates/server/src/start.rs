@@ -207,7 +207,9 @@ fn serve(
     let mut node = Node::new(config, identity, seeds, clock.now());
     load_users(&mut node)?;
     disk::remove_leftovers(node.config(), options.file.as_deref());
-    let mut state_file = StateFile::new(&lossless::path(&node.config().dir), main_port);
+    let mut state_file =
+        run_blocking(StateFile::find(&Os, &lossless::path(&node.config().dir), main_port))
+            .map_err(|error| format!("Can't rename the state file: {}", listen::describe(&error)))?;
     let durable = run_blocking(state_file.read(&Os, configured_primary, &mut rng))?;
     let (files, states) = Files::new();
     files.claim(node.config())?;

@@ -289,7 +289,10 @@ impl InvariantChecker {
         if !s.leads || s.accepted == Epoch::ZERO {
             return;
         }
-        self.commitments.entry(id).or_default().1 = s.accepted;
+        // A single member that promotes itself has answered no leader, and may use the epoch again.
+        if s.promised.leader.is_some() {
+            self.commitments.entry(id).or_default().1 = s.accepted;
+        }
         let primary = (s.run, s.history);
         if !self.primaries_by_epoch.contains_key(&s.accepted) {
             self.new_primary = true;

@@ -500,7 +500,7 @@ impl NodeProcess {
                     ctx.actions.push(Action::Later { input: ProcessEvent::Drained { conn } });
                 }
             }
-            Output::PrimaryConnect { attempt, host, port } => {
+            Output::PrimaryConnect { attempt, host, port, .. } => {
                 self.drop_primary(ctx);
                 self.primary = Some((attempt, ctx.dial(&host, port)));
             }

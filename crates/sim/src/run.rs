@@ -111,6 +111,7 @@ impl World {
         let (mut next, hopeless) = (self.now + ms(2), self.now + ms(100));
         let recovered = self.wait_until("the cluster has recovered", ms(5_000), |w| {
             if w.has_one_primary() {
+                w.outdated.clear();
                 return true;
             }
             if w.now >= hopeless && w.needs_operator() {
@@ -233,7 +234,9 @@ impl World {
         }
         // With quorum commit, a new node that has replaced a lost one does not count before the others have added it.
         let counts = |s: &NodeStatus<'_>| s.voting && (s.is_member || !self.plan.settings.commits);
-        let voting = self.nodes().filter_map(|id| self.node_status(id)).filter(counts).count();
+        // The roster may reveal an older state file that the node itself cannot recognise.
+        let current = self.nodes().filter(|id| !self.outdated.contains(id));
+        let voting = current.filter_map(|id| self.node_status(id)).filter(counts).count();
         // A node that was wiped before its address was known may still count.
         let members = self.nodes().filter_map(|id| self.node_status(id)).map(|s| s.members).max();
         let counted = members.unwrap_or_default().max(self.plan.nodes);

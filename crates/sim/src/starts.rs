@@ -78,6 +78,7 @@ impl World {
             .disk
             .put_back(|path| files.contains(if path == STATE { &Files::State } else { &Files::Data }));
         if files.contains(&Files::State) {
+            self.outdated.insert(id);
             self.watch.wiped(id);
         } else if deletes_state {
             self.delete_state(id);

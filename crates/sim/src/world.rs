@@ -82,6 +82,8 @@ pub(crate) struct World {
     pub(crate) leaders: Leaders,
     /// The end of each data node's log when an operator copied its files.
     pub(crate) copied_at: BTreeMap<HostId, tanist_replication::LogEnd>,
+    /// The data nodes whose state file was replaced by an older one since the group last had recovered.
+    pub(crate) outdated: std::collections::BTreeSet<HostId>,
     pub(crate) events: u64,
     /// Number of completed short schedules.
     pub(crate) completed: u64,
@@ -151,6 +153,7 @@ impl World {
             impostors: BTreeSet::new(),
             leaders: Leaders::default(),
             copied_at: BTreeMap::new(),
+            outdated: std::collections::BTreeSet::new(),
             events: 0,
             completed: 0,
             loss_accepted: false,

@@ -36,6 +36,34 @@ impl<F: FileSystem> StateFile<F> {
         StateFile { path: dir.join(format!("tanist-{port}.state")), lock: None, disabled: false }
     }
 
+    /// Like [`StateFile::new`]. If there is no such file, it takes over that of a stopped node which has listened on
+    /// this port, too: `CONFIG SET` has changed the port after which that file is named.
+    ///
+    /// # Errors
+    /// If that file cannot be renamed.
+    pub async fn find(fs: &F, dir: &Path, port: u16) -> io::Result<Self> {
+        let own = StateFile::new(dir, port);
+        if !matches!(if_found(fs.metadata(&own.path).await), Ok(None)) {
+            return Ok(own);
+        }
+        for other in Self::all_in(fs, dir).await.unwrap_or_default() {
+            let bytes = read_whole(fs, &other.path, MAX_FILE_BYTES).await.ok().flatten().unwrap_or_default();
+            if decode_state(&bytes).is_ok_and(|state| state.ports.contains(&port))
+                && let Ok(_lock) = fs.lock(&other.path.with_extension("lock"))
+            {
+                fs.rename(&other.path, &own.path).await?;
+                fs.sync_directory_of(&own.path).await?;
+                tracing::info!(
+                    "The port has changed: renamed {} to {}",
+                    other.path.display(),
+                    own.path.display()
+                );
+                break;
+            }
+        }
+        Ok(own)
+    }
+
     /// Returns the state files in a directory.
     ///
     /// # Errors

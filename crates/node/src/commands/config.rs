@@ -121,6 +121,7 @@ impl Node {
         }
         self.repl.needs_followup = true;
         self.clients.memory.configure(&self.config);
+        self.repl.follow_paths(&self.config);
         self.configure_file(now, outs);
         self.clients.trim_table(0, self.config.tracking_table_max_keys, outs);
         self.clients.buffers.recheck_all = true;

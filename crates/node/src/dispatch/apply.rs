@@ -56,7 +56,7 @@ impl Node {
                 if applier.collects(kind) {
                     applier.record(&mut self.log, &buf[std::mem::take(applied)]);
                     let failure = self.certain_failure(kind, args, *prepared);
-                    if let Some(transaction) = applier.collect(kind, &buf[range.clone()], failure)? {
+                    if let Some(transaction) = applier.collect(kind, &buf[range.clone()], failure) {
                         self.apply_transaction(applier, &transaction, run)?;
                         applier.record(&mut self.log, &transaction.bytes);
                     }
@@ -169,7 +169,7 @@ impl Node {
         args: Args<'_, '_>,
         prepared: Prepared,
     ) -> Result<(CommandIndex, &'static Command), Failure> {
-        let index = prepared.index.or_else(|| self.table.find_renamed(args.at(0)));
+        let index = prepared.index.or_else(|| self.table.find_logged(args.at(0), self.log.is_replaying));
         let (index, command) = self.resolve(args, index).map_err(|error| Failure::new(None, error.text()))?;
         match command.accepts(args.len()) {
             true => Ok((index, command)),

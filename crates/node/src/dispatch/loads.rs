@@ -173,6 +173,7 @@ impl Node {
         self.note_loaded(keys, now);
         if load.is_start() {
             self.repl.loaded_file = LoadedFile::Log;
+            self.repl.restore.log_size = load.progress.total.unwrap_or_default();
             self.repl.adopt_loaded_log(&mut self.log, &self.config, &mut self.rng);
         } else {
             self.clients.mark_all_watchers();

@@ -25,8 +25,6 @@ pub(crate) const LIMITS: Limits = Limits {
     max_inline: 64 * 1024,
     unauthenticated: false,
 };
-/// Maximum size of a transaction, in bytes.
-const MAX_TRANSACTION: usize = 1 << 30;
 
 /// The state of a log that is being applied.
 #[derive(Debug)]
@@ -113,22 +111,19 @@ impl Applier {
     }
 
     /// Adds a command to the open transaction, with its failure if that is certain. Returns the whole transaction at
-    /// its `EXEC`.
+    /// its `EXEC`. Its size has no limit, because a primary has already acknowledged it.
     pub(crate) fn collect(
         &mut self,
         kind: Kind,
         raw: &[u8],
         failure: Option<Failure>,
-    ) -> Result<Option<Transaction>, ApplyError> {
+    ) -> Option<Transaction> {
         let open = self.open.get_or_insert_default();
         open.bytes.extend_from_slice(raw);
-        if open.bytes.len() > MAX_TRANSACTION {
-            return Err(ApplyError::new("a transaction is larger than 1 GiB"));
-        }
         if open.failure.is_none() {
             open.failure = failure.filter(|failure| !self.tolerance.allows(failure));
         }
-        Ok(if kind == Kind::Exec { self.open.take() } else { None })
+        if kind == Kind::Exec { self.open.take() } else { None }
     }
 
     /// Returns whether a command changes data and must run. Takes note of the others.

@@ -37,7 +37,7 @@ pub(crate) use hello::{CHANNEL as HELLO, Hello};
 pub(crate) use membership::Membership;
 pub(crate) use node_status::StatusFields;
 pub use node_status::{NodeStatus, QuorumStatus};
-pub(crate) use recovery::is_question;
+pub(crate) use recovery::{POSITION, is_question};
 pub(crate) use replicas::{SnapshotSource, ip_of};
 pub(crate) use restore::Files;
 pub(crate) use stall::Stalls;
@@ -228,8 +228,11 @@ impl Repl {
         rng: &mut Rng,
     ) -> (Repl, Log) {
         let is_known = durable.group.is_some() || durable.accepted > Epoch::ZERO || durable.had_replicas;
+        // A new replica may have stopped before it received its first log, and with it the members.
+        let is_new_replica = matches!(durable.role, tanist_replication::DurableRole::Replica(_))
+            && durable.end == LogPos::ZERO;
         let (mut repl, log) = Repl::with(config, ElectionState::start(durable, run), started, rng);
-        repl.may_found = is_known;
+        repl.may_found = is_known && !is_new_replica;
         repl.election.await_former_leases(started);
         repl.has_file = true;
         repl.outdated = repl.election.role() == Role::Idle;
@@ -382,6 +385,7 @@ impl Repl {
     /// Records the checksum of a snapshot file that is about to replace the current one. Returns the state that must be
     /// durable before, if there is a state file.
     pub(crate) fn announce_snapshot(&mut self, checksum: Option<u64>) -> Option<PersistId> {
+        let checksum = self.identity_of_snapshot(checksum);
         let state = self.keeps_state().then(|| self.election.announce_snapshot(checksum));
         self.needs_followup |= state.is_some();
         state

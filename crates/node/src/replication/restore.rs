@@ -5,9 +5,10 @@
 
 use super::{LoadedFile, Repl};
 use crate::log::Log;
+use crate::output::{LogLevel, Outputs};
 use std::time::Duration;
 use tanist_config::ServerConfig;
-use tanist_replication::DurableRole;
+use tanist_replication::{DurableRole, Restoration, RestoreSource};
 use tanist_types::{LogPos, Mono, NodeId, Now};
 
 /// Time for which a restored node claims to be the primary of its sentinels. Addresses are reused, so a claim without
@@ -19,14 +20,29 @@ const CLAIM_TIMEOUT: Duration = Duration::from_secs(600);
 pub(crate) struct Restore {
     /// The data files of this start, until the node is a primary or has the log of one.
     pub(crate) files: Files,
+    /// Their size in bytes, if they are an append-only file.
+    pub(crate) log_size: u64,
     /// The directory that they were loaded from.
     dir: String,
+    snapshot: SnapshotPath,
     /// [`Log::changes`] after the last `FLUSHALL` or `FLUSHDB` that removed keys.
     flushed_at: Option<u64>,
     /// Until then sentinels elect this node, and cannot make it a replica.
     claim: Option<Mono>,
     /// The members before the restore. They accept the log of this node, although it does not list them (R8).
     former_members: Vec<NodeId>,
+}
+
+/// Which snapshot file the next start will load.
+#[derive(Debug, Default)]
+enum SnapshotPath {
+    /// This start is not complete yet.
+    #[default]
+    Starting,
+    /// The one with this name, which this start has looked for.
+    Same(String),
+    /// Any, because `dir` or `dbfilename` has changed and the configuration file may have either value.
+    Moved,
 }
 
 /// What the data files of a start are.
@@ -56,6 +72,8 @@ impl Repl {
         let is_replaced = self.check_snapshot_file();
         let is_complete = self.return_vote(log);
         self.restore.dir.clone_from(&config.dir);
+        self.restore.snapshot = SnapshotPath::Same(config.dbfilename.clone());
+        self.follow_paths(config);
         self.restore.files = match was_primary {
             _ if is_new => Files::WithoutState,
             _ if is_replaced => Files::Replaced,
@@ -63,6 +81,53 @@ impl Repl {
             true if is_complete => Files::Complete,
             _ => Files::Own,
         };
+    }
+
+    /// Whether this is one of several members, and the loaded log has no history in common with the one that it had.
+    pub(crate) fn has_foreign_files(&self, log: &Log) -> bool {
+        let stored = self.election.durable();
+        let is_member = stored
+            .lineage
+            .members()
+            .is_some_and(|list| list.contains(stored.node) && !list.is_only(stored.node));
+        let is_known = |id| stored.lineage.segments().iter().any(|segment| segment.id == id);
+        is_member
+            && log.end() > LogPos::ZERO
+            && !log.lineage.segments().iter().any(|segment| is_known(segment.id))
+    }
+
+    /// Follows the directives that decide which files the next start reads.
+    pub(crate) fn follow_paths(&mut self, config: &ServerConfig) {
+        let is_moved = self.restore.dir != config.dir;
+        if matches!(&self.restore.snapshot, SnapshotPath::Same(name) if is_moved || *name != config.dbfilename)
+        {
+            self.restore.snapshot = SnapshotPath::Moved;
+        }
+        self.election.note_ports([config.port, config.tls_port]);
+    }
+
+    /// Returns the checksum by which the next start can recognise a new snapshot as this node's last one.
+    pub(crate) fn identity_of_snapshot(&self, checksum: Option<u64>) -> Option<u64> {
+        checksum.filter(|_| !matches!(self.restore.snapshot, SnapshotPath::Moved))
+    }
+
+    /// Returns whether `tanist restore` has requested a restore of the loaded files. A request for other files is
+    /// dropped: the operator has changed them since, and they must not replace the data of the group.
+    pub(crate) fn take_restore_request(&mut self, outs: &mut Outputs) -> bool {
+        let Some(Restoration::Requested(source)) = self.election.durable().restoration else { return false };
+        let loaded = match self.loaded_file {
+            LoadedFile::None => None,
+            LoadedFile::Snapshot(checksum) => Some(RestoreSource::Snapshot(checksum)),
+            LoadedFile::Log => Some(RestoreSource::Log(self.restore.log_size)),
+        };
+        if loaded.is_some() && (source.is_none() || source == loaded) {
+            return true;
+        }
+        self.election.drop_restore_request();
+        let text = "Nothing is restored: the data files have changed since 'tanist restore'. To restore these \
+                    ones, run it again";
+        outs.log(LogLevel::Warning, text);
+        false
     }
 
     /// Records that the running command flushes keys.
@@ -104,7 +169,13 @@ impl Repl {
             return;
         };
         self.restore.files = Files::Own;
-        let is_copied = self.replicas.online().any(|(_, link)| link.info.keeps_data());
+        // With quorum commit, sentinels elect only among members.
+        let takes_any =
+            self.restore.former_members.is_empty() || self.election.durable().peers.sentinels().is_empty();
+        let is_copied = self.replicas.online().map(|(_, link)| &link.info).any(|info| {
+            info.keeps_data()
+                && (takes_any || info.id.as_ref().is_some_and(|id| self.is_former_member(id.node)))
+        });
         if is_copied || until <= now.mono {
             self.end_claim();
         }

@@ -313,6 +313,9 @@ impl Repl {
         let Some(up) = self.connected_upstream(attempt) else { return };
         up.applier.session.peer = peer;
         handshake.restore = up.restore;
+        if up.restore {
+            super::recovery::peer_password(config).clone_into(&mut handshake.password);
+        }
         if up.take_over {
             handshake.request = match handshake.request {
                 PsyncRequest::From { id, pos } => PsyncRequest::TakeOver { id, pos },
@@ -357,14 +360,20 @@ impl Repl {
     }
 
     /// Performs due actions of the link to the primary. Returns why it has failed, if it has.
-    pub(crate) fn tick_upstream(&mut self, now: Now, outs: &mut Outputs) -> Option<LinkFault> {
+    pub(crate) fn tick_upstream(
+        &mut self,
+        config: &ServerConfig,
+        now: Now,
+        outs: &mut Outputs,
+    ) -> Option<LinkFault> {
+        let tls = self.link_uses_tls(config);
         let up = self.upstream.as_mut().filter(|up| up.not_before <= now.mono)?;
         match up.link.tick(now.mono)? {
             LinkAction::Connect => {
                 self.attempts += 1;
                 up.attempt = Some(self.attempts);
                 let Address { host, port } = up.address.clone();
-                outs.push(Output::PrimaryConnect { attempt: self.attempts, host, port });
+                outs.push(Output::PrimaryConnect { attempt: self.attempts, host, port, tls });
             }
             LinkAction::Send(bytes) => {
                 if let Some(attempt) = up.attempt {

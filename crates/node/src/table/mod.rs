@@ -210,10 +210,11 @@ impl CommandTable {
         self.rows.iter().position(is).map(|at| CommandIndex(at as u16))
     }
 
-    /// Finds a top-level command by its original name, unless `rename-command` has removed it.
+    /// Finds a top-level command by its original name. One that `rename-command` has removed is found only in the
+    /// node's own file (`is_own`), which also has commands that no client has sent, such as `SELECT`.
     #[cold]
-    pub(crate) fn find_renamed(&self, original: &[u8]) -> Option<CommandIndex> {
-        let exists = |row: &Row| row.parent.is_none() && !row.name.as_str().is_empty();
+    pub(crate) fn find_logged(&self, original: &[u8], is_own: bool) -> Option<CommandIndex> {
+        let exists = |row: &Row| row.parent.is_none() && (is_own || !row.name.as_str().is_empty());
         self.find_original(original).filter(|index| exists(&self.rows[index.slot()]))
     }
 

@@ -24,7 +24,7 @@ pub use fence::{FenceAnswer, FenceGrant, FenceRequest};
 pub use follow::FollowRequest;
 pub use prepare::PrepareRequest;
 pub use promote::PromoteRequest;
-pub use restore::Restoration;
+pub use restore::{Restoration, RestoreSource};
 
 use crate::lease::Grants;
 use crate::lineage::{Lineage, LogEnd};
@@ -129,6 +129,9 @@ pub struct PersistentState {
     /// The process has ended as a primary that a flush had emptied, and its append-only file ended here.
     /// The next one removes this.
     pub file_end: Option<LogPos>,
+    /// The last ports on which the process has listened. The next one may be started with any of them, and must find
+    /// this state although the file is named after another.
+    pub ports: Vec<u16>,
 }
 
 /// The current role.

@@ -12,13 +12,29 @@ const SKIPPED_EPOCHS: u64 = 1 << 20;
 /// The last restore of a node.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Restoration {
-    /// The next process is to serve the data of its files (`tanist restore`).
-    Requested,
+    /// The next process is to serve the data of its files (`tanist restore`), if they are still these. Earlier
+    /// versions do not name them.
+    Requested(Option<RestoreSource>),
     /// The restored data continues under this replication id. Entries of earlier ids are given up.
     Began(ReplId),
 }
 
+/// Identifies the files that a restore was requested for.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum RestoreSource {
+    /// The snapshot file with this checksum, or without one.
+    Snapshot(Option<u64>),
+    /// An append-only file of this many bytes.
+    Log(u64),
+}
+
 impl ElectionState {
+    /// Removes the request of a restore without carrying it out.
+    pub fn drop_restore_request(&mut self) {
+        self.durable.restoration = None;
+        self.changed();
+    }
+
     /// Becomes the primary of a restored group, whatever its role was. `loaded` is the epoch of its log. Returns the
     /// new epoch.
     ///

@@ -9,6 +9,9 @@ use crate::peers::Peers;
 use crate::roster::Roster;
 use tanist_types::{BootCount, Epoch, LogPos, NodeId, ReplId, Rng, RunId};
 
+/// Maximum number of ports in the state.
+const MAX_PORTS: usize = 8;
+
 impl PersistentState {
     /// The state of a node that has never run before.
     #[must_use]
@@ -34,6 +37,7 @@ impl PersistentState {
             created: None,
             restoration: None,
             file_end: None,
+            ports: Vec::new(),
         }
     }
 
@@ -60,6 +64,7 @@ impl ElectionState {
     #[must_use]
     pub fn start(mut durable: PersistentState, run: RunId) -> ElectionState {
         durable.boot.0 += 1;
+        durable.ports.clear();
         let role = match (&durable.role, durable.has_dependents()) {
             (DurableRole::Primary, false) => Role::Primary(durable.accepted),
             (DurableRole::Replica(_), _) => Role::Replica,
@@ -99,6 +104,17 @@ impl ElectionState {
             self.changed();
         }
         is_complete
+    }
+
+    /// Records the ports on which the process listens; zero stands for none.
+    pub fn note_ports(&mut self, ports: [u16; 2]) {
+        for port in ports {
+            if port != 0 && !self.durable.ports.contains(&port) {
+                self.durable.ports.insert(0, port);
+                self.durable.ports.truncate(MAX_PORTS);
+                self.changed();
+            }
+        }
     }
 
     /// Records where the append-only file of a primary ends that is shut down after a flush.

@@ -131,11 +131,11 @@ fn node_at_a_new_address_waits_until_it_is_replaced() {
         w.ask(ms, answer(OWN));
         assert_eq!(w.verdict(ms), Verdict::Wait(Awaited::Assignment), "{ms}");
     }
-    assert_eq!(w.verdict(60_000), Verdict::Resume(Reason::Timeout));
-    w.ask(61_000, answer(REPLICA));
-    w.verdict(61_000);
-    w.ask(61_000, answer(REPLICA));
-    assert_eq!(w.verdict(61_000), Verdict::Follow(address(REPLICA), Reason::Sentinels));
+    assert_eq!(w.verdict(63_000), Verdict::Resume(Reason::Timeout));
+    w.ask(64_000, answer(REPLICA));
+    w.verdict(64_000);
+    w.ask(64_000, answer(REPLICA));
+    assert_eq!(w.verdict(64_000), Verdict::Follow(address(REPLICA), Reason::Sentinels));
 
     let mut w = World::new(3, &[]);
     w.ask(0, answer(OWN));
@@ -237,18 +237,59 @@ fn stranger_at_the_address_of_a_replica_does_not_shorten_the_wait() {
 fn missing_part_is_copied_from_the_replica_that_has_most() {
     let mut w = World::new(0, &[REPLICA, OTHER]);
     w.ask(0, |at, _| report(ReplicaRole::Waiting, 7, 100 + u64::from(at.port)));
-    assert_eq!(w.verdict(0), Verdict::Restore(address(OTHER)));
-    for _ in 0..RESTORE_ATTEMPTS {
-        assert_eq!(w.verdict(0), Verdict::Restore(address(OTHER)));
-        w.recovery.restored(&address(OTHER), &lineage(&[7]), false, at(0));
-        w.ask(0, |at, _| report(ReplicaRole::Waiting, 7, 100 + u64::from(at.port)));
+    for second in 0..20 {
+        assert_eq!(
+            w.verdict(second * 1_000),
+            Verdict::Restore(address(OTHER)),
+            "no other one has everything"
+        );
+        w.recovery.restored(&lineage(&[7]), false, at(second * 1_000));
+        assert_eq!(w.verdict(second * 1_000 + 999), Verdict::Wait(Awaited::Replicas));
+        w.ask((second + 1) * 1_000, |at, _| report(ReplicaRole::Waiting, 7, 100 + u64::from(at.port)));
     }
-    assert_eq!(w.verdict(0), Verdict::Restore(address(REPLICA)), "the next one");
-    w.recovery.restored(&address(REPLICA), &lineage(&[7]), true, at(0));
-    w.own.1 = LogPos(102);
-    w.ask(0, |at, _| report(ReplicaRole::Waiting, 7, 100 + u64::from(at.port)));
-    assert_eq!(w.verdict(0), Verdict::Resume(Reason::Replicas));
-    assert_eq!(w.recovery.out_of_reach(w.own), Some(address(OTHER)));
+    w.recovery.restored(&lineage(&[7]), true, at(20_000));
+    w.own.1 = LogPos(103);
+    w.ask(20_000, |at, _| report(ReplicaRole::Waiting, 7, 100 + u64::from(at.port)));
+    assert_eq!(w.verdict(20_000), Verdict::Resume(Reason::Replicas));
+}
+
+#[test]
+fn replica_that_refuses_the_password_is_waited_for_unless_the_log_is_whole() {
+    let mut w = World::new(0, &[REPLICA]);
+    w.ask(0, |_, _| Some(Answer::Refused));
+    assert_eq!(w.verdict(100_000), Verdict::Wait(Awaited::Access));
+    w.recovery.has_whole_log = true;
+    assert!(matches!(w.verdict(100_000), Verdict::Resume(_)));
+}
+
+#[test]
+fn sentinels_that_refuse_the_password_get_time_to_promote_a_replica() {
+    let mut w = World::new(3, &[REPLICA]);
+    for (ms, role, verdict) in [
+        (5_000, ReplicaRole::Waiting, Verdict::Wait(Awaited::Sentinels)),
+        (6_000, ReplicaRole::Primary, Verdict::Follow(address(REPLICA), Reason::Replicas)),
+    ] {
+        w.ask(
+            ms,
+            |at, _| if at.port == REPLICA { report(role.clone(), 7, 100) } else { Some(Answer::Refused) },
+        );
+        assert_eq!(w.verdict(ms), verdict);
+    }
+}
+
+#[test]
+fn timeout_does_not_end_the_search_while_the_sentinels_switch() {
+    let mut w = World::new(3, &[REPLICA]);
+    for (ms, named) in [(0, [OWN; 3]), (5_000, [OWN; 3]), (5_100, [OWN, REPLICA, OTHER])] {
+        w.ask(ms, |at, question| match question {
+            Question::Primary { .. } => {
+                Some(Answer::Assigns(Some(address(named[usize::from(at.port) - 100]))))
+            }
+            Question::Identity => None,
+            Question::Position => report(ReplicaRole::Waiting, 7, 100),
+        });
+        assert_eq!(w.verdict(ms), Verdict::Wait(Awaited::Assignment), "{ms}");
+    }
 }
 
 fn lineage(histories: &[u64]) -> Lineage {
@@ -264,7 +305,7 @@ fn lineage(histories: &[u64]) -> Lineage {
 fn copied_data_is_not_replaced_by_older_data() {
     let mut w = World::new(0, &[REPLICA]);
     w.ask(0, |_, _| report(ReplicaRole::Waiting, 8, 200));
-    w.recovery.restored(&address(OTHER), &lineage(&[7, 8]), true, at(0));
+    w.recovery.restored(&lineage(&[7, 8]), true, at(0));
     w.own = (id(8), LogPos(300));
     w.ask(0, |_, _| report(ReplicaRole::Waiting, 8, 200));
     assert_eq!(w.verdict(0), Verdict::Resume(Reason::Replicas));

@@ -164,3 +164,14 @@ fn sort_with_an_expired_field_is_replayed_with_the_same_result() {
     let second = Server::start_in(first.dir.clone(), &args);
     assert_eq!(second.connect().command("LRANGE result 0 -1"), "");
 }
+
+/// The node writes `SELECT` and `PEXPIREAT` itself.
+#[test]
+fn file_is_loaded_although_its_commands_are_removed() {
+    let args = ["--appendonly", "yes", "--rename-command", "SELECT", "", "--rename-command", "PEXPIREAT", ""];
+    let server = Server::start("removed", &args);
+    assert_eq!(server.connect().command("SET a 1"), "OK");
+    server.connect().command("EXPIRE a 1000");
+    let first = stopped(server);
+    assert_eq!(Server::start_in(first.dir.clone(), &args).connect().command("GET a"), "1");
+}

@@ -2,6 +2,7 @@
 
 mod edits;
 mod held_output;
+mod restarts;
 mod restore;
 
 use std::fs::{self, File};
@@ -92,6 +93,15 @@ impl Group {
     fn stop(&mut self, i: usize) {
         self.signal(i, Signal::TERM);
         assert!(self.processes[i].take().unwrap().wait().unwrap().success());
+    }
+
+    fn kill(&mut self, i: usize) {
+        self.signal(i, Signal::KILL);
+        self.processes[i].take().unwrap().wait().unwrap();
+    }
+
+    fn await_log(&self, i: usize, part: &str) {
+        self.wait_until(part, || fs::read_to_string(self.file(i, "log")).unwrap().contains(part));
     }
 
     /// Starts the sentinels, and waits until they know all members.

@@ -247,9 +247,7 @@ fn member_with_a_repaired_file_has_no_vote() {
     group.wait_until("the write is in the files", || {
         (0..3).all(|i| find(group.file(i, "appendonlydir")).is_some())
     });
-    for mut process in group.processes.iter_mut().filter_map(Option::take) {
-        process.kill().and_then(|()| process.wait()).unwrap();
-    }
+    (0..3).for_each(|i| group.kill(i));
     for i in [1, 2] {
         let (at, file) = find(group.file(i, "appendonlydir")).unwrap();
         File::options().write(true).open(file).unwrap().write_all_at(b"q", at as u64).unwrap();
@@ -266,4 +264,36 @@ fn member_with_a_repaired_file_has_no_vote() {
         let status = client::fields(&group.connect(i).call(&["TANIST", "STATUS"]).unwrap());
         assert_eq!(status["voting"], vote, "{i}");
     }
+}
+
+#[test]
+fn request_does_not_apply_to_other_files() {
+    let mut group = Group::new("changed", 3, "quorum-commit yes\nappendonly yes");
+    let backup = group.back_up(&[0, 1, 2]);
+    for puts_back in [true, false] {
+        group.stop(2);
+        assert!(group.run_restore(2, Some(&backup)).status.success());
+        fs::remove_file(group.file(2, "dump.rdb")).unwrap();
+        if puts_back {
+            fs::rename(group.file(2, "appendonlydir.before-restore-1"), group.file(2, "appendonlydir"))
+                .unwrap();
+        }
+        group.set(&[0, 1], "k", &puts_back.to_string());
+        group.start(2);
+        group.await_value(&[0, 1, 2], "k", &puts_back.to_string());
+    }
+    group.stop(2);
+    fs::remove_file(group.file(2, "appendonlydir/appendonly.aof.manifest")).unwrap();
+    assert!(text(&group.run_restore(2, None)).contains("manifest"));
+}
+
+#[test]
+fn files_of_another_server_in_the_directory_stay() {
+    let mut group = Group::new("beside", 1, "appendonly yes");
+    let backup = group.back_up(&[0]);
+    group.stop(0);
+    let other = group.file(0, "appendonlydir/other.aof.manifest");
+    fs::write(&other, "").unwrap();
+    group.restore(0, Some(&backup));
+    assert_eq!((group.call(0, "GET k"), other.exists()), ("saved".into(), true));
 }

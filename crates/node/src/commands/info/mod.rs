@@ -114,6 +114,12 @@ pub(crate) fn info(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     Ok(())
 }
 
+/// Returns the fields from which a restarted primary reads the role and position of a former replica.
+pub(crate) fn position(node: &Node, now: Now) -> String {
+    let replication = sections(&Source { node, now, session: None }, &["replication".to_owned()]);
+    format!("tanist_version:{}\r\n{replication}", env!("CARGO_PKG_VERSION"))
+}
+
 impl Node {
     /// Counts the time that the shell has spent on the node outside of [`Node::run`], for the figures of load.
     pub fn count_event(&mut self, time: std::time::Duration) {

@@ -229,6 +229,11 @@ fn start_sync(ctx: &mut Ctx<'_>, request: SyncRequest) -> Outcome {
 
 /// `REPLCONF option value [option value ...]`
 fn replconf(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+    if args.len() == 2 && args.at(1).eq_ignore_ascii_case(crate::replication::POSITION) {
+        let text = super::info::position(ctx.node, ctx.now);
+        ctx.reply().verbatim(*b"txt", text.as_bytes());
+        return Ok(());
+    }
     let link = LinkId(ctx.session.id.0);
     let ip = crate::replication::ip_of(&ctx.session.peer.addr);
     let info = &mut ctx.node.repl.replicas.link(link, ip, ctx.now.mono).info;

@@ -76,12 +76,10 @@ fn follow(ctx: &mut Ctx<'_>, primary: Address, membership: Membership) -> Outcom
     if is_bound && !node.repl.is_without_role() {
         return Err(MEMBER);
     }
-    // R8: with the log of another group, a member would vote without what it has acknowledged.
-    let source = if membership == Membership::Member { Source::Group } else { Source::Any };
-    if membership == Membership::Learner && !same {
-        // Its primary may have added it already.
-        node.identity.node_id = node.repl.election.renew_id(&mut node.rng);
-    }
+    let source = match membership {
+        Membership::Learner if same => Source::Any,
+        _ => node.prepare_for_new_primary(),
+    };
     let change = node.repl.election.follow_manually(&primary);
     node.cancel_search(Some(by), ctx.outs);
     node.apply_role_change(change, Some(by), ctx.now, ctx.outs);

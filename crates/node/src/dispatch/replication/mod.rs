@@ -82,7 +82,7 @@ impl Node {
 
     /// Records the checksum of the current snapshot file.
     pub(crate) fn note_snapshot_file(&mut self, checksum: Option<u64>, now: Now, outs: &mut Outputs) {
-        self.repl.election.set_snapshot(Some(checksum));
+        self.repl.election.set_snapshot(Some(self.repl.identity_of_snapshot(checksum)));
         self.after_replication(now, outs);
     }
 

@@ -3,7 +3,7 @@
 use crate::node::Node;
 use crate::output::{LogLevel, Outputs};
 use crate::replication::{Files, Membership, Repl, Source};
-use tanist_replication::{Address, DurableRole, PersistentState, Restoration};
+use tanist_replication::{Address, DurableRole, PersistentState};
 use tanist_types::Now;
 
 impl Node {
@@ -24,6 +24,10 @@ impl Node {
     pub fn start_replication(&mut self, now: Now, outs: &mut Outputs) {
         let configured =
             self.config.replicaof.as_ref().map(|p| Address { host: p.host.clone(), port: p.port });
+        let is_requested = self.repl.take_restore_request(outs);
+        if !is_requested {
+            self.disown_foreign_files(outs);
+        }
         self.repl.check_files(&self.log, &self.config);
         if configured.is_none() {
             self.repl.check_loaded_members(&self.log);
@@ -33,13 +37,14 @@ impl Node {
         }
         let stored = self.repl.election.durable();
         let (role, grouped) = (stored.role.clone(), stored.group.is_some());
-        let is_requested = stored.restoration == Some(Restoration::Requested);
         let declared = self.repl.declared_primary;
         let watched = grouped || !stored.peers.sentinels().is_empty();
         let membership = self.repl.membership(&self.log);
         let restored = match self.repl.restore.files {
-            // With quorum commit, sentinels may have elected another primary: this one must not commit alone.
-            Files::Replaced => !watched || self.repl.may_lead_unelected(&self.log),
+            // A file can be replaced by mistake, so other members give up committed writes only on request.
+            Files::Replaced => {
+                self.repl.may_lead_unelected(&self.log) || !watched && membership == Membership::Unknown
+            }
             Files::Cut => !watched && membership == Membership::None,
             Files::Own | Files::Complete | Files::WithoutState => false,
         };
@@ -68,10 +73,33 @@ impl Node {
 
     fn follow_configured(&mut self, primary: Address, now: Now, outs: &mut Outputs) {
         let is_new = self.repl.election.durable().role != DurableRole::Replica(primary.clone());
+        let source = is_new.then(|| self.prepare_for_new_primary());
         self.repl.election.follow_manually(&primary);
         self.follow(primary, now, outs);
-        if is_new {
-            self.repl.accept_source(Source::Any);
+        if let Some(source) = source {
+            self.repl.accept_source(source);
+        }
+    }
+
+    /// R8: returns whose log this node accepts from a primary that an operator names. With that of another group, a
+    /// member would vote without what it has acknowledged.
+    pub(crate) fn prepare_for_new_primary(&mut self) -> Source {
+        match self.repl.membership(&self.log) {
+            Membership::Member => return Source::Group,
+            // Its primary may have added it already.
+            Membership::Learner => self.identity.node_id = self.repl.election.renew_id(&mut self.rng),
+            Membership::None | Membership::Unknown | Membership::Alone => {}
+        }
+        Source::Any
+    }
+
+    /// B4: a member that starts with the data of another group continues as a new node, which is not elected.
+    fn disown_foreign_files(&mut self, outs: &mut Outputs) {
+        if self.repl.has_foreign_files(&self.log) {
+            self.identity.node_id = self.repl.election.renew_id(&mut self.rng);
+            let text = "The data files are not from this node's group, so it joins that group as a new node. To make \
+                        them the data of the group, see 'tanist restore --help'";
+            outs.log(LogLevel::Warning, text);
         }
     }
 

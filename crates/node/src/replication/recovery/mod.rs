@@ -12,10 +12,11 @@ use crate::error::Error;
 use crate::log::Log;
 use crate::output::{LogLevel, Output, Outputs};
 use questions::PendingQuestion;
+pub(crate) use questions::{POSITION, peer_password};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tanist_config::ServerConfig;
-use tanist_replication::{Address, Awaited, Observed, Recovery, Verdict};
+use tanist_replication::{Address, Awaited, Observed, PeerIx, Recovery, Verdict};
 use tanist_types::{Mono, Now, RunId};
 
 /// Flag in the numbers of exchanges that are questions; those of `MIGRATE` count from one.
@@ -32,6 +33,8 @@ pub(crate) struct Search {
     recovery: Recovery,
     /// Questions whose replies are incomplete, by exchange number.
     pending: BTreeMap<u64, PendingQuestion>,
+    /// The address of each peer, and whether its last question used TLS.
+    transports: BTreeMap<PeerIx, (Address, bool)>,
     /// The configured primary; it is followed unless sentinels name another one.
     configured: Option<Address>,
     /// The former replica from which the missing part of the log is being copied.
@@ -62,10 +65,12 @@ impl Repl {
         // sentinels guarantee more than a node that resumes by itself can.
         let is_unlimited = election.durable().majority || !election.may_resume() && !self.declared_primary;
         let timeout = (seconds > 0 && !is_unlimited).then(|| super::secs(seconds));
-        let recovery = Recovery::new(election.durable(), &log.lineage, timeout, now.mono);
+        let mut recovery = Recovery::new(election.durable(), &log.lineage, timeout, now.mono);
+        recovery.has_whole_log = self.restore.files == Files::Complete;
         self.search = Some(Box::new(Search {
             recovery,
             pending: BTreeMap::new(),
+            transports: BTreeMap::new(),
             configured,
             restoring: None,
             awaited: None,
@@ -128,6 +133,17 @@ impl Repl {
         }
     }
 
+    /// Whether the link to a primary uses TLS. One that copies data back uses what the former replica has answered to.
+    pub(crate) fn link_uses_tls(&self, config: &ServerConfig) -> bool {
+        let copies_back = |search: &Search| {
+            search
+                .transports
+                .values()
+                .any(|(address, tls)| *tls && search.restoring.as_ref() == Some(address))
+        };
+        config.tls_replication || self.search.as_deref().is_some_and(copies_back)
+    }
+
     /// Whether nothing is missing any more of the data that is being copied from a former replica.
     pub(crate) fn is_restore_complete(&self, log: &Log) -> bool {
         let restoring = self.search.as_ref().is_some_and(|search| search.restoring.is_some());
@@ -141,7 +157,7 @@ impl Repl {
     pub(crate) fn end_restore(&mut self, log: &Log, complete: bool, now: Now) -> Option<Address> {
         let search = self.search.as_mut()?;
         let from = search.restoring.take()?;
-        search.recovery.restored(&from, &log.lineage, complete, now.mono);
+        search.recovery.restored(&log.lineage, complete, now.mono);
         Some(from)
     }
 
@@ -243,7 +259,13 @@ impl Repl {
             Some(Awaited::Sentinels) => {
                 format!("a majority of its {} sentinels to name the primary", peers.sentinels().len())
             }
+            Some(Awaited::Replicas) if peers.replicas().is_empty() => "other nodes to contact it".to_owned(),
             Some(Awaited::Replicas) => format!("a reply of its former replicas {}", list(peers.replicas())),
+            Some(Awaited::Access) => format!(
+                "its former replica {} to accept its password: it may have newer data. Set 'primaryauth' and \
+                 'primaryuser' on this node",
+                search.recovery.refusing_replica().map(Address::to_string).unwrap_or_default()
+            ),
             Some(Awaited::Assignment) | None => ASSIGNMENT.to_owned(),
         }
     }

@@ -10,6 +10,14 @@ use tanist_resp::{Decoder, Value, encode_command};
 use tanist_text::lossless;
 use tanist_types::{LogPos, Now, RunId};
 
+/// The option of `REPLCONF` that requests the section `replication` of `INFO`.
+pub(crate) const POSITION: &[u8] = b"tanist-position";
+
+/// The password for former replicas and sentinels. A primary often has no `primaryauth`, but the same `requirepass`.
+pub(crate) fn peer_password(config: &ServerConfig) -> &str {
+    if config.masterauth.is_empty() { &config.requirepass } else { &config.masterauth }
+}
+
 /// A question whose replies are incomplete.
 #[derive(Debug)]
 pub(super) struct PendingQuestion {
@@ -29,26 +37,27 @@ impl Repl {
                 search.pending.remove(&number);
                 outs.push(Output::ExchangeEnd { number, keep: false });
             }
-            let mut commands = Vec::new();
-            let own = &config.masterauth;
-            let password = lossless::bytes(if own.is_empty() { &config.requirepass } else { own });
-            let user = lossless::bytes(&config.masteruser);
+            let (user, password) =
+                (lossless::bytes(&config.masteruser), lossless::bytes(peer_password(config)));
             let run = self.election.run().hex();
-            match &question {
+            let probe = vec![&b"TANIST"[..], b"PROBE", &run];
+            let login = match (&*user, &*password) {
+                (_, b"") => None,
+                (b"", password) => Some(vec![&b"AUTH"[..], password]),
+                (user, password) => Some(vec![&b"AUTH"[..], user, password]),
+            };
+            let commands: Vec<Vec<&[u8]>> = match &question {
                 Question::Primary { group } => {
-                    commands.push(vec![&b"INFO"[..], b"server"]);
-                    commands.push(vec![b"SENTINEL", b"GET-MASTER-ADDR-BY-NAME", group.as_bytes()]);
+                    let named = vec![&b"SENTINEL"[..], b"GET-MASTER-ADDR-BY-NAME", group.as_bytes()];
+                    login.into_iter().chain([vec![&b"INFO"[..], b"server"], named]).collect()
                 }
+                // A user for replication may lack `INFO`, and other servers know only that one.
                 Question::Position => {
-                    match (&*user, &*password) {
-                        (_, b"") => {}
-                        (b"", password) => commands.push(vec![b"AUTH", password]),
-                        (user, password) => commands.push(vec![b"AUTH", user, password]),
-                    }
-                    commands.push(vec![b"INFO"]);
+                    let positions = [vec![&b"REPLCONF"[..], POSITION], vec![&b"INFO"[..]]];
+                    [probe].into_iter().chain(login).chain(positions).collect()
                 }
-                Question::Identity => commands.push(vec![b"TANIST", b"PROBE", &run]),
-            }
+                Question::Identity => vec![probe],
+            };
             let mut bytes = Vec::new();
             for command in &commands {
                 encode_command(&mut bytes, command);
@@ -59,7 +68,14 @@ impl Repl {
             search
                 .pending
                 .insert(number, PendingQuestion { peer, question, replies, decoder, received: Vec::new() });
-            let tls = config.tls_replication;
+            // A primary needs no `tls-replication` for replicas with TLS, so both ways are tried in turn.
+            let tls = config.tls_replication
+                || config.tls_port != 0
+                    && search
+                        .transports
+                        .get(&peer)
+                        .is_some_and(|(_, tls)| *tls == search.recovery.is_reached(peer));
+            search.transports.insert(peer, (Address { host: host.clone(), port }, tls));
             outs.push(Output::Exchange { number, host, port, tls, identity: Vec::new(), bytes });
         }
     }
@@ -111,14 +127,22 @@ fn parse_answer(question: &Question, replies: &[Value], own: RunId) -> Option<An
     let last = replies.last()?;
     match question {
         Question::Primary { .. } => {
-            let is_tanist = replies[0].as_str().is_some_and(|info| info.contains("\ntanist_version:"));
+            let is_tanist =
+                replies.iter().filter_map(Value::as_str).any(|info| info.contains("\ntanist_version:"));
             match last {
                 _ if is_tanist => Some(Answer::Assigns(parse_address(last))),
-                Value::Error(_) => None,
+                Value::Error(_) => is_denied(last).then_some(Answer::Refused),
                 _ => Some(Answer::Primary(parse_address(last))),
             }
         }
-        Question::Position => parse_position(last.as_str()?, own),
+        Question::Position => match replies {
+            [Value::Int(1), ..] => Some(Answer::Position(None)),
+            // Other servers could not send their data back anyway.
+            [Value::Int(_), .., position, info] if is_denied(position) && is_denied(info) => {
+                Some(Answer::Refused)
+            }
+            _ => replies.iter().rev().find_map(|reply| parse_position(reply.as_str()?, own)),
+        },
         // If the connection is refused, the process may still be this one.
         Question::Identity => match last {
             Value::Int(same) => Some(Answer::Identity(*same == 1)),
@@ -126,6 +150,10 @@ fn parse_answer(question: &Question, replies: &[Value], own: RunId) -> Option<An
             _ => Some(Answer::Identity(false)),
         },
     }
+}
+
+fn is_denied(reply: &Value) -> bool {
+    reply.as_error().is_some_and(|error| error.starts_with(b"NOAUTH") || error.starts_with(b"NOPERM"))
 }
 
 fn is_connection_refused(error: &[u8]) -> bool {
@@ -214,6 +242,6 @@ mod tests {
         assert_eq!(ask(&replies), Some(Answer::Assigns(primary.clone())));
         assert_eq!(ask(&[bulk("# Server\r\n"), named]), Some(Answer::Primary(primary)));
         let refused = Value::Error(b"NOAUTH Authentication required.".to_vec());
-        assert_eq!(ask(&[refused.clone(), refused]), None);
+        assert_eq!(ask(&[refused.clone(), refused]), Some(Answer::Refused));
     }
 }

@@ -34,6 +34,21 @@ fn member_that_restarted_without_its_log_refuses_replicaof() {
 }
 
 #[test]
+fn new_replica_that_stopped_before_its_first_log_founds_no_group() {
+    let mut c = group(3);
+    (0..3).for_each(|i| c.stop(i));
+    let mut state = crate::PersistentState::fresh(&mut tanist_types::Rng::from_seed(9));
+    state.role = crate::DurableRole::Replica(crate::Address { host: "h".into(), port: 7000 });
+    (state.promised.epoch, state.accepted) = (tanist_types::Epoch(3), tanist_types::Epoch(3));
+    c.members[2].states = vec![tanist_replication::encode_state(&state)];
+    c.start(2, 2);
+    let world = &mut c.members[2].world;
+    world.node.config.quorum_commit = true;
+    world.node.repl.configure(&world.node.config, &mut world.node.log, world.now);
+    assert!(c.run(2, "REPLICAOF NO ONE").starts_with('-'));
+}
+
+#[test]
 fn single_member_restarts_with_its_files() {
     let mut c = group(1);
     ["SET a 1", "SAVE"].iter().for_each(|line| drop(c.run(0, line)));
@@ -63,7 +78,7 @@ fn restored_replica_stays_the_primary_and_is_copied() {
     c.stop(1);
     c.run(0, "SET a new");
     let mut state = crate::decode_state(c.members[1].states.last().unwrap()).unwrap();
-    state.restoration = Some(tanist_replication::Restoration::Requested);
+    state.restoration = Some(tanist_replication::Restoration::Requested(None));
     c.members[1].states.push(tanist_replication::encode_state(&state));
     c.start(1, 2);
     assert!(c.run(1, "TANIST FOLLOW g 9999999 h 7000 -").starts_with("-RESTORED"));

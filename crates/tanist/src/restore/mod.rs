@@ -2,15 +2,17 @@
 //!
 //! It only changes files, so it needs neither passwords nor certificates. The node does the rest (rule B6).
 
+mod log_files;
+
 use std::fs::{self, File};
 use std::io::{self, Seek as _};
-use std::os::unix::fs::{MetadataExt as _, chown};
+use std::os::unix::fs::{FileExt as _, MetadataExt as _, chown};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Error, Result, bail};
 use clap::Args;
 use tanist_config::{CommandLine, ServerConfig};
-use tanist_replication::{PersistentState, Restoration, decode_state, encode_state};
+use tanist_replication::{PersistentState, Restoration, RestoreSource, decode_state, encode_state};
 use tanist_runtime::durable::{
     self, Access, AtomicFile, FileSystem as _, Lock, Os, run_blocking, temporary_beside,
 };
@@ -20,6 +22,7 @@ use tanist_text::lossless;
 use tanist_types::Rng;
 
 use crate::output::print_result;
+use log_files::LogFiles;
 
 /// Replace the data of a group by a backup
 ///
@@ -43,7 +46,8 @@ impl Restore {
     pub fn execute(&self) -> Result<()> {
         let config = self.read_config()?;
         let (dir, port) = (fs::canonicalize(lossless::path(&config.dir))?, config.main_port());
-        let state = StateFile::<Os>::new(&dir, port).path().to_owned();
+        let state = run_blocking(StateFile::find(&Os, &dir, port)).context("cannot rename the state file")?;
+        let state = state.path().to_owned();
         if lossless::path(&config.dir).is_relative() && !state.exists() && !self.is_for_directory(&dir) {
             bail!(
                 "'dir' is relative, and {} has no state file of this node. Name its directory: add -- --dir <path>",
@@ -68,21 +72,20 @@ impl Restore {
         };
         give_to_owner(&lock, &dir)?;
         let snapshot = dir.join(lossless::path(&config.dbfilename));
-        // A node also loads the single append-only file of Redis 6.
-        let logs = [&config.appenddirname, &config.appendfilename].map(|name| dir.join(lossless::path(name)));
-        let source = match &self.backup {
+        let log = LogFiles::of(&config, &dir);
+        let (source, identity) = match &self.backup {
             Some(backup) => {
-                install(backup, &snapshot, &logs)?;
+                install(backup, &snapshot, &log)?;
                 give_to_owner(&snapshot, &dir)?;
-                backup
+                (backup.clone(), identify_snapshot(&snapshot)?)
             }
-            None => {
-                let logs = logs.iter().filter(|_| config.appendonly);
-                let own = logs.chain([&snapshot]).find(|path| path.exists());
-                own.with_context(|| format!("{} has no data files: name a backup", dir.display()))?
-            }
+            None => match log.identify().filter(|_| config.appendonly) {
+                Some(found) => found?,
+                None if snapshot.exists() => (snapshot.clone(), identify_snapshot(&snapshot)?),
+                None => bail!("{} has no data files: name a backup", dir.display()),
+            },
         };
-        request(&state).with_context(|| format!("cannot write {}", state.display()))?;
+        request(&state, identity).with_context(|| format!("cannot write {}", state.display()))?;
         give_to_owner(&state, &dir)?;
         print_result(format_args!(
             "Now start the node with port {port} and directory {}. It becomes the primary, and the data of {} replaces \
@@ -127,8 +130,8 @@ fn require_free_port(config: &ServerConfig) -> Result<()> {
     Ok(())
 }
 
-/// Checks the backup and makes it the snapshot file. That file and the append-only `logs` are kept under other names.
-fn install(backup: &Path, snapshot: &Path, logs: &[PathBuf]) -> Result<()> {
+/// Checks the backup and makes it the snapshot file. That file and the append-only `log` are kept under other names.
+fn install(backup: &Path, snapshot: &Path, log: &LogFiles) -> Result<()> {
     if backup.is_dir() || backup.extension().is_some_and(|e| e == "aof" || e == "manifest") {
         bail!(
             "{} is no snapshot file. Put append-only files in the place of the node's own ones, and name no backup",
@@ -148,12 +151,23 @@ fn install(backup: &Path, snapshot: &Path, logs: &[PathBuf]) -> Result<()> {
     let mut prepare = || -> Result<()> {
         io::copy(&mut file, &mut copy.file())?;
         run_blocking(Os.sync(copy.file()))?;
-        logs.iter().try_for_each(|path| set_aside(path))?;
+        log.set_aside()?;
         set_aside(&Os.target(snapshot).0)
     };
     let prepared = prepare().map_err(|error| io::Error::other(format!("{error:#}")));
     run_blocking(copy.commit(&Os, prepared)).with_context(failed)?;
     former.map_or(Ok(()), |former| fs::set_permissions(snapshot, former.permissions())).with_context(failed)
+}
+
+/// Checks a snapshot file, and returns how a starting node recognises it.
+fn identify_snapshot(path: &Path) -> Result<RestoreSource> {
+    let mut file = File::open(path).with_context(|| format!("cannot open {}", path.display()))?;
+    let census = tanist_server::check_snapshot(&mut file)
+        .map_err(Error::msg)
+        .with_context(|| format!("nothing was changed: {} is no complete snapshot", path.display()))?;
+    let mut checksum = [0; 8];
+    file.read_exact_at(&mut checksum, census.bytes.saturating_sub(8))?;
+    Ok(RestoreSource::Snapshot(Some(u64::from_le_bytes(checksum)).filter(|sum| *sum != 0)))
 }
 
 /// Renames a file or directory, if it exists, to a name that is not in use.
@@ -172,11 +186,12 @@ fn set_aside(path: &Path) -> Result<()> {
 }
 
 /// Writes the request into the state file. A missing or damaged one is that of a new node.
-fn request(path: &Path) -> io::Result<()> {
+fn request(path: &Path, source: RestoreSource) -> io::Result<()> {
     let mut rng = Rng::from_seed(tanist_runtime::seed::seed()?);
     let stored = durable::read(path, u64::MAX)?.and_then(|bytes| decode_state(&bytes).ok());
     let stored = stored.unwrap_or_else(|| PersistentState::fresh(&mut rng));
-    let state = PersistentState { restoration: Some(Restoration::Requested), created: None, ..stored };
+    let state =
+        PersistentState { restoration: Some(Restoration::Requested(Some(source))), created: None, ..stored };
     durable::write(path, &encode_state(&state))
 }
 

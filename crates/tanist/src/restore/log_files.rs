@@ -1,0 +1,74 @@
+//! The append-only file of a stopped node. Other servers may have theirs in the same directory, under other names.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context, Result, anyhow};
+use tanist_aof::{Manifest, manifest_name};
+use tanist_config::ServerConfig;
+use tanist_replication::RestoreSource;
+use tanist_text::lossless;
+
+use super::set_aside;
+
+/// Where the files may be.
+pub(super) struct LogFiles {
+    dir: PathBuf,
+    manifest: PathBuf,
+    /// The single file of Redis 6, which a node loads too.
+    single: PathBuf,
+}
+
+impl LogFiles {
+    /// The paths of the node with this configuration and directory.
+    pub(super) fn of(config: &ServerConfig, node_dir: &Path) -> LogFiles {
+        let dir = node_dir.join(lossless::path(&config.appenddirname));
+        let manifest = dir.join(lossless::path(&manifest_name(&config.appendfilename)));
+        LogFiles { dir, manifest, single: node_dir.join(lossless::path(&config.appendfilename)) }
+    }
+
+    /// Returns what the node will load and how it recognises that, if there is anything.
+    pub(super) fn identify(&self) -> Option<Result<(PathBuf, RestoreSource)>> {
+        let (shown, files) = if self.manifest.exists() {
+            (&self.dir, self.listed())
+        } else if self.single.is_file() {
+            (&self.single, Ok(vec![self.single.clone()]))
+        } else if self.dir.exists() && !self.is_shared() {
+            return Some(Err(anyhow!(
+                "nothing was changed: the manifest {} is missing",
+                self.manifest.display()
+            )));
+        } else {
+            return None;
+        };
+        let size = |file: &PathBuf| {
+            let found =
+                fs::metadata(file).with_context(|| format!("nothing was changed: no {}", file.display()));
+            found.map(|file| file.len())
+        };
+        let total = files.and_then(|files| files.iter().map(size).sum());
+        Some(total.map(|total| (shown.clone(), RestoreSource::Log(total))))
+    }
+
+    /// Renames the files, so that the node loads its snapshot.
+    pub(super) fn set_aside(&self) -> Result<()> {
+        set_aside(&self.single)?;
+        if !self.is_shared() {
+            return set_aside(&self.dir);
+        }
+        let listed = self.listed().unwrap_or_default();
+        [&self.manifest].into_iter().chain(&listed).try_for_each(|file| set_aside(file))
+    }
+
+    fn listed(&self) -> Result<Vec<PathBuf>> {
+        let read = || anyhow::Ok(Manifest::parse(&fs::read(&self.manifest)?)?);
+        let manifest = read().with_context(|| format!("cannot read {}", self.manifest.display()))?;
+        Ok(manifest.files().map(|file| self.dir.join(lossless::path(&file.name))).collect())
+    }
+
+    /// Whether the directory has the manifest of another server.
+    fn is_shared(&self) -> bool {
+        let mut files = fs::read_dir(&self.dir).into_iter().flatten().flatten().map(|file| file.path());
+        files.any(|file| file != self.manifest && file.extension().is_some_and(|end| end == "manifest"))
+    }
+}

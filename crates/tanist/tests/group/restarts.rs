@@ -1,0 +1,122 @@
+//! Restarts with settings and files that differ from those before. None of them may lose data that other nodes have.
+
+use std::fs;
+
+use tanist::client;
+
+use super::{Group, NEW_HOST, PASSWORD};
+
+const QUORUM: &str = "quorum-commit yes\nappendonly yes\nappendfsync always";
+
+/// A primary without files and its replica, which both have the key `k`.
+fn pair(name: &str, directives: &str) -> Group {
+    let group = Group::new(name, 2, &format!("save \"\"\nprimary-resume-timeout 1\n{directives}"));
+    group.set(&[0, 1], "k", "v");
+    group
+}
+
+fn assert_copies_back(group: &mut Group) {
+    group.kill(0);
+    group.start(0);
+    group.await_primary(0, 2);
+    assert_eq!([0, 1].map(|i| group.call(i, "GET k")), ["v"; 2]);
+}
+
+#[test]
+fn primary_copies_back_with_a_user_that_can_only_replicate() {
+    let user = format!("user copier on >{PASSWORD} +psync +replconf +ping\nmasteruser copier");
+    assert_copies_back(&mut pair("user", &user));
+}
+
+#[test]
+fn primary_without_primaryauth_copies_back_with_its_own_password() {
+    let mut group = pair("own-password", "");
+    group.configure(0, &format!("{}masterauth \"\"", group.directives));
+    assert_copies_back(&mut group);
+}
+
+#[test]
+fn primary_with_a_wrong_password_waits_for_the_right_one() {
+    let mut group = pair("wrong-password", "");
+    group.configure(0, &format!("{}masterauth wrong", group.directives));
+    group.kill(0);
+    group.start(0);
+    group.await_log(0, "to accept its password");
+    assert_eq!(group.call(0, &format!("CONFIG SET masterauth {PASSWORD}")), "OK");
+    group.await_value(&[0, 1], "k", "v");
+}
+
+#[test]
+fn snapshot_under_another_name_does_not_make_the_usual_one_a_backup() {
+    let mut group = pair("renamed", "enable-protected-configs yes");
+    group.set(&[0, 1], "k", "old");
+    assert_eq!(group.call(0, "SAVE"), "OK");
+    group.set(&[0, 1], "k", "v");
+    for line in ["CONFIG SET dbfilename backup.rdb", "SAVE", "CONFIG SET dbfilename dump.rdb"] {
+        assert_eq!(group.call(0, line), "OK");
+    }
+    assert_copies_back(&mut group);
+}
+
+#[test]
+fn member_does_not_take_a_replaced_snapshot_for_a_restore() {
+    let mut group = Group::new("replaced", 3, "quorum-commit yes\nsave \"\"");
+    group.set(&[0, 1, 2], "k", "old");
+    assert_eq!(group.call(1, "SAVE"), "OK");
+    group.set(&[0, 1, 2], "k", "committed");
+    group.kill(0);
+    fs::copy(group.file(1, "dump.rdb"), group.file(0, "dump.rdb")).unwrap();
+    group.start(0);
+    assert!(group.call(0, "GET k").contains("MASTERDOWN"));
+    assert_eq!([1, 2].map(|i| group.call(i, "GET k")), ["committed"; 2]);
+}
+
+#[test]
+fn node_finds_its_state_after_its_port_was_changed() {
+    let mut group = pair("port", "");
+    let id = |group: &Group, i| status(group, i, "node-id");
+    let (before, port) = (id(&group, 1), group.port(2));
+    assert_eq!(group.call(1, &format!("CONFIG SET port {port}")), "OK");
+    assert_eq!(group.call(2, "CONFIG REWRITE"), "OK");
+    group.stop(1);
+    fs::create_dir(group.file(2, "")).unwrap();
+    fs::copy(group.file(1, "tanist.conf"), group.file(2, "tanist.conf")).unwrap();
+    group.start(2);
+    assert_eq!(id(&group, 2), before);
+}
+
+fn status(group: &Group, i: usize, field: &str) -> String {
+    client::fields(&group.connect(i).call(&["TANIST", "STATUS"]).unwrap())[field].clone()
+}
+
+/// Three members, and a node of another deployment with a longer log.
+fn beside_stranger(name: &str) -> Group {
+    let mut group = Group::new(name, 3, QUORUM);
+    group.set(&[0, 1, 2], "k", "committed");
+    group.configure(NEW_HOST, &format!("{}quorum-commit no", group.directives));
+    group.start(NEW_HOST);
+    group.set(&[NEW_HOST], "k", &"foreign".repeat(1_000));
+    group
+}
+
+#[test]
+fn member_does_not_copy_another_group_that_its_configuration_names() {
+    let mut group = beside_stranger("configured");
+    group.stop(2);
+    group.configure(2, &format!("{}replicaof 127.0.0.1 {}", group.directives, group.port(NEW_HOST)));
+    group.start(2);
+    group.await_log(2, "does not belong to this node's group");
+    assert_eq!(group.call(2, "GET k"), "committed");
+}
+
+#[test]
+fn member_with_the_files_of_another_group_is_a_new_node() {
+    let mut group = beside_stranger("mixed-up");
+    let before = status(&group, 2, "node-id");
+    [2, NEW_HOST].into_iter().for_each(|i| group.stop(i));
+    fs::remove_dir_all(group.file(2, "appendonlydir")).unwrap();
+    fs::rename(group.file(NEW_HOST, "appendonlydir"), group.file(2, "appendonlydir")).unwrap();
+    group.start(2);
+    assert_ne!(status(&group, 2, "node-id"), before);
+    group.await_value(&[0, 1, 2], "k", "committed");
+}
