@@ -174,6 +174,10 @@ fn append_only_files_are_checked_and_repaired() {
     assert_eq!(check(&good, &damaged, &["--fix", "--yes"], &["manifest, 3 files, good"]), good);
     let module = good.clone() + &commands(&["FT.ADD x"]);
     check(&good, &module, &["--fix", "--yes"], &["BAD: at offset", "unknown command 'FT.ADD'"]);
+    let damaged = format!("{module}\r\n{good}");
+    write_append_only(&dir, &good, &damaged);
+    tanist(&["check", "--fix", "--yes", dir.to_str().unwrap()]);
+    assert_eq!(std::fs::read_to_string(dir.join("a.2.incr.aof")).unwrap(), module);
     std::fs::remove_file(dir.join("a.1.base.rdb")).unwrap();
     assert!(text(&tanist(&["check", dir.to_str().unwrap()])).contains("a.1.base.rdb: BAD: cannot be opened"));
     std::fs::remove_dir_all(dir).unwrap();

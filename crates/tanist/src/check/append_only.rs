@@ -72,7 +72,9 @@ pub(super) fn check_file(path: &Path, is_last: bool, repair: Repair) -> Result<V
     }
     let mut check = scan::CommandCheck::new();
     let scanned = scan::scan(&mut file, start, |item| check.visit(item))?;
-    let commands = check.finish()?;
+    // Damage can be repaired also after a command that only the node's configuration explains.
+    let is_damaged = scanned.fault.is_some_and(|fault| !fault.is_incomplete_end());
+    let commands = if is_damaged { check.commands() } else { check.finish()? };
     out.push(format!("{commands} commands{}", if scanned.fault.is_none() { ", complete" } else { "" }));
     let Some(fault) = scanned.fault else { return Ok(out) };
     let (good, rest) = (scanned.whole, size.saturating_sub(scanned.whole));

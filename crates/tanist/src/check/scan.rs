@@ -81,8 +81,7 @@ impl CommandCheck {
         if let Item::Commands { batch, bytes, at } = item {
             for i in 0..batch.len() {
                 if let Err(why) = (self.check)(batch.args(i, bytes)) {
-                    self.unsupported = Some((at + batch.byte_range(i).start as u64, why));
-                    return ControlFlow::Break(());
+                    self.unsupported.get_or_insert((at + batch.byte_range(i).start as u64, why));
                 }
             }
             self.commands += batch.len() as u64;
@@ -90,10 +89,18 @@ impl CommandCheck {
         ControlFlow::Continue(())
     }
 
+    /// The number of commands so far.
+    pub(super) fn commands(&self) -> u64 {
+        self.commands
+    }
+
     /// Returns the number of commands.
     pub(super) fn finish(self) -> anyhow::Result<u64> {
         match self.unsupported {
-            Some((at, why)) => anyhow::bail!("at offset {at}: {}", why.trim_start_matches("ERR ")),
+            Some((at, why)) => anyhow::bail!(
+                "at offset {at}: {}\nIf 'rename-command' has given it that name, the node can load the file",
+                why.trim_start_matches("ERR ")
+            ),
             None => Ok(self.commands),
         }
     }
