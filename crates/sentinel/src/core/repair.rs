@@ -123,6 +123,10 @@ impl Sentinel {
             self.check_majority(g);
         }
         self.update_stranded(g);
+        // Another leader has completed an epoch after our fence. If it promoted the same primary, no switch shows that.
+        if g.failover.is_none() && g.config_epoch.0 >= g.vote.epoch.0 {
+            g.unfinished = false;
+        }
         let reason = g.is_odown()
             || g.unfinished
             || self.needs_new_epoch(g)
