@@ -376,3 +376,21 @@ fn names_and_passwords_can_be_any_bytes() {
     assert_eq!(again.send(1, args.to_vec()), "OK");
     assert_eq!(again.send(1, [b"AUTH".to_vec(), b"b\xfe".to_vec(), b"x".to_vec()].to_vec()), "OK");
 }
+
+#[test]
+fn clients_without_a_password_have_the_commands_of_the_anonymous_user() {
+    let rules = "on nopass &+* +subscribe +publish +sentinel|get-master-addr-by-name";
+    let mut w = World::new(&format!("requirepass secret\nuser tanist-anonymous {rules}\n"));
+    let lookup = "SENTINEL GET-MASTER-ADDR-BY-NAME m";
+    assert_eq!(w.ask(1, lookup), "[127.0.0.1 6379]");
+    assert!(w.ask(1, "HELLO 3").contains("proto=3"));
+    for refused in ["SENTINEL SET m quorum 2", "SENTINEL NOTHING", "ACL LIST", "SUBSCRIBE x", "PUBLISH x y"] {
+        assert_eq!(w.ask(1, refused), "-NOAUTH Authentication required.", "{refused}");
+    }
+    assert_eq!(w.ask(2, "AUTH secret"), "OK");
+    assert_eq!(w.ask(2, "SENTINEL SET m quorum 2"), "OK");
+    for closed in ["off", "on >password"] {
+        assert_eq!(w.ask(2, &format!("ACL SETUSER tanist-anonymous {closed}")), "OK");
+        assert!(w.ask(1, lookup).starts_with("-NOAUTH") && w.ask(1, "HELLO 3").starts_with("-NOAUTH"));
+    }
+}

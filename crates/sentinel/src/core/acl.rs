@@ -14,6 +14,10 @@ use tanist_acl::{
 use tanist_acl::{User, Users};
 use tanist_text::lossless;
 
+/// If this user exists and needs no password, clients may run its commands without logging in. Any client could log in as that
+/// user, so this grants nothing new; it serves libraries that send sentinels no credentials.
+pub const ANONYMOUS_USER: &str = "tanist-anonymous";
+
 /// Users and `ACL LOG`.
 #[derive(Clone, PartialEq, Debug)]
 pub(crate) struct Acl {
@@ -96,6 +100,14 @@ fn check_selector(s: &Selector, row: usize, command: &str, args: &[Vec<u8>]) -> 
 /// Returns the subject of a denial: a channel, or the command's name.
 pub(crate) fn object<'a>(denied: Denied, command: &'a str, args: &'a [Vec<u8>]) -> &'a [u8] {
     if denied.arg == 0 { command.as_bytes() } else { &args[denied.arg] }
+}
+
+impl Acl {
+    /// Returns whether a client that has not logged in may run this command, by the rules of [`ANONYMOUS_USER`].
+    pub(crate) fn is_public(&self, command: &str, args: &[Vec<u8>]) -> bool {
+        let user = self.users.get(ANONYMOUS_USER.as_bytes());
+        user.is_some_and(|user| user.is_open() && check(user, command, args).is_ok())
+    }
 }
 
 impl Sentinel {

@@ -49,6 +49,7 @@ mod timers;
 mod timing;
 mod unwritable;
 
+pub use acl::ANONYMOUS_USER;
 pub use conf::{BadConfig, Config};
 pub use failover::Promotion;
 pub use io::{Input, Level, LinkId, LinkLoss, Output, PersistId, ScriptEnd, ScriptId, SessionId, Usage};

@@ -109,7 +109,8 @@ pub(crate) fn help(call: &Call<'_>, r: &mut Reply<'_>, name: &str) -> Done {
 /// Returns the arguments of a subcommand.
 fn usage(command: &str, sub: &str) -> &'static str {
     match (command, sub) {
-        ("SENTINEL", "failover") => " <primary-name> [COORDINATED|FORCE|ACCEPT-LOSS]",
+        ("SENTINEL", "failover") => " <primary-name> [COORDINATED|FORCE|ACCEPT-LOSS|TO <ip> <port>]",
+        ("SENTINEL", "forget") => " <primary-name> <ip> <port>",
         ("SENTINEL", "monitor") => " <name> <ip> <port> <quorum>",
         ("SENTINEL", "set") => " <primary-name> <option> <value> [<option> <value> ...]",
         ("SENTINEL", "config") => " SET|GET <param> [value] ...",

@@ -110,8 +110,9 @@ impl Sentinel {
             return Done::Now;
         }
         let open = self.acl.users.default().is_open();
+        let is_public = self.acl.is_public("hello", call.args);
         let Some(s) = self.sessions.all.get_mut(&call.session) else { return Done::Later };
-        if !s.authenticated && !open {
+        if !s.authenticated && !open && !is_public {
             r.error(
                 "NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO <proto> AUTH \
                  <user> <pass> option can be used to authenticate the client and select the RESP protocol version at \

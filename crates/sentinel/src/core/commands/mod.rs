@@ -5,6 +5,7 @@ mod client;
 mod command;
 mod connection;
 mod info;
+mod members;
 mod pubsub;
 mod sentinel;
 mod set;
@@ -152,7 +153,10 @@ impl Sentinel {
             r.error(&format!("ERR wrong number of arguments for '{name}' command"));
             return Done::Now;
         }
-        if !s.authenticated && !self.acl.users.default().is_open() && !spec.flags.contains(&"no_auth") {
+        let is_admitted = s.authenticated || self.acl.users.default().is_open();
+        let is_public =
+            || resolve(call).is_ok_and(|command| self.acl.is_public(&command.full_name(), call.args));
+        if !is_admitted && !spec.flags.contains(&"no_auth") && !is_public() {
             r.error("NOAUTH Authentication required.");
             return Done::Now;
         }

@@ -1,5 +1,6 @@
 //! `SENTINEL`: state of the groups, requests of other sentinels, and operator commands.
 
+use super::members::{ABSTAINS, IN_PROGRESS};
 use super::{Call, Done, show};
 use crate::core::Sentinel;
 use crate::core::addr::Addr;
@@ -167,6 +168,7 @@ impl Sentinel {
             (3, _) | (4, "coordinated") => Kind::Planned,
             (4, "force") => Kind::Forced,
             (4, "accept-loss") => Kind::AcceptLoss,
+            (6, "to") => return self.cmd_failover_to(call, r),
             (4, _) => {
                 r.error("ERR Unknown failover option specified");
                 return Done::Now;
@@ -183,9 +185,9 @@ impl Sentinel {
             _ => false,
         };
         if g.failover.is_some() || self.is_failed_over_elsewhere(g) {
-            r.error("INPROG Failover already in progress");
+            r.error(IN_PROGRESS);
         } else if self.abstains() {
-            r.error("ERR This sentinel has just started, cannot save its votes and does not vote yet");
+            r.error(ABSTAINS);
         } else if self.planned_target(g).is_none() && !able {
             r.error("NOGOODSLAVE No suitable replica to promote");
         } else {

@@ -5,6 +5,7 @@ use crate::core::detector::Detector;
 use crate::core::group::{DataNode, Group, Peer, Reconf};
 use crate::core::info::Role;
 use crate::core::link::Link;
+use crate::core::settings::{PickPolicy, STALE_VIEW};
 use tanist_resp::Reply;
 use tanist_types::Mono;
 
@@ -91,6 +92,16 @@ impl Sentinel {
         }
         if let Some(script) = &g.settings.reconfig_script {
             f.push(("client-reconfig-script", script.clone()));
+        }
+        // Our own settings appear only if they were changed, so that the usual reply has the fields of Redis.
+        if !g.settings.fast_crash {
+            f.push(("fast-crash-detection", "no".to_owned()));
+        }
+        if g.settings.pick != PickPolicy::default() {
+            f.push(("pick-policy", g.settings.pick.word().to_owned()));
+        }
+        if g.settings.stale_view != STALE_VIEW {
+            f.push(("stale-view-timeout", g.settings.stale_view.as_millis().to_string()));
         }
         f
     }

@@ -126,6 +126,8 @@ pub(crate) struct Failover {
     check_at: Option<Mono>,
     /// The only node that may be promoted in this epoch.
     pub(crate) target: Option<NodeIx>,
+    /// The replica that the operator has named for a planned switchover.
+    pub(crate) requested: Option<NodeIx>,
     /// Nodes that did not reply to the status request; later steps do not wait for them.
     silent: Vec<NodeIx>,
     /// Nodes that have granted the primary a lease, and when it ends: only then they promise anything.
@@ -153,6 +155,7 @@ impl Failover {
             until,
             check_at: None,
             target: None,
+            requested: None,
             silent: Vec::new(),
             leased: BTreeMap::new(),
             prepared: false,

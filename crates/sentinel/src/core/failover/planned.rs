@@ -3,7 +3,7 @@
 
 use super::super::Sentinel;
 use super::super::events::Subject;
-use super::super::group::{Group, NodeIx};
+use super::super::group::{DataNode, Group, NodeIx};
 use super::super::info::Role;
 use super::super::io::Level;
 use super::super::link::Awaiting;
@@ -12,13 +12,27 @@ use super::{Pause, Phase};
 use tanist_resp::Value;
 use tanist_types::Epoch;
 
+impl DataNode {
+    /// Returns whether its last `INFO` makes it a possible target of a planned switchover.
+    pub(crate) fn can_take_over(&self) -> bool {
+        let info = &self.info;
+        self.is_reachable() && info.role == Some(Role::Replica) && info.priority != 0 && info.link_up
+    }
+}
+
+impl Group {
+    /// Returns whether the running switchover, if any, may choose this node: the operator has named no other one.
+    pub(super) fn may_switch_to(&self, ix: NodeIx) -> bool {
+        self.failover.as_ref().and_then(|f| f.requested).is_none_or(|requested| requested == ix)
+    }
+}
+
 impl Sentinel {
     /// Returns the target of a planned switchover: a reachable, connected replica, by the state of its disk,
     /// then by priority, then by offset.
     pub(crate) fn planned_target(&self, g: &Group) -> Option<NodeIx> {
         g.replicas()
-            .filter(|n| n.is_reachable() && n.info.role == Some(Role::Replica) && n.info.priority != 0)
-            .filter(|n| n.info.link_up)
+            .filter(|n| n.can_take_over() && g.may_switch_to(n.ix))
             .min_by_key(|n| (n.disk(), n.info.priority, std::cmp::Reverse(n.info.offset()), n.run_id))
             .map(|n| n.ix)
     }

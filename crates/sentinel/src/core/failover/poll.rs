@@ -98,6 +98,7 @@ pub(super) fn best_responding_replica(g: &Group, answers: &[(NodeIx, &NodeStatus
         .iter()
         .filter(|(ix, s)| *ix != g.primary && s.role == NodeRole::Replica && s.link == LinkWord::Up)
         .filter(|(_, s)| s.priority != 0 && s.voting)
+        .filter(|(ix, _)| g.may_switch_to(*ix))
         .filter(|(_, s)| s.members.as_ref().is_none_or(|members| members.contains(&s.node_id)))
         .min_by_key(|(ix, s)| (g.nodes[ix].disk(), s.priority, Reverse(s.key), s.run_id))
         .map(|(ix, _)| *ix)

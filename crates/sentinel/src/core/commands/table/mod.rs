@@ -211,6 +211,7 @@ pub(crate) const TABLE: &[Spec] = &[
             sub("debug", -2, "Lists or updates time parameters.", Sentinel::cmd_debug),
             sub("failover", -3, "Makes a replica the primary.", Sentinel::cmd_failover),
             sub("flushconfig", 2, "Rewrites the configuration file.", Sentinel::cmd_flushconfig),
+            sub("forget", 5, "Removes one replica or sentinel from a group.", Sentinel::cmd_forget),
             sub("get-master-addr-by-name", 3, "Returns the address of a primary.", Sentinel::cmd_get_addr),
             sub("get-primary-addr-by-name", 3, "Returns the address of a primary.", Sentinel::cmd_get_addr),
             plain(
