@@ -40,6 +40,9 @@ _tanist() {
             tanist,join)
                 cmd="tanist__subcmd__join"
                 ;;
+            tanist,leave)
+                cmd="tanist__subcmd__leave"
+                ;;
             tanist,proxy)
                 cmd="tanist__subcmd__proxy"
                 ;;
@@ -74,7 +77,7 @@ _tanist() {
 
     case "${cmd}" in
         tanist)
-            opts="-h -V --help --version up join status serve failover watch down drill durability check restore health step-down proxy server sentinel container"
+            opts="-h -V --help --version up join leave status serve failover watch down drill durability check restore health step-down proxy server sentinel container"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 1 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -294,7 +297,7 @@ _tanist() {
             return 0
             ;;
         tanist__subcmd__failover)
-            opts="-h --sentinel --name --tls --cacert --cert --key --any-host --timeout --help"
+            opts="-h --sentinel --name --tls --cacert --cert --key --any-host --to --timeout --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -317,6 +320,10 @@ _tanist() {
                     return 0
                     ;;
                 --key)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --to)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
@@ -362,7 +369,7 @@ _tanist() {
             return 0
             ;;
         tanist__subcmd__join)
-            opts="-h --name --discard-data --tls --cacert --cert --key --any-host --help"
+            opts="-h --name --discard-data --own-settings --tls --cacert --cert --key --any-host --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -391,8 +398,50 @@ _tanist() {
             COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
             return 0
             ;;
+        tanist__subcmd__leave)
+            opts="-h --sentinel --name --port --timeout --tls --cacert --cert --key --any-host --help"
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                --sentinel)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --name)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --port)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --timeout)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --cacert)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --cert)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --key)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
         tanist__subcmd__proxy)
-            opts="-h --port --bind --encrypt --tls --cacert --cert --key --any-host --help"
+            opts="-h --port --bind --name --encrypt --tls --cacert --cert --key --any-host --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -403,6 +452,10 @@ _tanist() {
                     return 0
                     ;;
                 --bind)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --name)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
@@ -514,7 +567,7 @@ _tanist() {
             return 0
             ;;
         tanist__subcmd__status)
-            opts="-h --dir --sentinel --name --tls --cacert --cert --key --any-host --json --wait --help"
+            opts="-h --dir --sentinel --name --tls --cacert --cert --key --any-host --json --wait --agree --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -556,13 +609,17 @@ _tanist() {
             return 0
             ;;
         tanist__subcmd__step__subcmd__down)
-            opts="-h --port --timeout --tls --cacert --cert --key --any-host --help"
+            opts="-h --port --name --timeout --tls --cacert --cert --key --any-host --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
             fi
             case "${prev}" in
                 --port)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --name)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;

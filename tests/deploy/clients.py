@@ -9,13 +9,12 @@ import time
 
 
 def status(program, sentinel, password):
-    """Waits until all members agree, and returns their state."""
+    """Waits until the group is healthy, and returns its state."""
     command = [program, "status", "--json", "--wait", "60", "--sentinel", sentinel]
     environment = {**os.environ, "REDISCLI_AUTH": password}
     result = subprocess.run(command, env=environment, text=True, stdout=subprocess.PIPE)
-    group = json.loads(result.stdout)["groups"][0]
-    assert result.returncode == 0, json.dumps(group, indent=1)
-    return group
+    assert result.returncode == 0, result.stdout
+    return json.loads(result.stdout)["groups"][0]
 
 
 @contextlib.contextmanager

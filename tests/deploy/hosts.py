@@ -135,18 +135,22 @@ class Host:
         # The kernel's modules are missing, so the state is "degraded".
         self.run("systemctl is-system-running --wait || true")
 
-    def run(self, script):
-        """Runs a script as root, like a user who logs in and answers yes. It must succeed. Returns its output."""
+    def run(self, script, status=0):
+        """Runs a script as root, like a user who logs in and answers yes. It must end with this status. Returns its output."""
         enter = ["nsenter", "--target", self.init, "--all", "--root", "--wd"]
         environment = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "HOME": "/root", "LC_ALL": "C.UTF-8"}
         result = subprocess.run(
             [*enter, "bash", "-eu", "-c", "cd\n" + script], capture_output=True, text=True, timeout=TIMEOUT, env=environment,
             input="y\n",
         )
-        if result.returncode != 0:
-            status = f"on {self.name}, with exit status {result.returncode}"
-            raise AssertionError(f"{status}:\n{script}\n{result.stdout}{result.stderr}")
+        if result.returncode != status:
+            where = f"on {self.name}, with exit status {result.returncode}"
+            raise AssertionError(f"{where}:\n{script}\n{result.stdout}{result.stderr}")
         return result.stdout
+
+    def connect(self, is_connected):
+        """Connects the host to the network, or disconnects it."""
+        ip(f"link set {self.name} {'master hosts' if is_connected else 'nomaster'}")
 
     def append(self, path, text):
         """Appends to a file."""
@@ -199,7 +203,7 @@ class Page:
         self.sections = {}
         title, code = None, None
         for line in (ROOT / "docs" / name).read_text().splitlines():
-            if line.startswith("```"):
+            if line.lstrip().startswith("```"):
                 if code is not None:
                     self.sections[title].append("\n".join(code) + "\n")
                 code = [] if code is None else None

@@ -1,42 +1,33 @@
 #!/usr/bin/env python3
-"""Installs a group on Debian systems and runs the manual's commands for maintenance and backups, while clients write.
+"""Installs groups on Debian systems and runs the manual's procedures on them, while clients write.
 
-Usage: operations.py PACKAGE [--old PROGRAM]
+Usage: operations.py PACKAGE [--old PROGRAM] [--all | --case NAME]
 
 No acknowledged write may be lost. The longest time without one is printed. PACKAGE is the Debian package, and the release
 archive is beside it. PROGRAM is an earlier `tanist`, to and from which the group is changed; by default, it is that of the
 package. See hosts.py for what the test needs.
+
+A case is a scenario and the kind of its group, such as `maintenance+quorum+tls+named`. By default, each procedure runs with
+and without quorum commit, TLS and a name of its own; with --all, in every combination of the first two.
 """
 
 import argparse
+import concurrent.futures
+import os
 import pathlib
 import subprocess
+import sys
 import tempfile
 
-from clients import status, writing
-from hosts import Hosts, Page, isolate
+from group import Group, Kind
+from hosts import INSIDE, Hosts, Page, isolate
+from procedures import maintenance, replace_valkey
 
-PASSWORD = "secret"
 OLD_VERSION = "0.0.9"
-
-
-class Group:
-    """Hosts, and the clients that write to them."""
-
-    def __init__(self, hosts, program):
-        self.hosts, self.program = hosts, program
-        self.password = PASSWORD
-
-    def status(self, host):
-        return status(self.program, f"{host.address}:26379", self.password)
-
-    def primary(self):
-        """Returns the host of the primary, and the others."""
-        address = self.status(self.hosts[0])["primary"].split(":")[0]
-        return next(h for h in self.hosts if h.address == address), [h for h in self.hosts if h.address != address]
-
-    def writing(self, what):
-        return writing(self.program, f"{self.hosts[0].address}:26379", self.password, what)
+# The longest ones come first.
+COVERING = ["maintenance+quorum+tls+named", "maintenance", "valkey+named", "single"]
+OTHERS = ["maintenance+quorum+named", "maintenance+tls+named", "maintenance+named", "valkey+quorum+tls+named", "valkey+tls",
+          "valkey+quorum"]
 
 
 def old_package(package, program, directory):
@@ -82,132 +73,56 @@ def single_nodes(hosts, package, archive):
         """)
 
 
-def maintenance(hosts, page, package, program, old):
-    """Installs a group on three of the four hosts, and runs all sections of the page and of that about backups."""
-    for host in hosts:
-        host.copy(package)
-        host.copy(old)
-    [install] = Page("start/three-hosts.md").blocks("1. Install and join", 1)
-    profile = page.profile
-    commands = 0
-    # Any order is possible.
-    for host in (hosts[1], hosts[0], hosts[2]):
-        host.run(install)
-        commands += len(install.splitlines())
-    assert commands <= 6, f"{commands} commands for a group on three hosts"
-    group = Group(hosts[:3], program)
-    primary, replicas = group.primary()
-    assert primary is hosts[0], "the first of the list"
-
-    def each(block, on):
-        for host in on:
-            host.run(profile + block)
-
-    [downgrade] = page.blocks("Go back to an earlier version", 1)
-    with group.writing("to the earlier version"):
-        for host in [*replicas, primary]:
-            host.run(profile + downgrade)
-            group.status(host)
-    [upgrade] = page.blocks("Upgrade", 1)
-    with group.writing("upgrade"):
-        for host in group.hosts:
-            host.run(profile + upgrade)
-
-    [add] = page.blocks("Add a host", 1)
-    with group.writing("add a host"):
-        hosts[3].run(profile + add)
-        group.hosts = hosts
-        assert len(group.status(hosts[3])["nodes"]) == 4
-    leave, forget = page.blocks("Remove a host", 2)
-    with group.writing("remove the host of the primary"):
-        gone, group.hosts = group.primary()
-        gone.run(profile + leave)
-        each(forget, group.hosts)
-    state = group.status(group.hosts[0])
-    assert (len(state["nodes"]), len(state["sentinels"])) == (3, 3), state
-
-    both, use, remove = page.blocks("Change the password", 3)
-    with group.writing("change the password"):
-        each(both, group.hosts)
-        each(use, group.hosts)
-        # The clients of this test still have the old one until here.
-    each(remove, group.hosts)
-    group.password = "new-secret"
-    profile = profile.replace(PASSWORD, group.password)
-    with group.writing("restart with the new password"):
-        for host in group.hosts:
-            host.run(profile + "tanist step-down; systemctl restart tanist-server tanist-sentinel")
-            group.status(host)
-
-    backups = Page("operate/backups.md")
-    assert backups.blocks("Backups", 1) == [page.profile]
-    [backup] = backups.blocks("Back up", 1)
-    [restore] = backups.blocks("Restore", 1)
-    backups.require_complete()
-    for role in ("primary", "replica"):
-        primary, replicas = group.primary()
-        restored = primary if role == "primary" else replicas[0]
-        await_value = f"""
-            for _ in $(seq 300); do [ "$(redis-cli GET kept)" != {role} ] || exit 0; sleep 0.1; done
-            echo "the value is not '{role}'"
-            exit 1
-        """
-        primary.run(profile + f"redis-cli SET kept {role}")
-        restored.run(profile + await_value)
-        restored.run(profile + backup)
-        primary.run(profile + "redis-cli SET kept later")
-        restored.run(profile + restore)
-        each(await_value, group.hosts)
-        assert group.primary()[0] is restored, f"the restored {role} was not elected"
+def run_case(case, package, earlier):
+    scenario, *features = case.split("+")
+    kind = Kind(**dict.fromkeys(features, True))
+    with tempfile.TemporaryDirectory() as name:
+        directory = pathlib.Path(name)
+        subprocess.run(["dpkg-deb", "--extract", package, directory / "new"], check=True)
+        with Hosts({"single": 2, "valkey": 3, "maintenance": 4}[scenario]) as hosts:
+            if scenario == "single":
+                [archive] = package.parent.glob("tanist-*.tar.gz")
+                single_nodes(hosts, package, archive)
+                return
+            group = Group(hosts, kind, package, directory)
+            if scenario == "valkey":
+                replace_valkey(group)
+            else:
+                maintenance(group, old_package(package, earlier, directory))
 
 
-def replace_valkey(hosts, page, package, program):
-    """Replaces a group of Valkey, whose packages are those of Debian."""
-    for host in hosts:
-        host.copy(package)
-        host.run("apt-get install --yes --no-install-recommends valkey-server valkey-sentinel")
-        settings = f"bind * -::*\nrequirepass {PASSWORD}\nmasterauth {PASSWORD}\n"
-        settings += f"replicaof {hosts[0].address} 6379\n" if host is not hosts[0] else ""
-        host.append("etc/valkey/valkey.conf", settings)
-        host.run(f"sed -i 's/^sentinel monitor .*/sentinel monitor mymaster {hosts[0].address} 6379 2/' /etc/valkey/sentinel.conf")
-        host.append("etc/valkey/sentinel.conf", f"sentinel auth-pass mymaster {PASSWORD}\n")
-        host.run("systemctl restart valkey-server valkey-sentinel")
-    group = Group(hosts, program)
-    replace, move = Page("start/from-redis.md").blocks("Replace a group with sentinels", 2)
-    primary, replicas = group.primary()
-    with group.writing("from Valkey"):
-        for host in replicas:
-            host.run(page.profile + replace)
-            group.status(host)
-        replicas[0].run(page.profile + move)
-        group.status(replicas[0])
-        primary.run(page.profile + replace)
-        state = group.status(primary)
-    assert (len(state["nodes"]), len(state["sentinels"])) == (3, 3), state
+def run_side_by_side(cases):
+    """Runs each case in a process with a network of its own. Returns the number of failures."""
+    environment = {name: value for name, value in os.environ.items() if name != INSIDE}
+
+    def fails(case):
+        command = [sys.executable, *(word for word in sys.argv if word != "--all"), "--case", case]
+        result = subprocess.run(
+            command, env=environment, text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, check=False
+        )
+        print(f"{case}: {'FAILED' if result.returncode else 'ok'}\n{result.stdout}", flush=True)
+        return result.returncode != 0
+
+    with concurrent.futures.ThreadPoolExecutor(3) as pool:
+        return sum(pool.map(fails, cases))
 
 
 def main():
     parser = argparse.ArgumentParser(usage=__doc__)
     parser.add_argument("package", type=pathlib.Path)
     parser.add_argument("--old", type=pathlib.Path)
+    choice = parser.add_mutually_exclusive_group()
+    choice.add_argument("--all", action="store_true")
+    choice.add_argument("--case")
     options = parser.parse_args()
     isolate()
-    with tempfile.TemporaryDirectory() as directory:
-        directory = pathlib.Path(directory)
-        subprocess.run(["dpkg-deb", "--extract", options.package, directory / "new"], check=True)
-        program = directory / "new/usr/bin/tanist"
-        old = old_package(options.package, options.old, directory)
-        page = Page("operate/maintenance.md")
-        [page.profile] = page.blocks("Maintenance of a running group", 1)
-        [archive] = options.package.parent.glob("tanist-*.tar.gz")
-        with Hosts(2) as hosts:
-            single_nodes(hosts, options.package, archive)
-        with Hosts(3) as hosts:
-            replace_valkey(hosts, page, options.package, program)
-        with Hosts(4) as hosts:
-            maintenance(hosts, page, options.package, program, old)
-        page.require_complete()
-    print("3 passed, 0 failed")
+    if options.case:
+        run_case(options.case, options.package, options.old)
+        return
+    cases = COVERING + OTHERS * options.all
+    failed = run_side_by_side(cases)
+    print(f"{len(cases) - failed} passed, {failed} failed")
+    sys.exit(failed > 0)
 
 
 main()

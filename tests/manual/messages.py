@@ -75,7 +75,7 @@ SMALL = "--nodes 2 --sentinels 1"
 # A path that a shell needs quoted.
 DIR = "--dir '/run/session/my group'"
 PASSWORDS = "--directive 'requirepass secret' --sentinel-directive 'requirepass secret'"
-RUNS = f"tanist status {DIR} --wait 60"
+RUNS = f"tanist status {DIR} --agree --wait 60"
 ANOTHER = "tanist up --detach --dir NEW --port PORT --sentinel-port PORT"
 OTHER_PORTS = {"--port PORT": "--port 7000", "--sentinel-port PORT": "--sentinel-port 27000"}
 ACCEPTS_WRITES = "eventually redis-cli SET key value"
@@ -96,6 +96,7 @@ SENTINEL = """
     printf '%s\\n' "sentinel monitor mymaster 127.0.0.1 6379 1" {} >sentinel.conf
     tanist-sentinel sentinel.conf --daemonize yes --logfile sentinel.log
 """
+HEALTHY = "tanist status --wait 60"
 ACCEPTED = "eventually grep 'accepts us again' sentinel.log"
 EDITED = "saved_files; sed -i s/value/other/ appendonlydir/*.incr.aof"
 HAS_ENDED = "eventually test ! -e node.pid"
@@ -132,7 +133,7 @@ CASES = [
         fill={"8888": "8888 --daemonize yes"},
     ),
     Remedy("", f"tanist status {DIR}", [f"tanist up {DIR}"], RUNS, fill={" up ": " up --detach "}),
-    Remedy(f"group {SMALL} {DIR}", f"tanist up {DIR}", [f"tanist status {DIR}", f"tanist down {DIR}"], f"group {DIR}"),
+    Remedy(f"group {DIR}", f"tanist up {DIR}", [f"tanist status {DIR}", f"tanist down {DIR}"], f"group {DIR}"),
     Remedy(
         f"group {SMALL}; tanist down; cp -a cluster 'my group'; group {DIR}",
         "tanist up --detach",
@@ -157,14 +158,14 @@ CASES = [
         f"group {SMALL}",
         "tanist drill crash --dir cluster --nodes 3",
         [f"{ANOTHER} --nodes N"],
-        "tanist status --dir NEW",
+        "tanist status --dir NEW --wait 60",
         fill={**OTHER_PORTS, "--nodes N": "--nodes 3"},
     ),
     Remedy(
         f"group {SMALL}; tanist down",
         "tanist up --detach --sentinel-directive 'sentinel pick-policy %name% majority' >>up.log 2>&1 & cat up.log",
         ["redis-cli -p 26379 sentinel failover mymaster accept-loss"],
-        "tanist status --wait 60",
+        "tanist status --agree --wait 60",
     ),
     Remedy(
         'node "quorum-commit yes"',
@@ -263,6 +264,32 @@ CASES = [
         ACCEPTED,
         fill={"SETUSER": "SETUSER default +ping"},
     ),
+    Remedy(
+        "group; redis-cli CONFIG SET maxmemory 1; for port in 6380 6381; do redis-cli -p $port CONFIG SET replica-priority 0; done",
+        "tanist status",
+        ["CONFIG SET maxmemory", "CONFIG SET replica-priority 100"],
+        HEALTHY,
+        fill={"maxmemory": "maxmemory 0", "CONFIG SET replica": "-p 6380 CONFIG SET replica", "-p 6380": "redis-cli -p 6380"},
+    ),
+    Remedy(
+        "group; redis-cli -p 26379 SENTINEL SET mymaster quorum 3",
+        "tanist status",
+        ["SENTINEL SET mymaster quorum 2"],
+        HEALTHY,
+        client="redis-cli -p 26379",
+    ),
+    Remedy(
+        "group --nodes 4 --quorum-commit; redis-cli -p 6382 SHUTDOWN",
+        "tanist status --sentinel 127.0.0.1:26379",
+        ["tanist leave 127.0.0.1:6382"],
+        "tanist status --sentinel 127.0.0.1:26379 --wait 60; prints members:3 redis-cli INFO replication",
+    ),
+    Remedy(
+        "group --nodes 2 --quorum-commit",
+        "tanist leave --port 6380",
+        ["CONFIG SET quorum-commit no"],
+        "eventually fails prints members: redis-cli INFO replication; tanist leave --port 6380; redis-cli SET key value",
+    ),
 ]
 
 # Suggestions that another test runs: the beginning of the command, that test, and the text with which it runs it.
@@ -270,6 +297,10 @@ ELSEWHERE = [
     ("tanist drill crash", "tests/manual/messages.py", "lines['test failover']"),
     ("systemctl start tanist-server", "tests/deploy/operations.py", "systemctl start tanist-server"),
     ("openssl ", "crates/runtime/tests/tls/recipes.rs", "follow_advice(&files, &error.why)"),
+    ("tanist join", "tests/deploy/procedures.py", '"Add a host"'),
+    ("tanist leave", "tests/deploy/procedures.py", '"Remove a host"'),
+    ("tanist failover", "tests/deploy/procedures.py", '"Move the primary"'),
+    ("TANIST FORGET", "crates/node/src/tests/quorum/mod.rs", "TANIST FORGET"),
 ]
 
 # Texts that look like suggestions but need no test, and why.

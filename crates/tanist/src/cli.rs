@@ -10,11 +10,12 @@ use clap::{Args, CommandFactory, Parser, Subcommand};
 use crate::check::Check;
 use crate::drill::command::Drill;
 use crate::durability::Durability;
+use crate::failover::Failover;
 use crate::health::Health;
 use crate::join::Join;
+use crate::leave::Leave;
 use crate::output::print_stderr;
 use crate::proxy::Proxy;
-use crate::remote::Failover;
 use crate::restore::Restore;
 use crate::serve::Serve;
 use crate::status::Status;
@@ -34,6 +35,7 @@ struct Cli {
 enum Command {
     Up(Up),
     Join(Join),
+    Leave(Leave),
     Status(Status),
     Serve(Serve),
     Failover(Failover),
@@ -119,6 +121,7 @@ fn execute(command: &Command) -> Result<bool> {
         Command::Up(up) => up.execute().map(|()| true),
         Command::Down(down) => down.execute().map(|()| true),
         Command::Join(join) => join.execute().map(|()| true),
+        Command::Leave(leave) => leave.execute().map(|()| true),
         Command::Status(status) => status.execute(),
         Command::Serve(serve) => serve.execute(),
         Command::Failover(failover) => failover.execute().map(|()| true),

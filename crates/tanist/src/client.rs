@@ -118,13 +118,19 @@ impl Client {
 
     /// Authenticates if there is a password. A server that needs none accepts any.
     pub fn authenticated(mut self, password: Option<&str>) -> io::Result<Client> {
+        self.authenticate(password).map(|()| self)
+    }
+
+    /// Like [`Client::authenticated`], but the connection stays usable after a wrong password.
+    pub(crate) fn authenticate(&mut self, password: Option<&str>) -> io::Result<()> {
         if let Some(password) = password
             && let Value::Error(e) = self.call(&["AUTH", password])?
             && !e.starts_with(b"ERR AUTH <password> called without any password")
+            && !e.starts_with(b"ERR Client sent AUTH, but no password is set")
         {
             return Err(reply_error(&e));
         }
-        Ok(self)
+        Ok(())
     }
 
     /// Sets the timeout of each later read and write; `None`: no timeout.
@@ -178,12 +184,17 @@ impl Client {
         self.read()
     }
 
+    /// Sends one command and returns its reply. An error reply is an `Err`.
+    pub(crate) fn request<A: AsRef<[u8]>>(&mut self, args: &[A]) -> io::Result<Value> {
+        match self.call(args)? {
+            Value::Error(e) => Err(reply_error(&e)),
+            reply => Ok(reply),
+        }
+    }
+
     /// Returns the fields of `INFO <section>`.
     pub fn info(&mut self, section: &str) -> io::Result<BTreeMap<String, String>> {
-        let reply = self.call(&["INFO", section])?;
-        if let Value::Error(e) = &reply {
-            return Err(reply_error(e));
-        }
+        let reply = self.request(&["INFO", section])?;
         let text = text(&reply).unwrap_or_default();
         Ok(text.lines().filter_map(|l| l.split_once(':')).map(|(k, v)| (k.into(), v.into())).collect())
     }
@@ -225,6 +236,26 @@ pub fn items(value: &Value) -> &[Value] {
     match value {
         Value::Array(items) | Value::Set(items) | Value::Push(items) => items,
         _ => &[],
+    }
+}
+
+/// The fields of `INFO`, or of a reply that is a map.
+pub(crate) type Fields = BTreeMap<String, String>;
+
+/// Reads fields that may be missing.
+pub(crate) trait Lookup {
+    /// Returns the value; empty if there is none.
+    fn text(&self, name: &str) -> &str;
+
+    /// Returns the value as a count; 0 if it is none.
+    fn number(&self, name: &str) -> usize {
+        self.text(name).parse().unwrap_or(0)
+    }
+}
+
+impl Lookup for Fields {
+    fn text(&self, name: &str) -> &str {
+        self.get(name).map_or("", String::as_str)
     }
 }
 

@@ -11,7 +11,7 @@ use std::net::Ipv4Addr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, anyhow, bail};
 use clap::Args;
 use rustls::ClientConfig;
 use tanist_runtime::stream::{Connector, Stream};
@@ -20,10 +20,12 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
-use crate::client::{self, TlsOptions};
+use crate::client::{self, Fields, Lookup, TlsOptions};
 use crate::container::Group;
+use crate::host;
 use crate::output::print_progress;
-use crate::topology::Endpoint;
+use crate::sentinels::{self, PASSWORD_HINT};
+use crate::topology::{DEFAULT_NAME, Endpoint};
 
 /// How often a sentinel is asked.
 const POLL: Duration = Duration::from_millis(50);
@@ -32,8 +34,8 @@ const WAIT: Duration = Duration::from_secs(5);
 
 /// Forward connections to the primary, for clients without support for sentinels
 ///
-/// The sentinels are taken from TANIST_SENTINELS, or the one on this host is asked. TANIST_GROUP is the name of the group,
-/// TANIST_SENTINEL_PASSWORD the password of the sentinels.
+/// The sentinels are taken from TANIST_SENTINELS, or the one on this host is asked. TANIST_SENTINEL_PASSWORD is their
+/// password, if clients need one.
 #[derive(Args, Debug)]
 pub struct Proxy {
     /// Port to listen on
@@ -42,6 +44,9 @@ pub struct Proxy {
     /// Address to listen on
     #[arg(long, default_value_t = Ipv4Addr::UNSPECIFIED.into())]
     bind: std::net::IpAddr,
+    /// Name of the group [default: TANIST_GROUP, or the only group of the sentinels]
+    #[arg(long)]
+    name: Option<String>,
     /// Connect to the primary with TLS for clients that do not use it. They need no certificate: use it with --bind 127.0.0.1
     #[arg(long)]
     encrypt: bool,
@@ -62,12 +67,14 @@ impl Proxy {
             bail!("--encrypt needs --tls, or the TANIST_TLS variables of containers");
         }
         let (sender, primary) = watch::channel(None);
-        std::thread::spawn(move || follow(&group, &sender));
+        let name = self.name.clone().or_else(|| group.given_name().map(str::to_owned));
+        let follower = Follower { group, name, primary: sender, unknown: 0 };
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         runtime.block_on(async {
             let listener = TcpListener::bind((self.bind, self.port)).await;
             let listener = listener.with_context(|| format!("cannot listen on port {}", self.port))?;
             print_progress(format_args!("listening on {}", listener.local_addr()?));
+            std::thread::spawn(move || follower.run());
             let mut signals = tanist_runtime::signals::Signals::listen()?;
             loop {
                 tokio::select! {
@@ -85,35 +92,69 @@ impl Proxy {
     }
 }
 
-/// Keeps `primary` up to date. A sentinel is asked until it fails or does not know the primary, then the next one.
-fn follow(group: &Group, primary: &watch::Sender<Primary>) {
-    let (mut unknown, mut failed) = (0, 0);
-    let all = group.topology.sentinels.len();
-    for sentinel in group.topology.sentinels.iter().cycle() {
-        match sentinel.login(group.sentinel_password.as_deref()) {
-            Ok(mut client) => {
-                failed = 0;
-                while let Ok(answer) = group.primary_of(&mut client) {
-                    let is_known = answer.is_some();
-                    unknown = if is_known { 0 } else { unknown + 1 };
-                    // While one sentinel has lost the others, they may know the primary.
-                    if is_known || unknown > all {
-                        set(primary, answer);
-                    }
-                    std::thread::sleep(POLL);
-                    if !is_known {
-                        break;
-                    }
-                }
+/// Keeps `primary` up to date by asking the sentinels.
+struct Follower {
+    group: Group,
+    /// The name of the group: the given one, or the one that a sentinel has listed. Once known, it never changes.
+    name: Option<String>,
+    primary: watch::Sender<Primary>,
+    /// Number of replies in a row without a primary.
+    unknown: usize,
+}
+
+impl Follower {
+    /// Asks a sentinel until it fails or does not know the primary, then the next one. Each new failure is printed once.
+    fn run(mut self) {
+        let sentinels = self.group.topology.sentinels.clone();
+        let mut reported = vec![String::new(); sentinels.len()];
+        for (i, sentinel) in sentinels.iter().enumerate().cycle() {
+            let failure = self.ask(sentinel).err().map(|e| format!("{e:#}")).unwrap_or_default();
+            if !failure.is_empty() && failure != reported[i] {
+                print_progress(format_args!("sentinel {sentinel}: {failure}"));
             }
-            Err(error) => {
-                failed += 1;
-                if failed == all {
-                    print_progress(format_args!("no sentinel can be reached; {sentinel}: {error:#}"));
-                }
-            }
+            reported[i] = failure;
+            std::thread::sleep(POLL);
         }
-        std::thread::sleep(POLL);
+    }
+
+    /// Returns when the sentinel does not know the primary.
+    fn ask(&mut self, sentinel: &Endpoint) -> Result<()> {
+        let mut client = sentinel.login(None)?;
+        let explain = |e: io::Error| match e.kind() {
+            io::ErrorKind::PermissionDenied => anyhow!("{e} {PASSWORD_HINT}"),
+            _ => e.into(),
+        };
+        sentinels::log_in(&mut client, self.group.sentinel_password.as_deref()).map_err(explain)?;
+        let name = match sentinels::groups(&mut client) {
+            // The user may have only the permission to ask for the address.
+            Err(e) if e.to_string().starts_with("NOPERM") => {
+                self.name.clone().unwrap_or_else(|| DEFAULT_NAME.to_owned())
+            }
+            groups => self.choose(&groups.map_err(explain)?)?,
+        };
+        self.group.topology.name = name;
+        while let Some(primary) = self.group.primary_of(&mut client)? {
+            self.unknown = 0;
+            set(&self.primary, Some(primary));
+            std::thread::sleep(POLL);
+        }
+        self.unknown += 1;
+        // While one sentinel has lost the others, they may know the primary.
+        if self.unknown > self.group.topology.sentinels.len() {
+            set(&self.primary, None);
+        }
+        Ok(())
+    }
+
+    fn choose(&mut self, groups: &[Fields]) -> Result<String> {
+        let is_default = |group: &Fields| group.text("name") == DEFAULT_NAME;
+        let name = sentinels::choose(groups, self.name.as_deref(), is_default)?;
+        // `tanist join` replaces the example of the packages, possibly under another name.
+        let is_example = |group: &Fields| is_default(group) && host::is_loopback(group.text("ip"));
+        if name != DEFAULT_NAME || !groups.iter().any(is_example) {
+            self.name = Some(name.clone());
+        }
+        Ok(name)
     }
 }
 

@@ -1,18 +1,21 @@
 //! Groups that `tanist` did not start: everything is asked from one of their sentinels.
 
 use std::collections::BTreeMap;
+use std::io::{self, ErrorKind};
 use std::net::{SocketAddr, ToSocketAddrs};
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, anyhow, bail};
+use anyhow::{Context, Result, anyhow};
 use clap::Args;
 use tanist_metrics::QuorumStatus;
 use tanist_metrics::status::{GroupStatus, NodeStatus, SentinelStatus};
 
-use crate::client::{Client, TlsOptions, Value, fields, items, text};
+use crate::client::{Client, Fields, Lookup, TlsOptions, fields, items, text};
 use crate::container;
-use crate::output::print_result;
-use crate::switchover;
+use crate::diagnosis::Members;
+use crate::sentinels::{self, PASSWORD_HINT};
+use crate::switchover::{self, Request};
+use crate::topology::Endpoint;
 
 /// Time limit for each reply.
 const TIMEOUT: Duration = Duration::from_secs(2);
@@ -32,6 +35,10 @@ pub struct Target {
 }
 
 impl Target {
+    pub(crate) fn new(sentinel: &str, name: Option<String>, tls: TlsOptions) -> Target {
+        Target { sentinel: sentinel.to_owned(), name, tls }
+    }
+
     /// Connects to the sentinel and chooses the group.
     pub fn group(&self) -> Result<Group> {
         self.tls.apply()?;
@@ -96,30 +103,73 @@ impl Group {
     fn find(sentinel: &str, name: Option<&str>) -> Result<Group> {
         let variables = container::Group::for_client()?;
         variables.use_tls()?;
-        let container::Group { password, sentinel_password, .. } = variables;
-        let mut client = connect(sentinel, sentinel_password.as_deref())?;
-        let groups = client.call(&["SENTINEL", "MASTERS"])?;
-        if let Value::Error(why) = &groups {
-            bail!("{sentinel} is no sentinel, or refuses: {}", String::from_utf8_lossy(why));
-        }
-        let names: Vec<String> =
-            items(&groups).iter().filter_map(|group| fields(group).remove("name")).collect();
-        let name = match (name, &names[..]) {
-            (Some(name), names) if names.iter().any(|known| known == name) => name.to_owned(),
-            (Some(name), _) => bail!("{sentinel} monitors no group '{name}', but {}", names.join(", ")),
-            (None, [only]) => only.clone(),
-            (None, []) => bail!("{sentinel} monitors no group"),
-            (None, _) => {
-                bail!("{sentinel} monitors several groups; choose one with --name: {}", names.join(", "))
+        let mut client = connect(sentinel, None)?;
+        let refusal = |e: io::Error| match e.kind() {
+            ErrorKind::PermissionDenied => {
+                anyhow!("{sentinel} is no sentinel, or refuses: {e} {PASSWORD_HINT}")
             }
+            ErrorKind::Other => anyhow!("{sentinel} is no sentinel, or refuses: {e}"),
+            _ => anyhow!(e).context(format!("cannot connect to {sentinel}")),
         };
+        let is_accepted =
+            sentinels::log_in(&mut client, variables.sentinel_password.as_deref()).map_err(refusal)?;
+        let groups = sentinels::groups(&mut client).map_err(refusal)?;
+        let name =
+            sentinels::choose(&groups, name, |group| Some(group.text("name")) == variables.given_name())
+                .map_err(|e| anyhow!("{sentinel} {e}"))?;
+        let (password, sentinel_password) =
+            (variables.password, variables.sentinel_password.filter(|_| is_accepted));
         Ok(Group { sentinel: client, address: sentinel.to_owned(), password, sentinel_password, name })
+    }
+
+    /// Returns the sentinel's description of the primary.
+    pub(crate) fn describe(&mut self) -> Result<Fields> {
+        Ok(fields(&self.sentinel.request(&["SENTINEL", "MASTER", &self.name])?))
+    }
+
+    /// Returns the address of the primary.
+    pub(crate) fn primary(&mut self) -> Result<Endpoint> {
+        sentinels::endpoint(&self.describe()?).context("the sentinel names no primary")
+    }
+
+    /// Returns the addresses of the `REPLICAS`, or of the other `SENTINELS`.
+    pub(crate) fn listed(&mut self, kind: &str) -> Result<Vec<Endpoint>> {
+        Ok(sentinels::members(&mut self.sentinel, kind, &self.name)?
+            .iter()
+            .filter_map(sentinels::endpoint)
+            .collect())
+    }
+
+    /// Returns what keeps the group from being healthy, each with its remedy.
+    pub(crate) fn missing(&self, status: &GroupStatus) -> Vec<String> {
+        let nodes = status.nodes.iter().map(|node| (&node.address, node.is_up));
+        let mut all =
+            nodes.chain(status.sentinels.iter().map(|sentinel| (&sentinel.address, sentinel.is_up)));
+        if !status.trouble.is_empty() {
+            let is_denied =
+                |node: &NodeStatus| ["NOAUTH", "WRONGPASS"].iter().any(|word| node.note.contains(word));
+            let remedy = match all.find(|(_, is_up)| !is_up) {
+                _ if status.nodes.iter().any(is_denied) => "Set REDISCLI_AUTH to the password of the nodes".to_owned(),
+                Some((address, _)) => {
+                    format!("Start {address}, or remove it with `tanist leave {address}` if it is gone for good")
+                }
+                None => "`--wait` waits until that is resolved; if it lasts, the log of that member has the reason".to_owned(),
+            };
+            return vec![format!("{}. {remedy}", status.trouble)];
+        }
+        let members = Members {
+            name: &self.name,
+            nodes: status.nodes.iter().map(|node| node.address.clone()).collect(),
+            sentinels: status.sentinels.iter().map(|sentinel| sentinel.address.clone()).collect(),
+            password: self.password.as_deref(),
+            sentinel_password: self.sentinel_password.as_deref(),
+        };
+        members.missing()
     }
 
     /// Returns the addresses of all sentinels, beginning with the one that is asked.
     fn sentinels(&mut self) -> Result<Vec<String>> {
-        let others = self.sentinel.call(&["SENTINEL", "SENTINELS", &self.name])?;
-        let others = items(&others).iter().filter_map(|sentinel| address(&fields(sentinel)));
+        let others = self.listed("SENTINELS")?.into_iter().map(|sentinel| sentinel.to_string());
         Ok([self.address.clone()].into_iter().chain(others).collect())
     }
 
@@ -170,7 +220,8 @@ impl Group {
     }
 
     fn ask(&self, address: &str) -> SentinelStatus {
-        let named = connect(address, self.sentinel_password.as_deref()).and_then(|mut client| {
+        let named = connect(address, None).and_then(|mut client| {
+            sentinels::log_in(&mut client, self.sentinel_password.as_deref())?;
             let reply = client.call(&["SENTINEL", "GET-MASTER-ADDR-BY-NAME", &self.name])?;
             match items(&reply) {
                 [host, port] => Ok(text(host).zip(text(port))),
@@ -188,21 +239,34 @@ impl Group {
     /// Replaces the primary in a planned switchover. Returns the new one, and how long it took until the sentinel named it.
     /// `coordinated` is for Valkey's sentinels.
     pub fn fail_over(&mut self, limit: Duration, coordinated: bool) -> Result<(String, Duration)> {
-        let request = ["SENTINEL", "GET-MASTER-ADDR-BY-NAME", &self.name];
+        self.switch_over(limit, if coordinated { Request::Coordinated } else { Request::Plain })
+    }
+
+    /// Like [`Group::fail_over`], for any request.
+    pub(crate) fn switch_over(
+        &mut self,
+        limit: Duration,
+        request: Request<'_>,
+    ) -> Result<(String, Duration)> {
+        let question = ["SENTINEL", "GET-MASTER-ADDR-BY-NAME", &self.name];
         let primary = |sentinel: &mut Client| -> Result<Option<String>> {
-            let reply = sentinel.call(&request)?;
+            let reply = sentinel.call(&question)?;
             let [host, port] = items(&reply) else { return Ok(None) };
             Ok(text(host).zip(text(port)).map(|(host, port)| format!("{host}:{port}")))
         };
         let old = primary(&mut self.sentinel)?;
+        let is_wanted = |new: &String| match request {
+            Request::To(target) => *new == target.to_string(),
+            _ => Some(new) != old.as_ref(),
+        };
         let mut new = None;
         let start = Instant::now();
         while start.elapsed() < limit {
             let is_done = |sentinel: &mut Client| {
-                new = primary(sentinel)?.filter(|new| Some(new) != old.as_ref());
+                new = primary(sentinel)?.filter(is_wanted);
                 Ok(new.is_some())
             };
-            switchover::attempt(&mut self.sentinel, &self.name, coordinated, start + limit, is_done)?;
+            switchover::attempt(&mut self.sentinel, &self.name, request, start + limit, is_done)?;
             if let Some(new) = new.take() {
                 return Ok((new, start.elapsed()));
             }
@@ -261,29 +325,5 @@ pub fn table(group: &GroupStatus) -> String {
     if let Some(quorum) = &group.quorum {
         out += &format!("\n{}", quorum.text());
     }
-    let primary = group.primary.as_deref().unwrap_or("unknown");
-    out + &match group.trouble.as_str() {
-        "" => format!("\nall members agree: the primary is {primary}"),
-        trouble => format!("\n{trouble}"),
-    }
-}
-
-/// Replace the primary in a planned switchover, without losing a write
-#[derive(Args, Debug)]
-pub struct Failover {
-    #[command(flatten)]
-    target: Target,
-    /// How long to wait for the new primary, in seconds
-    #[arg(long, default_value_t = 30)]
-    timeout: u64,
-}
-
-impl Failover {
-    /// Runs the switchover.
-    pub fn execute(&self) -> Result<()> {
-        let mut group = self.target.group()?;
-        let (primary, time) = group.fail_over(Duration::from_secs(self.timeout), false)?;
-        let text = format!("{primary} is the primary of {} after {} ms", group.name, time.as_millis());
-        Ok(print_result(text)?)
-    }
+    out
 }

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::net::{IpAddr, SocketAddr};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
@@ -13,13 +13,19 @@ use serde_json::{Value, json};
 use tanist_metrics::QuorumStatus;
 
 use crate::cluster::{Layout, NodeView, SentinelView, View, Watcher};
+use crate::diagnosis::{ADD_HOST, Members};
 use crate::output::print_result;
 use crate::remote::{self, Remote};
-use crate::suggest::DEFAULT_DIR;
+use crate::suggest::{DEFAULT_DIR, command};
+use crate::topology::Kind;
+
+/// Time limit for the reply of a member in a directory.
+const REPLY_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Show the state of a cluster
 ///
-/// The exit status is 0 if all members agree on the primary, else 1.
+/// The exit status is 0 if the group is healthy: all members agree on the primary, it accepts writes, and the group would
+/// survive the next failure. Otherwise it is 1, and the last lines say what is missing and which command helps.
 #[derive(Args, Debug)]
 pub struct Status {
     /// Directory of the cluster
@@ -30,51 +36,105 @@ pub struct Status {
     /// Print the status as JSON
     #[arg(long)]
     json: bool,
-    /// Wait up to this many seconds until all members agree
+    /// Wait up to this many seconds until the group is healthy
     #[arg(long, value_name = "S", default_value_t = 0)]
     wait: u64,
+    /// Require only that all members agree, for a group that is too small to survive a failure
+    #[arg(long)]
+    agree: bool,
+}
+
+/// The state at one time.
+struct Report {
+    agrees: bool,
+    /// What keeps the group from being healthy.
+    missing: Vec<String>,
+    json: Value,
+    table: String,
+    /// The line about the agreement.
+    verdict: String,
 }
 
 impl Status {
-    /// Prints the status. Returns whether all members agree.
+    /// Prints the status. Returns whether the group is healthy.
     pub fn execute(&self) -> Result<bool> {
         let deadline = Instant::now() + Duration::from_secs(self.wait);
         loop {
-            let status = match &self.remote.sentinel {
+            let report = match &self.remote.sentinel {
                 Some(sentinel) => self.of_group(sentinel),
                 None => self.of_directory(),
             };
-            let agrees = status.as_ref().is_ok_and(|(agrees, _)| *agrees);
-            if agrees || Instant::now() >= deadline {
-                print_result(status?.1)?;
-                return Ok(agrees);
+            let is_good = report.as_ref().is_ok_and(|r| r.missing.is_empty() || self.agree && r.agrees);
+            if is_good || Instant::now() >= deadline {
+                print_result(self.text(report?, is_good))?;
+                return Ok(is_good);
             }
             sleep(Duration::from_millis(200));
         }
     }
 
-    /// Returns whether all members agree, and the text to print.
-    fn of_directory(&self) -> Result<(bool, String)> {
-        let layout = Layout::load(&self.dir)?;
-        let view = Watcher::new(Duration::from_secs(1)).poll(&layout);
-        let text = if self.json {
-            serde_json::to_string_pretty(&as_json(&layout, &view))?
-        } else {
-            table(&view) + &verdict(&view)
-        };
-        Ok((view.agreement().is_ok(), text))
+    fn text(&self, report: Report, is_good: bool) -> String {
+        let Report { agrees, missing, mut json, table, verdict } = report;
+        if self.json {
+            (json["healthy"], json["missing"]) = (missing.is_empty().into(), missing.into());
+            return if self.remote.sentinel.is_some() { json.to_string() } else { format!("{json:#}") };
+        }
+        let mut lines: Vec<String> = missing.iter().map(|lack| format!("not healthy: {lack}")).collect();
+        if !agrees && self.remote.sentinel.is_none() {
+            lines.clear();
+        }
+        // Scripts may look for the line about the agreement, so it is missing when that is not enough.
+        if is_good || lines.is_empty() {
+            lines.push(verdict);
+        }
+        table + &lines.join("\n")
     }
 
-    fn of_group(&self, sentinel: &str) -> Result<(bool, String)> {
-        let group = self.remote.group(sentinel)?.status()?;
-        let agrees = group.trouble.is_empty();
-        let text = if self.json {
-            let source = format!("the sentinel {sentinel}");
-            tanist_metrics::status::Status { source, groups: vec![group] }.json()
-        } else {
-            remote::table(&group)
+    fn of_directory(&self) -> Result<Report> {
+        let layout = Layout::load(&self.dir)?;
+        let view = Watcher::new(REPLY_TIMEOUT).poll(&layout);
+        let missing = match view.agreement() {
+            Ok(primary) => {
+                let primary = view.node_at(primary).map(|node| node.addr);
+                let mut nodes: Vec<SocketAddr> = view.nodes.iter().map(|node| node.addr).collect();
+                nodes.sort_by_key(|node| Some(*node) != primary);
+                let members = Members {
+                    name: &layout.name,
+                    nodes: nodes.iter().map(ToString::to_string).collect(),
+                    sentinels: view.sentinels.iter().map(|sentinel| sentinel.addr.to_string()).collect(),
+                    password: layout.password(Kind::Node),
+                    sentinel_password: layout.password(Kind::Sentinel),
+                };
+                let instead = format!("Start a larger cluster with `{}`", command("up", Path::new("")));
+                members.missing().into_iter().map(|lack| lack.replace(ADD_HOST, &instead)).collect()
+            }
+            Err(why) => vec![why],
         };
-        Ok((agrees, text))
+        let mut verdict = verdict(&view);
+        if view.runs() && view.agreement().is_err() && layout.running().count() < layout.members.len() {
+            verdict = format!("`{}` starts the members that are down\n{verdict}", command("up", &layout.dir));
+        }
+        Ok(Report {
+            agrees: view.agreement().is_ok(),
+            missing,
+            json: as_json(&layout, &view),
+            table: table(&view),
+            verdict,
+        })
+    }
+
+    fn of_group(&self, sentinel: &str) -> Result<Report> {
+        let mut group = self.remote.group(sentinel)?;
+        let status = group.status()?;
+        let (agrees, missing, table) =
+            (status.trouble.is_empty(), group.missing(&status), remote::table(&status) + "\n");
+        let verdict =
+            format!("all members agree: the primary is {}", status.primary.as_deref().unwrap_or("unknown"));
+        let all = tanist_metrics::status::Status {
+            source: format!("the sentinel {sentinel}"),
+            groups: vec![status],
+        };
+        Ok(Report { agrees, missing, json: serde_json::from_str(&all.json())?, table, verdict })
     }
 }
 

@@ -7,11 +7,24 @@ use std::time::{Duration, Instant};
 use anyhow::{Result, bail};
 
 use crate::client::{Client, Value};
+use crate::sentinels::PASSWORD_HINT;
+use crate::topology::Endpoint;
 
 /// Pause between two checks.
 const POLL: Duration = Duration::from_millis(5);
 /// An attempt that takes longer was aborted. A switchover holds writes for at most two seconds.
 const ATTEMPT: Duration = Duration::from_secs(5);
+
+/// The form of `SENTINEL FAILOVER`.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Request<'a> {
+    /// The sentinel chooses the replica.
+    Plain,
+    /// The form of Valkey that loses no write.
+    Coordinated,
+    /// This replica becomes the primary.
+    To(&'a Endpoint),
+}
 
 /// Sends the request for a switchover. `coordinated`: the form of Valkey that loses no write.
 pub(crate) fn request(sentinel: &mut Client, group: &str, coordinated: bool) -> io::Result<Value> {
@@ -24,7 +37,7 @@ pub(crate) fn request(sentinel: &mut Client, group: &str, coordinated: bool) -> 
 pub(crate) fn attempt(
     sentinel: &mut Client,
     group: &str,
-    coordinated: bool,
+    form: Request<'_>,
     deadline: Instant,
     mut is_done: impl FnMut(&mut Client) -> Result<bool>,
 ) -> Result<bool> {
@@ -32,7 +45,21 @@ pub(crate) fn attempt(
     if is_done(sentinel)? {
         return Ok(true);
     }
-    match request(sentinel, group, coordinated)?.as_error() {
+    let reply = match form {
+        Request::To(to) => {
+            sentinel.call(&["SENTINEL", "FAILOVER", group, "TO", &to.host, &to.port.to_string()])?
+        }
+        _ => request(sentinel, group, matches!(form, Request::Coordinated))?,
+    };
+    match reply.as_error() {
+        Some(error) if error.starts_with(b"NOAUTH") => {
+            bail!("the sentinel needs its password. {PASSWORD_HINT}")
+        }
+        Some(error) if matches!(form, Request::To(_)) && is_syntax_error(error) => {
+            bail!(
+                "this sentinel cannot switch to a given replica. Ask one of a current version of Tanist, or leave out --to"
+            )
+        }
         // Another request has started it.
         Some(error) if !error.starts_with(b"INPROG") => {
             bail!("the sentinel refuses: {}", String::from_utf8_lossy(error));
@@ -47,4 +74,9 @@ pub(crate) fn attempt(
         sleep(POLL);
     }
     Ok(true)
+}
+
+fn is_syntax_error(error: &[u8]) -> bool {
+    let error = error.to_ascii_lowercase();
+    [&b"err wrong number"[..], b"err unknown", b"err syntax"].iter().any(|start| error.starts_with(start))
 }

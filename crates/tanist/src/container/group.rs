@@ -20,10 +20,15 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
 impl Endpoint {
     /// Connects to the first address that accepts.
     pub(crate) fn login(&self, password: Option<&str>) -> Result<Client> {
+        self.login_within(REPLY_TIMEOUT, password)
+    }
+
+    /// Like [`Endpoint::login`], with this time limit for the connection and for each reply.
+    pub(crate) fn login_within(&self, timeout: Duration, password: Option<&str>) -> Result<Client> {
         let mut failure = None;
         for address in (self.host.as_str(), self.port).to_socket_addrs()? {
             tanist_runtime::tls::note_host_name(address.ip(), &self.host);
-            match Client::login(address, REPLY_TIMEOUT, password) {
+            match Client::login(address, timeout, password) {
                 Ok(client) => return Ok(client),
                 Err(error) => failure = Some(error),
             }
@@ -43,6 +48,8 @@ pub(crate) struct Group {
     pub(crate) topology: Topology,
     /// Whether the members listen on the ports of [`Group::topology`] by default.
     is_from_file: bool,
+    /// Whether the name of [`Group::topology`] was given, and is not just the default.
+    is_named: bool,
     /// `TANIST_HOST`: the name or address at which the other members reach this container; by default its host name.
     pub(crate) host: Option<String>,
     /// `TANIST_PASSWORD`: the password of the data nodes.
@@ -71,7 +78,8 @@ impl Group {
     }
 
     /// Reads the variables for a command that connects to members. The variable of `redis-cli` has the passwords that are not
-    /// set otherwise. It must not become the password of a server.
+    /// set otherwise. It must not become the password of a server. Without either, sentinels get the password of the nodes, as
+    /// `tanist join` sets it.
     pub(crate) fn for_client() -> Result<Group> {
         Group::read_for_client(&|name| std::env::var(name).ok())
     }
@@ -80,7 +88,7 @@ impl Group {
         let mut group = Group::read(variable)?;
         let both = variable("REDISCLI_AUTH").filter(|password| !password.is_empty());
         group.password = group.password.or(both.clone());
-        group.sentinel_password = group.sentinel_password.or(both);
+        group.sentinel_password = group.sentinel_password.or(both).or(group.password.clone());
         Ok(group)
     }
 
@@ -109,8 +117,14 @@ impl Group {
             sentinel_password: secret("TANIST_SENTINEL_PASSWORD")?.or_else(|| password(Kind::Sentinel)),
             tls: TlsFiles::read(&variable)?,
             is_from_file: variable("TANIST_TOPOLOGY").is_some(),
+            is_named: variable("TANIST_TOPOLOGY").or_else(|| variable("TANIST_GROUP")).is_some(),
             topology,
         })
+    }
+
+    /// Returns the name of the group, if the variables have one.
+    pub(crate) fn given_name(&self) -> Option<&str> {
+        self.is_named.then_some(&self.topology.name)
     }
 
     /// Returns the number of the member at this port of this host, from 1.

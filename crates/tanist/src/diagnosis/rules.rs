@@ -1,0 +1,208 @@
+//! The conditions for a healthy group. Each finding says what is missing and which command helps.
+//!
+//! The next failure is that of any one host, or of any one process if all members are on the same host.
+
+use std::net::IpAddr;
+
+use super::{Facts, Node, QuorumMember, Sentinel};
+use crate::client::{Fields, Lookup};
+use crate::host;
+
+/// The refusal of a primary that does not reply to a write.
+pub(super) const HELD: &str = "no reply in time";
+/// The remedy for a group that is too small.
+pub(crate) const ADD_HOST: &str = "Add a host with `tanist join`";
+
+/// Returns all findings, the most urgent one first.
+pub(super) fn missing(facts: &Facts) -> Vec<String> {
+    let mut all = Vec::new();
+    all.extend(writes(facts));
+    all.extend(facts.replicas.iter().filter_map(disk));
+    all.extend(successor(facts));
+    all.extend(quorum_commit(facts));
+    // The sentinels usually have the same problem.
+    all.extend(facts.sentinels.iter().find_map(|sentinel| sight(facts, sentinel)));
+    all.extend(facts.sentinels.iter().find_map(|sentinel| votes(facts, sentinel)));
+    all
+}
+
+/// Returns how many members the next failure can take, given the host of each.
+fn worst_loss(hosts: impl Iterator<Item = Option<IpAddr>>) -> usize {
+    let hosts: Vec<IpAddr> = hosts.flatten().collect();
+    let most = hosts.iter().map(|host| hosts.iter().filter(|other| *other == host).count()).max();
+    most.filter(|most| *most < hosts.len()).unwrap_or(1)
+}
+
+fn writes(facts: &Facts) -> Option<String> {
+    let Node { address, info, .. } = &facts.primary;
+    let refusal = match &facts.refusal {
+        _ if info.text("tanist_quorum_reached") == "0" => "NOQUORUM",
+        _ if info.text("tanist_role") == "idle" => "it has no role yet",
+        refusal => refusal.as_deref()?,
+    };
+    let remedy = match refusal.split(' ').next().unwrap_or_default() {
+        "OOM" => "Delete keys, or raise the limit with `CONFIG SET maxmemory`",
+        "MISCONF" => "Repair its disk, or move the primary with `tanist failover`",
+        "NOREPLICAS" => "Start a replica, or lower `min-replicas-to-write` with `CONFIG SET`",
+        "NOQUORUM" => "Start the missing members of quorum commit",
+        _ if refusal == HELD => "If writes are paused, `CLIENT UNPAUSE` resumes them",
+        _ => "If that lasts, move the primary with `tanist failover`",
+    };
+    Some(format!(
+        "the primary {address} does not accept writes ({}). {remedy}",
+        refusal.trim_end_matches('.')
+    ))
+}
+
+fn disk(replica: &Node) -> Option<String> {
+    let failed = ["aof_last_write_status", "rdb_last_bgsave_status"]
+        .into_iter()
+        .find(|f| replica.info.text(f) == "err")?;
+    Some(format!(
+        "{} cannot write its files ({failed}:err). Repair its disk, and check the result with `BGSAVE`",
+        replica.address
+    ))
+}
+
+/// Checks that a replica can replace the primary and accept writes.
+fn successor(facts: &Facts) -> Option<String> {
+    let Facts { primary, replicas, .. } = facts;
+    if replicas.is_empty() {
+        return Some(format!("there is no replica that could replace the primary. {ADD_HOST}"));
+    }
+    let may_lead: Vec<&Node> = replicas.iter().filter(|n| n.info.text("slave_priority") != "0").collect();
+    if may_lead.is_empty() {
+        return Some("no replica may be promoted. Send `CONFIG SET replica-priority 100` to one".to_owned());
+    }
+    let nodes = || [primary].into_iter().chain(replicas);
+    // Beside Redis or Valkey nodes, the sentinels choose by the offsets alone.
+    let has_votes =
+        primary.status.text("quorum-commit") == "1" || nodes().all(|node| !node.status.is_empty());
+    if let Some(node) = nodes().find(|node| has_votes && node.status.text("voting") == "0") {
+        let address = &node.address;
+        return Some(format!(
+            "{address} has restarted and cannot vote until it has caught up; `--wait` waits for that"
+        ));
+    }
+    let loss = worst_loss(nodes().map(|node| node.host));
+    if loss > 1 && may_lead.iter().all(|node| node.host == primary.host) {
+        return Some(format!("all replicas that may be promoted are on the host of the primary. {ADD_HOST}"));
+    }
+    let (all, left) = (replicas.len() + 1, replicas.len() + 1 - loss);
+    if let Some(node) = nodes().find(|node| node.min_replicas >= left) {
+        return Some(format!(
+            "after the next failure, too few replicas would be left for `min-replicas-to-write {}` of {}. {ADD_HOST}, or \
+             lower the setting with `CONFIG SET`",
+            node.min_replicas, node.address
+        ));
+    }
+    let needs_majority =
+        primary.status.text("majority") == "1" && primary.status.text("quorum-commit") != "1";
+    (needs_majority && left <= all / 2).then(|| {
+        format!("after the next failure, {left} of {all} nodes would be no majority for `pick-policy majority`. {ADD_HOST}")
+    })
+}
+
+fn quorum_commit(facts: &Facts) -> Option<String> {
+    let members = QuorumMember::all(&facts.primary.info);
+    if members.is_empty() {
+        return None;
+    }
+    let is_foreign = |s: &&Sentinel| !s.info.is_empty() && !s.info.contains_key("tanist_version");
+    if let Some(sentinel) = facts.sentinels.iter().find(is_foreign) {
+        return Some(format!(
+            "the sentinel {} is not Tanist's and cannot fail over a group with quorum commit. Replace it with `tanist join`",
+            sentinel.address
+        ));
+    }
+    let connected: Vec<&QuorumMember> = members.iter().filter(|member| !member.is_lost).collect();
+    let host_of = |member: &&QuorumMember| super::host_of(&member.address.as_ref()?.to_string());
+    let left = connected.len().saturating_sub(worst_loss(connected.iter().map(host_of)));
+    if left > members.len() / 2 {
+        return None;
+    }
+    let remedy = match members.iter().find(|member| member.is_lost) {
+        Some(QuorumMember { address: Some(address), .. }) => {
+            format!("Start {address}, or remove it with `tanist leave {address}`")
+        }
+        Some(QuorumMember { id, .. }) => {
+            format!("Start the lost node, or send `TANIST FORGET {id}` to the primary")
+        }
+        None => ADD_HOST.to_owned(),
+    };
+    Some(format!(
+        "after the next failure, {left} of the {} members of quorum commit would be no majority. {remedy}",
+        members.len()
+    ))
+}
+
+fn is_usable(member: &Fields) -> bool {
+    !member.text("flags").split(',').any(|flag| ["s_down", "o_down", "disconnected"].contains(&flag))
+}
+
+/// Checks that a sentinel reaches all members.
+fn sight(facts: &Facts, sentinel: &Sentinel) -> Option<String> {
+    let (name, address) = (&facts.name, &sentinel.address);
+    let at = |member: &Fields| format!("{}:{}", member.text("ip"), member.text("port"));
+    if sentinel.primary.text("flags").contains("failover_in_progress") {
+        return Some(format!("the sentinel {address} is running a failover; `--wait` waits for its end"));
+    }
+    if sentinel.info.text("sentinel_tilt") == "1" {
+        return Some(format!(
+            "the sentinel {address} was suspended (TILT); `--wait` waits until it acts again"
+        ));
+    }
+    let unusable = |member: &&Fields| !is_usable(member);
+    let node = [&sentinel.primary].into_iter().chain(&sentinel.replicas).find(unusable);
+    let node = node.map(|node| (node, format!("SENTINEL SET {name} auth-pass")));
+    let peer =
+        || Some((sentinel.peers.iter().find(unusable)?, "SENTINEL CONFIG SET sentinel-pass".to_owned()));
+    if let Some((member, setting)) = node.or_else(peer) {
+        let member = at(member);
+        return Some(format!(
+            "the sentinel {address} cannot use {member}. Check the network and the password (`{setting}`), or remove a member \
+             that is gone with `tanist leave {member}`"
+        ));
+    }
+    let is_complete =
+        sentinel.replicas.len() >= facts.replicas.len() && sentinel.peers.len() + 1 >= facts.sentinels.len();
+    (!is_complete)
+        .then(|| format!("the sentinel {address} has not found all members yet; `--wait` waits for that"))
+}
+
+/// Checks that the sentinels could elect a leader after the next failure, by the count of this one.
+fn votes(facts: &Facts, sentinel: &Sentinel) -> Option<String> {
+    let all = sentinel.peers.len() + 1;
+    let (majority, quorum) = (all / 2 + 1, sentinel.primary.number("quorum"));
+    let reachable = 1 + sentinel.peers.iter().filter(|peer| is_usable(peer)).count();
+    let usable = sentinel.usable.unwrap_or(reachable);
+    // The first one may have been asked at a loopback address; the others list its real one.
+    let listed = facts.sentinels.iter().flat_map(|other| &other.peers).map(|peer| peer.text("ip"));
+    let unseen = listed
+        .flat_map(host::addresses)
+        .find(|ip| !ip.is_loopback() && facts.sentinels.iter().all(|other| other.host != Some(*ip)));
+    let left = usable.saturating_sub(worst_loss(facts.sentinels.iter().map(|other| other.host.or(unseen))));
+    let needed = majority.max(quorum);
+    if left >= needed {
+        return None;
+    }
+    let remedy = if usable < reachable {
+        "It cannot vote itself; its log has the reason".to_owned()
+    } else if usable < all {
+        "Start the missing sentinels, or remove them with `tanist leave`".to_owned()
+    } else if left >= majority {
+        format!("Send `SENTINEL SET {} quorum {majority}` to each sentinel", facts.name)
+    } else {
+        ADD_HOST.to_owned()
+    };
+    let when = if usable < needed { "now" } else { "after the next failure" };
+    Some(format!(
+        "no failover is possible {when}: the sentinel {} counts {usable} of the sentinels as usable, and {needed} must agree. \
+         {remedy}",
+        sentinel.address
+    ))
+}
+
+#[cfg(test)]
+#[path = "rules_tests.rs"]
+mod tests;

@@ -1,0 +1,103 @@
+use super::*;
+
+fn set(fields: &mut Fields, name: &str, value: &str) {
+    fields.insert(name.to_owned(), value.to_owned());
+}
+
+/// Returns a group with a node and a sentinel on each of the hosts 10.0.0.`n`.
+fn group(hosts: &[u8]) -> Facts {
+    let listed = |host: &u8, port: &str| -> Fields {
+        [("ip".into(), format!("10.0.0.{host}")), ("port".into(), port.into()), ("quorum".into(), "2".into())]
+            .into()
+    };
+    let node = |host: &u8| Node {
+        address: format!("10.0.0.{host}:6379"),
+        host: Some([10, 0, 0, *host].into()),
+        ..Node::default()
+    };
+    let sentinel = |(i, host): (usize, &u8)| Sentinel {
+        address: format!("10.0.0.{host}:26379"),
+        host: Some([10, 0, 0, *host].into()),
+        primary: listed(&hosts[0], "6379"),
+        replicas: hosts[1..].iter().map(|host| listed(host, "6379")).collect(),
+        peers: hosts
+            .iter()
+            .enumerate()
+            .filter(|(j, _)| *j != i)
+            .map(|(_, host)| listed(host, "26379"))
+            .collect(),
+        ..Sentinel::default()
+    };
+    Facts {
+        name: "shop".into(),
+        primary: node(&hosts[0]),
+        refusal: None,
+        replicas: hosts[1..].iter().map(node).collect(),
+        sentinels: hosts.iter().enumerate().map(sentinel).collect(),
+    }
+}
+
+fn members(facts: &mut Facts, states: &[&str]) {
+    for (i, state) in states.iter().enumerate() {
+        let line = format!("id=n{i},address=10.0.0.{}:6379,state={state}", i + 1);
+        set(&mut facts.primary.info, &format!("tanist_member{i}"), &line);
+    }
+}
+
+#[test]
+fn groups_that_survive_a_failure_are_healthy() {
+    for hosts in [&[1, 2, 3][..], &[1, 2, 3, 4], &[1, 1, 1], &[1, 1, 2, 2, 3]] {
+        assert_eq!(missing(&group(hosts)), [""; 0], "{hosts:?}");
+    }
+    let mut facts = group(&[1, 2, 3]);
+    members(&mut facts, &["primary", "online", "online"]);
+    facts.primary.min_replicas = 1;
+    // The other nodes are Redis or Valkey.
+    set(&mut facts.replicas[0].status, "voting", "0");
+    assert_eq!(missing(&facts), [""; 0]);
+}
+
+#[test]
+fn each_lack_is_named_with_its_remedy() {
+    type Change = fn(&mut Facts);
+    let cases: [(&str, Change); 19] = [
+        ("CONFIG SET maxmemory", |f| f.refusal = Some("OOM command not allowed".into())),
+        ("CLIENT UNPAUSE", |f| f.refusal = Some(HELD.into())),
+        ("Start the missing members", |f| set(&mut f.primary.info, "tanist_quorum_reached", "0")),
+        ("10.0.0.3:6379 cannot write its files", |f| {
+            set(&mut f.replicas[1].info, "aof_last_write_status", "err")
+        }),
+        ("no replica that could", |f| f.replicas.clear()),
+        ("replica-priority 100", |f| {
+            f.replicas.iter_mut().for_each(|n| set(&mut n.info, "slave_priority", "0"))
+        }),
+        ("cannot vote until", |f| {
+            set(&mut f.primary.status, "voting", "1");
+            f.replicas.iter_mut().for_each(|n| set(&mut n.status, "voting", "0"));
+        }),
+        ("`min-replicas-to-write 2` of 10.0.0.2", |f| f.replicas[0].min_replicas = 2),
+        ("pick-policy majority", |f| {
+            f.replicas.pop();
+            set(&mut f.primary.status, "majority", "1");
+        }),
+        ("`tanist leave 10.0.0.4:6379`", |f| members(f, &["primary", "online", "online", "lost"])),
+        ("1 of the 2 members", |f| members(f, &["primary", "online"])),
+        ("is not Tanist's", |f| {
+            members(f, &["primary", "online", "online"]);
+            set(&mut f.sentinels[1].info, "valkey_version", "9.1.0");
+        }),
+        ("SENTINEL SET shop auth-pass", |f| set(&mut f.sentinels[2].primary, "flags", "master,disconnected")),
+        ("`tanist leave 10.0.0.1:26379`", |f| set(&mut f.sentinels[2].peers[0], "flags", "s_down,sentinel")),
+        ("has not found all members", |f| f.sentinels[1].replicas.clear()),
+        ("SENTINEL SET shop quorum 2", |f| set(&mut f.sentinels[1].primary, "quorum", "3")),
+        ("cannot vote itself", |f| f.sentinels[0].usable = Some(2)),
+        ("possible after the next failure", |f| *f = group(&[1, 2])),
+        ("possible after the next failure", |f| *f = group(&[1, 2, 2])),
+    ];
+    for (expected, change) in cases {
+        let mut facts = group(&[1, 2, 3]);
+        change(&mut facts);
+        let found = missing(&facts);
+        assert!(found.iter().any(|line| line.contains(expected)), "{found:?} should say {expected:?}");
+    }
+}

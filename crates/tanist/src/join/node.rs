@@ -1,0 +1,180 @@
+//! Checks and configures the node of this host.
+
+use std::net::IpAddr;
+use std::path::Path;
+use std::thread::sleep;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, bail};
+use rustix::fs::Access;
+
+use super::Passwords;
+use super::plan::Plan;
+use super::settings::Settings;
+use super::survey::{self, NodeState, Survey};
+use crate::client::{self, Client, Fields, Lookup, fields};
+use crate::diagnosis::QuorumMember;
+use crate::host;
+use crate::topology::Endpoint;
+
+/// Time limit of a reply; some wait for the disk.
+pub(super) const REPLY_TIMEOUT: Duration = Duration::from_secs(30);
+/// The first copy of the data may make no progress for this long.
+const SYNC_TIMEOUT: Duration = Duration::from_secs(60);
+/// Quorum commit has at most this many members.
+const MAX_MEMBERS: usize = 5;
+
+pub(super) struct LocalNode {
+    pub(super) client: Client,
+    pub(super) state: NodeState,
+    password: String,
+    /// Whether it was a member of quorum commit, and the group has removed it.
+    has_left: bool,
+}
+
+/// Fails unless the process is Tanist's and can save its configuration.
+pub(super) fn require_tanist(process: &mut Client, what: &str) -> Result<()> {
+    let info = process.info("server")?;
+    if !info.contains_key("tanist_version") {
+        bail!("the {what} on this host is Redis or Valkey. Stop it first, and start Tanist's with systemctl");
+    }
+    let file = Path::new(info.text("config_file"));
+    if file.as_os_str().is_empty() {
+        bail!(
+            "the {what} on this host has no configuration file, so the changes would be lost when it restarts"
+        );
+    }
+    if rustix::fs::access(file, Access::WRITE_OK) == Err(rustix::io::Errno::ROFS) {
+        bail!("{} is read-only, so the changes would be lost when the {what} restarts", file.display());
+    }
+    Ok(())
+}
+
+fn setting(node: &mut Client, name: &str) -> Result<String> {
+    Ok(fields(&node.request(&["CONFIG", "GET", name])?).text(name).to_owned())
+}
+
+impl LocalNode {
+    pub(super) fn find(this: &Endpoint, passwords: &Passwords) -> Result<LocalNode> {
+        let explain = |e| survey::explain(e, "the node on this host", "REDISCLI_AUTH");
+        let mut client = survey::connect(&Endpoint::new("127.0.0.1", this.port))
+            .map_err(explain)?
+            .context("the node on this host does not reply; start it with 'systemctl start tanist-server'")?;
+        client.set_timeout(Some(REPLY_TIMEOUT))?;
+        let mut login = client.authenticate(Some(&passwords.node));
+        if let (Err(_), Some(former)) = (&login, &passwords.former) {
+            login = client.authenticate(Some(former));
+        }
+        login.map_err(|e| explain(e.into()))?;
+        require_tanist(&mut client, "node")?;
+        if client::tls().is_some() && setting(&mut client, "tls-replication")? != "yes" {
+            bail!(
+                "the node on this host would replicate without TLS. Add `tls-replication yes` to its configuration"
+            );
+        }
+        let state = NodeState::read(&mut client)?;
+        Ok(LocalNode { client, state, password: passwords.node.clone(), has_left: false })
+    }
+
+    /// Fails if the node has data that is not the group's; a replica loses its own.
+    pub(super) fn require_no_data(&self, plan: &Plan, survey: &Survey) -> Result<()> {
+        let is_member = |at: &Endpoint| host::is_same_member(at, &plan.primary) || survey.node(at).is_some();
+        if self.state.has_data && !self.state.follows.as_ref().is_some_and(is_member) {
+            bail!(
+                "the node on this host has data, which it would replace with that of the group. Use --discard-data if it is \
+                 not needed"
+            );
+        }
+        Ok(())
+    }
+
+    /// Finds out whether the node is a former member of quorum commit.
+    pub(super) fn check_membership(&mut self, primary: &mut Client) -> Result<()> {
+        let id = self.id()?;
+        let lists_it = |info: &Fields| QuorumMember::all(info).iter().any(|member| member.id == id);
+        self.has_left =
+            lists_it(&self.client.info("replication")?) && !lists_it(&primary.info("replication")?);
+        Ok(())
+    }
+
+    fn id(&mut self) -> Result<String> {
+        Ok(fields(&self.client.request(&["TANIST", "STATUS"])?).text("node-id").to_owned())
+    }
+
+    pub(super) fn configure(&mut self, plan: &Plan, settings: &mut Settings) -> Result<()> {
+        let (node, password) = (&mut self.client, self.password.as_str());
+        // The password comes first, so that the node is never open to other hosts without one.
+        if setting(node, "requirepass")? != password {
+            node.request(&["CONFIG", "SET", "requirepass", password])?;
+            node.request(&["AUTH", password])?;
+        }
+        match &settings.replication_user {
+            Some((user, password)) => {
+                drop(node.request(&["CONFIG", "SET", "masteruser", user, "masterauth", password])?)
+            }
+            None if setting(node, "masteruser")?.is_empty() => {
+                drop(node.request(&["CONFIG", "SET", "masterauth", password])?)
+            }
+            None => {}
+        }
+        settings.apply(node)?;
+        if setting(node, "bind")?.split(' ').all(host::is_loopback) {
+            node.request(&["CONFIG", "SET", "bind", "* -::*"])?;
+        }
+        if plan.this.host.parse::<IpAddr>().is_err() {
+            node.request(&["CONFIG", "SET", "replica-announce-ip", &plan.this.host])?;
+        }
+        let Endpoint { host, port } = &plan.primary;
+        if self.has_left {
+            // It needs a new identity, because it must not vote with what it remembers of the group.
+            node.request(&["TANIST", "RESTORE", "FROM", host, &port.to_string()])?;
+        } else if plan.follows()
+            && !self.state.follows.as_ref().is_some_and(|at| host::is_same_member(at, &plan.primary))
+        {
+            node.request(&["REPLICAOF", host, &port.to_string()]).context("REPLICAOF")?;
+        }
+        self.save()
+    }
+
+    fn save(&mut self) -> Result<()> {
+        if !setting(&mut self.client, "aclfile")?.is_empty() {
+            self.client.request(&["ACL", "SAVE"]).context("the node cannot save its users")?;
+        }
+        self.client.request(&["CONFIG", "REWRITE"]).context("the node cannot save its configuration")?;
+        Ok(())
+    }
+
+    /// Waits until the replica has the data and, with quorum commit, counts. Returns `false` at once if the primary has not
+    /// joined yet.
+    pub(super) fn await_data(&mut self, plan: &Plan) -> Result<bool> {
+        let (mut progress, mut since) = ((0, 0), Instant::now());
+        loop {
+            let info = self.client.info("default")?;
+            let (members, id) = (QuorumMember::all(&info), self.id()?);
+            let counts = members.is_empty()
+                || members.len() >= MAX_MEMBERS
+                || members.iter().any(|member| member.id == id);
+            let is_up = info.text("master_link_status") == "up";
+            if is_up && counts {
+                // The group's quorum commit has arrived with the data.
+                return self.save().map(|()| true);
+            }
+            if !plan.is_primary_up {
+                return Ok(is_up);
+            }
+            let now = (info.number("master_sync_read_bytes"), info.number("loading_loaded_bytes"));
+            if now.0 > progress.0 || now.1 > progress.1 {
+                (progress, since) = ((now.0.max(progress.0), now.1.max(progress.1)), Instant::now());
+            }
+            if since.elapsed() > SYNC_TIMEOUT {
+                let lack =
+                    if is_up { "does not count for quorum commit" } else { "has not received the data" };
+                bail!(
+                    "the node is a replica of {}, but {lack} yet. Its log has the reason; you can repeat the command",
+                    plan.primary
+                );
+            }
+            sleep(Duration::from_millis(50));
+        }
+    }
+}

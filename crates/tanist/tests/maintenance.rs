@@ -1,0 +1,199 @@
+//! Tests `status`, `failover --to`, `step-down`, `leave` and `proxy` on a group with a name of its own.
+
+use std::io::{BufRead, BufReader};
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use std::time::Duration;
+
+use serde_json::Value;
+use tanist::client::{self, Client};
+use tanist::cluster::ports;
+
+/// A cluster of `tanist up` with as many sentinels as nodes. Stops when dropped.
+struct Group {
+    dir: PathBuf,
+    port: u16,
+    size: u16,
+}
+
+impl Group {
+    fn start(name: &str, size: u16, options: &str) -> Group {
+        let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("{name}-{}", std::process::id()));
+        let _ = std::fs::remove_dir_all(&dir);
+        std::fs::create_dir_all(&dir).unwrap();
+        let group = Group { dir, port: ports::free_block(size * 2).unwrap(), size };
+        let ports = format!("--port {} --sentinel-port {}", group.port, group.port + size);
+        group.expect(
+            &format!("up --detach --name shop --nodes {size} --sentinels {size} {ports} {options}"),
+            0,
+            "ready",
+        );
+        group
+    }
+
+    fn node(&self, i: u16) -> String {
+        format!("127.0.0.1:{}", self.port + i)
+    }
+
+    fn sentinel(&self, i: u16) -> String {
+        self.node(self.size + i)
+    }
+
+    fn command(&self, words: &str) -> Command {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_tanist"));
+        command
+            .args(words.split_whitespace())
+            .current_dir(&self.dir)
+            .env("TANIST_SENTINELS", self.sentinel(0));
+        command
+    }
+
+    /// Runs `tanist`, and checks its exit status and output.
+    fn expect(&self, words: &str, status: i32, expected: &str) -> String {
+        let output = self.command(words).output().unwrap();
+        let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+        assert!(output.status.code() == Some(status) && text.contains(expected), "tanist {words}: {text}");
+        text
+    }
+
+    /// Waits until the group is healthy. Returns its state.
+    fn healthy(&self, sentinel: u16) -> Value {
+        let words = format!("status --json --wait 60 --sentinel {}", self.sentinel(sentinel));
+        serde_json::from_str::<Value>(&self.expect(&words, 0, r#""healthy":true"#)).unwrap()["groups"][0]
+            .take()
+    }
+}
+
+impl Drop for Group {
+    fn drop(&mut self) {
+        let _ = self.command("down --force").output();
+        if !std::thread::panicking() {
+            let _ = std::fs::remove_dir_all(&self.dir);
+        }
+    }
+}
+
+fn call(address: &str, words: &str) -> String {
+    let mut client =
+        Client::connect(address.parse::<SocketAddr>().unwrap(), Duration::from_secs(60)).unwrap();
+    let reply = client.call(&words.split(' ').collect::<Vec<_>>());
+    reply.ok().as_ref().and_then(client::text).unwrap_or_default()
+}
+
+#[test]
+fn status_names_what_is_missing_and_the_remedy_helps() {
+    let group = Group::start("health", 3, "");
+    let (primary, sentinel) = (group.node(0), group.sentinel(1));
+    let cases = [
+        (
+            &sentinel,
+            "SENTINEL SET shop quorum 3",
+            "`SENTINEL SET shop quorum 2`",
+            "SENTINEL SET shop quorum 2",
+        ),
+        (
+            &primary,
+            "CONFIG SET min-replicas-to-write 2",
+            "too few replicas would",
+            "CONFIG SET min-replicas-to-write 1",
+        ),
+        (
+            &primary,
+            "CONFIG SET min-replicas-to-write 3",
+            "accept writes (NOREPLICAS",
+            "CONFIG SET min-replicas-to-write 0",
+        ),
+        (&primary, "CONFIG SET maxmemory 1", "`CONFIG SET maxmemory`", "CONFIG SET maxmemory 0"),
+    ];
+    for (member, fault, finding, remedy) in cases {
+        group.healthy(0);
+        assert_eq!(call(member, fault), "OK");
+        for status in ["status".to_owned(), format!("status --sentinel {}", group.sentinel(0))] {
+            group.expect(&format!("{status} --agree --wait 60"), 0, "all members agree");
+            assert!(!group.expect(&status, 1, finding).contains("all members agree"));
+        }
+        assert_eq!(call(member, remedy), "OK");
+    }
+    group.healthy(0);
+    assert_eq!(call(&primary, "DBSIZE"), "0", "the check writes nothing");
+}
+
+#[test]
+fn group_of_two_is_not_healthy_and_keeps_its_majority() {
+    let group = Group::start("two", 2, "--quorum-commit");
+    group.expect("status --agree --wait 60", 0, "no failover is possible after the next failure");
+    group.expect("status", 1, "1 of the 2 members");
+    group.expect(
+        &format!("leave --port {} --sentinel {}", group.port + 1, group.sentinel(1)),
+        2,
+        "no majority",
+    );
+    assert_eq!(call(&group.node(0), "SET k v"), "OK");
+}
+
+#[test]
+fn primary_moves_to_the_named_node_and_steps_down_without_a_name() {
+    let group = Group::start("failover-to", 3, "");
+    let failover = format!("failover --sentinel {} --to", group.sentinel(0));
+    // The sentinel would choose the other replica.
+    assert_eq!(call(&group.node(1), "CONFIG SET replica-priority 1"), "OK");
+    for node in [2, 0].map(|i| group.node(i)) {
+        group.healthy(0);
+        group.expect(&format!("{failover} {node}"), 0, &format!("{node} is the primary of shop after"));
+        assert_eq!(group.healthy(1)["primary"], node);
+    }
+    group.expect(&format!("{failover} {}", group.node(0)), 0, "already");
+    group.expect(&format!("{failover} 127.0.0.1"), 2, "add the port");
+    group.expect(&format!("{failover} 127.0.0.1:1"), 2, "has no such node");
+    group.expect(&format!("step-down --port {} --name other --timeout 0", group.port), 2, "but shop");
+    group.expect(&format!("step-down --port {}", group.port), 0, "another node is the primary");
+}
+
+#[test]
+fn members_that_leave_stop_counting() {
+    let group = Group::start("leave", 5, "--quorum-commit");
+    let count = |sentinel| {
+        let state = group.healthy(sentinel);
+        [&state["nodes"], &state["sentinels"], &state["quorum"]["members"]]
+            .map(|all| all.as_array().unwrap().len())
+    };
+    assert_eq!(count(0), [5; 3]);
+    assert_eq!(call(&group.node(0), "SET k v"), "OK");
+    group.expect(
+        &format!("leave --port {} --sentinel {}", group.port, group.sentinel(0)),
+        0,
+        "removed from shop",
+    );
+    assert_eq!([1, 4].map(count), [[4; 3]; 2]);
+
+    group.expect(
+        &format!("failover --sentinel {} --to {}", group.sentinel(1), group.node(1)),
+        0,
+        "is the primary",
+    );
+    group.healthy(1);
+    let leave = format!("leave --sentinel {} {} {}", group.sentinel(1), group.node(4), group.sentinel(4));
+    group.expect(&leave, 2, "still runs");
+    call(&group.node(4), "SHUTDOWN");
+    call(&group.sentinel(4), "SHUTDOWN");
+    group.expect(&leave, 0, "is 2 now");
+    assert_eq!([1, 2, 3].map(count), [[3; 3]; 3]);
+    call(&group.node(3), "SHUTDOWN");
+    assert_eq!(call(&group.node(1), "APPEND k w"), "2", "two of three members are a majority");
+}
+
+#[test]
+fn proxy_chooses_the_only_group_and_reports_a_wrong_name() {
+    let group = Group::start("proxy", 3, "");
+    let primary = format!("the primary is {}", group.node(0));
+    for (name, expected) in [("", primary.as_str()), ("--name typo", "monitors no group 'typo', but shop")] {
+        let mut command = group.command(&format!("proxy --bind 127.0.0.1 --port 0 {name}"));
+        let mut proxy = command.stdout(Stdio::piped()).spawn().unwrap();
+        let second = BufReader::new(proxy.stdout.take().unwrap()).lines().nth(1);
+        proxy.kill().unwrap();
+        proxy.wait().unwrap();
+        let line = second.unwrap().unwrap();
+        assert!(line.ends_with(expected), "{line}");
+    }
+}

@@ -1,0 +1,280 @@
+"""The procedures of the manual for a group, each with the result that it promises."""
+
+import time
+
+from group import PASSWORD, commands
+from hosts import Page
+
+APP = "redis-cli --user app --pass app-secret --no-auth-warning"
+USERS = "app on '>app-secret' '~app:*' +@all -@dangerous '(~shared +get)'"
+FILES = "cat /etc/tanist/*.conf"
+
+
+def expect(text, output):
+    assert text in output, f"{text!r} is not in:\n{output}"
+
+
+def refused(group, host, command, text):
+    """Checks that a command fails with this text, and changes nothing on its host."""
+    state = f"{FILES}; systemctl is-enabled tanist-server tanist-sentinel || true; redis-cli CONFIG GET 'm*' | sort"
+    before = group.run(host, state)
+    expect(text, group.run(host, command, status=2))
+    assert group.run(host, state) == before, f"{command} has changed the host"
+
+
+def require_users_and_settings(group, host):
+    expect("PONG", group.run(host, f"{APP} PING"))
+    expect("NOPERM", group.run(host, f"{APP} GET other || true"))
+    expect("~shared", group.run(host, "redis-cli ACL GETUSER app"))
+    for name, value in (("appendonly", "yes"), ("maxmemory", "104857600")):
+        expect(f"{name}\n{value}\n", group.run(host, f"redis-cli CONFIG GET {name}"))
+    expect("down-after-milliseconds\n4000\n", group.run(host, "redis-cli -p 26379 SENTINEL MASTER mymaster"))
+
+
+def require_protected_sentinels(group):
+    """Without a password, a client finds the primary and can change nothing."""
+    changes = ["SENTINEL SET mymaster quorum 2", "SENTINEL FAILOVER mymaster", "PUBLISH __sentinel__:hello x", "ACL SETUSER x"]
+    for host in group.hosts:
+        cli = "unset REDISCLI_AUTH; redis-cli -p 26379"
+        expect("6379", group.run(host, f"{cli} SENTINEL GET-MASTER-ADDR-BY-NAME mymaster"))
+        output = group.run(host, "".join(f"{cli} {change} || true\n" for change in changes))
+        assert output.count("NOAUTH") == len(changes), output
+
+
+def install(group):
+    [block] = group.tutorial.blocks("1. Install and join", 1)
+    assert len(block.splitlines()) == 2, "at most six commands for a group on three hosts"
+    first, second, third = group.hosts
+    # Any order is possible, and only the host that begins needs the name. A mistake there can be corrected.
+    named = block.replace("tanist join", "tanist join --name mymaster" if group.kind.named else "tanist join")
+    two_hosts = named.replace(f"={PASSWORD}", "=mistyped").replace(f" {third.address}", "")
+    expect("fewer than three hosts", group.run(second, two_hosts))
+    join = block.splitlines()[1]
+    expect("rejects the password", group.run(second, join, status=2))
+    expect("waits for it", group.run(second, f"REDISCLI_AUTH=mistyped {join}"))
+    expect(f"this host has the primary of {group.name}", group.run(first, block))
+    expect("this host has a replica of 10.0.0.1:6379 and has its data", group.run(third, block))
+    [check] = group.tutorial.blocks("2. Check the group", 1)
+    expect(check.splitlines()[-1], group.run(third, commands(check)))
+    # The repetition changes nothing.
+    group.run(first, join)
+    group.run(third, join)
+    assert group.primary()[0] is first, "the first of the list"
+    require_protected_sentinels(group)
+
+
+def turn_on_quorum_commit(group):
+    switch, _ = group.tutorial.blocks("3. Turn on quorum commit", 2)
+    if group.kind.quorum:
+        primary, _ = group.primary()
+        group.run(primary, commands(switch).replace("10.0.0.1", primary.address))
+        group.wait(primary, "tanist status --sentinel 127.0.0.1:26379 | grep '3 of 3 members connected'")
+        group.each("redis-cli CONFIG REWRITE")
+
+
+def lose_a_host(group):
+    """Without quorum commit, the clients may lose writes."""
+    _, state = group.tutorial.blocks("4. Lose a host", 2)
+    group.tutorial.blocks("5. Bring the host back", 1)
+    first, second, _ = group.hosts
+
+    def lose():
+        first.connect(False)
+        lookup = "redis-cli -p 26379 SENTINEL GET-MASTER-ADDR-BY-NAME mymaster"
+        group.wait(second, f"{lookup} | grep -x '10.0.0.[23]'")
+        expect(state.splitlines()[-1], group.run(second, commands(state), status=1))
+        first.connect(True)
+        group.status(second)
+
+    if not group.kind.quorum:
+        return lose()
+    with group.writing("lose a host", second):
+        lose()
+
+
+def change_version(group):
+    [downgrade] = group.page.blocks("Go back to an earlier version", 1)
+    primary, replicas = group.primary()
+    with group.writing("to the earlier version"):
+        for host in [*replicas, primary]:
+            group.run(host, downgrade)
+            group.status(host)
+    [upgrade] = group.page.blocks("Upgrade", 1)
+    with group.writing("upgrade"):
+        group.each("export TANIST_GROUP=mymaster\n" + upgrade)
+
+
+def change_hosts(group):
+    [add] = group.page.blocks("Add a host", 1)
+    [move] = group.page.blocks("Move the primary", 1)
+    [healthy] = group.page.blocks("Check the health of a group", 1)
+    leave, forget = group.page.blocks("Remove a host", 2)
+    new, join = group.all[3], add.splitlines()[1]
+    group.each(f"""
+        redis-cli ACL SETUSER {USERS}
+        redis-cli CONFIG SET appendonly yes maxmemory 100mb
+        redis-cli CONFIG REWRITE
+        redis-cli -p 26379 SENTINEL SET mymaster down-after-milliseconds 4000
+    """)
+    with group.writing("add a host"):
+        expect("rejects the password", group.run(new, add.replace(join, f"TANIST_PASSWORD=wrong {join}"), status=2))
+        refused(group, new, f"TANIST_PASSWORD=wrong {join}", "rejects the password")
+        refused(group, new, f"{join} --name other", f"already form the group {group.name}")
+        expect("copied users: app", group.run(new, join))
+        group.hosts = list(group.all)
+        group.status(new)
+        group.run(new, healthy)
+        group.run(new, "systemctl restart tanist-server tanist-sentinel")
+        group.status(new)
+    require_users_and_settings(group, new)
+
+    second = group.all[1]
+    with group.writing("move the primary, and remove its host"):
+        for host in (new, second):
+            group.run(new, move.replace(second.address, host.address))
+            assert group.primary()[0] is host
+        group.run(second, leave)
+        group.hosts.remove(second)
+        assert second.run("systemctl is-enabled tanist-server tanist-sentinel", status=1).split() == ["disabled"] * 2
+        second.run("systemctl is-active tanist-server tanist-sentinel", status=3)
+        for host in group.hosts:
+            group.status(host)
+    with group.writing("let that host come back, and remove one that is gone"):
+        group.run(second, f"systemctl enable --now tanist-server\n{join}")
+        group.hosts.append(second)
+        group.status(second)
+        group.run(second, move)
+        group.status(second)
+        refused(group, second, forget, "still runs")
+        new.run("systemctl disable --now tanist-server tanist-sentinel")
+        group.hosts.remove(new)
+        expect("tanist leave 10.0.0.4:6379", group.run(second, "tanist status --sentinel 127.0.0.1:26379", status=1))
+        group.run(second, forget)
+        for host in group.hosts:
+            group.status(host)
+
+
+def change_password(group):
+    nodes = group.page.blocks("Change the password", 3)
+    sentinels = group.page.blocks("Change the password of the sentinels", 3)
+    both, use, remove = (node + sentinel for node, sentinel in zip(nodes, sentinels))
+    with group.writing("change the password"):
+        group.each(both)
+        group.each(use)
+        # The clients of this test still have the old one until here.
+    group.each(remove)
+    group.password = "new-secret"
+    with group.writing("restart with the new password"):
+        for host in group.hosts:
+            group.run(host, "tanist step-down; systemctl restart tanist-server tanist-sentinel")
+            group.status(host)
+    expect("WRONGPASS", group.run(group.hosts[0], f"redis-cli -p 26379 AUTH {PASSWORD} || true"))
+    require_protected_sentinels(group)
+
+
+def back_up_and_restore(group):
+    backups = Page("operate/backups.md")
+    assert backups.blocks("Backups", 1) == [group.profile]
+    [backup] = backups.blocks("Back up", 1)
+    [restore] = backups.blocks("Restore", 1)
+    backups.require_complete()
+    for role in ("primary", "replica"):
+        primary, replicas = group.primary()
+        restored = primary if role == "primary" else replicas[0]
+        has_value = f'[ "$(redis-cli GET kept)" = {role} ]'
+        group.run(primary, f"redis-cli SET kept {role}")
+        group.wait(restored, has_value)
+        group.run(restored, backup)
+        group.run(primary, "redis-cli SET kept later")
+        group.run(restored, restore)
+        for host in group.hosts:
+            group.wait(host, has_value)
+        assert group.primary()[0] is restored, f"the restored {role} was not elected"
+
+
+def encrypt(group):
+    """Follows the four steps for a running group."""
+    [first_step] = Page("operate/security.md").blocks("Encrypt a running group", 1)
+    primary, replicas = group.primary()
+    group.run(primary, "redis-cli SET kept encrypted; redis-cli WAIT 2 0")
+    for host in (primary, *replicas):
+        group.run(host, group.tls_setup.splitlines()[0] + "\n" + first_step)
+    lines = "port 0\\ntls-port 26379\\ntls-replication yes\\n" + "\\n".join(
+        line for line in group.tls_setup.splitlines() if line.startswith("tls-") and "-file " in line
+    )
+    group.each(f"sed -i 's|^port 26379|{lines}|' /etc/tanist/sentinel.conf; systemctl restart tanist-sentinel")
+    group.use_tls()
+    group.each("redis-cli CONFIG SET port 0; redis-cli CONFIG REWRITE")
+    group.status()
+    with group.writing("switch over to encrypted connections"):
+        group.run(primary, "tanist failover --sentinel 127.0.0.1:26379")
+        expect("encrypted", group.run(group.primary()[0], "redis-cli GET kept"))
+
+
+def renew_certificates(group):
+    def expiry(host):
+        return group.run(host, "redis-cli INFO tls | grep server_cert_serial")
+
+    before = [expiry(host) for host in group.hosts]
+    group.issue(days=60)
+    with group.writing("renew the certificates"):
+        group.each(group.tls_setup.splitlines()[0] + "\nredis-cli CONFIG SET tls-cert-file /etc/tanist/node.crt")
+        assert all(expiry(host) != old for host, old in zip(group.hosts, before))
+        group.run(group.hosts[0], "tanist failover --sentinel 127.0.0.1:26379")
+        group.status()
+
+
+def maintenance(group, old):
+    """Installs a group on three of the four hosts, and runs all procedures on it."""
+    for host in group.all:
+        host.copy(old)
+    steps = [install, turn_on_quorum_commit, lose_a_host, change_version, change_hosts, change_password, back_up_and_restore]
+    for step in [*steps, renew_certificates if group.kind.tls else encrypt]:
+        start = time.monotonic()
+        step(group)
+        print(f"{step.__name__}: {time.monotonic() - start:.0f} s", flush=True)
+    assert bool(group.status()["quorum"]) == group.kind.quorum
+    group.page.require_complete()
+    group.tutorial.require_complete()
+
+
+def start_valkey(group):
+    """Starts a group of Debian's Valkey packages, whose sentinels have no password."""
+    first = group.hosts[0]
+    for host in group.hosts:
+        host.run("apt-get install --yes --no-install-recommends valkey-server valkey-sentinel")
+        node = f"bind * -::*\nrequirepass {PASSWORD}\nmasterauth {PASSWORD}\nrepl-diskless-sync-delay 0\n"
+        node += "appendonly yes\nmaxmemory 100mb\nuser " + USERS.replace("'", "") + "\n"
+        node += f"replicaof {first.address} 6379\n" if host is not first else ""
+        sentinel = f"sentinel monitor {group.name} {first.address} 6379 2\nsentinel auth-pass {group.name} {PASSWORD}\n"
+        sentinel += f"sentinel down-after-milliseconds {group.name} 4000\n"
+        host.run("systemctl stop valkey-server valkey-sentinel; sed -i '/mymaster/d' /etc/valkey/sentinel.conf")
+        for file, text, port in (("valkey", node, 6379), ("sentinel", sentinel, 26379)):
+            if group.kind.tls:
+                files = [line.replace("tanist", "valkey") for line in group.tls_setup.splitlines() if "-file " in line]
+                text += "\n".join(["port 0", f"tls-port {port}", "tls-replication yes", *files, ""])
+            host.append(f"etc/valkey/{file}.conf", text)
+        host.run("install -o valkey -m 600 node.crt node.key ca.crt /etc/valkey; systemctl start valkey-server valkey-sentinel")
+
+
+def replace_valkey(group):
+    start_valkey(group)
+    replace, move = Page("start/from-redis.md").blocks("Replace a group with sentinels", 2)
+    primary, replicas = group.primary()
+    with group.writing("from Valkey"):
+        for host in replicas:
+            expect("copied users: app", group.run(host, replace))
+            group.status(host)
+            if host is replicas[0]:
+                # Valkey's sentinels have no command that removes one member.
+                group.run(host, "tanist leave\nsystemctl enable --now tanist-server\n" + replace.splitlines()[-1])
+                group.status(host)
+        group.run(replicas[0], move)
+        group.status(replicas[0])
+        group.run(primary, replace)
+        group.status(primary)
+    for host in group.hosts:
+        require_users_and_settings(group, host)
+    require_protected_sentinels(group)
+    turn_on_quorum_commit(group)
+    assert bool(group.status()["quorum"]) == group.kind.quorum
