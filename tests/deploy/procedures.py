@@ -202,7 +202,11 @@ def encrypt(group):
     lines = "port 0\\ntls-port 26379\\ntls-replication yes\\n" + "\\n".join(
         line for line in group.tls_setup.splitlines() if line.startswith("tls-") and "-file " in line
     )
-    group.each(f"sed -i 's|^port 26379|{lines}|' /etc/tanist/sentinel.conf; systemctl restart tanist-sentinel")
+    group.each(f"""
+        systemctl stop tanist-sentinel
+        sed -i 's|^port 26379|{lines}|' /etc/tanist/sentinel.conf
+        systemctl start tanist-sentinel
+    """)
     group.use_tls()
     group.each("redis-cli CONFIG SET port 0; redis-cli CONFIG REWRITE")
     group.status()
