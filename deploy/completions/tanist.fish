@@ -28,6 +28,7 @@ complete -c tanist -n "__fish_tanist_needs_command" -s h -l help -d 'Print help'
 complete -c tanist -n "__fish_tanist_needs_command" -s V -l version -d 'Print version'
 complete -c tanist -n "__fish_tanist_needs_command" -f -a "up" -d 'Start a cluster on this host and show its state; Ctrl-C stops it'
 complete -c tanist -n "__fish_tanist_needs_command" -f -a "join" -d 'Make the node and the sentinel of this host members of a group'
+complete -c tanist -n "__fish_tanist_needs_command" -f -a "leave" -d 'Remove a host from its group for good'
 complete -c tanist -n "__fish_tanist_needs_command" -f -a "status" -d 'Show the state of a cluster'
 complete -c tanist -n "__fish_tanist_needs_command" -f -a "serve" -d 'Show the state of a cluster in a browser'
 complete -c tanist -n "__fish_tanist_needs_command" -f -a "failover" -d 'Replace the primary in a planned switchover, without losing a write'
@@ -59,24 +60,36 @@ complete -c tanist -n "__fish_tanist_using_subcommand up" -l quorum-commit -d 'A
 complete -c tanist -n "__fish_tanist_using_subcommand up" -l tls -d 'Use TLS for all connections, with new certificates in the directory \'tls\''
 complete -c tanist -n "__fish_tanist_using_subcommand up" -l detach -d 'Return when the cluster is ready; stop it with `tanist down`'
 complete -c tanist -n "__fish_tanist_using_subcommand up" -s h -l help -d 'Print help'
-complete -c tanist -n "__fish_tanist_using_subcommand join" -l name -d 'Name of the group' -r
+complete -c tanist -n "__fish_tanist_using_subcommand join" -l name -d 'Name of the group [default: TANIST_GROUP, that of the running group, or mymaster]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand join" -l cacert -d 'Certificates of the authorities that issued those of the servers [default: the authorities of this system]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand join" -l cert -d 'Certificate to show to the servers (tls-auth-clients)' -r
 complete -c tanist -n "__fish_tanist_using_subcommand join" -l key -d 'Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted' -r
 complete -c tanist -n "__fish_tanist_using_subcommand join" -l discard-data -d 'Replace the data of this host\'s node with that of the group'
+complete -c tanist -n "__fish_tanist_using_subcommand join" -l own-settings -d 'Do not copy the users and settings of the group\'s nodes'
 complete -c tanist -n "__fish_tanist_using_subcommand join" -l tls -d 'Connect with TLS; a temporary cluster then uses it, too'
 complete -c tanist -n "__fish_tanist_using_subcommand join" -l any-host -d 'Accept certificates of the authorities for any host'
 complete -c tanist -n "__fish_tanist_using_subcommand join" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c tanist -n "__fish_tanist_using_subcommand leave" -l sentinel -d 'A sentinel of the group; without HOST, the one that leaves. Passwords are read as for \'tanist status\'' -r
+complete -c tanist -n "__fish_tanist_using_subcommand leave" -l name -d 'Name of the group, if the sentinel has several' -r
+complete -c tanist -n "__fish_tanist_using_subcommand leave" -l port -d 'Port of the node that leaves [default: that in TANIST_TOPOLOGY, or 6379]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand leave" -l timeout -d 'How long to wait for each step, in seconds' -r
+complete -c tanist -n "__fish_tanist_using_subcommand leave" -l cacert -d 'Certificates of the authorities that issued those of the servers [default: the authorities of this system]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand leave" -l cert -d 'Certificate to show to the servers (tls-auth-clients)' -r
+complete -c tanist -n "__fish_tanist_using_subcommand leave" -l key -d 'Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted' -r
+complete -c tanist -n "__fish_tanist_using_subcommand leave" -l tls -d 'Connect with TLS; a temporary cluster then uses it, too'
+complete -c tanist -n "__fish_tanist_using_subcommand leave" -l any-host -d 'Accept certificates of the authorities for any host'
+complete -c tanist -n "__fish_tanist_using_subcommand leave" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c tanist -n "__fish_tanist_using_subcommand status" -l dir -d 'Directory of the cluster' -r -F
 complete -c tanist -n "__fish_tanist_using_subcommand status" -l sentinel -d 'A sentinel of a cluster that `tanist up` did not start. Passwords are read from REDISCLI_AUTH, or from TANIST_PASSWORD for the nodes and TANIST_SENTINEL_PASSWORD for the sentinels' -r
 complete -c tanist -n "__fish_tanist_using_subcommand status" -l name -d 'Name of the group, if the sentinel has several' -r
 complete -c tanist -n "__fish_tanist_using_subcommand status" -l cacert -d 'Certificates of the authorities that issued those of the servers [default: the authorities of this system]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand status" -l cert -d 'Certificate to show to the servers (tls-auth-clients)' -r
 complete -c tanist -n "__fish_tanist_using_subcommand status" -l key -d 'Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted' -r
-complete -c tanist -n "__fish_tanist_using_subcommand status" -l wait -d 'Wait up to this many seconds until all members agree' -r
+complete -c tanist -n "__fish_tanist_using_subcommand status" -l wait -d 'Wait up to this many seconds until the group is healthy' -r
 complete -c tanist -n "__fish_tanist_using_subcommand status" -l tls -d 'Connect with TLS; a temporary cluster then uses it, too'
 complete -c tanist -n "__fish_tanist_using_subcommand status" -l any-host -d 'Accept certificates of the authorities for any host'
 complete -c tanist -n "__fish_tanist_using_subcommand status" -l json -d 'Print the status as JSON'
+complete -c tanist -n "__fish_tanist_using_subcommand status" -l agree -d 'Require only that all members agree, for a group that is too small to survive a failure'
 complete -c tanist -n "__fish_tanist_using_subcommand status" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c tanist -n "__fish_tanist_using_subcommand serve" -l dir -d 'Directory of the cluster' -r -F
 complete -c tanist -n "__fish_tanist_using_subcommand serve" -l sentinel -d 'A sentinel of a cluster that `tanist up` did not start. Passwords are read from REDISCLI_AUTH, or from TANIST_PASSWORD for the nodes and TANIST_SENTINEL_PASSWORD for the sentinels' -r
@@ -93,6 +106,7 @@ complete -c tanist -n "__fish_tanist_using_subcommand failover" -l name -d 'Name
 complete -c tanist -n "__fish_tanist_using_subcommand failover" -l cacert -d 'Certificates of the authorities that issued those of the servers [default: the authorities of this system]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand failover" -l cert -d 'Certificate to show to the servers (tls-auth-clients)' -r
 complete -c tanist -n "__fish_tanist_using_subcommand failover" -l key -d 'Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted' -r
+complete -c tanist -n "__fish_tanist_using_subcommand failover" -l to -d 'The replica that becomes the primary [default: the best one]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand failover" -l timeout -d 'How long to wait for the new primary, in seconds' -r
 complete -c tanist -n "__fish_tanist_using_subcommand failover" -l tls -d 'Connect with TLS; a temporary cluster then uses it, too'
 complete -c tanist -n "__fish_tanist_using_subcommand failover" -l any-host -d 'Accept certificates of the authorities for any host'
@@ -180,6 +194,7 @@ complete -c tanist -n "__fish_tanist_using_subcommand health" -l tls -d 'Connect
 complete -c tanist -n "__fish_tanist_using_subcommand health" -l any-host -d 'Accept certificates of the authorities for any host'
 complete -c tanist -n "__fish_tanist_using_subcommand health" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c tanist -n "__fish_tanist_using_subcommand step-down" -l port -d 'Port of the node [default: that in TANIST_TOPOLOGY, or 6379]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand step-down" -l name -d 'Name of the group [default: TANIST_GROUP, or the group of the node]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand step-down" -l timeout -d 'Give up after this many seconds' -r
 complete -c tanist -n "__fish_tanist_using_subcommand step-down" -l cacert -d 'Certificates of the authorities that issued those of the servers [default: the authorities of this system]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand step-down" -l cert -d 'Certificate to show to the servers (tls-auth-clients)' -r
@@ -189,6 +204,7 @@ complete -c tanist -n "__fish_tanist_using_subcommand step-down" -l any-host -d 
 complete -c tanist -n "__fish_tanist_using_subcommand step-down" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l port -d 'Port to listen on' -r
 complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l bind -d 'Address to listen on' -r
+complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l name -d 'Name of the group [default: TANIST_GROUP, or the only group of the sentinels]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l cacert -d 'Certificates of the authorities that issued those of the servers [default: the authorities of this system]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l cert -d 'Certificate to show to the servers (tls-auth-clients)' -r
 complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l key -d 'Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted' -r

@@ -51,16 +51,33 @@ _arguments "${_arguments_options[@]}" : \
 ;;
 (join)
 _arguments "${_arguments_options[@]}" : \
-'--name=[Name of the group]:NAME:_default' \
+'--name=[Name of the group \[default\: TANIST_GROUP, that of the running group, or mymaster\]]:NAME:_default' \
 '--cacert=[Certificates of the authorities that issued those of the servers \[default\: the authorities of this system\]]:FILE:_default' \
 '--cert=[Certificate to show to the servers (tls-auth-clients)]:FILE:_default' \
 '--key=[Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted]:FILE:_default' \
 '--discard-data[Replace the data of this host'\''s node with that of the group]' \
+'--own-settings[Do not copy the users and settings of the group'\''s nodes]' \
 '--tls[Connect with TLS; a temporary cluster then uses it, too]' \
 '--any-host[Accept certificates of the authorities for any host]' \
 '-h[Print help (see more with '\''--help'\'')]' \
 '--help[Print help (see more with '\''--help'\'')]' \
 '*:hosts -- All hosts of the group, with this one, as addresses or names:_default' \
+&& ret=0
+;;
+(leave)
+_arguments "${_arguments_options[@]}" : \
+'--sentinel=[A sentinel of the group; without HOST, the one that leaves. Passwords are read as for '\''tanist status'\'']:HOST:PORT:_default' \
+'--name=[Name of the group, if the sentinel has several]:NAME:_default' \
+'()--port=[Port of the node that leaves \[default\: that in TANIST_TOPOLOGY, or 6379\]]:PORT:_default' \
+'--timeout=[How long to wait for each step, in seconds]:TIMEOUT:_default' \
+'--cacert=[Certificates of the authorities that issued those of the servers \[default\: the authorities of this system\]]:FILE:_default' \
+'--cert=[Certificate to show to the servers (tls-auth-clients)]:FILE:_default' \
+'--key=[Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted]:FILE:_default' \
+'--tls[Connect with TLS; a temporary cluster then uses it, too]' \
+'--any-host[Accept certificates of the authorities for any host]' \
+'-h[Print help (see more with '\''--help'\'')]' \
+'--help[Print help (see more with '\''--help'\'')]' \
+'*:gone -- Hosts that are gone, or single members that have stopped \[default\: this host\]:_default' \
 && ret=0
 ;;
 (status)
@@ -71,10 +88,11 @@ _arguments "${_arguments_options[@]}" : \
 '--cacert=[Certificates of the authorities that issued those of the servers \[default\: the authorities of this system\]]:FILE:_default' \
 '--cert=[Certificate to show to the servers (tls-auth-clients)]:FILE:_default' \
 '--key=[Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted]:FILE:_default' \
-'--wait=[Wait up to this many seconds until all members agree]:S:_default' \
+'--wait=[Wait up to this many seconds until the group is healthy]:S:_default' \
 '--tls[Connect with TLS; a temporary cluster then uses it, too]' \
 '--any-host[Accept certificates of the authorities for any host]' \
 '--json[Print the status as JSON]' \
+'--agree[Require only that all members agree, for a group that is too small to survive a failure]' \
 '-h[Print help (see more with '\''--help'\'')]' \
 '--help[Print help (see more with '\''--help'\'')]' \
 && ret=0
@@ -101,6 +119,7 @@ _arguments "${_arguments_options[@]}" : \
 '--cacert=[Certificates of the authorities that issued those of the servers \[default\: the authorities of this system\]]:FILE:_default' \
 '--cert=[Certificate to show to the servers (tls-auth-clients)]:FILE:_default' \
 '--key=[Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted]:FILE:_default' \
+'--to=[The replica that becomes the primary \[default\: the best one\]]:HOST[:PORT]:_default' \
 '--timeout=[How long to wait for the new primary, in seconds]:TIMEOUT:_default' \
 '--tls[Connect with TLS; a temporary cluster then uses it, too]' \
 '--any-host[Accept certificates of the authorities for any host]' \
@@ -239,6 +258,7 @@ _arguments "${_arguments_options[@]}" : \
 (step-down)
 _arguments "${_arguments_options[@]}" : \
 '--port=[Port of the node \[default\: that in TANIST_TOPOLOGY, or 6379\]]:PORT:_default' \
+'--name=[Name of the group \[default\: TANIST_GROUP, or the group of the node\]]:NAME:_default' \
 '--timeout=[Give up after this many seconds]:TIMEOUT:_default' \
 '--cacert=[Certificates of the authorities that issued those of the servers \[default\: the authorities of this system\]]:FILE:_default' \
 '--cert=[Certificate to show to the servers (tls-auth-clients)]:FILE:_default' \
@@ -253,6 +273,7 @@ _arguments "${_arguments_options[@]}" : \
 _arguments "${_arguments_options[@]}" : \
 '--port=[Port to listen on]:PORT:_default' \
 '--bind=[Address to listen on]:BIND:_default' \
+'--name=[Name of the group \[default\: TANIST_GROUP, or the only group of the sentinels\]]:NAME:_default' \
 '--cacert=[Certificates of the authorities that issued those of the servers \[default\: the authorities of this system\]]:FILE:_default' \
 '--cert=[Certificate to show to the servers (tls-auth-clients)]:FILE:_default' \
 '--key=[Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted]:FILE:_default' \
@@ -294,6 +315,7 @@ _tanist_commands() {
     local commands; commands=(
 'up:Start a cluster on this host and show its state; Ctrl-C stops it' \
 'join:Make the node and the sentinel of this host members of a group' \
+'leave:Remove a host from its group for good' \
 'status:Show the state of a cluster' \
 'serve:Show the state of a cluster in a browser' \
 'failover:Replace the primary in a planned switchover, without losing a write' \
@@ -351,6 +373,11 @@ _tanist__subcmd__health_commands() {
 _tanist__subcmd__join_commands() {
     local commands; commands=()
     _describe -t commands 'tanist join commands' commands "$@"
+}
+(( $+functions[_tanist__subcmd__leave_commands] )) ||
+_tanist__subcmd__leave_commands() {
+    local commands; commands=()
+    _describe -t commands 'tanist leave commands' commands "$@"
 }
 (( $+functions[_tanist__subcmd__proxy_commands] )) ||
 _tanist__subcmd__proxy_commands() {
