@@ -12,6 +12,7 @@ use clap::Args;
 use serde_json::{Value, json};
 use tanist_metrics::QuorumStatus;
 
+use crate::client::Lookup;
 use crate::cluster::{Layout, NodeView, SentinelView, View, Watcher};
 use crate::diagnosis::{ADD_HOST, Members};
 use crate::output::print_result;
@@ -25,7 +26,8 @@ const REPLY_TIMEOUT: Duration = Duration::from_secs(1);
 /// Show the state of a cluster
 ///
 /// The exit status is 0 if the group is healthy: all members agree on the primary, it accepts writes, and the group would
-/// survive the next failure. Otherwise it is 1, and the last lines say what is missing and which command helps.
+/// survive the next failure. Otherwise it is 1, and the last lines say what is missing and which command helps. Without
+/// --wait, agreement is enough for a group with a single sentinel and quorum 1.
 #[derive(Args, Debug)]
 pub struct Status {
     /// Directory of the cluster
@@ -47,6 +49,8 @@ pub struct Status {
 /// The state at one time.
 struct Report {
     agrees: bool,
+    /// Whether one sentinel decides alone, so that the group is not meant to survive every failure.
+    has_one_sentinel: bool,
     /// What keeps the group from being healthy.
     missing: Vec<String>,
     json: Value,
@@ -64,7 +68,9 @@ impl Status {
                 Some(sentinel) => self.of_group(sentinel),
                 None => self.of_directory(),
             };
-            let is_good = report.as_ref().is_ok_and(|r| r.missing.is_empty() || self.agree && r.agrees);
+            let needs_only_agreement = |r: &Report| self.agree || self.wait == 0 && r.has_one_sentinel;
+            let is_good =
+                report.as_ref().is_ok_and(|r| r.missing.is_empty() || r.agrees && needs_only_agreement(r));
             if is_good || Instant::now() >= deadline {
                 print_result(self.text(report?, is_good))?;
                 return Ok(is_good);
@@ -74,7 +80,7 @@ impl Status {
     }
 
     fn text(&self, report: Report, is_good: bool) -> String {
-        let Report { agrees, missing, mut json, table, verdict } = report;
+        let Report { agrees, missing, mut json, table, verdict, .. } = report;
         if self.json {
             (json["healthy"], json["missing"]) = (missing.is_empty().into(), missing.into());
             return if self.remote.sentinel.is_some() { json.to_string() } else { format!("{json:#}") };
@@ -116,6 +122,7 @@ impl Status {
         }
         Ok(Report {
             agrees: view.agreement().is_ok(),
+            has_one_sentinel: view.sentinels.len() == 1,
             missing,
             json: as_json(&layout, &view),
             table: table(&view),
@@ -126,6 +133,7 @@ impl Status {
     fn of_group(&self, sentinel: &str) -> Result<Report> {
         let mut group = self.remote.group(sentinel)?;
         let status = group.status()?;
+        let has_one_sentinel = status.sentinels.len() == 1 && group.describe()?.number("quorum") == 1;
         let (agrees, missing, table) =
             (status.trouble.is_empty(), group.missing(&status), remote::table(&status) + "\n");
         let verdict =
@@ -134,7 +142,14 @@ impl Status {
             source: format!("the sentinel {sentinel}"),
             groups: vec![status],
         };
-        Ok(Report { agrees, missing, json: serde_json::from_str(&all.json())?, table, verdict })
+        Ok(Report {
+            agrees,
+            has_one_sentinel,
+            missing,
+            json: serde_json::from_str(&all.json())?,
+            table,
+            verdict,
+        })
     }
 }
 
