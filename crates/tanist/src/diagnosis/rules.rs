@@ -17,7 +17,7 @@ pub(crate) const ADD_HOST: &str = "Add a host with `tanist join`";
 pub(super) fn missing(facts: &Facts) -> Vec<String> {
     let mut all = Vec::new();
     all.extend(writes(facts));
-    all.extend(facts.replicas.iter().filter_map(disk));
+    all.extend([&facts.primary].into_iter().chain(&facts.replicas).filter_map(disk));
     all.extend(successor(facts));
     all.extend(quorum_commit(facts));
     // The sentinels usually have the same problem.
@@ -54,13 +54,13 @@ fn writes(facts: &Facts) -> Option<String> {
     ))
 }
 
-fn disk(replica: &Node) -> Option<String> {
-    let failed = ["aof_last_write_status", "rdb_last_bgsave_status"]
-        .into_iter()
-        .find(|f| replica.info.text(f) == "err")?;
+fn disk(node: &Node) -> Option<String> {
+    let fields = ["aof_last_write_status", "rdb_last_bgsave_status", "tanist_disk_state"];
+    let mut states = fields.into_iter().map(|field| (field, node.info.text(field)));
+    let (field, state) = states.find(|(_, state)| *state == "err" || state.ends_with("-failed"))?;
     Some(format!(
-        "{} cannot write its files ({failed}:err). Repair its disk, and check the result with `BGSAVE`",
-        replica.address
+        "{} cannot write its files ({field}:{state}). Repair its disk, and check the result with `BGSAVE`",
+        node.address
     ))
 }
 
