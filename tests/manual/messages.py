@@ -111,11 +111,16 @@ REPLACED_SNAPSHOT = f"""
     cp backup.rdb dump.rdb"""
 # The help of `tanist-server` ends with an example of options.
 SERVER_EXAMPLE = "tanist-server --help | sed -n 's/^Options are .*: /tanist-server /p'"
+LEGACY = "openssl pkey -provider legacy -provider default"
+TLS_NODE = (
+    "tanist-server --daemonize yes --port 0 --tls-port 6379 --tls-ca-cert-file /etc/tanist/ca.crt "
+    "--tls-cert-file {} --tls-key-file {}"
+)
 
 CASES = [
     # The slowest case starts first.
     Remedy(
-        f"group {SMALL}; mkdir -p cluster/node-1/dump.rdb/kept; redis-cli SET key value",
+        "group --nodes 1 --sentinels 1; mkdir -p cluster/node-1/dump.rdb/kept; redis-cli SET key value",
         "tanist down",
         ["tanist down --force"],
         "fails redis-cli PING",
@@ -289,6 +294,27 @@ CASES = [
         "tanist leave --port 6380",
         ["CONFIG SET quorum-commit no"],
         "eventually fails prints members: redis-cli INFO replication; tanist leave --port 6380; redis-cli SET key value",
+    ),
+    Remedy(
+        # The pause also holds the sentinels' hello messages, which must not cause a failover.
+        "group --down-after 60000; redis-cli CLIENT PAUSE 600000 WRITE",
+        "tanist status --sentinel 127.0.0.1:26379",
+        ["CLIENT UNPAUSE"],
+        ACCEPTS_WRITES,
+    ),
+    Remedy(
+        "certificates; cd /etc/tanist; openssl pkcs12 -export -in node.crt -inkey node.key -passout pass: -out node.p12",
+        TLS_NODE.format("/etc/tanist/node.p12", "/etc/tanist/node.key"),
+        ["openssl pkcs12 -in /etc/tanist/node.p12 -nodes -out new.pem"],
+        TLS_NODE.format("new.pem", "new.pem") + "; tls_cli PING",
+        fill={"new.pem": "new.pem -passin pass:"},
+    ),
+    Remedy(
+        f"certificates; {LEGACY} -in /etc/tanist/node.key -traditional -des -passout pass:sesame -out des.key",
+        TLS_NODE.format("/etc/tanist/node.crt", "des.key --tls-key-file-pass sesame"),
+        [f"{LEGACY} -in des.key -aes256 -out new.key"],
+        TLS_NODE.format("/etc/tanist/node.crt", "new.key --tls-key-file-pass sesame") + "; tls_cli PING",
+        fill={"new.key": "new.key -passin pass:sesame -passout pass:sesame"},
     ),
 ]
 

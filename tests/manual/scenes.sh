@@ -83,6 +83,19 @@ hosts() {
     eventually prints 2 eval 'redis-cli -p 26379 SENTINEL REPLICAS mymaster | grep -cx ok'
 }
 
+# Freezes the first of `hosts` once its node has keys, and waits until another node has received writes as the primary.
+lose_first_host() {
+    local primary
+    eventually prints db0: redis-cli INFO keyspace
+    sleep 0.5
+    kill -STOP $(cat host-1/*.pid)
+    eventually fails prints 10.0.0.1 redis-cli -h 10.0.0.2 -p 26379 SENTINEL GET-MASTER-ADDR-BY-NAME mymaster
+    primary=$(redis-cli -h 10.0.0.2 -p 26379 SENTINEL GET-MASTER-ADDR-BY-NAME mymaster | sed -n 1p)
+    redis-cli -h $primary CONFIG RESETSTAT
+    eventually prints cmdstat_set: redis-cli -h $primary INFO commandstats
+    sleep 0.5
+}
+
 # An authority and a certificate for the hosts: ca.crt, node.crt and node.key in /etc/tanist.
 certificates() (
     mkdir -p /etc/tanist

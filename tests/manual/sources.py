@@ -7,8 +7,10 @@ from pages import ROOT
 # Comments and character literals are matched too, so that their quotes do not begin a string.
 TOKEN = re.compile(r"""//[^\n]*|'(?:\\.|[^'\\])'|r#"(?P<raw>.*?)"\#|"(?P<text>(?:\\.|[^"\\])*)["]""", re.DOTALL)
 PROGRAMS = r"tanist|redis-cli|(?:\./)?redis-check-aof|systemctl|openssl|chown|chmod|\{\w*\} sentinel"
-COMMANDS = r"SENTINEL|CONFIG|TANIST|ACL|REPLICAOF"
+COMMANDS = r"SENTINEL|CONFIG|TANIST|ACL|CLIENT|REPLICAOF"
 SUGGESTIONS = [
+    # A constant that several messages share.
+    re.compile(r"^openssl .*"),
     re.compile(rf"`((?:{PROGRAMS}|{COMMANDS}) [^`]+)`"),
     re.compile(rf"(?<!\w)'((?:{PROGRAMS}|{COMMANDS}) [^']+)'"),
     re.compile(rf"\b(?:with|[Rr]un|[Uu]se|[Ss]end|see):? ((?:{COMMANDS})(?: [A-Z]+\b)+|(?:{PROGRAMS})(?: [a-z-]*-[a-z-]+)+)"),

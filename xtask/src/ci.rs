@@ -86,6 +86,8 @@ fn test_real_processes() -> Result<()> {
         let run = ["run", "--quiet", "--package", "jepsen-like", "--"];
         step(name, cargo().args(run).args(args))?;
     }
+    // After the tests under faults, because it also checks the options of their program.
+    step("commands of the manual", Command::new(root().join("tests/manual/run.py")).arg(&tanist))?;
     crate::robustness(ROBUSTNESS.0, ROBUSTNESS.1)?;
     crate::interop()?;
     crate::tcl_suite(&["--jobs".into(), "2".into(), "--retry".into()])
