@@ -43,17 +43,9 @@ pub(crate) struct Shutdown {
     awaits: Awaits,
     /// The end of `shutdown-timeout`: other processes are not awaited after it.
     until: Mono,
-    /// The node that has all data of this one.
-    pub(crate) keeper: Option<Keeper>,
-}
-
-/// Another node that has all data of this one.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Keeper {
-    /// The primary, to which this node was connected when writes stopped.
-    Primary,
-    /// A connected replica.
-    Replica,
+    /// It followed a primary when writes stopped, and has no data of its own. A primary cannot rely on its replicas in
+    /// that way: they may be stopping too, and it would resume with its outdated files.
+    pub(crate) is_copy: bool,
 }
 
 /// What the shutdown is waiting for.
@@ -137,22 +129,20 @@ impl Shutdown {
             return true;
         }
         let is_signal = self.clients.is_empty() && self.request.save != Some(true);
-        let keeper = match self.keeper {
-            Some(Keeper::Primary) => "its primary",
-            Some(Keeper::Replica) => "a replica",
-            None => {
-                let text = "No other node is known to have all data of this one. Repair the disk and stop the node \
-                            again, or give up the unsaved data with SHUTDOWN FORCE.";
-                outs.log(LogLevel::Warning, text);
-                return false;
-            }
-        };
+        if !self.is_copy {
+            let text = "No other node is sure to keep the data of this one. Repair the disk and stop the node again, \
+                        or give up the unsaved data with SHUTDOWN FORCE.";
+            outs.log(LogLevel::Warning, text);
+            return false;
+        }
         let text = match is_signal {
             true => {
-                format!("{failure}. This node exits with outdated files, because {keeper} has all its data.")
+                format!(
+                    "{failure}. This node exits with outdated files, because its primary has all its data."
+                )
             }
             false => format!(
-                "{failure}. SHUTDOWN FORCE loses nothing, because {keeper} has all data of this node."
+                "{failure}. SHUTDOWN FORCE loses nothing, because its primary has all data of this node."
             ),
         };
         outs.log(LogLevel::Warning, text);
@@ -213,7 +203,7 @@ impl Shutdowns {
         let awaits = switchover_from
             .map_or(Awaits::Replicas, |now| Awaits::Switchover { until: now + SWITCHOVER_TIMEOUT });
         self.running =
-            Some(Shutdown { request, clients: by.into_iter().collect(), awaits, until, keeper: None });
+            Some(Shutdown { request, clients: by.into_iter().collect(), awaits, until, is_copy: false });
     }
 
     /// Adds a request to the shutdown in progress, if there is one. Repeated requests never extend the deadline; `NOW`,

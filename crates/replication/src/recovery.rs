@@ -7,7 +7,8 @@
 //! 3. Before it resumes, it asks its former replicas. It follows one that was promoted. If one has a longer log, the
 //!    missing part is copied back first.
 //! 4. If nothing is decided within the timeout, the node resumes with the data it has. Without a timeout it waits. It
-//!    also waits for a former replica that is running but refuses to report or send its data.
+//!    also waits for a former replica that is loading or fails to send its data, and longer for one that refuses its
+//!    password.
 //!
 //! A node that has moved waits longer, as the sentinels still look for it at its old address: they promote a former
 //! replica after their own timeouts. If it resumed before, it would remain a second primary, unknown to the sentinels.
@@ -63,6 +64,8 @@ pub enum Answer {
     Identity(bool),
     /// The peer is a running sentinel or Tanist node, but does not accept this node's password.
     Refused,
+    /// The former replica is a Tanist node that is loading its data.
+    Loading,
 }
 
 /// Current role of a former replica.
@@ -185,8 +188,6 @@ pub struct Recovery {
     unknown_peers: bool,
     /// Whether the first of `histories` began with a restore.
     is_restored: bool,
-    /// Whether the node was shut down as the primary and has loaded everything, so that no replica has more.
-    pub has_whole_log: bool,
     /// When a peer first gave an answer that allows a decision.
     informed: Option<Mono>,
     /// When [`verdict`](Self::verdict) was last called.
@@ -214,7 +215,6 @@ impl Recovery {
                 && *peers == Peers::default()
                 && stored.lineage.members().is_none(),
             is_restored: false,
-            has_whole_log: false,
             informed: None,
             last_verdict: now,
         };
@@ -434,7 +434,12 @@ impl Recovery {
         if let Some(primary) = self.successor(now) {
             return Verdict::Follow(primary, Reason::Replicas);
         }
-        if !self.has_whole_log && self.refusing_replica().is_some() {
+        if self.peers.iter().any(|p| p.answer == Some(Answer::Loading)) {
+            return Verdict::Wait(Awaited::Replicas);
+        }
+        // The address may belong to a stranger by now, so the wait ends.
+        let may_wait = self.timeout.is_none() || self.informed.is_none() && self.may_be_replaced(now);
+        if may_wait && self.refusing_replica().is_some() {
             return Verdict::Wait(Awaited::Access);
         }
         let reports = self.reports();
@@ -454,7 +459,7 @@ impl Recovery {
             Some((address, r)) if self.has_more(r, own) => Verdict::Restore(address.clone()),
             _ if reason != Reason::Alone => Verdict::Resume(reason),
             _ if !reports.is_empty() => Verdict::Resume(Reason::Replicas),
-            _ if all => Verdict::Resume(Reason::Alone),
+            _ if all && self.refusing_replica().is_none() => Verdict::Resume(Reason::Alone),
             _ => Verdict::Resume(Reason::Timeout),
         }
     }

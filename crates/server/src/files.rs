@@ -8,7 +8,7 @@ use crate::disk::DiskRequest;
 use crate::shared_node::SharedNode;
 use std::cell::Cell;
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::sync::{Arc, OnceLock};
 use std::thread::{self, Thread};
@@ -16,7 +16,7 @@ use std::time::Duration;
 use tanist_config::ServerConfig;
 use tanist_node::{Appender, FileTask, Location, Node, Outputs};
 use tanist_runtime::KernelTimer;
-use tanist_runtime::durable::{Os, run_blocking};
+use tanist_runtime::durable::{FileSystem as _, Os, run_blocking};
 use tanist_storage::{Host, Job, LogFiles, StateFile, Turn};
 use tanist_types::{Mono, Now};
 
@@ -30,6 +30,7 @@ pub(crate) struct Files {
     log: LogFiles<Os>,
     threads: OnceLock<LogThreads>,
     states: Sender<State>,
+    state_file: PathBuf,
 }
 
 struct LogThreads {
@@ -41,9 +42,17 @@ struct LogThreads {
 pub(crate) struct State(u64, Vec<u8>);
 
 impl Files {
-    pub(crate) fn new() -> (Files, Receiver<State>) {
+    pub(crate) fn new(state_file: &Path) -> (Files, Receiver<State>) {
         let (states, receiver) = channel();
-        (Files { log: LogFiles::default(), threads: OnceLock::new(), states }, receiver)
+        (
+            Files {
+                log: LogFiles::default(),
+                threads: OnceLock::new(),
+                states,
+                state_file: state_file.to_owned(),
+            },
+            receiver,
+        )
     }
 
     /// Makes sure that no other server uses the append-only file, if that is on. The error is for the log.
@@ -54,6 +63,17 @@ impl Files {
         let location = Location::of(config);
         let claimed = self.log.claim(&Os, &location);
         claimed.map_err(|why| format!("Can't use the append-only file in {}: {why}", location.dir.display()))
+    }
+
+    /// Lets a process that starts in `dir` find the state file, if there is one. Otherwise a primary would start as a new
+    /// node there, and its replicas would copy it whatever they have.
+    pub(crate) fn link_state_file(&self, dir: &Path) -> io::Result<()> {
+        let Some(link) = self.state_file.file_name().map(|name| dir.join(name)) else { return Ok(()) };
+        let Ok(file) = self.state_file.canonicalize() else { return Ok(()) };
+        match std::os::unix::fs::symlink(file, &link) {
+            Err(error) if error.kind() == io::ErrorKind::AlreadyExists => Ok(()),
+            linked => linked.and_then(|()| run_blocking(Os.sync_directory_of(&link))),
+        }
     }
 
     /// Adds a task. The caller holds the node's lock, and calls [`Files::write`] soon.

@@ -186,7 +186,7 @@ fn serve(
     let pid_file = write_pid_file(&config, startup);
     let threads = usize::from(config.io_threads);
     let unixsocket = config.unixsocket.clone();
-    let (ports, main_port) = ((config.port, config.tls_port), config.main_port());
+    let ports = (config.port, config.tls_port);
     if let Some(warning) = supervisor.complaint(config.supervised) {
         tracing::warn!("{warning}");
     }
@@ -208,10 +208,10 @@ fn serve(
     load_users(&mut node)?;
     disk::remove_leftovers(node.config(), options.file.as_deref());
     let mut state_file =
-        run_blocking(StateFile::find(&Os, &lossless::path(&node.config().dir), main_port))
+        run_blocking(StateFile::find(&Os, &lossless::path(&node.config().dir), node.config()))
             .map_err(|error| format!("Can't rename the state file: {}", listen::describe(&error)))?;
     let durable = run_blocking(state_file.read(&Os, configured_primary, &mut rng))?;
-    let (files, states) = Files::new();
+    let (files, states) = Files::new(state_file.path());
     files.claim(node.config())?;
     let source = run_blocking(tanist_storage::find(&Os, node.config()))?;
     if let Some(durable) = durable {

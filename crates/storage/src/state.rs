@@ -12,8 +12,10 @@ use crate::Host;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
+use tanist_config::ServerConfig;
 use tanist_durable::{
-    Access, AtomicFile, FileSystem, describe, if_found, is_denied, read_whole, replace, temporary_beside,
+    Access, AtomicFile, FileSystem, describe, directory_of, if_found, is_denied, read_whole, replace,
+    temporary_beside,
 };
 use tanist_node::{Address, DurableRole, Input, PersistentState, decode_state, encode_state};
 use tanist_types::Rng;
@@ -37,18 +39,27 @@ impl<F: FileSystem> StateFile<F> {
     }
 
     /// Like [`StateFile::new`]. If there is no such file, it takes over that of a stopped node which has listened on
-    /// this port, too: `CONFIG SET` has changed the port after which that file is named.
+    /// one of the ports of this one: the port after which that file is named has changed.
     ///
     /// # Errors
     /// If that file cannot be renamed.
-    pub async fn find(fs: &F, dir: &Path, port: u16) -> io::Result<Self> {
-        let own = StateFile::new(dir, port);
+    pub async fn find(fs: &F, dir: &Path, config: &ServerConfig) -> io::Result<Self> {
+        let own = StateFile::new(dir, config.main_port());
+        let ports = || [config.port, config.tls_port].into_iter().filter(|port| *port != 0);
+        // `CONFIG SET dir` has left a link, and the former directory is gone.
+        if let (target, None) = fs.target(&own.path)
+            && target != own.path
+            && matches!(if_found(fs.metadata(directory_of(&target)).await), Ok(None))
+        {
+            fs.remove(&own.path).await?;
+        }
         if !matches!(if_found(fs.metadata(&own.path).await), Ok(None)) {
             return Ok(own);
         }
         for other in Self::all_in(fs, dir).await.unwrap_or_default() {
             let bytes = read_whole(fs, &other.path, MAX_FILE_BYTES).await.ok().flatten().unwrap_or_default();
-            if decode_state(&bytes).is_ok_and(|state| state.ports.contains(&port))
+            let used = decode_state(&bytes).map(|state| state.ports).unwrap_or_default();
+            if ports().any(|port| used.contains(&port) || Self::new(dir, port).path == other.path)
                 && let Ok(_lock) = fs.lock(&other.path.with_extension("lock"))
             {
                 fs.rename(&other.path, &own.path).await?;

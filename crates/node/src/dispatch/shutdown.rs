@@ -3,7 +3,7 @@
 use crate::clients::session::SessionId;
 use crate::node::Node;
 use crate::output::{LogLevel, Outputs};
-use crate::shutdown::{Keeper, ShutdownRequest, exit};
+use crate::shutdown::{ShutdownRequest, exit};
 use crate::snapshot::SaveKind;
 use std::time::Duration;
 use tanist_types::Now;
@@ -57,7 +57,7 @@ impl Node {
         let has_own_keys = !self.config.replica_read_only && !self.repl.shares_data(&self.log);
         let is_copy = self.repl.is_fresh_replica() && !self.repl.is_without_role() && !has_own_keys;
         if let Some(ending) = &mut self.shutdown.running {
-            ending.keeper = is_copy.then_some(Keeper::Primary);
+            ending.is_copy = is_copy;
         }
         let has_time = self.shutdown.running.as_ref().is_some_and(|ending| ending.deadline() > now.mono);
         if has_time && !self.repl.have_all(&self.log) {
@@ -123,9 +123,6 @@ impl Node {
         if ending.end_wait_for_replicas(now.mono, || self.repl.have_all(&self.log)) {
             self.repl.log_lagging_replicas(&self.log, now, outs);
             self.log.sync_file(&self.config, &self.saving, now, outs);
-        }
-        if !self.repl.is_replica() {
-            ending.keeper = self.repl.has_replica_with_all(&self.log).then_some(Keeper::Replica);
         }
         if let Err(why) = ending.end_wait_for_file(|| self.log.is_complete_at_exit(receives_data), outs) {
             return self.shutdown.fail(&format!("{why}, can't exit."), &mut self.clients, outs);

@@ -51,13 +51,4 @@ impl Repl {
         self.disk.refuses_writes && has_successor && clients.pubsub.channels.contains_key(CHANNEL)
             || self.can_hand_over(log, clients)
     }
-
-    /// Whether a connected replica of this primary has its whole log, and would keep it if this node restarted with less.
-    /// Only Tanist replicas send their data back, and only if the state file names them (T5).
-    pub(crate) fn has_replica_with_all(&self, log: &Log) -> bool {
-        let mut replicas = self.replicas.online().map(|(_, link)| link);
-        !self.disk.lacks_state_file
-            && self.election.remembers_replicas()
-            && replicas.any(|l| l.info.id.is_some() && l.info.keeps_data() && l.acked().received >= log.end())
-    }
 }

@@ -83,7 +83,8 @@ impl Repl {
         };
     }
 
-    /// Whether this is one of several members, and the loaded log has no history in common with the one that it had.
+    /// Whether this is one of several members, and the loaded log has no history in common with the one that it had,
+    /// or was restored elsewhere from a backup of it.
     pub(crate) fn has_foreign_files(&self, log: &Log) -> bool {
         let stored = self.election.durable();
         let is_member = stored
@@ -91,9 +92,11 @@ impl Repl {
             .members()
             .is_some_and(|list| list.contains(stored.node) && !list.is_only(stored.node));
         let is_known = |id| stored.lineage.segments().iter().any(|segment| segment.id == id);
-        is_member
-            && log.end() > LogPos::ZERO
-            && !log.lineage.segments().iter().any(|segment| is_known(segment.id))
+        let segments = log.lineage.segments();
+        let is_foreign = segments.iter().rposition(|segment| is_known(segment.id)).is_none_or(|common| {
+            segments[common..].windows(2).any(|pair| Restoration::lies_between(pair[0].epoch, pair[1].epoch))
+        });
+        is_member && log.end() > LogPos::ZERO && is_foreign
     }
 
     /// Follows the directives that decide which files the next start reads.

@@ -94,10 +94,10 @@ fn former_primary_follows_at_once_and_acknowledges_when_its_disk_works() {
 }
 
 #[test]
-fn signal_ends_a_node_that_cannot_save_only_if_another_one_has_its_data() {
+fn signal_ends_a_node_that_cannot_save_only_if_its_primary_has_its_data() {
     type Change = fn(&mut Cluster);
     let cases: [(usize, Change, bool); 7] = [
-        (0, |_| {}, true),
+        (0, |_| {}, false),
         (1, |_| {}, true),
         (0, |c| c.stop(1), false),
         (1, |c| c.stop(0), false),

@@ -19,6 +19,14 @@ pub enum Restoration {
     Began(ReplId),
 }
 
+impl Restoration {
+    /// Whether a log that continues from epoch `from` in epoch `to` may have been restored in between.
+    #[must_use]
+    pub fn lies_between(from: Epoch, to: Epoch) -> bool {
+        to.0.saturating_sub(from.0) >= SKIPPED_EPOCHS
+    }
+}
+
 /// Identifies the files that a restore was requested for.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum RestoreSource {

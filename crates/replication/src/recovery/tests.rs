@@ -254,12 +254,20 @@ fn missing_part_is_copied_from_the_replica_that_has_most() {
 }
 
 #[test]
-fn replica_that_refuses_the_password_is_waited_for_unless_the_log_is_whole() {
+fn replica_that_refuses_the_password_is_waited_for_a_minute() {
     let mut w = World::new(0, &[REPLICA]);
     w.ask(0, |_, _| Some(Answer::Refused));
-    assert_eq!(w.verdict(100_000), Verdict::Wait(Awaited::Access));
-    w.recovery.has_whole_log = true;
-    assert!(matches!(w.verdict(100_000), Verdict::Resume(_)));
+    assert_eq!(w.verdict(59_999), Verdict::Wait(Awaited::Access));
+    assert_eq!(w.verdict(60_000), Verdict::Resume(Reason::Timeout));
+}
+
+#[test]
+fn replica_that_is_loading_is_waited_for() {
+    let mut w = World::new(0, &[REPLICA]);
+    w.ask(100_000, |_, _| Some(Answer::Loading));
+    assert_eq!(w.verdict(100_000), Verdict::Wait(Awaited::Replicas));
+    w.ask(101_000, |_, _| report(ReplicaRole::Waiting, 7, 200));
+    assert_eq!(w.verdict(101_000), Verdict::Restore(address(REPLICA)));
 }
 
 #[test]

@@ -18,7 +18,8 @@ const CAUSES: [(&str, &str); 12] = [
 
 /// Returns the errors, followed by a sentence for each known cause.
 pub(crate) fn explained(errors: &[String]) -> String {
-    let quoted: Vec<String> = errors.iter().map(|error| format!("\"{error}\"")).collect();
+    let quoted: Vec<String> =
+        errors.iter().map(|error| format!("\"{}\"", error.trim_end_matches('.'))).collect();
     let causes = CAUSES.iter().filter(|(start, _)| errors.iter().any(|error| error.starts_with(start)));
     causes.fold(quoted.join("; ") + ".", |text, (_, cause)| text + " " + cause)
 }

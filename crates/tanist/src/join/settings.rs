@@ -137,12 +137,9 @@ impl Settings {
                 settings.values.push((name, value.clone()));
             }
         }
-        let login = |config: &Fields| {
-            let [user, password] =
-                ["masteruser", "masterauth"].map(|name| value_of(config, Directive::find(name)?).cloned());
-            user.filter(|user| !user.is_empty()).zip(password)
-        };
-        settings.replication_user = login(theirs);
+        let [user, password] =
+            ["masteruser", "masterauth"].map(|name| value_of(theirs, Directive::find(name)?).cloned());
+        settings.replication_user = user.filter(|user| !user.is_empty()).zip(password);
         Ok(settings)
     }
 

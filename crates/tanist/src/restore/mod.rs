@@ -46,7 +46,8 @@ impl Restore {
     pub fn execute(&self) -> Result<()> {
         let config = self.read_config()?;
         let (dir, port) = (fs::canonicalize(lossless::path(&config.dir))?, config.main_port());
-        let state = run_blocking(StateFile::find(&Os, &dir, port)).context("cannot rename the state file")?;
+        let state =
+            run_blocking(StateFile::find(&Os, &dir, &config)).context("cannot rename the state file")?;
         let state = state.path().to_owned();
         if lossless::path(&config.dir).is_relative() && !state.exists() && !self.is_for_directory(&dir) {
             bail!(

@@ -78,12 +78,17 @@ impl Group {
         fs::write(self.file(i, "tanist.conf"), text).unwrap();
     }
 
-    fn start(&mut self, i: usize) {
+    fn spawn(&mut self, i: usize) {
         let log = File::options().create(true).append(true).open(self.file(i, "log")).unwrap();
         let mut command = tanist();
         command.arg(if SENTINELS.contains(&i) { "sentinel" } else { "server" });
         command.arg(self.file(i, "tanist.conf")).stdout(log.try_clone().unwrap()).stderr(log);
         self.processes[i] = Some(command.spawn().unwrap());
+    }
+
+    /// Starts a member, and waits until it has loaded its data.
+    fn start(&mut self, i: usize) {
+        self.spawn(i);
         self.wait_until("the start", || {
             let info = self.call(i, "INFO");
             info.contains("process_id:") && !info.contains("\nloading:1")

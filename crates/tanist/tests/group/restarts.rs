@@ -85,6 +85,28 @@ fn node_finds_its_state_after_its_port_was_changed() {
     assert_eq!(id(&group, 2), before);
 }
 
+#[test]
+fn primary_copies_back_after_its_directory_was_changed() {
+    let mut group = pair("moved", "enable-protected-configs yes");
+    fs::create_dir(group.file(0, "new")).unwrap();
+    assert_eq!(group.call(0, "CONFIG SET dir new"), "OK");
+    assert_eq!(group.call(0, "CONFIG REWRITE"), "OK");
+    assert_copies_back(&mut group);
+}
+
+#[test]
+fn primary_waits_for_a_replica_that_is_loading() {
+    let mut group = pair("loading", "");
+    assert_eq!(group.call(1, "SAVE"), "OK");
+    [0, 1].into_iter().for_each(|i| group.kill(i));
+    group.configure(1, &format!("{}key-load-delay 3000000", group.directives));
+    group.spawn(1);
+    group.wait_until("the load", || group.call(1, "INFO").contains("\nloading:1"));
+    group.start(0);
+    group.await_primary(0, 2);
+    assert_eq!([0, 1].map(|i| group.call(i, "GET k")), ["v"; 2]);
+}
+
 fn status(group: &Group, i: usize, field: &str) -> String {
     client::fields(&group.connect(i).call(&["TANIST", "STATUS"]).unwrap())[field].clone()
 }

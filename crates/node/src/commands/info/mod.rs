@@ -117,7 +117,8 @@ pub(crate) fn info(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 /// Returns the fields from which a restarted primary reads the role and position of a former replica.
 pub(crate) fn position(node: &Node, now: Now) -> String {
     let replication = sections(&Source { node, now, session: None }, &["replication".to_owned()]);
-    format!("tanist_version:{}\r\n{replication}", env!("CARGO_PKG_VERSION"))
+    let loading = u8::from(node.is_loading());
+    format!("tanist_version:{}\r\nloading:{loading}\r\n{replication}", env!("CARGO_PKG_VERSION"))
 }
 
 impl Node {

@@ -65,8 +65,7 @@ impl Repl {
         // sentinels guarantee more than a node that resumes by itself can.
         let is_unlimited = election.durable().majority || !election.may_resume() && !self.declared_primary;
         let timeout = (seconds > 0 && !is_unlimited).then(|| super::secs(seconds));
-        let mut recovery = Recovery::new(election.durable(), &log.lineage, timeout, now.mono);
-        recovery.has_whole_log = self.restore.files == Files::Complete;
+        let recovery = Recovery::new(election.durable(), &log.lineage, timeout, now.mono);
         self.search = Some(Box::new(Search {
             recovery,
             pending: BTreeMap::new(),
@@ -108,7 +107,7 @@ impl Repl {
                 self.awaited(log),
                 self.remedy(log)
             );
-            outs.log(LogLevel::Notice, text);
+            outs.log(if awaited == Awaited::Access { LogLevel::Warning } else { LogLevel::Notice }, text);
         }
         // The verdict may have added a question.
         self.send_questions(config, now, outs);

@@ -13,7 +13,7 @@ use tanist_types::{LogPos, Now, RunId};
 /// The option of `REPLCONF` that requests the section `replication` of `INFO`.
 pub(crate) const POSITION: &[u8] = b"tanist-position";
 
-/// The password for former replicas and sentinels. A primary often has no `primaryauth`, but the same `requirepass`.
+/// The password for former replicas. A primary often has no `primaryauth`, but the same `requirepass`.
 pub(crate) fn peer_password(config: &ServerConfig) -> &str {
     if config.masterauth.is_empty() { &config.requirepass } else { &config.masterauth }
 }
@@ -47,9 +47,10 @@ impl Repl {
                 (user, password) => Some(vec![&b"AUTH"[..], user, password]),
             };
             let commands: Vec<Vec<&[u8]>> = match &question {
+                // Sentinels get no password: their addresses come from messages of clients.
                 Question::Primary { group } => {
                     let named = vec![&b"SENTINEL"[..], b"GET-MASTER-ADDR-BY-NAME", group.as_bytes()];
-                    login.into_iter().chain([vec![&b"INFO"[..], b"server"], named]).collect()
+                    vec![vec![&b"INFO"[..], b"server"], named]
                 }
                 // A user for replication may lack `INFO`, and other servers know only that one.
                 Question::Position => {
@@ -138,7 +139,7 @@ fn parse_answer(question: &Question, replies: &[Value], own: RunId) -> Option<An
         Question::Position => match replies {
             [Value::Int(1), ..] => Some(Answer::Position(None)),
             // Other servers could not send their data back anyway.
-            [Value::Int(_), .., position, info] if is_denied(position) && is_denied(info) => {
+            [Value::Int(_), .., position, info] if position.as_error().is_some() && is_denied(info) => {
                 Some(Answer::Refused)
             }
             _ => replies.iter().rev().find_map(|reply| parse_position(reply.as_str()?, own)),
@@ -172,6 +173,10 @@ fn parse_position(info: &str, own: RunId) -> Option<Answer> {
     let get = |name: &str| fields.get(name).copied();
     if get("run_id").and_then(|id| id.parse().ok()) == Some(own) {
         return Some(Answer::Position(None));
+    }
+    // Until then its replication id and position say nothing about its files.
+    if get("loading") == Some("1") && get("tanist_version").is_some() {
+        return Some(Answer::Loading);
     }
     let is_primary = get("role")? == "master";
     let role = if get("tanist_role") == Some("idle") {
@@ -221,6 +226,8 @@ mod tests {
         assert_eq!(up.role, ReplicaRole::Following(Address { host: "::1".into(), port: 7 }));
         assert!(up.restores);
         assert_eq!(info(&["role:slave", "slave_repl_offset:1"]), None, "no history");
+        let loading = [&common[..], &["loading:1", "tanist_version:1"]].concat().join("\r\n");
+        assert_eq!(parse_position(&loading, ID.parse().unwrap()), Some(Answer::Loading));
     }
 
     #[test]

@@ -78,6 +78,13 @@ pub(super) fn pick(
         }
         PickPolicy::BestEffort => {
             let longest = answers.iter().filter(able).map(|c| c.status.key).max()?;
+            // A former primary that has resumed by itself votes, but restarted nodes may have a whole epoch more.
+            if answers
+                .iter()
+                .any(|c| c.status.role != NodeRole::Loading && c.status.key.epoch > longest.epoch)
+            {
+                return None;
+            }
             let preferred = preferred
                 .filter(|ix| answers.iter().any(|c| c.ix == *ix && able(&c) && c.status.key == longest));
             answers
@@ -128,7 +135,7 @@ impl Promotion {
     }
 }
 
-/// Returns the node with the most data if no node has a vote, because the whole group has restarted. For
+/// Returns the node with the most data if no node of the latest epoch has a vote, because the whole group has restarted. For
 /// groups and operators that accept the loss of data.
 pub(super) fn pick_any(answers: &[Candidate<'_>]) -> Option<NodeIx> {
     answers
@@ -191,6 +198,15 @@ mod tests {
         for policy in [PickPolicy::BestEffort, PickPolicy::Majority] {
             assert_eq!(picked(&s, policy, 2, None), Some(2));
         }
+    }
+
+    #[test]
+    fn voting_node_of_an_earlier_epoch_is_not_picked_over_a_restarted_one() {
+        let mut s = [status(1, 0, 900), status(2, 1, 10)];
+        s[1].voting = false;
+        assert_eq!(picked(&s, PickPolicy::BestEffort, 2, None), None);
+        let answers = [Candidate::new(NodeIx(0), &s[0]), Candidate::new(NodeIx(1), &s[1])];
+        assert_eq!(pick_any(&answers), Some(NodeIx(1)));
     }
 
     #[test]
