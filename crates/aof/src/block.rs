@@ -67,7 +67,7 @@ impl Block {
     /// Reads the line at the start of `bytes` and checks the block after it.
     pub(crate) fn read(bytes: &[u8]) -> Block {
         let head = &bytes[..bytes.len().min(MAX_LINE)];
-        let Some(newline) = memchr::memchr(b'\n', head) else {
+        let Some(newline) = line_end(head) else {
             return if head.len() < MAX_LINE && !head.contains(&0) {
                 Block::Incomplete
             } else {
@@ -114,15 +114,14 @@ pub fn block_length(line: &[u8]) -> Option<usize> {
 /// Whether the block at the start of `bytes` has whole commands, and the next block begins before its stated end. That is
 /// the result of deleting commands in an editor: a power failure leaves gaps, but moves nothing.
 pub(crate) fn is_shortened(bytes: &[u8]) -> bool {
-    let Some(newline) = memchr::memchr(b'\n', bytes) else { return false };
-    let Some((_, length, _)) = parse(&bytes[..newline]) else { return false };
+    let Some(newline) = line_end(&bytes[..bytes.len().min(MAX_LINE)]) else { return false };
+    let is_possible = |&(_, length, _): &(_, usize, _)| length.checked_add(newline + 1).is_some();
+    let Some((_, length, _)) = parse(&bytes[..newline]).filter(is_possible) else { return false };
     let rest = &bytes[newline + 1..];
     let (mut rest, mut batch) = (&rest[..rest.len().min(length)], Batch::new());
     while !rest.starts_with(BLOCK) {
         let used = match rest.first() {
-            Some(b'#') => {
-                memchr::memchr2(b'\n', 0, rest).filter(|&end| rest[end] != 0).map_or(0, |end| end + 1)
-            }
+            Some(b'#') => line_end(rest).map_or(0, |end| end + 1),
             Some(b'*') => batch.parse_multibulk(rest, &LIMITS, 1).map_or(0, |progress| progress.consumed),
             _ => 0,
         };
@@ -132,6 +131,11 @@ pub(crate) fn is_shortened(bytes: &[u8]) -> bool {
         rest = &rest[used..];
     }
     true
+}
+
+/// Returns where the first line ends, unless it contains a zero byte.
+fn line_end(bytes: &[u8]) -> Option<usize> {
+    memchr::memchr2(b'\n', 0, bytes).filter(|&end| bytes[end] != 0)
 }
 
 /// Parses a line without its line feed: checksum, length and the number of bytes that were not synced.

@@ -301,6 +301,18 @@ proptest! {
     }
 
     #[test]
+    fn damaged_blocks_are_judged_alike_in_any_pieces(
+        changes in proptest::collection::vec((0..200usize, prop::sample::select(b"\0\n#*09x".to_vec()), any::<bool>()), 1..4),
+    ) {
+        let (mut file, _) = blocks(&[SET, SET, SET], 2);
+        for (at, byte, is_inserted) in changes {
+            let at = at % file.len();
+            file.splice(at..at + usize::from(!is_inserted), [byte]);
+        }
+        prop_assert_eq!(scan(file.chunks(1)), scan([&file[..]]));
+    }
+
+    #[test]
     fn random_bytes_do_not_panic(file in proptest::collection::vec(prop_oneof![Just(b'*'), Just(b'$'), Just(b'\r'), Just(b'\n'), Just(b'1'), any::<u8>()], 0..60)) {
         prop_assert_eq!(scan(file.chunks(1)), scan([&file[..]]));
     }
