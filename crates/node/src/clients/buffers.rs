@@ -222,9 +222,8 @@ fn note_overflow(session: &Session, now: Mono, stats: &mut Stats, outs: &mut Out
     let line = crate::commands::client::line(session, now, Running::default());
     outs.log(
         LogLevel::Warning,
-        format!(
-            "A client is disconnected because its pending output exceeds client-output-buffer-limit: {line}"
-        ),
+        // Operators' alerts search the log for these words.
+        format!("Client {line} scheduled to be closed ASAP for overcoming of output buffer limits."),
     );
     stats.output_buffer_limit_disconnections += 1;
 }
