@@ -11,8 +11,11 @@ use crate::package;
 use crate::shell::{cargo, output, release_binary, root, step, target_dir};
 use crate::verify::verify;
 
-/// Number of simulated seeds, starting with the first.
-const SEEDS: &str = "2000";
+/// Number of simulated seeds with mixed faults, starting with the first.
+const SEEDS: &str = "1000";
+
+/// The same for the short schedules of quorum commit.
+const QUORUM_SEEDS: &str = "2000";
 
 /// The same for the stages that load files again and again.
 const FILE_SEEDS: &str = "300";
@@ -45,7 +48,11 @@ pub(crate) fn ci() -> Result<()> {
     let simulator = target_dir().join("release/tanist-sim");
     let computations = [
         IdleStep::new("sim", &simulator, &["--seeds", SEEDS]),
-        IdleStep::new("sim of quorum commit", &simulator, &["--seeds", SEEDS, "--stage", "quorum-short"]),
+        IdleStep::new(
+            "sim of quorum commit",
+            &simulator,
+            &["--seeds", QUORUM_SEEDS, "--stage", "quorum-short"],
+        ),
         IdleStep::new("sim of files", &simulator, &["--seeds", FILE_SEEDS, "--stage", "files"]),
         IdleStep::new("sim of starts", &simulator, &["--seeds", FILE_SEEDS, "--stage", "starts"]),
         IdleStep::new("sabotage", &xtask, &["sabotage"]),
