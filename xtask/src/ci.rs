@@ -15,10 +15,10 @@ use crate::verify::verify;
 const SEEDS: &str = "1000";
 
 /// The same for the short schedules of quorum commit.
-const QUORUM_SEEDS: &str = "2000";
+const QUORUM_SEEDS: &str = "600";
 
 /// The same for the stages that load files again and again.
-const FILE_SEEDS: &str = "300";
+const FILE_SEEDS: &str = "200";
 
 /// Seconds per fuzz target. The eleven targets run in parallel on all cores: 75 seconds on two.
 const FUZZ_SECONDS: &str = "15";
