@@ -66,7 +66,7 @@ impl Files {
     }
 
     /// Lets a process that starts in `dir` find the state file, if there is one. Otherwise a primary would start as a new
-    /// node there, and its replicas would copy it whatever they have.
+    /// node there, and its replicas would replace their newer data with its own.
     pub(crate) fn link_state_file(&self, dir: &Path) -> io::Result<()> {
         let Some(link) = self.state_file.file_name().map(|name| dir.join(name)) else { return Ok(()) };
         let Ok(file) = self.state_file.canonicalize() else { return Ok(()) };

@@ -122,7 +122,7 @@ pub(super) fn read(text: &[u8], password: &str) -> Result<PrivateKeyDer<'static>
             None => body.extend([line, "\n"]),
         }
     }
-    // Without its headers and under this label, the library decodes the bytes whatever they are.
+    // Without its headers and under this label, the library decodes the bytes without checking their type.
     let section = format!("-----BEGIN PRIVATE KEY-----\n{body}-----END PRIVATE KEY-----\n");
     let bytes = PrivatePkcs8KeyDer::from_pem_slice(section.as_bytes())
         .map_err(|error: pem::Error| KeyError::Damaged(error.to_string()))?;
