@@ -12,7 +12,8 @@ use tanist_replication::Members;
 pub(crate) enum Membership {
     /// It has none.
     None,
-    /// Its configuration has `quorum-commit yes`, but it has no data. It may have lost its files.
+    /// Its configuration has `quorum-commit yes`, but it has no data, or only files without members. It may have lost
+    /// its files, or have been given older ones.
     Unknown,
     /// It is the only member.
     Alone,
@@ -46,15 +47,16 @@ impl Repl {
             Membership::Learner
         } else if lists.count() > 0 {
             Membership::Alone
-        } else if self.awaits_group(log) && !self.is_fresh_replica() && self.has_no_log(log) {
+        } else if self.awaits_group(log) && !self.is_fresh_replica() && self.may_lack_members(log) {
             Membership::Unknown
         } else {
             Membership::None
         }
     }
 
-    fn has_no_log(&self, log: &Log) -> bool {
-        !self.ever_followed || self.loaded_file == super::LoadedFile::Log && log.end().0 == 0
+    /// Whether the absence of members from the log does not show that the group has none.
+    fn may_lack_members(&self, log: &Log) -> bool {
+        self.outdated || !self.ever_followed || self.loaded_file == super::LoadedFile::Log && log.end().0 == 0
     }
 
     /// Whether this node may be the primary without an election. A member may lack what the others have acknowledged,

@@ -232,7 +232,7 @@ impl Repl {
                 "'REPLICAOF NO ONE' makes it the primary with the data it has now. To restore a backup, see 'tanist \
                  restore --help'."
             }
-            // It has no data, so `TANIST RESTORE` would empty its group.
+            // It may have no data, and then `TANIST RESTORE` would empty its group.
             Membership::Unknown => "To restore a backup, see 'tanist restore --help'.",
             Membership::Member if self.restore.files == Files::Complete && self.election.may_resume() => {
                 "If it has no sentinels, 'REPLICAOF NO ONE' lets it resume as the primary. To restore a backup, see \

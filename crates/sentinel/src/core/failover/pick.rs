@@ -32,6 +32,7 @@ impl<'a> Candidate<'a> {
     fn is_safe(&self, answers: &[Candidate<'_>], quorum: usize) -> bool {
         let covered = answers.iter().filter(|v| self.status.dominates(v.status));
         match &self.status.members {
+            Some(_) if self.is_impostor(answers) => false,
             Some(members) => {
                 let is_member = |s: &NodeStatus| {
                     members.contains(&s.node_id) && !answers.iter().any(|v| v.status.rules_out(s))
@@ -46,6 +47,17 @@ impl<'a> Candidate<'a> {
                 covered.filter(|v| v.status.members.as_ref().is_none_or(lists)).count() >= quorum
             }
         }
+    }
+
+    /// B5: whether it is the only member in its own log, while a later log lists only others. It has lost its files and
+    /// founded a second group, whose majority says nothing about the first one.
+    fn is_impostor(&self, answers: &[Candidate<'_>]) -> bool {
+        let own = self.status;
+        let excludes = |members: &Vec<NodeId>| !members.contains(&own.node_id);
+        own.members.as_ref().is_some_and(|members| members.len() == 1)
+            && answers
+                .iter()
+                .any(|v| v.status.key > own.key && v.status.members.as_ref().is_some_and(excludes))
     }
 }
 
@@ -160,6 +172,16 @@ mod tests {
         let c: Vec<_> =
             statuses.iter().enumerate().map(|(i, s)| Candidate::new(NodeIx(i as u32), s)).collect();
         pick(&c, policy, quorum, preferred.map(NodeIx)).map(|ix| ix.0)
+    }
+
+    #[test]
+    fn founder_of_a_second_group_is_picked_only_with_the_later_log() {
+        for (epoch, expected) in [(0, None), (3, Some(0))] {
+            let (mut founder, mut member) = (status(1, epoch, 500), status(2, 2, 10));
+            founder.members = Some(vec![founder.node_id]);
+            member.members = Some([2, 3, 4].map(|n| status(n, 2, 10).node_id).to_vec());
+            assert_eq!(picked(&[founder, member], PickPolicy::Majority, 2, None), expected);
+        }
     }
 
     #[test]
