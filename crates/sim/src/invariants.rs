@@ -192,6 +192,14 @@ impl InvariantChecker {
         }
     }
 
+    /// W13: records the epoch in which a primary has committed entries.
+    pub(crate) fn commits(&mut self, id: HostId, s: &QuorumStatus<'_>) {
+        let current = s.lineage.current();
+        if s.committed.is_some_and(|pos| pos > current.start) {
+            self.commitments.entry(id).or_default().1 = current.epoch;
+        }
+    }
+
     /// Records that a data node has lost its data files, but not its state file.
     pub(crate) fn lost_data(&mut self, id: HostId) {
         self.claims.lost_data(id);
@@ -289,7 +297,7 @@ impl InvariantChecker {
         if !s.leads || s.accepted == Epoch::ZERO {
             return;
         }
-        // A single member that promotes itself has answered no leader, and may use the epoch again.
+        // A node that promotes itself is bound by its epoch once it commits in it (`InvariantChecker::commits`).
         if s.promised.leader.is_some() {
             self.commitments.entry(id).or_default().1 = s.accepted;
         }

@@ -293,6 +293,7 @@ impl World {
             let result = commits.check(id, &status, &host.clock, self.now);
             self.watch.fail_on_error(result);
             self.watch.counts_synced(id, &status);
+            self.watch.commits(id, &status);
         }
         host.process = Some(process);
         self.perform(id, actions.drain(..));

@@ -1,6 +1,6 @@
 //! Which part of this node's log counts for a majority: all of it, or with `appendfsync always` what is synced.
 //!
-//! Rule (`docs/internals/invariants.md`): B3.
+//! Rules (`docs/internals/invariants.md`): B3, T1.
 
 use super::{LoadedFile, Repl};
 use crate::log::Log;
@@ -11,8 +11,11 @@ use tanist_types::{LogPos, Now};
 
 impl Repl {
     /// The end of the log that counts, if only synced entries do. After a full resync none does until the new base file
-    /// is complete.
+    /// is complete, and on a member that has promoted itself none does until its epoch is durable (T1).
     pub(crate) fn counted_on_disk(&self, log: &Log) -> Option<LogPos> {
+        if self.election.leads_unstored_epoch() && log.lineage.members().is_some() {
+            return Some(LogPos::ZERO);
+        }
         let is_limited = self.counts_synced || self.election.relies_on_disk();
         // The state file vouches for the files in its own directory.
         let is_elsewhere = log.file.place.has_moved() && self.election.relies_on_disk();

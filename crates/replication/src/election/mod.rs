@@ -252,6 +252,8 @@ pub struct ElectionState {
     written: PersistId,
     /// The first state with which a restarted node does not become the primary by itself.
     standalone_until: PersistId,
+    /// The first state with the epoch of the last promotion without an election.
+    promoted_since: PersistId,
     /// The first state that contains all known replicas.
     replicas_since: PersistId,
     prepared: Option<Prepared>,

@@ -91,6 +91,14 @@ impl ElectionState {
         self.durable.had_replicas = false;
         self.changed();
         self.standalone_until = self.newest;
+        self.promoted_since = self.newest;
         epoch
+    }
+
+    /// T1: returns whether this node leads an epoch that its state file lacks. Only a promotion without an election
+    /// takes effect that early. After a restart the node would resume in its previous epoch.
+    #[must_use]
+    pub fn leads_unstored_epoch(&self) -> bool {
+        matches!(self.role, Role::Primary(_)) && !self.is_written(self.promoted_since)
     }
 }

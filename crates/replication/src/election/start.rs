@@ -84,6 +84,7 @@ impl ElectionState {
             handed_out: PersistId(0),
             written: PersistId(0),
             standalone_until: PersistId(0),
+            promoted_since: PersistId(0),
             replicas_since: PersistId(0),
             prepared: None,
             pending: Vec::new(),

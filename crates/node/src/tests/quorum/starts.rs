@@ -49,6 +49,37 @@ fn new_replica_that_stopped_before_its_first_log_founds_no_group() {
 }
 
 #[test]
+fn snapshot_from_before_quorum_commit_without_a_state_file_founds_no_group() {
+    for replicaof in [None, Some(tanist_config::PrimaryAddr { host: "h".into(), port: 7001 })] {
+        let mut c = Cluster::new(2);
+        c.follow(1, 0);
+        ["SET a old", "SAVE"].iter().for_each(|line| drop(c.run(0, line)));
+        (0..2).for_each(|i| c.stop(i));
+        let fresh = crate::PersistentState::fresh(&mut tanist_types::Rng::from_seed(9));
+        c.members[0].states = vec![tanist_replication::encode_state(&fresh)];
+        c.start_with(0, 2, |node| (node.config.quorum_commit, node.config.replicaof) = (true, replicaof));
+        assert!(c.run(0, "REPLICAOF NO ONE").starts_with("-NOQUORUM"));
+        assert_eq!(members(&mut c, 0), 0);
+    }
+}
+
+#[test]
+fn member_that_promotes_itself_commits_only_once_its_epoch_is_durable() {
+    let mut c = group(1);
+    c.run(0, &format!("TANIST FENCE g 4 {} 0", super::leader("1")));
+    c.members[0].broken_disk = true;
+    c.run(0, "REPLICAOF NO ONE");
+    assert_eq!(c.members[0].world.node.node_status().role, "primary");
+    let client = c.members[0].world.connect();
+    c.members[0].world.replies(client, "SET a 1");
+    c.run_until_idle();
+    assert!(!c.members[0].replies.contains_key(&client));
+    c.members[0].broken_disk = false;
+    c.advance_ms(1_100);
+    assert_eq!(c.members[0].replies.remove(&client).as_deref(), Some(&b"+OK\r\n"[..]));
+}
+
+#[test]
 fn single_member_restarts_with_its_files() {
     let mut c = group(1);
     ["SET a 1", "SAVE"].iter().for_each(|line| drop(c.run(0, line)));
