@@ -41,10 +41,10 @@ pub(crate) fn ci() -> Result<()> {
     let alerts = root().join("deploy/prometheus/alerts_test.yml");
     step("alerts", Command::new("promtool").args(["test", "rules"]).arg(alerts))?;
     step("chart", &mut Command::new(root().join("tests/deploy/chart.py")))?;
-    step("tests", cargo().args(["test", "--workspace"]))?;
-    // Built together, since they share most crates.
+    // Built together, since they share most crates. Many tests wait for other processes.
     let packages = ["build", "--release", "--package", "tanist", "--package", "tanist-sim"];
-    step("build", cargo().args(packages))?;
+    let build = IdleStep::new("build", Path::new(cargo().get_program()), &packages);
+    run_beside([build], || step("tests", cargo().args(["test", "--workspace"])))?;
     let simulator = target_dir().join("release/tanist-sim");
     let computations = [
         IdleStep::new("sim", &simulator, &["--seeds", SEEDS]),

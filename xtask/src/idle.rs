@@ -8,6 +8,8 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 
+use crate::shell::root;
+
 /// A program that runs with the lowest priority. Its result must not depend on how fast it runs.
 pub(crate) struct IdleStep {
     name: &'static str,
@@ -24,7 +26,7 @@ struct Ended {
 impl IdleStep {
     pub(crate) fn new(name: &'static str, program: &Path, args: &[&str]) -> IdleStep {
         let mut command = Command::new("chrt");
-        command.args(["--idle", "0"]).arg(program).args(args);
+        command.current_dir(root()).args(["--idle", "0"]).arg(program).args(args);
         IdleStep { name, command }
     }
 
