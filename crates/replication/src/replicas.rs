@@ -13,7 +13,7 @@ use crate::wait_rule::Acked;
 use crate::wire::{self, Ack, PrimaryState, PsyncRequest, Sender};
 use std::collections::BTreeMap;
 use std::time::Duration;
-use tanist_types::{Epoch, LogPos, Mono, Rng};
+use tanist_types::{Epoch, LogPos, Mono, NodeId, Rng};
 
 /// Settings of the primary's side.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -70,6 +70,8 @@ pub struct Served<'a> {
     pub epoch: Epoch,
     /// The role of this node.
     pub sender: Sender,
+    /// Its id.
+    pub node: Option<NodeId>,
     /// Replication ids of the log.
     pub lineage: &'a Lineage,
     /// Entries of the log.
@@ -204,7 +206,7 @@ impl Replicas {
         now: Mono,
         out: &mut Vec<u8>,
     ) -> SyncDecision {
-        let Served { epoch, sender, lineage, backlog } = log;
+        let Served { epoch, sender, node, lineage, backlog } = log;
         let link = self.links.entry(id).or_insert_with(|| ReplicaLink::new(String::new(), now));
         // R1: a replica that has promised a higher epoch must not follow this node.
         if let Some((promised, _)) = link.info.epochs
@@ -219,7 +221,7 @@ impl Replicas {
                 match lineage.relation(history, pos, backlog.end()) {
                     Relation::Prefix if backlog.holds(pos) => {
                         let end = backlog.end();
-                        let primary = link.info.tanist.then_some(PrimaryState { epoch, sender, end });
+                        let primary = link.info.tanist.then_some(PrimaryState { epoch, sender, node, end });
                         wire::put_continue(out, lineage.current().id, link.info.psync2, primary);
                         link.state = State::Online { cursor: pos };
                         link.acked.last_seen = now;
@@ -317,7 +319,7 @@ impl Replicas {
         expiring: bool,
         rng: &mut Rng,
     ) -> (SnapshotFilter, Vec<(LinkId, Vec<u8>)>) {
-        let Served { epoch, sender, lineage, backlog } = log;
+        let Served { epoch, sender, node, lineage, backlog } = log;
         let at = backlog.end();
         let mut first_bytes = Vec::new();
         let first = self.links.values().find(|link| link.awaits_snapshot());
@@ -335,7 +337,7 @@ impl Replicas {
             }
             let mut line = Vec::new();
             if !link.plain_sync {
-                let primary = link.info.tanist.then_some(PrimaryState { epoch, sender, end: at });
+                let primary = link.info.tanist.then_some(PrimaryState { epoch, sender, node, end: at });
                 wire::put_full_sync(&mut line, lineage.current().id, at, primary);
             }
             first_bytes.push((id, line));

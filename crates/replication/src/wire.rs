@@ -3,7 +3,7 @@
 //! Redis' one-based `PSYNC` offset exists only here: elsewhere a position is the number of bytes before it.
 
 use tanist_resp::encode_command;
-use tanist_types::{Epoch, LogPos, ReplId};
+use tanist_types::{Epoch, LogPos, NodeId, ReplId};
 
 /// The arguments of `PSYNC`: what the replica has.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -36,6 +36,8 @@ pub struct PrimaryState {
     pub end: LogPos,
     /// Its role.
     pub sender: Sender,
+    /// Its id. Older versions send none.
+    pub node: Option<NodeId>,
 }
 
 /// The role of the node that sends the log.
@@ -128,13 +130,17 @@ pub fn put_full_sync(out: &mut Vec<u8>, id: ReplId, pos: LogPos, primary: Option
 }
 
 fn put_primary_state(out: &mut Vec<u8>, primary: Option<PrimaryState>) {
-    if let Some(PrimaryState { epoch, end, sender }) = primary {
+    if let Some(PrimaryState { epoch, end, sender, node }) = primary {
         let role = match sender {
             Sender::Primary => " primary",
             Sender::Replica => " replica",
             Sender::Unknown => "",
         };
         out.extend_from_slice(format!(" tanist {epoch} {end}{role}").as_bytes());
+        if let Some(node) = node.filter(|_| sender != Sender::Unknown) {
+            out.push(b' ');
+            out.extend_from_slice(&node.hex());
+        }
     }
 }
 
@@ -174,7 +180,8 @@ fn parse_primary_state(words: &[&str]) -> Option<PrimaryState> {
                 ["replica", ..] => Sender::Replica,
                 _ => Sender::Unknown,
             };
-            Some(PrimaryState { epoch: Epoch(epoch.parse().ok()?), end: LogPos(end.parse().ok()?), sender })
+            let (epoch, end) = (Epoch(epoch.parse().ok()?), LogPos(end.parse().ok()?));
+            Some(PrimaryState { epoch, end, sender, node: rest.get(1).and_then(|id| id.parse().ok()) })
         }
         _ => None,
     }
@@ -310,8 +317,10 @@ mod tests {
 
     #[test]
     fn psync_replies_round_trip() {
-        let primary = Some(PrimaryState { epoch: Epoch(4), end: LogPos(99), sender: Sender::Unknown });
-        for primary in [primary, None] {
+        let oldest = PrimaryState { epoch: Epoch(4), end: LogPos(99), sender: Sender::Unknown, node: None };
+        let older = PrimaryState { sender: Sender::Primary, ..oldest };
+        let current = PrimaryState { node: NodeId::parse(&id().hex()).ok(), ..older };
+        for primary in [Some(oldest), Some(older), Some(current), None] {
             let mut line = Vec::new();
             put_continue(&mut line, id(), true, primary);
             assert_eq!(

@@ -131,6 +131,7 @@ impl World {
     fn served(store: &Store) -> Served<'_> {
         Served {
             sender: tanist_replication::Sender::Primary,
+            node: None,
             epoch: Epoch(0),
             lineage: &store.lineage,
             backlog: &store.backlog,

@@ -1,16 +1,20 @@
-//! Keeps a member of quorum commit from copying a foreign node that has the address of its primary.
+//! Keeps a replica from copying a foreign node that has the address of its primary.
 //!
-//! Addresses are reused, and a primary that has lost its files may start as an empty standalone node. A group is
-//! recognised by its node ids: members change one at a time, and a node stays one until it is removed.
+//! Addresses are reused, and a primary that has lost its files may start as an empty standalone node. A member of
+//! quorum commit recognises its group by node ids: members change one at a time, and a node stays one until it is
+//! removed. Any other replica recognises only the primary that it has followed, and only while a Tanist sentinel is
+//! connected: the sentinels then replace the stranger, or name it as their primary.
 //!
 //! Rule (`docs/internals/invariants.md`): R8.
 
 use super::{Repl, Upstream};
+use crate::clients::Clients;
+use crate::clients::session::Session;
 use crate::log::Log;
-use tanist_replication::{LinkId, Members};
+use tanist_replication::{LinkId, Members, Sender};
 use tanist_types::NodeId;
 
-/// Whose log a member accepts.
+/// Whose log a replica accepts.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Source {
     /// That of its group.
@@ -24,7 +28,11 @@ pub(crate) enum Source {
 impl Upstream {
     /// Once this node has the log of the chosen primary, it belongs to that group.
     pub(crate) fn restrict_source(&mut self) {
-        if self.source == Source::Any && !self.restore && self.link.is_streaming() {
+        if self.restore || !self.link.is_streaming() {
+            return;
+        }
+        self.followed = self.primary_state.filter(|s| s.sender == Sender::Primary).and_then(|s| s.node);
+        if self.source == Source::Any {
             self.source = Source::Group;
         }
     }
@@ -32,19 +40,25 @@ impl Upstream {
 
 impl Repl {
     /// The last members that this node has seen, if it is one of several.
-    fn fellow_members<'a>(&'a self, log: &'a Log) -> Option<&'a Members> {
+    pub(super) fn fellow_members<'a>(&'a self, log: &'a Log) -> Option<&'a Members> {
         let stored = self.election.durable();
         let members = log.lineage.members().or(stored.lineage.members())?;
         (members.majority() > 1 && members.contains(stored.node)).then_some(members)
     }
 
     /// The nodes by which the sender of the log must be recognised. Empty if any sender is accepted.
-    pub(super) fn expected_nodes(&self, source: Source, log: &Log) -> Vec<NodeId> {
-        let Some(members) = self.fellow_members(log) else { return Vec::new() };
-        let ids = members.nodes().iter().map(|member| member.id);
-        match source {
-            Source::Group => ids.collect(),
-            Source::Elected(primary) => ids.chain([primary]).collect(),
+    pub(super) fn expected_nodes(&self, log: &Log, clients: &Clients) -> Vec<NodeId> {
+        let Some(up) = &self.upstream else { return Vec::new() };
+        let known: Vec<NodeId> = match (self.fellow_members(log), up.followed) {
+            (Some(members), _) => members.nodes().iter().map(|member| member.id).collect(),
+            (None, Some(primary)) if clients.sessions.others().any(Session::is_tanist_sentinel) => {
+                vec![primary]
+            }
+            (None, _) => return Vec::new(),
+        };
+        match up.source {
+            Source::Group => known,
+            Source::Elected(primary) => [known, vec![primary]].concat(),
             Source::Any => Vec::new(),
         }
     }
@@ -56,7 +70,7 @@ impl Repl {
         }
     }
 
-    /// Whether the replica that requests the log is a member of another group.
+    /// Whether the replica that requests the log belongs to another group.
     pub(crate) fn is_foreign_replica(&self, link: LinkId, log: &Log) -> bool {
         let expected = self.replicas.get(link).map_or(&[][..], |link| &link.info.group_of);
         let is_ours = |id: &NodeId| {

@@ -62,7 +62,8 @@ impl Repl {
 
     fn served<'a>(&self, log: &'a Log) -> Served<'a> {
         let sender = if self.is_replica() { Sender::Replica } else { Sender::Primary };
-        Served { epoch: self.election.epoch(), sender, lineage: &log.lineage, backlog: &log.backlog }
+        let node = Some(self.election.durable().node);
+        Served { epoch: self.election.epoch(), sender, node, lineage: &log.lineage, backlog: &log.backlog }
     }
 
     /// Handles an acknowledgement. A replica that sends a wrong one is disconnected.

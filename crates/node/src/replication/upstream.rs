@@ -4,6 +4,7 @@ use super::Repl;
 use super::foreign::Source;
 use super::sync::FullSync;
 use crate::Peer;
+use crate::clients::Clients;
 use crate::clients::session::{Session, SessionId};
 use crate::log::Log;
 use crate::log::apply::{Applier, BATCH, LIMITS};
@@ -15,7 +16,7 @@ use tanist_replication::{
     PrimaryState, PsyncRequest, RequestId, Sender,
 };
 use tanist_resp::Batch;
-use tanist_types::{DbIndex, LogPos, Mono, Now};
+use tanist_types::{DbIndex, LogPos, Mono, NodeId, Now};
 
 /// Interval of acknowledgements to a Redis or Valkey primary.
 const ACK_PERIOD: Duration = Duration::from_secs(1);
@@ -51,6 +52,8 @@ pub(crate) struct Upstream {
     /// Whose log is accepted, and whether the last reply to `PSYNC` came from another node.
     pub(super) source: Source,
     pub(super) is_foreign: bool,
+    /// The primary whose log was last received from this address.
+    pub(super) followed: Option<NodeId>,
     /// How often it has been asked to take over, and whether a reply is pending.
     pub(crate) asked: u32,
     asking: bool,
@@ -124,6 +127,7 @@ impl Upstream {
             not_before: Mono::ZERO,
             source: Source::Group,
             is_foreign: false,
+            followed: None,
         }
     }
 
@@ -304,12 +308,11 @@ impl Repl {
         &mut self,
         attempt: u64,
         peer: Peer,
-        log: &Log,
+        mut handshake: Handshake,
         config: &ServerConfig,
         now: Now,
         outs: &mut Outputs,
     ) {
-        let mut handshake = self.handshake(log, config);
         let Some(up) = self.connected_upstream(attempt) else { return };
         up.applier.session.peer = peer;
         handshake.restore = up.restore;
@@ -326,7 +329,8 @@ impl Repl {
         outs.push(Output::PrimarySend { attempt, bytes });
     }
 
-    fn handshake(&self, log: &Log, config: &ServerConfig) -> Handshake {
+    /// Returns what this node sends about itself to a primary.
+    pub(crate) fn handshake(&self, log: &Log, clients: &Clients, config: &ServerConfig) -> Handshake {
         let durable = self.election.durable();
         let text = |s: &String| Some(s.clone()).filter(|s| !s.is_empty());
         let port = match config.replica_announce_port {
@@ -355,7 +359,7 @@ impl Repl {
             epochs: (durable.promised.epoch, durable.accepted),
             request,
             restore: false,
-            group_of: self.upstream.as_ref().map_or_else(Vec::new, |up| self.expected_nodes(up.source, log)),
+            group_of: self.expected_nodes(log, clients),
         }
     }
 
@@ -436,7 +440,7 @@ impl Repl {
         kind: AttachKind,
     ) -> Result<(), LinkFault> {
         // R8: Redis ignores the nodes in the handshake.
-        if primary.is_none() && !self.expected_nodes(up.source, log).is_empty() {
+        if primary.is_none() && up.source != Source::Any && self.fellow_members(log).is_some() {
             return Err(LinkFault::Foreign);
         }
         up.is_foreign = false;

@@ -90,8 +90,12 @@ impl World {
     }
 
     fn attach(&mut self, epoch: u64, end: u64, kind: AttachKind) -> Result<(), Refusal> {
-        let primary =
-            Some(PrimaryState { sender: crate::Sender::Primary, epoch: Epoch(epoch), end: LogPos(end) });
+        let primary = Some(PrimaryState {
+            sender: crate::Sender::Primary,
+            node: None,
+            epoch: Epoch(epoch),
+            end: LogPos(end),
+        });
         let key = self.key();
         self.election.attach(primary, kind, key, RequestId(7))
     }

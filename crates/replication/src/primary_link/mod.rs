@@ -149,7 +149,8 @@ pub enum LinkFault {
     Cloned,
     /// The node at the primary's address belongs to another group, or to none.
     #[error(
-        "it does not belong to this node's group; delete this node's state and data files to copy it anyway"
+        "it does not belong to this node's group, or has lost its files; TANIST RESTORE FROM <host> <port> copies it \
+         anyway"
     )]
     Foreign,
     /// The primary sent invalid data.

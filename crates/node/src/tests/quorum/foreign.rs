@@ -53,6 +53,31 @@ fn former_member_follows_any_node() {
     assert_eq!(c.field(1, "link"), "up");
 }
 
+/// Returns a pair without quorum commit whose replica has a key and a Tanist sentinel, after the primary lost its disk.
+fn watched_replica_of_a_lost_disk() -> Cluster {
+    let mut c = Cluster::new(2);
+    c.follow(1, 0);
+    c.run(0, "SET a 1");
+    let replica = &mut c.members[1].world;
+    let sentinel = replica.connect();
+    replica.replies(sentinel, "CLIENT SETNAME sentinel-1-cmd");
+    replica.replies(sentinel, "TANIST STATUS");
+    replace_primary(&mut c);
+    assert_eq!((c.run(1, "EXISTS a"), c.field(1, "foreign-primary")), (":1".into(), "1".into()));
+    c
+}
+
+#[test]
+fn watched_replica_copies_a_primary_that_lost_its_disk_only_on_request() {
+    for by_sentinel in [true, false] {
+        let mut c = watched_replica_of_a_lost_disk();
+        let follow = format!("TANIST FOLLOW g 0 h 7000 {}", c.field(0, "node-id"));
+        c.run(1, if by_sentinel { &follow } else { "REPLICAOF h 7000" });
+        c.advance_ms(1_000);
+        assert_eq!((c.run(1, "EXISTS a"), c.field(1, "link")), (":0".into(), "up".into()));
+    }
+}
+
 #[test]
 fn primary_with_a_backup_waits_for_the_operator() {
     let mut c = group(3);
