@@ -46,6 +46,50 @@ fn sum(covered: &[u8]) -> [u8; SUM] {
     std::array::from_fn(|i| b"0123456789abcdef"[(sum >> (4 * (SUM - 1 - i))) as usize & 15])
 }
 
+/// The line before a block.
+struct Line<'a> {
+    /// The checksum in hexadecimal digits.
+    sum: &'a [u8],
+    /// Length of the line with its line end.
+    own_length: usize,
+    /// Stated length of the block after it.
+    block_length: usize,
+    /// Number of bytes before the line that may not have been durable.
+    unsynced: u64,
+}
+
+/// Why bytes do not begin with a [`Line`].
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum BadLine {
+    /// They end before the line does.
+    Incomplete,
+    /// The line has a zero byte, as after a power failure.
+    HasZero,
+    /// The line is too long or has another form.
+    Malformed,
+}
+
+impl Line<'_> {
+    /// Parses the line at the start of `bytes`.
+    fn read(bytes: &[u8]) -> Result<Line<'_>, BadLine> {
+        let head = &bytes[..bytes.len().min(MAX_LINE)];
+        let newline = match memchr::memchr2(b'\n', 0, head) {
+            None if head.len() < MAX_LINE => return Err(BadLine::Incomplete),
+            None => return Err(BadLine::Malformed),
+            Some(at) if head[at] == 0 => return Err(BadLine::HasZero),
+            Some(at) => at,
+        };
+        let fields = head[..newline].strip_suffix(b"\r").and_then(parse_fields);
+        let (sum, block_length, unsynced) = fields.ok_or(BadLine::Malformed)?;
+        Ok(Line { sum, own_length: newline + 1, block_length, unsynced })
+    }
+
+    /// Returns the length of line and block; `None` if no file can be that long.
+    fn end(&self) -> Option<usize> {
+        self.own_length.checked_add(self.block_length)
+    }
+}
+
 /// What begins with [`BLOCK`].
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Block {
@@ -66,20 +110,17 @@ pub(crate) enum Block {
 impl Block {
     /// Reads the line at the start of `bytes` and checks the block after it.
     pub(crate) fn read(bytes: &[u8]) -> Block {
-        let head = &bytes[..bytes.len().min(MAX_LINE)];
-        let Some(newline) = line_end(head) else {
-            return if head.len() < MAX_LINE && !head.contains(&0) {
-                Block::Incomplete
-            } else {
-                Block::Damaged
-            };
+        let line = match Line::read(bytes) {
+            Ok(line) => line,
+            Err(BadLine::Incomplete) => return Block::Incomplete,
+            Err(BadLine::HasZero | BadLine::Malformed) => return Block::Damaged,
         };
-        let Some((expected, length, unsynced)) = parse(&head[..newline]) else { return Block::Damaged };
-        let line = newline + 1;
-        let Some(end) = line.checked_add(length) else { return Block::Damaged };
+        let Some(end) = line.end() else { return Block::Damaged };
         match bytes.get(BLOCK.len() + SUM..end) {
             None => Block::Incomplete,
-            Some(covered) if sum(covered) == expected => Block::Whole { line, length: end, unsynced },
+            Some(covered) if sum(covered) == line.sum => {
+                Block::Whole { line: line.own_length, length: end, unsynced: line.unsynced }
+            }
             Some(_) => Block::Damaged,
         }
     }
@@ -89,18 +130,17 @@ impl Block {
 /// shortens a file or leaves zeros in place of sectors, but does not change single bytes. If the block is incomplete,
 /// `bytes` must end with the file.
 pub(crate) fn is_altered(bytes: &[u8]) -> bool {
-    let head = &bytes[..bytes.len().min(MAX_LINE)];
-    let Some(newline) = memchr::memchr2(b'\n', 0, head) else { return head.len() == MAX_LINE };
-    let (line, rest) = (&head[..newline], &bytes[newline + 1..]);
-    let Some((expected, length, unsynced)) = parse(line).filter(|_| head[newline] != 0) else {
-        return head[newline] != 0;
+    let line = match Line::read(bytes) {
+        Ok(line) => line,
+        Err(why) => return why == BadLine::Malformed,
     };
-    let Some(entries) = rest.get(..length) else {
+    let rest = &bytes[line.own_length..];
+    let Some(entries) = rest.get(..line.block_length) else {
         // The entries may be complete, and only their length wrong.
         let mut block = Vec::new();
-        begin_block(rest.len(), unsynced, &mut block);
+        begin_block(rest.len(), line.unsynced, &mut block);
         block.extend_from_slice(rest);
-        return sum(&block[BLOCK.len() + SUM..]) == expected;
+        return sum(&block[BLOCK.len() + SUM..]) == line.sum;
     };
     entries.last() != Some(&0) && !entries.chunks_exact(MIN_HOLE).any(|part| part == [0; MIN_HOLE])
 }
@@ -114,11 +154,9 @@ pub fn block_length(line: &[u8]) -> Option<usize> {
 /// Whether the block at the start of `bytes` has whole commands, and the next block begins before its stated end. That is
 /// the result of deleting commands in an editor: a power failure leaves gaps, but moves nothing.
 pub(crate) fn is_shortened(bytes: &[u8]) -> bool {
-    let Some(newline) = line_end(&bytes[..bytes.len().min(MAX_LINE)]) else { return false };
-    let is_possible = |&(_, length, _): &(_, usize, _)| length.checked_add(newline + 1).is_some();
-    let Some((_, length, _)) = parse(&bytes[..newline]).filter(is_possible) else { return false };
-    let rest = &bytes[newline + 1..];
-    let (mut rest, mut batch) = (&rest[..rest.len().min(length)], Batch::new());
+    let Ok(line) = Line::read(bytes) else { return false };
+    let Some(end) = line.end() else { return false };
+    let (mut rest, mut batch) = (&bytes[line.own_length..bytes.len().min(end)], Batch::new());
     while !rest.starts_with(BLOCK) {
         let used = match rest.first() {
             Some(b'#') => line_end(rest).map_or(0, |end| end + 1),
@@ -138,11 +176,7 @@ fn line_end(bytes: &[u8]) -> Option<usize> {
     memchr::memchr2(b'\n', 0, bytes).filter(|&end| bytes[end] != 0)
 }
 
-/// Parses a line without its line feed: checksum, length and the number of bytes that were not synced.
-fn parse(line: &[u8]) -> Option<(&[u8], usize, u64)> {
-    parse_fields(line.strip_suffix(b"\r")?)
-}
-
+/// Parses a line without its line end: checksum, length and the number of bytes that were not synced.
 fn parse_fields(line: &[u8]) -> Option<(&[u8], usize, u64)> {
     let fields = line.strip_prefix(BLOCK)?;
     let (sum, numbers) = fields.split_at_checked(SUM)?;
