@@ -188,6 +188,22 @@ impl KeySpec {
         KeySpec::range(index, 0, 1, access, flags)
     }
 
+    /// Argument `index` is the number of keys. They follow it, every `step`-th.
+    pub(crate) const fn counted(
+        index: usize,
+        step: usize,
+        access: KeyAccess,
+        flags: &'static [&'static str],
+    ) -> KeySpec {
+        KeySpec {
+            access,
+            flags,
+            begin: KeyBegin::Index(index),
+            find: KeyFind::Count { count: 0, first: 1, step },
+            notes: "",
+        }
+    }
+
     /// Keys from argument `first` to `last` arguments after it (negative: from the end), every `step`-th.
     pub(crate) const fn range(
         first: usize,

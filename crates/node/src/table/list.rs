@@ -1,6 +1,6 @@
 //! List commands.
 
-use crate::command::{Arg, Command, Flags, Group, KeyAccess, KeyBegin, KeyFind, KeySpec};
+use crate::command::{Arg, Command, Flags, Group, KeyAccess, KeySpec};
 use crate::commands::list as run;
 
 pub(super) const COMMANDS: &[Command] = &[
@@ -21,13 +21,7 @@ pub(super) const COMMANDS: &[Command] = &[
         ]),
     Command::new("blmpop", -5, Group::List, run::blmpop)
         .flags(Flags::WRITE.and(Flags::BLOCKING).and(Flags::MOVABLE_KEYS))
-        .keys(&[KeySpec {
-            access: KeyAccess::ReadWrite,
-            flags: &["access", "delete"],
-            begin: KeyBegin::Index(2),
-            find: KeyFind::Count { count: 0, first: 1, step: 1 },
-            notes: "",
-        }])
+        .keys(&[KeySpec::counted(2, 1, KeyAccess::ReadWrite, &["access", "delete"])])
         .since("7.0.0")
         .about(
             "Pops elements from the first non-empty list; blocks while all are empty.",
@@ -113,13 +107,7 @@ pub(super) const COMMANDS: &[Command] = &[
         ]),
     Command::new("lmpop", -4, Group::List, run::lmpop)
         .flags(Flags::WRITE.and(Flags::MOVABLE_KEYS))
-        .keys(&[KeySpec {
-            access: KeyAccess::ReadWrite,
-            flags: &["access", "delete"],
-            begin: KeyBegin::Index(1),
-            find: KeyFind::Count { count: 0, first: 1, step: 1 },
-            notes: "",
-        }])
+        .keys(&[KeySpec::counted(1, 1, KeyAccess::ReadWrite, &["access", "delete"])])
         .since("7.0.0")
         .about("Pops elements from the first non-empty list.", "O(K + M) for K keys and M popped elements")
         .args(&[

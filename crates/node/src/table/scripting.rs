@@ -1,6 +1,6 @@
 //! Script and function commands.
 
-use crate::command::{Arg, Command, Flags, Group, Handler, KeyAccess, KeyBegin, KeyFind, KeySpec};
+use crate::command::{Arg, Command, Flags, Group, Handler, KeyAccess, KeySpec};
 use crate::commands::script::{cache, eval, function, payload};
 
 const RUNS: Flags = Flags::NOSCRIPT
@@ -19,11 +19,8 @@ const ONE_SHARD: &[&str] = &["request_policy:all_shards", "response_policy:one_s
 /// The keys given to a script; the second argument is their number.
 const fn keys(access: KeyAccess, flags: &'static [&'static str]) -> KeySpec {
     KeySpec {
-        access,
-        flags,
-        begin: KeyBegin::Index(2),
-        find: KeyFind::Count { count: 0, first: 1, step: 1 },
         notes: "The code may read and change each key that it is given",
+        ..KeySpec::counted(2, 1, access, flags)
     }
 }
 

@@ -1,6 +1,6 @@
 //! Set commands.
 
-use crate::command::{Arg, Command, Flags, Group, KeyAccess, KeyBegin, KeyFind, KeySpec};
+use crate::command::{Arg, Command, Flags, Group, KeyAccess, KeySpec};
 use crate::commands::set as run;
 
 pub(super) const COMMANDS: &[Command] = &[
@@ -45,13 +45,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .args(&[Arg::key("key", 0).multiple()]),
     Command::new("sintercard", -3, Group::Set, run::sintercard)
         .flags(Flags::READONLY.and(Flags::MOVABLE_KEYS))
-        .keys(&[KeySpec {
-            access: KeyAccess::Read,
-            flags: &["access"],
-            begin: KeyBegin::Index(1),
-            find: KeyFind::Count { count: 0, first: 1, step: 1 },
-            notes: "",
-        }])
+        .keys(&[KeySpec::counted(1, 1, KeyAccess::Read, &["access"])])
         .since("7.0.0")
         .about(
             "Counts the members of the intersection of sets.",

@@ -1,18 +1,12 @@
 //! Sorted set commands.
 
-use crate::command::{Arg, Command, Flags, Group, KeyAccess, KeyBegin, KeyFind, KeySpec, OrderPrefetch};
+use crate::command::{Arg, Command, Flags, Group, KeyAccess, KeySpec, OrderPrefetch};
 use crate::commands::sorted_set as run;
 
 pub(super) const COMMANDS: &[Command] = &[
     Command::new("bzmpop", -5, Group::SortedSet, run::bzmpop)
         .flags(Flags::WRITE.and(Flags::BLOCKING).and(Flags::MOVABLE_KEYS))
-        .keys(&[KeySpec {
-            access: KeyAccess::ReadWrite,
-            flags: &["access", "delete"],
-            begin: KeyBegin::Index(2),
-            find: KeyFind::Count { count: 0, first: 1, step: 1 },
-            notes: "",
-        }])
+        .keys(&[KeySpec::counted(2, 1, KeyAccess::ReadWrite, &["access", "delete"])])
         .since("7.0.0")
         .about(
             "Pops members from the first non-empty sorted set; blocks while all are empty.",
@@ -88,13 +82,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .args(&[Arg::key("key", 0), Arg::new("min", "double"), Arg::new("max", "double")]),
     Command::new("zdiff", -3, Group::SortedSet, run::zdiff)
         .flags(Flags::READONLY.and(Flags::MOVABLE_KEYS))
-        .keys(&[KeySpec {
-            access: KeyAccess::Read,
-            flags: &["access"],
-            begin: KeyBegin::Index(1),
-            find: KeyFind::Count { count: 0, first: 1, step: 1 },
-            notes: "",
-        }])
+        .keys(&[KeySpec::counted(1, 1, KeyAccess::Read, &["access"])])
         .since("6.2.0")
         .about(
             "Returns the difference of sorted sets.",
@@ -110,13 +98,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .flags(Flags::WRITE.and(Flags::DENYOOM).and(Flags::MOVABLE_KEYS))
         .keys(&[
             KeySpec::one(1, KeyAccess::Overwrite, &["update"]),
-            KeySpec {
-                access: KeyAccess::Read,
-                flags: &["access"],
-                begin: KeyBegin::Index(2),
-                find: KeyFind::Count { count: 0, first: 1, step: 1 },
-                notes: "",
-            },
+            KeySpec::counted(2, 1, KeyAccess::Read, &["access"]),
         ])
         .since("6.2.0")
         .about(
@@ -139,13 +121,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .args(&[Arg::key("key", 0), Arg::new("increment", "integer"), Arg::new("member", "string")]),
     Command::new("zinter", -3, Group::SortedSet, run::zinter)
         .flags(Flags::READONLY.and(Flags::MOVABLE_KEYS))
-        .keys(&[KeySpec {
-            access: KeyAccess::Read,
-            flags: &["access"],
-            begin: KeyBegin::Index(1),
-            find: KeyFind::Count { count: 0, first: 1, step: 1 },
-            notes: "",
-        }])
+        .keys(&[KeySpec::counted(1, 1, KeyAccess::Read, &["access"])])
         .since("6.2.0")
         .about(
             "Returns the intersection of sorted sets.",
@@ -166,13 +142,7 @@ pub(super) const COMMANDS: &[Command] = &[
         ]),
     Command::new("zintercard", -3, Group::SortedSet, run::zintercard)
         .flags(Flags::READONLY.and(Flags::MOVABLE_KEYS))
-        .keys(&[KeySpec {
-            access: KeyAccess::Read,
-            flags: &["access"],
-            begin: KeyBegin::Index(1),
-            find: KeyFind::Count { count: 0, first: 1, step: 1 },
-            notes: "",
-        }])
+        .keys(&[KeySpec::counted(1, 1, KeyAccess::Read, &["access"])])
         .since("7.0.0")
         .about(
             "Counts the members of the intersection of sorted sets.",
@@ -188,13 +158,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .flags(Flags::WRITE.and(Flags::DENYOOM).and(Flags::MOVABLE_KEYS))
         .keys(&[
             KeySpec::one(1, KeyAccess::Overwrite, &["update"]),
-            KeySpec {
-                access: KeyAccess::Read,
-                flags: &["access"],
-                begin: KeyBegin::Index(2),
-                find: KeyFind::Count { count: 0, first: 1, step: 1 },
-                notes: "",
-            },
+            KeySpec::counted(2, 1, KeyAccess::Read, &["access"]),
         ])
         .since("2.0.0")
         .about(
@@ -226,13 +190,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .args(&[Arg::key("key", 0), Arg::new("min", "string"), Arg::new("max", "string")]),
     Command::new("zmpop", -4, Group::SortedSet, run::zmpop)
         .flags(Flags::WRITE.and(Flags::MOVABLE_KEYS))
-        .keys(&[KeySpec {
-            access: KeyAccess::ReadWrite,
-            flags: &["access", "delete"],
-            begin: KeyBegin::Index(1),
-            find: KeyFind::Count { count: 0, first: 1, step: 1 },
-            notes: "",
-        }])
+        .keys(&[KeySpec::counted(1, 1, KeyAccess::ReadWrite, &["access", "delete"])])
         .since("7.0.0")
         .about(
             "Pops members with the lowest or highest scores from the first non-empty sorted set.",
@@ -517,13 +475,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .args(&[Arg::key("key", 0), Arg::new("member", "string")]),
     Command::new("zunion", -3, Group::SortedSet, run::zunion)
         .flags(Flags::READONLY.and(Flags::MOVABLE_KEYS))
-        .keys(&[KeySpec {
-            access: KeyAccess::Read,
-            flags: &["access"],
-            begin: KeyBegin::Index(1),
-            find: KeyFind::Count { count: 0, first: 1, step: 1 },
-            notes: "",
-        }])
+        .keys(&[KeySpec::counted(1, 1, KeyAccess::Read, &["access"])])
         .since("6.2.0")
         .about(
             "Returns the union of sorted sets.",
@@ -546,13 +498,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .flags(Flags::WRITE.and(Flags::DENYOOM).and(Flags::MOVABLE_KEYS))
         .keys(&[
             KeySpec::one(1, KeyAccess::Overwrite, &["update"]),
-            KeySpec {
-                access: KeyAccess::Read,
-                flags: &["access"],
-                begin: KeyBegin::Index(2),
-                find: KeyFind::Count { count: 0, first: 1, step: 1 },
-                notes: "",
-            },
+            KeySpec::counted(2, 1, KeyAccess::Read, &["access"]),
         ])
         .since("2.0.0")
         .about(

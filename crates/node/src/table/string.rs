@@ -1,6 +1,6 @@
 //! String commands.
 
-use crate::command::{Arg, Command, Flags, Group, KeyAccess, KeyBegin, KeyFind, KeySpec};
+use crate::command::{Arg, Command, Flags, Group, KeyAccess, KeySpec};
 use crate::commands::string as run;
 
 pub(super) const COMMANDS: &[Command] = &[
@@ -135,13 +135,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .args(&[Arg::block("data", &[Arg::key("key", 0), Arg::new("value", "string")]).multiple()]),
     Command::new("msetex", -4, Group::String, run::msetex)
         .flags(Flags::WRITE.and(Flags::DENYOOM).and(Flags::MOVABLE_KEYS))
-        .keys(&[KeySpec {
-            access: KeyAccess::Overwrite,
-            flags: &["update"],
-            begin: KeyBegin::Index(1),
-            find: KeyFind::Count { count: 0, first: 1, step: 2 },
-            notes: "",
-        }])
+        .keys(&[KeySpec::counted(1, 2, KeyAccess::Overwrite, &["update"])])
         .since("9.1.0")
         .about("Sets several keys, optionally with an expiry or on a condition.", "O(N) for N keys")
         .acl(&["string"])
