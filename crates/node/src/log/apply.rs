@@ -213,3 +213,22 @@ impl Kind {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::tests::World;
+
+    #[test]
+    fn transaction_above_one_gibibyte_is_collected() {
+        const EXEC: &[u8] = b"*1\r\n$4\r\nEXEC\r\n";
+        const COLLECTED: usize = 1 << 30;
+        // Zeroed pages that are never accessed take neither memory nor time.
+        let mut bytes = vec![0; COLLECTED + EXEC.len()];
+        bytes.truncate(COLLECTED);
+        let mut applier = Applier::new(true, World::new().now);
+        applier.open = Some(Transaction { bytes, failure: None });
+        let length = applier.collect(Kind::Exec, EXEC, None).map(|whole| whole.bytes.len());
+        assert_eq!(length, Some(COLLECTED + EXEC.len()));
+    }
+}

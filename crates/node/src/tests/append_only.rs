@@ -261,6 +261,23 @@ fn nothing_expires_or_is_evicted_or_saved_while_the_file_is_loaded() {
 }
 
 #[test]
+fn transaction_above_the_limits_for_clients_is_loaded() {
+    const LIMIT: usize = 1 << 10;
+    let (mut w, mut files, c) = start(AppendFsync::EverySec);
+    let append = format!("APPEND k {}", "x".repeat(2 * LIMIT));
+    for line in ["MULTI", &append, &append, "EXEC"] {
+        w.run_settled(&mut files, c, line);
+    }
+    let (client_query_buffer_limit, proto_max_bulk_len) = (LIMIT as u64, LIMIT as u64);
+    let copy = files.load(ServerConfig {
+        client_query_buffer_limit,
+        proto_max_bulk_len,
+        ..config(AppendFsync::EverySec)
+    });
+    assert_eq!(copy.node.digest(), w.node.digest());
+}
+
+#[test]
 fn data_is_served_when_the_file_is_open() {
     let mut w = World::with(config(AppendFsync::No));
     w.node.await_file();
