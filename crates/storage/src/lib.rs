@@ -9,7 +9,7 @@
 //! | one that syncs, creates and lists files | [`LogFiles::work`] |
 //! | one for snapshots and deletions | [`Jobs::run`] |
 //! | one for the state file | [`StateFile::write`] |
-//! | one at the start | [`StateFile::read`], [`find`] and [`load`] |
+//! | one at the start | [`StateFile::find`], [`StateFile::read`], [`find`] and [`load`] |
 
 #![forbid(unsafe_code)]
 
@@ -24,6 +24,7 @@ pub use log_files::{LogFiles, Pending, Turn};
 pub use newer_snapshot::NewerSnapshot;
 pub use start::{Source, existing_files, find, load};
 pub use state::StateFile;
+pub use tanist_node::Location;
 
 use std::io;
 use std::ops::Range;

@@ -45,34 +45,49 @@ impl<F: FileSystem> StateFile<F> {
     /// If that file cannot be renamed.
     pub async fn find(fs: &F, dir: &Path, config: &ServerConfig) -> io::Result<Self> {
         let own = StateFile::new(dir, config.main_port());
-        let ports = || [config.port, config.tls_port].into_iter().filter(|port| *port != 0);
-        // `CONFIG SET dir` has left a link, and the former directory is gone.
-        if let (target, None) = fs.target(&own.path)
-            && target != own.path
-            && matches!(if_found(fs.metadata(directory_of(&target)).await), Ok(None))
-        {
+        if own.is_stale_link(fs).await {
             fs.remove(&own.path).await?;
         }
-        if !matches!(if_found(fs.metadata(&own.path).await), Ok(None)) {
-            return Ok(own);
+        if matches!(if_found(fs.metadata(&own.path).await), Ok(None))
+            && let Some(former) = own.lock_former(fs, config).await
+        {
+            fs.rename(&former.path, &own.path).await?;
+            fs.sync_directory_of(&own.path).await?;
+            tracing::info!(
+                "The port has changed: renamed {} to {}",
+                former.path.display(),
+                own.path.display()
+            );
         }
-        for other in Self::all_in(fs, dir).await.unwrap_or_default() {
+        Ok(own)
+    }
+
+    /// Whether this file exists, or one that [`StateFile::find`] would give its name. Renames and removes nothing.
+    pub async fn can_be_found(&self, fs: &F, config: &ServerConfig) -> bool {
+        fs.metadata(&self.path).await.is_ok() || self.lock_former(fs, config).await.is_some()
+    }
+
+    /// Whether the file is a link that `CONFIG SET dir` has left, and the former directory is gone.
+    async fn is_stale_link(&self, fs: &F) -> bool {
+        let (target, None) = fs.target(&self.path) else { return false };
+        target != self.path && matches!(if_found(fs.metadata(directory_of(&target)).await), Ok(None))
+    }
+
+    /// Locks and returns the file of a stopped node that has listened on one of the configured ports.
+    async fn lock_former(&self, fs: &F, config: &ServerConfig) -> Option<Self> {
+        let dir = self.path.parent()?;
+        let ports = || [config.port, config.tls_port].into_iter().filter(|port| *port != 0);
+        let all = Self::all_in(fs, dir).await.unwrap_or_default();
+        for mut other in all.into_iter().filter(|other| other.path != self.path) {
             let bytes = read_whole(fs, &other.path, MAX_FILE_BYTES).await.ok().flatten().unwrap_or_default();
             let used = decode_state(&bytes).map(|state| state.ports).unwrap_or_default();
             if ports().any(|port| used.contains(&port) || Self::new(dir, port).path == other.path)
-                && let Ok(_lock) = fs.lock(&other.path.with_extension("lock"))
+                && other.lock(fs).is_ok()
             {
-                fs.rename(&other.path, &own.path).await?;
-                fs.sync_directory_of(&own.path).await?;
-                tracing::info!(
-                    "The port has changed: renamed {} to {}",
-                    other.path.display(),
-                    own.path.display()
-                );
-                break;
+                return Some(other);
             }
         }
-        Ok(own)
+        None
     }
 
     /// Returns the state files in a directory.
@@ -93,13 +108,19 @@ impl<F: FileSystem> StateFile<F> {
         &self.path
     }
 
+    /// The path of the file that a process locks while it uses the state file.
+    #[must_use]
+    pub fn lock_path(&self) -> PathBuf {
+        self.path.with_extension("lock")
+    }
+
     /// B3: removes the record that the append-only file has all entries that have counted, before a tool removes some
     /// of them.
     ///
     /// # Errors
     /// Errors of the disk, and [`io::ErrorKind::WouldBlock`] if the node is running.
     pub async fn distrust_log(&self, fs: &F, rng: &mut Rng) -> io::Result<()> {
-        let _lock = fs.lock(&self.path.with_extension("lock"))?;
+        let _lock = fs.lock(&self.lock_path())?;
         let bytes = read_whole(fs, &self.path, MAX_FILE_BYTES).await?.unwrap_or_default();
         let Some(state) = decode_state(&bytes).ok().filter(|state| state.synced.is_some()) else {
             return Ok(());
@@ -185,7 +206,7 @@ impl<F: FileSystem> StateFile<F> {
 
     fn lock(&mut self, fs: &F) -> io::Result<()> {
         if self.lock.is_none() {
-            let lock = fs.lock(&self.path.with_extension("lock")).map_err(|error| match error.kind() {
+            let lock = fs.lock(&self.lock_path()).map_err(|error| match error.kind() {
                 io::ErrorKind::WouldBlock => {
                     io::Error::other("another process uses it; give each server its own 'dir'")
                 }
@@ -316,6 +337,21 @@ mod tests {
             let copy = id(2);
             assert_eq!((copy == state.node, id(2)), (closed || !has_times, copy));
         }
+        std::fs::remove_dir_all(&dir).unwrap();
+    }
+
+    #[test]
+    fn only_find_replaces_a_stale_link_by_the_file_of_a_former_port() {
+        let dir = std::env::temp_dir().join(format!("tanist-former-state-{}", std::process::id()));
+        std::fs::create_dir_all(&dir).unwrap();
+        let (own, former) = (dir.join("tanist-1.state"), dir.join("tanist-2.state"));
+        std::os::unix::fs::symlink(dir.join("gone/tanist-1.state"), &own).unwrap();
+        std::fs::write(&former, "x").unwrap();
+        let config = ServerConfig { port: 1, tls_port: 2, ..ServerConfig::default() };
+        assert!(run_blocking(StateFile::new(&dir, 1).can_be_found(&Os, &config)));
+        assert!(own.is_symlink() && former.exists());
+        run_blocking(StateFile::find(&Os, &dir, &config)).unwrap();
+        assert_eq!((std::fs::read(&own).unwrap(), former.exists()), (b"x".into(), false));
         std::fs::remove_dir_all(&dir).unwrap();
     }
 

@@ -1,6 +1,6 @@
 //! Where the append-only file is, and what the shell has found there.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use tanist_aof::{FileNames, Manifest, manifest_name};
 use tanist_config::ServerConfig;
 use tanist_text::lossless;
@@ -18,7 +18,13 @@ impl Location {
     /// Returns the paths for a configuration.
     #[must_use]
     pub fn of(config: &ServerConfig) -> Location {
-        let dir = lossless::path(&config.dir).join(lossless::path(&config.appenddirname));
+        Location::under(&lossless::path(&config.dir), config)
+    }
+
+    /// Like [`Location::of`], with `node_dir` instead of the configured `dir`.
+    #[must_use]
+    pub fn under(node_dir: &Path, config: &ServerConfig) -> Location {
+        let dir = node_dir.join(lossless::path(&config.appenddirname));
         let manifest = dir.join(lossless::path(&manifest_name(&config.appendfilename)));
         Location { dir, manifest }
     }

@@ -2,7 +2,7 @@
 //!
 //! It only changes files, so it needs neither passwords nor certificates. The node does the rest (rule B6).
 
-mod log_files;
+mod append_only;
 
 use std::fs::{self, File};
 use std::io::{self, Seek as _};
@@ -22,7 +22,7 @@ use tanist_text::lossless;
 use tanist_types::Rng;
 
 use crate::output::print_result;
-use log_files::LogFiles;
+use append_only::AppendOnlyFile;
 
 /// Replace the data of a group by a backup
 ///
@@ -46,10 +46,10 @@ impl Restore {
     pub fn execute(&self) -> Result<()> {
         let config = self.read_config()?;
         let (dir, port) = (fs::canonicalize(lossless::path(&config.dir))?, config.main_port());
-        let state =
-            run_blocking(StateFile::find(&Os, &dir, &config)).context("cannot rename the state file")?;
-        let state = state.path().to_owned();
-        if lossless::path(&config.dir).is_relative() && !state.exists() && !self.is_for_directory(&dir) {
+        let own = StateFile::new(&dir, port);
+        let (state, lock) = (own.path(), own.lock_path());
+        let has_state = run_blocking(own.can_be_found(&Os, &config));
+        if lossless::path(&config.dir).is_relative() && !has_state && !self.is_for_directory(&dir) {
             bail!(
                 "'dir' is relative, and {} has no state file of this node. Name its directory: add -- --dir <path>",
                 dir.display()
@@ -57,14 +57,13 @@ impl Restore {
         }
         require_free_port(&config)?;
         let states = run_blocking(StateFile::all_in(&Os, &dir)).unwrap_or_default();
-        if let Some(other) = states.first().filter(|_| !state.exists()) {
+        if let Some(other) = states.iter().find(|other| !has_state && other.path() != state) {
             bail!(
                 "there is the state file {}, but none for port {port}. Name the node's port, or delete that file if \
                  the port has changed; nothing was changed",
                 other.path().display()
             );
         }
-        let lock = state.with_extension("lock");
         let _lock = match Lock::acquire(&lock) {
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
                 bail!("the node is running: stop it first")
@@ -73,21 +72,24 @@ impl Restore {
         };
         give_to_owner(&lock, &dir)?;
         let snapshot = dir.join(lossless::path(&config.dbfilename));
-        let log = LogFiles::of(&config, &dir);
-        let (source, identity) = match &self.backup {
-            Some(backup) => {
-                install(backup, &snapshot, &log)?;
-                give_to_owner(&snapshot, &dir)?;
-                (backup.clone(), identify_snapshot(&snapshot)?)
-            }
+        let log = AppendOnlyFile::of(&config, &dir);
+        let backup = self.backup.as_deref().map(Snapshot::check_backup).transpose()?;
+        let (source, identity) = match &backup {
+            Some(backup) => (backup.path.to_owned(), backup.identity),
             None => match log.identify().filter(|_| config.appendonly) {
                 Some(found) => found?,
-                None if snapshot.exists() => (snapshot.clone(), identify_snapshot(&snapshot)?),
+                None if snapshot.exists() => (snapshot.clone(), Snapshot::check(&snapshot)?.identity),
                 None => bail!("{} has no data files: name a backup", dir.display()),
             },
         };
-        request(&state, identity).with_context(|| format!("cannot write {}", state.display()))?;
-        give_to_owner(&state, &dir)?;
+        // All checks have passed. The changes begin here.
+        run_blocking(StateFile::find(&Os, &dir, &config)).context("cannot rename the state file")?;
+        if let Some(backup) = backup {
+            install(backup, &snapshot, &log)?;
+            give_to_owner(&snapshot, &dir)?;
+        }
+        request(state, identity).with_context(|| format!("cannot write {}", state.display()))?;
+        give_to_owner(state, &dir)?;
         print_result(format_args!(
             "Now start the node with port {port} and directory {}. It becomes the primary, and the data of {} replaces \
              that of its group.",
@@ -131,26 +133,50 @@ fn require_free_port(config: &ServerConfig) -> Result<()> {
     Ok(())
 }
 
-/// Checks the backup and makes it the snapshot file. That file and the append-only `log` are kept under other names.
-fn install(backup: &Path, snapshot: &Path, log: &LogFiles) -> Result<()> {
-    if backup.is_dir() || backup.extension().is_some_and(|e| e == "aof" || e == "manifest") {
-        bail!(
-            "{} is no snapshot file. Put append-only files in the place of the node's own ones, and name no backup",
-            backup.display()
-        );
+/// A complete snapshot file.
+struct Snapshot<'a> {
+    path: &'a Path,
+    file: File,
+    /// How a starting node recognises it.
+    identity: RestoreSource,
+}
+
+impl Snapshot<'_> {
+    /// Like [`Snapshot::check`], for a path that the operator has named.
+    fn check_backup(path: &Path) -> Result<Snapshot<'_>> {
+        if path.is_dir() || path.extension().is_some_and(|e| e == "aof" || e == "manifest") {
+            bail!(
+                "{} is no snapshot file. Put append-only files in the place of the node's own ones, and name no backup",
+                path.display()
+            );
+        }
+        Snapshot::check(path)
     }
-    let mut file = File::open(backup).with_context(|| format!("cannot open {}", backup.display()))?;
-    tanist_server::check_snapshot(&mut file)
-        .map_err(Error::msg)
-        .with_context(|| format!("nothing was changed: {} is no complete snapshot", backup.display()))?;
-    file.rewind().with_context(|| format!("cannot read {} again", backup.display()))?;
+
+    /// Reads the whole file and checks it. Returns it open at its beginning.
+    fn check(path: &Path) -> Result<Snapshot<'_>> {
+        let mut file = File::open(path).with_context(|| format!("cannot open {}", path.display()))?;
+        let census = tanist_server::check_snapshot(&mut file)
+            .map_err(Error::msg)
+            .with_context(|| format!("nothing was changed: {} is no complete snapshot", path.display()))?;
+        let mut checksum = [0; 8];
+        file.rewind()
+            .and_then(|()| file.read_exact_at(&mut checksum, census.bytes.saturating_sub(8)))
+            .with_context(|| format!("cannot read {} again", path.display()))?;
+        let identity = RestoreSource::Snapshot(Some(u64::from_le_bytes(checksum)).filter(|sum| *sum != 0));
+        Ok(Snapshot { path, file, identity })
+    }
+}
+
+/// Makes the backup the snapshot file. That file and the append-only `log` are kept under other names.
+fn install(mut backup: Snapshot<'_>, snapshot: &Path, log: &AppendOnlyFile) -> Result<()> {
     let failed = || format!("cannot write {}", snapshot.display());
     let former = fs::metadata(snapshot);
     let copy =
         run_blocking(AtomicFile::create(&Os, snapshot, |path| temporary_beside(&Os, path), Access::Public))
             .with_context(failed)?;
     let mut prepare = || -> Result<()> {
-        io::copy(&mut file, &mut copy.file())?;
+        io::copy(&mut backup.file, &mut copy.file())?;
         run_blocking(Os.sync(copy.file()))?;
         log.set_aside()?;
         set_aside(&Os.target(snapshot).0)
@@ -158,17 +184,6 @@ fn install(backup: &Path, snapshot: &Path, log: &LogFiles) -> Result<()> {
     let prepared = prepare().map_err(|error| io::Error::other(format!("{error:#}")));
     run_blocking(copy.commit(&Os, prepared)).with_context(failed)?;
     former.map_or(Ok(()), |former| fs::set_permissions(snapshot, former.permissions())).with_context(failed)
-}
-
-/// Checks a snapshot file, and returns how a starting node recognises it.
-fn identify_snapshot(path: &Path) -> Result<RestoreSource> {
-    let mut file = File::open(path).with_context(|| format!("cannot open {}", path.display()))?;
-    let census = tanist_server::check_snapshot(&mut file)
-        .map_err(Error::msg)
-        .with_context(|| format!("nothing was changed: {} is no complete snapshot", path.display()))?;
-    let mut checksum = [0; 8];
-    file.read_exact_at(&mut checksum, census.bytes.saturating_sub(8))?;
-    Ok(RestoreSource::Snapshot(Some(u64::from_le_bytes(checksum)).filter(|sum| *sum != 0)))
 }
 
 /// Renames a file or directory, if it exists, to a name that is not in use.

@@ -1,11 +1,14 @@
 //! Tests `tanist restore` and repairs, as `docs/operate/backups.md` and `persistence.md` describe them.
 
 use std::fs::{self, File};
+use std::net::TcpListener;
 use std::os::unix::fs::{FileExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 use std::process::Output;
 
 use tanist::client;
+use tanist_replication::{PersistentState, decode_state, encode_state};
+use tanist_types::Rng;
 
 use super::{GROUP, Group, NEW_HOST, PASSWORD, SENTINELS, tanist, text};
 
@@ -214,6 +217,39 @@ fn mistakes_change_nothing() {
     refuses(&group, 1, Some(&backup), "'dir' is relative");
     group.start(0);
     assert_eq!(group.call(0, "GET k"), "later");
+}
+
+#[test]
+fn state_file_of_a_former_port_is_renamed_only_if_all_checks_pass() {
+    let group = Group::new("former-port", 1, "");
+    group.configure(NEW_HOST, "");
+    let (former, own) = (
+        group.file(NEW_HOST, "tanist-1.state"),
+        group.file(NEW_HOST, &format!("tanist-{}.state", group.port(NEW_HOST))),
+    );
+    let state = PersistentState {
+        ports: vec![1, group.port(NEW_HOST)],
+        ..PersistentState::fresh(&mut Rng::from_seed(1))
+    };
+    fs::write(&former, encode_state(&state)).unwrap();
+    let refuses = |backup: Option<&Path>, why: &str| {
+        let output = group.run_restore(NEW_HOST, backup);
+        assert!(!output.status.success() && text(&output).contains(why), "{why}: {}", text(&output));
+        assert!(former.exists() && !own.exists(), "{why}");
+    };
+    let backup = group.dir.join("backup.rdb");
+    fs::write(&backup, "REDIS0011").unwrap();
+    refuses(Some(&backup), "no complete snapshot");
+    refuses(None, "has no data files");
+    // A snapshot without keys and checksum.
+    fs::write(&backup, b"REDIS0011\xff\0\0\0\0\0\0\0\0").unwrap();
+    let output = group.run_restore(NEW_HOST, Some(&backup));
+    assert!(output.status.success() && !former.exists(), "{}", text(&output));
+    assert_eq!(decode_state(&fs::read(&own).unwrap()).unwrap().node, state.node);
+
+    fs::rename(&own, &former).unwrap();
+    let _listener = TcpListener::bind(("127.0.0.1", group.port(NEW_HOST))).unwrap();
+    refuses(Some(&backup), "is in use");
 }
 
 #[test]

@@ -4,39 +4,40 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, anyhow};
-use tanist_aof::{Manifest, manifest_name};
+use tanist_aof::Manifest;
 use tanist_config::ServerConfig;
 use tanist_replication::RestoreSource;
+use tanist_storage::Location;
 use tanist_text::lossless;
 
 use super::set_aside;
 
 /// Where the files may be.
-pub(super) struct LogFiles {
-    dir: PathBuf,
-    manifest: PathBuf,
+pub(super) struct AppendOnlyFile {
+    location: Location,
     /// The single file of Redis 6, which a node loads too.
     single: PathBuf,
 }
 
-impl LogFiles {
+impl AppendOnlyFile {
     /// The paths of the node with this configuration and directory.
-    pub(super) fn of(config: &ServerConfig, node_dir: &Path) -> LogFiles {
-        let dir = node_dir.join(lossless::path(&config.appenddirname));
-        let manifest = dir.join(lossless::path(&manifest_name(&config.appendfilename)));
-        LogFiles { dir, manifest, single: node_dir.join(lossless::path(&config.appendfilename)) }
+    pub(super) fn of(config: &ServerConfig, node_dir: &Path) -> AppendOnlyFile {
+        AppendOnlyFile {
+            location: Location::under(node_dir, config),
+            single: node_dir.join(lossless::path(&config.appendfilename)),
+        }
     }
 
     /// Returns what the node will load and how it recognises that, if there is anything.
     pub(super) fn identify(&self) -> Option<Result<(PathBuf, RestoreSource)>> {
-        let (shown, files) = if self.manifest.exists() {
-            (&self.dir, self.listed())
+        let (shown, files) = if self.location.manifest.exists() {
+            (&self.location.dir, self.listed())
         } else if self.single.is_file() {
             (&self.single, Ok(vec![self.single.clone()]))
-        } else if self.dir.exists() && !self.is_shared() {
+        } else if self.location.dir.exists() && !self.is_shared() {
             return Some(Err(anyhow!(
                 "nothing was changed: the manifest {} is missing",
-                self.manifest.display()
+                self.location.manifest.display()
             )));
         } else {
             return None;
@@ -54,21 +55,24 @@ impl LogFiles {
     pub(super) fn set_aside(&self) -> Result<()> {
         set_aside(&self.single)?;
         if !self.is_shared() {
-            return set_aside(&self.dir);
+            return set_aside(&self.location.dir);
         }
         let listed = self.listed().unwrap_or_default();
-        [&self.manifest].into_iter().chain(&listed).try_for_each(|file| set_aside(file))
+        [&self.location.manifest].into_iter().chain(&listed).try_for_each(|file| set_aside(file))
     }
 
     fn listed(&self) -> Result<Vec<PathBuf>> {
-        let read = || anyhow::Ok(Manifest::parse(&fs::read(&self.manifest)?)?);
-        let manifest = read().with_context(|| format!("cannot read {}", self.manifest.display()))?;
-        Ok(manifest.files().map(|file| self.dir.join(lossless::path(&file.name))).collect())
+        let read = || anyhow::Ok(Manifest::parse(&fs::read(&self.location.manifest)?)?);
+        let manifest = read().with_context(|| format!("cannot read {}", self.location.manifest.display()))?;
+        Ok(manifest.files().map(|file| self.location.path(&file.name)).collect())
     }
 
     /// Whether the directory has the manifest of another server.
     fn is_shared(&self) -> bool {
-        let mut files = fs::read_dir(&self.dir).into_iter().flatten().flatten().map(|file| file.path());
-        files.any(|file| file != self.manifest && file.extension().is_some_and(|end| end == "manifest"))
+        let mut files =
+            fs::read_dir(&self.location.dir).into_iter().flatten().flatten().map(|file| file.path());
+        files.any(|file| {
+            file != self.location.manifest && file.extension().is_some_and(|end| end == "manifest")
+        })
     }
 }
