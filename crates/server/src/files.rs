@@ -88,9 +88,9 @@ impl Files {
         let _ = self.states.send(State(id, bytes));
     }
 
-    /// The path of a new base file.
-    pub(crate) fn base_path(&self, name: &str) -> PathBuf {
-        self.log.path(name)
+    /// The tasks on the append-only file.
+    pub(crate) fn log(&self) -> &LogFiles<Os> {
+        &self.log
     }
 
     /// Whether this thread must call [`Files::write`].

@@ -57,10 +57,12 @@ impl OutputChannels {
             }
             Output::File(task) => self.files.push(task),
             Output::Persist { id, bytes } => self.files.persist(id, bytes),
-            Output::SaveBegin { base: Some(name) } => self.submit(Job::SaveBase(self.files.base_path(&name))),
-            Output::SaveBegin { base: None } => self.submit(Job::SaveSnapshot(settings.snapshot_file())),
-            Output::SaveBytes { bytes, last } => self.submit(Job::SaveBytes { bytes, last }),
-            Output::LoadSnapshot => self.submit(Job::Reload(settings.snapshot_file())),
+            Output::SaveBegin { .. }
+            | Output::SaveBytes { .. }
+            | Output::SaveCancel
+            | Output::LoadSnapshot => {
+                self.submit(Job::of(output, self.files.log(), || settings.snapshot_file())?);
+            }
             Output::SpillWrite { file, bytes } => {
                 self.disk.send(disk::DiskRequest::SpillWrite { file, bytes })
             }
@@ -68,7 +70,6 @@ impl OutputChannels {
                 self.disk.send(disk::DiskRequest::SpillRead { file, at, len })
             }
             Output::SpillEnd { file } => self.disk.send(disk::DiskRequest::SpillEnd { file }),
-            Output::SaveCancel => self.submit(Job::SaveCancel),
             Output::ReadUsers { session } => {
                 self.disk.send(disk::DiskRequest::ReadUsers { session, path: settings.users_file() });
             }

@@ -74,6 +74,12 @@ impl Calls {
         }
     }
 
+    /// Calls on this disk that never fail and take no time. They draw no random numbers and do not count towards
+    /// [`DiskFault::Once`], so they change no schedule.
+    pub(crate) fn without_faults(disk: &Disk) -> Calls {
+        Calls { trouble: Rc::default(), ..Calls::on(disk, Rng::from_seed(0)) }
+    }
+
     /// Suspends the running thread: for this time, or without one until it has work.
     pub(crate) async fn suspend(&self, time: Option<Duration>) {
         self.wait.set(time);

@@ -112,7 +112,10 @@ impl NodeProcess {
         let shared = Rc::new(Shared::new(calls));
         // No other thread exists yet, so these calls need no time.
         let threads = run_blocking(async {
-            let mut state = StateFile::new(Path::new(ROOTS[0]), NODE_PORT);
+            // The disk has no links, so the state file is in the first directory also after `CONFIG SET dir`.
+            let found =
+                StateFile::find(&Calls::without_faults(disk), Path::new(ROOTS[0]), node.config()).await;
+            let mut state = found.map_err(|error| error.to_string())?;
             let stored = state.read(&shared.calls, None, rng).await?;
             let source = tanist_storage::find(&shared.calls, node.config()).await?;
             if let Some(mut durable) = stored {
@@ -529,14 +532,15 @@ impl NodeProcess {
                 }
             }
             Output::Persist { id, bytes } => self.shared.states.borrow_mut().push_back((id, bytes)),
-            Output::SaveBegin { base: Some(name) } => {
-                self.shared.submit(Job::SaveBase(self.shared.log_files.path(&name)));
+            Output::SaveBegin { .. }
+            | Output::SaveBytes { .. }
+            | Output::SaveCancel
+            | Output::LoadSnapshot => {
+                let snapshot = || self.node.config().dbfilename.clone().into();
+                if let Some(job) = Job::of(output, &self.shared.log_files, snapshot) {
+                    self.shared.submit(job);
+                }
             }
-            Output::SaveBegin { base: None } => {
-                self.shared.submit(Job::SaveSnapshot(self.node.config().dbfilename.clone().into()));
-            }
-            Output::SaveBytes { bytes, last } => self.shared.submit(Job::SaveBytes { bytes, last }),
-            Output::SaveCancel => self.shared.submit(Job::SaveCancel),
             Output::Reconfigure { session, config } => {
                 ctx.actions.push(Action::Later { input: ProcessEvent::Reconfigure { session, config } });
             }
@@ -551,8 +555,6 @@ impl NodeProcess {
                 }
                 self.shared.log_files.push(task);
             }
-            // `DEBUG RELOAD` is not used.
-            Output::LoadSnapshot => {}
             // Both ends of a simulated connection have the same id, so a process cannot connect to itself.
             Output::Exchange { number, host, bytes, .. } if HostId::at(&host) == ctx.me => {
                 let bytes = self.reply_to(ctx.now, &bytes);

@@ -126,3 +126,27 @@ impl World {
         self.order_all(id, &[naming, ["REPLICAOF".to_owned()].into_iter().chain(target).collect()]);
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::calls::Calls;
+    use crate::disk::Disk;
+    use crate::volume::ROOTS;
+    use tanist_config::ServerConfig;
+    use tanist_durable::run_blocking;
+    use tanist_storage::StateFile;
+
+    #[test]
+    fn state_file_of_a_former_port_has_its_new_name_after_a_power_failure() {
+        let config = ServerConfig { port: NODE_PORT, tls_port: 1, ..ServerConfig::default() };
+        for seed in 0..20 {
+            let mut disk = Disk::default();
+            disk.volume.borrow_mut().create_synced("/data/tanist-1.state", b"promises");
+            disk.volume.borrow_mut().sync_names();
+            run_blocking(StateFile::find(&Calls::without_faults(&disk), ROOTS[0].as_ref(), &config)).unwrap();
+            disk.end(StopKind::Power, &mut Rng::from_seed(seed));
+            assert_eq!(disk.read(STATE), Some(b"promises".into()), "{seed}");
+        }
+    }
+}

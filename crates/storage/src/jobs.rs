@@ -2,11 +2,11 @@
 //! `DEBUG RELOAD`, and deleting files. The jobs run in their order on one thread.
 
 use crate::start::feed_snapshot;
-use crate::{Host, create_directory};
+use crate::{Host, LogFiles, create_directory};
 use std::io;
 use std::path::{Path, PathBuf};
 use tanist_durable::{Access, AtomicFile, FileSystem, describe, directory_of};
-use tanist_node::Input;
+use tanist_node::{Input, Output};
 
 /// Bytes after which a snapshot is synced, so that the final sync is short (`rdb-save-incremental-fsync`).
 const SYNC_EVERY: usize = 4 << 20;
@@ -18,7 +18,7 @@ pub enum Job {
     SaveSnapshot(PathBuf),
     /// Begin a snapshot that is to become the base file at this path.
     SaveBase(PathBuf),
-    /// See [`tanist_node::Output::SaveBytes`].
+    /// See [`Output::SaveBytes`].
     SaveBytes {
         /// The bytes to append.
         bytes: Vec<u8>,
@@ -31,6 +31,25 @@ pub enum Job {
     Reload(PathBuf),
     /// Delete files that are not in use.
     Delete(Vec<PathBuf>),
+}
+
+impl Job {
+    /// Returns the job that performs an output of the node; `None` if that is not about a snapshot. `log_files` must have
+    /// received the tasks of all earlier outputs. `snapshot` returns the path of the snapshot file.
+    pub fn of(
+        output: Output,
+        log_files: &LogFiles<impl FileSystem>,
+        snapshot: impl FnOnce() -> PathBuf,
+    ) -> Option<Job> {
+        Some(match output {
+            Output::SaveBegin { base: Some(name) } => Job::SaveBase(log_files.path(&name)),
+            Output::SaveBegin { base: None } => Job::SaveSnapshot(snapshot()),
+            Output::SaveBytes { bytes, last } => Job::SaveBytes { bytes, last },
+            Output::SaveCancel => Job::SaveCancel,
+            Output::LoadSnapshot => Job::Reload(snapshot()),
+            _ => return None,
+        })
+    }
 }
 
 /// The state of the thread: the snapshot that is being written.

@@ -165,6 +165,7 @@ impl Log {
                 file.begin_at(end, selected, true);
                 file.stage = Stage::Complete;
             }
+            // The start could not create the file. As tasks, creating and listing it are repeated until they succeed.
             None => {
                 file.stage = Stage::Complete;
                 self.next_incremental(outs);

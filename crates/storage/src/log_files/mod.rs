@@ -77,7 +77,7 @@ impl<F: FileSystem> LogFiles<F> {
     }
 
     /// Returns the path of a file that the node names after all tasks so far.
-    pub fn path(&self, name: &str) -> PathBuf {
+    pub(crate) fn path(&self, name: &str) -> PathBuf {
         self.queue().last_location.path(name)
     }
 
