@@ -69,7 +69,7 @@ impl Eq for SourceLine {}
 /// An invalid line. Prints as Redis' message, because scripts parse it.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error(
-    "\n*** FATAL CONFIG FILE ERROR (Version {version}) ***\nReading the configuration file, at line {line}\n\
+    "\n*** Invalid configuration (Tanist {version}) ***\nIn the configuration file, at line {line}\n\
      >>> '{text}'\n{reason}",
     version = env!("CARGO_PKG_VERSION")
 )]
@@ -162,7 +162,7 @@ mod tests {
     fn error_quotes_the_line() {
         let error = ConfigFile::parse(b"port 1\n dir \"x\n").expect_err("unbalanced");
         assert!(error.to_string().ends_with(
-            "***\nReading the configuration file, at line 2\n>>> 'dir \"x'\nUnbalanced quotes in configuration line"
+            "***\nIn the configuration file, at line 2\n>>> 'dir \"x'\nA quote is not closed, or is not followed by a blank"
         ));
     }
 

@@ -40,7 +40,7 @@ pub enum LoadError {
     #[error(transparent)]
     Line(#[from] LineError),
     /// An included file could not be read.
-    #[error("Fatal error, can't open config file '{path}': {reason}")]
+    #[error("Can't read the configuration file '{path}': {reason}")]
     Open {
         /// The path or pattern.
         path: String,
@@ -230,7 +230,7 @@ impl Loaded {
         includes: &mut IncludeReader<'_>,
         depth: usize,
     ) -> Result<(), LoadError> {
-        let bad = || LineError::at(line, "Bad directive or wrong number of arguments");
+        let bad = || LineError::at(line, "Unknown directive or wrong number of arguments");
         if other_directive(&line.name) == Some(OtherDirective::User) && !line.args.is_empty() {
             // Arguments of `user` may be any bytes, so they are not converted to text.
             self.config.lists.users.push(UserLine::read(line));
@@ -249,7 +249,11 @@ impl Loaded {
                 self.warnings.push(without_effect(&line.name));
             }
             (OtherDirective::Sentinel, _) => {
-                return Err(LineError::at(line, "sentinel directive while not in sentinel mode").into());
+                return Err(LineError::at(
+                    line,
+                    "this directive is for sentinels; start the file with tanist-sentinel",
+                )
+                .into());
             }
             _ => return Err(bad().into()),
         }

@@ -12,7 +12,7 @@ use tanist_text::glob;
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum ConfigError {
     /// The directive does not exist.
-    #[error("Bad directive or wrong number of arguments")]
+    #[error("Unknown directive or wrong number of arguments")]
     Unknown,
     /// The arguments are invalid.
     #[error("{0}")]

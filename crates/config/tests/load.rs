@@ -43,21 +43,21 @@ fn buffer_limits_are_set_per_client_class() {
 #[test]
 fn errors_quote_line_and_number() {
     assert!(error_of("port 1\nfoo bar\n").ends_with(
-        ") ***\nReading the configuration file, at line 2\n>>> 'foo bar'\nBad directive or wrong number of arguments"
+        ") ***\nIn the configuration file, at line 2\n>>> 'foo bar'\nUnknown directive or wrong number of arguments"
     ));
     for (line, reason) in [
         ("port 1 2", "wrong number of arguments"),
         ("port", "wrong number of arguments"),
         ("port 99999", "argument must be between 0 and 65535 inclusive"),
         ("port x", "argument couldn't be parsed into an integer"),
-        ("port \"99", "Unbalanced quotes in configuration line"),
+        ("port \"99", "A quote is not closed, or is not followed by a blank"),
         ("save 12", "Invalid save parameters"),
         ("save 0 1", "Invalid save parameters"),
         ("slaveof a", "wrong number of arguments"),
         ("slaveof a b", "Invalid primary port"),
-        ("rename-command a", "Bad directive or wrong number of arguments"),
-        ("include", "Bad directive or wrong number of arguments"),
-        ("sentinel x", "sentinel directive while not in sentinel mode"),
+        ("rename-command a", "Unknown directive or wrong number of arguments"),
+        ("include", "Unknown directive or wrong number of arguments"),
+        ("sentinel x", "this directive is for sentinels; start the file with tanist-sentinel"),
         ("unixsocketperm 7777", "argument must be between 0 and 777 inclusive"),
         ("unixsocketperm x", "argument couldn't be parsed as an octal number"),
         ("supervised x", "argument(s) must be one of the following: upstart, systemd, auto, no"),
@@ -136,7 +136,7 @@ fn includes_are_read_in_place() {
     let config = loaded.expect("fine").config;
     assert_eq!((config.port, config.timeout, config.maxclients), (2, 9, 3));
     let error = Loaded::read(b"include gone\n", &mut reader).expect_err("missing");
-    assert_eq!(error.to_string(), "Fatal error, can't open config file 'gone': No such file or directory");
+    assert_eq!(error.to_string(), "Can't read the configuration file 'gone': No such file or directory");
 }
 
 #[test]

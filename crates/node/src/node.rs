@@ -329,7 +329,10 @@ impl Node {
         for s in self.clients.sessions.others() {
             let exempt = s.kind != SessionKind::Normal || s.waiting.is_some() || s.monitor;
             if !exempt && now.mono.since(s.last_active) > Duration::from_secs(timeout) {
-                outs.log(LogLevel::Verbose, "Closing idle client");
+                outs.log(
+                    LogLevel::Verbose,
+                    "Disconnecting a client that was idle for longer than 'timeout'.",
+                );
                 outs.push(Output::Close { session: s.id, flush: false });
             }
         }

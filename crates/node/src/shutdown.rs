@@ -256,7 +256,7 @@ impl Shutdowns {
         outs.log(LogLevel::Warning, why);
         outs.log(
             LogLevel::Warning,
-            "Errors trying to shut down: the node keeps running. The messages above name the cause.",
+            "The shutdown has failed, and the node keeps running. The messages above name the cause.",
         );
         self.cancel(clients, outs);
     }

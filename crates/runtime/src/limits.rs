@@ -72,7 +72,7 @@ pub fn clients_allowed(clients: u32, others: u32) -> u32 {
                 listen::describe(&error)
             );
             tracing::warn!(
-                "The limit is {at}, so maxclients has been reduced to {fit}. For more clients, raise 'ulimit -n', or \
+                "The limit is {at}, which lowers maxclients to {fit}. For more clients, raise 'ulimit -n', or \
                  LimitNOFILE in the systemd unit."
             );
             fit

@@ -18,7 +18,7 @@ use tanist_text::lossless;
 #[derive(Debug, thiserror::Error)]
 pub enum ListenError {
     /// A TCP address.
-    #[error("Warning: Could not create server TCP listening socket {address}:{port}: {why}")]
+    #[error("Can't listen on {address}:{port}: {why}")]
     Tcp {
         /// The address as configured, without the leading `-`.
         address: String,
@@ -28,7 +28,7 @@ pub enum ListenError {
         why: String,
     },
     /// The unix socket.
-    #[error("Failed opening Unix socket: {0}")]
+    #[error("Can't listen on the Unix socket: {0}")]
     Unix(String),
 }
 
@@ -185,9 +185,7 @@ mod tests {
         let error = tcp(&bind(&["-127.0.0.1"]), port, 16).unwrap_err();
         assert_eq!(
             error.to_string(),
-            format!(
-                "Warning: Could not create server TCP listening socket 127.0.0.1:{port}: bind: Address already in use"
-            )
+            format!("Can't listen on 127.0.0.1:{port}: bind: Address already in use")
         );
     }
 
@@ -216,6 +214,6 @@ mod tests {
         drop(listener);
         std::fs::remove_file(&path).unwrap();
         let error = unix(Path::new("/nonexistent/x.sock"), 0, None, 16).unwrap_err();
-        assert_eq!(error.to_string(), "Failed opening Unix socket: bind: No such file or directory");
+        assert_eq!(error.to_string(), "Can't listen on the Unix socket: bind: No such file or directory");
     }
 }

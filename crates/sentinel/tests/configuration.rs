@@ -57,24 +57,27 @@ fn order_of_lines_does_not_matter() {
 #[test]
 fn invalid_lines_are_reported() {
     assert_eq!(bad("port 1\nnonsense 1\n").0, 2);
-    assert_eq!(bad("sentinel nonsense\n").1, "Unrecognized sentinel configuration statement.");
-    assert_eq!(bad("sentinel monitor m 127.0.0.1 6379 0\n").1, "Quorum must be 1 or greater.");
+    assert_eq!(bad("sentinel nonsense\n").1, "Unknown sentinel directive or wrong number of arguments.");
+    assert_eq!(bad("sentinel monitor m 127.0.0.1 6379 0\n").1, "The quorum must be a number of at least 1.");
     assert!(
         bad("sentinel monitor a,b 127.0.0.1 6379 1\n")
             .1
             .starts_with("The name of a group must be printable ASCII")
     );
-    assert_eq!(bad("sentinel monitor m db.example 6379 1\n").1, "Can't resolve instance hostname.");
-    assert_eq!(bad("sentinel monitor m 127.0.0.1 99999 1\n").1, "Invalid port number.");
-    assert_eq!(bad("sentinel parallel-syncs m 1\n").1, "No such master with specified name.");
+    assert_eq!(
+        bad("sentinel monitor m db.example 6379 1\n").1,
+        "A host name needs 'sentinel resolve-hostnames yes'."
+    );
+    assert_eq!(bad("sentinel monitor m 127.0.0.1 99999 1\n").1, "The port must be a number from 1 to 65535.");
+    assert_eq!(bad("sentinel parallel-syncs m 1\n").1, "No earlier line monitors a group with this name.");
     let monitor = "sentinel monitor m 127.0.0.1 6379 1\n";
-    assert_eq!(bad(&format!("{monitor}{monitor}")).1, "Duplicate master name.");
+    assert_eq!(bad(&format!("{monitor}{monitor}")).1, "An earlier line monitors a group with this name.");
     assert_eq!(
         bad(&format!("{monitor}sentinel down-after-milliseconds m 0\n")).1,
-        "negative or zero time parameter."
+        "The time must be at least 1 millisecond."
     );
-    assert_eq!(bad("port \"1\n").1, "Unbalanced quotes in configuration line");
-    assert_eq!(bad("sentinel myid short\n").1, "Malformed Sentinel id in myid option.");
+    assert_eq!(bad("port \"1\n").1, "A quote is not closed, or is not followed by a blank");
+    assert_eq!(bad("sentinel myid short\n").1, "A sentinel's id has 40 hexadecimal digits.");
 }
 
 /// The server's directives are checked by the server's rules: an ignored value would start a sentinel with
@@ -82,7 +85,7 @@ fn invalid_lines_are_reported() {
 #[test]
 fn invalid_values_are_reported_with_their_line() {
     let monitor = "sentinel monitor m 127.0.0.1 6379 1\n";
-    let wrong = "Unrecognized sentinel configuration statement.";
+    let wrong = "Unknown sentinel directive or wrong number of arguments.";
     for (line, why) in [
         ("tcp-backlog x", "argument couldn't be parsed into an integer"),
         ("tcp-backlog -1", "argument must be between 0 and 2147483647 inclusive"),
@@ -99,14 +102,14 @@ fn invalid_values_are_reported_with_their_line() {
         ("maxclients 0", "argument must be between 1 and 4294967295 inclusive"),
         ("requirepass a b", "wrong number of arguments"),
         ("appendfsync x", "argument(s) must be one of the following: everysec, always, no"),
-        ("user", "Bad directive or wrong number of arguments"),
+        ("user", "Unknown directive or wrong number of arguments"),
         ("sentinel", wrong),
         ("sentinel announce-ip 1.2.3.4,5", "announce-ip must not contain blanks or commas."),
-        ("sentinel announce-port x", "Invalid port number."),
-        ("sentinel announce-port 70000", "Invalid port number."),
+        ("sentinel announce-port x", "The port must be a number from 1 to 65535."),
+        ("sentinel announce-port 70000", "The port must be a number from 1 to 65535."),
         ("sentinel quorum m 2", wrong),
-        ("sentinel failover-timeout m x", "negative or zero time parameter."),
-        ("sentinel master-reboot-down-after-period m -1", "negative time parameter."),
+        ("sentinel failover-timeout m x", "The time must be at least 1 millisecond."),
+        ("sentinel master-reboot-down-after-period m -1", "The time must be 0 or more milliseconds."),
     ] {
         assert_eq!(bad(&format!("# first\n{monitor}{line}\nport 26379\n")), (3, why.to_owned()), "{line}");
     }
@@ -142,9 +145,9 @@ fn own_monitor_line_replaces_an_included_one() {
     assert!(!written.contains("down-after") && !written.contains("loglevel"), "{written}");
     assert_eq!(
         bad("include more.conf").1,
-        "can't open config file 'more.conf': include is not supported here"
+        "can't read the included file 'more.conf': include is not supported here"
     );
-    assert_eq!(bad("include").1, "Bad directive or wrong number of arguments");
+    assert_eq!(bad("include").1, "Unknown directive or wrong number of arguments");
 }
 
 #[test]
@@ -168,17 +171,16 @@ fn errors_have_the_file_and_the_line() {
     let latin_1 = tanist_text::lossless::text(b"port 1\n# \xff\nnonsense \xff");
     let bad = Config::parse(&latin_1).expect_err("nonsense").of("s.conf");
     assert!(
-        bad.to_string()
-            .starts_with("Reading the configuration file s.conf, at line 3\n>>> 'nonsense \u{fffd}'\n"),
+        bad.to_string().starts_with("In the configuration file s.conf, at line 3\n>>> 'nonsense \u{fffd}'\n"),
         "{bad}"
     );
     let mut reader = |path: &str| {
         Ok(vec![tanist_config::Included { path: path.to_owned(), bytes: b"\nnonsense 1\n".to_vec() }])
     };
     let bad = Config::parse_with("include more.conf\n", "", &mut reader).expect_err("nonsense").of("s.conf");
-    assert!(bad.to_string().starts_with("Reading the configuration file more.conf, at line 2\n"), "{bad}");
+    assert!(bad.to_string().starts_with("In the configuration file more.conf, at line 2\n"), "{bad}");
     let bad = Config::parse("port 1\nnonsense 1\n").expect_err("nonsense").of("s.conf");
-    assert!(bad.to_string().starts_with("Reading the configuration file s.conf, at line 2\n"), "{bad}");
+    assert!(bad.to_string().starts_with("In the configuration file s.conf, at line 2\n"), "{bad}");
 }
 
 /// An ignored restriction would leave the sentinel open.

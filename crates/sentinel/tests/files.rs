@@ -79,7 +79,7 @@ fn daemon_launcher_reports_startup_errors() -> io::Result<()> {
     let port = taken.local_addr()?.port();
     let text = format!("port {port}\nbind 127.0.0.1\ndaemonize yes\npidfile {}\n", pid_file.display());
     for (more, reason) in [
-        ("logfile /nonexistent/log", "Can't open the log file: No such file or directory"),
+        ("logfile /nonexistent/log", "Can't write to 'logfile': No such file or directory"),
         ("", "Address already in use"),
     ] {
         fs::write(&file, format!("{text}{more}\n"))?;

@@ -47,7 +47,7 @@ pub(crate) async fn run(shared: Arc<SharedNode>, listener: Listener) {
             }
             Err(error) if is_connection_error(&error) => {}
             Err(error) => {
-                tracing::warn!("Accepting client connection: accept: {error}");
+                tracing::warn!("Can't accept a connection: {error}");
                 if alarm.after(RETRY_DELAY).await.is_err() {
                     return;
                 }

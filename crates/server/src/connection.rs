@@ -341,7 +341,7 @@ impl Connection {
     /// Logs a failed TLS handshake. After a successful one the client may be a certain user.
     fn follow_handshake(&mut self, read: &Poll<io::Result<usize>>) {
         if let Poll::Ready(Err(error)) = read {
-            tracing::debug!("Error accepting a client connection: {}", describe(error));
+            tracing::debug!("Can't set up a client's connection: {}", describe(error));
         }
         if self.stream.is_in_handshake() {
             return;
@@ -477,7 +477,7 @@ impl Connection {
 
     /// Reports a protocol error. The node sends it and closes the connection, after the replies that it still holds.
     fn reject(&mut self, error: ProtocolError, out: &mut Vec<u8>) {
-        tracing::debug!("Protocol error from client id={}: {error}", self.session.0);
+        tracing::debug!("The client id={} has sent malformed input: {error}", self.session.0);
         self.end_input(tanist_node::Input::Malformed(self.session, error));
         append(out, self.handle.inbox.take());
     }

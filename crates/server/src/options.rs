@@ -51,7 +51,7 @@ impl Options {
 }
 
 fn cannot_open(name: &str, error: &std::io::Error) -> String {
-    format!("Fatal error, can't open config file '{name}': {}", tanist_runtime::listen::describe(error))
+    format!("Can't read the configuration file '{name}': {}", tanist_runtime::listen::describe(error))
 }
 
 #[cfg(test)]
@@ -63,7 +63,7 @@ mod tests {
         let line = CommandLine::parse(&["--nonsense", "1"]);
         let error = Options::read(&line).unwrap_err();
         assert!(
-            error.ends_with("\n>>> 'nonsense \"1\"'\nBad directive or wrong number of arguments"),
+            error.ends_with("\n>>> 'nonsense \"1\"'\nUnknown directive or wrong number of arguments"),
             "{error}"
         );
     }

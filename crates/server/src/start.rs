@@ -113,7 +113,7 @@ fn start_log(config: &ServerConfig) -> Result<log::Handle, String> {
         role: log::Role::Primary,
         syslog: log::Syslog::of(config),
     };
-    log::init(options).map_err(|e| format!("Can't open the log file: {}", listen::describe(&e)))
+    log::init(options).map_err(|e| format!("Can't write to 'logfile': {}", listen::describe(&e)))
 }
 
 pub(crate) fn log_format(config: &ServerConfig) -> log::Format {
@@ -141,7 +141,7 @@ fn log_startup(options: &Options) {
     tracing::info!("Tanist is starting");
     tracing::info!("Tanist version={}, bits=64, pid={pid}, just started", env!("CARGO_PKG_VERSION"));
     match &options.file {
-        Some(_) => tracing::info!("Configuration loaded"),
+        Some(_) => tracing::info!("The configuration is valid."),
         None => tracing::warn!(
             "All settings that are not on the command line have their defaults. To use a file, name it first: \
              tanist-server /path/to/tanist.conf"
@@ -179,7 +179,7 @@ fn serve(
         config.dir = lossless::text(dir.as_os_str().as_bytes());
     }
     let clock = Clock::start();
-    let tls = tls::load(&config).map_err(|error| format!("Failed to configure TLS. {error}"))?;
+    let tls = tls::load(&config).map_err(|error| format!("Can't use the TLS settings. {error}"))?;
     let listeners = open_listeners(&config)?;
     // Redis' test suite connects when it finds this.
     tracing::info!("PID: {}", std::process::id());
@@ -336,11 +336,10 @@ pub(crate) fn load_users(node: &mut Node) -> Result<(), String> {
     let dir = lossless::path(&node.config().dir);
     let bytes = match path.as_str() {
         "" => None,
-        path => Some(disk::read_users(&dir.join(lossless::path(path))).map_err(|why| {
-            format!(
-                "Aborting startup because of ACL errors: Error loading ACLs, opening file '{path}': {why}"
-            )
-        })?),
+        path => Some(
+            disk::read_users(&dir.join(lossless::path(path)))
+                .map_err(|why| format!("Can't read the ACL file '{path}': {why}"))?,
+        ),
     };
     let mut outs = Outputs::new();
     let result = node.load_users(bytes.as_deref(), &mut outs);
@@ -350,7 +349,7 @@ pub(crate) fn load_users(node: &mut Node) -> Result<(), String> {
         }
     }
     result.map_err(|why| match bytes {
-        Some(_) => format!("Aborting startup because of ACL errors: {why}"),
+        Some(_) => format!("Can't load the ACL file: {why}"),
         None => why,
     })
 }
@@ -383,7 +382,7 @@ fn open_listeners(config: &ServerConfig) -> Result<Vec<Listener>, String> {
         listeners.push(Listener::Unix(socket, config.unixsocket.clone()));
     }
     if listeners.is_empty() {
-        return Err("Configured to not listen anywhere, exiting.".into());
+        return Err("No client could connect: set port, tls-port or unixsocket, and check bind.".into());
     }
     Ok(listeners)
 }
@@ -397,7 +396,7 @@ fn write_pid_file(config: &ServerConfig, startup: &Startup) -> String {
     if !path.is_empty()
         && let Err(error) = daemon::write_pid_file(&lossless::path(path))
     {
-        let text = format!("Failed to write PID file: {}", listen::describe(&error));
+        let text = format!("Can't write to 'pidfile': {}", listen::describe(&error));
         tracing::warn!("{text}");
         // The default path is writable only for root, so this is not reported to the launcher.
         if !config.pidfile.is_empty() {
@@ -424,6 +423,7 @@ fn announce((port, tls_port): (u16, u16), unixsocket: &str) {
         tracing::info!("Ready to accept connections tls");
     }
     if !unixsocket.is_empty() {
+        // Programs that start Redis 7.0 or earlier with only a socket wait for these words.
         tracing::info!("The server is now ready to accept connections at {unixsocket}");
         tracing::info!("Ready to accept connections unix");
     }

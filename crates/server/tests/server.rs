@@ -384,7 +384,7 @@ fn corrupted_snapshot_prevents_startup() {
     let output = run(&["--port", "0", "--unixsocket", path(&socket), "--dir", path(&dir)]);
     assert_eq!(output.status.code(), Some(1));
     let text = String::from_utf8_lossy(&output.stdout).into_owned();
-    assert!(text.contains("Fatal error loading the DB"), "{text}");
+    assert!(text.contains("Can't load the snapshot"), "{text}");
     std::fs::remove_dir_all(&dir).unwrap();
 }
 
@@ -417,11 +417,11 @@ fn second_sigint_removes_the_partial_snapshot() {
 fn startup_errors_are_reported() {
     let output = run(&["--nonsense", "1"]);
     assert_eq!(output.status.code(), Some(1));
-    assert!(String::from_utf8_lossy(&output.stderr).contains("FATAL CONFIG FILE ERROR"));
+    assert!(String::from_utf8_lossy(&output.stderr).contains("Invalid configuration"));
     let missing_dir = ["--dir", "/nonexistent", "--daemonize", "yes"];
     for (args, end) in [
         (&missing_dir[..], ">>> 'dir \"/nonexistent\"'\nNo such file or directory\n"),
-        (&["--rename-command", "nope", "x"], "\nNo such command in rename-command\n"),
+        (&["--rename-command", "nope", "x"], "\nThere is no command with the first name\n"),
     ] {
         let output = run(args);
         assert_eq!(output.status.code(), Some(1));
@@ -429,11 +429,14 @@ fn startup_errors_are_reported() {
     }
     let output = run(&["--port", "0"]);
     assert_eq!(output.status.code(), Some(1));
-    assert!(String::from_utf8_lossy(&output.stdout).contains("Configured to not listen anywhere, exiting."));
+    assert!(
+        String::from_utf8_lossy(&output.stdout)
+            .contains("No client could connect: set port, tls-port or unixsocket, and check bind.")
+    );
     let output = run(&["/nonexistent/x.conf"]);
     assert_eq!(
         String::from_utf8_lossy(&output.stderr),
-        "Fatal error, can't open config file '/nonexistent/x.conf': No such file or directory\n"
+        "Can't read the configuration file '/nonexistent/x.conf': No such file or directory\n"
     );
     assert_eq!(run(&["--version"]).status.code(), Some(0));
 }
@@ -449,7 +452,12 @@ fn configuration_is_read_from_stdin() {
     child.stdin.take().unwrap().write_all(b"port 0\nlog-format json\n").unwrap();
     let output = child.wait_with_output().unwrap();
     let text = String::from_utf8_lossy(&output.stdout).into_owned();
-    assert!(text.contains("\"message\":\"Configured to not listen anywhere, exiting.\""), "{text}");
+    assert!(
+        text.contains(
+            "\"message\":\"No client could connect: set port, tls-port or unixsocket, and check bind.\""
+        ),
+        "{text}"
+    );
 }
 
 #[test]

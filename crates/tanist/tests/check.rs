@@ -28,7 +28,7 @@ fn invalid_files_are_reported() {
     let monitor = "sentinel monitor m 127.0.0.1 6379 1\n";
     let script = format!("{monitor}sentinel notification-script m /nowhere/script\n");
     let files = [
-        ("a.conf", "maxmemroy 1gb\n", Some("Bad directive")),
+        ("a.conf", "maxmemroy 1gb\n", Some("Unknown directive")),
         ("b.conf", "rename-command NOSUCH X\n", Some("rename-command NOSUCH")),
         ("c.conf", "user bob on +nosuch\n", Some("user bob")),
         ("d.conf", "dir /nowhere\n", Some("No such file")),
@@ -38,7 +38,7 @@ fn invalid_files_are_reported() {
         ("good.acl", "user default on nopass ~* &* +@all\n", None),
         ("sentinels.acl", "user default on nopass ~* &* +sentinel|masters\n", None),
         ("s1.conf", script.as_str(), Some("notification-script")),
-        ("s2.conf", "port 1\nsentinel parallel-syncs m 1\n", Some("No such master")),
+        ("s2.conf", "port 1\nsentinel parallel-syncs m 1\n", Some("No earlier line monitors")),
         ("s3.conf", monitor, None),
         ("t1.conf", "group shop\nnode a\nnode b\nnode c\nsentinel a\n", None),
         ("t2", "\u{feff}NODE a\r\nnode-directive dir /nowhere\r\nnode-directive include /nowhere\r\n", None),

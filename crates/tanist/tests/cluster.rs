@@ -253,9 +253,9 @@ fn invalid_options_create_no_files() {
     };
     let mistakes: [(&[&str], &str); 7] = [
         (&["--directive", "logfile x.log"], "every member's log is the file 'log'"),
-        (&["--directive", "maxmemroy 1gb"], "--directive 'maxmemroy 1gb': Bad directive"),
+        (&["--directive", "maxmemroy 1gb"], "--directive 'maxmemroy 1gb': Unknown directive"),
         (&["--directive", "port 7000"], "choose them with --port and --sentinel-port"),
-        (&["--sentinel-directive", "sentinel parallel-syncs other 1"], "No such master"),
+        (&["--sentinel-directive", "sentinel parallel-syncs other 1"], "No earlier line monitors"),
         (&["--server-bin", "./nowhere"], "there is no such program"),
         (&["--server-bin", "redis-srever"], "there is no such program"),
         (&["--name", "my group"], "--name 'my group'"),
@@ -275,7 +275,7 @@ fn invalid_options_create_no_files() {
     let conf = dir.0.join("node-1/tanist.conf");
     let before = std::fs::read(&conf).unwrap();
     let result = up(&["--directive", "maxmemroy 1gb"]);
-    assert!(text(&result).contains("Bad directive"), "{}", text(&result));
+    assert!(text(&result).contains("Unknown directive"), "{}", text(&result));
     assert_eq!(std::fs::read(&conf).unwrap(), before);
 
     // Without `cluster.json` a new cluster would make the first node the primary.
@@ -305,7 +305,7 @@ fn group_is_started_from_a_file() {
         reply[1].clone()
     };
     for (line, options, expected) in [
-        ("node-directive maxmemroy 1\n", &[][..], ".conf, line 7: 'maxmemroy 1': Bad directive"),
+        ("node-directive maxmemroy 1\n", &[][..], ".conf, line 7: 'maxmemroy 1': Unknown directive"),
         ("node A 0\n", &[], ".conf, line 7: 'node A 0': '0' is no port"),
         ("", &["--nodes", "3"], "'--topology <FILE>' cannot be used with '--nodes <NODES>'"),
     ] {

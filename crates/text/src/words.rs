@@ -10,7 +10,7 @@ use thiserror::Error;
 
 /// The line has a quote that is not closed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
-#[error("Unbalanced quotes in configuration line")]
+#[error("A quote is not closed, or is not followed by a blank")]
 pub struct UnbalancedQuotes;
 
 /// Splits `line` into its arguments; a blank line has none. A zero byte ends the line, as in Redis.

@@ -48,11 +48,14 @@ const NAMES: [(&str, Event); 9] = [
     ("power-loss", Event::PowerLoss),
 ];
 
-/// Events that the nodes write to their log files, which outlast their restarts. Redis has the same messages.
-const MESSAGES: [(Event, &str); 3] = [
-    (Event::Rewrite, "Background AOF rewrite finished successfully"),
-    (Event::Snapshot, "DB saved on disk"),
-    (Event::FullResync, "REPLICA sync: Finished with success"),
+/// Events that the nodes write to their log files, which outlast their restarts. Each has Tanist's message and Redis'.
+const MESSAGES: [(Event, [&str; 2]); 3] = [
+    (
+        Event::Rewrite,
+        ["The rewrite of the append-only file is complete", "Background AOF rewrite finished successfully"],
+    ),
+    (Event::Snapshot, ["The snapshot is saved", "DB saved on disk"]),
+    (Event::FullResync, ["The full resync is complete", "REPLICA sync: Finished with success"]),
 ];
 
 /// How often each event has happened, by name.
@@ -149,7 +152,7 @@ fn count_messages(layout: &Layout) -> [u64; 3] {
     let read = |node| fs::read(layout.member_dir(node).join("log")).unwrap_or_default();
     let logs: Vec<u8> = layout.nodes().flat_map(read).collect();
     let logs = String::from_utf8_lossy(&logs);
-    MESSAGES.map(|(_, message)| logs.matches(message).count() as u64)
+    MESSAGES.map(|(_, messages)| messages.iter().map(|message| logs.matches(message).count() as u64).sum())
 }
 
 /// Describes counts, such as `2 failover, 1 rewrite`.

@@ -160,7 +160,10 @@ impl Clients {
             let line = crate::commands::client::line(s, now, Running::default());
             self.memory.sum -= size;
             stats.evicted_clients += 1;
-            outs.log(LogLevel::Notice, format!("Evicting client: {line}"));
+            outs.log(
+                LogLevel::Notice,
+                format!("Disconnecting a client because of maxmemory-clients: {line}"),
+            );
             outs.push(Output::Close { session: id, flush: false });
         }
     }

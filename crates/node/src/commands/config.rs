@@ -160,7 +160,7 @@ impl Node {
                 "+OK\r\n".to_owned()
             }
             Err(why) => {
-                outs.log(LogLevel::Warning, format!("CONFIG REWRITE failed: {why}"));
+                outs.log(LogLevel::Warning, format!("Can't rewrite the configuration file: {why}"));
                 self.stats.count_error("ERR");
                 format!("-ERR Rewriting config file: {}\r\n", why.replace(['\r', '\n'], " "))
             }

@@ -17,7 +17,7 @@ impl Node {
         by: Option<SessionId>,
         outs: &mut Outputs,
     ) {
-        outs.log(LogLevel::Warning, "User requested shutdown...");
+        outs.log(LogLevel::Warning, "A shutdown was requested.");
         if self.shutdown.running.is_some() {
             if self.shutdown.join(request, by, now.mono) {
                 return exit(outs);

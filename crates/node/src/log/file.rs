@@ -416,7 +416,7 @@ impl Log {
             }
         }
         if file.failure.take().is_some() {
-            outs.log(LogLevel::Warning, "AOF write error looks solved, can write again.");
+            outs.log(LogLevel::Warning, "The append-only file can be written again.");
             outs.release_paused();
         } else if std::mem::take(&mut file.is_slow) {
             outs.log(LogLevel::Notice, "The disk has caught up: writes continue");

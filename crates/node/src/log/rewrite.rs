@@ -298,7 +298,7 @@ impl Log {
     /// Has the next incremental file created and listed.
     fn prepare_rewrite(&mut self, now: Now, outs: &mut Outputs) {
         let next = self.file.names.new_incremental();
-        outs.log(LogLevel::Notice, format!("Creating AOF incr file {}", next.name));
+        outs.log(LogLevel::Notice, format!("The append-only file continues in {}", next.name));
         let mut manifest = self.file.manifest.clone();
         manifest.incremental.push(next.clone());
         let (rewrite, name) = (self.rewrites.begun, next.name.clone());
@@ -367,7 +367,7 @@ impl Log {
         });
         let format = if config.aof_use_rdb_preamble { BaseFormat::Snapshot } else { BaseFormat::Commands };
         let base = self.file.names.new_base(format);
-        outs.log(LogLevel::Notice, "Background append only file rewriting started");
+        outs.log(LogLevel::Notice, "The rewrite of the append-only file begins.");
         let name = base.name.clone();
         self.rewrites.running =
             Some(Rewrite { began: now.mono, at: self.end(), size_before, base, follower, listed: None });
@@ -383,7 +383,7 @@ impl Log {
         let next = prepared.unwrap_or_else(|| file.names.new_incremental());
         let number = next.seq;
         if is_new {
-            outs.log(LogLevel::Notice, format!("Creating AOF incr file {}", next.name));
+            outs.log(LogLevel::Notice, format!("The append-only file continues in {}", next.name));
         }
         outs.push(Output::File(FileTask::Open { name: next.name.clone(), is_new }));
         file.manifest.incremental.push(next);
@@ -444,7 +444,7 @@ impl Log {
         }
         (rewrites.failures, rewrites.last_ok, rewrites.paused_until) = (0, true, Mono::ZERO);
         rewrites.last_duration = Some(now.mono.since(rewrite.began));
-        outs.log(LogLevel::Notice, "Background AOF rewrite finished successfully");
+        outs.log(LogLevel::Notice, "The rewrite of the append-only file is complete.");
     }
 
     /// Handles the failure of the running rewrite.

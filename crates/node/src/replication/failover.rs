@@ -77,7 +77,7 @@ impl Repl {
                     Some(l) => Some(FailoverStep::HandOver(Address { host: l.ip.to_owned(), port: l.port })),
                     None if !late => None,
                     None if *force => target.clone().map(FailoverStep::HandOver),
-                    None => Some(FailoverStep::GiveUp("Replica never caught up before timeout")),
+                    None => Some(FailoverStep::GiveUp("no replica has caught up in time")),
                 }
             }
             Failover::TakeOver { target, .. } => {

@@ -253,7 +253,7 @@ impl Upstream {
             return false;
         }
         sync.old = OldData::Flushed;
-        outs.log(LogLevel::Notice, "PRIMARY <-> REPLICA sync: Flushing old data");
+        outs.log(LogLevel::Notice, "Deleting the old data before the primary's snapshot is loaded.");
         if let Some(file) = &mut sync.file {
             file.stage = Stage::Load { at: 0 };
             file.read_next(outs);
@@ -295,7 +295,7 @@ impl Repl {
             LoadPlan::FlushFirst => (AttachKind::FlushFirst, OldData::FlushPending),
         };
         self.attach(up, log, primary, kind)?;
-        outs.log(LogLevel::Notice, format!("Full resync from primary {}: {id}:{pos}", up.address));
+        outs.log(LogLevel::Notice, format!("The primary {} sends all data, at {id}:{pos}", up.address));
         let in_file = plan == LoadPlan::FromFile;
         let loader = Box::new(if in_file { loader.checking_only() } else { loader });
         let file = in_file.then(|| SyncFile {

@@ -220,7 +220,7 @@ impl Saving {
         outs.push(Output::SaveBegin { base });
         if kind != SaveKind::Rewrite {
             self.last_try = now.mono;
-            outs.log(LogLevel::Notice, "Background saving started");
+            outs.log(LogLevel::Notice, "Writing a snapshot in the background.");
         }
     }
 
@@ -338,7 +338,7 @@ impl Saving {
             self.last_duration = Some(now.mono.since(run.began));
             self.saves += 1;
             stats.dirty_since_save -= run.dirty_at_begin.min(stats.dirty_since_save);
-            outs.log(LogLevel::Notice, "DB saved on disk");
+            outs.log(LogLevel::Notice, "The snapshot is saved.");
         }
         let checksum = run.announced.and_then(|announced| announced.checksum);
         Some(Saved { kind: run.kind, size: run.written, checksum })
@@ -357,7 +357,7 @@ impl Saving {
             outs.push(Output::Discard(data.snapshot_abort()));
         }
         if run.kind == SaveKind::Rewrite {
-            outs.log(LogLevel::Warning, format!("Background AOF rewrite failed: {why}"));
+            outs.log(LogLevel::Warning, format!("The AOF rewrite failed: {why}"));
         } else {
             self.last_ok = false;
             outs.refresh_gates();

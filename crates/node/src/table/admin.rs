@@ -93,7 +93,7 @@ pub(super) const COMMANDS: &[Command] = &[
         ],
     )
     .since("6.0.0")
-    .about("Manages users and their permissions.", "Depends on the subcommand"),
+    .about("Manages users and their permissions.", "Varies with the subcommand"),
     Command::new("bgrewriteaof", 1, Group::Server, persistence::bgrewriteaof)
         .flags(Flags::ADMIN.and(Flags::NOSCRIPT).and(Flags::NO_ASYNC_LOADING))
         .about("Not supported: there is no append-only file.", "O(1)"),
@@ -210,10 +210,10 @@ pub(super) const COMMANDS: &[Command] = &[
         ],
     )
     .since("2.0.0")
-    .about("Reads and changes the configuration.", "Depends on the subcommand"),
+    .about("Reads and changes the configuration.", "Varies with the subcommand"),
     Command::new("debug", -2, Group::Server, debug::debug)
         .flags(Flags::ADMIN.and(Flags::NOSCRIPT).and(Flags::LOADING).and(Flags::STALE).and(Flags::PROTECTED))
-        .about("Commands for debugging and tests.", "Depends on the subcommand"),
+        .about("Commands for debugging and tests.", "Varies with the subcommand"),
     Command::new("lastsave", 1, Group::Server, persistence::lastsave)
         .flags(Flags::LOADING.and(Flags::STALE).and(Flags::FAST))
         .about("Returns the Unix time of the last successful save.", "O(1)")
@@ -262,7 +262,7 @@ pub(super) const COMMANDS: &[Command] = &[
         ],
     )
     .since("4.0.0")
-    .about("Manages modules; none can be loaded.", "Depends on the subcommand"),
+    .about("Manages modules; none can be loaded.", "Varies with the subcommand"),
     Command::new("save", 1, Group::Server, persistence::save)
         .flags(Flags::ADMIN.and(Flags::NOSCRIPT).and(Flags::NO_ASYNC_LOADING).and(Flags::NO_MULTI))
         .about("Saves a snapshot and replies when it is written.", "O(N) for N keys in all databases"),

@@ -318,4 +318,4 @@ pub(super) const COMMANDS: &[Command] = &[Command::container(
     ],
 )
 .since("2.4.0")
-.about("Manages client connections.", "Depends on the subcommand")];
+.about("Manages client connections.", "Varies with the subcommand")];

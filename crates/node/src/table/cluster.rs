@@ -86,7 +86,7 @@ pub(super) const COMMANDS: &[Command] = &[
         ],
     )
     .since("3.0.0")
-    .about("Commands for cluster mode, which is not supported.", "Depends on the subcommand"),
+    .about("Commands for cluster mode, which is not supported.", "Varies with the subcommand"),
     Command::new("clusterscan", -2, Group::Cluster, run::disabled)
         .flags(Flags::READONLY)
         .keys(&[KeySpec::one(1, KeyAccess::Channel, &[])])

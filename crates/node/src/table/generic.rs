@@ -197,7 +197,7 @@ pub(super) const COMMANDS: &[Command] = &[
         ],
     )
     .since("2.2.3")
-    .about("Inspects how values are stored.", "Depends on subcommand."),
+    .about("Inspects how values are stored.", "Varies with the subcommand"),
     Command::new("persist", 2, Group::Generic, run::persist)
         .flags(Flags::WRITE.and(Flags::FAST))
         .keys(&[KeySpec::one(1, KeyAccess::ReadWrite, &["update"])])

@@ -71,12 +71,12 @@ fn names(renames: &[Rename]) -> (Vec<String>, Result<(), String>) {
     for line in renames {
         let called = |name: &str| names.iter().position(|n| !n.is_empty() && n.eq_ignore_ascii_case(name));
         let problem = match (called(&line.old), called(&line.new)) {
-            (None, _) => "No such command in rename-command",
+            (None, _) => "There is no command with the first name",
             (Some(index), other) if other.is_none_or(|other| other == index) => {
                 names[index] = line.new.to_lowercase();
                 continue;
             }
-            _ => "Target command name already exists",
+            _ => "Another command has the new name",
         };
         result = result.and_then(|()| Err(line.source_line.error(problem)));
     }
@@ -319,11 +319,11 @@ mod tests {
         let refused = |lines: &str| names(&renames(lines)).1;
         assert_eq!(refused("GET get\nconfig x\nPING CONFIG"), Ok(()));
         for (lines, line, why) in [
-            ("GET fetch\nget other", 2, "No such command in rename-command"),
-            ("NOPE x", 1, "No such command in rename-command"),
-            ("GET \"\"\n\"\" x", 2, "No such command in rename-command"),
-            ("config|get x", 1, "No such command in rename-command"),
-            ("PING x\nGET Set\nNOPE x", 2, "Target command name already exists"),
+            ("GET fetch\nget other", 2, "There is no command with the first name"),
+            ("NOPE x", 1, "There is no command with the first name"),
+            ("GET \"\"\n\"\" x", 2, "There is no command with the first name"),
+            ("config|get x", 1, "There is no command with the first name"),
+            ("PING x\nGET Set\nNOPE x", 2, "Another command has the new name"),
         ] {
             let text = refused(lines).expect_err(lines);
             assert!(text.contains(&format!("at line {line}\n")) && text.ends_with(why), "{lines}: {text}");

@@ -59,7 +59,7 @@ pub(super) const COMMANDS: &[Command] = &[
     .since("8.1.0")
     .about(
         "Manages the logs of slow commands, large requests and large replies.",
-        "Depends on the subcommand",
+        "Varies with the subcommand",
     ),
     Command::new("info", -1, Group::Server, info::info)
         .flags(Flags::LOADING.and(Flags::STALE))
@@ -112,7 +112,7 @@ pub(super) const COMMANDS: &[Command] = &[
         ],
     )
     .since("2.8.13")
-    .about("Reports latency spikes and distributions.", "Depends on the subcommand"),
+    .about("Reports latency spikes and distributions.", "Varies with the subcommand"),
     Command::container(
         "memory",
         Group::Server,
@@ -151,7 +151,7 @@ pub(super) const COMMANDS: &[Command] = &[
         ],
     )
     .since("4.0.0")
-    .about("Reports memory use.", "Depends on the subcommand"),
+    .about("Reports memory use.", "Varies with the subcommand"),
     Command::new("monitor", 1, Group::Server, server::monitor)
         .flags(Flags::ADMIN.and(Flags::NOSCRIPT).and(Flags::LOADING).and(Flags::STALE))
         .about("Streams all commands that the server runs.", "O(1)"),
@@ -182,5 +182,5 @@ pub(super) const COMMANDS: &[Command] = &[
         ],
     )
     .since("2.2.12")
-    .about("Manages the slow log.", "Depends on the subcommand"),
+    .about("Manages the slow log.", "Varies with the subcommand"),
 ];

@@ -110,5 +110,5 @@ pub(super) const COMMANDS: &[Command] = &[
         ],
     )
     .since("2.8.0")
-    .about("Reports channels and their subscribers.", "Depends on subcommand."),
+    .about("Reports channels and their subscribers.", "Varies with the subcommand"),
 ];

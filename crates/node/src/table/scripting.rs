@@ -142,7 +142,7 @@ pub(super) const COMMANDS: &[Command] = &[
         ],
     )
     .since("7.0.0")
-    .about("Manages functions.", "Depends on the subcommand"),
+    .about("Manages functions.", "Varies with the subcommand"),
     Command::container(
         "script",
         Group::Scripting,
@@ -189,5 +189,5 @@ pub(super) const COMMANDS: &[Command] = &[
         ],
     )
     .since("2.6.0")
-    .about("Manages scripts.", "Depends on the subcommand"),
+    .about("Manages scripts.", "Varies with the subcommand"),
 ];

@@ -160,7 +160,7 @@ pub(super) const COMMANDS: &[Command] = &[
         ],
     )
     .since("5.0.0")
-    .about("Manages consumer groups.", "Depends on subcommand."),
+    .about("Manages consumer groups.", "Varies with the subcommand"),
     Command::container(
         "xinfo",
         Group::Stream,
@@ -202,7 +202,7 @@ pub(super) const COMMANDS: &[Command] = &[
         ],
     )
     .since("5.0.0")
-    .about("Describes streams, consumer groups and consumers.", "Depends on subcommand."),
+    .about("Describes streams, consumer groups and consumers.", "Varies with the subcommand"),
     Command::new("xlen", 2, Group::Stream, run::xlen)
         .flags(Flags::READONLY.and(Flags::FAST))
         .keys(&[KeySpec::one(1, KeyAccess::Read, &[])])

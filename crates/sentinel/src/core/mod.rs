@@ -185,7 +185,7 @@ impl Sentinel {
             out: Vec::new(),
             rng,
         };
-        sentinel.log(Level::Notice, format!("Sentinel ID is {me}"));
+        sentinel.log(Level::Notice, format!("This sentinel has the id {me}"));
         for group in loaded.groups {
             sentinel.adopt_group(group);
         }

@@ -24,7 +24,7 @@ pub fn check_config(file: &Path, text: &[u8]) -> Result<Config, String> {
 /// The error of a `dir` that the sentinel cannot work in.
 pub(super) fn bad_dir(config: &Config, name: &str, error: &std::io::Error) -> String {
     let dir = &config.server().dir;
-    let why = format!("Can't chdir to '{}': {error}", lossless::shown(dir));
+    let why = format!("Can't use the directory '{}': {error}", lossless::shown(dir));
     fatal(config.bad_value("dir", dir, why).of(name))
 }
 
@@ -46,10 +46,9 @@ pub(super) fn check_files(config: &mut Config, dir: &Path, name: &str) -> Result
 
 /// Takes the users from the ACL file.
 fn load_users(config: &mut Config, path: &Path) -> Result<(), String> {
-    let bytes = super::users::read(path)
-        .map_err(|why| format!("Error loading ACLs, opening file '{}': {why}", path.display()));
+    let bytes = super::users::read(path).map_err(|why| format!("can't read '{}': {why}", path.display()));
     let result = bytes.and_then(|bytes| config.load_users(&bytes));
-    result.map_err(|why| format!("Aborting startup because of ACL errors: {why}"))
+    result.map_err(|why| format!("Can't load the ACL file: {why}"))
 }
 
 /// Checks an ACL file for sentinels.

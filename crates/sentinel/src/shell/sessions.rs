@@ -141,7 +141,7 @@ impl Sessions {
                     }
                     serve(session, stream, outgoing, &inputs, &count, max_unparsed).await;
                 }
-                Ok(Err(error)) => tracing::debug!("Error accepting a client connection: {error}"),
+                Ok(Err(error)) => tracing::debug!("Can't set up a client's connection: {error}"),
                 Err(_) => {}
             }
             let _ = inputs.send(Input::SessionClosed { session });

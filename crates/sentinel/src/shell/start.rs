@@ -86,7 +86,7 @@ fn start(args: &[String]) -> Result<u8, String> {
     std::env::set_current_dir(lossless::path(&base.resolve(&server.dir)))
         .map_err(|e| bad_dir(&config, &file.display().to_string(), &e))?;
     check_files(&mut config, Path::new(""), &file.display().to_string())?;
-    let handle = log::init(log_options(&server)).map_err(|e| format!("Can't open the log file: {e}"))?;
+    let handle = log::init(log_options(&server)).map_err(|e| format!("Can't write to 'logfile': {e}"))?;
     tracing::warn!("Tanist sentinel {VERSION} is starting, PID: {}", std::process::id());
     title::start(&server, Some(&file), "[sentinel]");
     affinity::configure(&server);
@@ -97,7 +97,7 @@ fn start(args: &[String]) -> Result<u8, String> {
     for name in config.without_effect() {
         tracing::warn!("'{name}' is accepted but has no effect on a sentinel");
     }
-    let certificates = tls::load(&server).map_err(|error| format!("Failed to configure TLS. {error}"))?;
+    let certificates = tls::load(&server).map_err(|error| format!("Can't use the TLS settings. {error}"))?;
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()
@@ -108,7 +108,7 @@ fn start(args: &[String]) -> Result<u8, String> {
     config.limit_clients(limits::clients_allowed(config.max_clients(), OTHER_FILES));
     let pidfile = path(&server.pidfile);
     if let Some(Err(error)) = pidfile.as_deref().map(daemon::write_pid_file) {
-        let text = format!("Failed to write PID file: {}", listen::describe(&error));
+        let text = format!("Can't write to 'pidfile': {}", listen::describe(&error));
         tracing::warn!("{text}");
         startup.report(&text);
     }
@@ -129,7 +129,7 @@ fn start(args: &[String]) -> Result<u8, String> {
     for file in pidfile.iter().chain(&socket) {
         let _ = std::fs::remove_file(file);
     }
-    tracing::warn!("Sentinel is now ready to exit, bye bye...");
+    tracing::warn!("The sentinel exits.");
     // Do not wait for name lookups or disk writes that hang.
     runtime.shutdown_background();
     Ok(status)
@@ -250,9 +250,9 @@ async fn follow_certificates(server: ServerConfig, current: Arc<tls::Current>) {
 
 fn read_config(path: &Path) -> Result<String, String> {
     let bytes = durable::read(path, MAX_CONFIG)
-        .map_err(|e| format!("Fatal error, can't open config file '{}': {e}", path.display()))?
+        .map_err(|e| format!("Can't read the configuration file '{}': {e}", path.display()))?
         .ok_or_else(|| {
-            format!("Fatal error, can't open config file '{}': No such file or directory", path.display())
+            format!("Can't read the configuration file '{}': No such file or directory", path.display())
         })?;
     let text = plain(&bytes)
         .map_err(|why| format!("Fatal error, can't read config file '{}': {why}", path.display()))?;
@@ -260,7 +260,7 @@ fn read_config(path: &Path) -> Result<String, String> {
 }
 
 pub(super) fn fatal(bad: BadConfig) -> String {
-    format!("\n*** FATAL CONFIG FILE ERROR ***\n{bad}")
+    format!("\n*** Invalid configuration ***\n{bad}")
 }
 
 fn log_options(server: &ServerConfig) -> log::Options {

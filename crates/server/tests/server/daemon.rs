@@ -75,7 +75,7 @@ fn launcher_reports_why_the_daemon_failed() {
     fs::write(dir.0.join("bad.rdb"), "REDIS0011 and no more").unwrap();
     fs::create_dir(dir.0.join("tanist-0.state")).unwrap();
     for (args, reason) in [
-        (&["--logfile", "/nonexistent/log"][..], "Can't open the log file: No such file or directory"),
+        (&["--logfile", "/nonexistent/log"][..], "Can't write to 'logfile': No such file or directory"),
         (&["--bind", "127.0.0.1", "--port", &port], "Address already in use"),
         (&["--aclfile", "bad.acl"], "Error in applying operation '+nonsense'"),
         (&[], "the state file"),
@@ -87,7 +87,7 @@ fn launcher_reports_why_the_daemon_failed() {
     fs::remove_dir(dir.0.join("tanist-0.state")).unwrap();
     let output = dir.launch(&["--dbfilename", "bad.rdb"]);
     let stderr = String::from_utf8_lossy(&output.stderr).into_owned();
-    assert!(output.status.code() == Some(1) && stderr.contains("Fatal error loading the DB"), "{output:?}");
+    assert!(output.status.code() == Some(1) && stderr.contains("Can't load the snapshot"), "{output:?}");
 }
 
 /// Init scripts do not wait for large files.
@@ -112,7 +112,7 @@ fn unwritable_pid_file_is_reported_but_not_fatal() {
     let output = dir.launch(&["--pidfile", "/nonexistent/pid"]);
     assert_eq!(output.status.code(), Some(0));
     let stderr = String::from_utf8_lossy(&output.stderr).into_owned();
-    assert_eq!(stderr, "Failed to write PID file: No such file or directory\n");
+    assert_eq!(stderr, "Can't write to 'pidfile': No such file or directory\n");
     send_line(&dir.0.join("s.sock"), "PING\r\n");
     let mut stream = UnixStream::connect(dir.0.join("s.sock")).unwrap();
     stream.write_all(b"SHUTDOWN NOSAVE\r\n").unwrap();

@@ -44,7 +44,7 @@ pub(super) async fn load(
         found.is_doubtful |= !is_durable;
     }
     let seconds = host.now().since(start).as_secs_f64();
-    tracing::info!("DB loaded from append only file: {seconds:.3} seconds");
+    tracing::info!("Loaded the append-only file in {seconds:.3} seconds.");
     Ok(())
 }
 
@@ -149,7 +149,7 @@ fn explain(failure: &Failure, name: &str, is_last: bool) -> String {
         Failure::Io(error) => format!("Can't read the AOF file {name}: {}", describe(error)),
         Failure::File(FileError::Format(error)) if error.is_incomplete_end() && !is_last => {
             format!(
-                "Only the end of the last file can be cut off, and the truncated file is not the last file: {name}, {error}"
+                "The file {name} is incomplete, but only the end of the last file can be cut off: {error}"
             )
         }
         Failure::File(FileError::Format(error)) if error.is_incomplete_end() => format!(
@@ -168,7 +168,7 @@ fn explain(failure: &Failure, name: &str, is_last: bool) -> String {
                 let command = rest.split('\'').next().unwrap_or_default();
                 format!("Unknown command '{command}' reading the append only file {name} (after offset {at})")
             }
-            None => format!("Error reading the append only file {name}: {why} (after offset {at})"),
+            None => format!("Can't load the append-only file {name}: {why} (after offset {at})"),
         },
         Failure::File(FileError::Snapshot(error)) => {
             format!("The snapshot in the base file {name} cannot be loaded: {error}")

@@ -102,9 +102,9 @@ async fn names_in(fs: &impl FileSystem, location: &Location) -> io::Result<Vec<S
 /// Reads the manifest. It is empty if there is none.
 pub(super) async fn read_manifest(fs: &impl FileSystem, location: &Location) -> Result<Manifest, String> {
     let shown = location.manifest.display();
-    let bytes = read_whole(fs, &location.manifest, MAX_MANIFEST).await.map_err(|error| {
-        format!("Fatal error: can't open the AOF manifest file {shown}: {}", describe(&error))
-    })?;
+    let bytes = read_whole(fs, &location.manifest, MAX_MANIFEST)
+        .await
+        .map_err(|error| format!("Can't read the manifest {shown}: {}", describe(&error)))?;
     let Some(bytes) = bytes else { return Ok(Manifest::default()) };
     Manifest::parse(&bytes).map_err(|error| format!("Can't load the AOF manifest file {shown}, {error}"))
 }

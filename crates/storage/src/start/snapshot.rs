@@ -36,13 +36,13 @@ pub(super) async fn load(host: &impl Host, config: &ServerConfig) -> Result<bool
         host.with_node(|node, now, _| node.load_begin(now, size));
         feed_snapshot(host, &file, Some(start)).await?;
         let keys = host.with_node(|node, now, outs| node.load_end(now, outs)).map_err(Failure::Format)?;
-        tracing::info!("Done loading RDB, keys loaded: {keys}.");
-        tracing::info!("DB loaded from disk: {:.3} seconds", host.now().since(start).as_secs_f64());
+        tracing::info!("The snapshot has {keys} keys.");
+        tracing::info!("Loaded the snapshot in {:.3} seconds.", host.now().since(start).as_secs_f64());
         Ok(true)
     };
     load.await.map_err(|failure| match failure {
-        Failure::Io(_) => format!("Fatal error loading the DB: {failure}. Exiting."),
-        Failure::Format(_) => format!("Fatal error loading the DB, check server logs: {failure}. Exiting."),
+        Failure::Io(_) => format!("Can't read the snapshot: {failure}."),
+        Failure::Format(_) => format!("Can't load the snapshot: {failure}."),
     })
 }
 

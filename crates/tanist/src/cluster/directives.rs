@@ -117,7 +117,7 @@ mod tests {
 
     #[test]
     fn invalid_directives_are_named() {
-        let bad = "Bad directive or wrong number of arguments";
+        let bad = "Unknown directive or wrong number of arguments";
         assert_eq!(
             checked(&["maxmemroy 1gb"], &[]),
             Err(format!("--directive 'maxmemroy 1gb': {bad}. Did you mean 'maxmemory'?"))
@@ -125,8 +125,16 @@ mod tests {
         assert!(checked(&["maxmemory much"], &[]).unwrap_err().starts_with("--directive 'maxmemory much': "));
         assert!(checked(&["requirepass \"a"], &[]).unwrap_err().contains("Unbalanced quotes"));
         assert_eq!(checked(&[], &["nonsense 1"]), Err(format!("--sentinel-directive 'nonsense 1': {bad}")));
-        assert!(checked(&[], &["sentinel parallel-syncs other 1"]).unwrap_err().contains("No such master"));
-        assert!(checked(&[], &["sentinel monitor %name% 127.0.0.1 1 1"]).unwrap_err().contains("Duplicate"));
+        assert!(
+            checked(&[], &["sentinel parallel-syncs other 1"])
+                .unwrap_err()
+                .contains("No earlier line monitors")
+        );
+        assert!(
+            checked(&[], &["sentinel monitor %name% 127.0.0.1 1 1"])
+                .unwrap_err()
+                .contains("An earlier line monitors")
+        );
         for line in ["", "  ", "a b\nc d"] {
             assert!(checked(&[line], &[]).unwrap_err().contains("not a directive"), "{line:?}");
         }

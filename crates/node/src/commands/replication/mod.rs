@@ -156,7 +156,7 @@ pub(crate) const COMMANDS: &[Command] = &[
         ],
     )
     .since("7.2.0")
-    .about("Commands that sentinels send to nodes.", "Depends on subcommand."),
+    .about("Commands that sentinels send to nodes.", "Varies with the subcommand"),
 ];
 
 /// `PSYNC replicationid offset [FAILOVER]`

@@ -22,7 +22,10 @@ impl Node {
             Some(FailoverStep::GiveUp(why)) => self.end_failover(why, now, outs),
             Some(FailoverStep::Complete) => {
                 self.repl.failover = None;
-                outs.log(LogLevel::Notice, "Failover completed successfully.");
+                outs.log(
+                    LogLevel::Notice,
+                    "FAILOVER is complete: this node is a replica of the new primary.",
+                );
                 self.release_clients(None, outs);
                 self.primary_found(now, outs);
             }

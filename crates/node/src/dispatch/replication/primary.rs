@@ -146,8 +146,7 @@ impl Node {
                 up.take_over = false;
             }
             Incoming::PlainSync(why) => {
-                let text =
-                    format!("PRIMARY {} does not support PSYNC ({why}): retrying with SYNC", up.address);
+                let text = format!("The primary {} has refused PSYNC ({why}), so SYNC follows", up.address);
                 outs.log(LogLevel::Notice, text);
                 // Its log has no replication id, so nothing can continue from it later.
                 let id = ReplId::random(&mut self.rng);

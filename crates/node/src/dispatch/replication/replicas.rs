@@ -37,7 +37,7 @@ impl Node {
                 self.stats.sync_partial_ok += 1;
                 outs.log(
                     LogLevel::Notice,
-                    format!("Partial resynchronization request from {name} accepted."),
+                    format!("The replica {name} continues from the backlog (partial resync)."),
                 );
             }
             SyncDecision::Full(reason) => {

@@ -114,10 +114,7 @@ impl Node {
         self.repl.stalls.end();
         self.log.selected = loaded.stream_db;
         self.restart_file(now, outs);
-        outs.log(
-            LogLevel::Notice,
-            format!("PRIMARY <-> REPLICA sync: Finished with success ({} keys)", loaded.keys),
-        );
+        outs.log(LogLevel::Notice, format!("The full resync is complete ({} keys)", loaded.keys));
         let log =
             up.begin_stream(self.clients.sessions.next_id(), self.log.selected.unwrap_or(DbIndex(0)), now);
         outs.refresh_gates();

@@ -203,7 +203,7 @@ impl Sentinel {
 
     /// Saves the configuration, then ends the process. For `SHUTDOWN` and signals.
     pub(crate) fn terminate(&mut self) {
-        self.log(super::Level::Warning, "User requested shutdown...");
+        self.log(super::Level::Warning, "A shutdown was requested.");
         self.disk.mark_critical();
         self.exit();
     }

@@ -195,7 +195,7 @@ impl Sentinel {
             // Do not wait for a primary that is down.
             let kind = if down && kind == Kind::Planned { Kind::Forced } else { kind };
             let id = g.id;
-            self.log(Level::Warning, format!("Executing user requested FAILOVER of '{}'", call.text(2)));
+            self.log(Level::Warning, format!("A client has requested a failover of '{}'", call.text(2)));
             self.with_group(id, |s, g| s.start_election(g, kind));
             r.ok();
         }

@@ -53,7 +53,7 @@ pub(crate) fn load(file: &File) -> Result<Loaded, BadConfig> {
 fn global_statement(loaded: &mut Loaded, _: &Line, name: &str, args: &[String]) -> Result<bool, String> {
     let g = &mut loaded.globals;
     match (name, args) {
-        ("myid", [id]) => g.id = Some(id.parse().map_err(|_| "Malformed Sentinel id in myid option.")?),
+        ("myid", [id]) => g.id = Some(id.parse().map_err(|_| "A sentinel's id has 40 hexadecimal digits.")?),
         ("current-epoch", [n]) => loaded.epoch = loaded.epoch.max(Epoch(number(n)?)),
         ("announce-ip", [ip]) => {
             if !ip.is_empty() && !is_valid_in_hello(ip) {
@@ -62,20 +62,17 @@ fn global_statement(loaded: &mut Loaded, _: &Line, name: &str, args: &[String]) 
             g.announce_ip = (!ip.is_empty()).then(|| ip.clone());
         }
         ("announce-port", [port]) => {
-            let port: u16 = port.parse().map_err(|_| "Invalid port number.")?;
+            let port: u16 = port.parse().map_err(|_| "The port must be a number from 1 to 65535.")?;
             g.announce_port = (port != 0).then_some(port);
         }
         ("deny-scripts-reconfig", [word]) => {
-            g.deny_scripts_reconfig =
-                yes_or_no(word, "Please specify yes or no for the deny-scripts-reconfig options.")?;
+            g.deny_scripts_reconfig = yes_or_no(word)?;
         }
         ("resolve-hostnames", [word]) => {
-            g.resolve_hostnames =
-                yes_or_no(word, "Please specify yes or no for the resolve-hostnames option.")?;
+            g.resolve_hostnames = yes_or_no(word)?;
         }
         ("announce-hostnames", [word]) => {
-            g.announce_hostnames =
-                yes_or_no(word, "Please specify yes or no for the announce-hostnames option.")?;
+            g.announce_hostnames = yes_or_no(word)?;
         }
         ("sentinel-user", [user]) => g.sentinel_user = (!user.is_empty()).then(|| user.clone()),
         ("sentinel-pass", [pass]) => g.sentinel_pass = (!pass.is_empty()).then(|| pass.clone()),
@@ -86,15 +83,15 @@ fn global_statement(loaded: &mut Loaded, _: &Line, name: &str, args: &[String]) 
 
 fn monitor_statement(loaded: &mut Loaded, line: &Line, name: &str, args: &[String]) -> Result<bool, String> {
     let ("monitor", [group, host, port, quorum]) = (name, args) else { return Ok(false) };
-    let quorum: u32 = quorum.parse().map_err(|_| "Quorum must be 1 or greater.")?;
+    let quorum: u32 = quorum.parse().map_err(|_| "The quorum must be a number of at least 1.")?;
     if quorum == 0 {
-        return Err("Quorum must be 1 or greater.".into());
+        return Err("The quorum must be a number of at least 1.".into());
     }
     if let Some(known) = loaded.groups.iter().find(|g| g.name == *group) {
         if line.included && !known.included {
             return Ok(true);
         }
-        return Err("Duplicate master name.".into());
+        return Err("An earlier line monitors a group with this name.".into());
     }
     if !is_valid_in_hello(group) {
         return Err(
@@ -129,8 +126,11 @@ fn group_statement(loaded: &mut Loaded, line: &Line, name: &str, args: &[String]
     if name == "quorum" || !MULTI_VALUE_STATEMENTS.contains(&name) && !GROUP_OPTIONS.contains(&name) {
         return Err(UNKNOWN.into());
     }
-    let g =
-        loaded.groups.iter_mut().find(|g| g.name == *group).ok_or("No such master with specified name.")?;
+    let g = loaded
+        .groups
+        .iter_mut()
+        .find(|g| g.name == *group)
+        .ok_or("No earlier line monitors a group with this name.")?;
     match (name, args) {
         ("config-epoch", [n]) => {
             g.config_epoch = g.config_epoch.max(ConfigEpoch(number(n)?));
@@ -142,7 +142,7 @@ fn group_statement(loaded: &mut Loaded, line: &Line, name: &str, args: &[String]
         }
         ("known-replica", [host, port]) => g.replicas.push(address(host, port, names)?),
         ("known-sentinel", [host, port, id]) => {
-            let id = id.parse().map_err(|_| "Malformed Sentinel id.")?;
+            let id = id.parse().map_err(|_| "A sentinel's id has 40 hexadecimal digits.")?;
             g.peers.push((id, address(host, port, names)?));
         }
         // The oldest format has no id: the sentinel is added by its next hello.
@@ -156,7 +156,7 @@ fn group_statement(loaded: &mut Loaded, line: &Line, name: &str, args: &[String]
     Ok(true)
 }
 
-const UNKNOWN: &str = "Unrecognized sentinel configuration statement.";
+const UNKNOWN: &str = "Unknown sentinel directive or wrong number of arguments.";
 
 /// Statements about one group that have more than one value.
 const MULTI_VALUE_STATEMENTS: &[&str] =
@@ -182,7 +182,11 @@ pub(crate) const GROUP_OPTIONS: &[&str] = &[
 pub(crate) fn set(s: &mut GroupSettings, name: &str, value: &str) -> Result<(), String> {
     let time = |zero_ok: bool| {
         let n = number(value).ok().filter(|n| (*n > 0 || zero_ok) && *n <= i64::MAX as u64);
-        let why = if zero_ok { "negative time parameter." } else { "negative or zero time parameter." };
+        let why = if zero_ok {
+            "The time must be 0 or more milliseconds."
+        } else {
+            "The time must be at least 1 millisecond."
+        };
         n.map(Duration::from_millis).ok_or_else(|| why.to_owned())
     };
     let optional = || (!value.is_empty()).then(|| value.to_owned());
@@ -201,7 +205,7 @@ pub(crate) fn set(s: &mut GroupSettings, name: &str, value: &str) -> Result<(), 
         "client-reconfig-script" => s.reconfig_script = optional(),
         "auth-pass" => s.auth_pass = optional(),
         "auth-user" => s.auth_user = optional(),
-        "fast-crash-detection" => s.fast_crash = yes_or_no(value, "Please specify yes or no.")?,
+        "fast-crash-detection" => s.fast_crash = yes_or_no(value)?,
         "pick-policy" => {
             s.pick = PickPolicy::parse(value).ok_or("Please specify best-effort or majority.")?;
         }
@@ -217,22 +221,23 @@ pub(crate) fn is_valid_in_hello(text: &str) -> bool {
 }
 
 fn number(text: &str) -> Result<u64, String> {
-    text.parse().map_err(|_| "Invalid number.".to_owned())
+    text.parse().map_err(|_| "The value must be a number.".to_owned())
 }
 
-fn yes_or_no(word: &str, otherwise: &str) -> Result<bool, String> {
+fn yes_or_no(word: &str) -> Result<bool, String> {
     match word.to_ascii_lowercase().as_str() {
         "yes" => Ok(true),
         "no" => Ok(false),
-        _ => Err(otherwise.to_owned()),
+        _ => Err("The value must be yes or no.".to_owned()),
     }
 }
 
 fn address(host: &str, port: &str, names: bool) -> Result<Addr, String> {
-    let port = port.parse::<u16>().ok().filter(|p| *p != 0).ok_or("Invalid port number.")?;
+    let port =
+        port.parse::<u16>().ok().filter(|p| *p != 0).ok_or("The port must be a number from 1 to 65535.")?;
     let addr = Addr::new(host, port);
     if addr.is_name() && !names {
-        return Err("Can't resolve instance hostname.".into());
+        return Err("A host name needs 'sentinel resolve-hostnames yes'.".into());
     }
     Ok(addr)
 }

@@ -82,7 +82,7 @@ pub(crate) struct WantedStatement {
 }
 
 /// Redis' error for an unknown directive or wrong arguments.
-pub(crate) const WRONG: &str = "Bad directive or wrong number of arguments";
+pub(crate) const WRONG: &str = "Unknown directive or wrong number of arguments";
 
 /// Maximum number of included lines, so that recursive includes do not exhaust the memory.
 const MAX_LINES: usize = 1 << 16;
@@ -256,8 +256,8 @@ fn read_include(
     if depth > MAX_INCLUDE_DEPTH || out.len() > MAX_LINES {
         return Err(line.bad("too many files include each other"));
     }
-    let files =
-        reader(pattern).map_err(|why| line.bad(format!("can't open config file '{pattern}': {why}")))?;
+    let files = reader(pattern)
+        .map_err(|why| line.bad(format!("can't read the included file '{pattern}': {why}")))?;
     for file in files {
         let text = lossless::text(&file.bytes);
         for line in parse_lines(&text, true, Some(&file.path))? {

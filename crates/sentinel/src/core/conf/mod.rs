@@ -38,7 +38,7 @@ impl fmt::Display for BadConfig {
         let file = self.file.as_ref().map_or_else(String::new, |file| format!(" {file}"));
         write!(
             f,
-            "Reading the configuration file{file}, at line {}\n>>> '{}'\n{}",
+            "In the configuration file{file}, at line {}\n>>> '{}'\n{}",
             self.number, self.line, self.why
         )
     }
