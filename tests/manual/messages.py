@@ -285,8 +285,8 @@ CASES = [
     ),
     Remedy(
         "group --nodes 4 --quorum-commit; redis-cli -p 6382 SHUTDOWN",
-        "tanist status --sentinel 127.0.0.1:26379",
-        ["tanist leave 127.0.0.1:6382"],
+        "tanist status --sentinel 127.0.0.1:26380 --name mymaster",
+        ["tanist leave 127.0.0.1:6382 --sentinel 127.0.0.1:26380 --name mymaster"],
         "tanist status --sentinel 127.0.0.1:26379 --wait 60; prints members:3 redis-cli INFO replication",
     ),
     Remedy(

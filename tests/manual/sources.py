@@ -15,8 +15,8 @@ SUGGESTIONS = [
     re.compile(rf"(?<!\w)'((?:{PROGRAMS}|{COMMANDS}) [^']+)'"),
     re.compile(rf"\b(?:with|[Rr]un|[Uu]se|[Ss]end|see):? ((?:{COMMANDS})(?: [A-Z]+\b)+|(?:{PROGRAMS})(?: [a-z-]*-[a-z-]+)+)"),
 ]
-# A call of `suggest::command`, which puts the name of the program before its argument.
-BUILT = re.compile(r'(?<![\w.])command\(\s*"([^"]+)",')
+# A call of `suggest::command` or `Access::suggest`, which put the name of the program before their argument.
+BUILT = re.compile(r'(?:(?<![\w.])command|\.suggest(?:_local)?)\(\s*(?:&format!\()?"([a-z][^"]+)"[,)]')
 # What stands for a value: `{name}` in the source code, `<name>` in a message.
 PLACEHOLDER = re.compile(r"\{[^}]*\}|<[^>]*>")
 

@@ -5,6 +5,7 @@
 use std::collections::BTreeMap;
 use std::io::{self, Read, Write};
 use std::net::{SocketAddr, TcpStream};
+use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -38,6 +39,22 @@ pub struct TlsOptions {
 }
 
 impl TlsOptions {
+    /// Returns the options for servers whose certificates this authority has issued; without one, for no TLS.
+    pub(crate) fn trusting(authority: Option<&Path>) -> TlsOptions {
+        let cacert = authority.map(|file| file.to_string_lossy().into_owned());
+        TlsOptions { tls: cacert.is_some(), cacert, ..TlsOptions::default() }
+    }
+
+    /// Returns the options as arguments of a command.
+    pub(crate) fn arguments(&self) -> Vec<&str> {
+        let mut all = Vec::from_iter(self.tls.then_some("--tls"));
+        for (option, file) in [("--cacert", &self.cacert), ("--cert", &self.cert), ("--key", &self.key)] {
+            all.extend(file.iter().flat_map(|file| [option, file]));
+        }
+        all.extend(self.any_host.then_some("--any-host"));
+        all
+    }
+
     /// Uses TLS for all later connections, if the options say so.
     pub fn apply(&self) -> Result<()> {
         if !self.tls {

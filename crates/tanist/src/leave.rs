@@ -15,6 +15,7 @@ use crate::diagnosis::QuorumMember;
 use crate::output::{print_progress, print_result, print_stderr};
 use crate::remote::{Group, Target, connect};
 use crate::sentinels::{self, PASSWORD_HINT};
+use crate::suggest::Access;
 use crate::switchover::Request;
 use crate::topology::{Endpoint, Kind};
 use crate::{container, host};
@@ -79,13 +80,19 @@ impl Leave {
         let (mut remaining, departure) =
             if self.gone.is_empty() { self.stop_this_host(&mut group)? } else { self.find_gone(&mut group)? };
         let all = departure.addresses.iter().map(Endpoint::to_string).collect::<Vec<_>>().join(" ");
-        self.remove(&group, &mut remaining, &departure)
-            .with_context(|| format!("not finished; run `tanist leave {all}` on a host that stays"))?;
+        // The sentinel of this host may have stopped.
+        if let Some(other) = remaining.first() {
+            group.access.sentinel.clone_from(&other.address);
+        }
+        self.remove(&group, &mut remaining, &departure).with_context(|| {
+            format!("not finished; run `{}`", group.access.suggest(&format!("leave {all}")))
+        })?;
         print_result(format_args!("removed from {}: {all}", group.name))?;
         if remaining.len() < 3 {
-            print_stderr(
-                "warning: with fewer than three hosts, no failover is possible when one is lost. Add one with `tanist join`",
-            );
+            print_stderr(format_args!(
+                "warning: with fewer than three hosts, no failover is possible when one is lost. {}",
+                group.access.add_host()
+            ));
         }
         Ok(())
     }
@@ -95,16 +102,18 @@ impl Leave {
         let own = Endpoint::parse(&self.sentinel, Kind::Sentinel.default_port())?;
         if !host::is_local(&own.host) {
             bail!(
-                "{own} is not on this host. Run `tanist leave` on the host that leaves, or name a host that is gone"
+                "{own} is not on this host. Run `{}` on the host that leaves, or name a host that is gone",
+                group.access.suggest_local("leave")
             );
         }
         let port =
             self.port.map_or_else(|| container::Group::for_client().map(|g| g.port(Kind::Node)), Ok)?;
         let mut sentinel = Local::find(&own, group.sentinel_password.as_deref())?;
         require_permission(&mut sentinel.client, &self.sentinel)?;
-        let mut node = Local::find(&Endpoint::new("127.0.0.1", port), group.password.as_deref()).context(
-            "if the node cannot run any more, stop the sentinel and run `tanist leave HOST` on a host that stays",
-        )?;
+        let mut node = Local::find(&Endpoint::new("127.0.0.1", port), group.password.as_deref()).with_context(|| {
+            let leave = group.access.suggest_local("leave HOST");
+            format!("if the node cannot run any more, stop the sentinel and run `{leave}` on a host that stays")
+        })?;
         let others = group.listed("SENTINELS")?.iter().map(Endpoint::to_string).collect();
         let mut remaining = connect_all(group, others)?;
         let mut departure = Departure::default();
@@ -164,8 +173,8 @@ impl Leave {
         let primary = group.primary()?;
         if is_gone(&primary) {
             bail!(
-                "{primary} is the primary. If its host runs, use `tanist leave` there, without arguments; otherwise wait for \
-                 the failover"
+                "{primary} is the primary. If its host runs, run `{}` there; otherwise wait for the failover",
+                group.access.suggest_local("leave")
             );
         }
         let others = group.listed("SENTINELS")?.into_iter().filter(|sentinel| !is_gone(sentinel));
@@ -183,16 +192,17 @@ impl Leave {
         }
         if departure.addresses.is_empty() {
             bail!(
-                "{} has no member at {}; `tanist status` lists the members",
+                "{} has no member at {}; `{}` lists the members",
                 group.name,
-                self.gone.join(" ")
+                self.gone.join(" "),
+                group.access.suggest("status")
             );
         }
         for address in &departure.addresses {
             if connect(&address.to_string(), None).is_ok_and(|mut client| client.call(&["PING"]).is_ok()) {
                 bail!(
-                    "{address} still runs, and would be added again. Use `tanist leave` on that host, without arguments, or \
-                     stop it first"
+                    "{address} still runs, and would be added again. Run `{}` on that host, or stop it first",
+                    group.access.suggest_local("leave")
                 );
             }
         }
@@ -369,8 +379,9 @@ fn connect_all(group: &Group, addresses: Vec<String>) -> Result<Vec<Remaining>> 
     for address in addresses {
         let Ok(mut client) = connect(&address, None) else {
             print_stderr(format_args!(
-                "warning: the sentinel {address} does not reply and will keep its list; when it is back, repeat \
-                 `tanist leave` with the address of the host"
+                "warning: the sentinel {address} does not reply and will keep its list; when it is back, run \
+                 `{}` with the address of the host that has left",
+                Access { sentinel: address.clone(), ..group.access.clone() }.suggest("leave HOST")
             ));
             continue;
         };

@@ -14,6 +14,7 @@ use crate::client::{Client, Fields, Lookup, TlsOptions, fields, items, text};
 use crate::container;
 use crate::diagnosis::Members;
 use crate::sentinels::{self, PASSWORD_HINT};
+use crate::suggest::Access;
 use crate::switchover::{self, Request};
 use crate::topology::Endpoint;
 
@@ -41,8 +42,7 @@ impl Target {
 
     /// Connects to the sentinel and chooses the group.
     pub fn group(&self) -> Result<Group> {
-        self.tls.apply()?;
-        Group::find(&self.sentinel, self.name.as_deref())
+        Group::find(&self.sentinel, self.name.as_deref(), &self.tls)
     }
 }
 
@@ -64,15 +64,15 @@ pub struct Remote {
 impl Remote {
     /// Connects to this sentinel and chooses the group.
     pub fn group(&self, sentinel: &str) -> Result<Group> {
-        self.tls.apply()?;
-        Group::find(sentinel, self.name.as_deref())
+        Group::find(sentinel, self.name.as_deref(), &self.tls)
     }
 }
 
 /// A connection to a sentinel, and the group that was chosen.
 pub struct Group {
     sentinel: Client,
-    address: String,
+    /// The options with which it was found.
+    pub(crate) access: Access,
     /// Password of the data nodes.
     pub(crate) password: Option<String>,
     /// Password of the sentinels.
@@ -100,7 +100,14 @@ pub(crate) fn connect(address: &str, password: Option<&str>) -> Result<Client> {
 
 impl Group {
     /// Connects to the sentinel and chooses the group.
-    fn find(sentinel: &str, name: Option<&str>) -> Result<Group> {
+    fn find(sentinel: &str, name: Option<&str>, tls: &TlsOptions) -> Result<Group> {
+        tls.apply()?;
+        let access = Access {
+            sentinel: sentinel.to_owned(),
+            name: name.map(str::to_owned),
+            tls: tls.clone(),
+            passwords: Vec::new(),
+        };
         let variables = container::Group::for_client()?;
         variables.use_tls()?;
         let mut client = connect(sentinel, None)?;
@@ -119,7 +126,7 @@ impl Group {
                 .map_err(|e| anyhow!("{sentinel} {e}"))?;
         let (password, sentinel_password) =
             (variables.password, variables.sentinel_password.filter(|_| is_accepted));
-        Ok(Group { sentinel: client, address: sentinel.to_owned(), password, sentinel_password, name })
+        Ok(Group { sentinel: client, access, password, sentinel_password, name })
     }
 
     /// Returns the sentinel's description of the primary.
@@ -151,7 +158,8 @@ impl Group {
             let remedy = match all.find(|(_, is_up)| !is_up) {
                 _ if status.nodes.iter().any(is_denied) => "Set REDISCLI_AUTH to the password of the nodes".to_owned(),
                 Some((address, _)) => {
-                    format!("Start {address}, or remove it with `tanist leave {address}` if it is gone for good")
+                    let leave = self.access.suggest(&format!("leave {address}"));
+                    format!("Start {address}, or remove it with `{leave}` if it is gone for good")
                 }
                 None => "`--wait` waits until that is resolved; if it lasts, the log of that member has the reason".to_owned(),
             };
@@ -159,6 +167,7 @@ impl Group {
         }
         let members = Members {
             name: &self.name,
+            access: &self.access,
             nodes: status.nodes.iter().map(|node| node.address.clone()).collect(),
             sentinels: status.sentinels.iter().map(|sentinel| sentinel.address.clone()).collect(),
             password: self.password.as_deref(),
@@ -170,7 +179,7 @@ impl Group {
     /// Returns the addresses of all sentinels, beginning with the one that is asked.
     fn sentinels(&mut self) -> Result<Vec<String>> {
         let others = self.listed("SENTINELS")?.into_iter().map(|sentinel| sentinel.to_string());
-        Ok([self.address.clone()].into_iter().chain(others).collect())
+        Ok([self.access.sentinel.clone()].into_iter().chain(others).collect())
     }
 
     /// Returns the addresses of all sentinels that have one.

@@ -12,12 +12,12 @@ use clap::Args;
 use serde_json::{Value, json};
 use tanist_metrics::QuorumStatus;
 
-use crate::client::Lookup;
+use crate::client::{Lookup, TlsOptions};
 use crate::cluster::{Layout, NodeView, SentinelView, View, Watcher};
-use crate::diagnosis::{ADD_HOST, Members};
+use crate::diagnosis::Members;
 use crate::output::print_result;
 use crate::remote::{self, Remote};
-use crate::suggest::{DEFAULT_DIR, command};
+use crate::suggest::{Access, DEFAULT_DIR, command};
 use crate::topology::Kind;
 
 /// Time limit for the reply of a member in a directory.
@@ -104,15 +104,18 @@ impl Status {
                 let primary = view.node_at(primary).map(|node| node.addr);
                 let mut nodes: Vec<SocketAddr> = view.nodes.iter().map(|node| node.addr).collect();
                 nodes.sort_by_key(|node| Some(*node) != primary);
+                let access = access(&layout);
                 let members = Members {
                     name: &layout.name,
+                    access: &access,
                     nodes: nodes.iter().map(ToString::to_string).collect(),
                     sentinels: view.sentinels.iter().map(|sentinel| sentinel.addr.to_string()).collect(),
                     password: layout.password(Kind::Node),
                     sentinel_password: layout.password(Kind::Sentinel),
                 };
-                let instead = format!("Start a larger cluster with `{}`", command("up", Path::new("")));
-                members.missing().into_iter().map(|lack| lack.replace(ADD_HOST, &instead)).collect()
+                let up = command("up --detach --dir NEW --port PORT --sentinel-port PORT", Path::new(""));
+                let instead = format!("Start a larger cluster with `{up}`");
+                members.missing().into_iter().map(|lack| lack.replace(&access.add_host(), &instead)).collect()
             }
             Err(why) => vec![why],
         };
@@ -150,6 +153,18 @@ impl Status {
             table,
             verdict,
         })
+    }
+}
+
+/// Returns what other commands need to reach the cluster in a directory. They do not read its files.
+fn access(layout: &Layout) -> Access {
+    let variables = [(Kind::Node, "TANIST_PASSWORD"), (Kind::Sentinel, "TANIST_SENTINEL_PASSWORD")];
+    let needed = variables.into_iter().filter(|(kind, _)| layout.password(*kind).is_some());
+    Access {
+        sentinel: layout.sentinels().next().map(|sentinel| sentinel.addr().to_string()).unwrap_or_default(),
+        name: None,
+        tls: TlsOptions::trusting(layout.authority().as_deref()),
+        passwords: needed.map(|(_, variable)| variable).collect(),
     }
 }
 

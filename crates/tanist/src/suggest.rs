@@ -7,6 +7,8 @@ use std::path::Path;
 
 use tanist_config::Directive;
 
+use crate::client::TlsOptions;
+
 /// The default directory of a cluster.
 pub const DEFAULT_DIR: &str = "cluster";
 
@@ -21,6 +23,39 @@ pub fn command(words: &str, dir: &Path) -> String {
         return format!("{program} {words}");
     }
     format!("{program} {words} --dir {}", for_shell(dir.as_os_str()))
+}
+
+/// What a suggested command needs to reach a running group.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Access {
+    /// A sentinel that replies.
+    pub(crate) sentinel: String,
+    /// The name of the group, unless the sentinel needs none.
+    pub(crate) name: Option<String>,
+    pub(crate) tls: TlsOptions,
+    /// Variables for passwords that the user has not set yet.
+    pub(crate) passwords: Vec<&'static str>,
+}
+
+impl Access {
+    /// Returns `tanist <words>` with all options for the group.
+    pub(crate) fn suggest(&self, words: &str) -> String {
+        self.suggest_local(&format!("{words} --sentinel {}", for_shell(self.sentinel.as_ref())))
+    }
+
+    /// Like [`Access::suggest`], for a command that uses the sentinel of the host on which it runs.
+    pub(crate) fn suggest_local(&self, words: &str) -> String {
+        let name = self.name.iter().flat_map(|name| ["--name", name]);
+        let options = name.chain(self.tls.arguments()).map(|word| for_shell(word.as_ref()));
+        let passwords = self.passwords.iter().map(|variable| format!("{variable}=PASSWORD"));
+        let line = passwords.chain([for_shell(&program()), words.to_owned()]).chain(options);
+        line.collect::<Vec<_>>().join(" ")
+    }
+
+    /// Returns the remedy for a group that is too small.
+    pub(crate) fn add_host(&self) -> String {
+        format!("Add a host: run `{}` on it, with all hosts", self.suggest_local("join HOST..."))
+    }
 }
 
 /// Returns the program as it was called, since a new build is not in `PATH`.

@@ -9,15 +9,16 @@ use std::net::IpAddr;
 
 use anyhow::{Context, Result};
 
-pub(crate) use self::rules::ADD_HOST;
 use crate::client::{Client, Fields, Lookup, fields, text};
 use crate::remote::{connect, resolve};
 use crate::sentinels;
+use crate::suggest::Access;
 use crate::topology::Endpoint;
 
 /// The members of a group that agree on the primary.
 pub(crate) struct Members<'a> {
     pub(crate) name: &'a str,
+    pub(crate) access: &'a Access,
     /// The primary comes first.
     pub(crate) nodes: Vec<String>,
     pub(crate) sentinels: Vec<String>,
@@ -82,6 +83,7 @@ struct Sentinel {
 #[derive(Clone, Debug, Default)]
 struct Facts {
     name: String,
+    access: Access,
     primary: Node,
     /// Why the primary refuses writes.
     refusal: Option<String>,
@@ -102,6 +104,7 @@ impl Members<'_> {
             |address: &String| self.sentinel(address).with_context(|| format!("sentinel {address}"));
         Ok(Facts {
             name: self.name.to_owned(),
+            access: self.access.clone(),
             primary: node(primary)?,
             refusal: try_write(&mut connect(primary, self.password)?),
             replicas: replicas.iter().map(node).collect::<Result<_>>()?,

@@ -10,8 +10,6 @@ use crate::host;
 
 /// The refusal of a primary that does not reply to a write.
 pub(super) const HELD: &str = "no reply in time";
-/// The remedy for a group that is too small.
-pub(crate) const ADD_HOST: &str = "Add a host with `tanist join`";
 
 /// Returns all findings, the most urgent one first.
 pub(super) fn missing(facts: &Facts) -> Vec<String> {
@@ -40,13 +38,14 @@ fn writes(facts: &Facts) -> Option<String> {
         _ if info.text("tanist_role") == "idle" => "it has no role yet",
         refusal => refusal.as_deref()?,
     };
+    let move_primary = format!("move the primary with `{}`", facts.access.suggest("failover"));
     let remedy = match refusal.split(' ').next().unwrap_or_default() {
         "OOM" => "Delete keys, or raise the limit with `CONFIG SET maxmemory`",
-        "MISCONF" => "Repair its disk, or move the primary with `tanist failover`",
+        "MISCONF" => &format!("Repair its disk, or {move_primary}"),
         "NOREPLICAS" => "Start a replica, or lower `min-replicas-to-write` with `CONFIG SET`",
         "NOQUORUM" => "Start the missing members of quorum commit",
         _ if refusal == HELD => "If writes are paused, `CLIENT UNPAUSE` resumes them",
-        _ => "If that lasts, move the primary with `tanist failover`",
+        _ => &format!("If that lasts, {move_primary}"),
     };
     Some(format!(
         "the primary {address} does not accept writes ({}). {remedy}",
@@ -67,8 +66,9 @@ fn disk(node: &Node) -> Option<String> {
 /// Checks that a replica can replace the primary and accept writes.
 fn successor(facts: &Facts) -> Option<String> {
     let Facts { primary, replicas, .. } = facts;
+    let add_host = facts.access.add_host();
     if replicas.is_empty() {
-        return Some(format!("there is no replica that could replace the primary. {ADD_HOST}"));
+        return Some(format!("there is no replica that could replace the primary. {add_host}"));
     }
     let may_lead: Vec<&Node> = replicas.iter().filter(|n| n.info.text("slave_priority") != "0").collect();
     if may_lead.is_empty() {
@@ -86,12 +86,12 @@ fn successor(facts: &Facts) -> Option<String> {
     }
     let loss = worst_loss(nodes().map(|node| node.host));
     if loss > 1 && may_lead.iter().all(|node| node.host == primary.host) {
-        return Some(format!("all replicas that may be promoted are on the host of the primary. {ADD_HOST}"));
+        return Some(format!("all replicas that may be promoted are on the host of the primary. {add_host}"));
     }
     let (all, left) = (replicas.len() + 1, replicas.len() + 1 - loss);
     if let Some(node) = nodes().find(|node| node.min_replicas >= left) {
         return Some(format!(
-            "after the next failure, too few replicas would be left for `min-replicas-to-write {}` of {}. {ADD_HOST}, or \
+            "after the next failure, too few replicas would be left for `min-replicas-to-write {}` of {}. {add_host}, or \
              lower the setting with `CONFIG SET`",
             node.min_replicas, node.address
         ));
@@ -99,7 +99,7 @@ fn successor(facts: &Facts) -> Option<String> {
     let needs_majority =
         primary.status.text("majority") == "1" && primary.status.text("quorum-commit") != "1";
     (needs_majority && left <= all / 2).then(|| {
-        format!("after the next failure, {left} of {all} nodes would be no majority for `pick-policy majority`. {ADD_HOST}")
+        format!("after the next failure, {left} of {all} nodes would be no majority for `pick-policy majority`. {add_host}")
     })
 }
 
@@ -111,8 +111,10 @@ fn quorum_commit(facts: &Facts) -> Option<String> {
     let is_foreign = |s: &&Sentinel| !s.info.is_empty() && !s.info.contains_key("tanist_version");
     if let Some(sentinel) = facts.sentinels.iter().find(is_foreign) {
         return Some(format!(
-            "the sentinel {} is not Tanist's and cannot fail over a group with quorum commit. Replace it with `tanist join`",
-            sentinel.address
+            "the sentinel {} is not Tanist's and cannot fail over a group with quorum commit. To replace it, \
+             run `{}` on its host, with all hosts",
+            sentinel.address,
+            facts.access.suggest_local("join HOST...")
         ));
     }
     let connected: Vec<&QuorumMember> = members.iter().filter(|member| !member.is_lost).collect();
@@ -123,12 +125,15 @@ fn quorum_commit(facts: &Facts) -> Option<String> {
     }
     let remedy = match members.iter().find(|member| member.is_lost) {
         Some(QuorumMember { address: Some(address), .. }) => {
-            format!("Start {address}, or remove it with `tanist leave {address}`")
+            format!(
+                "Start {address}, or remove it with `{}`",
+                facts.access.suggest(&format!("leave {address}"))
+            )
         }
         Some(QuorumMember { id, .. }) => {
             format!("Start the lost node, or send `TANIST FORGET {id}` to the primary")
         }
-        None => ADD_HOST.to_owned(),
+        None => facts.access.add_host(),
     };
     Some(format!(
         "after the next failure, {left} of the {} members of quorum commit would be no majority. {remedy}",
@@ -161,7 +166,8 @@ fn sight(facts: &Facts, sentinel: &Sentinel) -> Option<String> {
         let member = at(member);
         return Some(format!(
             "the sentinel {address} cannot use {member}. Check the network and the password (`{setting}`), or remove a member \
-             that is gone with `tanist leave {member}`"
+             that is gone with `{}`",
+            facts.access.suggest(&format!("leave {member}"))
         ));
     }
     let is_complete =
@@ -189,11 +195,14 @@ fn votes(facts: &Facts, sentinel: &Sentinel) -> Option<String> {
     let remedy = if usable < reachable {
         "It cannot vote itself; its log has the reason".to_owned()
     } else if usable < all {
-        "Start the missing sentinels, or remove them with `tanist leave`".to_owned()
+        format!(
+            "Start the missing sentinels, or remove them with `{}`",
+            facts.access.suggest("leave HOST:PORT")
+        )
     } else if left >= majority {
         format!("Send `SENTINEL SET {} quorum {majority}` to each sentinel", facts.name)
     } else {
-        ADD_HOST.to_owned()
+        facts.access.add_host()
     };
     let when = if usable < needed { "now" } else { "after the next failure" };
     Some(format!(

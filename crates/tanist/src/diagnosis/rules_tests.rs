@@ -1,4 +1,8 @@
+use std::path::Path;
+
 use super::*;
+use crate::client::TlsOptions;
+use crate::suggest::Access;
 
 fn set(fields: &mut Fields, name: &str, value: &str) {
     fields.insert(name.to_owned(), value.to_owned());
@@ -30,6 +34,12 @@ fn group(hosts: &[u8]) -> Facts {
     };
     Facts {
         name: "shop".into(),
+        access: Access {
+            sentinel: "s:1".into(),
+            name: Some("shop".into()),
+            tls: TlsOptions::trusting(Some(Path::new("ca.crt"))),
+            passwords: Vec::new(),
+        },
         primary: node(&hosts[0]),
         refusal: None,
         replicas: hosts[1..].iter().map(node).collect(),
@@ -60,7 +70,9 @@ fn groups_that_survive_a_failure_are_healthy() {
 #[test]
 fn each_lack_is_named_with_its_remedy() {
     type Change = fn(&mut Facts);
-    let cases: [(&str, Change); 19] = [
+    let cases: [(&str, Change); 21] = [
+        ("Repair its disk, or move", |f| f.refusal = Some("MISCONF Errors writing".into())),
+        ("`tanist failover --sentinel s:1 ", |f| f.refusal = Some("BUSY".into())),
         ("CONFIG SET maxmemory", |f| f.refusal = Some("OOM command not allowed".into())),
         ("CLIENT UNPAUSE", |f| f.refusal = Some(HELD.into())),
         ("Start the missing members", |f| set(&mut f.primary.info, "tanist_quorum_reached", "0")),
@@ -80,14 +92,18 @@ fn each_lack_is_named_with_its_remedy() {
             f.replicas.pop();
             set(&mut f.primary.status, "majority", "1");
         }),
-        ("`tanist leave 10.0.0.4:6379`", |f| members(f, &["primary", "online", "online", "lost"])),
+        ("`tanist leave 10.0.0.4:6379 --sentinel s:1 ", |f| {
+            members(f, &["primary", "online", "online", "lost"])
+        }),
         ("1 of the 2 members", |f| members(f, &["primary", "online"])),
         ("is not Tanist's", |f| {
             members(f, &["primary", "online", "online"]);
             set(&mut f.sentinels[1].info, "valkey_version", "9.1.0");
         }),
         ("SENTINEL SET shop auth-pass", |f| set(&mut f.sentinels[2].primary, "flags", "master,disconnected")),
-        ("`tanist leave 10.0.0.1:26379`", |f| set(&mut f.sentinels[2].peers[0], "flags", "s_down,sentinel")),
+        ("`tanist leave 10.0.0.1:26379 --sentinel s:1 ", |f| {
+            set(&mut f.sentinels[2].peers[0], "flags", "s_down,sentinel")
+        }),
         ("has not found all members", |f| f.sentinels[1].replicas.clear()),
         ("SENTINEL SET shop quorum 2", |f| set(&mut f.sentinels[1].primary, "quorum", "3")),
         ("cannot vote itself", |f| f.sentinels[0].usable = Some(2)),
@@ -99,5 +115,11 @@ fn each_lack_is_named_with_its_remedy() {
         change(&mut facts);
         let found = missing(&facts);
         assert!(found.iter().any(|line| line.contains(expected)), "{found:?} should say {expected:?}");
+        for command in
+            found.iter().flat_map(|line| line.split('`')).filter(|part| part.starts_with("tanist "))
+        {
+            assert!(command.ends_with(" --name shop --tls --cacert ca.crt"), "{command}");
+            crate::cli::command().try_get_matches_from(command.split(' ')).unwrap();
+        }
     }
 }

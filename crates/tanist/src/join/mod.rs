@@ -98,7 +98,7 @@ impl Join {
         let mut survey = Survey::of(&group.topology, &this, passwords)?;
         let mut sentinel = LocalSentinel::find(passwords)?;
         survey.groups.extend(sentinel.groups());
-        let plan = Plan::new(group, &this, &node.state, &mut survey, &passwords.node)?;
+        let plan = Plan::new(group, &this, &node.state, &mut survey, &passwords.node, &self.tls)?;
         if plan.follows() && !self.discard_data {
             node.require_no_data(&plan, &survey)?;
         }

@@ -5,10 +5,11 @@ use std::collections::BTreeSet;
 use anyhow::{Result, bail};
 
 use super::survey::{NodeState, Survey};
-use crate::client::{Fields, Lookup};
+use crate::client::{Fields, Lookup, TlsOptions};
 use crate::container::Group;
 use crate::host::{self, is_same_member};
 use crate::sentinels;
+use crate::suggest::Access;
 use crate::topology::{DEFAULT_NAME, Endpoint};
 
 /// The group after the command.
@@ -33,6 +34,7 @@ impl Plan {
         own: &NodeState,
         survey: &mut Survey,
         password: &str,
+        tls: &TlsOptions,
     ) -> Result<Plan> {
         let listed = &group.topology.nodes;
         let nodes = |survey: &Survey| -> Vec<(Endpoint, NodeState)> {
@@ -57,7 +59,14 @@ impl Plan {
         let is_alias = !is_listed && primary.port == this.port && host::is_local(&primary.host);
         if is_alias || is_same_member(&primary, this) {
             primary = this.clone();
-            require_fit_primary(&name, own, &nodes(survey))?;
+            let other = survey.sentinels.iter().find(|sentinel| sentinel.group(&name).is_some());
+            let access = other.map(|sentinel| Access {
+                sentinel: sentinel.address.to_string(),
+                name: Some(name.clone()),
+                tls: tls.clone(),
+                passwords: Vec::new(),
+            });
+            require_fit_primary(&name, own, &nodes(survey), access.as_ref())?;
         } else {
             survey.include(&primary, password)?;
         }
@@ -65,7 +74,7 @@ impl Plan {
         if survey.node(&primary).is_some_and(|node| node.state.is_open) {
             bail!(
                 "the primary {primary} has no password, and its clients could not use a node that has one. Set requirepass and \
-                 masterauth on all nodes and auth-pass on the sentinels first, or run `tanist join` on that host"
+                 masterauth on all nodes and auth-pass on the sentinels first, or run this command on that host"
             );
         }
         let is_name = |node: &Endpoint| node.host.parse::<std::net::IpAddr>().is_err();
@@ -145,8 +154,14 @@ fn primary_without_sentinels(listed: &[Endpoint], nodes: &[(Endpoint, NodeState)
     Ok(listed.iter().find(|node| is_same_member(node, first)).unwrap_or(first).clone())
 }
 
-/// Fails if the group takes this host for its primary, but the node here is not the one that it knew.
-fn require_fit_primary(name: &str, own: &NodeState, nodes: &[(Endpoint, NodeState)]) -> Result<()> {
+/// Fails if the group takes this host for its primary, but the node here is not the one that it knew. `access` is
+/// for a sentinel of another host, if one monitors the group.
+fn require_fit_primary(
+    name: &str,
+    own: &NodeState,
+    nodes: &[(Endpoint, NodeState)],
+    access: Option<&Access>,
+) -> Result<()> {
     let with_data = nodes.iter().find(|(_, state)| state.has_data && state.follows.is_some());
     match (&own.follows, with_data) {
         (Some(primary), _) => bail!(
@@ -155,7 +170,12 @@ fn require_fit_primary(name: &str, own: &NodeState, nodes: &[(Endpoint, NodeStat
         ),
         (None, Some((replica, _))) if !own.has_data && !own.has_replicas => bail!(
             "this host is still the primary of {name}, but its node is empty, and {replica} would lose its data by copying it. \
-             Wait for the failover, or start it with `tanist failover` on another host; then try again"
+             {}; then try again",
+            match access {
+                Some(access) =>
+                    format!("Wait for the failover, or start it with `{}`", access.suggest("failover")),
+                None => format!("Send `REPLICAOF NO ONE` to {replica}"),
+            }
         ),
         _ => Ok(()),
     }
@@ -205,8 +225,10 @@ mod tests {
     #[test]
     fn empty_node_does_not_replace_the_primary() {
         let nodes = [node(2, Some(1), true)];
-        assert!(require_fit_primary("g", &NodeState::default(), &nodes).is_err());
-        assert!(require_fit_primary("g", &node(1, None, true).1, &nodes).is_ok());
-        assert!(require_fit_primary("g", &NodeState::default(), &[node(2, Some(1), false)]).is_ok());
+        let access = Access { sentinel: "10.0.0.2:26379".into(), ..Access::default() };
+        let error = require_fit_primary("g", &NodeState::default(), &nodes, Some(&access)).unwrap_err();
+        assert!(error.to_string().contains("`tanist failover --sentinel 10.0.0.2:26379`"), "{error}");
+        assert!(require_fit_primary("g", &node(1, None, true).1, &nodes, None).is_ok());
+        assert!(require_fit_primary("g", &NodeState::default(), &[node(2, Some(1), false)], None).is_ok());
     }
 }
