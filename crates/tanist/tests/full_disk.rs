@@ -102,4 +102,10 @@ fn primary_stays_while_all_disks_are_full_and_ends_after_its_handover() {
     wait_until("the former primary follows", || group.call(0, &["GET", "a"]) == "2");
     let former = group.0.layout.members[0].process.unwrap();
     assert!(former.signal(Signal::TERM) && former.wait_gone(TIMEOUT));
+
+    // The disk of the remaining replica is still full.
+    wait_until("the replica follows", || group.call(1, &["GET", "a"]) == "2");
+    let down = tanist(&["down", "--dir", group.1.to_str().unwrap()]);
+    assert!(down.status.success() && printed(&down).contains("node-2 cannot save"), "{}", printed(&down));
+    assert_eq!(group.0.layout.running().count(), 0);
 }

@@ -10,6 +10,7 @@ pub mod ports;
 pub mod process;
 mod quorum;
 mod relocate;
+mod stop;
 pub mod view;
 mod wait;
 
@@ -29,12 +30,11 @@ pub use layout::{Kind, Layout, Member, Program};
 pub use process::{Identity, Launcher, Signal, lock_starts};
 pub use view::{NodeView, SentinelView, View, Watcher};
 
-use crate::client::Client;
 use crate::links::Links;
-use crate::output::print_stderr;
 use crate::suggest::command;
 pub use crate::topology::{Directives, Topology};
 use crate::topology::{Endpoint, VALID_NAME, is_valid_name};
+use stop::STOP_GRACE;
 use wait::Wait;
 
 /// A new cluster.
@@ -66,12 +66,6 @@ pub struct Cluster {
     links: Option<Links>,
     launcher: Option<Box<dyn Launcher>>,
 }
-
-/// How long a process may take to stop: a primary waits up to ten seconds for its replicas.
-const STOP_GRACE: Duration = Duration::from_secs(12);
-
-/// Timeout to ask a node that does not stop.
-const REPLY_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl Cluster {
     /// Checks the description of a new cluster, and changes nothing. Returns its layout and the warnings.
@@ -377,90 +371,6 @@ impl Cluster {
         self.reap();
         Ok(())
     }
-
-    /// Stops all members. Returns the labels of those that had to be killed.
-    ///
-    /// A node that replies is killed only with `force`: it is saving its data, or it cannot save it and so does not
-    /// stop. The latter is an error, and the members that are still running continue.
-    pub fn stop(&mut self, force: bool) -> Result<Vec<String>> {
-        self.stop_those(force, |_| true)
-    }
-
-    /// Stops only the members that this process has started.
-    pub fn stop_started(&mut self) -> Result<Vec<String>> {
-        let own: Vec<i32> = self.children.iter().map(|child| child.id() as i32).collect();
-        self.stop_those(false, |process| own.contains(&process.pid))
-    }
-
-    fn stop_those(&mut self, force: bool, which: impl Fn(&Identity) -> bool) -> Result<Vec<String>> {
-        let mut killed = Vec::new();
-        let ended = self.stop_in_order(force, which, &mut killed);
-        self.layout.forget_ended();
-        if let Err(e) = self.layout.save() {
-            // The file names processes that have ended, which is detected when it is read.
-            print_stderr(format_args!("warning: {e:#}; the members were stopped anyway"));
-        }
-        ended.map(|()| killed)
-    }
-
-    fn stop_in_order(
-        &mut self,
-        force: bool,
-        which: impl Fn(&Identity) -> bool,
-        killed: &mut Vec<String>,
-    ) -> Result<()> {
-        for group in stop_order(&self.layout) {
-            let members: Vec<(&Member, Identity)> = group
-                .into_iter()
-                .filter_map(|i| self.layout.members[i].process.map(|p| (&self.layout.members[i], p)))
-                .filter(|(_, p)| p.alive() && which(p))
-                .collect();
-            // Signal the whole group first, then wait for each.
-            for (_, process) in &members {
-                process.signal(Signal::CONT);
-                process.signal(Signal::TERM);
-            }
-            for (member, process) in members {
-                if !self.end(member, process, force)? {
-                    killed.push(member.label());
-                }
-            }
-            self.reap();
-        }
-        Ok(())
-    }
-
-    /// Waits until a member has stopped. Returns whether it did so without being killed.
-    fn end(&self, member: &Member, process: Identity, force: bool) -> Result<bool> {
-        while !process.wait_gone(STOP_GRACE) {
-            match self.saving(member).filter(|_| !force) {
-                None => return Ok(process.stop(Duration::ZERO)),
-                Some(true) => print_stderr(format_args!("{} is still saving its data", member.label())),
-                Some(false) => bail!(
-                    "{label} cannot save its data and keeps running, so that no data is lost; the end of its log:\n{tail}\
-                     Fix the cause and try again, or discard the unsaved data with `{force}`",
-                    label = member.label(),
-                    force = command("down --force", &self.layout.dir),
-                    tail = process::log_tail(&self.layout, member, 4)
-                ),
-            }
-        }
-        Ok(true)
-    }
-
-    /// Whether a node is saving its data; `None` for a sentinel or without a reply.
-    fn saving(&self, member: &Member) -> Option<bool> {
-        if member.kind != Kind::Node {
-            return None;
-        }
-        let client = Client::login(member.addr(), REPLY_TIMEOUT, self.layout.password.as_deref());
-        match client.and_then(|mut client| client.info("persistence")) {
-            Ok(info) => Some(info.get("rdb_bgsave_in_progress").is_some_and(|saves| saves == "1")),
-            // Any reply counts, even that the password has changed.
-            Err(e) if e.kind() == ErrorKind::Other => Some(false),
-            Err(_) => None,
-        }
-    }
 }
 
 /// Whether the program exists, at its path or, if it is only a name, in `PATH`.
@@ -496,23 +406,6 @@ fn require_none(dir: &Path) -> Result<()> {
         bail!("{} already holds a cluster", dir.display());
     }
     Ok(())
-}
-
-/// Returns the members in the order in which they are stopped: sentinels, the primary (it sends its last writes to the
-/// replicas), replicas.
-fn stop_order(layout: &Layout) -> [Vec<usize>; 3] {
-    let view = Watcher::new(Duration::from_millis(200)).poll(layout);
-    let primary = |m: &Member| view.nodes.iter().any(|n| n.addr == m.addr() && n.role == "primary");
-    let mut order = [Vec::new(), Vec::new(), Vec::new()];
-    for (i, member) in layout.members.iter().enumerate() {
-        let slot = match member.kind {
-            Kind::Sentinel => 0,
-            Kind::Node if primary(member) => 1,
-            Kind::Node => 2,
-        };
-        order[slot].push(i);
-    }
-    order
 }
 
 fn plan(spec: &ClusterSpec) -> Result<Layout> {
