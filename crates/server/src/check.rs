@@ -61,9 +61,12 @@ fn read_snapshot(mut file: impl Read, begin: fn(&mut Node, Now)) -> Result<Censu
     }
 }
 
-/// Returns a function that checks the name and the number of arguments of a command in an append-only file.
-pub fn command_check() -> impl Fn(Args<'_, '_>) -> Result<(), String> {
-    let node = node(ServerConfig::default());
+/// Returns a function that checks the name and the number of arguments of a command in an append-only file, with the
+/// `rename-command` lines of this configuration.
+pub fn command_check(config: &ServerConfig) -> impl Fn(Args<'_, '_>) -> Result<(), String> + use<> {
+    let mut renaming = ServerConfig::default();
+    renaming.lists.renames.clone_from(&config.lists.renames);
+    let node = node(renaming);
     move |args| node.check_command(args).map_err(|error| error.to_string())
 }
 

@@ -184,6 +184,22 @@ fn append_only_files_are_checked_and_repaired() {
 }
 
 #[test]
+fn renamed_commands_are_accepted_with_the_configuration() {
+    let dir = directory("check-renamed");
+    let manifest = write_append_only(&dir, "", &commands(&["PUT a 1", "SET b 2", "DEL a"]));
+    let conf = dir.join("node.conf");
+    std::fs::write(&conf, "rename-command SET put\nrename-command DEL \"\"\n").unwrap();
+    let (manifest, conf) = (manifest.to_str().unwrap(), conf.to_str().unwrap());
+    let alone = text(&tanist(&["check", manifest]));
+    assert!(alone.contains("BAD") && alone.contains("'rename-command'"), "{alone}");
+    for args in [["check", conf, manifest], ["check", manifest, conf]] {
+        let checked = tanist(&args);
+        assert!(checked.status.success() && text(&checked).contains("3 commands"), "{}", text(&checked));
+    }
+    std::fs::remove_dir_all(dir).unwrap();
+}
+
+#[test]
 fn append_only_files_of_a_cluster_are_checked() {
     let dir = directory("check-cluster-aof").join("cluster");
     let port = ports::free_block(2).unwrap();

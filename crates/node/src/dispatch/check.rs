@@ -60,7 +60,8 @@ impl Node {
     /// # Errors
     /// If this node could not apply it.
     pub fn check_command(&self, args: Args<'_, '_>) -> Result<(), Error> {
-        let (_, command) = self.resolve(args, self.table.find(args.at(0)))?;
+        let index = self.table.find(args.at(0)).or_else(|| self.table.find_logged(args.at(0), true));
+        let (_, command) = self.resolve(args, index)?;
         if command.accepts(args.len()) { Ok(()) } else { Err(Error::arity(command.full_name)) }
     }
 }

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Error, Result, bail};
 use tanist_aof::{Fault, Manifest};
+use tanist_config::ServerConfig;
 use tanist_text::lossless;
 
 use super::repair::{self, Removed, Repair};
@@ -32,12 +33,12 @@ pub(super) fn is_manifest(path: &Path) -> bool {
 }
 
 /// Checks a manifest and prints the result for each of its files.
-pub(super) fn check(path: &Path, repair: Repair) -> Result<Vec<String>> {
+pub(super) fn check(path: &Path, repair: Repair, config: &ServerConfig) -> Result<Vec<String>> {
     let manifest = Manifest::parse(&fs::read(path).context("cannot be read")?)?;
     let files: Vec<_> = manifest.files().map(|f| path.with_file_name(lossless::path(&f.name))).collect();
     if let (Repair::AcceptEdit, Some(file)) = (repair, files.last()) {
-        let accepted = edit::accept(file)?;
-        return Ok([check(path, Repair::No)?, accepted].concat());
+        let accepted = edit::accept(file, config)?;
+        return Ok([check(path, Repair::No, config)?, accepted].concat());
     }
     // A missing file is reported when it is checked.
     let sizes: Vec<_> =
@@ -45,7 +46,7 @@ pub(super) fn check(path: &Path, repair: Repair) -> Result<Vec<String>> {
     let last = tanist_aof::last_used(&sizes);
     let mut bad = 0;
     for (i, file) in files.iter().enumerate() {
-        bad += usize::from(!print(file, check_file(file, i >= last, repair))?);
+        bad += usize::from(!print(file, check_file(file, i >= last, repair, config))?);
     }
     if bad > 0 {
         bail!("{bad} of its files {} bad", if bad == 1 { "is" } else { "are" });
@@ -54,9 +55,14 @@ pub(super) fn check(path: &Path, repair: Repair) -> Result<Vec<String>> {
 }
 
 /// Checks a file with a snapshot, commands or both. Only the last file of a manifest with entries may be incomplete.
-pub(super) fn check_file(path: &Path, is_last: bool, repair: Repair) -> Result<Vec<String>> {
+pub(super) fn check_file(
+    path: &Path,
+    is_last: bool,
+    repair: Repair,
+    config: &ServerConfig,
+) -> Result<Vec<String>> {
     if repair == Repair::AcceptEdit {
-        return accept_edit(path, is_last);
+        return accept_edit(path, is_last, config);
     }
     let mut file = File::open(path).context("cannot be opened")?;
     repair::require_bytes_as_written(&mut file)?;
@@ -70,7 +76,7 @@ pub(super) fn check_file(path: &Path, is_last: bool, repair: Repair) -> Result<V
             return Ok(out);
         }
     }
-    let mut check = scan::CommandCheck::new();
+    let mut check = scan::CommandCheck::new(config);
     let scanned = scan::scan(&mut file, start, |item| check.visit(item))?;
     // Damage can be repaired also after a command that only the node's configuration explains.
     let is_damaged = scanned.fault.is_some_and(|fault| !fault.is_incomplete_end());
@@ -81,7 +87,7 @@ pub(super) fn check_file(path: &Path, is_last: bool, repair: Repair) -> Result<V
     let is_incomplete = fault.is_incomplete_end();
     if edit::is_edited(&mut file, good)? {
         if repair.accepts_edit(path) {
-            return accept_edit(path, is_last);
+            return accept_edit(path, is_last, config);
         }
         bail!(
             "at offset {good}: the file was edited by hand\n--accept-edit keeps the edit and all later writes"
@@ -115,7 +121,7 @@ pub(super) fn check_file(path: &Path, is_last: bool, repair: Repair) -> Result<V
 }
 
 /// Accepts the edit of a file, and checks the result.
-fn accept_edit(path: &Path, is_last: bool) -> Result<Vec<String>> {
-    let accepted = edit::accept(path)?;
-    Ok([check_file(path, is_last, Repair::No)?, accepted].concat())
+fn accept_edit(path: &Path, is_last: bool, config: &ServerConfig) -> Result<Vec<String>> {
+    let accepted = edit::accept(path, config)?;
+    Ok([check_file(path, is_last, Repair::No, config)?, accepted].concat())
 }

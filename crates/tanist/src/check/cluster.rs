@@ -67,7 +67,7 @@ fn check_files(layout: &Layout, member: &Member, repair: Repair) -> Vec<CheckedF
     if loaded.config.appendonly
         && let Some(path) = existing_file(&format!("{}/{manifest}", loaded.config.appenddirname))
     {
-        let result = append_only::check(&path, repair);
+        let result = append_only::check(&path, repair, &loaded.config);
         checked.push((path, result));
     }
     checked

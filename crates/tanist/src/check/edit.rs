@@ -12,6 +12,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Error, Result, bail};
 use tanist_aof::{FIRST_LINE, Header, Item, Manifest, Scanner, begin_block, block_length, seal_block};
+use tanist_config::ServerConfig;
 use tanist_replication::Lineage;
 use tanist_runtime::durable::{Access, AtomicFile, Os, directory_of, run_blocking, temporary_beside};
 use tanist_text::lossless;
@@ -52,13 +53,13 @@ pub(super) fn is_edited(file: &mut File, from: u64) -> io::Result<bool> {
 ///
 /// # Errors
 /// If a file of the same manifest is in use, or its commands cannot be read; nothing is changed then.
-pub(super) fn accept(path: &Path) -> Result<Vec<String>> {
+pub(super) fn accept(path: &Path, config: &ServerConfig) -> Result<Vec<String>> {
     let files = with_others(path)?;
     let sizes: Vec<u64> = files.iter().map(|file| Ok(fs::metadata(file)?.len())).collect::<Result<_>>()?;
     let (mut parts, mut last_header) = (Vec::new(), None);
     for (i, path) in files.iter().enumerate() {
         let is_last = i >= tanist_aof::last_used(&sizes);
-        let part = Part::read(path, is_last, &mut last_header);
+        let part = Part::read(path, is_last, config, &mut last_header);
         parts.push(part.with_context(|| format!("nothing was changed because of {}", path.display()))?);
     }
     if !parts.iter().any(|part| part.has_marks) {
@@ -111,7 +112,12 @@ struct Part<'a> {
 
 impl Part<'_> {
     /// Checks the commands, and stores the lineage of each header in `lineage`.
-    fn read<'a>(path: &'a Path, is_last: bool, lineage: &mut Option<Lineage>) -> Result<Part<'a>> {
+    fn read<'a>(
+        path: &'a Path,
+        is_last: bool,
+        config: &ServerConfig,
+        lineage: &mut Option<Lineage>,
+    ) -> Result<Part<'a>> {
         let mut file = File::open(path)?;
         repair::require_unused(&file)?;
         repair::require_bytes_as_written(&mut file)?;
@@ -119,7 +125,7 @@ impl Part<'_> {
         if scan::begins_with_snapshot(&mut file)? {
             start = tanist_server::check_snapshot(&mut file).map_err(Error::msg)?.bytes;
         }
-        let (mut check, mut has_marks) = (scan::CommandCheck::new(), false);
+        let (mut check, mut has_marks) = (scan::CommandCheck::new(config), false);
         let scanned = scan::scan_with(Scanner::without_checksums(start), &mut file, |item| {
             if let Item::Note { line, .. } = item {
                 has_marks |= is_mark(line);

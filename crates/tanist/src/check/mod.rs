@@ -20,6 +20,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Error, Result};
 use clap::Args;
+use tanist_config::ServerConfig;
 use tanist_config::file::{ConfigFile, Statement};
 use tanist_runtime::durable;
 
@@ -29,7 +30,8 @@ use repair::Repair;
 /// Check files or a whole cluster before a start
 ///
 /// Checks configuration, topology, ACL, state, snapshot and append-only files as the server and the sentinel do. The exit
-/// status is 0 if all are good, else 1.
+/// status is 0 if all are good, else 1. If a node's configuration file is among them, its renamed commands are
+/// accepted in an append-only file.
 #[derive(Args, Debug)]
 pub struct Check {
     /// Files such as redis.conf, sentinel.conf, users.acl, dump.rdb, appendonly.aof.manifest or a state file, or the
@@ -57,8 +59,12 @@ impl Check {
             (true, true) => Repair::Yes,
         };
         let mut good = true;
-        for path in &self.files {
-            good &= print(path, check(path, repair))?;
+        let configs: Vec<Option<ServerConfig>> = self.files.iter().map(|path| node_config(path)).collect();
+        let default = ServerConfig::default();
+        for (i, path) in self.files.iter().enumerate() {
+            // The last configuration before the file, or else the first one after it.
+            let config = configs[..i].iter().rev().chain(&configs[i..]).flatten().next().unwrap_or(&default);
+            good &= print(path, check(path, repair, config))?;
         }
         Ok(good)
     }
@@ -96,10 +102,10 @@ enum Kind {
 }
 
 /// Checks one file. Returns the findings, the most important first.
-fn check(path: &Path, repair: Repair) -> Result<Vec<String>> {
+fn check(path: &Path, repair: Repair, config: &ServerConfig) -> Result<Vec<String>> {
     if path.is_dir() {
         return match append_only::find_manifest(path)? {
-            Some(manifest) => append_only::check(&manifest, repair),
+            Some(manifest) => append_only::check(&manifest, repair, config),
             None => cluster::check(path, repair),
         };
     }
@@ -107,24 +113,37 @@ fn check(path: &Path, repair: Repair) -> Result<Vec<String>> {
         let dir = path.parent().filter(|dir| !dir.as_os_str().is_empty());
         return cluster::check(dir.unwrap_or(Path::new(".")), repair);
     }
-    let mut file = File::open(path).context("cannot be opened")?;
-    let mut head = Vec::new();
-    file.by_ref().take(16).read_to_end(&mut head).context("cannot be read")?;
-    let kind = match by_head(path, &head) {
-        Some(kind) => kind,
-        None => by_lines(path, &durable::read_text(path).context("cannot be read")?),
-    };
+    let kind = kind_of(path)?;
     let path = &std::path::absolute(path)?;
     match kind {
         Kind::Snapshot => report::snapshot(path),
-        Kind::AppendOnly => append_only::check_file(path, true, repair),
-        Kind::Manifest => append_only::check(path, repair),
+        Kind::AppendOnly => append_only::check_file(path, true, repair, config),
+        Kind::Manifest => append_only::check(path, repair, config),
         Kind::State => report::state(&durable::read_text(path)?),
         Kind::Users => report::users(path),
         Kind::Topology => topology::check(path),
         Kind::Sentinel => report::sentinel(path, &durable::read_text(path)?),
         Kind::Node => report::node(path, &durable::read_text(path)?),
     }
+}
+
+/// Returns the configuration in a file, if it is a valid one of a node.
+fn node_config(path: &Path) -> Option<ServerConfig> {
+    if !path.is_file() || kind_of(path).ok()? != Kind::Node {
+        return None;
+    }
+    let (path, text) = (std::path::absolute(path).ok()?, durable::read_text(path).ok()?);
+    Some(tanist_server::check_config(&path, &text).ok()?.config)
+}
+
+fn kind_of(path: &Path) -> Result<Kind> {
+    let mut file = File::open(path).context("cannot be opened")?;
+    let mut head = Vec::new();
+    file.by_ref().take(16).read_to_end(&mut head).context("cannot be read")?;
+    Ok(match by_head(path, &head) {
+        Some(kind) => kind,
+        None => by_lines(path, &durable::read_text(path).context("cannot be read")?),
+    })
 }
 
 fn by_head(path: &Path, head: &[u8]) -> Option<Kind> {

@@ -9,6 +9,7 @@ use std::path::Path;
 use std::process::ExitCode;
 
 use tanist_aof::{Fault, Item, Manifest, timestamp};
+use tanist_config::ServerConfig;
 use tanist_runtime::listen::describe;
 use tanist_text::lossless;
 
@@ -194,7 +195,8 @@ fn accept_edit(path: &Path, name: &str) -> Result<(), String> {
     if !repair::confirm_edit(path) {
         return Err("Aborting...".to_owned());
     }
-    let findings = edit::accept(path).map_err(|error| format!("Failed to fix AOF {name}: {error:#}"))?;
+    let findings = edit::accept(path, &ServerConfig::default())
+        .map_err(|error| format!("Failed to fix AOF {name}: {error:#}"))?;
     print(format_args!("AOF {name}: {}", findings.join(". ")));
     Ok(())
 }

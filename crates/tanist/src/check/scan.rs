@@ -5,6 +5,7 @@ use std::io::{ErrorKind, Read, Result, Seek, SeekFrom};
 use std::ops::ControlFlow;
 
 use tanist_aof::{Item, ScanError, Scanner};
+use tanist_config::ServerConfig;
 use tanist_resp::Args;
 
 /// How much of a file is good.
@@ -73,8 +74,8 @@ pub(super) struct CommandCheck {
 }
 
 impl CommandCheck {
-    pub(super) fn new() -> CommandCheck {
-        CommandCheck { check: Box::new(tanist_server::command_check()), commands: 0, unsupported: None }
+    pub(super) fn new(config: &ServerConfig) -> CommandCheck {
+        CommandCheck { check: Box::new(tanist_server::command_check(config)), commands: 0, unsupported: None }
     }
 
     pub(super) fn visit(&mut self, item: &Item<'_>) -> ControlFlow<()> {
@@ -98,7 +99,8 @@ impl CommandCheck {
     pub(super) fn finish(self) -> anyhow::Result<u64> {
         match self.unsupported {
             Some((at, why)) => anyhow::bail!(
-                "at offset {at}: {}\nIf 'rename-command' has given it that name, the node can load the file",
+                "at offset {at}: {}\nIf 'rename-command' has given it that name, check the node's configuration file \
+                 together with this file",
                 why.trim_start_matches("ERR ")
             ),
             None => Ok(self.commands),
