@@ -208,7 +208,7 @@ def main():
         server = Server(program, o.port, folder)
         payload, taken, count = b"", 0, 0
         try:
-            for name, payload in collected(suite):
+            for _, payload in collected(suite):
                 for limit in ("8", "128"):
                     for kind in ("hash", "zset"):
                         server.ask("CONFIG", "SET", f"{kind}-max-listpack-entries", limit)

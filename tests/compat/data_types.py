@@ -128,7 +128,8 @@ def bitmaps(rng):
         for _ in range(rng.randint(0, 4)):
             words += rng.choice([
                 lambda: ["GET", kind(), field_offset()], lambda: ["SET", kind(), field_offset(), number()],
-                lambda: ["INCRBY", kind(), field_offset(), number()], lambda: ["OVERFLOW", rng.choice(["WRAP", "SAT", "x"] + (["FAIL"] if len(words) > 2 else []))],
+                lambda: ["INCRBY", kind(), field_offset(), number()],
+                lambda words=words: ["OVERFLOW", rng.choice(["WRAP", "SAT", "x"] + (["FAIL"] if len(words) > 2 else []))],
             ])()
         return words
 

@@ -316,8 +316,8 @@ def main():
             link.ask("CONFIG", "SET", "notify-keyspace-events", "KEAmn")
     if o.notifications:
         listeners = [Link(p) for p in (o.ours, o.theirs)]
-        for l in listeners:
-            l.ask("PSUBSCRIBE", "__key*")
+        for listener in listeners:
+            listener.ask("PSUBSCRIBE", "__key*")
     for s in streams:
         # Ignore events before the first command.
         links[streams.index(s)].ask("PUBLISH", "mark", "start")
@@ -346,7 +346,7 @@ def main():
             if not agree(a, b):
                 fail(history, n, a, b)
         if listeners:
-            a, b = [events(l, mark) for l in listeners]
+            a, b = [events(listener, mark) for listener in listeners]
             if picked:
                 a, b = [[(c.replace(b":spop", b":srem"), p.replace(b"spop", b"srem")) for c, p in seen] for seen in (a, b)]
             if a != b:

@@ -256,7 +256,7 @@ def change(path, changes):
         if not arrow or not old.search(text):
             sys.exit(f"{CHANGES.name}: text not found in {path.name}: {line}")
         new = new.replace("\\n", "\n")
-        text = old.sub(lambda _: new, text)
+        text = old.sub(lambda _, new=new: new, text)
     path.write_text(text, errors="surrogateescape")
 
 

@@ -14,7 +14,6 @@ Tanist answers it even if it cannot save.
 import argparse
 import itertools
 import tempfile
-from pathlib import Path
 
 from settings import Server
 

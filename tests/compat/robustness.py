@@ -23,8 +23,8 @@ import threading
 import time
 from pathlib import Path
 
-from wire import Link
 from random_calls import SETTINGS, Calls
+from wire import Link
 
 # Maximum growth of memory after the first round, in bytes: some buffers and tables are kept on purpose.
 SPARE = 3 << 20
@@ -134,7 +134,7 @@ class Server:
 
     def ask(self, *words):
         """Sends a command on the control connection, which is opened again if a client has killed it."""
-        for attempt in range(20):
+        for _ in range(20):
             try:
                 with self.lock:
                     self.link = self.link or Client(self.port)
@@ -229,7 +229,7 @@ class Worker:
 def same_data(primary, replica, workers):
     """Waits for the replica and compares the digests. On failure, shows the keys that differ and the commands
     on them."""
-    for attempt in range(40):
+    for _ in range(40):
         primary.ask("REPLICAOF", "NO", "ONE")
         if primary.ask("WAIT", "1", "5000") == b"1":
             one, two = primary.ask("DEBUG", "DIGEST"), replica.ask("DEBUG", "DIGEST")

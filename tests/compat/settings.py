@@ -286,7 +286,7 @@ class Play:
             # Not in transactions, whose commands Tanist checks again one by one, nor in scripts, which
             # declare their flags.
             words = self.command()
-            r.choice([self.set, self.set, self.everything, lambda: self.ask(*["PING"] if words[0] == "EVAL" else words)])()
+            r.choice([self.set, self.set, self.everything, lambda words=words: self.ask(*["PING"] if words[0] == "EVAL" else words)])()
         self.history.append(("REPLICAOF", "NO", "ONE"))
         for s in self.servers:
             s.control.ask("REPLICAOF", "NO", "ONE")

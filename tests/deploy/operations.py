@@ -38,7 +38,8 @@ def old_package(package, program, directory):
         subprocess.run(["strip", "-o", tree / "usr/bin/tanist", program], check=True)
     control = tree / "DEBIAN/control"
     lines = control.read_text().splitlines()
-    control.write_text("\n".join(f"Version: {OLD_VERSION}" if l.startswith("Version:") else l for l in lines) + "\n")
+    lines = [f"Version: {OLD_VERSION}" if line.startswith("Version:") else line for line in lines]
+    control.write_text("\n".join(lines) + "\n")
     old = directory / package.name.replace(package.name.split("_")[1], OLD_VERSION)
     build = ["dpkg-deb", "-Znone", "--root-owner-group", "--build", tree, old]
     subprocess.run(build, check=True, stdout=subprocess.DEVNULL)

@@ -45,6 +45,7 @@ const COMPONENTS: [&str; 10] = [
 /// Runs all checks and stops at the first failure. Clippy takes long and can be skipped.
 pub(crate) fn verify(lints: bool) -> Result<()> {
     step("format", cargo().args(["fmt", "--all", "--check"]))?;
+    lint_python()?;
     if lints {
         let clippy = ["clippy", "--quiet", "--workspace", "--all-targets", "--", "--deny", "warnings"];
         step("lints", cargo().args(clippy))?;
@@ -56,6 +57,14 @@ pub(crate) fn verify(lints: bool) -> Result<()> {
     crate::sabotage::check_list()?;
     println!("== all checks passed");
     Ok(())
+}
+
+/// Runs Ruff on all Python files. The variable `RUFF` can name the program.
+fn lint_python() -> Result<()> {
+    let mut ruff = Command::new(std::env::var_os("RUFF").unwrap_or_else(|| "ruff".into()));
+    output(Command::new(ruff.get_program()).arg("--version"))
+        .context("install Ruff in the version that ruff.toml requires, for example with pip")?;
+    step("lints of Python", ruff.current_dir(root()).args(["check", "--quiet"]))
 }
 
 /// Checks that no core depends on an impure crate, and that each has the lint file that forbids clocks, files

@@ -31,7 +31,7 @@ def flaky(self, times):
 
 
 def same(got, expected):
-    assert got == expected, f"{got!r}, not {wanted!r}"
+    assert got == expected, f"{got!r}, not {expected!r}"
 
 
 with start_worker(app, concurrency=4, pool="threads", perform_ping_check=False, shutdown_timeout=30):

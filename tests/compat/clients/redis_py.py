@@ -12,7 +12,7 @@ r = redis.Redis(port=port, protocol=protocol, decode_responses=True, socket_time
 
 
 def same(got, expected):
-    assert got == expected, f"{got!r}, not {wanted!r}"
+    assert got == expected, f"{got!r}, not {expected!r}"
 
 
 same(r.ping(), True)
