@@ -78,6 +78,6 @@ pub(crate) fn reply_help(ctx: &mut Ctx<'_>, container: &str, subcommands: &[(&st
         reply.simple(&format!("    {about}"));
     }
     reply.simple("HELP");
-    reply.simple("    Print this help.");
+    reply.simple("    List the subcommands.");
     Ok(())
 }

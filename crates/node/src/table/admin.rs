@@ -216,7 +216,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .about("Commands for debugging and tests.", "Varies with the subcommand"),
     Command::new("lastsave", 1, Group::Server, persistence::lastsave)
         .flags(Flags::LOADING.and(Flags::STALE).and(Flags::FAST))
-        .about("Returns the Unix time of the last successful save.", "O(1)")
+        .about("Returns when the last snapshot was saved, as a Unix time.", "O(1)")
         .acl(&["admin", "dangerous"])
         .tips(&["nondeterministic_output"]),
     Command::new("lolwut", -1, Group::Server, server::lolwut)
@@ -303,6 +303,6 @@ pub(super) const COMMANDS: &[Command] = &[
     Command::new("time", 1, Group::Server, server::time)
         .flags(Flags::LOADING.and(Flags::STALE).and(Flags::FAST))
         .since("2.6.0")
-        .about("Returns the server's time.", "O(1)")
+        .about("Returns the Unix time in seconds and microseconds.", "O(1)")
         .tips(&["nondeterministic_output"]),
 ];

@@ -131,7 +131,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .flags(Flags::READONLY)
         .keys(&[KeySpec::one(1, KeyAccess::Read, &["access"])])
         .since("2.8.7")
-        .about("Finds the first set or clear bit in a string.", "O(N)")
+        .about("Returns the position of a string's first bit that is 1, or 0.", "O(N)")
         .acl(&["bitmap"])
         .args(&[
             Arg::key("key", 0),

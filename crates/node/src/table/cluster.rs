@@ -91,7 +91,10 @@ pub(super) const COMMANDS: &[Command] = &[
         .flags(Flags::READONLY)
         .keys(&[KeySpec::one(1, KeyAccess::Channel, &[])])
         .since("9.1.0")
-        .about("Iterates over the keys of a cluster.", "O(1): without cluster mode it only returns an error")
+        .about(
+            "Lists the keys of a cluster, a page at a time.",
+            "O(1): without cluster mode it only returns an error",
+        )
         .acl(&["keyspace"])
         .tips(&["nondeterministic_output", "request_policy:special", "response_policy:special"])
         .args(&[

@@ -9,7 +9,7 @@ const FREE: Flags = ANY.and(Flags::FAST).and(Flags::NO_AUTH).and(Flags::ALLOW_BU
 pub(super) const COMMANDS: &[Command] = &[
     Command::new("auth", -2, Group::Connection, run::auth)
         .flags(FREE)
-        .about("Authenticates the connection.", "O(N) for a user with N passwords")
+        .about("Logs in as a user.", "O(N) for a user with N passwords")
         .args(&[Arg::new("username", "string").optional().since("6.0.0"), Arg::new("password", "string")]),
     Command::new("echo", 2, Group::Connection, run::echo)
         .flags(Flags::LOADING.and(Flags::STALE).and(Flags::FAST))
@@ -40,7 +40,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .args(&[Arg::new("message", "string").optional()]),
     Command::new("quit", -1, Group::Connection, run::quit)
         .flags(FREE)
-        .about("Closes the connection.", "O(1)"),
+        .about("Disconnects this client after the reply.", "O(1)"),
     Command::new("reset", 1, Group::Connection, run::reset)
         .flags(FREE)
         .since("6.2.0")

@@ -39,7 +39,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .flags(Flags::WRITE.and(Flags::FAST))
         .since("4.0.0")
         .about(
-            "Swaps two databases.",
+            "Exchanges the contents of two databases.",
             "O(W) for W keys that clients watch or wait for; no data is moved",
         )
         .acl(&["keyspace", "dangerous"])

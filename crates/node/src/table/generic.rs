@@ -26,7 +26,7 @@ pub(super) const COMMANDS: &[Command] = &[
         ])
         .since("6.2.0")
         .about(
-            "Copies the value of a key to another key.",
+            "Stores a copy of a value under another key.",
             "O(B) for a value of B bytes; a large sorted set of N members adds up to O(N log N)",
         )
         .acl(&["keyspace"])
@@ -190,7 +190,7 @@ pub(super) const COMMANDS: &[Command] = &[
                 .flags(Flags::READONLY)
                 .keys(&[KeySpec::one(2, KeyAccess::Read, &[])])
                 .since("2.2.3")
-                .about("Returns the reference count of a value.", "O(1)")
+                .about("Counts the references to a value.", "O(1)")
                 .acl(&["keyspace"])
                 .tips(&["nondeterministic_output"])
                 .args(&[Arg::key("key", 0)]),
@@ -293,7 +293,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .flags(Flags::READONLY)
         .since("2.8.0")
         .about(
-            "Iterates over the keys of the database.",
+            "Lists the keys of the database, a page at a time.",
             "O(1) per call with a fixed COUNT; visiting all N keys takes O(N)",
         )
         .acl(&["keyspace"])

@@ -90,7 +90,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .flags(Flags::READONLY)
         .keys(&[KeySpec::one(1, KeyAccess::Read, &["access"])])
         .since("2.0.0")
-        .about("Returns all fields and values of a hash.", "O(N) for a hash of N fields")
+        .about("Lists a hash's fields, each with its value.", "O(N) for a hash of N fields")
         .acl(&["hash"])
         .tips(&["nondeterministic_output_order"])
         .args(&[Arg::key("key", 0)]),
@@ -156,7 +156,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .flags(Flags::READONLY)
         .keys(&[KeySpec::one(1, KeyAccess::Read, &["access"])])
         .since("2.0.0")
-        .about("Returns all fields of a hash.", "O(N) for a hash of N fields")
+        .about("Lists the names of a hash's fields.", "O(N) for a hash of N fields")
         .acl(&["hash"])
         .tips(&["nondeterministic_output_order"])
         .args(&[Arg::key("key", 0)]),
@@ -296,7 +296,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .keys(&[KeySpec::one(1, KeyAccess::Read, &["access"])])
         .since("2.8.0")
         .about(
-            "Iterates over the fields of a hash.",
+            "Lists a hash's fields, a page at a time.",
             "O(1) per call with a fixed COUNT; visiting all N fields takes O(N)",
         )
         .acl(&["hash"])
@@ -384,7 +384,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .flags(Flags::READONLY)
         .keys(&[KeySpec::one(1, KeyAccess::Read, &["access"])])
         .since("2.0.0")
-        .about("Returns all values of a hash.", "O(N) for a hash of N fields")
+        .about("Lists a hash's values without their fields.", "O(N) for a hash of N fields")
         .acl(&["hash"])
         .tips(&["nondeterministic_output_order"])
         .args(&[Arg::key("key", 0)]),

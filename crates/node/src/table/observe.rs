@@ -128,7 +128,7 @@ pub(super) const COMMANDS: &[Command] = &[
             Command::sub("malloc-stats", "memory|malloc-stats", 2, Group::Server, memory::malloc_stats)
                 .flags(Flags::LOADING)
                 .since("4.0.0")
-                .about("Returns the allocator's statistics.", "Depends on the allocator")
+                .about("Returns a report from the memory allocator.", "Depends on the allocator")
                 .tips(&["nondeterministic_output", "request_policy:all_shards", "response_policy:special"]),
             Command::sub("purge", "memory|purge", 2, Group::Server, memory::purge)
                 .flags(Flags::LOADING)

@@ -64,7 +64,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .flags(SEND)
         .keys(&[KeySpec::one(1, KeyAccess::Channel, &[])])
         .since("7.0.0")
-        .about("Publishes a message to a shard channel.", "O(R) for R receivers")
+        .about("Sends a message to the subscribers of a shard channel.", "O(R) for R receivers")
         .args(&[Arg::new("shardchannel", "string"), Arg::new("message", "string")]),
     Command::container(
         "pubsub",

@@ -124,7 +124,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .keys(&[KeySpec::one(1, KeyAccess::Read, &["access"])])
         .since("2.8.0")
         .about(
-            "Iterates over the members of a set.",
+            "Lists a set's members, a page at a time.",
             "O(1) per call with a fixed COUNT; visiting all N members takes O(N)",
         )
         .acl(&["set"])

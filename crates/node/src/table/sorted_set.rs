@@ -453,7 +453,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .keys(&[KeySpec::one(1, KeyAccess::Read, &["access"])])
         .since("2.8.0")
         .about(
-            "Iterates over the members and scores of a sorted set.",
+            "Lists a sorted set's members and scores, a page at a time.",
             "O(1) per call with a fixed COUNT; visiting all N members takes O(N)",
         )
         .acl(&["sortedset"])
@@ -478,7 +478,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .keys(&[KeySpec::counted(1, 1, KeyAccess::Read, &["access"])])
         .since("6.2.0")
         .about(
-            "Returns the union of sorted sets.",
+            "Merges sorted sets and returns the result.",
             "O(T log M) for T members in all sets together and a result of M members",
         )
         .acl(&["sortedset"])

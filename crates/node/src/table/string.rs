@@ -227,7 +227,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .flags(Flags::READONLY.and(Flags::FAST))
         .keys(&[KeySpec::one(1, KeyAccess::Read, &[])])
         .since("2.2.0")
-        .about("Returns the length of a string.", "O(1)")
+        .about("Returns the number of bytes in a string.", "O(1)")
         .acl(&["string"])
         .args(&[Arg::key("key", 0)]),
     Command::new("substr", 4, Group::String, run::substr)

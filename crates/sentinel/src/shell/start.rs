@@ -255,7 +255,7 @@ fn read_config(path: &Path) -> Result<String, String> {
             format!("Can't read the configuration file '{}': No such file or directory", path.display())
         })?;
     let text = plain(&bytes)
-        .map_err(|why| format!("Fatal error, can't read config file '{}': {why}", path.display()))?;
+        .map_err(|why| format!("Can't read the configuration file '{}': {why}", path.display()))?;
     Ok(lossless::text(text))
 }
 

@@ -66,7 +66,7 @@ fn why_reserved(layout: &Layout, kind: Kind, name: &str, args: &[String]) -> Opt
     let first = args.first().map(|word| word.to_ascii_lowercase());
     match (kind, name, first.as_deref()) {
         (_, "port", _) => Some("every member has its own port; choose them with --port and --sentinel-port"),
-        (_, "dir", _) => Some("every member has its own directory; choose the cluster's with --dir"),
+        (_, "dir", _) => Some("every member has its own directory; choose the group's with --dir"),
         (_, "daemonize", Some("yes")) => {
             Some("`tanist up` must see the members' processes; use --detach instead")
         }
@@ -123,7 +123,7 @@ mod tests {
             Err(format!("--directive 'maxmemroy 1gb': {bad}. Did you mean 'maxmemory'?"))
         );
         assert!(checked(&["maxmemory much"], &[]).unwrap_err().starts_with("--directive 'maxmemory much': "));
-        assert!(checked(&["requirepass \"a"], &[]).unwrap_err().contains("Unbalanced quotes"));
+        assert!(checked(&["requirepass \"a"], &[]).unwrap_err().contains("A quote is not closed"));
         assert_eq!(checked(&[], &["nonsense 1"]), Err(format!("--sentinel-directive 'nonsense 1': {bad}")));
         assert!(
             checked(&[], &["sentinel parallel-syncs other 1"])

@@ -171,7 +171,7 @@ mod tests {
             ("node b 0", "'0' is no port"),
             ("sentinel A 6379", "A:6379 is already a member"),
             ("member-directive b 6379 maxmemory 1", "no node or sentinel has this address"),
-            ("node \"b", "f, line 2: 'node \"b': Unbalanced quotes"),
+            ("node \"b", "f, line 2: 'node \"b': A quote is not closed"),
         ] {
             let error = parsed(&format!("node a\n{line}\n")).unwrap_err();
             assert!(error.starts_with("f, line 2: ") && error.contains(expected), "{line}: {error}");

@@ -153,7 +153,7 @@ pub(crate) fn help(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
             ("LIST [LIBRARYNAME PATTERN] [WITHCODE]", "List the libraries and their functions."),
             ("STATS", "Return the running function and the number of functions."),
             ("KILL", "Stop the running function, unless it has written."),
-            ("FLUSH [ASYNC|SYNC]", "Delete all libraries."),
+            ("FLUSH [ASYNC|SYNC]", "Remove every library."),
             ("DUMP", "Return all libraries, serialized for RESTORE."),
             (
                 "RESTORE <PAYLOAD> [FLUSH|APPEND|REPLACE]",

@@ -20,8 +20,8 @@ pub(crate) fn xgroup_help(ctx: &mut Ctx<'_>, _: Args<'_, '_>) -> Outcome {
         ctx,
         "XGROUP",
         &[
-            ("CREATE <key> <groupname> <id|$> [option]", "Create a consumer group. Options:"),
-            ("    * MKSTREAM", "  Create the stream if it does not exist."),
+            ("CREATE <key> <groupname> <id|$> [option]", "Add a consumer group to a stream. Options:"),
+            ("    * MKSTREAM", "  A missing key becomes an empty stream."),
             ("    * ENTRIESREAD entries_read", "  Set the number of entries read (internal use)."),
             ("CREATECONSUMER <key> <groupname> <consumer>", "Create a consumer in a group."),
             ("DELCONSUMER <key> <groupname> <consumer>", "Delete a consumer and its pending entries."),
