@@ -26,17 +26,17 @@ end
 
 complete -c tanist -n "__fish_tanist_needs_command" -s h -l help -d 'Print help'
 complete -c tanist -n "__fish_tanist_needs_command" -s V -l version -d 'Print version'
-complete -c tanist -n "__fish_tanist_needs_command" -f -a "up" -d 'Start a cluster on this host and show its state; Ctrl-C stops it'
+complete -c tanist -n "__fish_tanist_needs_command" -f -a "up" -d 'Start a group on this host and show its state; Ctrl-C stops it'
 complete -c tanist -n "__fish_tanist_needs_command" -f -a "join" -d 'Make the node and the sentinel of this host members of a group'
 complete -c tanist -n "__fish_tanist_needs_command" -f -a "leave" -d 'Remove a host from its group for good'
-complete -c tanist -n "__fish_tanist_needs_command" -f -a "status" -d 'Show the state of a cluster'
-complete -c tanist -n "__fish_tanist_needs_command" -f -a "serve" -d 'Show the state of a cluster in a browser'
+complete -c tanist -n "__fish_tanist_needs_command" -f -a "status" -d 'Show the state of a group'
+complete -c tanist -n "__fish_tanist_needs_command" -f -a "serve" -d 'Show the state of a group in a browser'
 complete -c tanist -n "__fish_tanist_needs_command" -f -a "failover" -d 'Replace the primary in a planned switchover, without losing a write'
 complete -c tanist -n "__fish_tanist_needs_command" -f -a "watch" -d 'Write to a group while you work on it, and report gaps and lost writes'
-complete -c tanist -n "__fish_tanist_needs_command" -f -a "down" -d 'Stop a cluster and keep its data'
+complete -c tanist -n "__fish_tanist_needs_command" -f -a "down" -d 'Stop a group and keep its data'
 complete -c tanist -n "__fish_tanist_needs_command" -f -a "drill" -d 'Make the primary fail and report which writes were lost'
-complete -c tanist -n "__fish_tanist_needs_command" -f -a "durability" -d 'Show how many acknowledged writes a cluster with these settings can lose'
-complete -c tanist -n "__fish_tanist_needs_command" -f -a "check" -d 'Check files or a whole cluster before a start'
+complete -c tanist -n "__fish_tanist_needs_command" -f -a "durability" -d 'Show how many acknowledged writes a group with these settings can lose'
+complete -c tanist -n "__fish_tanist_needs_command" -f -a "check" -d 'Check files or a whole group before a start'
 complete -c tanist -n "__fish_tanist_needs_command" -f -a "restore" -d 'Replace the data of a group by a backup'
 complete -c tanist -n "__fish_tanist_needs_command" -f -a "health" -d 'Check whether the node or sentinel on this host answers'
 complete -c tanist -n "__fish_tanist_needs_command" -f -a "step-down" -d 'Move the primary to another host, if it is the node on this host'
@@ -45,20 +45,20 @@ complete -c tanist -n "__fish_tanist_needs_command" -f -a "server" -d 'Run one n
 complete -c tanist -n "__fish_tanist_needs_command" -f -a "sentinel" -d 'Run one sentinel, like redis-sentinel'
 complete -c tanist -n "__fish_tanist_needs_command" -f -a "container" -d 'Run a program as the entry point of a container'
 complete -c tanist -n "__fish_tanist_using_subcommand up" -l topology -d 'File that describes the group: its members and their directives. Each of its hosts gets a loopback address' -r -F
-complete -c tanist -n "__fish_tanist_using_subcommand up" -l nodes -d 'Number of nodes: one primary, the others replicas [default in a new cluster: 3]' -r
-complete -c tanist -n "__fish_tanist_using_subcommand up" -l sentinels -d 'Number of sentinels [default in a new cluster: 3]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand up" -l nodes -d 'Number of nodes: one primary, the others replicas [default in a new group: 3]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand up" -l sentinels -d 'Number of sentinels [default in a new group: 3]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand up" -l dir -d 'Directory for data, configuration and logs; created if missing' -r -F
-complete -c tanist -n "__fish_tanist_using_subcommand up" -l port -d 'Port of the first node; the others follow [default in a new cluster: 6379]' -r
-complete -c tanist -n "__fish_tanist_using_subcommand up" -l sentinel-port -d 'Port of the first sentinel; the others follow [default in a new cluster: 26379]' -r
-complete -c tanist -n "__fish_tanist_using_subcommand up" -l name -d 'Name of the group, which clients send to the sentinels [default in a new cluster: tanist]' -r
-complete -c tanist -n "__fish_tanist_using_subcommand up" -l down-after -d 'How long a node must be unreachable before the sentinels consider it down, in milliseconds [default in a new cluster: 1000]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand up" -l port -d 'Port of the first node; the others follow [default in a new group: 6379]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand up" -l sentinel-port -d 'Port of the first sentinel; the others follow [default in a new group: 26379]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand up" -l name -d 'Name that clients send to the sentinels [default in a new group: tanist]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand up" -l down-after -d 'How long a node must be unreachable before the sentinels consider it down, in milliseconds [default in a new group: 1000]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand up" -l directive -d 'Directive for every node, \'NAME VALUE\'; can be repeated' -r
 complete -c tanist -n "__fish_tanist_using_subcommand up" -l sentinel-directive -d 'Directive for every sentinel; %name% is the group\'s name; can be repeated' -r
-complete -c tanist -n "__fish_tanist_using_subcommand up" -l server-bin -d 'Server program to run, such as /usr/bin/redis-server [default in a new cluster: Tanist]' -r -F
-complete -c tanist -n "__fish_tanist_using_subcommand up" -l sentinel-bin -d 'Sentinel program to run, such as /usr/bin/redis-sentinel [default in a new cluster: Tanist]' -r -F
+complete -c tanist -n "__fish_tanist_using_subcommand up" -l server-bin -d 'Server program to run, such as /usr/bin/redis-server [default in a new group: Tanist]' -r -F
+complete -c tanist -n "__fish_tanist_using_subcommand up" -l sentinel-bin -d 'Sentinel program to run, such as /usr/bin/redis-sentinel [default in a new group: Tanist]' -r -F
 complete -c tanist -n "__fish_tanist_using_subcommand up" -l quorum-commit -d 'Acknowledge a write when a majority of the nodes has it; the same as --directive \'quorum-commit yes\''
 complete -c tanist -n "__fish_tanist_using_subcommand up" -l tls -d 'Use TLS for all connections, with new certificates in the directory \'tls\''
-complete -c tanist -n "__fish_tanist_using_subcommand up" -l detach -d 'Return when the cluster is ready; stop it with `tanist down`'
+complete -c tanist -n "__fish_tanist_using_subcommand up" -l detach -d 'Return when the group is ready; stop it with `tanist down`'
 complete -c tanist -n "__fish_tanist_using_subcommand up" -s h -l help -d 'Print help'
 complete -c tanist -n "__fish_tanist_using_subcommand join" -l name -d 'Name of the group [default: TANIST_GROUP, that of the running group, or mymaster]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand join" -l cacert -d 'Certificates of the authorities that issued those of the servers [default: the authorities of this system]' -r
@@ -66,7 +66,7 @@ complete -c tanist -n "__fish_tanist_using_subcommand join" -l cert -d 'Certific
 complete -c tanist -n "__fish_tanist_using_subcommand join" -l key -d 'Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted' -r
 complete -c tanist -n "__fish_tanist_using_subcommand join" -l discard-data -d 'Replace the data of this host\'s node with that of the group'
 complete -c tanist -n "__fish_tanist_using_subcommand join" -l own-settings -d 'Do not copy the users and settings of the group\'s nodes'
-complete -c tanist -n "__fish_tanist_using_subcommand join" -l tls -d 'Connect with TLS; a temporary cluster then uses it, too'
+complete -c tanist -n "__fish_tanist_using_subcommand join" -l tls -d 'Connect with TLS; a temporary group then uses it, too'
 complete -c tanist -n "__fish_tanist_using_subcommand join" -l any-host -d 'Accept certificates of the authorities for any host'
 complete -c tanist -n "__fish_tanist_using_subcommand join" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c tanist -n "__fish_tanist_using_subcommand leave" -l sentinel -d 'A sentinel of the group; without HOST, the one that leaves. Passwords are read as for \'tanist status\'' -r
@@ -76,29 +76,29 @@ complete -c tanist -n "__fish_tanist_using_subcommand leave" -l timeout -d 'How 
 complete -c tanist -n "__fish_tanist_using_subcommand leave" -l cacert -d 'Certificates of the authorities that issued those of the servers [default: the authorities of this system]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand leave" -l cert -d 'Certificate to show to the servers (tls-auth-clients)' -r
 complete -c tanist -n "__fish_tanist_using_subcommand leave" -l key -d 'Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted' -r
-complete -c tanist -n "__fish_tanist_using_subcommand leave" -l tls -d 'Connect with TLS; a temporary cluster then uses it, too'
+complete -c tanist -n "__fish_tanist_using_subcommand leave" -l tls -d 'Connect with TLS; a temporary group then uses it, too'
 complete -c tanist -n "__fish_tanist_using_subcommand leave" -l any-host -d 'Accept certificates of the authorities for any host'
 complete -c tanist -n "__fish_tanist_using_subcommand leave" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c tanist -n "__fish_tanist_using_subcommand status" -l dir -d 'Directory of the cluster' -r -F
-complete -c tanist -n "__fish_tanist_using_subcommand status" -l sentinel -d 'A sentinel of a cluster that `tanist up` did not start. Passwords are read from REDISCLI_AUTH, or from TANIST_PASSWORD for the nodes and TANIST_SENTINEL_PASSWORD for the sentinels' -r
+complete -c tanist -n "__fish_tanist_using_subcommand status" -l dir -d 'Directory of the group' -r -F
+complete -c tanist -n "__fish_tanist_using_subcommand status" -l sentinel -d 'A sentinel of a group that `tanist up` did not start. Passwords are read from REDISCLI_AUTH, or from TANIST_PASSWORD for the nodes and TANIST_SENTINEL_PASSWORD for the sentinels' -r
 complete -c tanist -n "__fish_tanist_using_subcommand status" -l name -d 'Name of the group, if the sentinel has several' -r
 complete -c tanist -n "__fish_tanist_using_subcommand status" -l cacert -d 'Certificates of the authorities that issued those of the servers [default: the authorities of this system]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand status" -l cert -d 'Certificate to show to the servers (tls-auth-clients)' -r
 complete -c tanist -n "__fish_tanist_using_subcommand status" -l key -d 'Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted' -r
 complete -c tanist -n "__fish_tanist_using_subcommand status" -l wait -d 'Wait up to this many seconds until the group is healthy' -r
-complete -c tanist -n "__fish_tanist_using_subcommand status" -l tls -d 'Connect with TLS; a temporary cluster then uses it, too'
+complete -c tanist -n "__fish_tanist_using_subcommand status" -l tls -d 'Connect with TLS; a temporary group then uses it, too'
 complete -c tanist -n "__fish_tanist_using_subcommand status" -l any-host -d 'Accept certificates of the authorities for any host'
 complete -c tanist -n "__fish_tanist_using_subcommand status" -l json -d 'Print the status as JSON'
 complete -c tanist -n "__fish_tanist_using_subcommand status" -l agree -d 'Require only that all members agree, for a group that is too small to survive a failure'
 complete -c tanist -n "__fish_tanist_using_subcommand status" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c tanist -n "__fish_tanist_using_subcommand serve" -l dir -d 'Directory of the cluster' -r -F
-complete -c tanist -n "__fish_tanist_using_subcommand serve" -l sentinel -d 'A sentinel of a cluster that `tanist up` did not start. Passwords are read from REDISCLI_AUTH, or from TANIST_PASSWORD for the nodes and TANIST_SENTINEL_PASSWORD for the sentinels' -r
+complete -c tanist -n "__fish_tanist_using_subcommand serve" -l dir -d 'Directory of the group' -r -F
+complete -c tanist -n "__fish_tanist_using_subcommand serve" -l sentinel -d 'A sentinel of a group that `tanist up` did not start. Passwords are read from REDISCLI_AUTH, or from TANIST_PASSWORD for the nodes and TANIST_SENTINEL_PASSWORD for the sentinels' -r
 complete -c tanist -n "__fish_tanist_using_subcommand serve" -l name -d 'Name of the group, if the sentinel has several' -r
 complete -c tanist -n "__fish_tanist_using_subcommand serve" -l cacert -d 'Certificates of the authorities that issued those of the servers [default: the authorities of this system]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand serve" -l cert -d 'Certificate to show to the servers (tls-auth-clients)' -r
 complete -c tanist -n "__fish_tanist_using_subcommand serve" -l key -d 'Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted' -r
 complete -c tanist -n "__fish_tanist_using_subcommand serve" -l listen -d 'Address to listen on' -r
-complete -c tanist -n "__fish_tanist_using_subcommand serve" -l tls -d 'Connect with TLS; a temporary cluster then uses it, too'
+complete -c tanist -n "__fish_tanist_using_subcommand serve" -l tls -d 'Connect with TLS; a temporary group then uses it, too'
 complete -c tanist -n "__fish_tanist_using_subcommand serve" -l any-host -d 'Accept certificates of the authorities for any host'
 complete -c tanist -n "__fish_tanist_using_subcommand serve" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c tanist -n "__fish_tanist_using_subcommand failover" -l sentinel -d 'A sentinel of the group. Passwords are read from REDISCLI_AUTH, or from TANIST_PASSWORD for the nodes and TANIST_SENTINEL_PASSWORD for the sentinels' -r
@@ -108,7 +108,7 @@ complete -c tanist -n "__fish_tanist_using_subcommand failover" -l cert -d 'Cert
 complete -c tanist -n "__fish_tanist_using_subcommand failover" -l key -d 'Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted' -r
 complete -c tanist -n "__fish_tanist_using_subcommand failover" -l to -d 'The replica that becomes the primary [default: the best one]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand failover" -l timeout -d 'How long to wait for the new primary, in seconds' -r
-complete -c tanist -n "__fish_tanist_using_subcommand failover" -l tls -d 'Connect with TLS; a temporary cluster then uses it, too'
+complete -c tanist -n "__fish_tanist_using_subcommand failover" -l tls -d 'Connect with TLS; a temporary group then uses it, too'
 complete -c tanist -n "__fish_tanist_using_subcommand failover" -l any-host -d 'Accept certificates of the authorities for any host'
 complete -c tanist -n "__fish_tanist_using_subcommand failover" -s h -l help -d 'Print help'
 complete -c tanist -n "__fish_tanist_using_subcommand watch" -l sentinel -d 'A sentinel of the group. Passwords are read from REDISCLI_AUTH, or from TANIST_PASSWORD for the nodes and TANIST_SENTINEL_PASSWORD for the sentinels' -r
@@ -120,16 +120,16 @@ complete -c tanist -n "__fish_tanist_using_subcommand watch" -l for -d 'End afte
 complete -c tanist -n "__fish_tanist_using_subcommand watch" -l writers -d 'Number of clients that write' -r
 complete -c tanist -n "__fish_tanist_using_subcommand watch" -l rate -d 'Writes per second and client' -r
 complete -c tanist -n "__fish_tanist_using_subcommand watch" -l max-gap -d 'Longest accepted time without an acknowledged write, in milliseconds' -r
-complete -c tanist -n "__fish_tanist_using_subcommand watch" -l tls -d 'Connect with TLS; a temporary cluster then uses it, too'
+complete -c tanist -n "__fish_tanist_using_subcommand watch" -l tls -d 'Connect with TLS; a temporary group then uses it, too'
 complete -c tanist -n "__fish_tanist_using_subcommand watch" -l any-host -d 'Accept certificates of the authorities for any host'
 complete -c tanist -n "__fish_tanist_using_subcommand watch" -l json -d 'Print the report as JSON'
 complete -c tanist -n "__fish_tanist_using_subcommand watch" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c tanist -n "__fish_tanist_using_subcommand down" -l dir -d 'Directory of the cluster' -r -F
+complete -c tanist -n "__fish_tanist_using_subcommand down" -l dir -d 'Directory of the group' -r -F
 complete -c tanist -n "__fish_tanist_using_subcommand down" -l force -d 'Kill nodes that cannot save their data; unsaved data is lost'
 complete -c tanist -n "__fish_tanist_using_subcommand down" -s h -l help -d 'Print help'
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -l runs -d 'Number of runs; with several, the report shows medians' -r
-complete -c tanist -n "__fish_tanist_using_subcommand drill" -l dir -d 'Use the running cluster in this directory instead of a temporary one' -r -F
-complete -c tanist -n "__fish_tanist_using_subcommand drill" -l sentinel -d 'A sentinel of a cluster that `tanist up` did not start. Passwords are read from REDISCLI_AUTH, or from TANIST_PASSWORD for the nodes and TANIST_SENTINEL_PASSWORD for the sentinels' -r
+complete -c tanist -n "__fish_tanist_using_subcommand drill" -l dir -d 'Use the running group in this directory instead of a temporary one' -r -F
+complete -c tanist -n "__fish_tanist_using_subcommand drill" -l sentinel -d 'A sentinel of a group that `tanist up` did not start. Passwords are read from REDISCLI_AUTH, or from TANIST_PASSWORD for the nodes and TANIST_SENTINEL_PASSWORD for the sentinels' -r
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -l name -d 'Name of the group, if the sentinel has several' -r
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -l cacert -d 'Certificates of the authorities that issued those of the servers [default: the authorities of this system]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -l cert -d 'Certificate to show to the servers (tls-auth-clients)' -r
@@ -144,18 +144,18 @@ complete -c tanist -n "__fish_tanist_using_subcommand drill" -l down-for -d 'How
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -l down-after -d 'down-after-milliseconds of the sentinels [default: 1000]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -l nodes -d 'Number of nodes, at least 2 [default: 3]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -l sentinels -d 'Number of sentinels [default: 3]' -r
-complete -c tanist -n "__fish_tanist_using_subcommand drill" -l port -d 'First port of the temporary cluster; the others follow [default: any free ports]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand drill" -l port -d 'First port of the temporary group; the others follow [default: any free ports]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -l directive -d 'Directive for every node, \'NAME VALUE\'; can be repeated' -r
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -l sentinel-directive -d 'Directive for every sentinel; %name% is the group\'s name; can be repeated' -r
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -l server-bin -d 'Server program to test, such as /usr/bin/redis-server [default: Tanist]' -r -F
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -l sentinel-bin -d 'Sentinel program to test, such as /usr/bin/redis-sentinel [default: Tanist]' -r -F
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -l json -d 'Print the report as JSON'
-complete -c tanist -n "__fish_tanist_using_subcommand drill" -l accept-loss -d 'With --dir: also cause a fault that deletes the cluster\'s own data, such as an outage without append-only files'
-complete -c tanist -n "__fish_tanist_using_subcommand drill" -l tls -d 'Connect with TLS; a temporary cluster then uses it, too'
+complete -c tanist -n "__fish_tanist_using_subcommand drill" -l accept-loss -d 'With --dir: also cause a fault that deletes the group\'s own data, such as an outage without append-only files'
+complete -c tanist -n "__fish_tanist_using_subcommand drill" -l tls -d 'Connect with TLS; a temporary group then uses it, too'
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -l any-host -d 'Accept certificates of the authorities for any host'
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -l coordinated -d 'Send SENTINEL FAILOVER with COORDINATED, for Valkey; Tanist\'s failover is always coordinated'
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -l proxies -d 'For cut-off: connect the hosts through local proxies, also as root'
-complete -c tanist -n "__fish_tanist_using_subcommand drill" -l keep -d 'Keep the directory of the temporary cluster'
+complete -c tanist -n "__fish_tanist_using_subcommand drill" -l keep -d 'Keep the directory of the temporary group'
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c tanist -n "__fish_tanist_using_subcommand durability" -l fault -d 'Fault to test; can be repeated [default: all but full-disk]' -r -f -a "crash\t'Kill the primary (SIGKILL); start it again after the failover'
 hang\t'Stop the primary (SIGSTOP); continue it after the failover'
@@ -169,7 +169,7 @@ complete -c tanist -n "__fish_tanist_using_subcommand durability" -l rate -d 'Ma
 complete -c tanist -n "__fish_tanist_using_subcommand durability" -l down-after -d 'down-after-milliseconds of the sentinels [default: 1000]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand durability" -l nodes -d 'Number of nodes, at least 2 [default: 3]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand durability" -l sentinels -d 'Number of sentinels [default: 3]' -r
-complete -c tanist -n "__fish_tanist_using_subcommand durability" -l port -d 'First port of the temporary cluster; the others follow [default: any free ports]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand durability" -l port -d 'First port of the temporary group; the others follow [default: any free ports]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand durability" -l directive -d 'Directive for every node, \'NAME VALUE\'; can be repeated' -r
 complete -c tanist -n "__fish_tanist_using_subcommand durability" -l sentinel-directive -d 'Directive for every sentinel; %name% is the group\'s name; can be repeated' -r
 complete -c tanist -n "__fish_tanist_using_subcommand durability" -l server-bin -d 'Server program to test, such as /usr/bin/redis-server [default: Tanist]' -r -F
@@ -177,7 +177,7 @@ complete -c tanist -n "__fish_tanist_using_subcommand durability" -l sentinel-bi
 complete -c tanist -n "__fish_tanist_using_subcommand durability" -l coordinated -d 'Send SENTINEL FAILOVER with COORDINATED, for Valkey; Tanist\'s failover is always coordinated'
 complete -c tanist -n "__fish_tanist_using_subcommand durability" -l json -d 'Print the result as JSON'
 complete -c tanist -n "__fish_tanist_using_subcommand durability" -l proxies -d 'For cut-off: connect the hosts through local proxies, also as root'
-complete -c tanist -n "__fish_tanist_using_subcommand durability" -l keep -d 'Keep the directory of the temporary cluster'
+complete -c tanist -n "__fish_tanist_using_subcommand durability" -l keep -d 'Keep the directory of the temporary group'
 complete -c tanist -n "__fish_tanist_using_subcommand durability" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c tanist -n "__fish_tanist_using_subcommand check" -l fix -d 'Remove the incomplete or damaged end of an append-only file, or accept an edit that is found in it. Asks first'
 complete -c tanist -n "__fish_tanist_using_subcommand check" -s y -l yes -d 'With --fix: do not ask'
@@ -190,7 +190,7 @@ complete -c tanist -n "__fish_tanist_using_subcommand health" -l cacert -d 'Cert
 complete -c tanist -n "__fish_tanist_using_subcommand health" -l cert -d 'Certificate to show to the servers (tls-auth-clients)' -r
 complete -c tanist -n "__fish_tanist_using_subcommand health" -l key -d 'Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted' -r
 complete -c tanist -n "__fish_tanist_using_subcommand health" -l ready -d 'Also require that a node can serve clients: as a primary, or as a replica in sync'
-complete -c tanist -n "__fish_tanist_using_subcommand health" -l tls -d 'Connect with TLS; a temporary cluster then uses it, too'
+complete -c tanist -n "__fish_tanist_using_subcommand health" -l tls -d 'Connect with TLS; a temporary group then uses it, too'
 complete -c tanist -n "__fish_tanist_using_subcommand health" -l any-host -d 'Accept certificates of the authorities for any host'
 complete -c tanist -n "__fish_tanist_using_subcommand health" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c tanist -n "__fish_tanist_using_subcommand step-down" -l port -d 'Port of the node [default: that in TANIST_TOPOLOGY, or 6379]' -r
@@ -199,7 +199,7 @@ complete -c tanist -n "__fish_tanist_using_subcommand step-down" -l timeout -d '
 complete -c tanist -n "__fish_tanist_using_subcommand step-down" -l cacert -d 'Certificates of the authorities that issued those of the servers [default: the authorities of this system]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand step-down" -l cert -d 'Certificate to show to the servers (tls-auth-clients)' -r
 complete -c tanist -n "__fish_tanist_using_subcommand step-down" -l key -d 'Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted' -r
-complete -c tanist -n "__fish_tanist_using_subcommand step-down" -l tls -d 'Connect with TLS; a temporary cluster then uses it, too'
+complete -c tanist -n "__fish_tanist_using_subcommand step-down" -l tls -d 'Connect with TLS; a temporary group then uses it, too'
 complete -c tanist -n "__fish_tanist_using_subcommand step-down" -l any-host -d 'Accept certificates of the authorities for any host'
 complete -c tanist -n "__fish_tanist_using_subcommand step-down" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l port -d 'Port to listen on' -r
@@ -209,7 +209,7 @@ complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l cacert -d 'Certi
 complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l cert -d 'Certificate to show to the servers (tls-auth-clients)' -r
 complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l key -d 'Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted' -r
 complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l encrypt -d 'Connect to the primary with TLS for clients that do not use it. They need no certificate: use it with --bind 127.0.0.1'
-complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l tls -d 'Connect with TLS; a temporary cluster then uses it, too'
+complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l tls -d 'Connect with TLS; a temporary group then uses it, too'
 complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l any-host -d 'Accept certificates of the authorities for any host'
 complete -c tanist -n "__fish_tanist_using_subcommand proxy" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c tanist -n "__fish_tanist_using_subcommand server" -s h -l help -d 'Print help (see more with \'--help\')'

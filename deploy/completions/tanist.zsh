@@ -31,20 +31,20 @@ _tanist() {
             (up)
 _arguments "${_arguments_options[@]}" : \
 '(--nodes --sentinels --port --sentinel-port --name)--topology=[File that describes the group\: its members and their directives. Each of its hosts gets a loopback address]:FILE:_files' \
-'--nodes=[Number of nodes\: one primary, the others replicas \[default in a new cluster\: 3\]]:NODES:_default' \
-'--sentinels=[Number of sentinels \[default in a new cluster\: 3\]]:SENTINELS:_default' \
+'--nodes=[Number of nodes\: one primary, the others replicas \[default in a new group\: 3\]]:NODES:_default' \
+'--sentinels=[Number of sentinels \[default in a new group\: 3\]]:SENTINELS:_default' \
 '--dir=[Directory for data, configuration and logs; created if missing]:DIR:_files' \
-'--port=[Port of the first node; the others follow \[default in a new cluster\: 6379\]]:PORT:_default' \
-'--sentinel-port=[Port of the first sentinel; the others follow \[default in a new cluster\: 26379\]]:SENTINEL_PORT:_default' \
-'--name=[Name of the group, which clients send to the sentinels \[default in a new cluster\: tanist\]]:NAME:_default' \
-'--down-after=[How long a node must be unreachable before the sentinels consider it down, in milliseconds \[default in a new cluster\: 1000\]]:MS:_default' \
+'--port=[Port of the first node; the others follow \[default in a new group\: 6379\]]:PORT:_default' \
+'--sentinel-port=[Port of the first sentinel; the others follow \[default in a new group\: 26379\]]:SENTINEL_PORT:_default' \
+'--name=[Name that clients send to the sentinels \[default in a new group\: tanist\]]:NAME:_default' \
+'--down-after=[How long a node must be unreachable before the sentinels consider it down, in milliseconds \[default in a new group\: 1000\]]:MS:_default' \
 '*--directive=[Directive for every node, '\''NAME VALUE'\''; can be repeated]:LINE:_default' \
 '*--sentinel-directive=[Directive for every sentinel; %name% is the group'\''s name; can be repeated]:LINE:_default' \
-'--server-bin=[Server program to run, such as /usr/bin/redis-server \[default in a new cluster\: Tanist\]]:PATH:_files' \
-'--sentinel-bin=[Sentinel program to run, such as /usr/bin/redis-sentinel \[default in a new cluster\: Tanist\]]:PATH:_files' \
+'--server-bin=[Server program to run, such as /usr/bin/redis-server \[default in a new group\: Tanist\]]:PATH:_files' \
+'--sentinel-bin=[Sentinel program to run, such as /usr/bin/redis-sentinel \[default in a new group\: Tanist\]]:PATH:_files' \
 '--quorum-commit[Acknowledge a write when a majority of the nodes has it; the same as --directive '\''quorum-commit yes'\'']' \
 '--tls[Use TLS for all connections, with new certificates in the directory '\''tls'\'']' \
-'--detach[Return when the cluster is ready; stop it with \`tanist down\`]' \
+'--detach[Return when the group is ready; stop it with \`tanist down\`]' \
 '-h[Print help]' \
 '--help[Print help]' \
 && ret=0
@@ -57,7 +57,7 @@ _arguments "${_arguments_options[@]}" : \
 '--key=[Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted]:FILE:_default' \
 '--discard-data[Replace the data of this host'\''s node with that of the group]' \
 '--own-settings[Do not copy the users and settings of the group'\''s nodes]' \
-'--tls[Connect with TLS; a temporary cluster then uses it, too]' \
+'--tls[Connect with TLS; a temporary group then uses it, too]' \
 '--any-host[Accept certificates of the authorities for any host]' \
 '-h[Print help (see more with '\''--help'\'')]' \
 '--help[Print help (see more with '\''--help'\'')]' \
@@ -73,7 +73,7 @@ _arguments "${_arguments_options[@]}" : \
 '--cacert=[Certificates of the authorities that issued those of the servers \[default\: the authorities of this system\]]:FILE:_default' \
 '--cert=[Certificate to show to the servers (tls-auth-clients)]:FILE:_default' \
 '--key=[Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted]:FILE:_default' \
-'--tls[Connect with TLS; a temporary cluster then uses it, too]' \
+'--tls[Connect with TLS; a temporary group then uses it, too]' \
 '--any-host[Accept certificates of the authorities for any host]' \
 '-h[Print help (see more with '\''--help'\'')]' \
 '--help[Print help (see more with '\''--help'\'')]' \
@@ -82,14 +82,14 @@ _arguments "${_arguments_options[@]}" : \
 ;;
 (status)
 _arguments "${_arguments_options[@]}" : \
-'(--sentinel)--dir=[Directory of the cluster]:DIR:_files' \
-'--sentinel=[A sentinel of a cluster that \`tanist up\` did not start. Passwords are read from REDISCLI_AUTH, or from TANIST_PASSWORD for the nodes and TANIST_SENTINEL_PASSWORD for the sentinels]:HOST:PORT:_default' \
+'(--sentinel)--dir=[Directory of the group]:DIR:_files' \
+'--sentinel=[A sentinel of a group that \`tanist up\` did not start. Passwords are read from REDISCLI_AUTH, or from TANIST_PASSWORD for the nodes and TANIST_SENTINEL_PASSWORD for the sentinels]:HOST:PORT:_default' \
 '--name=[Name of the group, if the sentinel has several]:NAME:_default' \
 '--cacert=[Certificates of the authorities that issued those of the servers \[default\: the authorities of this system\]]:FILE:_default' \
 '--cert=[Certificate to show to the servers (tls-auth-clients)]:FILE:_default' \
 '--key=[Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted]:FILE:_default' \
 '--wait=[Wait up to this many seconds until the group is healthy]:S:_default' \
-'--tls[Connect with TLS; a temporary cluster then uses it, too]' \
+'--tls[Connect with TLS; a temporary group then uses it, too]' \
 '--any-host[Accept certificates of the authorities for any host]' \
 '--json[Print the status as JSON]' \
 '--agree[Require only that all members agree, for a group that is too small to survive a failure]' \
@@ -99,14 +99,14 @@ _arguments "${_arguments_options[@]}" : \
 ;;
 (serve)
 _arguments "${_arguments_options[@]}" : \
-'(--sentinel)--dir=[Directory of the cluster]:DIR:_files' \
-'--sentinel=[A sentinel of a cluster that \`tanist up\` did not start. Passwords are read from REDISCLI_AUTH, or from TANIST_PASSWORD for the nodes and TANIST_SENTINEL_PASSWORD for the sentinels]:HOST:PORT:_default' \
+'(--sentinel)--dir=[Directory of the group]:DIR:_files' \
+'--sentinel=[A sentinel of a group that \`tanist up\` did not start. Passwords are read from REDISCLI_AUTH, or from TANIST_PASSWORD for the nodes and TANIST_SENTINEL_PASSWORD for the sentinels]:HOST:PORT:_default' \
 '--name=[Name of the group, if the sentinel has several]:NAME:_default' \
 '--cacert=[Certificates of the authorities that issued those of the servers \[default\: the authorities of this system\]]:FILE:_default' \
 '--cert=[Certificate to show to the servers (tls-auth-clients)]:FILE:_default' \
 '--key=[Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted]:FILE:_default' \
 '--listen=[Address to listen on]:HOST:PORT:_default' \
-'--tls[Connect with TLS; a temporary cluster then uses it, too]' \
+'--tls[Connect with TLS; a temporary group then uses it, too]' \
 '--any-host[Accept certificates of the authorities for any host]' \
 '-h[Print help (see more with '\''--help'\'')]' \
 '--help[Print help (see more with '\''--help'\'')]' \
@@ -121,7 +121,7 @@ _arguments "${_arguments_options[@]}" : \
 '--key=[Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted]:FILE:_default' \
 '--to=[The replica that becomes the primary \[default\: the best one\]]:HOST[:PORT]:_default' \
 '--timeout=[How long to wait for the new primary, in seconds]:TIMEOUT:_default' \
-'--tls[Connect with TLS; a temporary cluster then uses it, too]' \
+'--tls[Connect with TLS; a temporary group then uses it, too]' \
 '--any-host[Accept certificates of the authorities for any host]' \
 '-h[Print help]' \
 '--help[Print help]' \
@@ -138,7 +138,7 @@ _arguments "${_arguments_options[@]}" : \
 '--writers=[Number of clients that write]:WRITERS:_default' \
 '--rate=[Writes per second and client]:RATE:_default' \
 '--max-gap=[Longest accepted time without an acknowledged write, in milliseconds]:MS:_default' \
-'--tls[Connect with TLS; a temporary cluster then uses it, too]' \
+'--tls[Connect with TLS; a temporary group then uses it, too]' \
 '--any-host[Accept certificates of the authorities for any host]' \
 '--json[Print the report as JSON]' \
 '-h[Print help (see more with '\''--help'\'')]' \
@@ -147,7 +147,7 @@ _arguments "${_arguments_options[@]}" : \
 ;;
 (down)
 _arguments "${_arguments_options[@]}" : \
-'--dir=[Directory of the cluster]:DIR:_files' \
+'--dir=[Directory of the group]:DIR:_files' \
 '--force[Kill nodes that cannot save their data; unsaved data is lost]' \
 '-h[Print help]' \
 '--help[Print help]' \
@@ -156,8 +156,8 @@ _arguments "${_arguments_options[@]}" : \
 (drill)
 _arguments "${_arguments_options[@]}" : \
 '--runs=[Number of runs; with several, the report shows medians]:RUNS:_default' \
-'--dir=[Use the running cluster in this directory instead of a temporary one]:DIR:_files' \
-'--sentinel=[A sentinel of a cluster that \`tanist up\` did not start. Passwords are read from REDISCLI_AUTH, or from TANIST_PASSWORD for the nodes and TANIST_SENTINEL_PASSWORD for the sentinels]:HOST:PORT:_default' \
+'--dir=[Use the running group in this directory instead of a temporary one]:DIR:_files' \
+'--sentinel=[A sentinel of a group that \`tanist up\` did not start. Passwords are read from REDISCLI_AUTH, or from TANIST_PASSWORD for the nodes and TANIST_SENTINEL_PASSWORD for the sentinels]:HOST:PORT:_default' \
 '--name=[Name of the group, if the sentinel has several]:NAME:_default' \
 '--cacert=[Certificates of the authorities that issued those of the servers \[default\: the authorities of this system\]]:FILE:_default' \
 '--cert=[Certificate to show to the servers (tls-auth-clients)]:FILE:_default' \
@@ -172,18 +172,18 @@ _arguments "${_arguments_options[@]}" : \
 '--down-after=[down-after-milliseconds of the sentinels \[default\: 1000\]]:MS:_default' \
 '--nodes=[Number of nodes, at least 2 \[default\: 3\]]:NODES:_default' \
 '--sentinels=[Number of sentinels \[default\: 3\]]:SENTINELS:_default' \
-'--port=[First port of the temporary cluster; the others follow \[default\: any free ports\]]:PORT:_default' \
+'--port=[First port of the temporary group; the others follow \[default\: any free ports\]]:PORT:_default' \
 '*--directive=[Directive for every node, '\''NAME VALUE'\''; can be repeated]:LINE:_default' \
 '*--sentinel-directive=[Directive for every sentinel; %name% is the group'\''s name; can be repeated]:LINE:_default' \
 '--server-bin=[Server program to test, such as /usr/bin/redis-server \[default\: Tanist\]]:PATH:_files' \
 '--sentinel-bin=[Sentinel program to test, such as /usr/bin/redis-sentinel \[default\: Tanist\]]:PATH:_files' \
 '--json[Print the report as JSON]' \
-'--accept-loss[With --dir\: also cause a fault that deletes the cluster'\''s own data, such as an outage without append-only files]' \
-'--tls[Connect with TLS; a temporary cluster then uses it, too]' \
+'--accept-loss[With --dir\: also cause a fault that deletes the group'\''s own data, such as an outage without append-only files]' \
+'--tls[Connect with TLS; a temporary group then uses it, too]' \
 '--any-host[Accept certificates of the authorities for any host]' \
 '--coordinated[Send SENTINEL FAILOVER with COORDINATED, for Valkey; Tanist'\''s failover is always coordinated]' \
 '--proxies[For cut-off\: connect the hosts through local proxies, also as root]' \
-'--keep[Keep the directory of the temporary cluster]' \
+'--keep[Keep the directory of the temporary group]' \
 '-h[Print help (see more with '\''--help'\'')]' \
 '--help[Print help (see more with '\''--help'\'')]' \
 ':fault -- What happens to the primary:((crash\:"Kill the primary (SIGKILL); start it again after the failover"
@@ -209,7 +209,7 @@ full-disk\:"Let all writes to the primary'\''s files fail until the failover; no
 '--down-after=[down-after-milliseconds of the sentinels \[default\: 1000\]]:MS:_default' \
 '--nodes=[Number of nodes, at least 2 \[default\: 3\]]:NODES:_default' \
 '--sentinels=[Number of sentinels \[default\: 3\]]:SENTINELS:_default' \
-'--port=[First port of the temporary cluster; the others follow \[default\: any free ports\]]:PORT:_default' \
+'--port=[First port of the temporary group; the others follow \[default\: any free ports\]]:PORT:_default' \
 '*--directive=[Directive for every node, '\''NAME VALUE'\''; can be repeated]:LINE:_default' \
 '*--sentinel-directive=[Directive for every sentinel; %name% is the group'\''s name; can be repeated]:LINE:_default' \
 '--server-bin=[Server program to test, such as /usr/bin/redis-server \[default\: Tanist\]]:PATH:_files' \
@@ -217,7 +217,7 @@ full-disk\:"Let all writes to the primary'\''s files fail until the failover; no
 '--coordinated[Send SENTINEL FAILOVER with COORDINATED, for Valkey; Tanist'\''s failover is always coordinated]' \
 '--json[Print the result as JSON]' \
 '--proxies[For cut-off\: connect the hosts through local proxies, also as root]' \
-'--keep[Keep the directory of the temporary cluster]' \
+'--keep[Keep the directory of the temporary group]' \
 '-h[Print help (see more with '\''--help'\'')]' \
 '--help[Print help (see more with '\''--help'\'')]' \
 && ret=0
@@ -230,7 +230,7 @@ _arguments "${_arguments_options[@]}" : \
 '(--fix)--accept-edit[Accept the commands of an append-only file as they are, after you have edited it by hand]' \
 '-h[Print help (see more with '\''--help'\'')]' \
 '--help[Print help (see more with '\''--help'\'')]' \
-'*:files -- Files such as redis.conf, sentinel.conf, users.acl, dump.rdb, appendonly.aof.manifest or a state file, or the directory of an append-only file or a cluster:_files' \
+'*:files -- Files such as redis.conf, sentinel.conf, users.acl, dump.rdb, appendonly.aof.manifest or a state file, or the directory of an append-only file or a group:_files' \
 && ret=0
 ;;
 (restore)
@@ -249,7 +249,7 @@ _arguments "${_arguments_options[@]}" : \
 '--cert=[Certificate to show to the servers (tls-auth-clients)]:FILE:_default' \
 '--key=[Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted]:FILE:_default' \
 '--ready[Also require that a node can serve clients\: as a primary, or as a replica in sync]' \
-'--tls[Connect with TLS; a temporary cluster then uses it, too]' \
+'--tls[Connect with TLS; a temporary group then uses it, too]' \
 '--any-host[Accept certificates of the authorities for any host]' \
 '-h[Print help (see more with '\''--help'\'')]' \
 '--help[Print help (see more with '\''--help'\'')]' \
@@ -263,7 +263,7 @@ _arguments "${_arguments_options[@]}" : \
 '--cacert=[Certificates of the authorities that issued those of the servers \[default\: the authorities of this system\]]:FILE:_default' \
 '--cert=[Certificate to show to the servers (tls-auth-clients)]:FILE:_default' \
 '--key=[Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted]:FILE:_default' \
-'--tls[Connect with TLS; a temporary cluster then uses it, too]' \
+'--tls[Connect with TLS; a temporary group then uses it, too]' \
 '--any-host[Accept certificates of the authorities for any host]' \
 '-h[Print help (see more with '\''--help'\'')]' \
 '--help[Print help (see more with '\''--help'\'')]' \
@@ -278,7 +278,7 @@ _arguments "${_arguments_options[@]}" : \
 '--cert=[Certificate to show to the servers (tls-auth-clients)]:FILE:_default' \
 '--key=[Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted]:FILE:_default' \
 '--encrypt[Connect to the primary with TLS for clients that do not use it. They need no certificate\: use it with --bind 127.0.0.1]' \
-'--tls[Connect with TLS; a temporary cluster then uses it, too]' \
+'--tls[Connect with TLS; a temporary group then uses it, too]' \
 '--any-host[Accept certificates of the authorities for any host]' \
 '-h[Print help (see more with '\''--help'\'')]' \
 '--help[Print help (see more with '\''--help'\'')]' \
@@ -313,17 +313,17 @@ esac
 (( $+functions[_tanist_commands] )) ||
 _tanist_commands() {
     local commands; commands=(
-'up:Start a cluster on this host and show its state; Ctrl-C stops it' \
+'up:Start a group on this host and show its state; Ctrl-C stops it' \
 'join:Make the node and the sentinel of this host members of a group' \
 'leave:Remove a host from its group for good' \
-'status:Show the state of a cluster' \
-'serve:Show the state of a cluster in a browser' \
+'status:Show the state of a group' \
+'serve:Show the state of a group in a browser' \
 'failover:Replace the primary in a planned switchover, without losing a write' \
 'watch:Write to a group while you work on it, and report gaps and lost writes' \
-'down:Stop a cluster and keep its data' \
+'down:Stop a group and keep its data' \
 'drill:Make the primary fail and report which writes were lost' \
-'durability:Show how many acknowledged writes a cluster with these settings can lose' \
-'check:Check files or a whole cluster before a start' \
+'durability:Show how many acknowledged writes a group with these settings can lose' \
+'check:Check files or a whole group before a start' \
 'restore:Replace the data of a group by a backup' \
 'health:Check whether the node or sentinel on this host answers' \
 'step-down:Move the primary to another host, if it is the node on this host' \

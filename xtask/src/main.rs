@@ -39,7 +39,7 @@ enum Task {
         #[arg(long)]
         no_lints: bool,
     },
-    /// Run the cluster simulator
+    /// Run the simulator
     Sim {
         /// Number of seeds
         #[arg(long, default_value_t = 2000)]

@@ -21,7 +21,7 @@ use tanist_resp::{Decoder, encode_command};
 /// Options to connect to servers with TLS.
 #[derive(Args, Clone, Debug, Default)]
 pub struct TlsOptions {
-    /// Connect with TLS; a temporary cluster then uses it, too
+    /// Connect with TLS; a temporary group then uses it, too
     #[arg(long)]
     pub tls: bool,
     /// Certificates of the authorities that issued those of the servers [default: the authorities of this system]

@@ -1,4 +1,4 @@
-//! The `tanist` command: starts and stops local clusters, shows their status, and runs failover drills.
+//! The `tanist` command: starts and stops local groups, shows their status, and runs failover drills.
 //!
 //! It is also a library, since the long-running checkers use `cluster`, `client` and `drill` too.
 

@@ -49,7 +49,7 @@ impl Target {
 /// A group instead of a directory: the same options, but not required.
 #[derive(Args, Clone, Debug)]
 pub struct Remote {
-    /// A sentinel of a cluster that `tanist up` did not start. Passwords are read from REDISCLI_AUTH, or from
+    /// A sentinel of a group that `tanist up` did not start. Passwords are read from REDISCLI_AUTH, or from
     /// TANIST_PASSWORD for the nodes and TANIST_SENTINEL_PASSWORD for the sentinels
     #[arg(long, value_name = "HOST:PORT")]
     pub sentinel: Option<String>,

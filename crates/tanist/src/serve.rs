@@ -1,4 +1,4 @@
-//! `tanist serve`: the status page for a whole cluster.
+//! `tanist serve`: the status page for a whole group.
 
 use std::net::TcpListener;
 use std::path::PathBuf;
@@ -22,12 +22,12 @@ const PERIOD: Duration = Duration::from_millis(500);
 /// Number of failovers that the page shows.
 const FAILOVERS: usize = 20;
 
-/// Show the state of a cluster in a browser
+/// Show the state of a group in a browser
 ///
 /// The page shows all nodes and sentinels, and the failovers since this command was started. It changes nothing.
 #[derive(Args, Debug)]
 pub struct Serve {
-    /// Directory of the cluster
+    /// Directory of the group
     #[arg(long, default_value = DEFAULT_DIR, conflicts_with = "sentinel")]
     dir: PathBuf,
     #[command(flatten)]
@@ -51,7 +51,7 @@ impl Serve {
             "/status.json" => Some(Page::json(shared.lock().unwrap_or_else(PoisonError::into_inner).clone())),
             _ => None,
         })?;
-        print_result(format!("http://{addr}/ shows the cluster; stop with Ctrl-C"))?;
+        print_result(format!("http://{addr}/ shows the group; stop with Ctrl-C"))?;
         loop {
             sleep(PERIOD);
             let text = state();
@@ -81,7 +81,7 @@ impl Serve {
         let mut watcher = Watcher::new(Duration::from_secs(1));
         Ok(Box::new(move || {
             let _running = &listeners;
-            // The cluster may have been stopped and started; an unreadable file keeps the old state.
+            // The group may have been stopped and started; an unreadable file keeps the old state.
             if let Ok(new) = Layout::load(&layout.dir) {
                 layout = new;
             }

@@ -23,14 +23,14 @@ use crate::topology::Kind;
 /// Time limit for the reply of a member in a directory.
 const REPLY_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Show the state of a cluster
+/// Show the state of a group
 ///
 /// The exit status is 0 if the group is healthy: all members agree on the primary, it accepts writes, and the group would
 /// survive the next failure. Otherwise it is 1, and the last lines say what is missing and which command helps. Without
 /// --wait, agreement is enough for a group with a single sentinel and quorum 1.
 #[derive(Args, Debug)]
 pub struct Status {
-    /// Directory of the cluster
+    /// Directory of the group
     #[arg(long, default_value = DEFAULT_DIR, conflicts_with = "sentinel")]
     dir: PathBuf,
     #[command(flatten)]
@@ -114,7 +114,7 @@ impl Status {
                     sentinel_password: layout.password(Kind::Sentinel),
                 };
                 let up = command("up --detach --dir NEW --port PORT --sentinel-port PORT", Path::new(""));
-                let instead = format!("Start a larger cluster with `{up}`");
+                let instead = format!("Start a larger group with `{up}`");
                 members.missing().into_iter().map(|lack| lack.replace(&access.add_host(), &instead)).collect()
             }
             Err(why) => vec![why],
@@ -156,7 +156,7 @@ impl Status {
     }
 }
 
-/// Returns what other commands need to reach the cluster in a directory. They do not read its files.
+/// Returns what other commands need to reach the group in a directory. They do not read its files.
 fn access(layout: &Layout) -> Access {
     let variables = [(Kind::Node, "TANIST_PASSWORD"), (Kind::Sentinel, "TANIST_SENTINEL_PASSWORD")];
     let needed = variables.into_iter().filter(|(kind, _)| layout.password(*kind).is_some());

@@ -9,7 +9,7 @@ use tanist_config::Directive;
 
 use crate::client::TlsOptions;
 
-/// The default directory of a cluster.
+/// The default directory of a group.
 pub const DEFAULT_DIR: &str = "cluster";
 
 /// Returns `tanist <words> --dir DIR`, without `--dir` for the default directory.

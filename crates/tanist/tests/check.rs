@@ -113,7 +113,7 @@ fn cluster_and_snapshot_are_described() {
     std::fs::write(&snapshot, bytes).unwrap();
     let checked = tanist(&["check", arg]);
     assert_eq!(checked.status.code(), Some(1));
-    assert!(text(&checked).contains("1 of the cluster's files is bad"), "{}", text(&checked));
+    assert!(text(&checked).contains("1 of the group's files is bad"), "{}", text(&checked));
     std::fs::remove_dir_all(dir.parent().unwrap()).unwrap();
 }
 
@@ -226,7 +226,7 @@ fn append_only_files_of_a_cluster_are_checked() {
     }
     assert!(check(&["--fix"]).contains("removed the last 2 bytes"));
     std::fs::remove_file(dir.join("node-1/log/a.1.incr.aof")).unwrap();
-    assert!(check(&[]).contains("1 of the cluster's files is bad"));
+    assert!(check(&[]).contains("1 of the group's files is bad"));
     std::fs::remove_dir_all(dir.parent().unwrap()).unwrap();
 }
 

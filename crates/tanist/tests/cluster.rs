@@ -19,7 +19,7 @@ fn text(output: &Output) -> String {
     String::from_utf8_lossy(&output.stdout).into_owned() + &String::from_utf8_lossy(&output.stderr)
 }
 
-/// A directory for one test. Stops the cluster and deletes the directory when dropped.
+/// A directory for one test. Stops the group and deletes the directory when dropped.
 struct ClusterDir(PathBuf);
 
 impl ClusterDir {
@@ -103,7 +103,7 @@ fn cluster_starts_stops_and_restarts() {
 
     dir.down();
     let status = dir.status();
-    assert!(status["reason"].as_str().unwrap().contains("the cluster is not running"), "{status:#}");
+    assert!(status["reason"].as_str().unwrap().contains("the group is not running"), "{status:#}");
     let drill = tanist(&["drill", "planned", "--dir", dir.arg()]);
     assert!(text(&drill).contains(&format!("tanist up --dir {}` starts it", dir.arg())), "{}", text(&drill));
     let up = dir.up(port);
@@ -278,10 +278,10 @@ fn invalid_options_create_no_files() {
     assert!(text(&result).contains("Unknown directive"), "{}", text(&result));
     assert_eq!(std::fs::read(&conf).unwrap(), before);
 
-    // Without `cluster.json` a new cluster would make the first node the primary.
+    // Without `cluster.json` a new group would make the first node the primary.
     std::fs::remove_file(dir.0.join("cluster.json")).unwrap();
     let result = up(&[]);
-    assert!(text(&result).contains("belongs to an earlier cluster"), "{}", text(&result));
+    assert!(text(&result).contains("belongs to an earlier group"), "{}", text(&result));
     assert_eq!(std::fs::read(&conf).unwrap(), before);
 }
 
@@ -373,7 +373,7 @@ fn up_continues_with_a_closed_pipe() {
     drop(reader);
     let shape = ["--nodes", "1", "--sentinels", "1", "--port", &node, "--sentinel-port", &sentinel];
     let mut up = spawn(&[&["up", "--dir", dir.arg()], &shape[..]].concat(), writer);
-    wait_until("the cluster is up", || dir.0.join("cluster.json").exists() && dir.status()["agree"] == true);
+    wait_until("the group is up", || dir.0.join("cluster.json").exists() && dir.status()["agree"] == true);
     assert!(up.try_wait().unwrap().is_none());
     let ended = stop(up, Signal::INT);
     assert!(ended.status.success() && ended.stderr.is_empty(), "{}", text(&ended));
@@ -390,7 +390,7 @@ fn up_continues_with_a_closed_pipe() {
     assert_eq!(result.status.code(), Some(2), "{}", result.status);
 }
 
-/// The cluster is running by then, so an error would leave six unexpected processes.
+/// The group is running by then, so an error would leave six unexpected processes.
 #[test]
 fn disk_full_after_the_start_is_only_a_warning() {
     let dir = ClusterDir::new("up-full-disk");
@@ -442,7 +442,7 @@ fn ctrl_c_stops_up_while_a_node_loads() {
     assert!(status["reason"].as_str().unwrap().contains("is loading its data ("), "{status:#}");
     let ended = stop(up, Signal::INT);
     assert_eq!(ended.status.code(), Some(2));
-    assert!(text(&ended).contains("stopped before the cluster was ready"), "{}", text(&ended));
+    assert!(text(&ended).contains("stopped before the group was ready"), "{}", text(&ended));
     let status = dir.status();
     assert!(status["nodes"].as_array().unwrap().iter().all(|n| n["pid"].is_null()), "{status:#}");
 
@@ -463,7 +463,7 @@ fn concurrent_up_starts_one_cluster() {
     let output = ended.iter().map(text).collect::<String>();
     assert_eq!(ended.iter().filter(|up| up.status.success()).count(), 1, "{output}");
     let refusals =
-        ["another `tanist` command", "already holds a cluster", "is already running", "nothing was started"];
+        ["another `tanist` command", "already holds a group", "is already running", "nothing was started"];
     assert!(refusals.iter().any(|why| output.contains(why)), "{output}");
     assert_eq!(dir.status()["agree"], true);
 
@@ -477,7 +477,7 @@ fn concurrent_up_starts_one_cluster() {
     assert!(up.status.success(), "{}", text(&up));
     assert_eq!(dir.status()["agree"], true);
 
-    // Another cluster on the same ports is not mistaken for this one.
+    // Another group on the same ports is not mistaken for this one.
     dir.down();
     let other = ClusterDir::new("up-twice-other");
     assert!(other.up(port).status.success());
@@ -553,7 +553,7 @@ fn durability_names_the_worst_fault() {
     assert!(worst["lost"].as_u64().unwrap() > 0 && worst["lost_ms"].as_f64().unwrap() > 0.0, "{report:#}");
     assert_eq!(worst["missing_directives"][0], "quorum-commit yes");
     assert_eq!(worst["with_missing_directives"]["lost"], 0, "{report:#}");
-    assert_eq!(std::fs::read_dir(&dir.0).unwrap().count(), 0, "the clusters are removed");
+    assert_eq!(std::fs::read_dir(&dir.0).unwrap().count(), 0, "the groups are removed");
 }
 
 #[test]
@@ -880,7 +880,7 @@ fn copied_cluster_does_not_affect_the_original() {
     let result = tanist(&["up", "--detach", "--dir", copied.arg()]);
     assert!(!result.status.success(), "{}", text(&result));
     let output = text(&result);
-    assert!(output.contains("by the cluster in") && output.contains(" down --dir '"), "{output}");
+    assert!(output.contains("by the group in") && output.contains(" down --dir '"), "{output}");
 
     original.down();
     let before = contents(&original.0);

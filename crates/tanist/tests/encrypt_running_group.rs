@@ -22,7 +22,7 @@ fn tanist(args: &[&str]) -> Output {
     output
 }
 
-/// A cluster whose members are killed when this is dropped.
+/// A group whose members are killed when this is dropped.
 struct Cluster {
     dir: PathBuf,
     members: Vec<Identity>,

@@ -49,7 +49,7 @@ fn primary_with_quorum_commit_and_a_failed_snapshot_hands_over() {
     drill(&["quorum-commit yes", "appendonly no", "save 3600 1"]);
 }
 
-/// A running cluster, which is killed and deleted when this is dropped.
+/// A running group, which is killed and deleted when this is dropped.
 struct Group(Cluster, PathBuf);
 
 impl Group {

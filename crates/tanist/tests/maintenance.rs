@@ -10,7 +10,7 @@ use serde_json::Value;
 use tanist::client::{self, Client};
 use tanist::cluster::ports;
 
-/// A cluster of `tanist up` with as many sentinels as nodes. Stops when dropped.
+/// A group of `tanist up` with as many sentinels as nodes. Stops when dropped.
 struct Group {
     dir: PathBuf,
     port: u16,

@@ -1,4 +1,4 @@
-//! Clusters whose connections all use TLS. Only one test connects by itself, because a process trusts one authority.
+//! Groups whose connections all use TLS. Only one test connects by itself, because a process trusts one authority.
 
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
@@ -21,7 +21,7 @@ fn shown(output: &Output) -> String {
     String::from_utf8_lossy(&output.stdout).into_owned() + &String::from_utf8_lossy(&output.stderr)
 }
 
-/// Stops the cluster and deletes its directory when dropped.
+/// Stops the group and deletes its directory when dropped.
 struct ClusterDir(PathBuf);
 
 impl Drop for ClusterDir {

@@ -5,7 +5,7 @@
 
 Installs the clients' packages, in the versions listed next to this file, into the target directory. Starts
 SERVER for each program in a new directory and reports whether the program passed. Exits with 1 if one failed.
-With TANIST (the command), it also tests a sentinel client with a cluster. With --tls, redis-py, ioredis and redis-rs
+With TANIST (the command), it also tests a sentinel client with a group. With --tls, redis-py, ioredis and redis-rs
 connect with TLS; the environment variable TLS_CA names the certificate that they trust.
 Needs python3 with venv, node with npm, and cargo; for --tls also openssl.
 """
@@ -105,7 +105,7 @@ def report(name, good, text):
 
 
 def with_sentinels(tanist, port):
-    """Starts a cluster with a primary, a replica and three sentinels, and a client that only gets the
+    """Starts a group with a primary, a replica and three sentinels, and a client that only gets the
     sentinels' addresses."""
     with tempfile.TemporaryDirectory(prefix="tanist-clients-") as folder:
         up = ["up", "--detach", "--nodes", "2", "--dir", folder, "--port", port, "--sentinel-port", port + 10, "--name", "group"]
@@ -121,7 +121,7 @@ def with_sentinels(tanist, port):
 def main():
     parser = argparse.ArgumentParser(description=__doc__.split("\n")[0])
     parser.add_argument("server", help="the server program")
-    parser.add_argument("--tanist", help="the tanist command, to start a cluster")
+    parser.add_argument("--tanist", help="the tanist command, to start a group")
     parser.add_argument("--port", type=int, default=21800)
     parser.add_argument("--tls", action="store_true", help="connect with TLS, if the program can")
     parser.add_argument("--only", default="", help="run only programs whose name contains this")

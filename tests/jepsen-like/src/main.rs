@@ -1,6 +1,6 @@
 //! Real processes, real faults, and checkers over what clients saw.
 //!
-//! - `cargo run --release -p jepsen-like -- --seconds 60` runs a cluster and injects one fault after the other. Cluster,
+//! - `cargo run --release -p jepsen-like -- --seconds 60` runs a group and injects one fault after the other. Group,
 //!   faults and the search for the primary come from `tanist drill`. This test adds registers that are overwritten and
 //!   read by several clients, and checks their history at the end.
 //! - `... -- workloads` runs other clients at the same time, stores their histories, and checks them with more kinds of
@@ -57,7 +57,7 @@ struct Options {
     setting: run::Setting,
 }
 
-/// Tests other than that of a cluster
+/// Tests other than that of a group
 #[derive(Debug, Subcommand)]
 enum Test {
     Workloads(Box<workloads::Workloads>),
@@ -69,7 +69,7 @@ enum Test {
 }
 
 fn main() -> ExitCode {
-    // The cluster starts its nodes and sentinels from this executable, under other names.
+    // The group starts its nodes and sentinels from this executable, under other names.
     let args: Vec<_> = std::env::args_os().collect();
     if let Some(code) = tanist::roles::run(&args) {
         return code;

@@ -17,7 +17,7 @@ use tanist::signals;
 use crate::plans::{PLANS, Plan, STORAGE};
 use crate::report::{self, Totals};
 
-/// How long a stopped run may take to remove its cluster.
+/// How long a stopped run may take to remove its group.
 const STOP_TIME: Duration = Duration::from_secs(20);
 
 /// Run all plans in turn with different seeds; continues where an earlier call ended

@@ -1,4 +1,4 @@
-//! The run: start a cluster and clients, inject faults, wait for recovery, check the history.
+//! The run: start a group and clients, inject faults, wait for recovery, check the history.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -23,7 +23,7 @@ use crate::faults::{self, ClusterFault, Persistence, Rig, Schedule, connect};
 use crate::registers::{Clients, get};
 use crate::report::{Injected, Verdict};
 
-/// The cluster of a test.
+/// The group of a test.
 #[derive(Args, Debug)]
 pub(crate) struct Setting {
     /// down-after-milliseconds [default: 1000]
@@ -132,7 +132,7 @@ fn last_values(client: &mut Client, registers: usize) -> Result<BTreeMap<usize, 
 }
 
 impl Setting {
-    /// Describes a cluster in a temporary directory.
+    /// Describes a group in a temporary directory.
     pub(crate) fn spec(&self, name: &str, network: Network) -> Result<ClusterSpec> {
         let mut topology = match &self.topology {
             Some(file) => {

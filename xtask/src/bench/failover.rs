@@ -1,4 +1,4 @@
-//! Failovers, measured with `tanist drill` on a temporary cluster of each contender.
+//! Failovers, measured with `tanist drill` on a temporary group of each contender.
 
 use std::process::Command;
 
@@ -70,7 +70,7 @@ fn sample(row: &str, value: &Value) -> Result<Sample> {
 /// Runs a drill. It exits with status 1 if acknowledged writes were lost; that is a result too.
 fn drill(setting: &Setting, contender: &Contender, fault: &str, extra: &[&str]) -> Result<Value> {
     let mut command = Command::new("taskset");
-    // Use all cores: a drill starts a whole cluster.
+    // Use all cores: a drill starts a whole group.
     let all = format!("0-{}", std::thread::available_parallelism().map_or(1, usize::from).max(2) - 1);
     command.args(["-c", &all]).arg(&setting.tanist).args(["drill", fault, "--json"]).args(extra);
     command.args(["--down-after", "1000"]).current_dir(root());

@@ -1,4 +1,4 @@
-//! Checks all files of a cluster that `tanist up` would start with.
+//! Checks all files of a group that `tanist up` would start with.
 
 use std::path::Path;
 
@@ -22,10 +22,10 @@ pub(super) fn check(dir: &Path, repair: Repair) -> Result<Vec<String>> {
         }
     }
     if bad > 0 {
-        bail!("{bad} of the cluster's files {} bad", if bad == 1 { "is" } else { "are" });
+        bail!("{bad} of the group's files {} bad", if bad == 1 { "is" } else { "are" });
     }
     let (nodes, sentinels) = (layout.nodes().count(), layout.sentinels().count());
-    Ok(vec![format!("cluster \"{}\", {nodes} nodes and {sentinels} sentinels, good", layout.name)])
+    Ok(vec![format!("group \"{}\", {nodes} nodes and {sentinels} sentinels, good", layout.name)])
 }
 
 /// A file and the lines that describe it, or its fault.

@@ -27,7 +27,7 @@ use tanist_runtime::durable;
 use crate::output;
 use repair::Repair;
 
-/// Check files or a whole cluster before a start
+/// Check files or a whole group before a start
 ///
 /// Checks configuration, topology, ACL, state, snapshot and append-only files as the server and the sentinel do. The exit
 /// status is 0 if all are good, else 1. If a node's configuration file is among them, its renamed commands are
@@ -35,7 +35,7 @@ use repair::Repair;
 #[derive(Args, Debug)]
 pub struct Check {
     /// Files such as redis.conf, sentinel.conf, users.acl, dump.rdb, appendonly.aof.manifest or a state file, or the
-    /// directory of an append-only file or a cluster
+    /// directory of an append-only file or a group
     #[arg(required = true)]
     files: Vec<PathBuf>,
     /// Remove the incomplete or damaged end of an append-only file, or accept an edit that is found in it. Asks first

@@ -1,4 +1,4 @@
-//! Certificates of a cluster that was started with `--tls`: an authority of its own, and one certificate for all members.
+//! Certificates of a group that was started with `--tls`: an authority of its own, and one certificate for all members.
 
 use std::fmt::Write as _;
 use std::fs;
@@ -12,13 +12,13 @@ use tanist_runtime::tls::ClientFiles;
 use super::layout::{Layout, Member, path_text};
 use crate::client;
 
-/// Directory of the files in that of the cluster.
+/// Directory of the files in that of the group.
 const DIRECTORY: &str = "tls";
 const AUTHORITY: &str = "ca.crt";
 const CERTIFICATE: &str = "node.crt";
 const KEY: &str = "node.key";
 
-/// Returns the file with the certificate of the cluster's authority.
+/// Returns the file with the certificate of the group's authority.
 pub fn authority(layout: &Layout) -> PathBuf {
     layout.dir.join(DIRECTORY).join(AUTHORITY)
 }

@@ -1,6 +1,6 @@
-//! Writes and checks the configuration files of a cluster's members.
+//! Writes and checks the configuration files of a group's members.
 //!
-//! They are created with the cluster. Afterwards members and users change them, and a later start only appends the
+//! They are created with the group. Afterwards members and users change them, and a later start only appends the
 //! directives that it was given.
 
 use std::fmt::Write as _;
@@ -22,10 +22,10 @@ use super::layout::{Kind, Layout, Member, Program};
 use super::relocate::{RELATIVE, relative};
 use crate::topology::Directives;
 
-/// `down-after-milliseconds` of a new cluster.
+/// `down-after-milliseconds` of a new group.
 const DOWN_AFTER_MS: u64 = 1000;
 
-/// Returns the configuration of a member in a new cluster.
+/// Returns the configuration of a member in a new group.
 pub fn first(layout: &Layout, member: &Member, directives: &Directives) -> String {
     match member.kind {
         Kind::Node => node(layout, member, directives),
@@ -116,12 +116,12 @@ pub fn read_sentinel(layout: &Layout, member: &Member, text: &str) -> Result<Con
 }
 
 /// Rejects a configuration that the member cannot read, or in which its port or group is missing, because the member
-/// would then not belong to the cluster.
+/// would then not belong to the group.
 pub fn require_usable(layout: &Layout, member: &Member, text: &[u8]) -> Result<()> {
     let name = layout.conf(member).display().to_string();
     let lost = |what: &str| {
         anyhow!(
-            "{name} is incomplete: {what} is missing. Nothing was started; restore the file, or create a new cluster with \
+            "{name} is incomplete: {what} is missing. Nothing was started; restore the file, or create a new group with \
              another --dir"
         )
     };
@@ -163,7 +163,7 @@ fn node(layout: &Layout, member: &Member, directives: &Directives) -> String {
     if layout.network == Network::Namespaces {
         out.push_str("protected-mode no\n");
     }
-    // A local cluster has no other replicas to wait for before the first full sync.
+    // A local group has no other replicas to wait for before the first full sync.
     out.push_str("repl-diskless-sync-delay 0\n");
     for line in directives.lines_of(Kind::Node, member.index, &layout.name) {
         let _ = writeln!(out, "{line}");
@@ -221,7 +221,7 @@ fn head(layout: &Layout, member: &Member) -> String {
         false => format!("port {}\n", layout.listen_port(member)),
     };
     format!(
-        "# {} of the cluster \"{}\", created by `tanist up`.\nbind {}\n{port}{source}{relative}dir .\n",
+        "# {} of the group \"{}\", created by `tanist up`.\nbind {}\n{port}{source}{relative}dir .\n",
         member.label(),
         layout.name,
         member.ip,

@@ -1,4 +1,4 @@
-//! The hosts of a cluster and the network between them. Configuration files, links and faults all use this description.
+//! The hosts of a group and the network between them. Configuration files, links and faults all use this description.
 //!
 //! Hosts are those of the group's description. If all its members are on one host, node 1 is on host 1, node 2 on host 2,
 //! and so on, and sentinels share these hosts, as they usually do in production.
@@ -11,7 +11,7 @@ use anyhow::{Context, Result};
 use super::layout::{Kind, Layout, Member};
 use crate::topology::Topology;
 
-/// A host, numbered from 1. All hosts of a local cluster are simulated on this machine.
+/// A host, numbered from 1. All hosts of a local group are simulated on this machine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Host(pub u8);
 
@@ -96,7 +96,7 @@ impl Layout {
         SocketAddr::new(member.addr().ip(), self.listen_port(member))
     }
 
-    /// Returns the addresses that the cluster uses, those of proxies included.
+    /// Returns the addresses that the group uses, those of proxies included.
     pub fn addresses(&self) -> BTreeSet<SocketAddr> {
         self.members.iter().flat_map(|m| [m.addr(), self.listen_addr(m)]).collect()
     }
@@ -125,7 +125,7 @@ pub fn loopback_addresses(topology: &Topology) -> Result<Vec<(String, Ipv4Addr)>
     let mut free = (1..=254).map(|n| Ipv4Addr::new(127, 0, 0, n)).filter(|ip| !used.contains(ip));
     let address = |host: String| {
         let ip =
-            own(&host).or_else(|| free.next()).context("a cluster on one machine has at most 254 hosts")?;
+            own(&host).or_else(|| free.next()).context("a group on one machine has at most 254 hosts")?;
         Ok((host, ip))
     };
     hosts.into_iter().map(address).collect()

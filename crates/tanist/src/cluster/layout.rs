@@ -1,6 +1,6 @@
-//! The members of a local cluster, and the file that stores them.
+//! The members of a local group, and the file that stores them.
 //!
-//! `cluster.json` in the cluster's directory has the members, their ports and their processes, for `status`, `down`,
+//! `cluster.json` in the group's directory has the members, their ports and their processes, for `status`, `down`,
 //! drills and a later `up`. A process is stored with its id and start time, since ids are reused.
 
 use std::fs;
@@ -21,7 +21,7 @@ use super::process::Identity;
 use crate::suggest::{command, for_shell};
 pub use crate::topology::Kind;
 
-/// One process of the cluster.
+/// One process of the group.
 #[derive(Clone, Debug)]
 pub struct Member {
     /// Node or sentinel.
@@ -32,7 +32,7 @@ pub struct Member {
     pub ip: Ipv4Addr,
     /// Port at that address.
     pub port: u16,
-    /// Its host, if the cluster was created with a description of the hosts.
+    /// Its host, if the group was created with a description of the hosts.
     pub host: Option<Host>,
     /// The process that was started last.
     pub process: Option<Identity>,
@@ -72,10 +72,10 @@ pub enum Program {
     Path(PathBuf),
 }
 
-/// A whole local cluster.
+/// A whole local group.
 #[derive(Clone, Debug)]
 pub struct Layout {
-    /// Absolute path of the cluster's directory.
+    /// Absolute path of the group's directory.
     pub dir: PathBuf,
     /// Its path when `tanist up` last checked the configuration files, if known.
     pub home: Option<PathBuf>,
@@ -99,7 +99,7 @@ pub struct Layout {
     pub password: Option<String>,
     /// The sentinels' `requirepass`, if a directive set one.
     pub sentinel_password: Option<String>,
-    /// The `tanist up` that runs the cluster in the foreground.
+    /// The `tanist up` that runs the group in the foreground.
     pub supervisor: Option<Identity>,
 }
 
@@ -181,7 +181,7 @@ impl Layout {
         Ok(())
     }
 
-    /// Returns the certificate that clients must trust, if the cluster uses TLS.
+    /// Returns the certificate that clients must trust, if the group uses TLS.
     pub fn authority(&self) -> Option<PathBuf> {
         self.tls.then(|| certificates::authority(self))
     }
@@ -206,7 +206,7 @@ impl Layout {
         self.supervisor = None;
     }
 
-    /// Whether `dir` contains a cluster.
+    /// Whether `dir` contains a group.
     pub fn exists(dir: &Path) -> bool {
         dir.join(FILE).exists()
     }
@@ -219,11 +219,11 @@ impl Layout {
             .with_context(|| format!("cannot write {}", path.display()))
     }
 
-    /// Reads the cluster in `dir` and finds its processes.
+    /// Reads the group in `dir` and finds its processes.
     pub fn load(dir: &Path) -> Result<Layout> {
         let dir = std::path::absolute(dir)?;
         if dir.is_file() {
-            bail!("{} is a file, not the directory of a cluster", dir.display());
+            bail!("{} is a file, not the directory of a group", dir.display());
         }
         if !dir
             .join(FILE)
@@ -231,7 +231,7 @@ impl Layout {
             .with_context(|| format!("cannot read the directory {}", dir.display()))?
         {
             bail!(
-                "there is no cluster in {}: `{}` creates one, and --dir selects another directory",
+                "there is no group in {}: `{}` creates one, and --dir selects another directory",
                 dir.display(),
                 command("up", &dir)
             );
@@ -240,14 +240,14 @@ impl Layout {
         let path = dir.join(FILE);
         let bytes = fs::read(&path).map_err(|error| match error.kind() {
             ErrorKind::PermissionDenied => anyhow!(
-                "the cluster in {} belongs to another user: only that user or root can do this",
+                "the group in {} belongs to another user: only that user or root can do this",
                 dir.display()
             ),
             _ => anyhow!("cannot read {}: {error}", path.display()),
         })?;
         let damaged = || {
             format!(
-                "{} is corrupted; the members' data is not affected. Restore the file, or create a new cluster with another --dir",
+                "{} is corrupted; the members' data is not affected. Restore the file, or create a new group with another --dir",
                 path.display()
             )
         };
@@ -268,8 +268,8 @@ impl Layout {
         self.supervisor = self.supervisor.filter(|up| !up.alive() || ownership::supervises(self, up));
     }
 
-    /// Returns a file of an earlier cluster in `dir`, other than a configuration, if `cluster.json` is missing. A new
-    /// cluster would load its data.
+    /// Returns a file of an earlier group in `dir`, other than a configuration, if `cluster.json` is missing. A new
+    /// group would load its data.
     pub fn left_over(&self) -> Option<PathBuf> {
         let configuration = |path: &PathBuf| self.members.iter().any(|m| self.conf(m) == *path);
         let files = |member: &Member| fs::read_dir(self.member_dir(member)).into_iter().flatten().flatten();
@@ -406,7 +406,7 @@ mod tests {
     use super::*;
 
     impl Layout {
-        /// A stopped cluster with one node and one sentinel.
+        /// A stopped group with one node and one sentinel.
         pub(crate) fn sample() -> Layout {
             Layout {
                 dir: "/nowhere".into(),

@@ -1,4 +1,4 @@
-//! Creates, starts, observes and stops a local cluster of real processes.
+//! Creates, starts, observes and stops a local group of real processes.
 
 pub mod certificates;
 pub mod config;
@@ -37,10 +37,10 @@ use crate::topology::{Endpoint, VALID_NAME, is_valid_name};
 use stop::STOP_GRACE;
 use wait::Wait;
 
-/// A new cluster.
+/// A new group.
 #[derive(Clone, Debug)]
 pub struct ClusterSpec {
-    /// Directory of the cluster.
+    /// Directory of the group.
     pub dir: PathBuf,
     /// Its members and their directives.
     pub topology: Topology,
@@ -54,7 +54,7 @@ pub struct ClusterSpec {
     pub tls: bool,
 }
 
-/// A cluster, and the child processes that this process has started for it.
+/// A group, and the child processes that this process has started for it.
 #[derive(Debug)]
 pub struct Cluster {
     /// The members, as stored in `cluster.json`.
@@ -68,7 +68,7 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    /// Checks the description of a new cluster, and changes nothing. Returns its layout and the warnings.
+    /// Checks the description of a new group, and changes nothing. Returns its layout and the warnings.
     pub(crate) fn check(spec: &ClusterSpec) -> Result<(Layout, Vec<String>)> {
         let layout = plan(spec)?;
         let directives = &spec.topology.directives;
@@ -104,7 +104,7 @@ impl Cluster {
         require_none(&layout.dir)?;
         if let Some(path) = layout.left_over() {
             bail!(
-                "{} belongs to an earlier cluster whose cluster.json is missing. Restore that file, or choose another --dir",
+                "{} belongs to an earlier group whose cluster.json is missing. Restore that file, or choose another --dir",
                 path.display()
             );
         }
@@ -141,7 +141,7 @@ impl Cluster {
         self.launcher = Some(launcher);
     }
 
-    /// Opens the cluster in an existing directory, whether it is running or not.
+    /// Opens the group in an existing directory, whether it is running or not.
     pub fn open(dir: &Path) -> Result<Cluster> {
         Ok(Cluster {
             layout: Layout::load(dir)?,
@@ -165,7 +165,7 @@ impl Cluster {
         self.refresh()
     }
 
-    /// Releases the lock. Keeps the directory open, which shows that this process supervises the cluster.
+    /// Releases the lock. Keeps the directory open, which shows that this process supervises the group.
     pub fn unlock_cluster(&mut self) {
         self.open_dir = File::open(&self.layout.dir).ok();
         self.lock = None;
@@ -177,7 +177,7 @@ impl Cluster {
         self.lock_cluster()?;
         if self.layout.network != Network::Direct {
             bail!(
-                "the cluster in {} belongs to a drill, which connected its members; it cannot be started again",
+                "the group in {} belongs to a drill, which connected its members; it cannot be started again",
                 self.layout.dir.display()
             );
         }
@@ -189,7 +189,7 @@ impl Cluster {
             let (label, pid) = (member.label(), member.process.map_or(0, |p| p.pid));
             if down.is_empty() {
                 bail!(
-                    "the cluster in {} is already running ({label} has pid {pid}); `{}` shows it, `{}` stops it",
+                    "the group in {} is already running ({label} has pid {pid}); `{}` shows it, `{}` stops it",
                     dir.display(),
                     command("status", &dir),
                     command("down", &dir)
@@ -197,7 +197,7 @@ impl Cluster {
             }
             if up.iter().any(|member| config::lacks(&self.layout, member, &addition(member))) {
                 bail!(
-                    "{label} (pid {pid}) is running and would not get these directives. Stop the cluster with `{}`, then start \
+                    "{label} (pid {pid}) is running and would not get these directives. Stop the group with `{}`, then start \
                      it with them",
                     command("down", &dir)
                 );
@@ -224,7 +224,7 @@ impl Cluster {
         self.layout.save()
     }
 
-    /// Starts all stopped members; in a new cluster, sentinels only after all replicas are online. `check_stopped` is
+    /// Starts all stopped members; in a new group, sentinels only after all replicas are online. `check_stopped` is
     /// called repeatedly, and its error ends the start.
     pub fn start(&mut self, limit: Duration, mut check_stopped: impl FnMut() -> Result<()>) -> Result<()> {
         self.start_all(Kind::Node)?;
@@ -329,11 +329,7 @@ impl Cluster {
                 Ok(_) => return Ok(view),
                 Err(_) if !view.runs() => {
                     let dir = &self.layout.dir;
-                    bail!(
-                        "the cluster in {} is not running; `{}` starts it",
-                        dir.display(),
-                        command("up", dir)
-                    )
+                    bail!("the group in {} is not running; `{}` starts it", dir.display(), command("up", dir))
                 }
                 Err(_) if view.leaderless() => leaderless(&self.layout),
                 Err(reason) => reason,
@@ -386,7 +382,7 @@ fn leaderless(layout: &Layout) -> String {
     let sentinel = layout.sentinels().next().map(|s| layout.cli(s)).unwrap_or_default();
     format!(
         "no node is the primary yet. If this lasts, the sentinels cannot tell which node has all writes. To promote the \
-         node with the most data, even if writes are lost, run `{sentinel} sentinel failover {} accept-loss` while the cluster is running",
+         node with the most data, even if writes are lost, run `{sentinel} sentinel failover {} accept-loss` while the group is running",
         layout.name
     )
 }
@@ -394,7 +390,7 @@ fn leaderless(layout: &Layout) -> String {
 fn lock(dir: &Path) -> Result<Lock> {
     Lock::acquire(dir).map_err(|e| match e.kind() {
         ErrorKind::WouldBlock => anyhow!(
-            "another `tanist` command is starting, stopping or drilling the cluster in {}",
+            "another `tanist` command is starting, stopping or drilling the group in {}",
             dir.display()
         ),
         _ => anyhow!("cannot lock {}: {e}", dir.display()),
@@ -403,7 +399,7 @@ fn lock(dir: &Path) -> Result<Lock> {
 
 fn require_none(dir: &Path) -> Result<()> {
     if Layout::exists(dir) {
-        bail!("{} already holds a cluster", dir.display());
+        bail!("{} already holds a group", dir.display());
     }
     Ok(())
 }
@@ -411,7 +407,7 @@ fn require_none(dir: &Path) -> Result<()> {
 fn plan(spec: &ClusterSpec) -> Result<Layout> {
     let topology = &spec.topology;
     if topology.nodes.is_empty() || topology.sentinels.is_empty() {
-        bail!("a cluster needs at least one node and one sentinel");
+        bail!("a group needs at least one node and one sentinel");
     }
     if !is_valid_name(&topology.name) {
         bail!("--name '{}': {VALID_NAME}", topology.name);
@@ -445,7 +441,7 @@ fn plan(spec: &ClusterSpec) -> Result<Layout> {
 }
 
 impl Layout {
-    /// Whether the cluster has the name and members of this group.
+    /// Whether the group has the name and members of this topology.
     pub fn describes(&self, topology: &Topology) -> Result<bool> {
         let own =
             |members: &[Member]| members.iter().map(|m| (m.kind, m.index, m.addr())).collect::<Vec<_>>();

@@ -1,4 +1,4 @@
-//! Finds the processes that belong to a cluster.
+//! Finds the processes that belong to a group.
 //!
 //! `cluster.json` has the processes that were started last. In a copied directory these belong to the original, and
 //! manually started members are missing. So a process is a member if its working directory is the member's directory:
@@ -32,14 +32,14 @@ pub(super) fn process_of(layout: &Layout, member: &Member, tables: &SocketTables
     started_manually(layout, member, tables).or(recorded)
 }
 
-/// Whether the recorded `tanist up` supervises this cluster: it keeps the directory open, or is the parent of a member.
+/// Whether the recorded `tanist up` supervises this group: it keeps the directory open, or is the parent of a member.
 pub(super) fn supervises(layout: &Layout, up: &Identity) -> bool {
     let Ok(open) = fs::read_dir(format!("/proc/{}/fd", up.pid)) else { return true };
     open.flatten().any(|fd| fs::read_link(fd.path()).is_ok_and(|path| path == layout.dir))
         || layout.members.iter().any(|m| m.process.and_then(|p| parent(p.pid)) == Some(up.pid))
 }
 
-/// Returns the directory of the cluster whose member listens on this port, if any.
+/// Returns the directory of the group whose member listens on this port, if any.
 pub(super) fn cluster_at(port: u16) -> Option<PathBuf> {
     let listening = sockets(port, &socket_tables());
     let pid = pids().find(|pid| listens(*pid, &listening))?;
@@ -56,7 +56,7 @@ fn is_member(layout: &Layout, member: &Member, pid: i32) -> bool {
         return false;
     }
     // `CONFIG SET dir` has changed its directory, or it belongs to another user. Then it is a member unless its
-    // arguments name another cluster.
+    // arguments name another group.
     let conf = layout.conf(member);
     let end = Path::new(&member.label()).join(conf.file_name().unwrap_or_default());
     arguments(pid).iter().all(|arg| !Path::new(arg).ends_with(&end) || same_dir(Path::new(arg), &conf))

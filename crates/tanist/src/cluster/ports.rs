@@ -44,18 +44,18 @@ pub fn require_free(addresses: impl IntoIterator<Item = SocketAddr>) -> Result<(
     }
 }
 
-/// Like [`require_free`], for an existing cluster, which cannot change its ports.
+/// Like [`require_free`], for an existing group, which cannot change its ports.
 pub fn require_free_for(dir: &Path, addresses: &[SocketAddr]) -> Result<()> {
     let Some(taken) = in_use_of(addresses.to_vec()) else { return Ok(()) };
     match addresses.iter().find_map(|address| cluster_at(address.port())) {
         Some(other) => bail!(
-            "{taken} by the cluster in {}; nothing was started. A cluster keeps its ports, and a copy of it has the same \
+            "{taken} by the group in {}; nothing was started. A group keeps its ports, and a copy of it has the same \
              ones, so only one of them can run: `{}` stops the other",
             other.display(),
             command("down", &other)
         ),
         None => bail!(
-            "{taken} by another program; nothing was started. The cluster in {} keeps its ports: stop that program first",
+            "{taken} by another program; nothing was started. The group in {} keeps its ports: stop that program first",
             dir.display()
         ),
     }

@@ -1,4 +1,4 @@
-//! Starts, signals and stops the processes of the cluster by their process ids.
+//! Starts, signals and stops the processes of the group by their process ids.
 //!
 //! Members run in their own process groups, so that Ctrl-C reaches only the `tanist` that supervises them. It stops the
 //! sentinels first, so that they start no failover, then the primary, which waits for its replicas, then the replicas.
@@ -17,7 +17,7 @@ use rustix::process::{Pid, kill_process, test_kill_process};
 
 use super::layout::{Kind, Layout, Member, Program};
 
-/// Lock held while a cluster is created, and while a process is started and recorded. A thread that stops all members
+/// Lock held while a group is created, and while a process is started and recorded. A thread that stops all members
 /// holds it too, so that no unrecorded process is left over.
 pub fn lock_starts() -> MutexGuard<'static, ()> {
     static STARTS: Mutex<()> = Mutex::new(());

@@ -1,4 +1,4 @@
-//! Starts quorum commit in a new cluster. Nodes never do that by themselves: a primary without its data would take itself
+//! Starts quorum commit in a new group. Nodes never do that by themselves: a primary without its data would take itself
 //! for a new group.
 
 use std::thread::sleep;

@@ -1,6 +1,6 @@
-//! Makes paths in the members' configuration files relative to the member's directory, so that a cluster directory can
+//! Makes paths in the members' configuration files relative to the member's directory, so that a group directory can
 //! be moved or copied. Earlier versions, users and `CONFIG REWRITE` of Redis write absolute paths; `tanist up` converts
-//! those that lead into the cluster's current or former directory.
+//! those that lead into the group's current or former directory.
 use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
@@ -41,7 +41,7 @@ pub(super) fn relative(layout: &Layout, member: &Member, text: &[u8]) -> Option<
     changed.then_some(out)
 }
 
-/// Returns the current and former directories of the cluster.
+/// Returns the current and former directories of the group.
 fn homes(layout: &Layout, member: &Member, file: &ConfigFile) -> Vec<PathBuf> {
     let mut homes = vec![layout.dir.clone()];
     homes.extend(layout.home.clone());
@@ -50,7 +50,7 @@ fn homes(layout: &Layout, member: &Member, file: &ConfigFile) -> Vec<PathBuf> {
         let Some(home) = dir.parent().filter(|_| dir.is_absolute() && dir.ends_with(member.label())) else {
             continue;
         };
-        // An existing directory outside of any cluster was chosen by the user.
+        // An existing directory outside of any group was chosen by the user.
         if !dir.exists() || Layout::exists(home) {
             homes.push(home.to_owned());
         }

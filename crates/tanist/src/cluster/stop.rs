@@ -1,4 +1,4 @@
-//! Stops the members of a cluster without losing data: the sentinels, then the primary, which sends its last writes to the
+//! Stops the members of a group without losing data: the sentinels, then the primary, which sends its last writes to the
 //! replicas, then the replicas.
 
 use std::io::{self, ErrorKind};

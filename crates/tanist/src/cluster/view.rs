@@ -1,4 +1,4 @@
-//! Queries all members of a cluster and checks whether they agree.
+//! Queries all members of a group and checks whether they agree.
 
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
@@ -72,10 +72,10 @@ pub struct SentinelView {
     pub config_epoch: u64,
 }
 
-/// State of the whole cluster.
+/// State of the whole group.
 #[derive(Clone, Debug, Default)]
 pub struct View {
-    /// The cluster's directory.
+    /// The group's directory.
     pub dir: PathBuf,
     /// Data nodes in order.
     pub nodes: Vec<NodeView>,
@@ -156,7 +156,7 @@ impl View {
             || self.sentinels.iter().any(|s| s.pid.is_some() || s.answers)
     }
 
-    /// Returns the state of quorum commit, if the cluster uses it.
+    /// Returns the state of quorum commit, if the group uses it.
     pub fn quorum(&self) -> Option<&QuorumStatus> {
         // A former primary may not know yet that it has a successor.
         let named = self.named_primary().ok().and_then(|primary| self.node_at(primary)).map(|node| node.addr);
@@ -172,7 +172,7 @@ impl View {
     /// Returns the primary if all members agree; else the reason why they do not.
     pub fn agreement(&self) -> Result<SocketAddr, String> {
         if !self.runs() {
-            return Err(format!("the cluster is not running; `{}` starts it", command("up", &self.dir)));
+            return Err(format!("the group is not running; `{}` starts it", command("up", &self.dir)));
         }
         if let Some(why) = self.nodes.iter().find_map(NodeView::loading_text) {
             return Err(why);
@@ -198,7 +198,7 @@ impl View {
             }
             named = Some(primary);
         }
-        named.ok_or_else(|| "the cluster has no sentinels".to_owned())
+        named.ok_or_else(|| "the group has no sentinels".to_owned())
     }
 
     fn nodes_follow(&self, primary: SocketAddr) -> Result<(), String> {
@@ -360,7 +360,7 @@ impl Watcher {
     }
 }
 
-/// Whether the reply is from this member and not from another cluster on the same port. Needed for processes of other
+/// Whether the reply is from this member and not from another group on the same port. Needed for processes of other
 /// users, whose details in `/proc` are not readable.
 fn is_member(layout: &Layout, member: &Member, info: &BTreeMap<String, String>) -> bool {
     info.get("config_file").is_some_and(|file| *file == layout.conf(member).to_string_lossy())

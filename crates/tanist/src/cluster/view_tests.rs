@@ -76,7 +76,7 @@ fn loading_node_is_reported() {
 fn every_disagreement_is_described() {
     type Change = fn(&mut View);
     let cases: [(&str, Change); 11] = [
-        ("the cluster is not running", |v| {
+        ("the group is not running", |v| {
             v.nodes.iter_mut().for_each(|n| n.answers = false);
             v.sentinels.iter_mut().for_each(|s| s.answers = false);
         }),

@@ -1,4 +1,4 @@
-//! `tanist drill`: runs drills on a temporary cluster or on a running one.
+//! `tanist drill`: runs drills on a temporary group or on a running one.
 
 mod check;
 
@@ -40,8 +40,8 @@ pub enum FaultName {
     FullDisk,
 }
 
-/// Heading of the options that apply only to a temporary cluster.
-const TEMPORARY: &str = "Options for the temporary cluster (without --dir and --sentinel)";
+/// Heading of the options that apply only to a temporary group.
+const TEMPORARY: &str = "Options for the temporary group (without --dir and --sentinel)";
 
 /// Limit of the times in options: a year.
 const MAX_SECONDS: u64 = 365 * 24 * 3600;
@@ -57,10 +57,10 @@ pub struct Drill {
     /// Print the report as JSON
     #[arg(long)]
     json: bool,
-    /// Use the running cluster in this directory instead of a temporary one
+    /// Use the running group in this directory instead of a temporary one
     #[arg(long)]
     dir: Option<PathBuf>,
-    /// With --dir: also cause a fault that deletes the cluster's own data, such as an outage without append-only files
+    /// With --dir: also cause a fault that deletes the group's own data, such as an outage without append-only files
     #[arg(long, requires = "dir")]
     accept_loss: bool,
     #[command(flatten)]
@@ -119,7 +119,7 @@ impl Drill {
         if self.is_temporary() {
             abandon_on_stop(temporary_dir.clone())?;
         } else {
-            // In a cluster that others use, the fault must be undone first.
+            // In a group that others use, the fault must be undone first.
             stop = signals::stop_flag()?;
         }
         let mut report = Report {
@@ -134,7 +134,7 @@ impl Drill {
                 (Some(dir), _) => self.on_existing(dir, &bar, &stop)?,
                 (_, Some(sentinel)) => self.on_group(sentinel, &bar, &stop)?,
                 _ => {
-                    bar.set_message("starting a cluster");
+                    bar.set_message("starting a group");
                     self.cluster.clone().with_tls(self.remote.tls.tls).drill(
                         &self.options(&stop),
                         &temporary_dir,
@@ -165,7 +165,7 @@ impl Drill {
 
     fn setting(&self) -> String {
         let cluster = match (&self.dir, &self.remote.sentinel) {
-            (Some(dir), _) => format!("cluster in {}", dir.display()),
+            (Some(dir), _) => format!("group in {}", dir.display()),
             (_, Some(sentinel)) => format!("group of the sentinel {sentinel}"),
             _ => self.cluster.setting(),
         };
@@ -195,7 +195,7 @@ impl Drill {
         cluster.lock_cluster()?;
         if cluster.layout.nodes().count() < 2 {
             bail!(
-                "the cluster in {} has only one node, but a drill needs a replica. Create another cluster with \
+                "the group in {} has only one node, but a drill needs a replica. Create another group with \
                  `tanist up --detach --dir NEW --port PORT --sentinel-port PORT`",
                 dir.display()
             );

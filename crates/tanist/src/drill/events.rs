@@ -89,7 +89,7 @@ pub struct Listeners {
 }
 
 impl Listeners {
-    /// Subscribes to the sentinels of a cluster. Passes switches to `finder` too.
+    /// Subscribes to the sentinels of a group. Passes switches to `finder` too.
     pub fn start(layout: &Layout, log: &Arc<EventLog>, finder: Option<&Arc<Finder>>) -> Listeners {
         Listeners::subscribe(
             layout.sentinels().map(Member::addr),

@@ -25,7 +25,7 @@ pub enum Fault {
     Reboot,
     /// `SENTINEL FAILOVER`.
     Planned,
-    /// The primary's host is separated from the others, and reconnected later. Needs a cluster with links.
+    /// The primary's host is separated from the others, and reconnected later. Needs a group with links.
     CutOff,
     /// `SIGKILL` for all nodes at once; all are started again.
     Outage,
@@ -133,14 +133,14 @@ impl Fault {
 
 fn cut_off(cluster: &Cluster, victim: usize) -> Result<Instant> {
     let Some(links) = cluster.links() else {
-        bail!("the links between the members of this cluster cannot be cut");
+        bail!("the links between the members of this group cannot be cut");
     };
     let at = Instant::now();
     links.separate(&[cluster.layout.host(&cluster.layout.members[victim])])?;
     Ok(at)
 }
 
-/// Lets the sentinels replace silent connections that are older than a second instead of 15 seconds, so that a new cluster
+/// Lets the sentinels replace silent connections that are older than a second instead of 15 seconds, so that a new group
 /// recovers from a partition like one that has run for a while.
 pub(super) fn age_links(layout: &Layout) {
     for sentinel in layout.sentinels() {

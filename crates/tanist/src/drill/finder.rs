@@ -46,7 +46,7 @@ impl Finder {
         Finder { sentinels, name, password, site: None, state: Mutex::default(), changed: Condvar::new() }
     }
 
-    /// Moves the clients that use this finder to a host of the cluster.
+    /// Moves the clients that use this finder to a host of the group.
     pub fn at(self, site: Site) -> Finder {
         Finder { site: Some(site), ..self }
     }

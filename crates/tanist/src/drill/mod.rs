@@ -60,7 +60,7 @@ pub struct Options {
     pub down_for: Option<Duration>,
     /// Time limit of the failover, and then of the recovery.
     pub patience: Duration,
-    /// The cluster is temporary: the nodes' data can be compared, and the drill's keys need not be deleted.
+    /// The group is temporary: the nodes' data can be compared, and the drill's keys need not be deleted.
     pub own_cluster: bool,
     /// Send `SENTINEL FAILOVER <name> COORDINATED`; Valkey's sentinel has failovers with and without it.
     pub coordinated: bool,
@@ -76,7 +76,7 @@ pub const STABLE_TIME: Duration = Duration::from_secs(5);
 /// Phases of a run, for the progress bar.
 pub const PHASES: [&str; 5] = ["writing", "fault", "failover", "recovery", "verification"];
 
-/// Runs one drill on a cluster whose members agree on the primary. Calls `phase` with the index in [`PHASES`] when a
+/// Runs one drill on a group whose members agree on the primary. Calls `phase` with the index in [`PHASES`] when a
 /// phase starts.
 pub fn run(cluster: &mut Cluster, options: &Options, phase: &mut dyn FnMut(usize)) -> Result<Run> {
     let (drill, writers) = Drill::start(cluster, options)?;
@@ -124,7 +124,7 @@ pub fn stopped() -> Error {
     )
 }
 
-/// A running drill: its settings and the threads that observe the cluster.
+/// A running drill: its settings and the threads that observe the group.
 struct Drill<'a> {
     options: &'a Options,
     layout: Layout,
@@ -156,7 +156,7 @@ impl<'a> Drill<'a> {
             .members
             .iter()
             .position(|m| m.addr() == old_primary)
-            .context("the primary is not a member of this cluster")?;
+            .context("the primary is not a member of this group")?;
         let settings = Settings::read(&layout, &options.extra_directives);
         let start_time = Instant::now();
         let tag = format!("{:08x}", unique());
@@ -223,7 +223,7 @@ impl<'a> Drill<'a> {
         self.options.stop.load(Ordering::Relaxed)
     }
 
-    /// Ends the drill without a report. Deletes its keys unless the cluster is temporary.
+    /// Ends the drill without a report. Deletes its keys unless the group is temporary.
     fn abandon(self, logs: &[Log]) {
         self.sides.finish();
         self.probe.finish();
@@ -405,7 +405,7 @@ impl Findings {
                 Err(why) => why,
             };
             if Instant::now() >= deadline {
-                self.problems.push(format!("the cluster did not recover: {why}"));
+                self.problems.push(format!("the group did not recover: {why}"));
                 break;
             }
             sleep(Duration::from_millis(20));

@@ -1,4 +1,4 @@
-//! Protects the data that a running cluster had before a drill.
+//! Protects the data that a running group had before a drill.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -56,15 +56,15 @@ impl Info {
     }
 }
 
-/// Refuses a fault that can leave no copy of the cluster's data.
+/// Refuses a fault that can leave no copy of the group's data.
 pub(super) fn require_safe(layout: &Layout, options: &Options) -> Result<()> {
     let nodes = layout.nodes().map(|node| Info::read(layout, node)).collect::<Result<Vec<_>>>()?;
     let Some((why, remedy)) = danger(&nodes, options.fault, options.down_for.is_some()) else {
         return Ok(());
     };
     bail!(
-        "{} would delete the data of the cluster in {}: {why}. Nothing was changed. {remedy}, omit --dir to drill a \
-         temporary cluster, or add --accept-loss",
+        "{} would delete the data of the group in {}: {why}. Nothing was changed. {remedy}, omit --dir to drill a \
+         temporary group, or add --accept-loss",
         options.fault.name(),
         layout.dir.display()
     )

@@ -23,13 +23,13 @@ pub struct Run {
     pub tally: Tally,
     /// The same for each side of a partition, if there was one.
     pub sides: Option<SideTallies>,
-    /// Data of every node at the end; `None` if the cluster is not temporary.
+    /// Data of every node at the end; `None` if the group is not temporary.
     pub content: Option<Content>,
     /// Settings of the members before the fault.
     pub settings: Settings,
     /// Distinct errors that the writers received.
     pub errors: Vec<String>,
-    /// Other problems, such as a cluster that did not recover.
+    /// Other problems, such as a group that did not recover.
     pub problems: Vec<String>,
 }
 
@@ -51,7 +51,7 @@ pub struct Report {
     pub version: String,
     /// Whether `COORDINATED` was sent.
     pub coordinated: bool,
-    /// One line that describes the cluster and the writers.
+    /// One line that describes the group and the writers.
     pub setting: String,
     /// The runs in order.
     pub runs: Vec<Run>,

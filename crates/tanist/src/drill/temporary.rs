@@ -1,4 +1,4 @@
-//! Temporary clusters for drills. They are removed afterwards, also after Ctrl-C.
+//! Temporary groups for drills. They are removed afterwards, also after Ctrl-C.
 
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -19,7 +19,7 @@ use crate::links::namespaces;
 use crate::output;
 use crate::signals;
 
-/// Size, programs and settings of a temporary cluster.
+/// Size, programs and settings of a temporary group.
 #[derive(Args, Clone, Debug)]
 pub struct ClusterOptions {
     /// down-after-milliseconds of the sentinels [default: 1000]
@@ -31,7 +31,7 @@ pub struct ClusterOptions {
     /// Number of sentinels [default: 3]
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..))]
     pub(super) sentinels: Option<u16>,
-    /// First port of the temporary cluster; the others follow [default: any free ports]
+    /// First port of the temporary group; the others follow [default: any free ports]
     #[arg(long)]
     pub(super) port: Option<u16>,
     /// Directive for every node, 'NAME VALUE'; can be repeated
@@ -49,7 +49,7 @@ pub struct ClusterOptions {
     /// For cut-off: connect the hosts through local proxies, also as root
     #[arg(long)]
     pub(super) proxies: bool,
-    /// Keep the directory of the temporary cluster
+    /// Keep the directory of the temporary group
     #[arg(long)]
     pub(super) keep: bool,
     /// Use TLS for all connections, with temporary certificates.
@@ -75,7 +75,7 @@ impl ClusterOptions {
         ClusterOptions { tls, ..self }
     }
 
-    /// Describes the cluster.
+    /// Describes the group.
     pub fn setting(&self) -> String {
         let (nodes, sentinels) = (self.nodes(), self.sentinels());
         format!("{nodes} nodes, {sentinels} sentinels, down-after {} ms", self.down_after())
@@ -90,7 +90,7 @@ impl ClusterOptions {
         ExtraDirectives::new(&self.directive, &self.sentinel_directive)
     }
 
-    /// Rejects options with which the cluster cannot start, or cannot accept a write. Starts nothing.
+    /// Rejects options with which the group cannot start, or cannot accept a write. Starts nothing.
     pub(crate) fn check(&self, faults: &[Fault]) -> Result<()> {
         let spec = self.spec(Network::Direct)?;
         let (layout, _) = Cluster::check(&spec)?;
@@ -118,7 +118,7 @@ impl ClusterOptions {
         Ok(())
     }
 
-    /// Runs a drill on a cluster of its own. Returns the result, and the name and version of the server.
+    /// Runs a drill on a group of its own. Returns the result, and the name and version of the server.
     pub fn drill(
         &self,
         options: &Options,
@@ -193,24 +193,24 @@ impl ClusterOptions {
     }
 }
 
-/// Directory of the running temporary cluster.
+/// Directory of the running temporary group.
 pub type Own = Arc<Mutex<Option<PathBuf>>>;
 
-/// Returns a new path for a temporary cluster. It contains this process, so that the next command can remove what a killed
+/// Returns a new path for a temporary group. It contains this process, so that the next command can remove what a killed
 /// one has left.
 pub fn temporary_dir(purpose: &str) -> PathBuf {
     let me = Identity::of(std::process::id() as i32).map_or(0, |me| me.started);
     std::env::temp_dir().join(format!("tanist-{purpose}-{}-{me}-{:08x}", std::process::id(), unique()))
 }
 
-/// Returns the process that created a temporary cluster.
+/// Returns the process that created a temporary group.
 fn owner(dir: &Path) -> Option<Identity> {
     let name = dir.file_name()?.to_str()?.strip_prefix("tanist-")?;
     let [_, pid, started, _] = name.split('-').collect::<Vec<_>>()[..] else { return None };
     Some(Identity { pid: pid.parse().ok()?, started: started.parse().ok()? })
 }
 
-/// Removes temporary clusters that are still running although their command was killed. Stopped ones were kept on purpose.
+/// Removes temporary groups that are still running although their command was killed. Stopped ones were kept on purpose.
 fn remove_left_over(parent: &Path) {
     for entry in std::fs::read_dir(parent).into_iter().flatten().flatten() {
         let dir = entry.path();
@@ -223,7 +223,7 @@ fn remove_left_over(parent: &Path) {
     }
 }
 
-/// On Ctrl-C, removes the temporary cluster with its processes and directory, and exits.
+/// On Ctrl-C, removes the temporary group with its processes and directory, and exits.
 pub fn abandon_on_stop(temporary_dir: Own) -> Result<()> {
     signals::on_stop(move || {
         // Held until the exit, so that the drill starts no other process and prints nothing.
@@ -255,28 +255,28 @@ pub fn version(layout: &Layout) -> String {
     view.nodes.into_iter().map(|n| n.version).find(|v| !v.is_empty()).unwrap_or_default()
 }
 
-/// A temporary cluster; stopped and removed when dropped.
+/// A temporary group; stopped and removed when dropped.
 #[derive(Debug)]
 pub struct Throwaway {
-    /// The running cluster.
+    /// The running group.
     pub cluster: Cluster,
     /// Keep the directory.
     pub keep: bool,
 }
 
 impl Throwaway {
-    /// Creates and starts the cluster, and waits until all members agree on the primary.
+    /// Creates and starts the group, and waits until all members agree on the primary.
     pub fn start(spec: &ClusterSpec, keep: bool) -> Result<Throwaway> {
         let mut throwaway = Throwaway::create(spec, keep)?;
         throwaway.start_members()?;
         Ok(throwaway)
     }
 
-    /// Creates the cluster without starting its members.
+    /// Creates the group without starting its members.
     pub fn create(spec: &ClusterSpec, keep: bool) -> Result<Throwaway> {
         let _lock = lock_starts();
         remove_left_over(&std::env::temp_dir());
-        // Those clusters, and that of the previous run, have other certificates.
+        // Those groups, and that of the previous run, have other certificates.
         crate::client::forget_tls();
         Ok(Throwaway { cluster: Cluster::create(spec)?, keep })
     }
@@ -308,7 +308,7 @@ fn kill_cluster(cluster: &mut Cluster, keep: bool) {
     cluster.reap();
     let dir = &cluster.layout.dir;
     if keep {
-        output::print_stderr(format_args!("the cluster's directory is {}", dir.display()));
+        output::print_stderr(format_args!("the group's directory is {}", dir.display()));
     } else if let Err(e) = std::fs::remove_dir_all(dir) {
         output::print_stderr(format_args!("cannot remove {}: {e}", dir.display()));
     }
@@ -321,7 +321,7 @@ mod tests {
     use super::*;
     use crate::cluster::Member;
 
-    /// A cluster with one running member in a directory of this name.
+    /// A group with one running member in a directory of this name.
     fn cluster(parent: &Path, name: &str) -> (Layout, std::process::Child) {
         let mut layout = Layout { dir: parent.join(name), ..Layout::sample() };
         let dir = layout.member_dir(&layout.members[0]);

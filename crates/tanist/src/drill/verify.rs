@@ -150,7 +150,7 @@ pub struct Content {
 /// Waits until all nodes have the same number of keys and equal digests. The error shows the difference.
 ///
 /// The nodes are asked one after the other, so they seem to differ while keys expire or the last write is on its way.
-/// Not used on a cluster that others write to, where the nodes are never equal at the same time.
+/// Not used on a group that others write to, where the nodes are never equal at the same time.
 pub fn same_content(layout: &Layout, limit: Duration) -> Result<Content> {
     let deadline = Instant::now() + limit;
     loop {

@@ -17,9 +17,9 @@ use crate::drill::{Fault, Options, PHASES};
 use crate::output;
 use report::{Outcome, Report};
 
-/// Show how many acknowledged writes a cluster with these settings can lose
+/// Show how many acknowledged writes a group with these settings can lose
 ///
-/// Runs one drill for each fault, on temporary clusters like those of `tanist up`: unlike a node without a configuration
+/// Runs one drill for each fault, on temporary groups like those of `tanist up`: unlike a node without a configuration
 /// file, they have `appendonly yes`. This takes one to two minutes.
 #[derive(Args, Debug)]
 pub struct Durability {
@@ -38,7 +38,7 @@ pub struct Durability {
     /// Print the result as JSON
     #[arg(long)]
     json: bool,
-    #[command(flatten, next_help_heading = "Options for the temporary clusters")]
+    #[command(flatten, next_help_heading = "Options for the temporary groups")]
     cluster: ClusterOptions,
 }
 
@@ -60,7 +60,7 @@ impl Durability {
         let faults = self.faults();
         let bar = progress(faults.len());
         let drill = |cluster: &ClusterOptions, fault: Fault| {
-            bar.set_message(format!("{}: starting a cluster", fault.name()));
+            bar.set_message(format!("{}: starting a group", fault.name()));
             let result = cluster.drill(&self.options(fault), &temporary_dir, &mut |phase| {
                 bar.set_message(format!("{}: {}", fault.name(), PHASES[phase]));
                 bar.inc(1);

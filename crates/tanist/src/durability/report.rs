@@ -23,7 +23,7 @@ pub(super) struct Outcome {
 pub(super) struct Report {
     /// Name and version of the server.
     pub(super) version: String,
-    /// One line that describes the cluster and the writers.
+    /// One line that describes the group and the writers.
     setting: String,
     /// Whether `COORDINATED` was sent.
     coordinated: bool,

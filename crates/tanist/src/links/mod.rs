@@ -1,4 +1,4 @@
-//! The network between the hosts of a cluster. It can be partitioned while the members run.
+//! The network between the hosts of a group. It can be partitioned while the members run.
 //!
 //! Hosts are described in [`crate::cluster::hosts`]. A partition does not affect connections of this process, so that it
 //! can observe all members, unless they are opened from a [`Site`].
@@ -55,7 +55,7 @@ fn around(hosts: &[Host], all: &BTreeSet<Host>) -> Cuts {
     ways.filter(|(from, to)| hosts.contains(from) != hosts.contains(to)).collect()
 }
 
-/// Links between all hosts of a cluster. They end when this is dropped.
+/// Links between all hosts of a group. They end when this is dropped.
 #[derive(Debug)]
 pub struct Links {
     layout: Arc<Layout>,
@@ -73,7 +73,7 @@ impl Links {
     /// and threads that it starts afterwards, can reach the members.
     pub fn start(layout: &Layout) -> Result<Links> {
         if layout.client_host() > MAX_HOST {
-            bail!("a cluster whose links can be cut has at most {} hosts", MAX_HOST.0 - 1);
+            bail!("a group whose links can be cut has at most {} hosts", MAX_HOST.0 - 1);
         }
         let kind = if layout.network == Network::Namespaces {
             Kind::Namespaces(

@@ -86,7 +86,7 @@ struct State {
     has_slow_lanes: bool,
 }
 
-/// The namespaces of a cluster. They are removed when this is dropped.
+/// The namespaces of a group. They are removed when this is dropped.
 #[derive(Debug)]
 pub(super) struct Namespaces {
     prefix: String,
@@ -101,7 +101,7 @@ impl Namespaces {
     /// Creates the hosts and moves this thread into the hub, and with it all threads that it starts.
     pub(super) fn create(hosts: &BTreeSet<Host>) -> Result<Namespaces> {
         remove_left_over();
-        // A process may have several clusters.
+        // A process may have several groups.
         static NEXT: AtomicU32 = AtomicU32::new(0);
         let me = Identity::of(std::process::id() as i32).context("cannot read /proc")?;
         let prefix = format!("{}{}-", prefix(me), NEXT.fetch_add(1, Ordering::Relaxed));
@@ -307,7 +307,7 @@ fn names() -> impl Iterator<Item = String> {
     fs::read_dir(DIR).into_iter().flatten().flatten().filter_map(|entry| entry.file_name().into_string().ok())
 }
 
-/// Removes namespaces of commands that were killed, with the cluster's members in them.
+/// Removes namespaces of commands that were killed, with the group's members in them.
 fn remove_left_over() {
     for name in names() {
         if owner(&name).is_none_or(|owner| owner.alive()) {

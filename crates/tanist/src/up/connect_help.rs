@@ -1,11 +1,11 @@
-//! The help that `tanist up` prints when the cluster is ready.
+//! The help that `tanist up` prints when the group is ready.
 
 use std::net::SocketAddr;
 
 use crate::cluster::{Kind, Layout};
 use crate::suggest::command;
 
-/// Returns commands and code to connect to the cluster, ready to be copied.
+/// Returns commands and code to connect to the group, ready to be copied.
 pub(super) fn text(layout: &Layout, primary: SocketAddr, detached: bool) -> String {
     let name = &layout.name;
     let node = layout.at(primary).map(|n| layout.cli(n)).unwrap_or_default();
@@ -24,7 +24,7 @@ pub(super) fn text(layout: &Layout, primary: SocketAddr, detached: bool) -> Stri
             command("down", &layout.dir)
         )
     } else {
-        "Ctrl-C stops the cluster and keeps its data.".to_owned()
+        "Ctrl-C stops the group and keeps its data.".to_owned()
     };
     format!(
         r#"
@@ -54,16 +54,16 @@ fn python_arguments(layout: &Layout, kind: Kind) -> String {
     }
 }
 
-/// Returns a warning if the cluster cannot survive the loss of a member.
+/// Returns a warning if the group cannot survive the loss of a member.
 pub(super) fn warning(layout: &Layout) -> Option<String> {
     let sentinels = layout.sentinels().count();
     if layout.nodes().count() < 2 {
         return Some(
-            "warning: with only one node there is no failover. Use --nodes 2 or more in a new cluster"
+            "warning: with only one node there is no failover. Use --nodes 2 or more in a new group"
                 .to_owned(),
         );
     }
     (sentinels < 3).then(|| {
-        format!("warning: a failover needs a majority of the sentinels; with {sentinels}, none may be down. Use --sentinels 3 in a new cluster")
+        format!("warning: a failover needs a majority of the sentinels; with {sentinels}, none may be down. Use --sentinels 3 in a new group")
     })
 }

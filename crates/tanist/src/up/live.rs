@@ -1,4 +1,4 @@
-//! Shows the state of the cluster until it stops: a table that is redrawn in place on a terminal, else one line per
+//! Shows the state of the group until it stops: a table that is redrawn in place on a terminal, else one line per
 //! change.
 
 use std::collections::VecDeque;
@@ -21,7 +21,7 @@ use crate::status::{table, verdict};
 const EVENTS_SHOWN: usize = 24;
 const REDRAW: Duration = Duration::from_millis(500);
 
-/// Shows the cluster until `stop` is set or no member is running.
+/// Shows the group until `stop` is set or no member is running.
 pub(super) fn show(cluster: &mut Cluster, stop: &AtomicBool) -> Result<()> {
     let log = Arc::new(EventLog::default());
     let listeners = Listeners::start(&cluster.layout, &log, None);

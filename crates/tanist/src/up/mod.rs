@@ -1,4 +1,4 @@
-//! `tanist up` and `tanist down`: start and stop a local cluster.
+//! `tanist up` and `tanist down`: start and stop a local group.
 
 mod connect_help;
 mod live;
@@ -19,31 +19,31 @@ use crate::output::{print_progress, print_stderr};
 use crate::signals;
 use crate::suggest::DEFAULT_DIR;
 
-/// Start a cluster on this host and show its state; Ctrl-C stops it.
+/// Start a group on this host and show its state; Ctrl-C stops it.
 #[derive(Args, Debug)]
 pub struct Up {
     /// File that describes the group: its members and their directives. Each of its hosts gets a loopback address
     #[arg(long, value_name = "FILE", conflicts_with_all = ["nodes", "sentinels", "port", "sentinel_port", "name"])]
     topology: Option<PathBuf>,
-    /// Number of nodes: one primary, the others replicas [default in a new cluster: 3]
+    /// Number of nodes: one primary, the others replicas [default in a new group: 3]
     #[arg(long)]
     nodes: Option<u16>,
-    /// Number of sentinels [default in a new cluster: 3]
+    /// Number of sentinels [default in a new group: 3]
     #[arg(long)]
     sentinels: Option<u16>,
     /// Directory for data, configuration and logs; created if missing
     #[arg(long, default_value = DEFAULT_DIR)]
     dir: PathBuf,
-    /// Port of the first node; the others follow [default in a new cluster: 6379]
+    /// Port of the first node; the others follow [default in a new group: 6379]
     #[arg(long)]
     port: Option<u16>,
-    /// Port of the first sentinel; the others follow [default in a new cluster: 26379]
+    /// Port of the first sentinel; the others follow [default in a new group: 26379]
     #[arg(long)]
     sentinel_port: Option<u16>,
-    /// Name of the group, which clients send to the sentinels [default in a new cluster: tanist]
+    /// Name that clients send to the sentinels [default in a new group: tanist]
     #[arg(long)]
     name: Option<String>,
-    /// How long a node must be unreachable before the sentinels consider it down, in milliseconds [default in a new cluster: 1000]
+    /// How long a node must be unreachable before the sentinels consider it down, in milliseconds [default in a new group: 1000]
     #[arg(long, value_name = "MS")]
     down_after: Option<u64>,
     /// Acknowledge a write when a majority of the nodes has it; the same as --directive 'quorum-commit yes'
@@ -58,13 +58,13 @@ pub struct Up {
     /// Directive for every sentinel; %name% is the group's name; can be repeated
     #[arg(long, value_name = "LINE")]
     sentinel_directive: Vec<String>,
-    /// Return when the cluster is ready; stop it with `tanist down`
+    /// Return when the group is ready; stop it with `tanist down`
     #[arg(long)]
     detach: bool,
-    /// Server program to run, such as /usr/bin/redis-server [default in a new cluster: Tanist]
+    /// Server program to run, such as /usr/bin/redis-server [default in a new group: Tanist]
     #[arg(long, value_name = "PATH")]
     server_bin: Option<PathBuf>,
-    /// Sentinel program to run, such as /usr/bin/redis-sentinel [default in a new cluster: Tanist]
+    /// Sentinel program to run, such as /usr/bin/redis-sentinel [default in a new group: Tanist]
     #[arg(long, value_name = "PATH")]
     sentinel_bin: Option<PathBuf>,
 }
@@ -73,11 +73,11 @@ pub struct Up {
 const START_TIMEOUT: Duration = Duration::from_secs(60);
 
 impl Up {
-    /// Starts the cluster. In the foreground, returns after it has been stopped.
+    /// Starts the group. In the foreground, returns after it has been stopped.
     pub fn execute(&self) -> Result<()> {
         let stop = signals::stop_flag()?;
         let mut cluster = self.prepare()?;
-        // Until the cluster is ready, `tanist down` stops this process, which then stops the members that it has
+        // Until the group is ready, `tanist down` stops this process, which then stops the members that it has
         // started.
         let previous_supervisor =
             cluster.layout.supervisor.replace(Identity::of(std::process::id() as i32).context("/proc")?);
@@ -94,7 +94,7 @@ impl Up {
         if self.detach {
             cluster.layout.supervisor = previous_supervisor;
             if let Err(e) = cluster.layout.save() {
-                // The cluster is ready, and the file is correct except for this process, which will have ended.
+                // The group is ready, and the file is correct except for this process, which will have ended.
                 print_stderr(format_args!("warning: {e:#}"));
             }
         }
@@ -133,7 +133,7 @@ impl Up {
         directives.extend(self.directives());
         self.check_same_programs(&cluster.layout)?;
         if self.tls && !cluster.layout.tls {
-            bail!("the cluster in {} was created without --tls; choose another --dir", self.dir.display());
+            bail!("the group in {} was created without --tls; choose another --dir", self.dir.display());
         }
         cluster.prepare_restart(&directives)?;
         Ok(cluster)
@@ -155,7 +155,7 @@ impl Up {
             return Ok(());
         }
         bail!(
-            "the cluster in {} was not created with the name and members of this file; choose another --dir",
+            "the group in {} was not created with the name and members of this file; choose another --dir",
             layout.dir.display()
         )
     }
@@ -165,7 +165,7 @@ impl Up {
         let dir = layout.dir.display();
         if self.name.as_ref().is_some_and(|name| *name != layout.name) {
             bail!(
-                "the cluster in {dir} is named {}; start it without --name, or choose another --dir",
+                "the group in {dir} is named {}; start it without --name, or choose another --dir",
                 layout.name
             );
         }
@@ -180,7 +180,7 @@ impl Up {
             return Ok(());
         }
         bail!(
-            "the cluster in {dir} has {nodes} nodes from port {port} and {sentinels} sentinels from port \
+            "the group in {dir} has {nodes} nodes from port {port} and {sentinels} sentinels from port \
              {sentinel_port}; start it without these options, or choose another --dir"
         )
     }
@@ -192,7 +192,7 @@ impl Up {
             return Ok(());
         }
         bail!(
-            "the cluster in {} was created with other programs; start it without --server-bin and --sentinel-bin, or \
+            "the group in {} was created with other programs; start it without --server-bin and --sentinel-bin, or \
              choose another --dir",
             layout.dir.display()
         )
@@ -210,7 +210,7 @@ impl Up {
         }
         let check_stopped = || {
             if stop.load(Ordering::Relaxed) {
-                bail!("stopped before the cluster was ready");
+                bail!("stopped before the group was ready");
             }
             Ok(())
         };
@@ -233,7 +233,7 @@ impl Up {
             Topology::local(name, nodes, (self.sentinels.unwrap_or(3), self.sentinel_port.unwrap_or(26379)))
         };
         let mut topology = topology.map_or_else(by_options, Ok)?;
-        // The data of a lasting cluster survives a crash and a reboot, unless a later line turns this off.
+        // The data of a lasting group survives a crash and a reboot, unless a later line turns this off.
         topology.directives.node.insert(0, "appendonly yes".to_owned());
         topology.directives.extend(self.directives());
         Ok(ClusterSpec {
@@ -267,7 +267,7 @@ fn stop_members(cluster: &mut Cluster, force: bool) -> Result<()> {
     refreshed
 }
 
-/// Stops the `tanist up` that runs the cluster in the foreground, which stops the members before it exits.
+/// Stops the `tanist up` that runs the group in the foreground, which stops the members before it exits.
 fn stop_supervisor(up: &Identity) -> Result<()> {
     up.signal(Signal::TERM);
     if !up.wait_gone(START_TIMEOUT) {
@@ -276,10 +276,10 @@ fn stop_supervisor(up: &Identity) -> Result<()> {
     Ok(())
 }
 
-/// Stop a cluster and keep its data.
+/// Stop a group and keep its data.
 #[derive(Args, Debug)]
 pub struct Down {
-    /// Directory of the cluster
+    /// Directory of the group
     #[arg(long, default_value = DEFAULT_DIR)]
     dir: PathBuf,
     /// Kill nodes that cannot save their data; unsaved data is lost
@@ -288,7 +288,7 @@ pub struct Down {
 }
 
 impl Down {
-    /// Stops the cluster, through the `tanist up` that runs it if there is one.
+    /// Stops the group, through the `tanist up` that runs it if there is one.
     pub fn execute(&self) -> Result<()> {
         let mut cluster = Cluster::open(&self.dir)?;
         cluster.layout.require_own()?;

@@ -1,4 +1,4 @@
-//! The disks of a cluster's nodes, which fail on request and lose power.
+//! The disks of a group's nodes, which fail on request and lose power.
 
 use std::process::Command;
 use std::sync::Arc;
@@ -23,7 +23,7 @@ const MAX_FAULT_TIME: Duration = Duration::from_millis(800);
 pub(crate) struct Disks(Vec<Arc<Disk>>);
 
 impl Disks {
-    /// Puts a disk under each node of a cluster that has not started yet.
+    /// Puts a disk under each node of a group that has not started yet.
     pub(super) fn attach(cluster: &mut Cluster) -> Result<Disks> {
         let layout = &cluster.layout;
         let disk = |node| {

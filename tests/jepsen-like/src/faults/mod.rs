@@ -1,4 +1,4 @@
-//! Faults of any member of a cluster: those of `tanist drill`, which hit the primary, and others.
+//! Faults of any member of a group: those of `tanist drill`, which hit the primary, and others.
 
 mod disks;
 mod foreign;
@@ -30,12 +30,12 @@ use crate::disk::Fault as DiskFault;
 use crate::events::{Event, Events};
 use crate::run::Setting;
 
-/// Time limit for the cluster's recovery after a fault.
+/// Time limit for the group's recovery after a fault.
 pub(crate) const RECOVERY_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long two faults last together: enough for a failover.
 const PAIR_TIME: Duration = Duration::from_secs(3);
 
-/// A fault of a cluster.
+/// A fault of a group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ClusterFault {
     /// One of `tanist drill`.
@@ -247,7 +247,7 @@ pub(crate) struct Possible {
 }
 
 impl Possible {
-    /// Creates and starts the cluster.
+    /// Creates and starts the group.
     pub(crate) fn start(&self, spec: &ClusterSpec) -> Result<(Throwaway, Disks)> {
         let mut throwaway = Throwaway::create(spec, false)?;
         throwaway.cluster.layout.wrapper.clone_from(&self.wrapper);
@@ -261,7 +261,7 @@ impl Possible {
     }
 }
 
-/// Prepares this process for a cluster with these faults, and reports which of them are impossible. Must be called before
+/// Prepares this process for a group with these faults, and reports which of them are impossible. Must be called before
 /// anything else: the program may start again, with each host in a network namespace.
 pub(crate) fn prepare(names: &[String], setting: &Setting) -> Result<Possible> {
     let faults = names.iter().map(|name| ClusterFault::parse(name)).collect::<Result<Vec<_>>>()?;
@@ -301,7 +301,7 @@ pub(crate) fn prepare(names: &[String], setting: &Setting) -> Result<Possible> {
     Ok(Possible { faults: possible, skipped, network, wrapper })
 }
 
-/// What faults need besides the cluster.
+/// What faults need besides the group.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Rig<'a> {
     /// Those of a new member.
@@ -362,5 +362,5 @@ fn primary(cluster: &mut Cluster) -> Result<usize> {
         .members
         .iter()
         .position(|m| m.addr() == addr)
-        .context("the primary is not a member of the cluster")
+        .context("the primary is not a member of the group")
 }

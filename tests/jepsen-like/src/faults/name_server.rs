@@ -1,4 +1,4 @@
-//! A name server that knows the members of a cluster, and that can stop replying.
+//! A name server that knows the members of a group, and that can stop replying.
 
 use std::collections::BTreeMap;
 use std::fs;

@@ -27,7 +27,7 @@ pub(crate) enum Partition {
 impl Partition {
     /// Starts it. `home` is the primary's host.
     pub(super) fn begin(self, cluster: &Cluster, home: Host, rng: &mut Rng) -> Result<()> {
-        let links = cluster.links().context("the links of this cluster cannot be cut")?;
+        let links = cluster.links().context("the links of this group cannot be cut")?;
         let layout = &cluster.layout;
         let members: BTreeSet<Host> = layout.members.iter().map(|member| layout.host(member)).collect();
         let mut hosts: Vec<Host> = members.into_iter().collect();

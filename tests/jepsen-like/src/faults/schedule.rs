@@ -39,7 +39,7 @@ pub(crate) trait Observer {
 impl Observer for () {}
 
 impl Schedule {
-    /// Injects the faults, each after the cluster has recovered from the last.
+    /// Injects the faults, each after the group has recovered from the last.
     pub(crate) fn run(
         &self,
         cluster: &mut Cluster,

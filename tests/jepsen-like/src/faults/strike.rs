@@ -167,7 +167,7 @@ impl Action {
             Action::Restart => stop(cluster, &[victim], Signal::TERM),
             Action::Hang => signal(cluster, victim, Signal::STOP),
             Action::CutOff => {
-                let links = cluster.links().context("the links of this cluster cannot be cut")?;
+                let links = cluster.links().context("the links of this group cannot be cut")?;
                 links.separate(&[cluster.layout.host(&cluster.layout.members[victim])])
             }
             Action::FullDisk => limit_files(cluster, victim, "0"),

@@ -1,4 +1,4 @@
-//! Runs workloads on a cluster while faults are injected, and checks their histories.
+//! Runs workloads on a group while faults are injected, and checks their histories.
 
 mod checked;
 mod clients;

@@ -18,7 +18,7 @@ impl Drill {
             bail!("cut-off needs --writers 2 or more: half of the clients are on the primary's host");
         }
         match (&self.dir, &self.remote.sentinel) {
-            (Some(_), Some(_)) => bail!("--dir and --sentinel are two clusters: use one of them"),
+            (Some(_), Some(_)) => bail!("--dir and --sentinel are two groups: use one of them"),
             (Some(dir), None) => self.check_existing(dir),
             (None, Some(_)) => self.check_group(),
             (None, None) => self.check_temporary(),
@@ -59,10 +59,10 @@ impl Drill {
         Ok(())
     }
 
-    /// A running cluster keeps its settings, so options for a temporary cluster have no effect on it.
+    /// A running group keeps its settings, so options for a temporary group have no effect on it.
     fn check_existing(&self, dir: &Path) -> Result<()> {
         if self.fault() == Fault::CutOff {
-            bail!("cut-off cannot be used with --dir: it needs a temporary cluster, whose links it can cut");
+            bail!("cut-off cannot be used with --dir: it needs a temporary group, whose links it can cut");
         }
         let restart = |option: &str| {
             let (down, up) =
@@ -71,7 +71,7 @@ impl Drill {
         };
         let create = |option: &str| {
             format!(
-                "create another cluster with `tanist up --detach --dir NEW --port PORT --sentinel-port PORT{option}` and \
+                "create another group with `tanist up --detach --dir NEW --port PORT --sentinel-port PORT{option}` and \
                  use that"
             )
         };
@@ -85,7 +85,7 @@ impl Drill {
             _ => create(&format!(" {option} PATH")),
         };
         bail!(
-            "{option} cannot be used with --dir: the cluster in {} is running and keeps its settings. Omit the option, or \
+            "{option} cannot be used with --dir: the group in {} is running and keeps its settings. Omit the option, or \
              {instead}",
             dir.display()
         );
@@ -96,7 +96,7 @@ impl Drill {
         if self.fault() != Fault::Planned {
             bail!(
                 "{} cannot be used with --sentinel: the group's clients could lose writes. Use planned, or omit --sentinel to \
-                 break a temporary cluster",
+                 break a temporary group",
                 self.fault().name()
             );
         }
@@ -108,7 +108,7 @@ impl Drill {
         }
     }
 
-    /// Returns the first option that applies only to a temporary cluster.
+    /// Returns the first option that applies only to a temporary group.
     fn temporary_option(&self) -> Option<&'static str> {
         let cluster = &self.cluster;
         let options = [
@@ -160,7 +160,7 @@ mod tests {
             checked_for("planned", &["--down-for", "0"]).unwrap_err().contains("does not work with planned")
         );
         assert!(checked_for("cut-off", &["--writers", "1"]).unwrap_err().contains("--writers 2"));
-        assert!(checked_for("cut-off", &["--dir", "c"]).unwrap_err().contains("temporary cluster"));
+        assert!(checked_for("cut-off", &["--dir", "c"]).unwrap_err().contains("temporary group"));
         assert_eq!(checked_for("cut-off", &["--down-for", "100"]), Ok(()));
     }
 
