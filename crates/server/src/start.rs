@@ -209,7 +209,7 @@ fn serve(
     disk::remove_leftovers(node.config(), options.file.as_deref());
     let mut state_file =
         run_blocking(StateFile::find(&Os, &lossless::path(&node.config().dir), node.config()))
-            .map_err(|error| format!("Can't rename the state file: {}", listen::describe(&error)))?;
+            .map_err(|error| format!("Cannot find or rename the state file: {}", listen::describe(&error)))?;
     let durable = run_blocking(state_file.read(&Os, configured_primary, &mut rng))?;
     let (files, states) = Files::new(state_file.path());
     files.claim(node.config())?;

@@ -42,14 +42,14 @@ impl<F: FileSystem> StateFile<F> {
     /// one of the ports of this one: the port after which that file is named has changed.
     ///
     /// # Errors
-    /// If that file cannot be renamed.
+    /// If that file cannot be renamed, or the disk fails during the search: the node would start as a new one.
     pub async fn find(fs: &F, dir: &Path, config: &ServerConfig) -> io::Result<Self> {
         let own = StateFile::new(dir, config.main_port());
         if own.is_stale_link(fs).await {
             fs.remove(&own.path).await?;
         }
         if matches!(if_found(fs.metadata(&own.path).await), Ok(None))
-            && let Some(former) = own.lock_former(fs, config).await
+            && let Some(former) = own.lock_former(fs, config).await?
         {
             fs.rename(&former.path, &own.path).await?;
             fs.sync_directory_of(&own.path).await?;
@@ -64,7 +64,7 @@ impl<F: FileSystem> StateFile<F> {
 
     /// Whether this file exists, or one that [`StateFile::find`] would give its name. Renames and removes nothing.
     pub async fn can_be_found(&self, fs: &F, config: &ServerConfig) -> bool {
-        fs.metadata(&self.path).await.is_ok() || self.lock_former(fs, config).await.is_some()
+        fs.metadata(&self.path).await.is_ok() || matches!(self.lock_former(fs, config).await, Ok(Some(_)))
     }
 
     /// Whether the file is a link that `CONFIG SET dir` has left, and the former directory is gone.
@@ -74,20 +74,20 @@ impl<F: FileSystem> StateFile<F> {
     }
 
     /// Locks and returns the file of a stopped node that has listened on one of the configured ports.
-    async fn lock_former(&self, fs: &F, config: &ServerConfig) -> Option<Self> {
-        let dir = self.path.parent()?;
+    async fn lock_former(&self, fs: &F, config: &ServerConfig) -> io::Result<Option<Self>> {
+        let dir = directory_of(&self.path);
         let ports = || [config.port, config.tls_port].into_iter().filter(|port| *port != 0);
-        let all = Self::all_in(fs, dir).await.unwrap_or_default();
+        let all = if_accessible(Self::all_in(fs, dir).await)?;
         for mut other in all.into_iter().filter(|other| other.path != self.path) {
-            let bytes = read_whole(fs, &other.path, MAX_FILE_BYTES).await.ok().flatten().unwrap_or_default();
+            let bytes = if_accessible(read_whole(fs, &other.path, MAX_FILE_BYTES).await)?.unwrap_or_default();
             let used = decode_state(&bytes).map(|state| state.ports).unwrap_or_default();
             if ports().any(|port| used.contains(&port) || Self::new(dir, port).path == other.path)
                 && other.lock(fs).is_ok()
             {
-                return Some(other);
+                return Ok(Some(other));
             }
         }
-        None
+        Ok(None)
     }
 
     /// Returns the state files in a directory.
@@ -273,6 +273,17 @@ async fn renew_if_copied(
     Ok(state)
 }
 
+/// Treats what cannot be a state file of this node as empty. Any other error may hide one.
+fn if_accessible<T: Default>(result: io::Result<T>) -> io::Result<T> {
+    use io::ErrorKind::{FileTooLarge, IsADirectory, NotFound, PermissionDenied};
+    match result {
+        Err(error) if matches!(error.kind(), NotFound | PermissionDenied | FileTooLarge | IsADirectory) => {
+            Ok(T::default())
+        }
+        other => other,
+    }
+}
+
 fn nanos(time: SystemTime) -> Option<u128> {
     Some(time.duration_since(SystemTime::UNIX_EPOCH).ok()?.as_nanos())
 }
@@ -337,6 +348,15 @@ mod tests {
             let copy = id(2);
             assert_eq!((copy == state.node, id(2)), (closed || !has_times, copy));
         }
+        std::fs::remove_dir_all(&dir).unwrap();
+    }
+
+    #[test]
+    fn unreadable_file_of_another_port_stops_the_search() {
+        let dir = std::env::temp_dir().join(format!("tanist-unreadable-state-{}", std::process::id()));
+        std::fs::create_dir_all(&dir).unwrap();
+        std::os::unix::fs::symlink("tanist-1.state", dir.join("tanist-1.state")).unwrap();
+        assert!(run_blocking(StateFile::find(&Os, &dir, &ServerConfig::default())).is_err());
         std::fs::remove_dir_all(&dir).unwrap();
     }
 

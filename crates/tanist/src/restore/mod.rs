@@ -83,7 +83,7 @@ impl Restore {
             },
         };
         // All checks have passed. The changes begin here.
-        run_blocking(StateFile::find(&Os, &dir, &config)).context("cannot rename the state file")?;
+        run_blocking(StateFile::find(&Os, &dir, &config)).context("cannot find or rename the state file")?;
         if let Some(backup) = backup {
             install(backup, &snapshot, &log)?;
             give_to_owner(&snapshot, &dir)?;
