@@ -32,6 +32,7 @@ struct Seen {
     /// The epoch in which it claims to have been primary without interruption.
     claims: Option<Epoch>,
     is_starting: bool,
+    is_unsaved: bool,
 }
 
 impl Seen {
@@ -47,6 +48,7 @@ impl Seen {
             votes: s.voting,
             claims: s.ex_primary,
             is_starting: s.is_starting,
+            is_unsaved: s.is_unsaved,
         }
     }
 }
@@ -62,6 +64,8 @@ pub(crate) struct InvariantChecker {
     primaries_by_epoch: BTreeMap<Epoch, (RunId, ReplId)>,
     /// Whether a restarted primary may resume in its epoch, with a new run and history.
     pub(crate) may_resume: bool,
+    /// Whether nodes may take part in elections although they cannot write their state files (F5).
+    pub(crate) may_be_unsaved: bool,
     /// The elected node of each epoch.
     elected: BTreeMap<Epoch, HostId>,
     /// Set when an epoch gets its primary; cleared by the reader.
@@ -144,6 +148,9 @@ impl InvariantChecker {
             Some(last) => Some(std::mem::replace(last, now)),
             None => self.last.insert(id, now),
         };
+        if self.may_be_unsaved && before.is_some_and(|b| b.is_unsaved && b.leads && b.run != now.run) {
+            self.claims.forgot_epoch(id);
+        }
         self.no_node_is_ahead(id, &now, before.as_ref());
         let result = self.claims.check_node(id, &now, before.as_ref());
         self.fail_on_error(result);
@@ -157,7 +164,9 @@ impl InvariantChecker {
 
     /// Records the answer to a fence.
     pub(crate) fn answered_fence(&mut self, id: HostId, s: &NodeStatus<'_>) {
-        self.commitments.entry(id).or_default().0 = s.promised.epoch;
+        if !(self.may_be_unsaved && s.is_unsaved) {
+            self.commitments.entry(id).or_default().0 = s.promised.epoch;
+        }
         self.fenced = Some(id);
     }
 
@@ -298,7 +307,7 @@ impl InvariantChecker {
             return;
         }
         // A node that promotes itself is bound by its epoch once it commits in it (`InvariantChecker::commits`).
-        if s.promised.leader.is_some() {
+        if s.promised.leader.is_some() && !(self.may_be_unsaved && s.is_unsaved) {
             self.commitments.entry(id).or_default().1 = s.accepted;
         }
         let primary = (s.run, s.history);
@@ -425,6 +434,7 @@ mod tests {
             members: 0,
             is_member: false,
             is_starting: false,
+            is_unsaved: false,
         }
     }
 

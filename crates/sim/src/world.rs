@@ -125,6 +125,7 @@ impl World {
             watch.allow_loss();
         }
         watch.may_resume = plan.settings.resumes;
+        watch.may_be_unsaved = !plan.settings.majority && !plan.settings.commits;
         if plan.settings.commits {
             watch.expect_commits();
         }

@@ -37,6 +37,8 @@ pub struct NodeStatus<'a> {
     pub is_member: bool,
     /// Whether it still loads its files. It serves no client then, and its role is not final.
     pub is_starting: bool,
+    /// Whether the last write of its state file has failed.
+    pub is_unsaved: bool,
 }
 
 /// A node's part in quorum commit.
@@ -79,6 +81,7 @@ impl Repl {
             members: log.lineage.members().map_or(0, |members| members.nodes().len()),
             is_member: log.lineage.members().is_some_and(|members| members.contains(durable.node)),
             is_starting: log.awaits_file,
+            is_unsaved: self.disk.state_error.is_some(),
         }
     }
 

@@ -37,7 +37,7 @@ impl Repl {
     }
 
     /// Whether the group uses quorum commit, also if this node has lost the log with its members.
-    pub(super) fn expects_members(&self, log: &Log) -> bool {
+    pub(crate) fn expects_members(&self, log: &Log) -> bool {
         let may_have_lost = self.is_replica() && !self.is_fresh_replica();
         let had_members = self.election.durable().lineage.members().is_some();
         log.lineage.members().is_some()

@@ -26,10 +26,10 @@ fn terminate(c: &mut Cluster, i: usize) {
     c.advance_ms(100);
 }
 
-/// Promotes node 1, as a leader does if node 0 cannot save its promise.
+/// Promotes node 1, although node 0 cannot save its promise.
 fn switch_over(c: &mut Cluster) {
     let fence = format!("TANIST FENCE g 4 {} 0", leader("1"));
-    assert_eq!(c.run(0, &fence), "-ERR the state file could not be written");
+    assert!(c.run(0, &fence).contains("disk state-failed"), "F5");
     assert_eq!((c.field(0, "role"), c.field(0, "promised-epoch")), ("idle".into(), "4".into()));
     c.run(1, &fence);
     let promote = promote_line(c, 1, 4);

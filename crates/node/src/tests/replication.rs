@@ -918,6 +918,7 @@ fn replica_accepts_the_epoch_of_a_primary_that_is_elected_again() {
 #[test]
 fn fence_fails_if_state_file_cannot_be_written() {
     let mut c = Cluster::new(1);
+    assert_eq!(c.run(0, "TANIST POLICY g majority"), "OK");
     c.members[0].broken_disk = true;
     let reply = c.run(0, &format!("TANIST FENCE g 4 {} 0", leader("1")));
     assert!(reply.starts_with("-ERR the state file"), "{reply}");
@@ -925,6 +926,24 @@ fn fence_fails_if_state_file_cannot_be_written() {
     assert!(other.starts_with("-FENCED 4"), "the promise is in effect in memory: {other}");
     c.members[0].broken_disk = false;
     assert!(c.run(0, &format!("TANIST FENCE g 4 {} 0", leader("1"))).contains("promised-epoch 4"));
+}
+
+/// F5: it may have the only copy of the data.
+#[test]
+fn replica_with_a_failed_disk_is_elected_without_the_majority_policy() {
+    let mut c = Cluster::new(2);
+    c.follow(1, 0);
+    c.run(0, "SET a 1");
+    c.stop(0);
+    c.members[1].broken_disk = true;
+    let reply = c.run(1, &format!("TANIST FENCE g 4 {} 0", leader("1")));
+    assert!(reply.contains("promised-epoch 4") && reply.contains("disk state-failed"), "{reply}");
+    let promote = promote_line(&mut c, 1, 4);
+    assert_eq!(c.run(1, &promote), "OK");
+    c.start(0, 2);
+    assert_eq!(c.run(0, "TANIST FOLLOW g 4 h 7001 -"), "OK");
+    c.advance_ms(1_000);
+    assert_eq!(c.run(0, "GET a"), "1");
 }
 
 /// When `TANIST FENCE` replies, the state file has the promise.

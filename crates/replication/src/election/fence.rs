@@ -16,7 +16,7 @@ pub struct FenceRequest {
     pub leader: RunId,
 }
 
-/// Permission to answer a fence: the promise is durable. Only [`ElectionState`] creates it.
+/// Permission to answer a fence: the promise is durable, or need not be (F5). Only [`ElectionState`] creates it.
 #[derive(Debug)]
 pub struct FenceGrant {
     id: RequestId,

@@ -1,11 +1,11 @@
 //! A node's part in elections: its promise, its accepted epoch, and whether its log may be counted.
 //!
-//! It implements the rules of `docs/internals/invariants.md`, under the same names: F1 to F3 for fences, T1 to T5 for promotions,
+//! It implements the rules of `docs/internals/invariants.md`, under the same names: F1 to F5 for fences, T1 to T5 for promotions,
 //! R1, R4 to R7 for the stream, B1 to B6 for restarts.
 //!
 //! A reply that depends on persistent state waits for the disk: the transition queues a [`Pending`],
 //! [`ElectionState::persisted`] turns it into a grant, and replies can only be built from grants. If the write fails
-//! ([`ElectionState::persist_failed`]), the reply is dropped.
+//! ([`ElectionState::persist_failed`]), the reply is dropped. [`ElectionState::grant_unsaved`] is the one exception.
 
 mod attach;
 mod durability;
@@ -349,6 +349,20 @@ impl ElectionState {
         let (ready, rest) = std::mem::take(&mut self.pending).into_iter().partition(|(at, _)| *at <= written);
         self.pending = rest;
         let ready: Vec<(PersistId, Pending)> = ready;
+        ready.into_iter().map(|(_, pending)| self.grant(pending)).collect()
+    }
+
+    /// F5: grants the fences and promotions that waited for state `id`, which could not be written, unless the group
+    /// relies on a majority of durable promises. The node may have the only copy of some writes, which would be lost
+    /// if another one were elected.
+    pub fn grant_unsaved(&mut self, id: PersistId) -> Vec<Granted> {
+        if self.durable.majority || self.durable.lineage.members().is_some() {
+            return Vec::new();
+        }
+        let is_ready = |(at, pending): &mut (PersistId, Pending)| {
+            *at <= id && matches!(pending, Pending::Fence { .. } | Pending::Promote { .. })
+        };
+        let ready: Vec<_> = self.pending.extract_if(.., is_ready).collect();
         ready.into_iter().map(|(_, pending)| self.grant(pending)).collect()
     }
 

@@ -63,6 +63,8 @@ pub(crate) struct World {
     disk: Disk,
     stuck: VecDeque<PersistId>,
     queue: VecDeque<Input>,
+    /// Replies of nodes that wait for their disks.
+    after_sync: VecDeque<Input>,
     decoders: BTreeMap<SessionId, Decoder>,
     shown: Vec<String>,
     saved: String,
@@ -83,6 +85,7 @@ impl World {
             disk: Disk::Good,
             stuck: VecDeque::new(),
             queue: VecDeque::new(),
+            after_sync: VecDeque::new(),
             decoders: BTreeMap::new(),
             shown: Vec::new(),
             saved: String::new(),
@@ -219,7 +222,9 @@ impl World {
                 continue;
             }
             for value in self.answer(&addr, &words) {
-                self.queue.push_back(Input::LinkReply { link, value });
+                let is_slow = self.nodes.get(&addr).is_some_and(|n| n.is_syncing);
+                let queue = if is_slow { &mut self.after_sync } else { &mut self.queue };
+                queue.push_back(Input::LinkReply { link, value });
             }
         }
     }

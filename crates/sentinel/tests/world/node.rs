@@ -42,6 +42,9 @@ pub(crate) struct Node {
     pub(crate) refuses_auth: String,
     /// Reply to `PREPARE` instead of `OK`: `PENDING`, `UNSAVED` or an error. After `UNSAVED`, `FENCE` fails too.
     pub(crate) prepare: String,
+    /// Its reply to `FENCE` waits for its disk, and whether it does so now.
+    pub(crate) has_slow_disk: bool,
+    pub(crate) is_syncing: bool,
     /// Error reply to `PROMOTE`.
     pub(crate) refuses_promote: String,
     /// Addresses of its replicas.
@@ -80,6 +83,8 @@ impl Node {
             unkillable: String::new(),
             script: "SCRIPT".into(),
             refuses: String::new(),
+            has_slow_disk: false,
+            is_syncing: false,
             refuses_promote: String::new(),
             prepare: String::new(),
             refuses_auth: String::new(),
@@ -167,6 +172,7 @@ impl Node {
                 self.promised = number(3);
                 self.leader = words[4].clone();
                 self.link = false;
+                self.is_syncing = self.has_slow_disk;
                 if self.role == "master" {
                     self.role = "idle".into();
                 }

@@ -13,6 +13,7 @@
 //! | `at <ms>`, `wait <ms>` | advances the clock and runs the timers on the way |
 //! | `freeze <ms>` | advances the clock while the sentinel's process is suspended |
 //! | `disk good`, `broken`, `stuck`, `denied` | sets how the disk behaves |
+//! | `synced` | nodes with `slow-disk=yes` send the replies that waited for their disks |
 //! | `do <session> <words>` | sends a command to the sentinel |
 //! | `hello <addr> epoch=<n> config=<n> primary=<addr> [group=<name>]` | sends a hello of that sentinel |
 //! | `push <addr> <payload>` | a Tanist node publishes its state |
@@ -73,6 +74,10 @@ impl World {
                 self.input(Input::Tick);
             }
             "disk" => self.set_disk(words[1]),
+            "synced" => {
+                self.nodes.values_mut().for_each(|n| n.is_syncing = false);
+                self.queue.append(&mut self.after_sync);
+            }
             "do" => self.command(words),
             "hello" => self.hello(words),
             "push" => self.push(words[1], &words[2..].join(" ")),
@@ -118,6 +123,7 @@ impl World {
                 "majority" => n.majority = Some(value == "yes"),
                 "handover" => n.handover = value == "yes",
                 "disk" => n.disk = value.into(),
+                "slow-disk" => n.has_slow_disk = value == "yes",
                 "misconf" => n.misconf = value == "yes",
                 "foreign-primary" => n.foreign_primary = value == "yes",
                 "voting" => n.voting = value == "yes",

@@ -131,6 +131,11 @@ impl Claims {
         }
     }
 
+    /// Records that a primary has ended whose state file may lack its epoch. Its floor cannot cover that epoch.
+    pub(super) fn forgot_epoch(&mut self, id: HostId) {
+        self.highest.remove(&id);
+    }
+
     /// Records that a data node has lost its disk.
     pub(super) fn wiped(&mut self, id: HostId) {
         self.highest.remove(&id);

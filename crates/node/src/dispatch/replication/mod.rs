@@ -110,6 +110,8 @@ impl Node {
                     outs.log(LogLevel::Warning, format!("The state file could not be written: {why}"));
                 }
                 self.repl.disk.state_error = Some(why);
+                let is_exempt = !self.repl.expects_members(&self.log);
+                let unsaved = if is_exempt { self.repl.election.grant_unsaved(id) } else { Vec::new() };
                 let failed = self.repl.election.persist_failed(id);
                 // It is retried after a while, with the next change, or at once for a request that has arrived meanwhile.
                 if !self.repl.election.has_waiters() {
@@ -121,6 +123,9 @@ impl Node {
                         None => self.answer(request, b"-ERR the state file could not be written\r\n", outs),
                     }
                 }
+                // The replies report the failure, so that a leader prefers other nodes with the same data.
+                self.track_disk(now, outs);
+                self.apply_granted(unsaved, now, outs);
                 // New replicas need not wait for a disk that fails.
                 self.repl.replicas.release();
                 self.save_unannounced(now, outs);

@@ -8,7 +8,7 @@ use super::super::group::{DataNode, Group, NodeIx, Report};
 use super::super::io::Level;
 use super::super::link::Awaiting;
 use super::super::settings::PickPolicy;
-use super::super::status::NodeStatus;
+use super::super::status::{DiskState, NodeStatus};
 use super::super::timing;
 use super::Phase;
 use super::pick::{Candidate, candidates, pick, pick_any};
@@ -89,6 +89,9 @@ impl Sentinel {
         if let (Some(n), Some(status)) = (g.nodes.get_mut(&ix), &status) {
             n.report = Some(Report { status: status.clone(), at });
         }
+        // F5: a node that has not received the policy yet replies although its promise is not durable.
+        let is_unsaved = |s: &NodeStatus| s.majority == Some(false) && s.disk == Some(DiskState::Failed);
+        let status = status.filter(|s| g.pick_policy() == PickPolicy::BestEffort || !is_unsaved(s));
         let Some(f) = &mut g.failover else { return };
         let Phase::Fencing { answers } = &mut f.phase else { return };
         if f.epoch != epoch {
@@ -165,6 +168,15 @@ impl Sentinel {
         if chosen < unsaved {
             return self.await_answers(g);
         }
+        // S-FO9: a node may only be waiting for its disk.
+        let is_needed = |ix: &NodeIx| {
+            let end = g.nodes.get(ix).and_then(|n| n.report.as_ref()).map(|report| report.status.key);
+            chosen.is_none() || g.pick_policy() == PickPolicy::BestEffort && end > chosen
+        };
+        let is_slow = answers.iter().any(|(ix, a)| a.is_none() && may_respond(ix) && is_needed(ix));
+        if is_slow && self.now.mono < f.since + timing::PROMOTION {
+            return self.await_answers(g);
+        }
         let Some(choice) = choice else {
             return self.fail(g, "-failover-abort-no-good-slave", true);
         };
@@ -217,7 +229,7 @@ impl Sentinel {
     }
 
     /// Waits longer: for the primary's promise, without which a switchover could lose writes, or for a node
-    /// that may be a primary.
+    /// that may be a primary or have more data.
     fn await_answers(&mut self, g: &mut Group) {
         let now = self.now.mono;
         let Some(f) = &mut g.failover else { return };

@@ -3,7 +3,7 @@
 
 use super::super::group::NodeIx;
 use super::super::settings::PickPolicy;
-use super::super::status::{LogEnd, NodeRole, NodeStatus};
+use super::super::status::{DiskState, LogEnd, NodeRole, NodeStatus};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use tanist_resp::Value;
@@ -21,10 +21,12 @@ impl<'a> Candidate<'a> {
         Candidate { ix, status }
     }
 
-    /// Returns the sort key, as in Redis: not excluded by priority 0, priority, most data, lowest id.
-    fn order(&self, preferred: Option<NodeIx>) -> (bool, bool, u32, Reverse<LogEnd>, RunId, NodeId) {
+    /// Returns the sort key, as in Redis: not excluded by priority 0, priority, most data, lowest id. Among nodes
+    /// with the same data, one whose disk has failed comes last.
+    fn order(&self, preferred: Option<NodeIx>) -> impl Ord + use<> {
         let s = self.status;
-        (preferred != Some(self.ix), s.priority == 0, s.priority, Reverse(s.key), s.run_id, s.node_id)
+        let data = (Reverse(s.key), s.disk == Some(DiskState::Failed));
+        (preferred != Some(self.ix), s.priority == 0, s.priority, data, s.run_id, s.node_id)
     }
 
     /// Whether its log contains everything that a majority acknowledged: of the members in its own log, or else
@@ -181,6 +183,14 @@ mod tests {
             founder.members = Some(vec![founder.node_id]);
             member.members = Some([2, 3, 4].map(|n| status(n, 2, 10).node_id).to_vec());
             assert_eq!(picked(&[founder, member], PickPolicy::Majority, 2, None), expected);
+        }
+    }
+
+    #[test]
+    fn node_with_a_failed_disk_is_picked_only_if_it_has_more_data() {
+        for (offset, expected) in [(10, 1), (11, 0)] {
+            let failed = NodeStatus { disk: Some(DiskState::Failed), ..status(1, 1, offset) };
+            assert_eq!(picked(&[failed, status(2, 1, 10)], PickPolicy::BestEffort, 2, None), Some(expected));
         }
     }
 
