@@ -5,6 +5,7 @@ use super::Sentinel;
 use super::events::Subject;
 use super::group::{Group, NodeIx, PeerIx};
 use super::io::Level;
+use super::link::{Access, Awaiting};
 use tanist_resp::Value;
 
 impl Sentinel {
@@ -48,6 +49,33 @@ impl Sentinel {
         self.log_accepted(g, Subject::Peer(ix));
     }
 
+    /// Handles another sentinel's reply to a hello. If it denies that, or has denied a vote, tests whether it permits
+    /// requests for votes now. The request names no primary, so it does not count as a report.
+    pub(crate) fn test_vote_access(&mut self, g: &mut Group, ix: PeerIx, reply: &Value) {
+        let Some(p) = g.peers.get_mut(&ix) else { return };
+        if p.link.access == Access::NoVotes || p.link.access == Access::Granted && is_denial(reply) {
+            let args: [&[u8]; 6] = [b"SENTINEL", b"is-master-down-by-addr", b"0.0.0.0", b"0", b"0", b"*"];
+            self.send(&mut p.link, &args, Awaiting::MayVote);
+        }
+    }
+
+    /// Records by another sentinel's reply to `is-master-down-by-addr` whether it would vote.
+    pub(crate) fn check_vote_access(&mut self, g: &mut Group, ix: PeerIx, reply: &Value) {
+        let Some(p) = g.peers.get_mut(&ix) else { return };
+        match (p.link.access, is_denial(reply)) {
+            (Access::Granted, true) => {
+                p.link.access = Access::NoVotes;
+                self.refused_by_peer(g, ix, reply);
+            }
+            (Access::NoVotes, false) => {
+                p.link.access = Access::Granted;
+                p.complained = false;
+                self.log_accepted(g, Subject::Peer(ix));
+            }
+            _ => {}
+        }
+    }
+
     /// Logs once that another sentinel rejects our password or a command.
     pub(crate) fn refused_by_peer(&mut self, g: &mut Group, ix: PeerIx, value: &Value) {
         let Some(p) = g.peers.get_mut(&ix).filter(|_| value.as_error().is_some()) else { return };
@@ -68,7 +96,7 @@ impl Sentinel {
     }
 }
 
-/// Returns whether the error means that an instance executes no command of this connection.
+/// Returns whether the error means that an instance does not execute the command for this connection.
 fn is_denial(value: &Value) -> bool {
     let is = |code: &[u8]| value.as_error().is_some_and(|e| e.starts_with(code));
     is(b"NOAUTH") || is(b"NOPERM")

@@ -34,7 +34,12 @@ impl Sentinel {
                 self.check_peer_access(g, ix, value);
                 self.update_peer_state(g, ix);
             }
-            Awaiting::IsDown => self.down_report_received(g, ix, value),
+            Awaiting::IsDown => {
+                self.check_vote_access(g, ix, value);
+                self.down_report_received(g, ix, value);
+            }
+            Awaiting::MayVote => self.check_vote_access(g, ix, value),
+            Awaiting::Published => self.test_vote_access(g, ix, value),
             Awaiting::Auth => self.refused_by_peer(g, ix, value),
             _ => {}
         }

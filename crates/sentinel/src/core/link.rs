@@ -18,6 +18,8 @@ pub(crate) enum Awaiting {
     /// `PUBLISH` of a hello.
     Published,
     IsDown,
+    /// A request that tests whether another sentinel permits requests for votes.
+    MayVote,
     Status,
     /// `FENCE` with this epoch.
     Fence(Epoch),
@@ -32,6 +34,16 @@ pub(crate) enum Awaiting {
     /// The pause of a primary in the planned switchover of this epoch.
     Pause(Epoch),
     ScriptKill,
+}
+
+/// Which of our commands an instance executes.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Access {
+    Granted,
+    /// A sentinel replies to `PING`, as it may for clients without a password, but denies requests for votes.
+    NoVotes,
+    /// None: wrong password or no permission.
+    Denied,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -49,8 +61,7 @@ pub(crate) struct Link {
     answered: bool,
     /// The host name had no address at the last attempt.
     unresolved: bool,
-    /// The instance executes none of our commands: wrong password or no permission.
-    denied: bool,
+    pub(crate) access: Access,
 }
 
 impl Link {
@@ -61,7 +72,7 @@ impl Link {
             attempts: 0,
             answered: false,
             unresolved: false,
-            denied: false,
+            access: Access::Granted,
         }
     }
 
@@ -96,12 +107,16 @@ impl Link {
 
     /// Returns whether commands can be sent and are executed.
     pub(crate) fn is_usable(&self) -> bool {
-        self.is_up() && !self.denied
+        self.is_up() && self.access == Access::Granted
     }
 
     /// Sets whether the instance executes none of our commands. Returns whether this is a change.
     pub(crate) fn set_denied(&mut self, denied: bool) -> bool {
-        std::mem::replace(&mut self.denied, denied) != denied
+        let is_change = denied != (self.access == Access::Denied);
+        if is_change {
+            self.access = if denied { Access::Denied } else { Access::Granted };
+        }
+        is_change
     }
 
     /// Returns when the next attempt is due; `None` while the link is opening or up.

@@ -36,6 +36,8 @@ struct Peer {
     reports_down: bool,
     /// Whom it votes for: `us`, `none`, or the start of an id.
     votes: String,
+    /// The commands that it does not permit, separated by commas.
+    denies: String,
 }
 
 /// How the disk behaves.
@@ -255,6 +257,9 @@ impl World {
                     Value::Bulk(words[1].clone().into_bytes()),
                     Value::Int(1),
                 ])]
+            }
+            command if self.peers.get(addr).is_some_and(|p| p.denies.split(',').any(|c| c == command)) => {
+                vec![Value::Error(b"NOPERM User has no permissions to run this command".to_vec())]
             }
             "PUBLISH" => vec![Value::Int(1)],
             "SENTINEL" => vec![self.down_reply(addr, words)],
