@@ -24,6 +24,8 @@ pub struct HostInfo {
     pub total_memory: u64,
     /// Resident set size of the process in bytes.
     pub rss: u64,
+    /// Free space in `dir` in bytes, if it is known.
+    pub disk_free: Option<u64>,
     /// Allocator statistics.
     pub allocator: Allocator,
     /// CPU time of the process.

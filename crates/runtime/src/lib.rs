@@ -11,6 +11,7 @@ pub mod config_dir;
 pub mod cpu;
 pub mod daemon;
 pub mod fork;
+pub mod free_space;
 mod group;
 pub mod http;
 pub mod include;

@@ -1,4 +1,4 @@
-//! Collects data about the process and the host for `INFO`: memory, CPU times, listening addresses.
+//! Collects data about the process and the host for `INFO`: memory, CPU times, free space, listening addresses.
 
 use crate::shared_node::SharedNode;
 use std::path::Path;
@@ -6,6 +6,7 @@ use std::time::SystemTime;
 use tanist_config::ServerConfig;
 use tanist_node::{Allocator, CertificateInfo, CpuTimes, HostInfo, Input};
 use tanist_runtime::cpu::CpuTime;
+use tanist_runtime::free_space::FreeSpace;
 use tanist_runtime::notify::Supervisor;
 use tanist_runtime::tls::Certificate;
 use tikv_jemalloc_ctl::{epoch, stats};
@@ -13,6 +14,7 @@ use tikv_jemalloc_ctl::{epoch, stats};
 /// Collects the data and passes it to the node.
 pub(crate) struct HostInfoCollector {
     info: HostInfo,
+    free_space: FreeSpace,
 }
 
 impl HostInfoCollector {
@@ -35,6 +37,8 @@ impl HostInfoCollector {
                 total_memory: meminfo_total().unwrap_or(0),
                 ..HostInfo::default()
             },
+            // The working directory is `dir`.
+            free_space: FreeSpace::watch(".".into()),
         }
     }
 
@@ -57,6 +61,7 @@ impl HostInfoCollector {
     /// Refreshes the values that change and passes all to the node.
     pub(crate) fn report(&mut self, shared: &SharedNode) {
         self.info.rss = resident_memory().unwrap_or(0);
+        self.info.disk_free = self.free_space.bytes();
         self.info.allocator = allocator();
         self.info.cpu = cpu_times().unwrap_or_default();
         self.info.certificates = certificates(shared);

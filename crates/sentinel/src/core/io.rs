@@ -93,6 +93,8 @@ pub struct Usage {
     pub max_output: u64,
     /// Sessions closed because their output buffer was full.
     pub output_overflows: u64,
+    /// Free space for the configuration file in bytes, if it is known.
+    pub disk_free: Option<u64>,
 }
 
 /// An event from outside.

@@ -5,21 +5,24 @@ use crate::core::{Input, PersistId};
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::{Receiver, Sender, channel};
 use tanist_runtime::durable;
+use tanist_runtime::free_space::FreeSpace;
 use tanist_text::lossless;
 use tokio::sync::mpsc::UnboundedSender;
 
 /// Handle of the disk thread.
 pub(super) struct Disk {
     jobs: Sender<(PersistId, String)>,
+    pub(super) free_space: FreeSpace,
 }
 
 impl Disk {
     pub(super) fn start(path: PathBuf, inputs: UnboundedSender<Input>) -> std::io::Result<Disk> {
         let (jobs, receiver) = channel();
+        let free_space = FreeSpace::watch(path.clone());
         std::thread::Builder::new()
             .name("disk".into())
             .spawn(move || write_versions(&path, &receiver, &inputs))?;
-        Ok(Disk { jobs })
+        Ok(Disk { jobs, free_space })
     }
 
     /// Queues a version to be written. The result arrives as [`Input::Persisted`].

@@ -44,7 +44,7 @@ impl Shell {
             if let Some(input) = input {
                 self.update_tables(&input, now.mono);
                 if needs_usage(&input) {
-                    let used = usage::read(&self.turns, &self.sessions, now.mono);
+                    let used = usage::read(&self.turns, &self.sessions, &self.disk, now.mono);
                     core.step(now, Input::Used(used), &mut outputs);
                 }
                 core.step(now, input, &mut outputs);

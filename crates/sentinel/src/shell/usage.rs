@@ -1,5 +1,6 @@
 //! Resource usage of the process for `INFO`; zero if the system does not report it.
 
+use super::disk::Disk;
 use super::sessions::Sessions;
 use crate::core::{Rate, Usage};
 use std::time::Duration;
@@ -30,8 +31,8 @@ impl LoopStats {
 }
 
 /// Returns the resource usage: CPU time of all threads and of the main thread, which runs the sentinel; time
-/// spent in the event loop; buffer sizes of sessions.
-pub(super) fn read(turns: &LoopStats, sessions: &Sessions, now: Mono) -> Usage {
+/// spent in the event loop; buffer sizes of sessions; free disk space.
+pub(super) fn read(turns: &LoopStats, sessions: &Sessions, disk: &Disk, now: Mono) -> Usage {
     let process = CpuTime::of_process().unwrap_or_default();
     let main = CpuTime::of_main_thread().unwrap_or_default();
     Usage {
@@ -47,6 +48,7 @@ pub(super) fn read(turns: &LoopStats, sessions: &Sessions, now: Mono) -> Usage {
         max_input: sessions.max_input(now),
         max_output: sessions.max_output(now),
         output_overflows: sessions.output_overflows(),
+        disk_free: disk.free_space.bytes(),
     }
 }
 

@@ -79,6 +79,10 @@ impl Sentinel {
         for (i, listener) in self.facts.listeners.iter().enumerate() {
             let _ = write!(out, "listener{i}:{}\r\n", OneLine(listener));
         }
+        // Votes in memory need no space.
+        if let Some(bytes) = self.used.disk_free.filter(|_| !self.disk.votes.in_memory) {
+            let _ = write!(out, "tanist_disk_free:{bytes}\r\n");
+        }
     }
 
     fn info_clients(&self, out: &mut String) {
