@@ -158,7 +158,7 @@ impl Links {
 #[cfg(test)]
 mod tests {
     use std::io::{Read, Write};
-    use std::net::{TcpListener, TcpStream};
+    use std::net::{TcpListener, TcpStream, UdpSocket};
     use std::time::Duration;
 
     use super::*;
@@ -298,17 +298,26 @@ mod tests {
         let (layout, links, listeners) = cluster(Network::Namespaces);
         let mut client = links.site(Host(2)).unwrap().connect(layout.members[0].addr(), LONG).unwrap();
         let mut server = accept(&listeners[0]);
-        // At least 200 packets, of which a few are lost. Each is sent again after 200 ms or more.
+        // 100 kB in all, which are more than a slow link carries in this time. A slow machine only adds to it.
+        links.impair(Trouble::Slow).unwrap();
+        assert!(echo(&mut client, &mut server) > Duration::from_millis(200));
+        links.heal().unwrap();
+
+        // Lost datagrams are not sent again.
+        let bind = |host, ip| links.on_host(host, || UdpSocket::bind((ip, 0))).unwrap().unwrap();
+        let receiver = bind(layout.host(&layout.members[0]), layout.members[0].addr().ip());
+        let sender = bind(Host(2), Ipv4Addr::UNSPECIFIED.into());
+        let all_arrive = |limit| {
+            receiver.set_read_timeout(Some(limit)).unwrap();
+            (0..1000).all(|_| {
+                sender.send_to(b"a", receiver.local_addr().unwrap()).unwrap();
+                receiver.recv(&mut [0]).is_ok()
+            })
+        };
         links.impair(Trouble::Lossy).unwrap();
-        assert!(echo(&mut client, &mut server) > Duration::from_millis(200));
-        // 100 kB in all, which are more than a slow link carries in this time.
-        links.impair(Trouble::Slow).unwrap();
-        assert!(echo(&mut client, &mut server) > Duration::from_millis(200));
+        assert!(!all_arrive(Duration::from_millis(200)));
         links.heal().unwrap();
-        links.impair(Trouble::Slow).unwrap();
-        links.heal().unwrap();
-        let times = (0..20).map(|_| echo(&mut client, &mut server));
-        assert!(times.min().unwrap() < Duration::from_millis(200));
+        assert!(all_arrive(LONG));
     }
 
     #[test]
