@@ -67,12 +67,13 @@ CASES = [
         },
         ["requiredDuringScheduling", "emptyDir", "\n    maxmemory-policy allkeys-lru\n", "--metrics-port 9122"],
     ),
+    ({"metrics": None, "masterService": None, "pdb": None}, []),
     # Values that YAML reads as numbers or booleans where Kubernetes needs text, and forms of other charts.
     (
         {
-            "auth": {"password": 12345678, "existingSecretPasswordKey": 7},
+            "auth": {"password": "12345678", "existingSecretPasswordKey": 7},
             "tls": {"enabled": True, "existingSecret": 2026, "authClients": "optional"},
-            "image": {"tag": 20261226, "pullSecrets": [{"name": "registry"}, 5]},
+            "image": {"registry": "registry.example", "tag": "1.10", "pullSecrets": [{"name": "registry"}, 5]},
             "sentinel": {"masterSet": 10000000, "failoverTimeout": 1800000, "downAfterMilliseconds": "900"},
             "service": {"annotations": {"internal": True}},
             "pdb": {"maxUnavailable": ""},
@@ -88,7 +89,7 @@ CASES = [
         },
         [
             '"7": "MTIzNDU2Nzg="',
-            '"tanist:20261226"',
+            '"registry.example/tanist:1.10"',
             'value: "optional"',
             "group 10000000\n",
             "failover-timeout 1800000\n",
@@ -102,6 +103,8 @@ CASES = [
 # Arguments of `--set`, and a text that the objects or the error must contain.
 OPTIONS = [
     ("auth.password=123456", '"MTIzNDU2"'),
+    ("image.tag=20261226", '"tanist:20261226"'),
+    ("metrics.enabled=true,metrics.podMonitor=null", "--metrics-port 9122"),
     ("auth.password=0", '"MA=="'),
     ("auth.password=007", '"MDA3"'),
     ("auth.password=123456789012345678", '"MTIzNDU2Nzg5MDEyMzQ1Njc4"'),
@@ -113,6 +116,8 @@ OPTIONS = [
 # Values that would be changed silently, and the beginning of the error.
 REFUSED = [
     ({"auth": {"password": 1.5}}, "auth.password was not read as text"),
+    ({"auth": {"password": 1e3}}, "auth.password was not read as text"),
+    ({"image": {"tag": 1.10}}, "image.tag was not read as text"),
     ({"auth": {"password": True}}, "auth.password was not read as text"),
     ({"auth": {"password": 12345678901234567890}}, "auth.password was not read as text"),
     ({"sentinel": {"downAfterMilliseconds": "5s"}}, "sentinel.downAfterMilliseconds must be a whole number"),

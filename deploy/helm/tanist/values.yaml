@@ -1,8 +1,10 @@
 # Names are those of the widely used Redis charts with sentinels, so that an existing values file mostly works.
 
 image:
+  # Put before the repository, if it is set
+  registry: ""
   repository: tanist
-  # Default: the version of the chart
+  # Default: the version of the chart. Quote it if it looks like a number
   tag: ""
   pullPolicy: IfNotPresent
   pullSecrets: []
@@ -11,7 +13,7 @@ auth:
   enabled: true
   # Sentinels require the password too
   sentinel: true
-  # Default: random, and kept by upgrades. After a change, delete all pods at once. Quote it if it begins with 0
+  # Default: random, and kept by upgrades. After a change, delete all pods at once. Quote it if it looks like a number
   password: ""
   # A secret of yours instead
   existingSecret: ""

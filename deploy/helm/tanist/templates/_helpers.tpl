@@ -6,6 +6,17 @@
 {{- end }}
 {{- end }}
 
+{{/*
+A value exactly as it was typed. Takes a list of the setting's name and its value. That is lost for a number in a values file:
+1.10 is read as 1.1, and 1e3 as 1000. The integers of --set are exact.
+*/}}
+{{- define "tanist.typed" -}}
+{{- if not (has (kindOf (last .)) (list "string" "int64" "invalid")) }}
+{{- fail (printf "%s was not read as text: put it in quotes, or use --set-string" (first .)) }}
+{{- end }}
+{{- include "tanist.text" (last .) }}
+{{- end }}
+
 {{/* A value as a string of YAML. */}}
 {{- define "tanist.string" -}}
 {{ include "tanist.text" . | quote }}
@@ -62,9 +73,14 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{ include "tanist.name" . }}-headless.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
 {{- end }}
 
+{{- define "tanist.image" -}}
+{{- $tag := include "tanist.typed" (list "image.tag" .Values.image.tag) | default .Chart.AppVersion }}
+{{- with .Values.image.registry }}{{ trimSuffix "/" . }}/{{ end }}{{ .Values.image.repository }}:{{ $tag }}
+{{- end }}
+
 {{/* What all containers share. */}}
 {{- define "tanist.container" -}}
-image: "{{ .Values.image.repository }}:{{ include "tanist.text" .Values.image.tag | default .Chart.AppVersion }}"
+image: {{ include "tanist.image" . | quote }}
 imagePullPolicy: {{ .Values.image.pullPolicy }}
 securityContext:
   allowPrivilegeEscalation: false

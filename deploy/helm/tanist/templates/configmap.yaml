@@ -24,7 +24,7 @@ data:
     {{- end }}
   tanist.conf: |
     dir /data
-    {{- if .Values.metrics.enabled }}
+    {{- if (.Values.metrics).enabled }}
     metrics-port 9121
     {{- end }}
     {{- with .Values.commonConfiguration }}

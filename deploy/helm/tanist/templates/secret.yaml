@@ -1,13 +1,12 @@
 {{- if and .Values.auth.enabled (not .Values.auth.existingSecret) }}
 {{- $name := include "tanist.name" . }}
 {{- $key := include "tanist.passwordKey" . }}
-{{- $given := .Values.auth.password }}
-{{- $password := include "tanist.text" $given }}
-{{- /* YAML has changed what was typed if it has read a fraction, a word such as yes, or more digits than a float has. */}}
-{{- if not (or (kindIs "string" $given) (kindIs "invalid" $given) (kindIs "int64" $given) (regexMatch "^[0-9]{1,15}$" $password)) }}
-{{- fail "auth.password was not read as text: put it in quotes, or use --set-string" }}
-{{- end }}
 {{- $old := dig "data" $key "" (lookup "v1" "Secret" .Release.Namespace $name) }}
+{{- $password := include "tanist.text" .Values.auth.password }}
+{{- /* An upgrade may keep a number that is the password already. */}}
+{{- if ne (b64enc $password) $old }}
+{{- $password = include "tanist.typed" (list "auth.password" .Values.auth.password) }}
+{{- end }}
 apiVersion: v1
 kind: Secret
 metadata:

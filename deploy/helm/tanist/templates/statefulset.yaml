@@ -80,7 +80,7 @@ spec:
           ports:
             - name: redis
               containerPort: 6379
-            {{- if .Values.metrics.enabled }}
+            {{- if (.Values.metrics).enabled }}
             - name: metrics
               containerPort: 9121
             {{- end }}
@@ -115,13 +115,13 @@ spec:
           args:
             - tanist-sentinel
             - /data/sentinel.conf
-            {{- if .Values.metrics.enabled }}
+            {{- if (.Values.metrics).enabled }}
             - --metrics-port 9122
             {{- end }}
           ports:
             - name: sentinel
               containerPort: 26379
-            {{- if .Values.metrics.enabled }}
+            {{- if (.Values.metrics).enabled }}
             - name: sentinel-metric
               containerPort: 9122
             {{- end }}
@@ -137,7 +137,7 @@ spec:
             - name: data
               mountPath: /data
             {{- include "tanist.mounts" . | nindent 12 }}
-        {{- if .Values.masterService.enabled }}
+        {{- if (.Values.masterService).enabled }}
         - name: proxy
           {{- include "tanist.container" . | nindent 10 }}
           # The service leads here for a while after SIGTERM; TANIST_DRAIN_SECONDS keeps the port open.
