@@ -202,6 +202,7 @@ impl Drill {
         }
         let check_stopped = || if stop.load(Ordering::Relaxed) { Err(stopped()) } else { Ok(()) };
         cluster.wait_agreement(Duration::from_secs(self.patience), check_stopped)?;
+        own_data::require_majority(&cluster.layout, self.fault())?;
         if !self.accept_loss {
             own_data::require_safe(&cluster.layout, &self.options(stop))?;
         }

@@ -5,8 +5,9 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
 
+use super::settings::{ExtraDirectives, Settings};
 use super::{Fault, Options};
-use crate::client::Client;
+use crate::client::{Client, Lookup, fields};
 use crate::cluster::{Layout, Member, config};
 
 /// What a node reports, and how it would start again.
@@ -68,6 +69,30 @@ pub(super) fn require_safe(layout: &Layout, options: &Options) -> Result<()> {
         options.fault.name(),
         layout.dir.display()
     )
+}
+
+/// Refuses a fault after which the group would wait for an operator, because too few nodes could vote.
+pub(super) fn require_majority(layout: &Layout, fault: Fault) -> Result<()> {
+    let needs_majority = |node: &Member| {
+        let client = Client::login(node.addr(), Duration::from_secs(5), layout.password.as_deref());
+        let status =
+            client.and_then(|mut client| client.call(&["TANIST", "STATUS"])).map(|status| fields(&status));
+        status.is_ok_and(|status| status.text("quorum-commit") == "1" || status.text("majority") == "1")
+    };
+    let loses_vote = || match fault {
+        Fault::Reboot => true,
+        Fault::Crash => !Settings::read(layout, &ExtraDirectives::default()).syncs_always(),
+        _ => false,
+    };
+    if layout.nodes().count() < 3 && loses_vote() && layout.nodes().any(needs_majority) {
+        bail!(
+            "{} would leave the group in {} without a primary: with quorum commit or pick-policy majority, one of two nodes \
+             cannot elect one. Nothing was changed. Use a group with three nodes, or omit --dir to drill a temporary group",
+            fault.name(),
+            layout.dir.display()
+        );
+    }
+    Ok(())
 }
 
 /// Returns why the data would be lost, and how to prevent that. `is_timed`: the primary may return before it is replaced.
