@@ -97,6 +97,7 @@ SENTINEL = """
     tanist-sentinel sentinel.conf --daemonize yes --logfile sentinel.log
 """
 HEALTHY = "tanist status --wait 60"
+AGREES = "tanist status --agree --wait 60"
 ACCEPTED = "eventually grep 'accepts us again' sentinel.log"
 EDITED = "saved_files; sed -i s/value/other/ appendonlydir/*.incr.aof"
 HAS_ENDED = "eventually test ! -e node.pid"
@@ -282,6 +283,28 @@ CASES = [
         ["SENTINEL SET mymaster quorum 2"],
         HEALTHY,
         client="redis-cli -p 26379",
+    ),
+    Remedy(
+        f"group {PASSWORDS}; redis-cli -a secret -p 6380 CONFIG SET masterauth stale",
+        "tanist status",
+        ["CONFIG SET masterauth <password>", "CONFIG REWRITE"],
+        HEALTHY,
+        fill={"<password>": "secret"},
+        client="redis-cli -a secret -p 6380",
+    ),
+    Remedy(
+        f"""group --nodes 2 --sentinels 1; tanist failover --sentinel 127.0.0.1; {AGREES}
+        redis-cli -p 26379 SENTINEL REMOVE mymaster; redis-cli -p 26379 SENTINEL MONITOR new 127.0.0.1 6380 1""",
+        "tanist status --sentinel 127.0.0.1",
+        ["SENTINEL MONITOR mymaster 127.0.0.1 6380 1"],
+        "eventually tanist failover --sentinel 127.0.0.1 --name new",
+        client="redis-cli -p 26379",
+    ),
+    Remedy(
+        f"group {SMALL} {DIR}; mkdir -p /etc/tanist; touch /etc/tanist/sentinel.conf",
+        "tanist status",
+        ["tanist status --sentinel 127.0.0.1:26379"],
+        RUNS,
     ),
     Remedy(
         "group --nodes 4 --quorum-commit; redis-cli -p 6382 SHUTDOWN",

@@ -51,7 +51,12 @@ impl QuorumStatus {
     #[must_use]
     pub fn summary(&self) -> String {
         let (all, connected) = (self.members.len(), self.connected());
-        format!("{connected} of {all} members connected, committed up to {}", self.committed)
+        match self.committed {
+            0 => {
+                format!("{connected} of {all} members connected, this primary has not committed an entry yet")
+            }
+            end => format!("{connected} of {all} members connected, committed up to {end}"),
+        }
     }
 
     /// Returns why writes wait or are refused; empty if they do not.
@@ -115,6 +120,7 @@ mod tests {
         assert_eq!(text("majority"), "commands are refused: 1 of 3 members connected, 2 needed");
         let summary = read("nothing").map(|quorum| quorum.summary());
         assert_eq!(summary.as_deref(), Some("1 of 3 members connected, committed up to 100"));
+        assert!(QuorumStatus::default().summary().ends_with("has not committed an entry yet"));
     }
 
     #[test]

@@ -1,6 +1,7 @@
 //! Groups that `tanist` did not start: everything is asked from one of their sentinels.
 
 use std::collections::BTreeMap;
+use std::convert::Infallible;
 use std::io::{self, ErrorKind};
 use std::net::{SocketAddr, ToSocketAddrs};
 use std::time::{Duration, Instant};
@@ -12,11 +13,11 @@ use tanist_metrics::status::{GroupStatus, NodeStatus, SentinelStatus};
 
 use crate::client::{Client, Fields, Lookup, TlsOptions, fields, items, text};
 use crate::container;
-use crate::diagnosis::Members;
+use crate::diagnosis::{Findings, Members};
 use crate::sentinels::{self, PASSWORD_HINT};
 use crate::suggest::Access;
-use crate::switchover::{self, Request};
-use crate::topology::Endpoint;
+use crate::switchover::{Request, Switchover};
+use crate::topology::{Endpoint, Kind};
 
 /// Time limit for each reply.
 const TIMEOUT: Duration = Duration::from_secs(2);
@@ -26,7 +27,7 @@ const TIMEOUT: Duration = Duration::from_secs(2);
 pub struct Target {
     /// A sentinel of the group. Passwords are read from REDISCLI_AUTH, or from TANIST_PASSWORD for the nodes and
     /// TANIST_SENTINEL_PASSWORD for the sentinels
-    #[arg(long, value_name = "HOST:PORT")]
+    #[arg(long, value_name = "HOST:PORT", value_parser = with_sentinel_port)]
     pub sentinel: String,
     /// Name of the group, if the sentinel has several
     #[arg(long)]
@@ -51,7 +52,7 @@ impl Target {
 pub struct Remote {
     /// A sentinel of a group that `tanist up` did not start. Passwords are read from REDISCLI_AUTH, or from
     /// TANIST_PASSWORD for the nodes and TANIST_SENTINEL_PASSWORD for the sentinels
-    #[arg(long, value_name = "HOST:PORT")]
+    #[arg(long, value_name = "HOST:PORT", value_parser = with_sentinel_port)]
     pub sentinel: Option<String>,
     /// Name of the group, if the sentinel has several
     #[arg(long, requires = "sentinel")]
@@ -79,6 +80,12 @@ pub struct Group {
     pub(crate) sentinel_password: Option<String>,
     /// Its name on the sentinels.
     pub name: String,
+}
+
+/// Adds the default port of sentinels to an address that has none.
+fn with_sentinel_port(address: &str) -> Result<String, Infallible> {
+    let has_port = address.contains(':') && !address.ends_with(']');
+    Ok(if has_port { address.to_owned() } else { format!("{address}:{}", Kind::Sentinel.default_port()) })
 }
 
 pub(crate) fn resolve(address: &str) -> Result<SocketAddr> {
@@ -147,33 +154,39 @@ impl Group {
             .collect())
     }
 
-    /// Returns what keeps the group from being healthy, each with its remedy.
-    pub(crate) fn missing(&self, status: &GroupStatus) -> Vec<String> {
-        let nodes = status.nodes.iter().map(|node| (&node.address, node.is_up));
-        let mut all =
-            nodes.chain(status.sentinels.iter().map(|sentinel| (&sentinel.address, sentinel.is_up)));
-        if !status.trouble.is_empty() {
-            let is_denied =
-                |node: &NodeStatus| ["NOAUTH", "WRONGPASS"].iter().any(|word| node.note.contains(word));
-            let remedy = match all.find(|(_, is_up)| !is_up) {
-                _ if status.nodes.iter().any(is_denied) => "Set REDISCLI_AUTH to the password of the nodes".to_owned(),
-                Some((address, _)) => {
-                    let leave = self.access.suggest(&format!("leave {address}"));
-                    format!("Start {address}, or remove it with `{leave}` if it is gone for good")
-                }
-                None => "`--wait` waits until that is resolved; if it lasts, the log of that member has the reason".to_owned(),
-            };
-            return vec![format!("{}. {remedy}", status.trouble)];
-        }
+    /// Returns what keeps the group from being healthy, and the warnings.
+    pub(crate) fn diagnose(&self, status: &GroupStatus) -> Findings {
+        let nodes = status.nodes.iter().filter(|node| node.is_up);
         let members = Members {
             name: &self.name,
             access: &self.access,
-            nodes: status.nodes.iter().map(|node| node.address.clone()).collect(),
+            nodes: nodes.map(|node| node.address.clone()).collect(),
             sentinels: status.sentinels.iter().map(|sentinel| sentinel.address.clone()).collect(),
             password: self.password.as_deref(),
             sentinel_password: self.sentinel_password.as_deref(),
         };
-        members.missing()
+        if status.trouble.is_empty() {
+            return members.diagnose();
+        }
+        let nodes = status.nodes.iter().map(|node| (&node.address, node.is_up));
+        let mut all =
+            nodes.chain(status.sentinels.iter().map(|sentinel| (&sentinel.address, sentinel.is_up)));
+        let is_denied =
+            |node: &NodeStatus| ["NOAUTH", "WRONGPASS"].iter().any(|word| node.note.contains(word));
+        let remedy = match all.find(|(_, is_up)| !is_up) {
+            _ if status.nodes.iter().any(is_denied) => {
+                "Set REDISCLI_AUTH to the password of the nodes".to_owned()
+            }
+            Some((address, _)) => {
+                let leave = self.access.suggest(&format!("leave {address}"));
+                format!("Start {address}, or remove it with `{leave}` if it is gone for good")
+            }
+            None => {
+                "`--wait` waits until that is resolved; if it lasts, the log of that member has the reason"
+                    .to_owned()
+            }
+        };
+        members.diagnose_nodes(format!("{}. {remedy}", status.trouble), status.primary.as_deref())
     }
 
     /// Returns the addresses of all sentinels, beginning with the one that is asked.
@@ -246,12 +259,6 @@ impl Group {
     }
 
     /// Replaces the primary in a planned switchover. Returns the new one, and how long it took until the sentinel named it.
-    /// `coordinated` is for Valkey's sentinels.
-    pub fn fail_over(&mut self, limit: Duration, coordinated: bool) -> Result<(String, Duration)> {
-        self.switch_over(limit, if coordinated { Request::Coordinated } else { Request::Plain })
-    }
-
-    /// Like [`Group::fail_over`], for any request.
     pub(crate) fn switch_over(
         &mut self,
         limit: Duration,
@@ -266,21 +273,27 @@ impl Group {
         let old = primary(&mut self.sentinel)?;
         let is_wanted = |new: &String| match request {
             Request::To(target) => *new == target.to_string(),
-            _ => Some(new) != old.as_ref(),
+            Request::Plain => Some(new) != old.as_ref(),
         };
         let mut new = None;
+        let mut switchover = Switchover::new(request, self.sentinel_password.as_deref());
         let start = Instant::now();
         while start.elapsed() < limit {
             let is_done = |sentinel: &mut Client| {
                 new = primary(sentinel)?.filter(is_wanted);
                 Ok(new.is_some())
             };
-            switchover::attempt(&mut self.sentinel, &self.name, request, start + limit, is_done)?;
+            switchover.attempt(
+                (&self.access.sentinel, &mut self.sentinel),
+                &self.name,
+                start + limit,
+                is_done,
+            )?;
             if let Some(new) = new.take() {
                 return Ok((new, start.elapsed()));
             }
         }
-        Err(anyhow!("no switchover within {} s; the sentinels' logs have the reason", limit.as_secs()))
+        Err(anyhow!("no switchover within {} s; {}", limit.as_secs(), switchover.explanation()))
     }
 }
 
@@ -335,4 +348,16 @@ pub fn table(group: &GroupStatus) -> String {
         out += &format!("\n{}", quorum.text());
     }
     out
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn sentinel_without_a_port_gets_the_default() {
+        let given =
+            ["10.0.0.1", "[::1]", "a:1", "[::1]:1"].map(|address| with_sentinel_port(address).unwrap());
+        assert_eq!(given, ["10.0.0.1:26379", "[::1]:26379", "a:1", "[::1]:1"]);
+    }
 }

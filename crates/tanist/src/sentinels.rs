@@ -4,7 +4,7 @@ use std::io::{self, ErrorKind};
 
 use anyhow::{Result, bail};
 
-use crate::client::{Client, Fields, fields, items};
+use crate::client::{Client, Fields, Lookup, fields, items};
 use crate::topology::Endpoint;
 
 /// How the password of the sentinels is given, as the end of an error.
@@ -33,6 +33,11 @@ pub(crate) fn members(sentinel: &mut Client, kind: &str, group: &str) -> io::Res
 /// Returns the address in the description of a member.
 pub(crate) fn endpoint(member: &Fields) -> Option<Endpoint> {
     Some(Endpoint::new(member.get("ip")?, member.get("port")?.parse().ok()?))
+}
+
+/// Returns whether the description of a member shows that the sentinel reaches it.
+pub(crate) fn is_usable(member: &Fields) -> bool {
+    !member.text("flags").split(',').any(|flag| ["s_down", "o_down", "disconnected"].contains(&flag))
 }
 
 /// Returns the name of the group to use: the given one, else the sentinel's only group, else the first one that is

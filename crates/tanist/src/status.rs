@@ -7,14 +7,14 @@ use std::path::{Path, PathBuf};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use anyhow::Result;
+use anyhow::{Result, bail};
 use clap::Args;
 use serde_json::{Value, json};
 use tanist_metrics::QuorumStatus;
 
 use crate::client::{Lookup, TlsOptions};
 use crate::cluster::{Layout, NodeView, SentinelView, View, Watcher};
-use crate::diagnosis::Members;
+use crate::diagnosis::{Findings, Members};
 use crate::output::print_result;
 use crate::remote::{self, Remote};
 use crate::suggest::{Access, DEFAULT_DIR, command};
@@ -22,6 +22,9 @@ use crate::topology::Kind;
 
 /// Time limit for the reply of a member in a directory.
 const REPLY_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// The configuration file of the sentinel that the packages install.
+const PACKAGED_SENTINEL: &str = "/etc/tanist/sentinel.conf";
 
 /// Show the state of a group
 ///
@@ -51,8 +54,7 @@ struct Report {
     agrees: bool,
     /// Whether one sentinel decides alone, so that the group is not meant to survive every failure.
     has_one_sentinel: bool,
-    /// What keeps the group from being healthy.
-    missing: Vec<String>,
+    findings: Findings,
     json: Value,
     table: String,
     /// The line about the agreement.
@@ -69,8 +71,9 @@ impl Status {
                 None => self.of_directory(),
             };
             let needs_only_agreement = |r: &Report| self.agree || self.wait == 0 && r.has_one_sentinel;
-            let is_good =
-                report.as_ref().is_ok_and(|r| r.missing.is_empty() || r.agrees && needs_only_agreement(r));
+            let is_good = report
+                .as_ref()
+                .is_ok_and(|r| r.findings.missing.is_empty() || r.agrees && needs_only_agreement(r));
             if is_good || Instant::now() >= deadline {
                 print_result(self.text(report?, is_good))?;
                 return Ok(is_good);
@@ -80,45 +83,56 @@ impl Status {
     }
 
     fn text(&self, report: Report, is_good: bool) -> String {
-        let Report { agrees, missing, mut json, table, verdict, .. } = report;
+        let Report { agrees, findings: Findings { missing, warnings }, mut json, table, verdict, .. } =
+            report;
         if self.json {
             (json["healthy"], json["missing"]) = (missing.is_empty().into(), missing.into());
+            json["warnings"] = warnings.into();
             return if self.remote.sentinel.is_some() { json.to_string() } else { format!("{json:#}") };
         }
-        let mut lines: Vec<String> = missing.iter().map(|lack| format!("not healthy: {lack}")).collect();
-        if !agrees && self.remote.sentinel.is_none() {
-            lines.clear();
-        }
+        // For a directory, the verdict has the first finding.
+        let has_disagreement = !agrees && self.remote.sentinel.is_none();
+        let mut lines: Vec<String> = warnings.iter().map(|warning| format!("warning: {warning}")).collect();
+        lines.extend(missing.iter().skip(has_disagreement.into()).map(|lack| format!("not healthy: {lack}")));
         // Scripts may look for the line about the agreement, so it is missing when that is not enough.
-        if is_good || lines.is_empty() {
+        if is_good || has_disagreement {
             lines.push(verdict);
         }
         table + &lines.join("\n")
     }
 
     fn of_directory(&self) -> Result<Report> {
+        // Other users may not look into the directory of the file.
+        let is_packaged = || Path::new(PACKAGED_SENTINEL).try_exists().unwrap_or(true);
+        if self.dir == Path::new(DEFAULT_DIR) && !self.dir.exists() && is_packaged() {
+            bail!(
+                "there is no group in the directory {DEFAULT_DIR}. `{}` shows the group of this host's services",
+                command("status --sentinel 127.0.0.1:26379", Path::new(""))
+            );
+        }
         let layout = Layout::load(&self.dir)?;
         let view = Watcher::new(REPLY_TIMEOUT).poll(&layout);
-        let missing = match view.agreement() {
-            Ok(primary) => {
-                let primary = view.node_at(primary).map(|node| node.addr);
-                let mut nodes: Vec<SocketAddr> = view.nodes.iter().map(|node| node.addr).collect();
-                nodes.sort_by_key(|node| Some(*node) != primary);
-                let access = access(&layout);
-                let members = Members {
-                    name: &layout.name,
-                    access: &access,
-                    nodes: nodes.iter().map(ToString::to_string).collect(),
-                    sentinels: view.sentinels.iter().map(|sentinel| sentinel.addr.to_string()).collect(),
-                    password: layout.password(Kind::Node),
-                    sentinel_password: layout.password(Kind::Sentinel),
-                };
-                let up = command("up --detach --dir NEW --port PORT --sentinel-port PORT", Path::new(""));
-                let instead = format!("Start a larger group with `{up}`");
-                members.missing().into_iter().map(|lack| lack.replace(&access.add_host(), &instead)).collect()
-            }
-            Err(why) => vec![why],
+        let primary =
+            view.sentinels.iter().find_map(|sentinel| view.node_at(sentinel.primary?)).map(|node| node.addr);
+        let mut nodes: Vec<SocketAddr> =
+            view.nodes.iter().filter(|node| node.answers).map(|node| node.addr).collect();
+        nodes.sort_by_key(|node| Some(*node) != primary);
+        let access = access(&layout);
+        let members = Members {
+            name: &layout.name,
+            access: &access,
+            nodes: nodes.iter().map(ToString::to_string).collect(),
+            sentinels: view.sentinels.iter().map(|sentinel| sentinel.addr.to_string()).collect(),
+            password: layout.password(Kind::Node),
+            sentinel_password: layout.password(Kind::Sentinel),
         };
+        let mut findings = match view.agreement() {
+            Ok(_) => members.diagnose(),
+            Err(why) => members.diagnose_nodes(why, primary.map(|node| node.to_string()).as_deref()),
+        };
+        let up = command("up --detach --dir NEW --port PORT --sentinel-port PORT", Path::new(""));
+        let instead = format!("Start a larger group with `{up}`");
+        findings.missing.iter_mut().for_each(|lack| *lack = lack.replace(&access.add_host(), &instead));
         let mut verdict = verdict(&view);
         if view.runs() && view.agreement().is_err() && layout.running().count() < layout.members.len() {
             verdict = format!("`{}` starts the members that are down\n{verdict}", command("up", &layout.dir));
@@ -126,7 +140,7 @@ impl Status {
         Ok(Report {
             agrees: view.agreement().is_ok(),
             has_one_sentinel: view.sentinels.len() == 1,
-            missing,
+            findings,
             json: as_json(&layout, &view),
             table: table(&view),
             verdict,
@@ -137,8 +151,8 @@ impl Status {
         let mut group = self.remote.group(sentinel)?;
         let status = group.status()?;
         let has_one_sentinel = status.sentinels.len() == 1 && group.describe()?.number("quorum") == 1;
-        let (agrees, missing, table) =
-            (status.trouble.is_empty(), group.missing(&status), remote::table(&status) + "\n");
+        let (agrees, findings, table) =
+            (status.trouble.is_empty(), group.diagnose(&status), remote::table(&status) + "\n");
         let verdict =
             format!("all members agree: the primary is {}", status.primary.as_deref().unwrap_or("unknown"));
         let all = tanist_metrics::status::Status {
@@ -148,7 +162,7 @@ impl Status {
         Ok(Report {
             agrees,
             has_one_sentinel,
-            missing,
+            findings,
             json: serde_json::from_str(&all.json())?,
             table,
             verdict,

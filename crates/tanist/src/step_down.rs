@@ -10,7 +10,7 @@ use crate::client::{Client, Fields, Lookup, TlsOptions};
 use crate::container::Group;
 use crate::output::print_progress;
 use crate::sentinels;
-use crate::switchover::{self, Request};
+use crate::switchover::{Request, Switchover};
 use crate::topology::{DEFAULT_NAME, Endpoint, Kind};
 
 /// Pause between attempts.
@@ -42,31 +42,37 @@ impl StepDown {
         let group = Group::for_client()?;
         group.use_tls()?;
         let port = self.port.unwrap_or_else(|| group.port(Kind::Node));
-        let mut node = Endpoint::new("127.0.0.1", port).login(group.password.as_deref())?;
-        if !has_replicas(&mut node)? {
+        let address = Endpoint::new("127.0.0.1", port);
+        let mut client = address.login(group.password.as_deref())?;
+        if !has_replicas(&mut client)? {
             print_progress("nothing to do: this node is not a primary with replicas");
             return Ok(());
         }
         let deadline = Instant::now() + Duration::from_secs(self.timeout);
-        let run_id = node.info("server")?.text("run_id").to_owned();
+        let run_id = client.info("server")?.text("run_id").to_owned();
+        let mut node = Node { address, password: group.password.as_deref(), client: Some(client) };
         let given = self.name.as_deref().or(group.given_name());
+        let mut switchover = Switchover::new(Request::Plain, group.sentinel_password.as_deref());
         // A sentinel may be stopping too, so the next one is asked after each failure.
-        for sentinel in group.topology.sentinels.iter().cycle() {
-            let result = sentinel
-                .login(group.sentinel_password.as_deref())
-                .and_then(|mut sentinel| {
+        for address in group.topology.sentinels.iter().cycle() {
+            // Without the role, a request could replace the next primary.
+            let result = node.is_replica().and_then(|is_replica| {
+                if is_replica {
+                    return Ok(true);
+                }
+                let result = address.login(group.sentinel_password.as_deref()).and_then(|mut sentinel| {
                     let name = group_of(&mut sentinel, given, &run_id)?;
-                    switchover::attempt(&mut sentinel, &name, Request::Plain, deadline, |_| {
-                        Ok(!is_primary(&mut node))
-                    })
-                })
-                .with_context(|| format!("sentinel {sentinel}"));
+                    let is_done = |_: &mut Client| Ok(node.is_replica().unwrap_or(false));
+                    switchover.attempt((&address.to_string(), &mut sentinel), &name, deadline, is_done)
+                });
+                result.with_context(|| format!("sentinel {address}"))
+            });
             let error = match result {
                 Ok(true) => {
                     print_progress("another node is the primary");
                     return Ok(());
                 }
-                Ok(false) => "the node is still the primary".to_owned(),
+                Ok(false) => format!("the node has not become a replica; {}", switchover.explanation()),
                 Err(error) => format!("{error:#}"),
             };
             if Instant::now() > deadline {
@@ -75,6 +81,32 @@ impl StepDown {
             std::thread::sleep(RETRY);
         }
         Ok(())
+    }
+}
+
+/// The node on this host.
+struct Node<'a> {
+    address: Endpoint,
+    password: Option<&'a str>,
+    /// `None` after an error. A demoted node closes its connections, and a late reply would be taken for the next one.
+    client: Option<Client>,
+}
+
+impl Node<'_> {
+    /// Returns `true` if the node follows another one, `false` if it is the primary, and an error if that is not known.
+    fn is_replica(&mut self) -> Result<bool> {
+        let mut read = || -> Result<Fields> {
+            let mut client = self.client.take().map_or_else(|| self.address.login(self.password), Ok)?;
+            let info = client.info("replication")?;
+            self.client = Some(client);
+            Ok(info)
+        };
+        let info = read().context("the node does not report its role")?;
+        // A fenced primary is elected again if the switchover fails.
+        if info.text("tanist_role") == "idle" {
+            bail!("the node waits for its new role");
+        }
+        Ok(info.text("role") == "slave")
     }
 }
 
@@ -99,7 +131,33 @@ fn has_replicas(node: &mut Client) -> Result<bool> {
         && info.get("connected_slaves").is_some_and(|count| count != "0"))
 }
 
-/// A demoted node closes its connections.
-fn is_primary(node: &mut Client) -> bool {
-    node.info("replication").is_ok_and(|info| info.get("role").is_some_and(|role| role == "master"))
+#[cfg(test)]
+mod tests {
+    use std::io::{Read, Write};
+    use std::net::TcpListener;
+
+    use super::*;
+
+    #[test]
+    fn only_a_reported_role_counts_as_demoted() {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let address = Endpoint::new("127.0.0.1", listener.local_addr().unwrap().port());
+        // Each connection ends after one reply.
+        let replies = [
+            "",
+            "-BUSY\r\n",
+            "$27\r\nrole:slave\ntanist_role:idle\r\n",
+            "+role:master\r\n",
+            "+role:slave\r\n",
+        ];
+        std::thread::spawn(move || {
+            for (reply, mut stream) in replies.into_iter().zip(listener.incoming().flatten()) {
+                assert!(stream.read(&mut [0; 100]).unwrap() > 0);
+                stream.write_all(reply.as_bytes()).unwrap();
+            }
+        });
+        let mut node = Node { address, password: None, client: None };
+        let roles = [(); 7].map(|()| node.is_replica().ok());
+        assert_eq!(roles, [None, None, None, None, Some(false), None, Some(true)]);
+    }
 }

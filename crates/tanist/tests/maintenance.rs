@@ -117,6 +117,18 @@ fn status_names_what_is_missing_and_the_remedy_helps() {
     }
     group.healthy(0);
     assert_eq!(call(&primary, "DBSIZE"), "0", "the check writes nothing");
+
+    let statuses = ["status".to_owned(), format!("status --sentinel {}", group.sentinel(0))];
+    assert_eq!(call(&primary, "ACL SETUSER app on >secret"), "OK");
+    group.expect("status --wait 60", 0, &format!("warning: {} lacks users", group.node(1)));
+    assert!([&primary, &sentinel].iter().all(|member| call(member, "INFO").contains("tanist_disk_free:")));
+    // A member that is down does not hide other faults.
+    call(&group.node(2), "SHUTDOWN NOSAVE");
+    assert_eq!(call(&primary, "CONFIG SET maxmemory 1"), "OK");
+    assert_eq!(call(&group.node(1), "CONFIG SET masteruser app masterauth stale"), "OK");
+    for status in statuses {
+        assert!(group.expect(&status, 1, "does not accept writes (OOM").contains("CONFIG SET masterauth"));
+    }
 }
 
 #[test]
@@ -124,6 +136,7 @@ fn group_of_two_is_not_healthy_and_keeps_its_majority() {
     let group = Group::start("two", 2, "--quorum-commit");
     group.expect("status --agree --wait 60", 0, "no failover is possible after the next failure");
     group.expect("status", 1, "1 of the 2 members");
+    group.expect("drill reboot --dir cluster", 2, "Nothing was changed");
     group.expect(
         &format!("leave --port {} --sentinel {}", group.port + 1, group.sentinel(1)),
         2,

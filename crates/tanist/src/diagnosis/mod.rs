@@ -2,6 +2,8 @@
 //!
 //! This file collects the facts from all members, without changing anything; `rules` draws the conclusions.
 
+mod differences;
+mod logins;
 mod rules;
 
 use std::io::{self, ErrorKind};
@@ -9,17 +11,28 @@ use std::net::IpAddr;
 
 use anyhow::{Context, Result};
 
-use crate::client::{Client, Fields, Lookup, fields, text};
+use crate::client::{Client, Fields, Lookup, fields, items, text};
 use crate::remote::{connect, resolve};
 use crate::sentinels;
 use crate::suggest::Access;
 use crate::topology::Endpoint;
+use logins::Login;
+pub(crate) use rules::is_disk_full;
 
-/// The members of a group that agree on the primary.
+/// The result of a diagnosis. Each sentence names a remedy.
+#[derive(Debug, Default)]
+pub(crate) struct Findings {
+    /// What keeps the group from being healthy.
+    pub(crate) missing: Vec<String>,
+    /// What may be intended, but could surprise after a failover.
+    pub(crate) warnings: Vec<String>,
+}
+
+/// The members of a group.
 pub(crate) struct Members<'a> {
     pub(crate) name: &'a str,
     pub(crate) access: &'a Access,
-    /// The primary comes first.
+    /// The nodes that reply. If the members agree, the primary comes first.
     pub(crate) nodes: Vec<String>,
     pub(crate) sentinels: Vec<String>,
     pub(crate) password: Option<&'a str>,
@@ -65,6 +78,18 @@ struct Node {
     status: Fields,
     /// `min-replicas-to-write`, if it is in effect.
     min_replicas: usize,
+    /// `ACL LIST`, if that is permitted.
+    users: Option<Vec<String>>,
+    login: Login,
+    /// The nodes that would not accept it as their replica.
+    rejected_by: Vec<String>,
+}
+
+impl Node {
+    /// Whether its priority allows a promotion.
+    fn may_lead(&self) -> bool {
+        self.info.text("slave_priority") != "0"
+    }
 }
 
 #[derive(Clone, Debug, Default)]
@@ -76,6 +101,8 @@ struct Sentinel {
     primary: Fields,
     replicas: Vec<Fields>,
     peers: Vec<Fields>,
+    /// The names of all its groups with this primary.
+    names: Vec<String>,
     /// Number of sentinels that can vote by its `CKQUORUM`, with itself.
     usable: Option<usize>,
 }
@@ -92,22 +119,46 @@ struct Facts {
 }
 
 impl Members<'_> {
-    /// Returns what the group lacks, each with its remedy; empty if it is healthy.
-    pub(crate) fn missing(&self) -> Vec<String> {
-        self.facts().map_or_else(|e| vec![format!("{e:#}")], |facts| rules::missing(&facts))
+    /// Checks a group whose members agree on the primary.
+    pub(crate) fn diagnose(&self) -> Findings {
+        match self.facts() {
+            Ok(facts) => {
+                Findings { missing: rules::missing(&facts), warnings: differences::warnings(&facts) }
+            }
+            Err(e) => Findings { missing: vec![format!("{e:#}")], ..Findings::default() },
+        }
+    }
+
+    /// Checks the nodes of a group whose members do not agree. `disagreement` becomes the first finding. `primary` is the
+    /// node that the sentinels name.
+    pub(crate) fn diagnose_nodes(&self, disagreement: String, primary: Option<&str>) -> Findings {
+        let mut nodes: Vec<Node> = self.nodes.iter().filter_map(|address| self.node(address).ok()).collect();
+        test_logins(&mut nodes);
+        let mut missing = vec![disagreement];
+        missing.extend(rules::of_nodes(&nodes.iter().collect::<Vec<_>>()));
+        let is_primary = |node: &&Node| Some(&*node.address) == primary && node.info.text("role") == "master";
+        if let Some(primary) = nodes.iter().find(is_primary)
+            && let Ok(mut client) = connect(&primary.address, self.password)
+        {
+            missing.extend(rules::writes(primary, try_write(&mut client).as_deref(), self.access));
+        }
+        Findings { missing, ..Findings::default() }
     }
 
     fn facts(&self) -> Result<Facts> {
-        let (primary, replicas) = self.nodes.split_first().context("the group has no nodes")?;
         let node = |address: &String| self.node(address).with_context(|| address.clone());
         let sentinel =
             |address: &String| self.sentinel(address).with_context(|| format!("sentinel {address}"));
+        let mut nodes = self.nodes.iter().map(node).collect::<Result<Vec<_>>>()?;
+        test_logins(&mut nodes);
+        let mut nodes = nodes.into_iter();
+        let primary = nodes.next().context("the group has no nodes")?;
         Ok(Facts {
             name: self.name.to_owned(),
             access: self.access.clone(),
-            primary: node(primary)?,
-            refusal: try_write(&mut connect(primary, self.password)?),
-            replicas: replicas.iter().map(node).collect::<Result<_>>()?,
+            refusal: try_write(&mut connect(&primary.address, self.password)?),
+            primary,
+            replicas: nodes.collect(),
             sentinels: self.sentinels.iter().map(sentinel).collect::<Result<_>>()?,
         })
     }
@@ -116,6 +167,7 @@ impl Members<'_> {
         let mut client = connect(address, self.password)?;
         let mut info = client.info("replication")?;
         info.append(&mut client.info("persistence")?);
+        info.append(&mut client.info("server")?);
         let is_tanist = info.contains_key("tanist_role");
         let status = if is_tanist { fields(&client.call(&["TANIST", "STATUS"])?) } else { Fields::new() };
         let mut min_replicas = 0;
@@ -123,24 +175,45 @@ impl Members<'_> {
             let setting = "min-replicas-to-write";
             min_replicas = fields(&client.call(&["CONFIG", "GET", setting])?).number(setting);
         }
-        Ok(Node { address: address.to_owned(), host: host_of(address), info, status, min_replicas })
+        let users = Some(client.call(&["ACL", "LIST"])?).filter(|reply| reply.as_error().is_none());
+        Ok(Node {
+            address: address.to_owned(),
+            host: host_of(address),
+            info,
+            status,
+            min_replicas,
+            users: users.map(|users| items(&users).iter().filter_map(text).collect()),
+            login: Login::read(&mut client)?,
+            rejected_by: Vec::new(),
+        })
     }
 
     fn sentinel(&self, address: &str) -> Result<Sentinel> {
         let mut client = connect(address, None)?;
         sentinels::log_in(&mut client, self.sentinel_password)?;
         let votes = text(&client.call(&["SENTINEL", "CKQUORUM", self.name])?).unwrap_or_default();
+        let primary = fields(&client.request(&["SENTINEL", "MASTER", self.name])?);
+        let mut groups = sentinels::groups(&mut client)?;
+        groups.retain(|group| group.text("runid") == primary.text("runid"));
         Ok(Sentinel {
             address: address.to_owned(),
             host: host_of(address),
             // A user with few permissions may lack this one.
             info: client.info("default").unwrap_or_default(),
-            primary: fields(&client.request(&["SENTINEL", "MASTER", self.name])?),
+            primary,
+            names: groups.iter().map(|group| group.text("name").to_owned()).collect(),
             replicas: sentinels::members(&mut client, "REPLICAS", self.name)?,
             peers: sentinels::members(&mut client, "SENTINELS", self.name)?,
             usable: votes.split(' ').nth(1).and_then(|count| count.parse().ok()),
         })
     }
+}
+
+/// Sets [`Node::rejected_by`].
+fn test_logins(nodes: &mut [Node]) {
+    let logins: Vec<_> = nodes.iter().map(|node| (node.address.as_str(), &node.login)).collect();
+    let rejections = logins::rejections(&logins);
+    nodes.iter_mut().zip(rejections).for_each(|(node, others)| node.rejected_by = others);
 }
 
 fn host_of(address: &str) -> Option<IpAddr> {

@@ -2,48 +2,81 @@
 //!
 //! The next failure is that of any one host, or of any one process if all members are on the same host.
 
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use super::{Facts, Node, QuorumMember, Sentinel};
 use crate::client::{Fields, Lookup};
-use crate::host;
+use crate::sentinels::{self, is_usable};
+use crate::suggest::Access;
 
 /// The refusal of a primary that does not reply to a write.
 pub(super) const HELD: &str = "no reply in time";
 
+/// With fewer free bytes, a disk counts as full. Some file systems refuse writes before they report 0.
+const MIN_FREE_SPACE: u64 = 64 * 1024;
+
 /// Returns all findings, the most urgent one first.
 pub(super) fn missing(facts: &Facts) -> Vec<String> {
     let mut all = Vec::new();
-    all.extend(writes(facts));
-    all.extend([&facts.primary].into_iter().chain(&facts.replicas).filter_map(disk));
+    all.extend(writes(&facts.primary, facts.refusal.as_deref(), &facts.access));
+    all.extend(of_nodes(&nodes(facts).collect::<Vec<_>>()));
     all.extend(successor(facts));
     all.extend(quorum_commit(facts));
+    all.extend(facts.sentinels.iter().filter_map(sentinel_disk));
     // The sentinels usually have the same problem.
+    all.extend(facts.sentinels.iter().find_map(|sentinel| former_name(facts, sentinel)));
     all.extend(facts.sentinels.iter().find_map(|sentinel| sight(facts, sentinel)));
     all.extend(facts.sentinels.iter().find_map(|sentinel| votes(facts, sentinel)));
     all
 }
 
-/// Returns how many members the next failure can take, given the host of each.
-fn worst_loss(hosts: impl Iterator<Item = Option<IpAddr>>) -> usize {
-    let hosts: Vec<IpAddr> = hosts.flatten().collect();
-    let most = hosts.iter().map(|host| hosts.iter().filter(|other| *other == host).count()).max();
-    most.filter(|most| *most < hosts.len()).unwrap_or(1)
+/// Returns the findings about these nodes that do not depend on the other members.
+pub(super) fn of_nodes(nodes: &[&Node]) -> Vec<String> {
+    let disks = nodes.iter().filter_map(|node| disk(node));
+    disks.chain(nodes.iter().filter_map(|node| login(node, nodes))).collect()
 }
 
-fn writes(facts: &Facts) -> Option<String> {
-    let Node { address, info, .. } = &facts.primary;
-    let refusal = match &facts.refusal {
+fn nodes(facts: &Facts) -> impl Iterator<Item = &Node> {
+    [&facts.primary].into_iter().chain(&facts.replicas)
+}
+
+/// Returns the hosts of the sentinels as they list each other. The first one may have been asked at another address.
+fn listed_hosts(facts: &Facts) -> impl Iterator<Item = IpAddr> {
+    let peers = facts.sentinels.iter().flat_map(|sentinel| &sentinel.peers);
+    peers.filter_map(|peer| super::host_of(&sentinels::endpoint(peer)?.to_string()))
+}
+
+/// Whether the members are on several hosts. An IPv4 and an IPv6 address may belong to the same one.
+fn spans_hosts(facts: &Facts) -> bool {
+    let hosts: BTreeSet<IpAddr> =
+        nodes(facts).filter_map(|node| node.host).chain(listed_hosts(facts)).collect();
+    hosts.iter().any(|a| hosts.iter().any(|b| a != b && a.is_ipv4() == b.is_ipv4()))
+}
+
+/// Returns how many of some members the next failure can take, given the host of each.
+fn worst_loss(facts: &Facts, hosts: impl Iterator<Item = Option<IpAddr>>) -> usize {
+    let hosts: Vec<IpAddr> = hosts.flatten().collect();
+    let most = hosts.iter().map(|host| hosts.iter().filter(|other| *other == host).count()).max();
+    most.filter(|most| *most > 1 && spans_hosts(facts)).unwrap_or(1)
+}
+
+/// Checks that the primary accepts writes, given its reply to one.
+pub(super) fn writes(primary: &Node, refusal: Option<&str>, access: &Access) -> Option<String> {
+    let Node { address, info, .. } = primary;
+    let refusal = match refusal {
         _ if info.text("tanist_quorum_reached") == "0" => "NOQUORUM",
         _ if info.text("tanist_role") == "idle" => "it has no role yet",
-        refusal => refusal.as_deref()?,
+        refusal => refusal?,
     };
-    let move_primary = format!("move the primary with `{}`", facts.access.suggest("failover"));
+    let move_primary = format!("move the primary with `{}`", access.suggest("failover"));
     let remedy = match refusal.split(' ').next().unwrap_or_default() {
         "OOM" => "Delete keys, or raise the limit with `CONFIG SET maxmemory`",
         "MISCONF" => &format!("Repair its disk, or {move_primary}"),
         "NOREPLICAS" => "Start a replica, or lower `min-replicas-to-write` with `CONFIG SET`",
-        "NOQUORUM" => "Start the missing members of quorum commit",
+        "NOQUORUM" => {
+            "Start the missing members of quorum commit, or correct what keeps them from connecting"
+        }
         _ if refusal == HELD => "If writes are paused, `CLIENT UNPAUSE` resumes them",
         _ => &format!("If that lasts, {move_primary}"),
     };
@@ -53,10 +86,47 @@ fn writes(facts: &Facts) -> Option<String> {
     ))
 }
 
+/// Returns whether the `INFO` of a node or a sentinel shows that its next write to a file would fail.
+pub(crate) fn is_disk_full(info: &Fields) -> bool {
+    info.text("tanist_disk_free").parse().is_ok_and(|free: u64| free < MIN_FREE_SPACE)
+}
+
+fn sentinel_disk(sentinel: &Sentinel) -> Option<String> {
+    is_disk_full(&sentinel.info).then(|| {
+        format!(
+            "the disk of the sentinel {} is full, so it cannot vote. Free some space beside its configuration file",
+            sentinel.address
+        )
+    })
+}
+
+/// Checks that a replica could log in to each of the nodes that may become its primary.
+fn login(node: &Node, nodes: &[&Node]) -> Option<String> {
+    let rejects = |other: &&&Node| other.may_lead() && node.rejected_by.contains(&other.address);
+    let other = nodes.iter().find(rejects).filter(|_| node.info.text("role") != "master")?;
+    Some(format!("{} {}", node.address, rejected_login(other)))
+}
+
+/// Returns the end of a sentence about a node that `other` would reject.
+pub(super) fn rejected_login(other: &Node) -> String {
+    format!(
+        "cannot become a replica of {}, which rejects its masteruser and masterauth. Send it \
+         `CONFIG SET masterauth <password>` and `CONFIG REWRITE`",
+        other.address
+    )
+}
+
 fn disk(node: &Node) -> Option<String> {
     let fields = ["aof_last_write_status", "rdb_last_bgsave_status", "tanist_disk_state"];
     let mut states = fields.into_iter().map(|field| (field, node.info.text(field)));
-    let (field, state) = states.find(|(_, state)| *state == "err" || state.ends_with("-failed"))?;
+    let Some((field, state)) = states.find(|(_, state)| *state == "err" || state.ends_with("-failed")) else {
+        return is_disk_full(&node.info).then(|| {
+            format!(
+                "the disk of {} is full, so it could not store its data or a new role. Free some space in its dir",
+                node.address
+            )
+        });
+    };
     Some(format!(
         "{} cannot write its files ({field}:{state}). Repair its disk, and check the result with `BGSAVE`",
         node.address
@@ -70,11 +140,11 @@ fn successor(facts: &Facts) -> Option<String> {
     if replicas.is_empty() {
         return Some(format!("there is no replica that could replace the primary. {add_host}"));
     }
-    let may_lead: Vec<&Node> = replicas.iter().filter(|n| n.info.text("slave_priority") != "0").collect();
+    let may_lead: Vec<&Node> = replicas.iter().filter(|node| node.may_lead()).collect();
     if may_lead.is_empty() {
         return Some("no replica may be promoted. Send `CONFIG SET replica-priority 100` to one".to_owned());
     }
-    let nodes = || [primary].into_iter().chain(replicas);
+    let nodes = || nodes(facts);
     // Beside Redis or Valkey nodes, the sentinels choose by the offsets alone.
     let has_votes =
         primary.status.text("quorum-commit") == "1" || nodes().all(|node| !node.status.is_empty());
@@ -84,7 +154,7 @@ fn successor(facts: &Facts) -> Option<String> {
             "{address} has restarted and cannot vote until it has caught up; `--wait` waits for that"
         ));
     }
-    let loss = worst_loss(nodes().map(|node| node.host));
+    let loss = worst_loss(facts, nodes().map(|node| node.host));
     if loss > 1 && may_lead.iter().all(|node| node.host == primary.host) {
         return Some(format!("all replicas that may be promoted are on the host of the primary. {add_host}"));
     }
@@ -119,7 +189,7 @@ fn quorum_commit(facts: &Facts) -> Option<String> {
     }
     let connected: Vec<&QuorumMember> = members.iter().filter(|member| !member.is_lost).collect();
     let host_of = |member: &&QuorumMember| super::host_of(&member.address.as_ref()?.to_string());
-    let left = connected.len().saturating_sub(worst_loss(connected.iter().map(host_of)));
+    let left = connected.len().saturating_sub(worst_loss(facts, connected.iter().map(host_of)));
     if left > members.len() / 2 {
         return None;
     }
@@ -141,8 +211,23 @@ fn quorum_commit(facts: &Facts) -> Option<String> {
     ))
 }
 
-fn is_usable(member: &Fields) -> bool {
-    !member.text("flags").split(',').any(|flag| ["s_down", "o_down", "disconnected"].contains(&flag))
+/// Checks that the nodes accept the sentinel's commands. They store the name of the group in their first election.
+fn former_name(facts: &Facts, sentinel: &Sentinel) -> Option<String> {
+    // With Redis or Valkey on either side, the commands contain no name.
+    if !sentinel.info.contains_key("tanist_version") || nodes(facts).any(|node| node.status.is_empty()) {
+        return None;
+    }
+    let is_unknown = |name: &&str| {
+        !name.is_empty() && *name != facts.name && !sentinel.names.iter().any(|known| known == name)
+    };
+    let name = nodes(facts).map(|node| node.status.text("group")).find(is_unknown)?;
+    let [ip, port, quorum] = ["ip", "port", "quorum"].map(|field| sentinel.primary.text(field));
+    Some(format!(
+        "no failover is possible: nodes belong to the group {name}, which the sentinel {} does not monitor. Send \
+         `SENTINEL MONITOR {name} {ip} {port} {quorum}` to each sentinel, and give that group the same settings, such as \
+         auth-pass. Clients can keep using {}",
+        sentinel.address, facts.name
+    ))
 }
 
 /// Checks that a sentinel reaches all members.
@@ -182,12 +267,9 @@ fn votes(facts: &Facts, sentinel: &Sentinel) -> Option<String> {
     let (majority, quorum) = (all / 2 + 1, sentinel.primary.number("quorum"));
     let reachable = 1 + sentinel.peers.iter().filter(|peer| is_usable(peer)).count();
     let usable = sentinel.usable.unwrap_or(reachable);
-    // The first one may have been asked at a loopback address; the others list its real one.
-    let listed = facts.sentinels.iter().flat_map(|other| &other.peers).map(|peer| peer.text("ip"));
-    let unseen = listed
-        .flat_map(host::addresses)
-        .find(|ip| !ip.is_loopback() && facts.sentinels.iter().all(|other| other.host != Some(*ip)));
-    let left = usable.saturating_sub(worst_loss(facts.sentinels.iter().map(|other| other.host.or(unseen))));
+    let unseen = listed_hosts(facts).find(|ip| facts.sentinels.iter().all(|other| other.host != Some(*ip)));
+    let loss = worst_loss(facts, facts.sentinels.iter().map(|other| other.host.or(unseen)));
+    let left = usable.saturating_sub(loss);
     let needed = majority.max(quorum);
     if left >= needed {
         return None;
@@ -196,11 +278,13 @@ fn votes(facts: &Facts, sentinel: &Sentinel) -> Option<String> {
         "It cannot vote itself; its log has the reason".to_owned()
     } else if usable < all {
         format!(
-            "Start the missing sentinels, or remove them with `{}`",
+            "Start the missing sentinels, correct the password for them, or remove them with `{}`",
             facts.access.suggest("leave HOST:PORT")
         )
     } else if left >= majority {
         format!("Send `SENTINEL SET {} quorum {majority}` to each sentinel", facts.name)
+    } else if loss > 1 {
+        format!("{loss} sentinels share a host; run one on each of three hosts. {}", facts.access.add_host())
     } else {
         facts.access.add_host()
     };

@@ -54,6 +54,54 @@ fn members(facts: &mut Facts, states: &[&str]) {
     }
 }
 
+/// Lets the nodes belong to the group `old`.
+fn rename(facts: &mut Facts) {
+    let nodes = facts.replicas.iter_mut().chain([&mut facts.primary]);
+    nodes.for_each(|node| set(&mut node.status, "group", "old"));
+    facts.sentinels.iter_mut().for_each(|sentinel| set(&mut sentinel.info, "tanist_version", "1"));
+}
+
+#[test]
+fn harmless_differences_are_healthy() {
+    let mut facts = group(&[1, 2, 3]);
+    rename(&mut facts);
+    facts.sentinels.iter_mut().for_each(|sentinel| sentinel.names = vec!["old".into(), "shop".into()]);
+    set(&mut facts.primary.info, "tanist_disk_free", "1000000");
+    set(&mut facts.replicas[1].info, "slave_priority", "0");
+    facts.replicas[0].rejected_by.push("10.0.0.3:6379".into());
+    assert_eq!(missing(&facts), [""; 0]);
+    // The sentinel was asked at another address of the only host.
+    let mut facts = group(&[1, 1, 1]);
+    facts.sentinels[0].host = Some([192, 0, 2, 1].into());
+    assert_eq!(missing(&facts), [""; 0]);
+}
+
+#[test]
+fn differences_between_nodes_are_warnings() {
+    let warnings = |users: [&str; 2], change: fn(&mut Facts)| {
+        let mut facts = group(&[1, 2, 3]);
+        [facts.primary.users, facts.replicas[0].users] = users.map(|line| Some(vec![format!("user {line}")]));
+        change(&mut facts);
+        assert_eq!(missing(&facts), [""; 0]);
+        crate::diagnosis::differences::warnings(&facts).join("\n")
+    };
+    for other in ["b on #1 +get", "a on #2 +get", "a off #1 +get", "a on #1 +set"] {
+        assert!(warnings(["a on #1 +get", other], |_| ()).contains("for them: a."), "{other}");
+    }
+    assert_eq!(warnings(["a on #1 #2", "a on #2 #1"], |_| ()), "");
+    assert_eq!(
+        warnings(["a on #1", "a on #1 alldbs"], |f| set(&mut f.primary.info, "redis_version", "7")),
+        ""
+    );
+    let stored = warnings(["a", "a"], |f| set(&mut f.replicas[1].info, "aof_enabled", "1"));
+    assert!(stored.starts_with("appendonly is no on the primary, but yes on 10.0.0.3"), "{stored}");
+    let rejected = warnings(["a", "a"], |f| {
+        set(&mut f.primary.info, "role", "master");
+        f.primary.rejected_by.push("10.0.0.2:6379".into());
+    });
+    assert!(rejected.starts_with("after a failover, 10.0.0.1:6379 cannot become"), "{rejected}");
+}
+
 #[test]
 fn groups_that_survive_a_failure_are_healthy() {
     for hosts in [&[1, 2, 3][..], &[1, 2, 3, 4], &[1, 1, 1], &[1, 1, 2, 2, 3]] {
@@ -70,7 +118,7 @@ fn groups_that_survive_a_failure_are_healthy() {
 #[test]
 fn each_lack_is_named_with_its_remedy() {
     type Change = fn(&mut Facts);
-    let cases: [(&str, Change); 21] = [
+    let cases: [(&str, Change); 27] = [
         ("Repair its disk, or move", |f| f.refusal = Some("MISCONF Errors writing".into())),
         ("`tanist failover --sentinel s:1 ", |f| f.refusal = Some("BUSY".into())),
         ("CONFIG SET maxmemory", |f| f.refusal = Some("OOM command not allowed".into())),
@@ -106,6 +154,14 @@ fn each_lack_is_named_with_its_remedy() {
         }),
         ("has not found all members", |f| f.sentinels[1].replicas.clear()),
         ("SENTINEL SET shop quorum 2", |f| set(&mut f.sentinels[1].primary, "quorum", "3")),
+        ("disk of 10.0.0.3:6379 is full", |f| set(&mut f.replicas[1].info, "tanist_disk_free", "4096")),
+        ("sentinel 10.0.0.3:26379 is full", |f| set(&mut f.sentinels[2].info, "tanist_disk_free", "0")),
+        ("10.0.0.2:6379 cannot become a replica of 10.0.0.3:6379", |f| {
+            f.replicas[0].rejected_by.push("10.0.0.3:6379".into())
+        }),
+        ("`SENTINEL MONITOR old 10.0.0.1 6379 2`", rename),
+        ("on the host of the primary", |f| f.replicas = group(&[1, 1, 1]).replicas),
+        ("3 sentinels share a host", |f| f.sentinels = group(&[1, 1, 1]).sentinels),
         ("cannot vote itself", |f| f.sentinels[0].usable = Some(2)),
         ("possible after the next failure", |f| *f = group(&[1, 2])),
         ("possible after the next failure", |f| *f = group(&[1, 2, 2])),

@@ -22,6 +22,7 @@ use super::writers::{Log, Plan, Writers};
 use super::{Options, distinct_errors, stopped, unique};
 use crate::output::print_stderr;
 use crate::remote::{Group, resolve};
+use crate::switchover::Request;
 
 /// How long the clients may need for their first write, and the group to name a primary at the end.
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -140,7 +141,7 @@ pub(super) fn replace_primary(
     let fault = Instant::now();
     if !is_stopped() {
         phase(2);
-        match group.fail_over(options.patience, options.coordinated) {
+        match group.switch_over(options.patience, Request::Plain) {
             Ok(_) => {
                 phase(3);
                 let deadline = Instant::now() + options.patience;
