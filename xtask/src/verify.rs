@@ -9,12 +9,13 @@ use anyhow::{Context, Result, bail};
 use crate::shell::{cargo, output, root, step};
 
 /// Core crates: they make decisions and do no I/O.
-const CORES: [&str; 12] = [
+const CORES: [&str; 13] = [
     "text",
     "types",
     "acl",
     "config",
     "resp",
+    "protocol",
     "collections",
     "keyspace",
     "rdb",

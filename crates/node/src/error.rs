@@ -106,3 +106,9 @@ impl fmt::Display for Error {
 }
 
 impl std::error::Error for Error {}
+
+impl From<tanist_protocol::BadRequest> for Error {
+    fn from(bad: tanist_protocol::BadRequest) -> Error {
+        Error::new(bad.to_string())
+    }
+}

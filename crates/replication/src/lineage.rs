@@ -11,20 +11,11 @@
 use crate::members::Members;
 use std::fmt;
 use std::str::FromStr;
+pub use tanist_types::LogEnd;
 use tanist_types::{Epoch, LogPos, ReplId};
 
 /// Maximum number of stored segments. A replica whose id is older needs a full resync.
 pub const MAX_SEGMENTS: usize = 32;
-
-/// The end of a log: epoch and position. Ordered by epoch first, as a log of a later epoch contains more of what was
-/// acknowledged.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
-pub struct LogEnd {
-    /// The epoch of the last entry.
-    pub epoch: Epoch,
-    /// The position after it.
-    pub pos: LogPos,
-}
 
 /// The part of a log that was written under one replication id.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -182,7 +182,7 @@ impl FromStr for Members {
 
 fn parse_address(text: &str) -> Option<Address> {
     let (host, port) = text.rsplit_once(':')?;
-    is_plain(host).then_some(Address { host: host.to_owned(), port: port.parse().ok()? })
+    Address::from_fields(host, port).filter(|_| is_plain(host))
 }
 
 #[cfg(test)]

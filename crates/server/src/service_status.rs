@@ -3,6 +3,7 @@
 use crate::shared_node::SharedNode;
 use std::time::Duration;
 use tanist_node::NodeStatus;
+use tanist_protocol::{LinkState, NodeRole};
 use tanist_runtime::KernelTimer;
 use tanist_runtime::notify::Supervisor;
 
@@ -25,12 +26,12 @@ pub(crate) async fn run(shared: &SharedNode, supervisor: &Supervisor, alarm: &Ke
 }
 
 fn text(status: &NodeStatus<'_>) -> String {
-    let primary = status.primary.map(|a| format!("{}:{}", a.host, a.port)).unwrap_or_default();
+    let primary = status.primary.map(ToString::to_string).unwrap_or_default();
     match (status.role, status.link) {
-        ("idle", _) => "Waiting for its role in the group".into(),
-        ("loading", _) => format!("Full resync from {primary}"),
-        ("replica", "up") => format!("Replica of {primary}"),
-        ("replica", _) => format!("Replica, not connected to {primary}"),
+        (NodeRole::Idle, _) => "Waiting for its role in the group".into(),
+        (NodeRole::Loading, _) => format!("Full resync from {primary}"),
+        (NodeRole::Replica, LinkState::Up) => format!("Replica of {primary}"),
+        (NodeRole::Replica, _) => format!("Replica, not connected to {primary}"),
         _ => READY.into(),
     }
 }

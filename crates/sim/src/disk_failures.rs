@@ -126,7 +126,7 @@ mod tests {
             assert!(w.watch.moves() < 3 && w.watch.latest_epoch() == epoch, "seed {seed}");
             assert!(
                 w.latest_primary().or(w.primary()).and_then(|id| w.node_status(id)).unwrap().role
-                    == "primary"
+                    == tanist_protocol::NodeRole::Primary
             );
             assert_eq!(repair_and_check(w), Ok(()), "seed {seed}");
         }

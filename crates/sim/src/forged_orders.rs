@@ -6,8 +6,8 @@ use crate::net::HostId;
 use crate::plan::FaultKind;
 use crate::trace::Text;
 use crate::world::World;
-use tanist_resp::Value;
-use tanist_types::{Epoch, RunId};
+use tanist_protocol::{FenceRequest, NodeRole, NodeStatus, PromoteRequest, Request};
+use tanist_types::{ByteLen, Epoch, RunId};
 
 impl World {
     /// May send a forged order to a data node that has just answered a fence: it now waits for a promotion.
@@ -34,47 +34,42 @@ impl World {
         if promised == Epoch::ZERO {
             return;
         }
-        let other_run = RunId::random(&mut self.fault_rng).to_string();
+        let other_run = RunId::random(&mut self.fault_rng);
         match self.fault_rng.below(6) {
             // Another leader in the promised epoch or an earlier one.
             wrong @ 0..3 => {
                 let epoch = promised.0 - u64::from(wrong == 2) * self.fault_rng.below(promised.0);
-                let (epoch, leader) = (epoch.to_string(), other_run.as_bytes());
-                let words: [&[u8]; 6] =
-                    [b"TANIST", b"FENCE", GROUP.as_bytes(), epoch.as_bytes(), leader, b"0"];
-                self.order_as_impostor(node, &words);
+                let request = FenceRequest { group: GROUP.into(), epoch: Epoch(epoch), leader: other_run };
+                self.order_as_impostor(node, &Request::Fence(request));
             }
-            wrong => self.send_forged_promotion(node, wrong, &other_run),
+            wrong => self.send_forged_promotion(node, wrong, other_run),
         }
     }
 
     /// Sends a promotion with a wrong leader, run or log position to a node that waits for one, or any to a node that
     /// has no vote or is the primary already.
-    fn send_forged_promotion(&mut self, node: HostId, wrong: u64, other_run: &str) {
+    fn send_forged_promotion(&mut self, node: HostId, wrong: u64, other_run: RunId) {
         let Some(s) = self.node_status(node) else { return };
         // Then even the right details must be rejected. Files may return a vote before the order arrives.
         let has_lost_log = !s.voting && s.accepted > Epoch::ZERO && self.plan.settings.fsync.is_empty();
         let may_be_new = self.plan.faults.kinds.contains(&FaultKind::Wipe);
-        let is_unfit = s.role == "primary" || s.role == "idle" && has_lost_log && !may_be_new;
-        if !is_unfit && (s.role != "idle" || s.accepted >= s.promised.epoch) {
+        let is_unfit = s.role == NodeRole::Primary || s.role == NodeRole::Idle && has_lost_log && !may_be_new;
+        if !is_unfit && (s.role != NodeRole::Idle || s.accepted >= s.promised.epoch) {
             return;
         }
-        let (epoch, run, key) = (s.promised.epoch.to_string(), s.run.to_string(), s.key);
-        let Some(leader) = s.promised.leader.map(|l| l.to_string()) else { return };
+        let (epoch, run, key) = (s.promised.epoch, s.run, s.key);
+        let Some(leader) = s.promised.leader else { return };
         let status = self.observe(node, &[b"TANIST", b"STATUS"]);
-        let Some(identity) = status.as_ref().and_then(|s| s.field("node-id")).and_then(Value::as_str) else {
-            return;
-        };
-        let extra = 1 + self.fault_rng.below(10_000);
-        let (last, end) = (key.epoch.to_string(), key.pos.0.to_string());
-        let wrong_end = (key.pos.0 + extra).to_string();
-        let (leader, run, end) = match wrong {
-            _ if is_unfit => (leader.as_str(), run.as_str(), end),
-            3 => (other_run, run.as_str(), end),
-            4 => (leader.as_str(), other_run, end),
-            _ => (leader.as_str(), run.as_str(), wrong_end),
-        };
-        let words = ["TANIST", "PROMOTE", GROUP, &epoch, leader, identity, run, &last, &end];
-        self.order_as_impostor(node, &words.map(str::as_bytes));
+        let Some(id) = status.as_ref().and_then(NodeStatus::parse).map(|s| s.node_id) else { return };
+        let extra = ByteLen(1 + self.fault_rng.below(10_000));
+        let mut request =
+            PromoteRequest { group: GROUP.into(), epoch, leader, node: id, run, key, force: false };
+        match wrong {
+            _ if is_unfit => {}
+            3 => request.leader = other_run,
+            4 => request.run = other_run,
+            _ => request.key.pos += extra,
+        }
+        self.order_as_impostor(node, &Request::Promote(request));
     }
 }

@@ -15,6 +15,7 @@ use data_history::DataHistory;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tanist_node::{NodeStatus, QuorumStatus};
+use tanist_protocol::{LinkState, NodeRole};
 use tanist_replication::{LogEnd, Promise};
 use tanist_types::{Epoch, LogPos, Mono, ReplId, RunId};
 
@@ -39,8 +40,8 @@ impl Seen {
     fn of(s: &NodeStatus<'_>) -> Seen {
         Seen {
             run: s.run,
-            leads: s.role == "primary",
-            follows: s.link == "up",
+            leads: s.role == NodeRole::Primary,
+            follows: s.link == LinkState::Up,
             promised: s.promised,
             accepted: s.accepted,
             history: s.history,
@@ -414,7 +415,7 @@ mod tests {
     }
 
     fn node_status(
-        role: &'static str,
+        role: NodeRole,
         of: u64,
         promised: u64,
         leader: u64,
@@ -428,7 +429,7 @@ mod tests {
             key: LogEnd { epoch: Epoch(accepted), pos: LogPos(0) },
             voting: true,
             history: ReplId::random(&mut Rng::from_seed(accepted)),
-            link: "none",
+            link: LinkState::None,
             primary: None,
             ex_primary: None,
             members: 0,
@@ -451,8 +452,8 @@ mod tests {
         let fails = |is_starting| {
             let (mut watch, id) = (InvariantChecker::default(), HostId::node(0));
             watch.expect_commits();
-            watch.check_node(HostId::node(1), &node_status("idle", 2, 0, 9, 0));
-            watch.check_node(id, &NodeStatus { is_starting, ..node_status("primary", 1, 0, 9, 0) });
+            watch.check_node(HostId::node(1), &node_status(NodeRole::Idle, 2, 0, 9, 0));
+            watch.check_node(id, &NodeStatus { is_starting, ..node_status(NodeRole::Primary, 1, 0, 9, 0) });
             watch.served(id, Epoch(1));
             watch.broken.is_some_and(|problem| problem.starts_with("W26"))
         };
@@ -461,10 +462,10 @@ mod tests {
 
     #[test]
     fn second_primary_in_an_epoch_is_detected() {
-        let first = node_status("primary", 1, 1, 9, 1);
-        assert_eq!(broken(&[first, node_status("primary", 1, 2, 9, 2)]), "");
-        assert!(broken(&[first, node_status("primary", 2, 1, 9, 1)]).starts_with("W1"));
-        let next = NodeStatus { history: first.history, ..node_status("primary", 1, 2, 9, 2) };
+        let first = node_status(NodeRole::Primary, 1, 1, 9, 1);
+        assert_eq!(broken(&[first, node_status(NodeRole::Primary, 1, 2, 9, 2)]), "");
+        assert!(broken(&[first, node_status(NodeRole::Primary, 2, 1, 9, 1)]).starts_with("W1"));
+        let next = NodeStatus { history: first.history, ..node_status(NodeRole::Primary, 1, 2, 9, 2) };
         assert!(broken(&[first, next]).starts_with("W1"), "one history in two epochs");
         let other = NodeStatus { history: ReplId::random(&mut Rng::from_seed(77)), ..first };
         assert!(broken(&[first, other]).starts_with("W1"));
@@ -472,11 +473,11 @@ mod tests {
 
     #[test]
     fn broken_promise_is_detected() {
-        let first = node_status("idle", 1, 3, 9, 2);
-        assert_eq!(broken(&[first, node_status("idle", 2, 1, 9, 1)]), "");
-        assert!(broken(&[first, node_status("idle", 1, 2, 9, 2)]).starts_with("W2"));
-        assert!(broken(&[first, node_status("idle", 1, 3, 8, 2)]).starts_with("W2"));
-        assert!(broken(&[first, node_status("idle", 1, 3, 9, 4)]).starts_with("W3"));
+        let first = node_status(NodeRole::Idle, 1, 3, 9, 2);
+        assert_eq!(broken(&[first, node_status(NodeRole::Idle, 2, 1, 9, 1)]), "");
+        assert!(broken(&[first, node_status(NodeRole::Idle, 1, 2, 9, 2)]).starts_with("W2"));
+        assert!(broken(&[first, node_status(NodeRole::Idle, 1, 3, 8, 2)]).starts_with("W2"));
+        assert!(broken(&[first, node_status(NodeRole::Idle, 1, 3, 9, 4)]).starts_with("W3"));
     }
 
     #[test]
@@ -506,11 +507,12 @@ mod tests {
     #[test]
     fn forgotten_promise_after_restart_is_detected() {
         let n = HostId::node(0);
-        let (first, second) = (node_status("primary", 1, 3, 9, 3), node_status("idle", 2, 3, 9, 2));
+        let (first, second) =
+            (node_status(NodeRole::Primary, 1, 3, 9, 3), node_status(NodeRole::Idle, 2, 3, 9, 2));
         assert!(broken(&[first, second]).starts_with("W13"), "it was primary in epoch 3");
         let begins = |answered_fence, s: &NodeStatus<'_>| {
             let mut watch = InvariantChecker::default();
-            let speaker = NodeStatus { link: "up", ..node_status("replica", 1, 3, 9, 3) };
+            let speaker = NodeStatus { link: LinkState::Up, ..node_status(NodeRole::Replica, 1, 3, 9, 3) };
             match answered_fence {
                 true => watch.answered_fence(n, &speaker),
                 false => watch.acknowledges(n, &speaker, LogPos(0), None),
@@ -518,22 +520,22 @@ mod tests {
             watch.check_node(n, s);
             watch.broken.unwrap_or_default()
         };
-        assert_eq!(begins(true, &node_status("idle", 2, 3, 9, 2)), "");
-        assert!(begins(true, &node_status("idle", 2, 2, 9, 2)).starts_with("W13"));
-        let forgets = NodeStatus { voting: false, ..node_status("idle", 2, 3, 9, 2) };
+        assert_eq!(begins(true, &node_status(NodeRole::Idle, 2, 3, 9, 2)), "");
+        assert!(begins(true, &node_status(NodeRole::Idle, 2, 2, 9, 2)).starts_with("W13"));
+        let forgets = NodeStatus { voting: false, ..node_status(NodeRole::Idle, 2, 3, 9, 2) };
         assert!(begins(false, &forgets).starts_with("W13"));
         let mut watch = InvariantChecker::default();
         watch.answered_fence(n, &first);
         watch.wiped(n);
-        watch.check_node(n, &node_status("idle", 2, 0, 9, 0));
+        watch.check_node(n, &node_status(NodeRole::Idle, 2, 0, 9, 0));
         assert_eq!(watch.broken, None);
     }
 
     #[test]
     fn service_below_the_promised_epoch_is_detected() {
-        assert_eq!(broken(&[node_status("idle", 1, 3, 9, 2)]), "");
-        assert!(broken(&[node_status("primary", 1, 3, 9, 2)]).starts_with("W14"));
-        let follows = NodeStatus { link: "up", ..node_status("replica", 1, 3, 9, 2) };
+        assert_eq!(broken(&[node_status(NodeRole::Idle, 1, 3, 9, 2)]), "");
+        assert!(broken(&[node_status(NodeRole::Primary, 1, 3, 9, 2)]).starts_with("W14"));
+        let follows = NodeStatus { link: LinkState::Up, ..node_status(NodeRole::Replica, 1, 3, 9, 2) };
         assert!(broken(&[follows]).starts_with("W14"));
     }
 
@@ -556,8 +558,8 @@ mod tests {
         };
         let found = |primary: &[u64], replica: u64| {
             let mut watch = InvariantChecker::default();
-            primary.iter().for_each(|end| watch.check_node(HostId::node(0), &at("primary", 1, *end)));
-            watch.check_node(HostId::node(1), &at("replica", 2, replica));
+            primary.iter().for_each(|end| watch.check_node(HostId::node(0), &at(NodeRole::Primary, 1, *end)));
+            watch.check_node(HostId::node(1), &at(NodeRole::Replica, 2, replica));
             watch.broken.unwrap_or_default()
         };
         assert_eq!(found(&[10], 10), "");
@@ -574,24 +576,26 @@ mod tests {
         let (n, other) = (HostId::node(0), HostId::node(1));
         let then = |seen: &[(HostId, NodeStatus<'_>)]| {
             let mut watch = InvariantChecker::default();
-            watch.check_node(n, &at("primary", 1, 10));
+            watch.check_node(n, &at(NodeRole::Primary, 1, 10));
             seen.iter().for_each(|(id, s)| watch.check_node(*id, s));
             watch.broken.unwrap_or_default()
         };
-        assert_eq!(then(&[(n, at("idle", 1, 12)), (other, at("replica", 2, 12))]), "");
-        assert!(then(&[(n, at("idle", 1, 12)), (other, at("replica", 2, 13))]).starts_with("W5"));
+        assert_eq!(then(&[(n, at(NodeRole::Idle, 1, 12)), (other, at(NodeRole::Replica, 2, 12))]), "");
         assert!(
-            then(&[(n, at("idle", 1, 12)), (n, at("idle", 1, 13))]).starts_with("W5"),
+            then(&[(n, at(NodeRole::Idle, 1, 12)), (other, at(NodeRole::Replica, 2, 13))]).starts_with("W5")
+        );
+        assert!(
+            then(&[(n, at(NodeRole::Idle, 1, 12)), (n, at(NodeRole::Idle, 1, 13))]).starts_with("W5"),
             "it is no longer primary"
         );
-        assert!(then(&[(n, at("idle", 3, 12))]).starts_with("W5"), "another run was not primary");
-        let follows = NodeStatus { link: "up", ..at("replica", 1, 12) };
+        assert!(then(&[(n, at(NodeRole::Idle, 3, 12))]).starts_with("W5"), "another run was not primary");
+        let follows = NodeStatus { link: LinkState::Up, ..at(NodeRole::Replica, 1, 12) };
         assert!(then(&[(n, follows)]).starts_with("W5"), "it follows another primary");
     }
 
     /// A replica in epoch 1 at this position, in the first run.
     fn replica(pos: u64) -> NodeStatus<'static> {
-        let s = NodeStatus { link: "up", ..node_status("replica", 1, 1, 9, 1) };
+        let s = NodeStatus { link: LinkState::Up, ..node_status(NodeRole::Replica, 1, 1, 9, 1) };
         NodeStatus { key: LogEnd { pos: LogPos(pos), ..s.key }, ..s }
     }
 
@@ -604,7 +608,7 @@ mod tests {
         };
         assert_eq!(result(&replica(9), 9), "");
         assert!(result(&replica(9), 10).starts_with("W15"));
-        assert!(result(&NodeStatus { link: "down", ..replica(9) }, 9).starts_with("W15"));
+        assert!(result(&NodeStatus { link: LinkState::Down, ..replica(9) }, 9).starts_with("W15"));
     }
 
     #[test]
@@ -612,8 +616,8 @@ mod tests {
         let n = HostId::node(0);
         let restarted = |epoch, pos| {
             let mut watch = InvariantChecker::default();
-            watch.check_node(n, &node_status("idle", 1, 1, 9, 0));
-            watch.check_node(n, &NodeStatus { role: "primary", link: "none", ..replica(5) });
+            watch.check_node(n, &node_status(NodeRole::Idle, 1, 1, 9, 0));
+            watch.check_node(n, &NodeStatus { role: NodeRole::Primary, link: LinkState::None, ..replica(5) });
             watch.acknowledges(n, &replica(9), LogPos(9), Some(LogPos(7)));
             watch.restarted(n, LogEnd { epoch: Epoch(epoch), pos: LogPos(pos) });
             watch.broken.unwrap_or_default()
@@ -642,10 +646,10 @@ mod tests {
         assert_eq!(later(NodeStatus { voting: false, ..replica(8) }, false), "");
         // A primary counts its own log once it has a replica.
         let mut watch = InvariantChecker::default();
-        let leads = NodeStatus { role: "primary", link: "none", ..replica(9) };
+        let leads = NodeStatus { role: NodeRole::Primary, link: LinkState::None, ..replica(9) };
         watch.acknowledges(HostId::node(1), &replica(9), LogPos(9), None);
         watch.check_node(n, &leads);
-        watch.check_node(n, &NodeStatus { role: "idle", link: "none", ..replica(8) });
+        watch.check_node(n, &NodeStatus { role: NodeRole::Idle, link: LinkState::None, ..replica(8) });
         assert!(watch.broken.is_some_and(|b| b.starts_with("W15")));
     }
 
@@ -653,8 +657,11 @@ mod tests {
     fn history_without_its_marker_is_detected() {
         let seen = |s: NodeStatus<'_>| {
             let mut watch = InvariantChecker::default();
-            watch.check_node(HostId::node(0), &node_status("idle", 1, 1, 9, 0));
-            watch.check_node(HostId::node(0), &NodeStatus { role: "primary", link: "none", ..replica(9) });
+            watch.check_node(HostId::node(0), &node_status(NodeRole::Idle, 1, 1, 9, 0));
+            watch.check_node(
+                HostId::node(0),
+                &NodeStatus { role: NodeRole::Primary, link: LinkState::None, ..replica(9) },
+            );
             watch.check_node(HostId::node(1), &s);
             watch.broken.unwrap_or_default()
         };
@@ -667,8 +674,8 @@ mod tests {
     #[test]
     fn outdated_claim_is_detected() {
         let claims = |s| NodeStatus { ex_primary: Some(Epoch(1)), ..s };
-        let leads = claims(node_status("primary", 1, 1, 9, 1));
-        let idle = claims(node_status("idle", 1, 2, 9, 1));
+        let leads = claims(node_status(NodeRole::Primary, 1, 1, 9, 1));
+        let idle = claims(node_status(NodeRole::Idle, 1, 2, 9, 1));
         assert_eq!(broken(&[leads, idle]), "");
         assert!(broken(&[idle]).starts_with("W17"), "it was never primary");
         assert!(broken(&[leads, NodeStatus { run: run(2), ..idle }]).starts_with("W17"), "in another run");

@@ -7,9 +7,10 @@ use crate::net::{ConnId, HostId};
 use crate::plan::FaultKind;
 use crate::world::{NODE_PORT, World};
 use std::collections::BTreeMap;
-use tanist_resp::{Decoder, Value};
-use tanist_sentinel::core::Promotion;
-use tanist_types::{Epoch, RunId};
+use tanist_protocol::{Address, FenceRequest, FollowRequest, NodeStatus, PromoteRequest, Request};
+use tanist_resp::Decoder;
+use tanist_sentinel::core::pick_by_majority;
+use tanist_types::{Epoch, NodeId, RunId};
 
 /// All leaders, and their pending commands.
 #[derive(Debug, Default)]
@@ -24,9 +25,9 @@ struct Leader {
     epoch: Epoch,
     /// The nodes that it can reach.
     nodes: Vec<HostId>,
-    answers: Vec<(HostId, Value)>,
+    answers: Vec<(HostId, NodeStatus)>,
     /// The node that it promotes. It never changes (G3).
-    target: Option<(HostId, Promotion)>,
+    target: Option<(HostId, NodeId)>,
     /// Number of answers that it waits for, unless it promotes a node as soon as there is a majority.
     awaited: usize,
 }
@@ -64,7 +65,8 @@ impl World {
             target: None,
             awaited: 0,
         };
-        let (epoch, id) = (leader.epoch.to_string(), leader.id.to_string());
+        let fence =
+            Request::Fence(FenceRequest { group: GROUP.into(), epoch: leader.epoch, leader: leader.id });
         let number = self.leaders.all.len();
         self.leaders.all.push(leader);
         let misses_primary =
@@ -75,17 +77,15 @@ impl World {
                 continue;
             }
             self.leaders.all[number].nodes.push(node);
-            let words: [&[u8]; 6] =
-                [b"TANIST", b"FENCE", GROUP.as_bytes(), epoch.as_bytes(), id.as_bytes(), b"0"];
-            self.order_as_leader(node, &words, number, Command::Fence(node));
+            self.order_as_leader(node, &fence, number, Command::Fence(node));
         }
         if reaches_all || self.fault_rng.chance(1, 2) {
             self.leaders.all[number].awaited = self.leaders.all[number].nodes.len();
         }
     }
 
-    fn order_as_leader(&mut self, node: HostId, words: &[&[u8]], leader: usize, command: Command) {
-        let conn = self.order(node, words);
+    fn order_as_leader(&mut self, node: HostId, request: &Request, leader: usize, command: Command) {
+        let conn = self.request(node, request);
         self.leaders.pending.insert(conn, (leader, command));
     }
 
@@ -102,7 +102,7 @@ impl World {
         match command {
             _ if reply.as_error().is_some() || stops => {}
             Command::Fence(node) => {
-                leader.answers.push((node, reply));
+                leader.answers.extend(NodeStatus::parse(&reply).map(|status| (node, status)));
                 if leader.target.is_none() && leader.answers.len() >= leader.awaited {
                     self.promote(number);
                 }
@@ -114,26 +114,24 @@ impl World {
 
     fn promote(&mut self, number: usize) {
         let Some(leader) = self.leaders.all.get_mut(number) else { return };
-        let answers: Vec<&Value> = leader.answers.iter().map(|(_, answer)| answer).collect();
+        let answers: Vec<&NodeStatus> = leader.answers.iter().map(|(_, answer)| answer).collect();
         let has_members = self.plan.settings.commits && !self.plan.has(FaultKind::ChangeQuorum);
         let nodes = (!has_members).then_some(self.plan.nodes);
-        let Some((index, promotion)) = Promotion::choose(&answers, nodes) else { return };
-        let node = leader.answers[index].0;
-        let words = promotion.words(GROUP, leader.epoch, leader.id);
-        leader.target = Some((node, promotion));
-        let words: Vec<&[u8]> = words.iter().map(String::as_bytes).collect();
-        self.order_as_leader(node, &words, number, Command::Promote);
+        let Some(index) = pick_by_majority(&answers, nodes) else { return };
+        let (host, NodeStatus { node_id: node, run_id: run, key, .. }) = leader.answers[index];
+        leader.target = Some((host, node));
+        let (group, epoch, leader) = (GROUP.into(), leader.epoch, leader.id);
+        let request = PromoteRequest { group, epoch, leader, node, run, key, force: false };
+        self.order_as_leader(host, &Request::Promote(request), number, Command::Promote);
     }
 
     fn announce(&mut self, number: usize) {
         let Some(leader) = self.leaders.all.get(number) else { return };
-        let Some((primary, promotion)) = &leader.target else { return };
-        let (primary, epoch, node) = (*primary, leader.epoch.to_string(), promotion.node.to_string());
-        let (host, port) = (primary.address(), NODE_PORT.to_string());
-        let others: Vec<HostId> = leader.nodes.iter().copied().filter(|id| *id != primary).collect();
-        for other in others {
-            let words = ["TANIST", "FOLLOW", GROUP, &epoch, &host, &port, &node];
-            self.order_as_leader(other, &words.map(str::as_bytes), number, Command::Follow);
+        let Some((host, node)) = leader.target else { return };
+        let (group, primary) = (GROUP.into(), Address { host: host.address(), port: NODE_PORT });
+        let follow = Request::Follow(FollowRequest { group, epoch: leader.epoch, primary, node: Some(node) });
+        for other in leader.nodes.clone().into_iter().filter(|id| *id != host) {
+            self.order_as_leader(other, &follow, number, Command::Follow);
         }
     }
 

@@ -20,6 +20,7 @@ use tanist_node::{
     FileTask, Identity, Input, LogLevel, Next, Node, Output, Outputs, Peer, QuorumStatus, Seeds, SessionId,
     Stopwatch,
 };
+use tanist_protocol::NodeRole;
 use tanist_replication::{DurableRole, PersistentState};
 use tanist_resp::{Batch, Decoder, Limits, Value, encode_command};
 use tanist_storage::{Host as _, Job, StateFile};
@@ -473,7 +474,8 @@ impl NodeProcess {
                 if is_promise(&bytes) && !(self.node.is_replica() && is_status_of_primary(&bytes)) {
                     let status = self.node.node_status();
                     ctx.watch.answered_fence(ctx.me, &status);
-                    if status.role == "idle" && position_after(OFFSET, &bytes) != Some(status.key.pos) {
+                    if status.role == NodeRole::Idle && position_after(OFFSET, &bytes) != Some(status.key.pos)
+                    {
                         ctx.watch
                             .fail(format!("W23: {} does not report its log's end, {:?}", ctx.me, status.key));
                     }

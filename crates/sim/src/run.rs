@@ -13,6 +13,7 @@ use crate::world::{Failure, NODE_PORT, World};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tanist_node::{Node, NodeStatus};
+use tanist_protocol::{LinkState, NodeRole};
 use tanist_replication::Address;
 use tanist_types::{LogPos, Mono, ReplId};
 
@@ -133,8 +134,9 @@ impl World {
     fn has_one_primary(&self) -> bool {
         let Some(primary) = self.primary() else { return false };
         let address = Address { host: primary.address(), port: NODE_PORT };
-        let follows =
-            |s: NodeStatus<'_>| s.role == "replica" && s.link == "up" && s.primary == Some(&address);
+        let follows = |s: NodeStatus<'_>| {
+            s.role == NodeRole::Replica && s.link == LinkState::Up && s.primary == Some(&address)
+        };
         self.nodes().all(|id| id == primary || self.node_status(id).is_some_and(follows))
     }
 
@@ -244,7 +246,8 @@ impl World {
         let latest_promise =
             self.nodes().filter_map(|id| self.node_status(id)).map(|s| s.promised.epoch).max();
         let is_primary = |id: HostId| {
-            self.node_status(id).is_some_and(|s| s.role == "primary" && Some(s.accepted) >= latest_promise)
+            self.node_status(id)
+                .is_some_and(|s| s.role == NodeRole::Primary && Some(s.accepted) >= latest_promise)
                 && !self.plan.settings.commits
         };
         let primary = (0..self.plan.sentinels).filter_map(|i| self.view(HostId::sentinel(i))).any(is_primary);
@@ -288,7 +291,7 @@ impl World {
         for id in self.nodes() {
             // E2: only a node without a vote may have a part of an entry.
             let is_whole = |s: &NodeStatus<'_>| s.voting || !self.plan.work.second_database;
-            if let Some(s) = self.node_status(id).filter(|s| s.role != "loading" && is_whole(s)) {
+            if let Some(s) = self.node_status(id).filter(|s| s.role != NodeRole::Loading && is_whole(s)) {
                 positions.entry((s.history, s.key.pos)).or_default().push(id);
             }
         }
@@ -334,8 +337,9 @@ impl World {
     /// Returns the primary of the latest epoch, if it still is one.
     pub(crate) fn latest_primary(&self) -> Option<HostId> {
         let latest = self.watch.latest();
-        let is_primary =
-            |id: &HostId| self.node_status(*id).is_some_and(|s| s.role == "primary" && Some(s.run) == latest);
+        let is_primary = |id: &HostId| {
+            self.node_status(*id).is_some_and(|s| s.role == NodeRole::Primary && Some(s.run) == latest)
+        };
         self.nodes().find(is_primary)
     }
 
@@ -381,7 +385,9 @@ impl World {
     /// acts as one.
     pub(crate) fn primary(&self) -> Option<HostId> {
         if self.plan.sentinels == 0 {
-            return self.nodes().find(|id| self.node_status(*id).is_some_and(|s| s.role == "primary"));
+            return self
+                .nodes()
+                .find(|id| self.node_status(*id).is_some_and(|s| s.role == NodeRole::Primary));
         }
         (0..self.plan.sentinels).find_map(|i| self.view(HostId::sentinel(i)))
     }
@@ -394,8 +400,8 @@ impl World {
         }
         let address = Address { host: primary.address(), port: NODE_PORT };
         self.nodes().all(|id| match self.node_status(id) {
-            Some(s) if id == primary => s.role == "primary",
-            Some(s) => s.role == "replica" && s.link == "up" && s.primary == Some(&address),
+            Some(s) if id == primary => s.role == NodeRole::Primary,
+            Some(s) => s.role == NodeRole::Replica && s.link == LinkState::Up && s.primary == Some(&address),
             None => false,
         })
     }

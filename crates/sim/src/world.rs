@@ -19,6 +19,7 @@ use crate::sentinel::{SentinelProcess, vote_in_file};
 use crate::trace::{Text, Trace, Tracing};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
+use tanist_protocol::Request;
 use tanist_resp::encode_command;
 use tanist_types::{Mono, Rng};
 
@@ -511,6 +512,11 @@ impl World {
         self.send_as_operator(to, bytes)
     }
 
+    /// Sends a request to a data node.
+    pub(crate) fn request(&mut self, to: HostId, request: &Request) -> ConnId {
+        self.order(to, &request.words().iter().map(String::as_bytes).collect::<Vec<_>>())
+    }
+
     /// Sends commands of the operator to a server.
     pub(crate) fn order_all(&mut self, to: HostId, commands: &[Vec<String>]) {
         let mut bytes = Vec::new();
@@ -529,8 +535,8 @@ impl World {
     }
 
     /// Sends a forged order, which the server must reject.
-    pub(crate) fn order_as_impostor(&mut self, to: HostId, words: &[&[u8]]) {
-        let conn = self.order(to, words);
+    pub(crate) fn order_as_impostor(&mut self, to: HostId, request: &Request) {
+        let conn = self.request(to, request);
         self.impostors.insert(conn);
     }
 

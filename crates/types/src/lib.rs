@@ -13,7 +13,7 @@ mod time;
 
 pub use epoch::{ConfigEpoch, Epoch, EpochOverflow};
 pub use id::{BadId, BootCount, Id, NodeId, ReplId, RunId};
-pub use position::{ByteLen, DbIndex, LogPos};
+pub use position::{ByteLen, DbIndex, LogEnd, LogPos};
 pub use rng::Rng;
 pub use sighting::Sighting;
 pub use time::{Mono, Now, UnixMs};

@@ -1,5 +1,6 @@
 //! Positions in the replication log, lengths and database numbers.
 
+use crate::Epoch;
 use std::fmt;
 use std::ops::{Add, AddAssign, Sub};
 
@@ -21,6 +22,16 @@ impl LogPos {
             None => None,
         }
     }
+}
+
+/// The end of a log: epoch and position. Ordered by epoch first, as a log of a later epoch contains more of what was
+/// acknowledged.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
+pub struct LogEnd {
+    /// The epoch of the last entry.
+    pub epoch: Epoch,
+    /// The position after it.
+    pub pos: LogPos,
 }
 
 /// A length in bytes.

@@ -10,6 +10,7 @@ use crate::log::held::HeldOutput;
 use hashbrown::HashMap;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use tanist_protocol::{HELLO_CHANNEL, STATE_CHANNEL};
 use tanist_resp::Proto;
 use tanist_types::{DbIndex, LogPos, Mono};
 
@@ -17,7 +18,7 @@ use tanist_types::{DbIndex, LogPos, Mono};
 const PREFIX_OVERHEAD: usize = 64;
 
 /// The channels to which sentinels subscribe.
-const SENTINEL_CHANNELS: [&[u8]; 2] = [b"__sentinel__:hello", b"__tanist__:state"];
+const SENTINEL_CHANNELS: [&[u8]; 2] = [HELLO_CHANNEL.as_bytes(), STATE_CHANNEL.as_bytes()];
 
 /// Id of a session, as printed by `CLIENT ID`. Unique within a run.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]

@@ -5,7 +5,7 @@ use crate::clients::session::{ReplyMode, SessionKind};
 use crate::context::Ctx;
 use crate::error::Outcome;
 use crate::output::Output;
-use crate::replication::HELLO;
+use tanist_protocol::HELLO_CHANNEL;
 use tanist_resp::Args;
 
 /// Type of subscription.
@@ -143,7 +143,7 @@ pub(crate) fn publish(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
         return ignore_replayed(ctx);
     }
     let (channel, payload) = (args.at(1), args.at(2));
-    if channel == HELLO {
+    if channel == HELLO_CHANNEL.as_bytes() {
         ctx.node.handle_hello(ctx.session, payload, ctx.now, ctx.outs);
     }
     let mut receivers = own_messages(ctx, channel, payload);

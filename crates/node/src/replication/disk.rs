@@ -7,6 +7,7 @@
 //! Rule (`docs/internals/invariants.md`): S-FO7. Design: `2026-12-26-handover-after-a-disk-failure.md` among the decisions.
 
 use std::time::Duration;
+use tanist_protocol::DiskCondition;
 use tanist_types::Mono;
 
 /// Time after the end of a failure in which this node does not take over from a primary with a failed disk.
@@ -77,19 +78,19 @@ impl Disk {
     }
 
     /// The condition in `TANIST STATUS` and `INFO`.
-    pub(super) fn word(&self) -> &'static str {
+    pub(super) fn condition(&self) -> DiskCondition {
         match self.condition {
-            Condition::Working => "ok",
-            Condition::Recovered(_) => "recovered",
-            Condition::Failed(DiskFile::Snapshot, _) => "snapshot-failed",
-            Condition::Failed(DiskFile::AppendOnly, _) => "append-only-failed",
-            Condition::Failed(DiskFile::State, _) => "state-failed",
+            Condition::Working => DiskCondition::Working,
+            Condition::Recovered(_) => DiskCondition::Recovered,
+            Condition::Failed(DiskFile::Snapshot, _) => DiskCondition::SnapshotFailed,
+            Condition::Failed(DiskFile::AppendOnly, _) => DiskCondition::AppendOnlyFailed,
+            Condition::Failed(DiskFile::State, _) => DiskCondition::StateFailed,
         }
     }
 
     /// Writes the lines of `INFO`.
     pub(super) fn info(&self, line: &mut dyn FnMut(&str, &dyn std::fmt::Display)) {
-        line("tanist_disk_state", &self.word());
+        line("tanist_disk_state", &self.condition().word());
         if let Condition::Failed(_, error) = &self.condition {
             // It may contain the name of a file.
             line("tanist_disk_error", &error.replace(char::is_control, " "));

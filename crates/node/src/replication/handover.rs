@@ -4,10 +4,10 @@
 //! with a failed disk is replaced in any group (`disk`).
 
 use super::Repl;
-use super::report::CHANNEL;
 use crate::clients::Clients;
 use crate::log::Log;
 use tanist_config::ServerConfig;
+use tanist_protocol::STATE_CHANNEL;
 
 /// The reasons for a primary to request a switchover.
 #[derive(Clone, Copy, Debug, Default)]
@@ -39,16 +39,19 @@ impl Repl {
         self.needs_confirmation(log)
             && self.upstream.is_none()
             && (has_begun || self.has_quorum())
-            && clients.pubsub.channels.contains_key(CHANNEL)
+            && clients.pubsub.channels.contains_key(STATE_CHANNEL.as_bytes())
     }
 
     /// The same for a node whose disk has failed. Its switchover is complete when its successor has accepted its log.
     pub(crate) fn can_leave_failed_disk(&self, log: &Log, clients: &Clients) -> bool {
         if self.is_replica() {
-            return !self.is_fresh_replica() && clients.pubsub.channels.contains_key(CHANNEL);
+            return !self.is_fresh_replica()
+                && clients.pubsub.channels.contains_key(STATE_CHANNEL.as_bytes());
         }
         let has_successor = self.hold.is_some() || self.replicas.online().next().is_some();
-        self.disk.refuses_writes && has_successor && clients.pubsub.channels.contains_key(CHANNEL)
+        self.disk.refuses_writes
+            && has_successor
+            && clients.pubsub.channels.contains_key(STATE_CHANNEL.as_bytes())
             || self.can_hand_over(log, clients)
     }
 }

@@ -33,9 +33,7 @@ mod wait;
 
 pub(crate) use failover::{Failover, FailoverStep};
 pub(crate) use foreign::Source;
-pub(crate) use hello::{CHANNEL as HELLO, Hello};
 pub(crate) use membership::Membership;
-pub(crate) use node_status::StatusFields;
 pub use node_status::{NodeStatus, QuorumStatus};
 pub(crate) use recovery::{POSITION, is_question};
 pub(crate) use replicas::{SnapshotSource, ip_of};
@@ -76,7 +74,7 @@ pub(crate) struct Repl {
     waiters: Vec<Waiter>,
     pub(crate) failover: Option<Failover>,
     /// The last hello message of a sentinel.
-    last_hello: Option<hello::Hello>,
+    last_hello: Option<tanist_protocol::Hello>,
     /// This node has given up its role. Until then clients wait for the address of the new primary.
     pub(crate) primary_awaited: Option<Mono>,
     /// Writes are held for a switchover (`TANIST PAUSE`).

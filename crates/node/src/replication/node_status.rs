@@ -3,9 +3,9 @@
 
 use super::Repl;
 use crate::log::Log;
-use std::fmt::Display;
 use tanist_config::ServerConfig;
-use tanist_replication::{AckFloor, Address, Lineage, LogEnd, Members, Promise, Role};
+use tanist_protocol::{LinkState, NodeRole};
+use tanist_replication::{Address, Lineage, LogEnd, Promise, Role};
 use tanist_types::{Epoch, LogPos, Mono, NodeId, ReplId, RunId};
 
 /// State of a node in its group.
@@ -13,8 +13,8 @@ use tanist_types::{Epoch, LogPos, Mono, NodeId, ReplId, RunId};
 pub struct NodeStatus<'a> {
     /// Its run.
     pub run: RunId,
-    /// `primary`, `replica`, `loading` or `idle`.
-    pub role: &'static str,
+    /// Its role.
+    pub role: NodeRole,
     /// The current promise.
     pub promised: Promise,
     /// The highest epoch in which it followed a stream or was the primary.
@@ -25,8 +25,8 @@ pub struct NodeStatus<'a> {
     pub voting: bool,
     /// The replication id of its last entry.
     pub history: ReplId,
-    /// The link to its primary: `none`, `up` or `down`.
-    pub link: &'static str,
+    /// The link to its primary.
+    pub link: LinkState,
     /// The primary that it follows.
     pub primary: Option<&'a Address>,
     /// The epoch in which it is the primary, or was until it was fenced, without interruption.
@@ -60,16 +60,13 @@ pub struct QuorumStatus<'a> {
     pub granted_until: Mono,
 }
 
-/// The fields of `TANIST STATUS`, in order.
-pub(crate) type StatusFields = Vec<(&'static str, String)>;
-
 impl Repl {
     /// Returns the current state.
     pub(crate) fn status<'a>(&'a self, log: &Log) -> NodeStatus<'a> {
         let (durable, key) = (self.election.durable(), log.key());
         NodeStatus {
             run: self.election.run(),
-            role: self.role_name(),
+            role: self.reported_role(),
             promised: durable.promised,
             accepted: durable.accepted,
             key,
@@ -98,50 +95,37 @@ impl Repl {
     }
 
     /// Returns the reply to `TANIST STATUS`.
-    pub(crate) fn status_fields(&self, log: &Log, config: &ServerConfig) -> StatusFields {
+    pub(crate) fn status_reply(&self, log: &Log, config: &ServerConfig) -> tanist_protocol::NodeStatus {
         let s = self.status(log);
         let key = s.key;
         let durable = self.election.durable();
-        let (floor_epoch, floor_offset) = match durable.floor {
-            Some(AckFloor(key)) => (key.epoch.to_string(), key.pos.to_string()),
-            None => ("-1".into(), "-1".into()),
-        };
-        let text = |value: &dyn Display| value.to_string();
-        let members = log.lineage.members().map_or(&[][..], Members::nodes);
-        let members = members.iter().map(|member| member.id.to_string()).collect::<Vec<_>>().join("+");
-        let processes: Vec<_> = durable.roster.0.iter().map(|known| known.process.to_string()).collect();
-        vec![
-            ("node-id", text(&durable.node)),
-            ("run-id", text(&s.run)),
-            ("boot", text(&durable.boot.0)),
-            ("group", durable.group.clone().unwrap_or_default()),
-            ("role", s.role.into()),
-            ("promised-epoch", text(&s.promised.epoch)),
-            ("promised-leader", s.promised.leader.map_or(String::new(), |l| l.to_string())),
-            ("accepted-epoch", text(&s.accepted)),
-            ("last-epoch", text(&key.epoch)),
-            ("offset", text(&key.pos)),
-            ("floor-epoch", floor_epoch),
-            ("floor-offset", floor_offset),
-            ("voting", u8::from(s.voting).to_string()),
-            ("ex-primary-epoch", self.election.ex_primary().map_or("-1".into(), |e| e.to_string())),
-            ("config-version", "0".into()),
-            ("replid", text(&s.history)),
-            ("link", s.link.into()),
-            ("primary-host", s.primary.map_or(String::new(), |p| p.host.clone())),
-            ("primary-port", s.primary.map_or("0".into(), |p| p.port.to_string())),
-            ("priority", self.priority(config).to_string()),
-            ("majority", u8::from(durable.majority).to_string()),
-            ("members", members),
-            ("quorum-commit", u8::from(self.expects_members(log)).to_string()),
-            ("isolated", u8::from(self.is_isolated(log)).to_string()),
-            ("processes", processes.join("+")),
-            ("handover", u8::from(self.requests_handover(log)).to_string()),
-            ("foreign-primary", u8::from(self.has_foreign_primary()).to_string()),
-            ("restored", u8::from(self.claims_group()).to_string()),
-            ("disk", self.disk.word().into()),
-            ("misconf", u8::from(self.disk.refuses_writes).to_string()),
-        ]
+        tanist_protocol::NodeStatus {
+            node_id: durable.node,
+            run_id: s.run,
+            boot: durable.boot,
+            group: durable.group.clone().unwrap_or_default(),
+            role: s.role,
+            promised: s.promised,
+            accepted: s.accepted,
+            key,
+            floor: durable.floor.map(|floor| floor.0),
+            voting: s.voting,
+            ex_primary: s.ex_primary,
+            history: Some(s.history),
+            link: s.link,
+            primary: s.primary.cloned(),
+            priority: self.priority(config),
+            majority: Some(durable.majority),
+            members: log.lineage.members().map(|members| members.nodes().iter().map(|m| m.id).collect()),
+            quorum_commit: self.expects_members(log),
+            is_isolated: self.is_isolated(log),
+            processes: durable.roster.0.iter().map(|known| known.process).collect(),
+            requests_handover: self.requests_handover(log),
+            has_foreign_primary: self.has_foreign_primary(),
+            is_restored: self.claims_group(),
+            disk: Some(self.disk.condition()),
+            is_misconf: self.disk.refuses_writes,
+        }
     }
 
     /// The priority as sent to sentinels. Those of Redis know no votes, but do not promote a node with priority 0.
@@ -150,21 +134,23 @@ impl Repl {
     }
 
     /// The role as sent to sentinels.
-    pub(super) fn role_name(&self) -> &'static str {
+    pub(super) fn reported_role(&self) -> NodeRole {
         match self.election.role() {
-            Role::Primary(_) => "primary",
-            Role::Idle => "idle",
-            Role::Replica if self.upstream.as_ref().is_some_and(|up| up.link.is_syncing()) => "loading",
-            Role::Replica => "replica",
+            Role::Primary(_) => NodeRole::Primary,
+            Role::Idle => NodeRole::Idle,
+            Role::Replica if self.upstream.as_ref().is_some_and(|up| up.link.is_syncing()) => {
+                NodeRole::Loading
+            }
+            Role::Replica => NodeRole::Replica,
         }
     }
 
     /// State of the link to the primary as sent to sentinels.
-    pub(super) fn link_status(&self) -> &'static str {
+    pub(super) fn link_status(&self) -> LinkState {
         match &self.upstream {
-            None => "none",
-            Some(up) if up.link.is_streaming() => "up",
-            Some(_) => "down",
+            None => LinkState::None,
+            Some(up) if up.link.is_streaming() => LinkState::Up,
+            Some(_) => LinkState::Down,
         }
     }
 }

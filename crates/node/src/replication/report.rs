@@ -6,25 +6,22 @@ use crate::log::Log;
 use crate::output::Outputs;
 use std::fmt::Write;
 use tanist_config::ServerConfig;
-use tanist_replication::Role;
+use tanist_protocol::{DiskCondition, LinkState, NodeRole, STATE_CHANNEL, StateChange, StatePush};
 use tanist_text::line::{ListValue, OneLine};
 use tanist_types::Now;
-
-/// The channel that Tanist sentinels subscribe to.
-pub(super) const CHANNEL: &[u8] = b"__tanist__:state";
 
 /// The state that was last published to sentinels.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub(super) struct LastReport {
     /// Its state, and whether it leads to a foreign node.
-    link: (&'static str, bool),
-    role: &'static str,
+    link: Option<(LinkState, bool)>,
+    role: Option<NodeRole>,
     /// Number of online replicas and the sum of their link ids: enough to detect a change.
     online: (usize, u64),
     is_isolated: bool,
     requests_handover: bool,
     /// Its condition, and whether writes are refused because of it. `None` while it works.
-    disk: Option<(&'static str, bool)>,
+    disk: Option<(DiskCondition, bool)>,
 }
 
 impl Repl {
@@ -77,7 +74,7 @@ impl Repl {
         // One-based, as Redis counts.
         line("repl_backlog_first_byte_offset", &log.backlog.first().map_or(0, |pos| pos.0 + 1));
         line("repl_backlog_histlen", &log.backlog.histlen().0);
-        line("tanist_role", &self.role_name());
+        line("tanist_role", &self.reported_role().word());
         line("tanist_epoch", &self.election.epoch());
         line("tanist_promised_epoch", &self.election.durable().promised.epoch);
         let retry_at = self.upstream.as_ref().map_or(now.mono, |up| up.not_before.max(now.mono));
@@ -149,44 +146,38 @@ impl Repl {
 
     /// Publishes to sentinels what has changed since the last report.
     pub(crate) fn publish_state(&mut self, log: &Log, clients: &Clients, outs: &mut Outputs) {
-        let link = (self.link_status(), self.has_foreign_primary());
+        let link = Some((self.link_status(), self.has_foreign_primary()));
         let links = self.replicas.online();
         let online = links.fold((0, 0u64), |(n, sum), (id, _)| (n + 1, sum.wrapping_add(id.0)));
-        let role = self.role_name();
+        let role = Some(self.reported_role());
         let (is_isolated, requests_handover) = (self.is_isolated(log), self.requests_handover(log));
-        let disk = Some((self.disk.word(), self.disk.refuses_writes)).filter(|(word, _)| *word != "ok");
+        let disk = self.disk.condition();
+        let disk = (disk != DiskCondition::Working).then_some((disk, self.disk.refuses_writes));
         let report = LastReport { link, role, online, is_isolated, requests_handover, disk };
         if report == self.last_report {
             return self.publish_caught_up(log, clients, outs);
         }
         let before = std::mem::replace(&mut self.last_report, report);
-        if before.role != report.role {
-            self.publish_state_event("role", log, clients, outs);
-        }
-        if before.is_isolated != report.is_isolated {
-            self.publish_state_event("quorum", log, clients, outs);
-        }
-        if before.requests_handover != report.requests_handover {
-            self.publish_state_event("handover", log, clients, outs);
-        }
-        if before.disk != report.disk {
-            self.publish_state_event("disk", log, clients, outs);
-        }
-        if before.link != report.link {
-            self.publish_state_event("link", log, clients, outs);
-        }
-        if report.online.0 > before.online.0 {
-            self.publish_state_event("replica-joined", log, clients, outs);
-        } else if report.online != before.online {
-            self.publish_state_event("replica-left", log, clients, outs);
+        let has_joined = report.online.0 > before.online.0;
+        let changes = [
+            (StateChange::Role, before.role != report.role),
+            (StateChange::Quorum, before.is_isolated != report.is_isolated),
+            (StateChange::Handover, before.requests_handover != report.requests_handover),
+            (StateChange::Disk, before.disk != report.disk),
+            (StateChange::Link, before.link != report.link),
+            (StateChange::ReplicaJoined, has_joined),
+            (StateChange::ReplicaLeft, !has_joined && report.online != before.online),
+        ];
+        for (change, _) in changes.into_iter().filter(|(_, has_happened)| *has_happened) {
+            self.publish_change(change, log, clients, outs);
         }
         self.publish_caught_up(log, clients, outs);
     }
 
     /// Publishes the role even if only its epoch has changed.
     pub(crate) fn publish_role(&mut self, log: &Log, clients: &Clients, outs: &mut Outputs) {
-        self.last_report.role = self.role_name();
-        self.publish_state_event("role", log, clients, outs);
+        self.last_report.role = Some(self.reported_role());
+        self.publish_change(StateChange::Role, log, clients, outs);
     }
 
     fn publish_caught_up(&mut self, log: &Log, clients: &Clients, outs: &mut Outputs) {
@@ -201,24 +192,21 @@ impl Repl {
             if let Some(hold) = &mut self.hold {
                 hold.reported = true;
             }
-            self.publish_state_event("caught-up", log, clients, outs);
+            self.publish_change(StateChange::CaughtUp, log, clients, outs);
         }
     }
 
-    fn publish_state_event(&self, event: &str, log: &Log, clients: &Clients, outs: &mut Outputs) {
-        let epoch = match self.election.role() {
-            Role::Primary(epoch) => epoch,
-            Role::Idle | Role::Replica => self.election.durable().accepted,
+    fn publish_change(&self, change: StateChange, log: &Log, clients: &Clients, outs: &mut Outputs) {
+        let push = StatePush {
+            node: self.election.durable().node,
+            run: self.election.run(),
+            role: self.reported_role(),
+            epoch: self.election.epoch(),
+            offset: log.end(),
+            link: self.link_status(),
+            primary: self.upstream.as_ref().map(|up| &up.address),
+            change,
         };
-        let primary = self.upstream.as_ref().map_or(":0".into(), |up| up.address.to_string());
-        let text = format!(
-            "node={} run={} role={} epoch={epoch} offset={} link={} primary={primary} event={event}",
-            self.election.durable().node,
-            self.election.run(),
-            self.role_name(),
-            log.end(),
-            self.link_status(),
-        );
-        clients.publish(CHANNEL, text.as_bytes(), outs);
+        clients.publish(STATE_CHANNEL.as_bytes(), push.to_string().as_bytes(), outs);
     }
 }

@@ -3,18 +3,8 @@
 use super::{ElectionState, Granted, Pending, Promise, Refusal, RequestId, RoleChange};
 use crate::election::{AckFloor, DurableRole, Role};
 use crate::lineage::LogEnd;
-use tanist_types::{Epoch, RunId};
-
-/// `FENCE <group> <epoch> <leader>`.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct FenceRequest {
-    /// The group.
-    pub group: String,
-    /// The epoch to promise.
-    pub epoch: Epoch,
-    /// The leader to promise it to.
-    pub leader: RunId,
-}
+use tanist_protocol::FenceRequest;
+use tanist_types::Epoch;
 
 /// Permission to answer a fence: the promise is durable, or need not be (F5). Only [`ElectionState`] creates it.
 #[derive(Debug)]

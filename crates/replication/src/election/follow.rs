@@ -1,18 +1,8 @@
 //! A sentinel or an operator names the primary to follow.
 
 use super::{Address, DurableRole, ElectionState, Pending, Refusal, RequestId, Role, RoleChange};
+use tanist_protocol::FollowRequest;
 use tanist_types::Epoch;
-
-/// `FOLLOW <group> <epoch> <host> <port>`.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct FollowRequest {
-    /// The group.
-    pub group: String,
-    /// The epoch of the primary.
-    pub epoch: Epoch,
-    /// Its address.
-    pub primary: Address,
-}
 
 impl ElectionState {
     /// Follows a primary. The caller may connect at once; the reply follows as

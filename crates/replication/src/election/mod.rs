@@ -20,11 +20,9 @@ mod start;
 mod tests;
 
 pub use attach::AttachKind;
-pub use fence::{FenceAnswer, FenceGrant, FenceRequest};
-pub use follow::FollowRequest;
-pub use prepare::PrepareRequest;
-pub use promote::PromoteRequest;
+pub use fence::{FenceAnswer, FenceGrant};
 pub use restore::{Restoration, RestoreSource};
+pub use tanist_protocol::{Address, Promise, Refusal};
 
 use crate::lease::Grants;
 use crate::lineage::{Lineage, LogEnd};
@@ -33,17 +31,7 @@ use crate::peers::Peers;
 use crate::roster::Roster;
 use durability::Durability;
 use prepare::Prepared;
-use std::fmt;
 use tanist_types::{BootCount, Epoch, LogPos, NodeId, RunId};
-
-/// A promise to follow no primary of a lower epoch, and in this epoch only the decisions of this leader (G2).
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub struct Promise {
-    /// The epoch.
-    pub epoch: Epoch,
-    /// The leader; `None` if the epoch came from a primary's stream.
-    pub leader: Option<RunId>,
-}
 
 /// A log whose end is at least this contains everything that the node ever acknowledged.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -54,21 +42,6 @@ impl AckFloor {
     #[must_use]
     pub const fn after(epoch: Epoch) -> AckFloor {
         AckFloor(LogEnd { epoch, pos: LogPos(i64::MAX as u64) })
-    }
-}
-
-/// Host and port of a node.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Address {
-    /// A host name or IP address, unresolved.
-    pub host: String,
-    /// The port.
-    pub port: u16,
-}
-
-impl fmt::Display for Address {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}:{}", self.host, self.port)
     }
 }
 
@@ -162,39 +135,6 @@ pub enum RoleChange {
     CutStream,
     /// Stop being the primary: refuse writes and close the clients.
     StepDown,
-}
-
-/// Why a request was refused. The text is the error reply.
-#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
-pub enum Refusal {
-    /// F1: this or a higher epoch has been promised.
-    #[error("FENCED {} {}", .0.epoch, leader_text(.0))]
-    Fenced(Promise),
-    /// T1: the current promise is for another leader or epoch, or has been used.
-    #[error("NOPROMISE the current promise is {} {}", .0.epoch, leader_text(.0))]
-    NoPromise(Promise),
-    /// T1: the process that promised has ended.
-    #[error("WRONGRUN this is run {0}")]
-    WrongRun(RunId),
-    /// T1: the log may lack entries that this node has acknowledged.
-    #[error("NOTVOTING the log may lack entries that this node has acknowledged")]
-    NotVoting,
-    /// The log has changed since the leader chose this node.
-    #[error("STALE the log ends at {} {}", .0.epoch, .0.pos)]
-    Stale(LogEnd),
-    /// The node belongs to another group.
-    #[error("WRONGGROUP this node belongs to {0}")]
-    WrongGroup(String),
-    /// F4: the node has granted the primary a lease.
-    #[error("LEASED for {0} ms")]
-    Leased(u128),
-    /// The epoch is too far ahead for a single request.
-    #[error("ERR epoch {0} is too far ahead")]
-    Jump(Epoch),
-}
-
-fn leader_text(promise: &Promise) -> String {
-    promise.leader.map(|l| l.to_string()).unwrap_or_default()
 }
 
 /// A reply that waits for the disk.

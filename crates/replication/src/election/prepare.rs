@@ -5,20 +5,7 @@
 //! before it stopped. Until the fence arrives, the state in memory is unchanged and applies.
 
 use super::{DurableRole, ElectionState, PersistId, PersistentState, Promise, Refusal};
-use tanist_types::{Epoch, RunId};
-
-/// `PREPARE <group> <epoch> <leader> <milliseconds> [TARGET]`.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct PrepareRequest {
-    /// The group.
-    pub group: String,
-    /// The epoch that will have to be promised.
-    pub epoch: Epoch,
-    /// The leader to promise it to.
-    pub leader: RunId,
-    /// Whether this node will be the primary of that epoch.
-    pub target: bool,
-}
+use tanist_protocol::PrepareRequest;
 
 /// Changes that are written before they take effect.
 #[derive(Clone, PartialEq, Eq, Debug)]

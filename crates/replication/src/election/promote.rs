@@ -2,26 +2,8 @@
 
 use super::{DurableRole, ElectionState, Granted, Pending, Promise, Refusal, RequestId, Role};
 use crate::lineage::LogEnd;
-use tanist_types::{Epoch, NodeId, RunId};
-
-/// `PROMOTE <group> <epoch> <leader> <node> <run> <last-epoch> <offset> [FORCE]`.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct PromoteRequest {
-    /// The group.
-    pub group: String,
-    /// The epoch.
-    pub epoch: Epoch,
-    /// The leader of the election.
-    pub leader: RunId,
-    /// The node to promote.
-    pub node: NodeId,
-    /// Its run, from its reply to the fence.
-    pub run: RunId,
-    /// The end of its log, from its reply to the fence.
-    pub key: LogEnd,
-    /// Whether to promote it even if its log lacks entries that it has acknowledged: an operator accepts the loss.
-    pub force: bool,
-}
+use tanist_protocol::PromoteRequest;
+use tanist_types::Epoch;
 
 impl ElectionState {
     /// Accepts a promotion; `key` is the end of the log. It takes effect with [`Granted::Promote`], when the accepted

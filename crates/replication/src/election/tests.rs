@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::wire::PrimaryState;
+use tanist_protocol::{FenceRequest, FollowRequest, PrepareRequest, PromoteRequest};
 use tanist_types::{ReplId, Rng};
 
 const GROUP: &str = "g";
@@ -184,7 +185,7 @@ fn f2_fence_ends_the_role_at_once() {
     assert_eq!(w.fence(6, w.run_b), Ok(RoleChange::StepDown));
     assert_eq!(w.election.role(), Role::Idle);
     let primary = Address { host: "h".into(), port: 1 };
-    let follow = FollowRequest { group: GROUP.into(), epoch: Epoch(6), primary };
+    let follow = FollowRequest { group: GROUP.into(), epoch: Epoch(6), primary, node: None };
     w.election.follow(&follow, RequestId(1)).unwrap();
     assert_eq!(w.fence(7, w.run_a), Ok(RoleChange::CutStream));
 }
@@ -196,7 +197,13 @@ fn written(w: &mut World) -> (PersistentState, Vec<Granted>) {
 }
 
 fn prepare(w: &mut World, epoch: u64, target: bool) -> Result<bool, Refusal> {
-    let request = PrepareRequest { group: GROUP.into(), epoch: Epoch(epoch), leader: w.run_b, target };
+    let request = PrepareRequest {
+        group: GROUP.into(),
+        epoch: Epoch(epoch),
+        leader: w.run_b,
+        time: std::time::Duration::ZERO,
+        target,
+    };
     w.election.prepare(&request)
 }
 
@@ -268,7 +275,13 @@ fn f1_prepare_is_refused_like_its_fence() {
     for epoch in [4, 5] {
         assert!(matches!(prepare(&mut w, epoch, false), Err(Refusal::Fenced(_))));
     }
-    let other = PrepareRequest { group: "h".into(), epoch: Epoch(9), leader: w.run_a, target: false };
+    let other = PrepareRequest {
+        group: "h".into(),
+        epoch: Epoch(9),
+        leader: w.run_a,
+        time: std::time::Duration::ZERO,
+        target: false,
+    };
     assert!(matches!(w.election.prepare(&other), Err(Refusal::WrongGroup(_))));
 }
 
@@ -643,7 +656,7 @@ fn follow_is_refused_below_the_promise_and_by_the_primary() {
     let mut w = World::new();
     w.elect(5);
     let primary = Address { host: "h".into(), port: 1 };
-    let mut request = FollowRequest { group: GROUP.into(), epoch: Epoch(4), primary };
+    let mut request = FollowRequest { group: GROUP.into(), epoch: Epoch(4), primary, node: None };
     assert!(matches!(w.election.follow(&request, RequestId(1)), Err(Refusal::Fenced(_))));
     request.epoch = Epoch(5);
     assert!(matches!(w.election.follow(&request, RequestId(1)), Err(Refusal::Fenced(_))));
@@ -660,7 +673,7 @@ fn manual_primary_in_epoch_zero_can_follow_again() {
     let primary = Address { host: "h".into(), port: 1 };
     w.election.follow_manually(&primary);
     assert_eq!(w.election.promote_manually(), Epoch::ZERO);
-    let request = FollowRequest { group: GROUP.into(), epoch: Epoch::ZERO, primary };
+    let request = FollowRequest { group: GROUP.into(), epoch: Epoch::ZERO, primary, node: None };
     assert_eq!(w.election.follow(&request, RequestId(1)), Ok(RoleChange::StepDown));
     assert_eq!(w.election.role(), Role::Replica);
 }

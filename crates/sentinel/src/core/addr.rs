@@ -4,6 +4,7 @@
 //! same IP address. The shell reports the IP address of a host name when it connects.
 
 use std::net::IpAddr;
+use tanist_protocol::Address;
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct Addr {
@@ -57,6 +58,11 @@ impl Addr {
             Some(ip) if !names => ip.to_string(),
             _ => self.host.clone(),
         }
+    }
+
+    /// Returns the address for a message, with the host of [`shown`](Self::shown).
+    pub(crate) fn announced(&self, names: bool) -> Address {
+        Address { host: self.shown(names), port: self.port }
     }
 
     /// Returns `host:port` for events and lists; an IPv6 address is in brackets.

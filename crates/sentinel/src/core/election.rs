@@ -74,7 +74,7 @@ impl Sentinel {
     pub(crate) fn start_election(&mut self, g: &mut Group, kind: Kind) {
         // Nodes reject an epoch that is not later than the one they have promised.
         let ours = g.nodes.values().filter(|n| !is_foreign_member(g, n, self.me));
-        let promised = ours.filter_map(|n| Some(n.report.as_ref()?.status.promised));
+        let promised = ours.filter_map(|n| Some(n.report.as_ref()?.status.promised.epoch));
         let promised = promised.filter(|p| self.epoch.may_jump_to(*p)).max().unwrap_or(Epoch::ZERO);
         let floor = self.epoch.max(g.vote.epoch).max(Epoch(g.config_epoch.0)).max(promised);
         let Some(epoch) = common_epoch(floor) else { return self.out_of_epochs() };

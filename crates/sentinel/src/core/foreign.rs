@@ -13,8 +13,8 @@ use super::group::{DataNode, Group, NodeIx};
 use super::hello::Hello;
 use super::info::Role;
 use super::io::Level;
-use super::status::NodeStatus;
 use super::timing;
+use tanist_protocol::NodeStatus;
 use tanist_types::RunId;
 
 /// Records the run of a node that has the right role.
@@ -51,7 +51,7 @@ pub(crate) fn is_foreign_member(g: &Group, n: &DataNode, me: RunId) -> bool {
 
 /// Returns whether a node has promised its epoch to one of our sentinels.
 pub(crate) fn has_our_leader(g: &Group, status: &NodeStatus, me: RunId) -> bool {
-    status.promised_leader.is_some_and(|id| id == me || g.peer_by_id(&id).is_some())
+    status.promised.leader.is_some_and(|id| id == me || g.peer_by_id(&id).is_some())
 }
 
 /// Returns whether a node that should follow the primary is the primary of another group.

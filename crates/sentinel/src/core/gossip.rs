@@ -4,10 +4,11 @@ use super::Sentinel;
 use super::addr::Addr;
 use super::events::Subject;
 use super::group::{Group, PeerIx};
-use super::hello::{CHANNEL, Hello};
+use super::hello::{Hello, parse_hello};
 use super::io::Level;
 use super::link::Awaiting;
 use super::observe::is_sign_of_life;
+use tanist_protocol::HELLO_CHANNEL;
 use tanist_resp::Value;
 use tanist_types::Epoch;
 
@@ -66,21 +67,25 @@ impl Sentinel {
         g.hello_at = self.now.mono + self.timing.publish_period;
         let Some(ip) = self.our_address() else { return };
         let port = self.globals.announce_port.unwrap_or(self.facts.port);
-        let hello = Hello {
-            addr: Addr::new(&ip, port),
+        let hello = tanist_protocol::Hello {
+            addr: Addr::new(&ip, port).announced(self.globals.announce_hostnames),
             run_id: self.me,
-            epoch: self.epoch,
+            epoch: Some(self.epoch),
             group: g.name.clone(),
-            primary: g.primary().addr.clone(),
+            primary: g.primary().addr.announced(self.globals.announce_hostnames),
             config_epoch: g.config_epoch,
         };
-        let text = hello.format(self.globals.announce_hostnames);
+        let text = hello.to_string();
         let publish = g.settings.command("PUBLISH").to_owned();
         for p in g.peers.values_mut() {
-            self.send(&mut p.link, &[b"PUBLISH", CHANNEL.as_bytes(), text.as_bytes()], Awaiting::Published);
+            self.send(
+                &mut p.link,
+                &[b"PUBLISH", HELLO_CHANNEL.as_bytes(), text.as_bytes()],
+                Awaiting::Published,
+            );
         }
         for n in g.nodes.values_mut() {
-            let args: [&[u8]; 3] = [publish.as_bytes(), CHANNEL.as_bytes(), text.as_bytes()];
+            let args: [&[u8]; 3] = [publish.as_bytes(), HELLO_CHANNEL.as_bytes(), text.as_bytes()];
             self.send(&mut n.cmd, &args, Awaiting::Published);
         }
     }
@@ -94,9 +99,8 @@ impl Sentinel {
 
     /// Handles a message on a node's hello channel.
     pub(crate) fn hello_payload_received(&mut self, g: &mut Group, payload: &[u8]) {
-        match Hello::parse(payload) {
-            Ok(hello) if hello.group == g.name => self.hello_received(g, hello),
-            _ => {}
+        if let Some(hello) = parse_hello(payload).filter(|hello| hello.group == g.name) {
+            self.hello_received(g, hello);
         }
     }
 
@@ -116,10 +120,11 @@ impl Sentinel {
             return self.report_foreign_hello(g, &hello);
         }
         let Some(ix) = self.find_or_add_peer(g, &hello) else { return };
-        if hello.epoch > self.epoch && self.epoch.may_jump_to(hello.epoch) {
-            self.epoch = hello.epoch;
+        if let Some(epoch) = hello.epoch.filter(|epoch| *epoch > self.epoch && self.epoch.may_jump_to(*epoch))
+        {
+            self.epoch = epoch;
             self.disk.mark_critical();
-            self.event_text(Some(g), Level::Warning, "+new-epoch", &hello.epoch.to_string());
+            self.event_text(Some(g), Level::Warning, "+new-epoch", &epoch.to_string());
         }
         if let Some(p) = g.peers.get_mut(&ix) {
             p.last_hello = self.now.mono;

@@ -13,11 +13,11 @@ use super::io::PersistId;
 use super::link::Link;
 use super::settings::GroupSettings;
 use super::settings::PickPolicy;
-use super::status::{NodeRole, NodeStatus};
 use super::timing;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tanist_metrics::Failovers;
+use tanist_protocol::{NodeRole, NodeStatus};
 use tanist_types::{ConfigEpoch, Epoch, Mono, NodeId, RunId};
 
 /// Id of a group, in order of creation.

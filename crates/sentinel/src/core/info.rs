@@ -1,7 +1,7 @@
 //! Parses `INFO` of any server version: unknown lines and invalid values are skipped.
 
 use super::addr::Addr;
-use super::status::DiskState;
+use tanist_protocol::DiskCondition;
 use tanist_types::{NodeId, RunId};
 
 /// The role in `INFO`.
@@ -40,7 +40,7 @@ pub(crate) struct NodeInfo {
     pub(crate) replicas: Vec<Addr>,
     pub(crate) loading: bool,
     /// The result of the last writes of its data files.
-    pub(crate) disk: DiskState,
+    pub(crate) disk: DiskCondition,
     /// `None` for other servers than Tanist.
     pub(crate) tanist_version: Option<String>,
     /// Only on Tanist nodes: primary, replica, idle or loading.
@@ -72,9 +72,9 @@ impl NodeInfo {
                 "replica_announced" => info.announced = value != "0",
                 "loading" => info.loading = value == "1",
                 "rdb_last_bgsave_status" if value == "err" => {
-                    info.disk = info.disk.max(DiskState::SnapshotFailed)
+                    info.disk = info.disk.max(DiskCondition::SnapshotFailed)
                 }
-                "aof_last_write_status" if value == "err" => info.disk = DiskState::Failed,
+                "aof_last_write_status" if value == "err" => info.disk = DiskCondition::AppendOnlyFailed,
                 "tanist_version" => info.tanist_version = Some(value.to_owned()),
                 "tanist_role" => info.tanist_role = Some(value.to_owned()),
                 _ if key.starts_with("tanist_member") => info.members.extend(parse_member(value)),

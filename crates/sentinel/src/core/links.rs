@@ -4,10 +4,10 @@ use super::events::Subject;
 use super::group::Group;
 use super::io::{Level, LinkId, LinkLoss, Output};
 use super::link::{Awaiting, Link};
-use super::status::STATE_CHANNEL;
-use super::{LinkRole, Sentinel, hello, timing};
+use super::{LinkRole, Sentinel, timing};
 use std::net::IpAddr;
 use std::time::Duration;
+use tanist_protocol::{HELLO_CHANNEL, Request, STATE_CHANNEL};
 use tanist_resp::{Value, encode_command};
 use tanist_text::lossless::bytes;
 
@@ -42,6 +42,11 @@ impl Sentinel {
         self.out.push(Output::Send { link: id, bytes });
         link.push(what);
         true
+    }
+
+    /// Sends a request to a Tanist node, like [`send`](Self::send).
+    pub(crate) fn request(&mut self, link: &mut Link, request: &Request, what: Awaiting) -> bool {
+        self.send(link, &request.words().iter().map(String::as_bytes).collect::<Vec<_>>(), what)
     }
 
     /// Starts to open a link.
@@ -101,7 +106,7 @@ impl Sentinel {
                         n.sub_last_message = now;
                     }
                     s.send_handshake(g, role, "pubsub");
-                    s.subscribe_node(g, ix, hello::CHANNEL);
+                    s.subscribe_node(g, ix, HELLO_CHANNEL);
                     if g.nodes.get(&ix).is_some_and(|n| n.state_subscribed) {
                         s.subscribe_node(g, ix, STATE_CHANNEL);
                     }

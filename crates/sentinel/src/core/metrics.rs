@@ -4,10 +4,10 @@ use super::Sentinel;
 use super::addr::Addr;
 use super::failover::{Failover, Kind, Phase};
 use super::group::{DataNode, Group, NodeIx, Peer};
-use super::status::DiskState;
 use std::time::Duration;
 use tanist_metrics::QuorumStatus;
 use tanist_metrics::status::{GroupStatus, NodeStatus, PastFailover, SentinelStatus, Status};
+use tanist_protocol::DiskCondition;
 
 impl Kind {
     /// Its name in metrics.
@@ -96,7 +96,7 @@ impl Sentinel {
         let node = |node: &DataNode| {
             let is_primary = node.ix == g.primary;
             let note = match node.disk() {
-                DiskState::SnapshotFailed | DiskState::Failed => "its disk has failed",
+                disk if disk >= DiskCondition::SnapshotFailed => "its disk has failed",
                 _ if !is_primary && !node.info.link_up => "no connection to its primary",
                 _ => "",
             };

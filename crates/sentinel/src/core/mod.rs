@@ -51,7 +51,7 @@ mod unwritable;
 
 pub use acl::ANONYMOUS_USER;
 pub use conf::{BadConfig, Config};
-pub use failover::Promotion;
+pub use failover::pick_by_majority;
 pub use io::{Input, Level, LinkId, LinkLoss, Output, PersistId, ScriptEnd, ScriptId, SessionId, Usage};
 pub use timers::Timer;
 

@@ -7,12 +7,13 @@ use super::events::Subject;
 use super::failover::epoch_of_primary;
 use super::foreign::{is_foreign_member, record_place};
 use super::group::{DataNode, Group, NodeIx, Report};
-use super::hello::CHANNEL;
 use super::info::{NodeInfo, Role};
 use super::io::Level;
 use super::link::Awaiting;
-use super::status::{self, DiskState, NodeRole, NodeStatus, PushKind, STATE_CHANNEL};
 use super::timing;
+use tanist_protocol::{
+    DiskCondition, HELLO_CHANNEL, NodeRole, NodeStatus, PickPolicy, Request, STATE_CHANNEL, StateChange,
+};
 use tanist_resp::Value;
 use tanist_types::{ConfigEpoch, Epoch, Mono};
 
@@ -62,7 +63,7 @@ impl Sentinel {
         let now = self.now.mono;
         if let Some(n) = g.nodes.get_mut(&ix)
             && !n.cmd.awaits(Awaiting::Status)
-            && self.send(&mut n.cmd, &[b"TANIST", b"STATUS"], Awaiting::Status)
+            && self.request(&mut n.cmd, &Request::Status, Awaiting::Status)
         {
             n.status_asked = now;
         }
@@ -194,7 +195,7 @@ impl Sentinel {
         let tanist = n.is_tanist();
         let wants_push = tanist && !std::mem::replace(&mut n.state_subscribed, tanist);
         // The last status may be older than the failure, if it was on its way when that was published.
-        let may_refuse_writes = tanist && is_primary && n.info.disk != DiskState::Working;
+        let may_refuse_writes = tanist && is_primary && n.info.disk != DiskCondition::Working;
         if wants_push {
             self.subscribe_node(g, ix, STATE_CHANNEL);
         }
@@ -324,10 +325,10 @@ impl Sentinel {
         let Some(n) = g.nodes.get_mut(&ix) else { return };
         let votes_now = status.voting && n.report.as_ref().is_some_and(|r| !r.status.voting);
         let stale_info = n.run_id.is_some_and(|r| r != status.run_id)
-            || (n.info.tanist_role.is_some() && n.info.tanist_role.as_deref() != Some(word(role)));
+            || (n.info.tanist_role.is_some() && n.info.tanist_role.as_deref() != Some(role.word()));
         if status.majority.is_some_and(|known| known != majority) {
-            let policy: &[u8] = if majority { b"majority" } else { b"best-effort" };
-            self.send(&mut n.cmd, &[b"TANIST", b"POLICY", g.name.as_bytes(), policy], Awaiting::Ignored);
+            let policy = if majority { PickPolicy::Majority } else { PickPolicy::BestEffort };
+            self.request(&mut n.cmd, &Request::Policy(g.name.clone(), policy), Awaiting::Ignored);
         }
         let was_elected = role == NodeRole::Primary && status.ex_primary > Some(Epoch::ZERO);
         if was_elected && matches!(n.detector.evidence(), Some(Evidence::Rebooted { .. })) {
@@ -392,19 +393,19 @@ impl Sentinel {
         }
         let Some(payload) = payload.as_bytes() else { return };
         match channel.as_str() {
-            Some(CHANNEL) => self.hello_payload_received(g, payload),
+            Some(HELLO_CHANNEL) => self.hello_payload_received(g, payload),
             Some(STATE_CHANNEL) => {
-                if let Some(kind) = status::parse_push(payload) {
-                    self.state_pushed(g, ix, kind);
+                if let Some(change) = StateChange::of_push(payload) {
+                    self.state_pushed(g, ix, change);
                 }
             }
             _ => {}
         }
     }
 
-    fn state_pushed(&mut self, g: &mut Group, ix: NodeIx, kind: PushKind) {
+    fn state_pushed(&mut self, g: &mut Group, ix: NodeIx, change: StateChange) {
         self.request_status(g, ix);
-        if kind == PushKind::CaughtUp {
+        if change == StateChange::CaughtUp {
             self.caught_up(g, ix);
         }
     }
@@ -423,15 +424,6 @@ impl Sentinel {
 /// Returns whether a Tanist node is idle: it has no role until one is assigned.
 pub(crate) fn is_idle(n: &DataNode) -> bool {
     n.info.tanist_role.as_deref() == Some("idle")
-}
-
-fn word(role: NodeRole) -> &'static str {
-    match role {
-        NodeRole::Primary => "primary",
-        NodeRole::Replica => "replica",
-        NodeRole::Idle => "idle",
-        NodeRole::Loading => "loading",
-    }
 }
 
 /// Returns whether a reply to `PING` shows a working instance: also one that is loading, or a replica without

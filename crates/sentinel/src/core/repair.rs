@@ -10,9 +10,9 @@ use super::foreign::{is_foreign_member, is_foreign_primary};
 use super::group::{DataNode, Group, NodeIx};
 use super::info::Role;
 use super::io::Level;
-use super::status::NodeStatus;
 use super::timing;
 use std::time::Duration;
+use tanist_protocol::NodeStatus;
 
 /// What is wrong with a node that should be a replica.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -152,7 +152,7 @@ impl Sentinel {
         let foreign: Vec<NodeIx> =
             g.nodes.values().filter(|n| is_foreign_member(g, n, self.me)).map(|n| n.ix).collect();
         for n in g.nodes.values_mut() {
-            let promised = fresh(n).map(|s| s.promised);
+            let promised = fresh(n).map(|s| s.promised.epoch);
             let is_ours = !foreign.contains(&n.ix);
             let bound = quiet
                 && if n.ix == primary { is_isolated } else { is_ours && promised.is_some_and(|p| p > ours) };

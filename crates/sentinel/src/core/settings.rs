@@ -2,36 +2,8 @@
 
 use std::collections::BTreeMap;
 use std::time::Duration;
+pub(crate) use tanist_protocol::PickPolicy;
 use tanist_types::RunId;
-
-/// Which replica a failover may promote.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub(crate) enum PickPolicy {
-    /// The best one that responds, as in Redis: a group of two survives the loss of one.
-    #[default]
-    BestEffort,
-    /// Only one that has everything that a majority of the group's nodes acknowledged.
-    Majority,
-}
-
-impl PickPolicy {
-    /// Returns the word for the configuration file.
-    pub(crate) fn word(self) -> &'static str {
-        match self {
-            PickPolicy::BestEffort => "best-effort",
-            PickPolicy::Majority => "majority",
-        }
-    }
-
-    /// Parses the word.
-    pub(crate) fn parse(word: &str) -> Option<PickPolicy> {
-        match word {
-            "best-effort" => Some(PickPolicy::BestEffort),
-            "majority" => Some(PickPolicy::Majority),
-            _ => None,
-        }
-    }
-}
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct GroupSettings {

@@ -81,7 +81,7 @@ fn options(args: Args<'_, '_>) -> Result<Options, Error> {
             i += 2;
         } else if word.eq_ignore_ascii_case(b"to") && left >= 2 && target.is_none() {
             tanist_resp::number::parse_i64(args.at(i + 2)).ok_or(Error::NOT_AN_INTEGER)?;
-            target = Some(super::address(args.at(i + 1), args.at(i + 2))?);
+            target = Some(Address::from_arguments(args.at(i + 1), args.at(i + 2))?);
             i += 3;
         } else if word.eq_ignore_ascii_case(b"force") && !force {
             force = true;

@@ -5,7 +5,7 @@
 
 mod failover;
 mod replicaof;
-pub(crate) mod tanist;
+mod tanist;
 pub(crate) mod wait;
 
 use crate::command::{Arg, Command, Flags, Group};
@@ -103,35 +103,35 @@ pub(crate) const COMMANDS: &[Command] = &[
                 .flags(Flags::LOADING.and(Flags::STALE))
                 .since("7.2.0")
                 .about("Lists the subcommands.", "O(1)"),
-            Command::sub("status", "tanist|status", 2, Group::Server, tanist::status)
+            Command::sub("status", "tanist|status", 2, Group::Server, tanist::from_sentinel)
                 .flags(TANIST)
                 .since("7.2.0")
                 .about("Returns the node's state in elections.", "O(1)"),
-            Command::sub("probe", "tanist|probe", 3, Group::Server, tanist::probe)
+            Command::sub("probe", "tanist|probe", 3, Group::Server, tanist::execute)
                 .flags(TANIST.and(Flags::NO_AUTH))
                 .since("7.2.0")
                 .about("Returns whether the process has this run id.", "O(1)"),
-            Command::sub("policy", "tanist|policy", 4, Group::Server, tanist::policy)
+            Command::sub("policy", "tanist|policy", 4, Group::Server, tanist::from_sentinel)
                 .flags(TANIST)
                 .since("7.2.0")
                 .about("Sets the rule by which the sentinels choose a primary.", "O(1)"),
-            Command::sub("fence", "tanist|fence", 6, Group::Server, tanist::fence)
+            Command::sub("fence", "tanist|fence", 6, Group::Server, tanist::from_sentinel)
                 .flags(TANIST)
                 .since("7.2.0")
                 .about("Promises an epoch to the leader of an election.", "O(N) with the number of clients"),
-            Command::sub("promote", "tanist|promote", -9, Group::Server, tanist::promote)
+            Command::sub("promote", "tanist|promote", -9, Group::Server, tanist::from_sentinel)
                 .flags(TANIST)
                 .since("7.2.0")
                 .about("Promotes this node to the primary of an epoch.", "O(N) with the number of clients"),
-            Command::sub("follow", "tanist|follow", 7, Group::Server, tanist::follow)
+            Command::sub("follow", "tanist|follow", 7, Group::Server, tanist::follow_unless_restored)
                 .flags(TANIST)
                 .since("7.2.0")
                 .about("Makes this node follow the primary of an epoch.", "O(N) with the number of clients"),
-            Command::sub("forget", "tanist|forget", 3, Group::Server, tanist::forget)
+            Command::sub("forget", "tanist|forget", 3, Group::Server, tanist::execute)
                 .flags(TANIST)
                 .since("7.2.0")
                 .about("Removes a node from those that quorum commit counts.", "O(1)"),
-            Command::sub("restore", "tanist|restore", -2, Group::Server, replicaof::restore)
+            Command::sub("restore", "tanist|restore", -2, Group::Server, tanist::execute)
                 .flags(OPERATE.and(Flags::NO_MULTI))
                 .since("7.2.0")
                 .about(
@@ -141,15 +141,15 @@ pub(crate) const COMMANDS: &[Command] = &[
                 .args(&[Arg::block("primary", &[Arg::new("host", "string"), Arg::new("port", "integer")])
                     .after("FROM")
                     .optional()]),
-            Command::sub("prepare", "tanist|prepare", -6, Group::Server, tanist::prepare)
+            Command::sub("prepare", "tanist|prepare", -6, Group::Server, tanist::from_sentinel)
                 .flags(TANIST)
                 .since("7.2.0")
                 .about("Stores a promise in advance, for a switchover.", "O(1)"),
-            Command::sub("pause", "tanist|pause", -4, Group::Server, tanist::pause)
+            Command::sub("pause", "tanist|pause", -4, Group::Server, tanist::from_sentinel)
                 .flags(TANIST)
                 .since("7.2.0")
                 .about("Holds writes for a switchover.", "O(1)"),
-            Command::sub("resume", "tanist|resume", 3, Group::Server, tanist::resume)
+            Command::sub("resume", "tanist|resume", 3, Group::Server, tanist::from_sentinel)
                 .flags(TANIST)
                 .since("7.2.0")
                 .about("Resumes held writes.", "O(N) with the number of held clients"),
@@ -250,17 +250,6 @@ const MEMBER: Error = Error::fixed(
     "ERR This node is a member of a group with quorum commit. Use SENTINEL FAILOVER to move the primary, or \
      TANIST RESTORE to replace the data of the group by that of this node.",
 );
-
-/// Parses a host and a port.
-fn address(host: &[u8], port: &[u8]) -> Result<Address, Error> {
-    let port = tanist_resp::number::parse_i64(port).and_then(|port| u16::try_from(port).ok());
-    let port = port.ok_or(Error::new("ERR Invalid master port"))?;
-    let host = std::str::from_utf8(host).map_err(|_| Error::new("ERR Invalid master host"))?;
-    if host.is_empty() || host.len() > 255 || host.bytes().any(|b| b.is_ascii_control() || b == b' ') {
-        return Err(Error::new("ERR Invalid master host"));
-    }
-    Ok(Address { host: host.to_owned(), port })
-}
 
 /// `ROLE`
 fn role(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {

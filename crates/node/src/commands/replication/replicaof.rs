@@ -3,7 +3,7 @@
 //! Operators, scripts and the sentinels of Redis and Valkey send `REPLICAOF`, so it must not lose what quorum commit has
 //! acknowledged (rule T6). `TANIST RESTORE` is the command that may.
 
-use super::{MEMBER, address};
+use super::MEMBER;
 use crate::context::Ctx;
 use crate::error::{Error, Outcome};
 use crate::replication::{Files, Membership, Source};
@@ -27,7 +27,7 @@ pub(super) fn replicaof(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     if ctx.session.kind == crate::SessionKind::Replica {
         return Err(Error::new("ERR Command is not valid when client is a replica."));
     }
-    follow(ctx, address(args.at(1), args.at(2))?, membership)
+    follow(ctx, Address::from_arguments(args.at(1), args.at(2))?, membership)
 }
 
 fn no_one(ctx: &mut Ctx<'_>, membership: Membership) -> Outcome {
@@ -97,12 +97,7 @@ fn follow(ctx: &mut Ctx<'_>, primary: Address, membership: Membership) -> Outcom
 }
 
 /// `TANIST RESTORE [FROM host port]`
-pub(super) fn restore(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
-    let from = match args.len() {
-        2 => None,
-        5 if args.at(2).eq_ignore_ascii_case(b"from") => Some(address(args.at(3), args.at(4))?),
-        _ => return Err(Error::SYNTAX),
-    };
+pub(super) fn restore(ctx: &mut Ctx<'_>, from: Option<Address>) -> Outcome {
     if ctx.session.kind == crate::SessionKind::Replica {
         return Err(Error::new("ERR Command is not valid when client is a replica."));
     }

@@ -22,12 +22,12 @@ mod start;
 mod sync;
 
 use crate::clients::session::{Session, SessionId};
-use crate::commands::replication::tanist::write_fields;
 use crate::dispatch::Stopped;
 use crate::log::file::Stage;
 use crate::node::Node;
 use crate::output::{LogLevel, Outputs};
-use crate::replication::{Hello, attempt_of};
+use crate::replication::attempt_of;
+use tanist_protocol::Hello;
 use tanist_replication::{FenceGrant, PersistId, RequestId};
 use tanist_resp::{Batch, Proto, Reply};
 use tanist_types::{Mono, Now};
@@ -196,8 +196,7 @@ impl Node {
         let session = SessionId(answer.id.0);
         let proto = self.clients.sessions.get(session).map_or(Proto::Resp2, |s| s.proto);
         let mut bytes = Vec::new();
-        let fields = self.repl.status_fields(&self.log, &self.config);
-        write_fields(&mut Reply::new(&mut bytes, proto), &fields);
+        self.repl.status_reply(&self.log, &self.config).write(&mut Reply::new(&mut bytes, proto));
         self.clients.release(session, &bytes, outs);
     }
 

@@ -5,6 +5,7 @@ use crate::output::{Output, Outputs};
 use crate::replication::Repl;
 use std::collections::BTreeMap;
 use tanist_config::ServerConfig;
+use tanist_protocol::Request;
 use tanist_replication::{Address, Answer, PeerIx, Question, ReplicaReport, ReplicaRole};
 use tanist_resp::{Decoder, Value, encode_command};
 use tanist_text::lossless;
@@ -39,8 +40,8 @@ impl Repl {
             }
             let (user, password) =
                 (lossless::bytes(&config.masteruser), lossless::bytes(peer_password(config)));
-            let run = self.election.run().hex();
-            let probe = vec![&b"TANIST"[..], b"PROBE", &run];
+            let probe = Request::Probe(Some(self.election.run())).words();
+            let probe = probe.iter().map(String::as_bytes).collect();
             let login = match (&*user, &*password) {
                 (_, b"") => None,
                 (b"", password) => Some(vec![&b"AUTH"[..], password]),
@@ -163,7 +164,7 @@ fn is_connection_refused(error: &[u8]) -> bool {
 
 fn parse_address(reply: &Value) -> Option<Address> {
     let [host, port] = reply.as_items()? else { return None };
-    Some(Address { host: host.as_str()?.to_owned(), port: port.as_str()?.parse().ok()? })
+    Address::from_fields(host.as_str()?, port.as_str()?)
 }
 
 /// Parses the `INFO` of a former replica; works with Redis and Valkey too.
@@ -184,8 +185,7 @@ fn parse_position(info: &str, own: RunId) -> Option<Answer> {
     } else if is_primary {
         ReplicaRole::Primary
     } else if get("master_link_status") == Some("up") {
-        let (host, port) = (get("master_host")?.to_owned(), get("master_port")?.parse().ok()?);
-        ReplicaRole::Following(Address { host, port })
+        ReplicaRole::Following(Address::from_fields(get("master_host")?, get("master_port")?)?)
     } else {
         ReplicaRole::Waiting
     };

@@ -69,7 +69,7 @@ fn member_that_promotes_itself_commits_only_once_its_epoch_is_durable() {
     c.run(0, &format!("TANIST FENCE g 4 {} 0", super::leader("1")));
     c.members[0].broken_disk = true;
     c.run(0, "REPLICAOF NO ONE");
-    assert_eq!(c.members[0].world.node.node_status().role, "primary");
+    assert_eq!(c.members[0].world.node.node_status().role.word(), "primary");
     let client = c.members[0].world.connect();
     c.members[0].world.replies(client, "SET a 1");
     c.run_until_idle();

@@ -2,7 +2,8 @@
 
 use super::{Call, Done};
 use crate::core::Sentinel;
-use crate::core::hello::{CHANNEL, Hello};
+use crate::core::hello::parse_hello;
+use tanist_protocol::HELLO_CHANNEL;
 use tanist_resp::Reply;
 
 #[derive(Clone, Copy)]
@@ -71,11 +72,11 @@ impl Sentinel {
 
     /// Handles a hello that another sentinel sends directly.
     pub(crate) fn cmd_publish(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Done {
-        if call.args[1] != CHANNEL.as_bytes() {
+        if call.args[1] != HELLO_CHANNEL.as_bytes() {
             r.error("ERR Only HELLO messages are accepted by Sentinel instances.");
             return Done::Now;
         }
-        if let Ok(hello) = Hello::parse(&call.args[2])
+        if let Some(hello) = parse_hello(&call.args[2])
             && let Some(id) = self.group_named(&hello.group).map(|g| g.id)
         {
             self.with_group(id, |s, g| s.hello_received(g, hello));

@@ -11,11 +11,11 @@ use super::super::events::Subject;
 use super::super::group::{DataNode, Group, NodeIx};
 use super::super::io::{Level, PersistId};
 use super::super::settings::PickPolicy;
-use super::super::status::{DiskState, LogEnd, NodeRole};
 use super::super::timing;
 use super::Phase;
 use super::poll::best_responding_replica;
-use tanist_types::{Mono, RunId};
+use tanist_protocol::{DiskCondition, NodeRole};
+use tanist_types::{LogEnd, Mono, RunId};
 
 /// The state of a group while its primary refuses writes because of its disk.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -40,8 +40,10 @@ impl DiskFailure {
 
 impl DataNode {
     /// Returns the state of its disk. Redis, Valkey and older versions show failures only in `INFO`.
-    pub(crate) fn disk(&self) -> DiskState {
-        self.status_of_run().and_then(|status| status.disk).unwrap_or(self.info.disk)
+    pub(crate) fn disk(&self) -> DiskCondition {
+        let disk = self.status_of_run().and_then(|status| status.disk).unwrap_or(self.info.disk);
+        // A failed state file ranks like a failed append-only file.
+        disk.min(DiskCondition::AppendOnlyFailed)
     }
 }
 
@@ -54,9 +56,9 @@ impl Group {
     /// Whether clients could write after a switchover to `target`, as far as disks are concerned.
     pub(super) fn can_write_at(&self, target: NodeIx) -> bool {
         let can_count = |n: &&DataNode| {
-            n.is_reachable() && n.disk() <= DiskState::SnapshotFailed && self.counts_for_majority(n.ix)
+            n.is_reachable() && n.disk() <= DiskCondition::SnapshotFailed && self.counts_for_majority(n.ix)
         };
-        self.nodes.get(&target).is_some_and(|n| n.disk() == DiskState::Working)
+        self.nodes.get(&target).is_some_and(|n| n.disk() == DiskCondition::Working)
             && self.nodes.values().filter(can_count).count() >= self.promises_needed()
     }
 
@@ -83,7 +85,7 @@ impl Group {
         let f = self.failover.as_ref().filter(|f| f.kind.is_switchover())?;
         let Phase::Fencing { answers } = &f.phase else { return None };
         let status = self.primary().report_since(f.since).filter(|_| !answers.contains_key(&self.primary))?;
-        let is_fenced = (status.promised, status.promised_leader) == (f.epoch, Some(leader));
+        let is_fenced = (status.promised.epoch, status.promised.leader) == (f.epoch, Some(leader));
         (is_fenced && status.role == NodeRole::Idle).then_some(status.key)
     }
 }

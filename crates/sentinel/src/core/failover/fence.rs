@@ -8,12 +8,11 @@ use super::super::group::{DataNode, Group, NodeIx, Report};
 use super::super::io::Level;
 use super::super::link::Awaiting;
 use super::super::settings::PickPolicy;
-use super::super::status::{DiskState, NodeStatus};
 use super::super::timing;
 use super::Phase;
 use super::pick::{Candidate, candidates, pick, pick_any};
 use std::collections::BTreeMap;
-use std::time::Duration;
+use tanist_protocol::{FenceRequest, NodeStatus, Refusal, Request};
 use tanist_resp::Value;
 use tanist_types::Epoch;
 
@@ -36,12 +35,10 @@ impl Sentinel {
     fn send_fence(&mut self, g: &mut Group, ours: &[NodeIx]) -> BTreeMap<NodeIx, Option<NodeStatus>> {
         let mut asked = BTreeMap::new();
         let Some(epoch) = g.failover.as_ref().map(|f| f.epoch) else { return asked };
-        let me = self.me.to_string();
-        let (names, number) = (self.names_for_nodes(g), epoch.to_string());
+        let names = self.names_for_nodes(g);
         for n in g.nodes.values_mut().filter(|n| n.cmd.is_up() && !n.is_redis() && ours.contains(&n.ix)) {
-            let name = names[&n.ix].as_bytes();
-            let args: [&[u8]; 6] = [b"TANIST", b"FENCE", name, number.as_bytes(), me.as_bytes(), b"0"];
-            if self.send(&mut n.cmd, &args, Awaiting::Fence(epoch)) {
+            let request = FenceRequest { group: names[&n.ix].clone(), epoch, leader: self.me };
+            if self.request(&mut n.cmd, &Request::Fence(request), Awaiting::Fence(epoch)) {
                 asked.insert(n.ix, None);
             }
         }
@@ -61,8 +58,8 @@ impl Sentinel {
     /// Waits for the end of the lease that a node has granted the primary. Returns whether it refused for that reason.
     fn await_lease(&mut self, g: &mut Group, ix: NodeIx, epoch: Epoch, error: &[u8]) -> bool {
         let now = self.now.mono;
-        let left = leased_for(error).filter(|left| *left <= timing::MAX_LEASE);
-        let (Some(left), Some(f)) = (left, &mut g.failover) else { return false };
+        let Some(Refusal::Leased(left)) = Refusal::parse(error) else { return false };
+        let Some(f) = g.failover.as_mut().filter(|_| left <= timing::MAX_LEASE) else { return false };
         if f.epoch == epoch && matches!(f.phase, Phase::Fencing { .. }) {
             let end = now + left;
             f.leased.insert(ix, end);
@@ -75,8 +72,8 @@ impl Sentinel {
     /// Handles the reply to `FENCE`.
     pub(crate) fn fence_answered(&mut self, g: &mut Group, ix: NodeIx, epoch: Epoch, value: &Value) {
         let at = self.now.mono;
-        if let Some(promised) = value.as_error().and_then(fenced_by) {
-            return self.fence_rejected(g, epoch, promised);
+        if let Some(Refusal::Fenced(promised)) = value.as_error().and_then(Refusal::parse) {
+            return self.fence_rejected(g, epoch, promised.epoch);
         }
         if value.as_error().is_some_and(|error| self.await_lease(g, ix, epoch, error)) {
             return;
@@ -90,7 +87,7 @@ impl Sentinel {
             n.report = Some(Report { status: status.clone(), at });
         }
         // F5: a node that has not received the policy yet replies although its promise is not durable.
-        let is_unsaved = |s: &NodeStatus| s.majority == Some(false) && s.disk == Some(DiskState::Failed);
+        let is_unsaved = |s: &NodeStatus| s.majority == Some(false) && s.cannot_save();
         let status = status.filter(|s| g.pick_policy() == PickPolicy::BestEffort || !is_unsaved(s));
         let Some(f) = &mut g.failover else { return };
         let Phase::Fencing { answers } = &mut f.phase else { return };
@@ -249,18 +246,4 @@ impl Group {
             replicas.filter_map(|n| Some(Candidate::new(n.ix, &n.report.as_ref()?.status))).collect();
         pick(&reports, PickPolicy::Majority, self.fence_quorum(), None).is_some()
     }
-}
-
-/// Returns the time in `LEASED for <n> ms`.
-fn leased_for(error: &[u8]) -> Option<Duration> {
-    let text = std::str::from_utf8(error).ok()?;
-    let ms = text.strip_prefix("LEASED for ")?.strip_suffix(" ms")?;
-    Some(Duration::from_millis(ms.parse().ok()?))
-}
-
-/// Returns the epoch in `FENCED <epoch> <leader>`.
-pub(super) fn fenced_by(error: &[u8]) -> Option<Epoch> {
-    let text = std::str::from_utf8(error).ok()?;
-    let mut words = text.strip_prefix("FENCED ")?.split_ascii_whitespace();
-    Some(Epoch(words.next()?.parse().ok()?))
 }

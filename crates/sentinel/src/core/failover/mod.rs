@@ -22,7 +22,7 @@ mod repoint;
 mod switch;
 
 pub(crate) use disk_failure::DiskFailure;
-pub use pick::Promotion;
+pub use pick::pick_by_majority;
 pub(crate) use repoint::{Repoint, epoch_accepted, epoch_of_primary};
 
 use super::Sentinel;
@@ -31,10 +31,10 @@ use super::events::Subject;
 use super::group::{Group, NodeIx};
 use super::io::{Level, PersistId};
 use super::link::Awaiting;
-use super::status::NodeStatus;
 use super::timing;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
+use tanist_protocol::NodeStatus;
 use tanist_types::{Epoch, Mono};
 
 /// Reason for a failover.

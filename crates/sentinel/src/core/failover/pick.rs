@@ -3,11 +3,11 @@
 
 use super::super::group::NodeIx;
 use super::super::settings::PickPolicy;
-use super::super::status::{DiskState, LogEnd, NodeRole, NodeStatus};
+use super::super::status::{dominates, rules_out};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
-use tanist_resp::Value;
-use tanist_types::{Epoch, NodeId, RunId};
+use tanist_protocol::{NodeRole, NodeStatus};
+use tanist_types::{LogEnd, NodeId, RunId};
 
 /// A node that replied.
 #[derive(Clone, Copy, Debug)]
@@ -25,19 +25,19 @@ impl<'a> Candidate<'a> {
     /// with the same data, one whose disk has failed comes last.
     fn order(&self, preferred: Option<NodeIx>) -> impl Ord + use<> {
         let s = self.status;
-        let data = (Reverse(s.key), s.disk == Some(DiskState::Failed));
+        let data = (Reverse(s.key), s.cannot_save());
         (preferred != Some(self.ix), s.priority == 0, s.priority, data, s.run_id, s.node_id)
     }
 
     /// Whether its log contains everything that a majority acknowledged: of the members in its own log, or else
     /// `quorum` of the nodes.
     fn is_safe(&self, answers: &[Candidate<'_>], quorum: usize) -> bool {
-        let covered = answers.iter().filter(|v| self.status.dominates(v.status));
+        let covered = answers.iter().filter(|v| dominates(self.status, v.status));
         match &self.status.members {
             Some(_) if self.is_impostor(answers) => false,
             Some(members) => {
                 let is_member = |s: &NodeStatus| {
-                    members.contains(&s.node_id) && !answers.iter().any(|v| v.status.rules_out(s))
+                    members.contains(&s.node_id) && !answers.iter().any(|v| rules_out(v.status, s))
                 };
                 let covered: BTreeSet<NodeId> =
                     covered.filter(|v| is_member(v.status)).map(|v| v.status.node_id).collect();
@@ -111,42 +111,13 @@ pub(super) fn pick(
     }
 }
 
-/// What the promotion of a node refers to: the run that answered the fence, and the log that was chosen.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Promotion {
-    /// The node.
-    pub node: NodeId,
-    run: RunId,
-    log: LogEnd,
-}
-
-impl Promotion {
-    pub(super) fn of(answer: &NodeStatus) -> Promotion {
-        Promotion { node: answer.node_id, run: answer.run_id, log: answer.key }
-    }
-
-    /// Chooses a node from these replies to fences, with the majority policy. Returns its index and what to send it. For
-    /// programs that lead an election themselves. `nodes` is the size of a group without quorum commit.
-    #[must_use]
-    pub fn choose(replies: &[&Value], nodes: Option<usize>) -> Option<(usize, Promotion)> {
-        let answers: Vec<_> = replies.iter().map(|reply| NodeStatus::parse(reply)).collect();
-        let index = |ix: usize| NodeIx(u32::try_from(ix).unwrap_or(u32::MAX));
-        let able = answers.iter().enumerate();
-        let able: Vec<_> = able.filter_map(|(i, s)| Some(Candidate::new(index(i), s.as_ref()?))).collect();
-        let chosen =
-            pick(&able, PickPolicy::Majority, nodes.map_or(usize::MAX, |nodes| nodes / 2 + 1), None)?;
-        let position = answers.iter().enumerate().position(|(i, _)| index(i) == chosen)?;
-        Some((position, Promotion::of(answers[position].as_ref()?)))
-    }
-
-    /// The words of the command.
-    #[must_use]
-    pub fn words(&self, group: &str, epoch: Epoch, leader: RunId) -> Vec<String> {
-        let fixed = ["TANIST", "PROMOTE", group].map(str::to_owned);
-        let ids = [epoch.to_string(), leader.to_string(), self.node.to_string(), self.run.to_string()];
-        let log = [self.log.epoch.to_string(), self.log.offset.to_string()];
-        fixed.into_iter().chain(ids).chain(log).collect()
-    }
+/// Chooses a node from these replies to fences, with the majority policy, and returns its index. For programs that lead
+/// an election themselves. `nodes` is the size of a group without quorum commit.
+#[must_use]
+pub fn pick_by_majority(answers: &[&NodeStatus], nodes: Option<usize>) -> Option<usize> {
+    let able: Vec<_> = (0..).zip(answers).map(|(i, status)| Candidate::new(NodeIx(i), status)).collect();
+    let chosen = pick(&able, PickPolicy::Majority, nodes.map_or(usize::MAX, |nodes| nodes / 2 + 1), None)?;
+    able.iter().position(|candidate| candidate.ix == chosen)
 }
 
 /// Returns the node with the most data if no node of the latest epoch has a vote, because the whole group has restarted. For
@@ -189,7 +160,10 @@ mod tests {
     #[test]
     fn node_with_a_failed_disk_is_picked_only_if_it_has_more_data() {
         for (offset, expected) in [(10, 1), (11, 0)] {
-            let failed = NodeStatus { disk: Some(DiskState::Failed), ..status(1, 1, offset) };
+            let failed = NodeStatus {
+                disk: Some(tanist_protocol::DiskCondition::StateFailed),
+                ..status(1, 1, offset)
+            };
             assert_eq!(picked(&[failed, status(2, 1, 10)], PickPolicy::BestEffort, 2, None), Some(expected));
         }
     }
@@ -255,7 +229,7 @@ mod tests {
         s[0].priority = 0;
         assert_eq!(picked(&s, PickPolicy::BestEffort, 2, None), Some(1));
         assert_eq!(picked(&s, PickPolicy::Majority, 2, None), Some(1));
-        s[1].key.offset = LogPos(80);
+        s[1].key.pos = LogPos(80);
         assert_eq!(picked(&s, PickPolicy::Majority, 2, None), Some(0), "only it has everything");
     }
 
@@ -270,7 +244,7 @@ mod tests {
     fn restarted_node_without_vote_is_not_picked() {
         let mut reborn = status(1, 1, 0);
         reborn.voting = false;
-        reborn.floor = Some(LogEnd { epoch: Epoch(1), offset: LogPos(u64::MAX) });
+        reborn.floor = Some(LogEnd { epoch: Epoch(1), pos: LogPos(u64::MAX) });
         let s = [reborn, status(2, 1, 50)];
         assert_eq!(picked(&s, PickPolicy::BestEffort, 2, None), Some(1));
         assert_eq!(picked(&s, PickPolicy::Majority, 2, None), None);

@@ -9,6 +9,7 @@ use super::super::io::Level;
 use super::super::link::Awaiting;
 use super::super::timing;
 use super::{Pause, Phase};
+use tanist_protocol::Request;
 use tanist_resp::Value;
 use tanist_types::Epoch;
 
@@ -60,18 +61,19 @@ impl Sentinel {
         f.paused = true;
         f.enter(Phase::Pausing(Pause::Asked), now, timing::MAX_WRITE_PAUSE, Some(timing::POLL_INTERVAL));
         let epoch = f.epoch;
-        let ms = timing::MAX_WRITE_PAUSE.as_millis().to_string();
         let tanist = g.is_tanist();
-        let addr = &g.nodes[&target].addr;
-        let (host, port, name) =
-            (addr.shown(false), addr.port().to_string(), self.names_for_nodes(g)[&g.primary].clone());
+        let target = g.nodes[&target].addr.announced(false);
+        let name = self.names_for_nodes(g)[&g.primary].clone();
         let client = g.settings.command("CLIENT").to_owned();
         let link = &mut g.primary_mut().cmd;
         let sent = if tanist {
-            let args: [&[u8]; 6] =
-                [b"TANIST", b"PAUSE", name.as_bytes(), ms.as_bytes(), host.as_bytes(), port.as_bytes()];
-            self.send(link, &args, Awaiting::Pause(epoch))
+            self.request(
+                link,
+                &Request::Pause(name, timing::MAX_WRITE_PAUSE, Some(target)),
+                Awaiting::Pause(epoch),
+            )
         } else {
+            let ms = timing::MAX_WRITE_PAUSE.as_millis().to_string();
             let args: [&[u8]; 4] = [client.as_bytes(), b"PAUSE", ms.as_bytes(), b"WRITE"];
             self.send(link, &args, Awaiting::Pause(epoch))
         };
@@ -143,7 +145,7 @@ impl Sentinel {
         let offset = |ix: NodeIx| {
             let n = g.nodes.get(&ix)?;
             if tanist {
-                return n.report_since(since).filter(|_| n.status_asked >= since).map(|s| s.key.offset.0);
+                return n.report_since(since).filter(|_| n.status_asked >= since).map(|s| s.key.pos.0);
             }
             let fresh = n.info_asked >= since && n.info_at.is_some_and(|at| at >= n.info_asked);
             fresh.then(|| n.info.offset())
@@ -175,7 +177,7 @@ impl Sentinel {
             (self.names_for_nodes(g)[&g.primary].clone(), g.settings.command("CLIENT").to_owned());
         let link = &mut g.primary_mut().cmd;
         if tanist {
-            self.send(link, &[b"TANIST", b"RESUME", name.as_bytes()], Awaiting::Ignored);
+            self.request(link, &Request::Resume(name), Awaiting::Ignored);
         } else {
             self.send(link, &[client.as_bytes(), b"UNPAUSE"], Awaiting::Ignored);
         }

@@ -7,11 +7,11 @@
 use super::super::Sentinel;
 use super::super::foreign::is_foreign_member;
 use super::super::group::{Group, NodeIx};
-use super::super::status::{LinkWord, NodeRole, NodeStatus};
 use super::super::timing;
 use super::pick::Candidate;
 use super::{Kind, Phase};
 use std::cmp::Reverse;
+use tanist_protocol::{LinkState, NodeRole, NodeStatus};
 
 impl Sentinel {
     /// Requests the status of all nodes.
@@ -51,15 +51,16 @@ impl Sentinel {
         let answers: Vec<(NodeIx, &NodeStatus)> =
             ours().filter_map(|n| Some((n.ix, n.report_since(since)?))).collect();
         let all = ours().filter(|n| n.may_respond()).all(|n| n.report_since(since).is_some());
-        let draining = gone && answers.iter().any(|(ix, s)| *ix != g.primary && s.link == LinkWord::Up);
+        let draining = gone && answers.iter().any(|(ix, s)| *ix != g.primary && s.link == LinkState::Up);
         let drained = !draining || now.since(since) >= timing::REPLICA_DRAIN;
         let settled = all && drained && !answers.is_empty();
         if !over && !settled {
             return false;
         }
         let epoch = f.epoch;
-        let bound = |s: &NodeStatus| s.promised >= epoch && self.epoch.may_jump_to(s.promised);
-        if let Some(promised) = answers.iter().filter(|(_, s)| bound(s)).map(|(_, s)| s.promised).max() {
+        let bound = |s: &NodeStatus| s.promised.epoch >= epoch && self.epoch.may_jump_to(s.promised.epoch);
+        if let Some(promised) = answers.iter().filter(|(_, s)| bound(s)).map(|(_, s)| s.promised.epoch).max()
+        {
             // That node would reject our epoch, and the others would be fenced in vain.
             self.fence_rejected(g, epoch, promised);
             return true;
@@ -96,7 +97,7 @@ impl Sentinel {
 pub(super) fn best_responding_replica(g: &Group, answers: &[(NodeIx, &NodeStatus)]) -> Option<NodeIx> {
     answers
         .iter()
-        .filter(|(ix, s)| *ix != g.primary && s.role == NodeRole::Replica && s.link == LinkWord::Up)
+        .filter(|(ix, s)| *ix != g.primary && s.role == NodeRole::Replica && s.link == LinkState::Up)
         .filter(|(_, s)| s.priority != 0 && s.voting)
         .filter(|(ix, _)| g.may_switch_to(*ix))
         .filter(|(_, s)| s.members.as_ref().is_none_or(|members| members.contains(&s.node_id)))

@@ -10,9 +10,9 @@ use super::super::group::{Group, NodeIx};
 use super::super::io::Level;
 use super::super::link::Awaiting;
 use super::super::timing;
-use super::fence::fenced_by;
 use super::{Failover, Kind, Phase};
 use std::collections::BTreeSet;
+use tanist_protocol::{Preparation, PrepareRequest, Refusal, Request};
 use tanist_resp::Value;
 use tanist_types::Epoch;
 
@@ -41,19 +41,14 @@ impl Sentinel {
             return;
         };
         let open = open.clone();
-        let (me, names, number) = (self.me.to_string(), self.names_for_nodes(g), epoch.to_string());
-        let ms = timing::PREPARED_TIMEOUT.as_millis().to_string();
+        let (names, leader, time) = (self.names_for_nodes(g), self.me, timing::PREPARED_TIMEOUT);
         for n in g.nodes.values_mut().filter(|n| open.contains(&n.ix)) {
             if n.cmd.awaits(Awaiting::Prepare(epoch)) {
                 continue;
             }
-            let name = names[&n.ix].as_bytes();
-            let mut args: Vec<&[u8]> =
-                vec![b"TANIST", b"PREPARE", name, number.as_bytes(), me.as_bytes(), ms.as_bytes()];
-            if n.ix == target {
-                args.push(b"TARGET");
-            }
-            self.send(&mut n.cmd, &args, Awaiting::Prepare(epoch));
+            let (group, target) = (names[&n.ix].clone(), n.ix == target);
+            let request = Request::Prepare(PrepareRequest { group, epoch, leader, time, target });
+            self.request(&mut n.cmd, &request, Awaiting::Prepare(epoch));
         }
     }
 
@@ -63,13 +58,13 @@ impl Sentinel {
         if !g.failover.as_ref().is_some_and(ours) {
             return;
         }
-        if let Some(promised) = value.as_error().and_then(fenced_by) {
-            return self.fence_rejected(g, epoch, promised);
+        if let Some(Refusal::Fenced(promised)) = value.as_error().and_then(Refusal::parse) {
+            return self.fence_rejected(g, epoch, promised.epoch);
         }
         let Some(error) = value.as_error() else {
             if value.is_ok() {
                 self.node_prepared(g, ix);
-            } else if value.as_str() == Some("UNSAVED") {
+            } else if value.as_str() == Some(Preparation::Unsaved.word()) {
                 self.prepare_unsaved(g, ix);
             }
             return;
@@ -139,8 +134,7 @@ impl Sentinel {
     pub(super) fn undo_preparation(&mut self, g: &mut Group) {
         let names = self.names_for_nodes(g);
         for n in g.nodes.values_mut().filter(|n| n.cmd.is_up()) {
-            let name = &names[&n.ix];
-            self.send(&mut n.cmd, &[b"TANIST", b"RESUME", name.as_bytes()], Awaiting::Ignored);
+            self.request(&mut n.cmd, &Request::Resume(names[&n.ix].clone()), Awaiting::Ignored);
         }
     }
 }

@@ -6,13 +6,12 @@ use super::super::group::{Group, NodeIx};
 use super::super::info::Role;
 use super::super::io::{Level, Output};
 use super::super::link::Awaiting;
-use super::super::status::LogEnd;
 use super::super::timing;
-use super::fence::fenced_by;
-use super::pick::{Promotion, candidates, pick};
+use super::pick::{candidates, pick};
 use super::{Kind, Phase};
+use tanist_protocol::{PromoteRequest, Refusal, Request};
 use tanist_resp::Value;
-use tanist_types::{ConfigEpoch, Epoch};
+use tanist_types::{ConfigEpoch, Epoch, LogEnd};
 
 impl Sentinel {
     /// Sends the promotion to the target.
@@ -40,20 +39,17 @@ impl Sentinel {
         let sent = match answer {
             Some(answer) => {
                 if is_forced {
-                    let LogEnd { epoch, offset } = answer.key;
+                    let LogEnd { epoch, pos } = answer.key;
                     let loss = format!(
-                        "gives up all writes after offset {offset} of epoch {epoch}, acknowledged ones too"
+                        "gives up all writes after offset {pos} of epoch {epoch}, acknowledged ones too"
                     );
                     self.event(g, Level::Warning, "+accept-loss", Subject::Node(target), &loss);
                 }
-                let name = self.names_for_nodes(g)[&target].clone();
-                let words = Promotion::of(&answer).words(&name, epoch, self.me);
-                let mut args: Vec<&[u8]> = words.iter().map(String::as_bytes).collect();
-                if is_forced || !answer.voting {
-                    args.push(b"FORCE");
-                }
+                let (group, force) = (self.names_for_nodes(g)[&target].clone(), is_forced || !answer.voting);
+                let (node, run, key) = (answer.node_id, answer.run_id, answer.key);
+                let request = PromoteRequest { group, epoch, leader: self.me, node, run, key, force };
                 let Some(n) = g.nodes.get_mut(&target) else { return };
-                self.send(&mut n.cmd, &args, Awaiting::Promote(epoch))
+                self.request(&mut n.cmd, &Request::Promote(request), Awaiting::Promote(epoch))
             }
             None => self.send_transaction(g, target, None, Awaiting::ClassicPromote(epoch)),
         };
@@ -75,8 +71,8 @@ impl Sentinel {
         let error = String::from_utf8_lossy(value.as_error().unwrap_or_default()).into_owned();
         let line = format!("{} was not promoted: {error}", self.describe(g, Subject::Node(ix)));
         self.log(Level::Warning, line);
-        if let Some(promised) = fenced_by(error.as_bytes()) {
-            return self.fence_rejected(g, epoch, promised);
+        if let Some(Refusal::Fenced(promised)) = Refusal::parse(error.as_bytes()) {
+            return self.fence_rejected(g, epoch, promised.epoch);
         }
         self.fail(g, "-failover-abort-slave-timeout", false);
     }

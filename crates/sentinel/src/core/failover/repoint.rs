@@ -8,8 +8,8 @@ use super::super::group::{DataNode, Group, NodeIx, Reconf};
 use super::super::info::Role;
 use super::super::io::Level;
 use super::super::link::Awaiting;
-use super::super::status::NodeRole;
 use super::super::timing;
+use tanist_protocol::{FollowRequest, NodeRole, Request};
 use tanist_resp::Value;
 use tanist_types::{Epoch, Mono};
 
@@ -127,23 +127,16 @@ impl Sentinel {
         // Members of quorum commit copy the named node even if they do not recognise it (rule R8).
         let named = primary.report.as_ref().map(|r| &r.status);
         let named = named.filter(|status| !g.commits_by_quorum() || has_our_leader(g, status, self.me));
-        let node_id = named.map_or_else(|| "-".to_owned(), |status| status.node_id.to_string());
-        let name = self.names_for_nodes(g).remove(&ix).unwrap_or_default();
+        let node = named.map(|status| status.node_id);
+        let group = self.names_for_nodes(g).remove(&ix).unwrap_or_default();
         let Some(n) = g.nodes.get_mut(&ix) else { return };
         if !n.is_tanist() {
             self.send_transaction(g, ix, Some(&addr), Awaiting::Follow);
             return;
         }
-        let words = [
-            name,
-            epoch.to_string(),
-            addr.shown(self.globals.announce_hostnames),
-            addr.port().to_string(),
-            node_id,
-        ];
-        let mut args: Vec<&[u8]> = vec![b"TANIST", b"FOLLOW"];
-        args.extend(words.iter().map(String::as_bytes));
-        self.send(&mut n.cmd, &args, Awaiting::Follow);
+        let request =
+            FollowRequest { group, epoch, primary: addr.announced(self.globals.announce_hostnames), node };
+        self.request(&mut n.cmd, &Request::Follow(request), Awaiting::Follow);
     }
 
     /// Handles the reply to the command that makes a node follow the primary.

@@ -1,0 +1,47 @@
+//! The messages between sentinels, nodes and tools: each is one type, with its encoding and its parser.
+//!
+//! The members of a group may run different versions. So a field is never renamed or removed, a new one is optional,
+//! and parsers skip unknown fields. The tests contain the bytes of released versions.
+
+#![forbid(unsafe_code)]
+
+/// Defines an enum that is sent as one word per variant.
+macro_rules! words {
+    ($(#[$meta:meta])* $name:ident { $($(#[$doc:meta])* $variant:ident = $word:literal,)* }) => {
+        $(#[$meta])*
+        #[derive(Clone, Copy, PartialEq, Eq, Debug)]
+        pub enum $name { $(#[doc = concat!("`", $word, "`")] $(#[$doc])* $variant,)* }
+
+        impl $name {
+            /// Returns the word that is sent.
+            #[must_use]
+            pub const fn word(self) -> &'static str {
+                match self { $(Self::$variant => $word,)* }
+            }
+
+            /// Returns the variant of a word, if it has one.
+            #[must_use]
+            pub fn parse(word: &str) -> Option<Self> {
+                match word { $($word => Some(Self::$variant),)* _ => None }
+            }
+        }
+    };
+}
+
+mod address;
+mod hello;
+mod push;
+mod reply;
+mod request;
+mod status;
+#[cfg(test)]
+mod tests;
+
+pub use address::Address;
+pub use hello::{HELLO_CHANNEL, Hello};
+pub use push::{STATE_CHANNEL, StateChange, StatePush};
+pub use reply::{Preparation, Promise, Refusal};
+pub use request::{
+    BadRequest, FenceRequest, FollowRequest, PickPolicy, PrepareRequest, PromoteRequest, Request,
+};
+pub use status::{DiskCondition, LinkState, NodeRole, NodeStatus};

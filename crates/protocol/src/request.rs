@@ -1,0 +1,233 @@
+//! The subcommands of `TANIST`, which sentinels, tools and restarted nodes send to a node.
+
+use crate::Address;
+use std::time::Duration;
+use tanist_types::{Epoch, Id, LogEnd, LogPos, NodeId, RunId};
+
+/// A request. The first argument of most is the name of the group.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum Request {
+    /// `STATUS`: the reply is a [`NodeStatus`](crate::NodeStatus).
+    Status,
+    /// `PROBE <run>`: the reply is 1 if the process has this run id. `None` stands for an invalid id.
+    Probe(Option<RunId>),
+    /// `POLICY <group> <policy>`: sets the rule by which the sentinels choose a primary.
+    Policy(String, PickPolicy),
+    /// `FORGET <node>`: removes a member of quorum commit.
+    Forget(NodeId),
+    /// `RESTORE [FROM <host> <port>]`: replaces the data of the group, or copies the node that has done so.
+    Restore(Option<Address>),
+    /// Requests a promise; the reply is a [`NodeStatus`](crate::NodeStatus).
+    Fence(FenceRequest),
+    /// Stores a promise in advance; the reply is a [`Preparation`](crate::Preparation).
+    Prepare(PrepareRequest),
+    /// Makes the node the primary.
+    Promote(PromoteRequest),
+    /// Makes the node a replica.
+    Follow(FollowRequest),
+    /// `PAUSE <group> <milliseconds> [<host> <port>]`: holds writes for a switchover to this replica.
+    Pause(String, Duration, Option<Address>),
+    /// `RESUME <group>`: cancels a pause and a preparation.
+    Resume(String),
+}
+
+words! {
+    /// Which replica a failover may promote.
+    #[derive(Default)]
+    PickPolicy {
+        /// The best one that responds, as in Redis: a group of two survives the loss of one.
+        #[default]
+        BestEffort = "best-effort",
+        /// Only one that has everything that a majority of the group's nodes acknowledged.
+        Majority = "majority",
+    }
+}
+
+/// `FENCE <group> <epoch> <leader> 0`. The last argument is reserved.
+#[derive(Clone, PartialEq, Eq, Debug)]
+#[allow(missing_docs)]
+pub struct FenceRequest {
+    pub group: String,
+    pub epoch: Epoch,
+    pub leader: RunId,
+}
+
+/// `PREPARE <group> <epoch> <leader> <milliseconds> [TARGET]`.
+#[derive(Clone, PartialEq, Eq, Debug)]
+#[allow(missing_docs)]
+pub struct PrepareRequest {
+    pub group: String,
+    pub epoch: Epoch,
+    pub leader: RunId,
+    /// The time after which the preparation is cancelled.
+    pub time: Duration,
+    /// Whether this node will be the primary of that epoch.
+    pub target: bool,
+}
+
+/// `PROMOTE <group> <epoch> <leader> <node> <run> <last-epoch> <offset> [FORCE]`.
+#[derive(Clone, PartialEq, Eq, Debug)]
+#[allow(missing_docs)]
+pub struct PromoteRequest {
+    pub group: String,
+    pub epoch: Epoch,
+    pub leader: RunId,
+    pub node: NodeId,
+    /// Its run, from its reply to the fence.
+    pub run: RunId,
+    /// The end of its log, from its reply to the fence.
+    pub key: LogEnd,
+    /// Whether to promote it even if its log lacks entries that it has acknowledged: an operator accepts the loss.
+    pub force: bool,
+}
+
+/// `FOLLOW <group> <epoch> <host> <port> <node>|-`.
+#[derive(Clone, PartialEq, Eq, Debug)]
+#[allow(missing_docs)]
+pub struct FollowRequest {
+    pub group: String,
+    /// The epoch of the primary.
+    pub epoch: Epoch,
+    pub primary: Address,
+    /// The id of the primary, if the sender is sure that it was elected (R8).
+    pub node: Option<NodeId>,
+}
+
+/// Why arguments are not a request. The text is the error reply.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
+#[allow(missing_docs)]
+pub enum BadRequest {
+    #[error("ERR syntax error")]
+    Syntax,
+    #[error("ERR invalid {0}")]
+    Invalid(&'static str),
+    #[error("ERR Invalid master host")]
+    Host,
+    #[error("ERR Invalid master port")]
+    Port,
+}
+
+impl Request {
+    /// Returns the words of the command, beginning with `TANIST`.
+    #[must_use]
+    pub fn words(&self) -> Vec<String> {
+        macro_rules! tanist {
+            ($($word:expr),*) => { vec!["TANIST".to_owned(), $($word.to_string()),*] };
+        }
+        let mut words = match self {
+            Request::Status => tanist!["STATUS"],
+            Request::Probe(run) => tanist!["PROBE", id_or_dash(*run)],
+            Request::Policy(group, policy) => tanist!["POLICY", group, policy.word()],
+            Request::Forget(node) => tanist!["FORGET", node],
+            Request::Restore(None) => tanist!["RESTORE"],
+            Request::Restore(Some(from)) => tanist!["RESTORE", "FROM", from.host, from.port],
+            Request::Fence(r) => tanist!["FENCE", r.group, r.epoch, r.leader, 0],
+            Request::Prepare(r) => tanist!["PREPARE", r.group, r.epoch, r.leader, r.time.as_millis()],
+            Request::Promote(r) => {
+                tanist!["PROMOTE", r.group, r.epoch, r.leader, r.node, r.run, r.key.epoch, r.key.pos]
+            }
+            Request::Follow(r) => {
+                tanist!["FOLLOW", r.group, r.epoch, r.primary.host, r.primary.port, id_or_dash(r.node)]
+            }
+            Request::Pause(group, time, _) => tanist!["PAUSE", group, time.as_millis()],
+            Request::Resume(group) => tanist!["RESUME", group],
+        };
+        match self {
+            Request::Prepare(r) if r.target => words.push("TARGET".to_owned()),
+            Request::Promote(r) if r.force => words.push("FORCE".to_owned()),
+            Request::Pause(_, _, Some(target)) => {
+                words.extend([target.host.clone(), target.port.to_string()])
+            }
+            _ => {}
+        }
+        words
+    }
+
+    /// Parses the arguments after `TANIST`.
+    ///
+    /// # Errors
+    /// If an argument is invalid, missing or not expected.
+    pub fn parse(args: &[&[u8]]) -> Result<Request, BadRequest> {
+        let (name, args) = args.split_first().ok_or(BadRequest::Syntax)?;
+        Ok(match (&name.to_ascii_uppercase()[..], args) {
+            (b"STATUS", []) => Request::Status,
+            (b"PROBE", [id]) => Request::Probe(RunId::parse(id).ok()),
+            (b"POLICY", [g, word]) => {
+                let policy = PickPolicy::parse(&String::from_utf8_lossy(word).to_ascii_lowercase());
+                Request::Policy(group(g)?, policy.ok_or(BadRequest::Syntax)?)
+            }
+            (b"FORGET", [id]) => Request::Forget(node(id)?),
+            (b"RESTORE", []) => Request::Restore(None),
+            (b"RESTORE", [from, host, port]) if from.eq_ignore_ascii_case(b"from") => {
+                Request::Restore(Some(Address::from_arguments(host, port)?))
+            }
+            (b"FENCE", [g, e, l, _]) => {
+                Request::Fence(FenceRequest { group: group(g)?, epoch: epoch(e)?, leader: run(l)? })
+            }
+            (b"PREPARE", [g, e, l, ms, rest @ ..]) => {
+                let (target, group, epoch, leader) = (flag(rest, b"target")?, group(g)?, epoch(e)?, run(l)?);
+                Request::Prepare(PrepareRequest { group, epoch, leader, time: time(ms)?, target })
+            }
+            (b"PROMOTE", [g, e, l, n, r, last, offset, rest @ ..]) => Request::Promote(PromoteRequest {
+                force: flag(rest, b"force")?,
+                group: group(g)?,
+                epoch: epoch(e)?,
+                leader: run(l)?,
+                node: node(n)?,
+                run: run(r)?,
+                key: LogEnd { epoch: epoch(last)?, pos: LogPos(number(offset, "offset")?) },
+            }),
+            (b"FOLLOW", [g, e, host, port, id]) => {
+                let (primary, node) = (Address::from_arguments(host, port)?, node(id).ok());
+                Request::Follow(FollowRequest { group: group(g)?, epoch: epoch(e)?, primary, node })
+            }
+            (b"PAUSE", [g, ms, target @ ..]) => match (group(g)?, time(ms)?, target) {
+                (group, time, []) => Request::Pause(group, time, None),
+                (group, time, [host, port]) => {
+                    Request::Pause(group, time, Some(Address::from_arguments(host, port)?))
+                }
+                _ => return Err(BadRequest::Syntax),
+            },
+            (b"RESUME", [g]) => Request::Resume(group(g)?),
+            _ => return Err(BadRequest::Syntax),
+        })
+    }
+}
+
+fn id_or_dash<K>(id: Option<Id<K>>) -> String {
+    id.map_or("-".to_owned(), |id| id.to_string())
+}
+
+/// Parses an optional last word. Returns whether it is present.
+fn flag(rest: &[&[u8]], name: &[u8]) -> Result<bool, BadRequest> {
+    match rest {
+        [] => Ok(false),
+        [word] if word.eq_ignore_ascii_case(name) => Ok(true),
+        _ => Err(BadRequest::Syntax),
+    }
+}
+
+fn number(text: &[u8], what: &'static str) -> Result<u64, BadRequest> {
+    std::str::from_utf8(text).ok().and_then(|text| text.parse().ok()).ok_or(BadRequest::Invalid(what))
+}
+
+fn epoch(text: &[u8]) -> Result<Epoch, BadRequest> {
+    number(text, "epoch").map(Epoch)
+}
+
+fn time(text: &[u8]) -> Result<Duration, BadRequest> {
+    number(text, "milliseconds").map(Duration::from_millis)
+}
+
+fn run(text: &[u8]) -> Result<RunId, BadRequest> {
+    RunId::parse(text).map_err(|_| BadRequest::Invalid("run id"))
+}
+
+fn node(text: &[u8]) -> Result<NodeId, BadRequest> {
+    NodeId::parse(text).map_err(|_| BadRequest::Invalid("node id"))
+}
+
+fn group(text: &[u8]) -> Result<String, BadRequest> {
+    let is_valid = !text.is_empty() && text.len() <= 255 && text.iter().all(u8::is_ascii_graphic);
+    if is_valid { Ok(String::from_utf8_lossy(text).into_owned()) } else { Err(BadRequest::Invalid("group")) }
+}

@@ -1,0 +1,187 @@
+//! A node's state in its group: the reply to `TANIST STATUS` and `TANIST FENCE`, a map of strings.
+
+use crate::{Address, Promise};
+use tanist_resp::{Reply, Value};
+use tanist_types::{BootCount, Epoch, LogEnd, LogPos, NodeId, ReplId, RunId, Sighting};
+
+words! {
+    /// The role of a node.
+    NodeRole {
+        Primary = "primary",
+        Replica = "replica",
+        /// It has no role until one is assigned.
+        Idle = "idle",
+        /// It is a replica in a full resync.
+        Loading = "loading",
+    }
+}
+
+words! {
+    /// The state of a node's link to its primary.
+    LinkState { Up = "up", Down = "down", None = "none", }
+}
+
+words! {
+    /// Whether a node can write its files, from the best to the worst.
+    #[derive(PartialOrd, Ord, Default)]
+    DiskCondition {
+        #[default]
+        Working = "ok",
+        /// A write has failed a short time ago.
+        Recovered = "recovered",
+        /// The node can still promise epochs and acknowledge entries.
+        SnapshotFailed = "snapshot-failed",
+        AppendOnlyFailed = "append-only-failed",
+        /// Also stands for an unknown word.
+        StateFailed = "state-failed",
+    }
+}
+
+/// The state of a node.
+#[derive(Clone, PartialEq, Eq, Debug)]
+#[allow(missing_docs)]
+pub struct NodeStatus {
+    pub node_id: NodeId,
+    pub run_id: RunId,
+    pub boot: BootCount,
+    /// Name of its group; empty if it was never in one.
+    pub group: String,
+    pub role: NodeRole,
+    pub promised: Promise,
+    /// The highest epoch in which it followed a stream or was the primary.
+    pub accepted: Epoch,
+    /// The end of its log.
+    pub key: LogEnd,
+    /// Any log that reaches this position contains everything that the node acknowledged.
+    pub floor: Option<LogEnd>,
+    /// Whether its log may be counted in an election.
+    pub voting: bool,
+    /// Epoch in which it has been primary without interruption.
+    pub ex_primary: Option<Epoch>,
+    /// The replication id of its last entry.
+    pub history: Option<ReplId>,
+    pub link: LinkState,
+    pub primary: Option<Address>,
+    pub priority: u32,
+    /// Whether it applies the majority policy; `None` for older versions.
+    pub majority: Option<bool>,
+    /// The members of the group at the end of its log, if it uses quorum commit.
+    pub members: Option<Vec<NodeId>>,
+    /// Whether its group uses quorum commit, even if it has lost its log.
+    pub quorum_commit: bool,
+    /// As the primary it has lost the majority of the members.
+    pub is_isolated: bool,
+    /// The last processes of the members that it has recorded.
+    pub processes: Vec<Sighting>,
+    /// As the primary it requests a switchover.
+    pub requests_handover: bool,
+    /// As a replica it has found a node of another group at the address of its primary.
+    pub has_foreign_primary: bool,
+    /// An operator has restored a backup on it, which no replica has copied yet.
+    pub is_restored: bool,
+    /// The condition of its disk; `None` for older versions.
+    pub disk: Option<DiskCondition>,
+    /// It refuses writes because of its disk.
+    pub is_misconf: bool,
+}
+
+impl NodeStatus {
+    /// Returns whether the node fails to write its append-only file or its state file.
+    #[must_use]
+    pub fn cannot_save(&self) -> bool {
+        self.disk >= Some(DiskCondition::AppendOnlyFailed)
+    }
+
+    /// Writes the reply. A missing number is `-1`, a missing text is empty.
+    pub fn write(&self, reply: &mut Reply<'_>) {
+        let flag = |is_set: bool| text(u8::from(is_set));
+        let fields = [
+            ("node-id", text(self.node_id)),
+            ("run-id", text(self.run_id)),
+            ("boot", text(self.boot.0)),
+            ("group", text(&self.group)),
+            ("role", text(self.role.word())),
+            ("promised-epoch", text(self.promised.epoch)),
+            ("promised-leader", self.promised.leader.map_or(text(""), text)),
+            ("accepted-epoch", text(self.accepted)),
+            ("last-epoch", text(self.key.epoch)),
+            ("offset", text(self.key.pos)),
+            ("floor-epoch", self.floor.map_or(text(-1), |floor| text(floor.epoch))),
+            ("floor-offset", self.floor.map_or(text(-1), |floor| text(floor.pos))),
+            ("voting", flag(self.voting)),
+            ("ex-primary-epoch", self.ex_primary.map_or(text(-1), text)),
+            ("config-version", text(0)),
+            ("replid", self.history.and_then(text)),
+            ("link", text(self.link.word())),
+            ("primary-host", text(self.primary.as_ref().map_or("", |primary| &primary.host))),
+            ("primary-port", text(self.primary.as_ref().map_or(0, |primary| primary.port))),
+            ("priority", text(self.priority)),
+            ("majority", self.majority.and_then(flag)),
+            ("members", list(self.members.as_deref().unwrap_or_default())),
+            ("quorum-commit", flag(self.quorum_commit)),
+            ("isolated", flag(self.is_isolated)),
+            ("processes", list(&self.processes)),
+            ("handover", flag(self.requests_handover)),
+            ("foreign-primary", flag(self.has_foreign_primary)),
+            ("restored", flag(self.is_restored)),
+            ("disk", self.disk.map(DiskCondition::word).and_then(text)),
+            ("misconf", flag(self.is_misconf)),
+        ];
+        let present = || fields.iter().filter_map(|(name, value)| Some([*name, value.as_deref()?]));
+        reply.map(present().count());
+        present().flatten().for_each(|word| reply.bulk(word.as_bytes()));
+    }
+
+    /// Parses the reply. Returns `None` if a required field is missing or invalid.
+    #[must_use]
+    pub fn parse(reply: &Value) -> Option<NodeStatus> {
+        let text = |name: &str| reply.field(name).and_then(Value::as_str);
+        let number = |name: &str| match reply.field(name)? {
+            Value::Int(n) => u64::try_from(*n).ok(),
+            other => other.as_str()?.parse().ok(),
+        };
+        let flag = |name: &str| number(name) == Some(1);
+        let list = |name: &str| text(name).unwrap_or_default().split('+');
+        let leader = text("promised-leader").and_then(|id| id.parse().ok());
+        let floor_pos = LogPos(number("floor-offset").unwrap_or(u64::MAX));
+        let host = text("primary-host").filter(|host| !host.is_empty());
+        let port = number("primary-port").and_then(|port| u16::try_from(port).ok()).filter(|port| *port != 0);
+        Some(NodeStatus {
+            node_id: text("node-id")?.parse().ok()?,
+            run_id: text("run-id")?.parse().ok()?,
+            boot: BootCount(number("boot").unwrap_or(0)),
+            group: text("group").unwrap_or_default().to_owned(),
+            role: NodeRole::parse(text("role")?)?,
+            promised: Promise { epoch: Epoch(number("promised-epoch")?), leader },
+            accepted: Epoch(number("accepted-epoch")?),
+            key: LogEnd { epoch: Epoch(number("last-epoch")?), pos: LogPos(number("offset")?) },
+            floor: number("floor-epoch").map(|epoch| LogEnd { epoch: Epoch(epoch), pos: floor_pos }),
+            voting: number("voting")? == 1,
+            ex_primary: number("ex-primary-epoch").map(Epoch),
+            history: text("replid").and_then(|id| id.parse().ok()),
+            link: text("link").and_then(LinkState::parse).unwrap_or(LinkState::None),
+            primary: host.zip(port).map(|(host, port)| Address { host: host.to_owned(), port }),
+            priority: number("priority").and_then(|n| u32::try_from(n).ok()).unwrap_or(100),
+            majority: number("majority").map(|n| n == 1),
+            members: list("members").map(|id| id.parse().ok()).collect(),
+            // Older versions send only the members.
+            quorum_commit: flag("quorum-commit") || text("members").is_some_and(|ids| !ids.is_empty()),
+            is_isolated: flag("isolated"),
+            processes: list("processes").filter_map(Sighting::parse).collect(),
+            requests_handover: flag("handover"),
+            has_foreign_primary: flag("foreign-primary"),
+            is_restored: flag("restored"),
+            disk: text("disk").map(|word| DiskCondition::parse(word).unwrap_or(DiskCondition::StateFailed)),
+            is_misconf: flag("misconf"),
+        })
+    }
+}
+
+/// Returns the value of a field that is always sent.
+fn text(value: impl ToString) -> Option<String> {
+    Some(value.to_string())
+}
+
+fn list(items: &[impl ToString]) -> Option<String> {
+    Some(items.iter().map(ToString::to_string).collect::<Vec<_>>().join("+"))
+}
