@@ -4,6 +4,7 @@ use crate::info::{common, number};
 use crate::text::{Text, counter, gauge, summary};
 use std::collections::HashMap;
 use std::time::Duration;
+use tanist_protocol::info::{self, is_replica};
 
 /// Directives that dashboards compare with metrics.
 #[derive(Clone, Copy, Debug, Default)]
@@ -43,7 +44,7 @@ const REFUSALS: [(&str, &str); 9] = [
 /// Returns the metrics for a reply to `INFO ALL`.
 #[must_use]
 pub fn node(info: &str, config: Config, slow_log: SlowLog) -> String {
-    let lines = || info.lines().filter_map(|line| line.split_once(':'));
+    let lines = || info::fields(info);
     let fields: HashMap<&str, &str> = lines().collect();
     let field = |name: &str| fields.get(name).copied().unwrap_or_default();
     let mut text = Text::default();
@@ -70,10 +71,9 @@ pub fn node(info: &str, config: Config, slow_log: SlowLog) -> String {
     text.finish()
 }
 
-/// Splits `a=1,b=2` and returns the value of a name.
+/// Returns a part of a value such as `a=1,b=2`; empty if it is missing.
 pub(crate) fn part<'t>(line: &'t str, name: &str) -> &'t str {
-    let parts = line.split(',').filter_map(|part| part.split_once('='));
-    parts.into_iter().find(|(key, _)| *key == name).map_or("", |(_, value)| value)
+    info::part(line, name).unwrap_or_default()
 }
 
 fn certificates<'i>(field: &impl Fn(&str) -> &'i str, text: &mut Text) {
@@ -129,10 +129,8 @@ fn commands<'i>(lines: impl Iterator<Item = (&'i str, &'i str)>, text: &mut Text
 fn latencies<'i>(lines: impl Iterator<Item = (&'i str, &'i str)>, text: &mut Text) {
     for (name, line) in lines {
         let Some(command) = name.strip_prefix("latency_percentiles_usec_") else { continue };
-        for part in line.split(',') {
-            if let Some((quantile, value)) = part.split_once('=')
-                && let (Some(quantile), Some(value)) = (quantile.strip_prefix('p'), number(value))
-            {
+        for (quantile, value) in info::parts(line) {
+            if let (Some(quantile), Some(value)) = (quantile.strip_prefix('p'), number(value)) {
                 let labels = [("cmd", command), ("quantile", quantile)];
                 let metric =
                     summary("redis_latency_percentiles_usec", "Percentiles of a command's duration.");
@@ -160,12 +158,6 @@ fn errors<'i>(lines: impl Iterator<Item = (&'i str, &'i str)>, text: &mut Text) 
         let metric = counter("tanist_refused_total", "Commands refused because of the node's state.");
         text.put(metric, &[("reason", reason)], count);
     }
-}
-
-/// Whether a field of `INFO` describes a replica: `slave0`, `slave1` and so on.
-pub(crate) fn is_replica(name: &str) -> bool {
-    name.strip_prefix("slave")
-        .is_some_and(|rest| !rest.is_empty() && rest.bytes().all(|b| b.is_ascii_digit()))
 }
 
 fn replication<'i>(

@@ -51,7 +51,7 @@ type Value = fn(&Group) -> f64;
 /// Returns the metrics for a sentinel's reply to `INFO`, and for its groups.
 #[must_use]
 pub fn sentinel(info: &str, groups: &[Group]) -> String {
-    let fields: HashMap<&str, &str> = info.lines().filter_map(|line| line.split_once(':')).collect();
+    let fields: HashMap<&str, &str> = tanist_protocol::info::fields(info).collect();
     let mut text = Text::default();
     common(&fields, &mut text);
     let value = |name: &str| fields.get(name).and_then(|value| number(value));

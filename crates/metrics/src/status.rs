@@ -1,10 +1,11 @@
 //! The status page: a group's nodes, its sentinels and its last failovers.
 
 use crate::QuorumStatus;
-use crate::node::{is_replica, part};
+use crate::node::part;
 use serde_json::{Value, json};
 use std::collections::HashMap;
 use std::time::Duration;
+use tanist_protocol::info::{self, is_replica};
 
 /// The page. It needs no other file, and reads the state every second from `status.json` beside it.
 pub const PAGE: &str = include_str!("status.html");
@@ -84,7 +85,7 @@ impl Status {
 /// Returns the status that a data node can report: its own, and that of its replicas or its primary.
 #[must_use]
 pub fn node(info: &str) -> Status {
-    let lines = || info.lines().filter_map(|line| line.split_once(':'));
+    let lines = || info::fields(info);
     let fields: HashMap<&str, &str> = lines().collect();
     let field = |name: &str| fields.get(name).copied().unwrap_or_default();
     let number = |text: &str| text.parse::<u64>().ok();

@@ -30,6 +30,7 @@ macro_rules! words {
 
 mod address;
 mod hello;
+pub mod info;
 mod push;
 mod reply;
 mod request;

@@ -243,6 +243,20 @@ fn hello_has_the_format_of_redis() {
     }
 }
 
+#[test]
+fn info_is_split_into_fields_and_parts() {
+    let text =
+        "# Replication\r\nmaster_host:::1\r\n\r\nslave0:ip=::1,x,port=7,port=8\nconfig_file:a \r\nempty:";
+    let replica = "ip=::1,x,port=7,port=8";
+    let expected = [("master_host", "::1"), ("slave0", replica), ("config_file", "a "), ("empty", "")];
+    assert_eq!(info::fields(text).collect::<Vec<_>>(), expected);
+    assert_eq!(
+        ["ip", "port", "x", "p"].map(|name| info::part(replica, name)),
+        [Some("::1"), Some("7"), None, None]
+    );
+    assert_eq!(["slave12", "slave", "slave_priority"].map(info::is_replica), [true, false, false]);
+}
+
 fn ids<K: 'static>() -> impl Strategy<Value = Id<K>> {
     any::<u128>().prop_map(|n| format!("{n:040x}").parse().unwrap())
 }

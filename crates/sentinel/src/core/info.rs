@@ -2,6 +2,7 @@
 
 use super::addr::Addr;
 use tanist_protocol::DiskCondition;
+use tanist_protocol::info::{field, is_replica, part};
 use tanist_types::{NodeId, RunId};
 
 /// The role in `INFO`.
@@ -57,8 +58,7 @@ impl NodeInfo {
         // Most lines can be skipped by their first byte.
         let may_matter =
             |line: &&str| matches!(line.bytes().next(), Some(b'a' | b'l' | b'm' | b'r' | b's' | b't'));
-        for line in text.split('\n').filter(may_matter) {
-            let Some((key, value)) = line.trim_end().split_once(':') else { continue };
+        for (key, value) in text.split('\n').filter(may_matter).map(str::trim_end).filter_map(field) {
             match key {
                 "run_id" => info.run_id = value.parse().ok(),
                 "role" => info.role = parse_role(value),
@@ -78,7 +78,7 @@ impl NodeInfo {
                 "tanist_version" => info.tanist_version = Some(value.to_owned()),
                 "tanist_role" => info.tanist_role = Some(value.to_owned()),
                 _ if key.starts_with("tanist_member") => info.members.extend(parse_member(value)),
-                _ if is_replica_line(key) => info.replicas.extend(parse_replica(value)),
+                _ if is_replica(key) => info.replicas.extend(parse_replica(value)),
                 _ => {}
             }
         }
@@ -108,11 +108,6 @@ fn parse_role(word: &str) -> Option<Role> {
     }
 }
 
-/// Returns whether the key is `slave0`, `slave1`, ...; not `slave_priority`.
-fn is_replica_line(key: &str) -> bool {
-    key.strip_prefix("slave").is_some_and(|n| !n.is_empty() && n.bytes().all(|b| b.is_ascii_digit()))
-}
-
 /// Parses `ip=127.0.0.1,port=6380,state=online,...`, or the oldest format `127.0.0.1,6380,online`.
 fn parse_replica(value: &str) -> Option<Addr> {
     let (mut host, mut port) = (None, None);
@@ -134,10 +129,9 @@ fn parse_replica(value: &str) -> Option<Addr> {
 
 /// Parses `id=...,address=127.0.0.1:6380,...`.
 fn parse_member(value: &str) -> Option<(NodeId, Addr)> {
-    let field = |name: &str| value.split(',').find_map(|field| field.strip_prefix(name)?.strip_prefix('='));
-    let (host, port) = field("address")?.rsplit_once(':')?;
+    let (host, port) = part(value, "address")?.rsplit_once(':')?;
     let port = port.parse::<u16>().ok().filter(|port| *port != 0)?;
-    (!host.is_empty()).then_some((field("id")?.parse().ok()?, Addr::new(host, port)))
+    (!host.is_empty()).then_some((part(value, "id")?.parse().ok()?, Addr::new(host, port)))
 }
 
 #[cfg(test)]

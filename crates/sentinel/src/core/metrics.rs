@@ -4,6 +4,7 @@ use super::Sentinel;
 use super::addr::Addr;
 use super::failover::{Failover, Kind, Phase};
 use super::group::{DataNode, Group, NodeIx, Peer};
+use std::collections::BTreeMap;
 use std::time::Duration;
 use tanist_metrics::QuorumStatus;
 use tanist_metrics::status::{GroupStatus, NodeStatus, PastFailover, SentinelStatus, Status};
@@ -174,7 +175,6 @@ impl Sentinel {
 
 /// Returns the state of quorum commit that the primary has reported, if the group uses it.
 fn quorum(g: &Group) -> Option<QuorumStatus> {
-    let info = &g.primary().info_text;
-    let field = |name: &str| info.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(':'));
-    QuorumStatus::read(field)
+    let fields: BTreeMap<&str, &str> = tanist_protocol::info::fields(&g.primary().info_text).collect();
+    QuorumStatus::read(|name| fields.get(name).copied())
 }

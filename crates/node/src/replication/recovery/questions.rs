@@ -169,9 +169,8 @@ fn parse_address(reply: &Value) -> Option<Address> {
 
 /// Parses the `INFO` of a former replica; works with Redis and Valkey too.
 fn parse_position(info: &str, own: RunId) -> Option<Answer> {
-    let fields: BTreeMap<&str, &str> =
-        info.lines().filter_map(|line| line.trim_end().split_once(':')).collect();
-    let get = |name: &str| fields.get(name).copied();
+    let fields: BTreeMap<&str, &str> = tanist_protocol::info::fields(info).collect();
+    let get = |name: &str| fields.get(name).map(|value| value.trim_end());
     if get("run_id").and_then(|id| id.parse().ok()) == Some(own) {
         return Some(Answer::Position(None));
     }
