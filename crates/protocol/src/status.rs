@@ -83,6 +83,10 @@ pub struct NodeStatus {
     pub disk: Option<DiskCondition>,
     /// It refuses writes because of its disk.
     pub is_misconf: bool,
+    /// It has never shared a log with another node, as far as its files show.
+    pub is_newcomer: bool,
+    /// It is loading its files, so the end of its log is not final.
+    pub is_starting: bool,
 }
 
 impl NodeStatus {
@@ -126,6 +130,8 @@ impl NodeStatus {
             ("restored", flag(self.is_restored)),
             ("disk", self.disk.map(DiskCondition::word).and_then(text)),
             ("misconf", flag(self.is_misconf)),
+            ("newcomer", flag(self.is_newcomer)),
+            ("starting", flag(self.is_starting)),
         ];
         let present = || fields.iter().filter_map(|(name, value)| Some([*name, value.as_deref()?]));
         reply.map(present().count());
@@ -173,6 +179,8 @@ impl NodeStatus {
             is_restored: flag("restored"),
             disk: text("disk").map(|word| DiskCondition::parse(word).unwrap_or(DiskCondition::StateFailed)),
             is_misconf: flag("misconf"),
+            is_newcomer: flag("newcomer"),
+            is_starting: flag("starting"),
         })
     }
 }

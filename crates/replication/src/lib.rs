@@ -36,8 +36,8 @@ mod wire;
 pub use backlog::{Backlog, BacklogConfig};
 pub use blocks::BLOCK;
 pub use election::{
-    AckFloor, Address, AttachKind, DurableRole, ElectionState, FenceAnswer, FenceGrant, Granted, PersistId,
-    PersistentState, Promise, Refusal, RequestId, Restoration, RestoreSource, Role, RoleChange,
+    AckFloor, Address, AttachKind, DurableRole, ElectionState, FenceAnswer, FenceGrant, Granted, Origin,
+    PersistId, PersistentState, Promise, Refusal, RequestId, Restoration, RestoreSource, Role, RoleChange,
 };
 pub use lease::Leases;
 pub use lineage::{BadLineage, Lineage, LogEnd, MAX_SEGMENTS, Relation, Segment};

@@ -77,7 +77,12 @@ impl Node {
         let (pairs, _) = change.words.as_chunks::<2>();
         let pairs: Vec<(&str, &str)> =
             pairs.iter().map(|[name, value]| (name.as_str(), value.as_str())).collect();
-        self.config.check_set(&pairs, change.is_local).map_err(|error| set_error(&error))
+        let checked = self.config.check_set(&pairs, change.is_local).map_err(|error| set_error(&error))?;
+        let is_named = checked.directives.iter().any(|d| d.name == "quorum-commit");
+        if is_named && checked.config.quorum_commit && self.repl.is_sought(&self.log) {
+            return Err(Error::SOUGHT);
+        }
+        Ok(checked)
     }
 
     /// Whether the shell must apply a change first. The files for TLS may be unusable, and more connections need more

@@ -128,7 +128,7 @@ impl Node {
                 && (!self.is_replica() || self.repl.is_without_role() || !self.repl.ever_followed)
             {
                 // Also as a new replica: it may have the address of a primary whose files were lost.
-                return Gate::Refuse(Error::NO_GROUP);
+                return Gate::Refuse(self.repl.no_group_error(&self.log));
             }
         }
         // While a script is suspended nothing is evicted, because its effects are not in the log yet.

@@ -1,7 +1,7 @@
 //! Quorum commit: a primary cannot pass on its role by itself, so it requests a switchover from the sentinels.
 //!
 //! The request is a field of `TANIST STATUS`. Its change is published, so that the sentinels act at once. A primary
-//! with a failed disk is replaced in any group (`disk`).
+//! with a failed disk (`disk`) or with priority 0 is replaced in any group.
 
 use super::Repl;
 use crate::clients::Clients;
@@ -14,7 +14,7 @@ use tanist_protocol::STATE_CHANNEL;
 pub(crate) struct Handover {
     /// A shutdown waits for it.
     pub(crate) is_stopping: bool,
-    /// This node was elected despite `replica-priority 0`, because no other one had all committed entries (rule S3).
+    /// This node was elected despite `replica-priority 0`, because no other one had its data (rule S3).
     pub(crate) is_stand_in: bool,
 }
 
@@ -28,7 +28,8 @@ impl Handover {
 impl Repl {
     /// Whether this node is a primary that requests a switchover.
     pub(super) fn requests_handover(&self, log: &Log) -> bool {
-        (self.handover.is_stopping || self.handover.is_stand_in) && self.commits_by_quorum(log)
+        self.handover.is_stopping && self.commits_by_quorum(log)
+            || self.handover.is_stand_in && !self.is_replica()
     }
 
     /// Whether sentinels can begin or complete a switchover from this node. It is complete when the node follows its

@@ -1,11 +1,12 @@
 //! How far quorum commit binds a node, by all that it has stored: after a restart its log may lack the members, and its
 //! state file may not be the one that belongs to its log.
 //!
-//! Rules (`docs/internals/invariants.md`): B5, T6.
+//! Rules (`docs/internals/invariants.md`): B5, B7, T6.
 
 use super::Repl;
+use crate::error::Error;
 use crate::log::Log;
-use tanist_replication::Members;
+use tanist_replication::{Members, Origin};
 
 /// A node's part in quorum commit.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -55,8 +56,18 @@ impl Repl {
     }
 
     /// Whether the absence of members from the log does not show that the group has none.
-    fn may_lack_members(&self, log: &Log) -> bool {
+    pub(super) fn may_lack_members(&self, log: &Log) -> bool {
         self.outdated || !self.ever_followed || self.loaded_file == super::LoadedFile::Log && log.end().0 == 0
+    }
+
+    /// B7: whether this node would found a second group beside one whose members take it for their primary.
+    pub(crate) fn is_sought(&self, log: &Log) -> bool {
+        self.election.origin() == Origin::Sought && log.lineage.members().is_none()
+    }
+
+    /// The error for commands that need data while this node knows no members.
+    pub(crate) fn no_group_error(&self, log: &Log) -> Error {
+        if self.is_sought(log) { Error::SOUGHT } else { Error::NO_GROUP }
     }
 
     /// Whether this node may be the primary without an election. A member may lack what the others have acknowledged,

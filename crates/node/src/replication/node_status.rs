@@ -125,6 +125,8 @@ impl Repl {
             is_restored: self.claims_group(),
             disk: Some(self.disk.condition()),
             is_misconf: self.disk.refuses_writes,
+            is_newcomer: self.election.origin() != tanist_replication::Origin::Group,
+            is_starting: s.is_starting,
         }
     }
 

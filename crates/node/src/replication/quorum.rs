@@ -41,7 +41,7 @@ impl Repl {
         let may_have_lost = self.is_replica() && !self.is_fresh_replica();
         let had_members = self.election.durable().lineage.members().is_some();
         log.lineage.members().is_some()
-            || may_have_lost && (had_members || self.awaits_group(log) && !self.ever_followed)
+            || may_have_lost && (had_members || self.awaits_group(log) && self.may_lack_members(log))
     }
 
     /// Whether this node is the primary of a group that uses quorum commit.

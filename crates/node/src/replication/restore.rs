@@ -67,6 +67,7 @@ impl Repl {
         let is_new = !self.is_replica() && log.lineage.members().is_some() && config.replicaof.is_none();
         // A new node may have the address of a primary whose state file was lost, and older data than that had.
         self.outdated |= !self.is_replica() && (self.wants_quorum || log.lineage.members().is_some());
+        self.outdated |= self.awaits_group(log);
         let was_primary = self.election.durable().role == DurableRole::Primary;
         let closed_at = self.election.take_file_end().filter(|_| self.loaded_file == LoadedFile::Log);
         let is_replaced = self.check_snapshot_file();

@@ -11,6 +11,7 @@ mod attach;
 mod durability;
 mod fence;
 mod follow;
+mod origin;
 mod prepare;
 mod promote;
 mod restore;
@@ -21,6 +22,7 @@ mod tests;
 
 pub use attach::AttachKind;
 pub use fence::{FenceAnswer, FenceGrant};
+pub use origin::Origin;
 pub use restore::{Restoration, RestoreSource};
 pub use tanist_protocol::{Address, Promise, Refusal};
 
@@ -184,6 +186,7 @@ pub struct ElectionState {
     ex_primary: Option<Epoch>,
     /// T5: it has resumed as the primary of the epoch that it had before a restart.
     resumed: bool,
+    origin: Origin,
     /// The newest state.
     pub(crate) newest: PersistId,
     /// The newest state returned by [`take_write`](Self::take_write).
@@ -322,6 +325,7 @@ impl ElectionState {
 
     /// Records that this node has replicas, so that after a restart it does not simply continue as their primary.
     pub fn note_replicas(&mut self) {
+        self.origin = Origin::Group;
         if !self.durable.had_replicas {
             let was_known = self.durable.has_dependents();
             self.durable.had_replicas = true;

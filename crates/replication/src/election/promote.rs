@@ -45,6 +45,7 @@ impl ElectionState {
         }
         self.role = Role::Primary(epoch);
         self.resumed = false;
+        self.origin = super::Origin::Group;
         Granted::Promote { id, epoch, force }
     }
 

@@ -1,7 +1,7 @@
 //! B1 and T4: the role of a node after a start.
 
 use super::durability::Durability;
-use super::{AckFloor, DurableRole, ElectionState, PersistId, PersistentState, Promise, Role};
+use super::{AckFloor, DurableRole, ElectionState, Origin, PersistId, PersistentState, Promise, Role};
 use crate::lease::Grants;
 use crate::lineage::Lineage;
 use crate::own_snapshots::OwnSnapshots;
@@ -74,7 +74,16 @@ impl ElectionState {
         if durable.has_dependents() {
             durable.floor = Some(AckFloor::after(durable.accepted));
         }
+        // A node that waited for its role in vain has a state file, too.
+        let is_unassigned = durable.role == DurableRole::Idle
+            && durable.accepted == Epoch::ZERO
+            && !durable.had_replicas
+            && durable.lineage.members().is_none()
+            && durable.end == LogPos::ZERO;
+        let origin =
+            if durable.has_dependents() && !is_unassigned { Origin::Group } else { Origin::Newcomer };
         ElectionState {
+            origin,
             durable,
             run,
             role,

@@ -51,6 +51,8 @@ pub(crate) mod tests {
             requests_handover: false,
             disk: None,
             is_misconf: false,
+            is_newcomer: false,
+            is_starting: false,
             has_foreign_primary: false,
             is_restored: false,
             boot: BootCount(1),

@@ -238,7 +238,12 @@ fn replconf(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let ip = crate::replication::ip_of(&ctx.session.peer.addr);
     let info = &mut ctx.node.repl.replicas.link(link, ip, ctx.now.mono).info;
     match info.replconf(args).map_err(|bad| Error::new(bad.0))? {
-        Replconf::Stored => ctx.reply().ok(),
+        Replconf::Stored => {
+            if info.group_of.len() > 1 {
+                ctx.node.repl.election.note_sought();
+            }
+            ctx.reply().ok();
+        }
         Replconf::Ack(ack) => ctx.node.handle_ack(link, ack, ctx.now, ctx.outs),
         Replconf::GetAck => {}
     }

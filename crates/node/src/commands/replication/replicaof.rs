@@ -51,7 +51,7 @@ fn no_one(ctx: &mut Ctx<'_>, membership: Membership) -> Outcome {
             node.become_primary(epoch, ctx.now, ctx.outs);
             node.found_again(ctx.outs);
         }
-        _ if membership == Membership::Unknown => return Err(Error::NO_GROUP),
+        _ if membership == Membership::Unknown => return Err(node.repl.no_group_error(&node.log)),
         // The operator has started this node with a backup.
         Files::Replaced | Files::WithoutState => node.restore(Some(ctx.session.id), ctx.now, ctx.outs),
         // It keeps its epoch and members, so it commits nothing if they have elected another primary.

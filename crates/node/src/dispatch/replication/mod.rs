@@ -58,6 +58,9 @@ impl Node {
         self.repl.needs_followup = false;
         self.watch_restore(now, outs);
         self.repl.track_restore(now);
+        if self.repl.is_fresh_replica() {
+            self.repl.election.note_stream();
+        }
         self.repl.track_durability(&self.log, &self.config, now);
         if self.log.file.stage == Stage::Planned
             && self.log.rewrites.last_ok

@@ -20,8 +20,7 @@ impl Node {
                 Granted::Promote { id, epoch, force } => {
                     self.repl.end_claim();
                     self.become_primary(epoch, now, outs);
-                    self.repl.handover.is_stand_in =
-                        self.config.replica_priority == 0 && self.repl.commits_by_quorum(&self.log);
+                    self.repl.handover.is_stand_in = self.config.replica_priority == 0;
                     if force {
                         self.found_again(outs);
                     }
@@ -45,6 +44,7 @@ impl Node {
     pub(crate) fn become_primary(&mut self, epoch: Epoch, now: Now, outs: &mut Outputs) {
         self.repl.end_search(outs);
         self.repl.failover = None;
+        self.repl.handover.is_stand_in = false;
         self.repl.primary_awaited = None;
         self.repl.drop_upstream(outs);
         // R1: replicas accept the new epoch when they reconnect, before they acknowledge anything of it. Those of other

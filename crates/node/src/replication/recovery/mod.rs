@@ -251,7 +251,7 @@ impl Repl {
         if let Some(from) = &search.restoring {
             return format!("newer data from its former replica {from}");
         }
-        if self.awaits_group(log) {
+        if self.awaits_group(log) && !self.is_sought(log) {
             return format!("{ASSIGNMENT}, or for 'CONFIG SET quorum-commit yes' to begin a new group");
         }
         match search.awaited {

@@ -46,6 +46,25 @@ fn member_without_its_log_follows_a_foreign_node_only_on_request() {
 }
 
 #[test]
+fn primary_that_lost_its_files_founds_no_second_group() {
+    let mut c = group(3);
+    replace_primary(&mut c);
+    assert!(c.run(0, "CONFIG SET quorum-commit yes").starts_with("-NOQUORUM The members of a group"));
+    assert_eq!(super::members(&mut c, 0), 0);
+}
+
+#[test]
+fn node_is_a_newcomer_until_it_shares_its_log() {
+    let mut c = Cluster::new(3);
+    assert_eq!([0, 1, 2].map(|i| c.field(i, "newcomer")), ["1"; 3]);
+    c.follow(1, 0);
+    assert_eq!([0, 1, 2].map(|i| c.field(i, "newcomer")), ["0", "0", "1"]);
+    c.stop(0);
+    c.start(0, 2);
+    assert_eq!(c.field(0, "newcomer"), "0");
+}
+
+#[test]
 fn former_member_follows_any_node() {
     let mut c = group(3);
     c.run(0, "CONFIG SET quorum-commit no");

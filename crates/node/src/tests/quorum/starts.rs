@@ -59,7 +59,7 @@ fn snapshot_from_before_quorum_commit_without_a_state_file_founds_no_group() {
         c.members[0].states = vec![tanist_replication::encode_state(&fresh)];
         c.start_with(0, 2, |node| (node.config.quorum_commit, node.config.replicaof) = (true, replicaof));
         assert!(c.run(0, "REPLICAOF NO ONE").starts_with("-NOQUORUM"));
-        assert_eq!(members(&mut c, 0), 0);
+        assert_eq!((members(&mut c, 0), c.field(0, "quorum-commit")), (0, "1".into()));
     }
 }
 

@@ -218,7 +218,10 @@ impl Sentinel {
             return choice.or_else(|| pick_any(candidates));
         }
         let waited = g.last_resort().is_some_and(|at| self.now.mono >= at);
-        let last_resort = candidates.len() == g.nodes.len() || waited;
+        // B7: a newcomer would erase the data of a node that has not replied.
+        let is_known = |ix| candidates.iter().any(|c| c.ix == ix && !c.status.is_newcomer);
+        let last_resort =
+            candidates.len() == g.nodes.len() || waited && pick_any(candidates).is_some_and(is_known);
         match g.pick_policy() {
             PickPolicy::BestEffort if last_resort => choice.or_else(|| pick_any(candidates)),
             _ => choice,

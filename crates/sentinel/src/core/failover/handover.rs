@@ -1,4 +1,4 @@
-//! Switchovers that a primary with quorum commit requests: it is shutting down, or was elected despite priority 0.
+//! Switchovers that a primary requests: it is shutting down with quorum commit, or was elected despite priority 0.
 //!
 //! All sentinels see the request, so unlike an operator's it needs an election by majority.
 

@@ -7,7 +7,7 @@ use super::super::status::{dominates, rules_out};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use tanist_protocol::{NodeRole, NodeStatus};
-use tanist_types::{LogEnd, NodeId, RunId};
+use tanist_types::{Epoch, LogPos, NodeId};
 
 /// A node that replied.
 #[derive(Clone, Copy, Debug)]
@@ -34,13 +34,15 @@ impl<'a> Candidate<'a> {
     fn is_safe(&self, answers: &[Candidate<'_>], quorum: usize) -> bool {
         let covered = answers.iter().filter(|v| dominates(self.status, v.status));
         match &self.status.members {
-            Some(_) if self.is_impostor(answers) => false,
             Some(members) => {
                 let is_member = |s: &NodeStatus| {
                     members.contains(&s.node_id) && !answers.iter().any(|v| rules_out(v.status, s))
                 };
                 let covered: BTreeSet<NodeId> =
                     covered.filter(|v| is_member(v.status)).map(|v| v.status.node_id).collect();
+                if answers.iter().any(|other| self.is_superseded_by(other.status, &covered)) {
+                    return false;
+                }
                 is_member(self.status) && covered.len() > members.len() / 2
             }
             None => {
@@ -51,15 +53,19 @@ impl<'a> Candidate<'a> {
         }
     }
 
-    /// B5: whether it is the only member in its own log, while a later log lists only others. It has lost its files and
-    /// founded a second group, whose majority says nothing about the first one.
-    fn is_impostor(&self, answers: &[Candidate<'_>]) -> bool {
-        let own = self.status;
-        let excludes = |members: &Vec<NodeId>| !members.contains(&own.node_id);
-        own.members.as_ref().is_some_and(|members| members.len() == 1)
-            && answers
-                .iter()
-                .any(|v| v.status.key > own.key && v.status.members.as_ref().is_some_and(excludes))
+    /// B7: whether `other` shows that the members in `majority` are not a majority of the group. Lists that follow each
+    /// other have overlapping majorities, so one of the two logs was founded anew.
+    fn is_superseded_by(&self, other: &NodeStatus, majority: &BTreeSet<NodeId>) -> bool {
+        let (Some(own), Some(theirs)) = (&self.status.members, &other.members) else { return false };
+        let can_do_without = theirs.iter().filter(|id| !majority.contains(id)).count() > theirs.len() / 2;
+        let is_later = other.key > self.status.key;
+        can_do_without
+            && match own.len() {
+                // A node that has lost its files founds a group in epoch zero, whose length says nothing.
+                1 => is_later || self.status.key.epoch == Epoch::ZERO && theirs.len() > 1,
+                // A stranger must not stop the elections of this group.
+                _ => is_later && theirs.iter().any(|id| own.contains(id)),
+            }
     }
 }
 
@@ -85,30 +91,40 @@ pub(super) fn pick(
     if let Some(latest) = restored.max_by_key(|c| c.status.key.epoch) {
         return Some(latest.ix);
     }
+    // B7: a newcomer is a candidate only as a group of its own.
+    let is_alone = |c: &Candidate<'_>| {
+        (c.status.members.is_some() || quorum == 1) && answers.iter().all(|other| other.status.is_newcomer)
+    };
+    let able = answers.iter().filter(able).filter(|c| !c.status.is_newcomer || is_alone(c));
     match policy {
         PickPolicy::Majority => {
-            let safe = |c: &&Candidate<'_>| c.is_safe(answers, quorum);
-            answers.iter().filter(able).filter(safe).min_by_key(|c| c.order(preferred)).map(|c| c.ix)
+            able.filter(|c| c.is_safe(answers, quorum)).min_by_key(|c| c.order(preferred)).map(|c| c.ix)
         }
-        PickPolicy::BestEffort => {
-            let longest = answers.iter().filter(able).map(|c| c.status.key).max()?;
-            // A former primary that has resumed by itself votes, but restarted nodes may have a whole epoch more.
-            if answers
-                .iter()
-                .any(|c| c.status.role != NodeRole::Loading && c.status.key.epoch > longest.epoch)
-            {
-                return None;
-            }
-            let preferred = preferred
-                .filter(|ix| answers.iter().any(|c| c.ix == *ix && able(&c) && c.status.key == longest));
-            answers
-                .iter()
-                .filter(able)
-                .filter(|c| c.status.key.epoch == longest.epoch)
-                .min_by_key(|c| c.order(preferred))
-                .map(|c| c.ix)
-        }
+        PickPolicy::BestEffort => pick_best(&able.collect::<Vec<_>>(), answers, preferred),
     }
+}
+
+/// Returns the choice of the policy `best-effort` among the `voters`, or a restarted node with more of the same log.
+fn pick_best(
+    voters: &[&Candidate<'_>],
+    answers: &[Candidate<'_>],
+    preferred: Option<NodeIx>,
+) -> Option<NodeIx> {
+    let longest = voters.iter().map(|c| c.status).max_by_key(|status| status.key)?;
+    let others = answers.iter().filter(|c| c.status.role != NodeRole::Loading && !c.status.is_newcomer);
+    // A former primary that has resumed by itself votes, but restarted nodes may have a whole epoch more.
+    if others.clone().any(|c| c.status.key.epoch > longest.key.epoch) {
+        return None;
+    }
+    let continues =
+        |s: &NodeStatus| s.key > longest.key && s.history.is_some() && s.history == longest.history;
+    let restarted = others.filter(|c| continues(c.status) && !c.status.is_starting && c.status.priority != 0);
+    if let Some(ahead) = restarted.min_by_key(|c| (Reverse(c.status.key), c.order(None))) {
+        return Some(ahead.ix);
+    }
+    let preferred = preferred.filter(|ix| voters.iter().any(|c| c.ix == *ix && c.status.key == longest.key));
+    let latest = voters.iter().filter(|c| c.status.key.epoch == longest.key.epoch);
+    latest.min_by_key(|c| c.order(preferred)).map(|c| c.ix)
 }
 
 /// Chooses a node from these replies to fences, with the majority policy, and returns its index. For programs that lead
@@ -121,20 +137,21 @@ pub fn pick_by_majority(answers: &[&NodeStatus], nodes: Option<usize>) -> Option
 }
 
 /// Returns the node with the most data if no node of the latest epoch has a vote, because the whole group has restarted. For
-/// groups and operators that accept the loss of data.
+/// groups and operators that accept the loss of data. Returns `None` while a node is loading its files.
 pub(super) fn pick_any(answers: &[Candidate<'_>]) -> Option<NodeIx> {
-    answers
-        .iter()
-        .filter(|c| c.status.role != NodeRole::Loading)
-        .min_by_key(|c| (c.status.priority == 0, Reverse(c.status.key), c.status.run_id))
-        .map(|c| c.ix)
+    let rank = |c: &&Candidate<'_>| {
+        let s = c.status;
+        (s.key.pos == LogPos::ZERO, s.is_newcomer, Reverse(s.key), s.priority == 0, s.run_id)
+    };
+    let best = answers.iter().filter(|c| c.status.role != NodeRole::Loading).min_by_key(rank)?;
+    answers.iter().all(|c| !c.status.is_starting).then_some(best.ix)
 }
 
 #[cfg(test)]
 mod tests {
     use super::super::super::status::tests::status;
     use super::*;
-    use tanist_types::{Epoch, LogPos};
+    use tanist_types::LogEnd;
 
     fn picked(
         statuses: &[NodeStatus],
@@ -166,6 +183,63 @@ mod tests {
             };
             assert_eq!(picked(&[failed, status(2, 1, 10)], PickPolicy::BestEffort, 2, None), Some(expected));
         }
+    }
+
+    fn picked_any(statuses: &[NodeStatus]) -> Option<u32> {
+        pick_any(&(0..).zip(statuses).map(|(i, s)| Candidate::new(NodeIx(i), s)).collect::<Vec<_>>())
+            .map(|ix| ix.0)
+    }
+
+    fn newcomer(seed: u64, offset: u64) -> NodeStatus {
+        NodeStatus { is_newcomer: true, priority: 1, ..status(seed, 0, offset) }
+    }
+
+    #[test]
+    fn newcomer_is_not_picked_whatever_its_priority_and_offset() {
+        let restarted = NodeStatus { voting: false, ..status(1, 0, 10) };
+        for policy in [PickPolicy::BestEffort, PickPolicy::Majority] {
+            for offset in [0, 500] {
+                assert_ne!(picked(&[status(1, 0, 10), newcomer(2, offset)], policy, 2, None), Some(1));
+                assert_eq!(picked(&[newcomer(1, offset), newcomer(2, offset)], policy, 2, None), None);
+                assert_eq!(picked_any(&[restarted.clone(), newcomer(2, offset)]), Some(0));
+            }
+        }
+    }
+
+    #[test]
+    fn restarted_node_with_more_of_the_same_log_is_picked() {
+        let history = |seed| Some(tanist_types::ReplId::random(&mut tanist_types::Rng::from_seed(seed)));
+        let replica = NodeStatus { history: history(1), ..status(1, 0, 10) };
+        for (seed, expected) in [(1, 1), (2, 0)] {
+            let restarted = NodeStatus { history: history(seed), voting: false, ..status(2, 0, 20) };
+            assert_eq!(
+                picked(&[replica.clone(), restarted], PickPolicy::BestEffort, 2, None),
+                Some(expected)
+            );
+        }
+    }
+
+    #[test]
+    fn last_resort_prefers_data_to_priority_and_waits_for_a_starting_node() {
+        let backup = NodeStatus { priority: 0, ..status(1, 0, 10) };
+        assert_eq!(picked_any(&[status(2, 0, 0), backup]), Some(1));
+        assert_eq!(picked_any(&[status(2, 0, 5), NodeStatus { is_starting: true, ..status(1, 0, 0) }]), None);
+    }
+
+    #[test]
+    fn majority_that_was_given_up_is_not_picked() {
+        let member = |seed, epoch, list: [u64; 3]| {
+            let members = Some(list.map(|n| status(n, 0, 0).node_id).to_vec());
+            NodeStatus { members, ..status(seed, epoch, 10) }
+        };
+        let former = || [member(1, 0, [1, 2, 3]), member(2, 0, [1, 2, 3])];
+        let [a, b] = former();
+        assert_eq!(picked(&[a, b, member(4, 1, [3, 4, 5])], PickPolicy::Majority, 3, None), None);
+        let [a, b] = former();
+        assert!(
+            picked(&[a, b, member(4, 1, [4, 5, 6])], PickPolicy::Majority, 3, None).is_some(),
+            "a stranger"
+        );
     }
 
     #[test]
