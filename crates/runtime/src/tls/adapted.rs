@@ -3,28 +3,35 @@
 //! - version 1, from `openssl x509 -req` without extensions;
 //! - `CA:TRUE` in the certificate of a peer, from `openssl req -x509 -CA` with the default configuration;
 //! - policies that are marked as critical; OpenSSL does not check policies unless a program requests it;
-//! - a host name in the common name only.
+//! - a host name in the common name only;
+//! - URIs below a name constraint for URIs. The copy has no URIs, and [`super::limits`] checks those of the original.
 //!
 //! `webpki` gets a copy of version 3 that differs in these points alone, and checks its validity, purpose, names and chain.
 //! The issuer has signed the original, so [`OverOriginal`] passes the original bytes to the signature algorithm. The copy is
-//! a function of those bytes, so the signature covers all of it. A copy never has `CA:TRUE` and cannot issue certificates.
+//! a function of those bytes, so the signature covers all of it. The copy of a peer's own certificate never has `CA:TRUE`
+//! and cannot issue certificates.
 
-use super::x509::Fields;
+use super::x509::{Fields, URI};
 use rustls_pki_types::{
     AlgorithmIdentifier, CertificateDer, DnsName, InvalidSignature, SignatureVerificationAlgorithm,
 };
 use std::net::IpAddr;
-use x509_cert::der::asn1::{AnyRef, Ia5String, OctetString};
+use x509_cert::der::asn1::{AnyRef, Ia5String, ObjectIdentifier, OctetString};
 use x509_cert::der::oid::AssociatedOid as _;
 use x509_cert::der::{Decode as _, Encode as _, Tag, TagNumber, Tagged as _};
 use x509_cert::ext::Extension;
 use x509_cert::ext::pkix::name::GeneralName;
-use x509_cert::ext::pkix::{BasicConstraints, CertificatePolicies, SubjectAltName};
+use x509_cert::ext::pkix::{
+    BasicConstraints, CertificatePolicies, InhibitAnyPolicy, PolicyConstraints, PolicyMappings,
+    SubjectAltName,
+};
 
 const VERSION: Tag = Tag::ContextSpecific { constructed: true, number: TagNumber(0) };
 const EXTENSIONS: Tag = Tag::ContextSpecific { constructed: true, number: TagNumber(3) };
 /// The integer 2, which means version 3.
 const VERSION_3: &[u8] = &[2, 1, 2];
+const POLICIES: [ObjectIdentifier; 4] =
+    [CertificatePolicies::OID, PolicyConstraints::OID, PolicyMappings::OID, InhibitAnyPolicy::OID];
 
 /// Whether a certificate must name its host.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -33,19 +40,26 @@ pub(super) enum HostName {
     Any,
 }
 
+/// The position of a certificate in a chain.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Position {
+    Peer(HostName),
+    Issuer,
+}
+
 /// The copy of a certificate.
 #[derive(Debug)]
 pub(super) struct Adapted {
     pub(super) certificate: CertificateDer<'static>,
     /// The part of the copy that a signature would cover.
-    signed: Vec<u8>,
+    pub(super) signed: Vec<u8>,
     /// That part of the original.
     original: Vec<u8>,
 }
 
 impl Adapted {
-    /// Returns the copy; `None` if it would not differ, or the certificate is malformed.
-    pub(super) fn of(der: &[u8], host_name: HostName) -> Option<Adapted> {
+    /// Returns the copy; `None` if the certificate is malformed.
+    pub(super) fn of(der: &[u8], position: Position) -> Option<Adapted> {
         let [signed, algorithm, signature]: [AnyRef<'_>; 3] =
             Vec::<AnyRef<'_>>::from_der(der).ok()?.try_into().ok()?;
         let original = signed.to_der().ok()?;
@@ -57,9 +71,19 @@ impl Adapted {
             Some(field) => Vec::<Extension>::from_der(field.value()).ok()?,
             None => Vec::new(),
         };
-        extensions.retain(|e| ![BasicConstraints::OID, CertificatePolicies::OID].contains(&e.extn_id));
+        extensions.retain(|e| !POLICIES.contains(&e.extn_id));
+        if position != Position::Issuer {
+            extensions.retain(|e| e.extn_id != BasicConstraints::OID);
+        }
+        for names in extensions.iter_mut().filter(|e| e.extn_id == SubjectAltName::OID) {
+            let mut kept = Vec::<AnyRef<'_>>::from_der(names.extn_value.as_bytes()).ok()?;
+            kept.retain(|name| name.tag() != URI);
+            names.extn_value = OctetString::new(kept.to_der().ok()?).ok()?;
+        }
         // As an alternative name, the common name is also subject to the name constraints of the issuers.
-        if host_name == HostName::Checked && extensions.iter().all(|e| e.extn_id != SubjectAltName::OID) {
+        if position == Position::Peer(HostName::Checked)
+            && extensions.iter().all(|e| e.extn_id != SubjectAltName::OID)
+        {
             extensions.extend(Fields::parse(der)?.common_name().and_then(|name| alternative_name(&name)));
         }
         let encoded = extensions.to_der().ok()?;
@@ -68,15 +92,7 @@ impl Adapted {
         }
         let signed = fields.to_der().ok()?;
         let certificate = vec![AnyRef::from_der(&signed).ok()?, algorithm, signature].to_der().ok()?.into();
-        (signed != original).then_some(Adapted { certificate, signed, original })
-    }
-
-    /// Returns `algorithm` for the verification of this copy and its issuers.
-    pub(super) fn over_original(
-        &self,
-        algorithm: &'static dyn SignatureVerificationAlgorithm,
-    ) -> OverOriginal<'_> {
-        OverOriginal { adapted: self, algorithm }
+        Some(Adapted { certificate, signed, original })
     }
 }
 
@@ -94,17 +110,18 @@ fn alternative_name(host: &str) -> Option<Extension> {
     Some(Extension { extn_id: SubjectAltName::OID, critical: false, extn_value })
 }
 
-/// A signature algorithm that verifies the original when it is given the copy.
+/// A signature algorithm that verifies the original when it is given one of the copies.
 #[derive(Debug)]
 pub(super) struct OverOriginal<'a> {
-    adapted: &'a Adapted,
-    algorithm: &'static dyn SignatureVerificationAlgorithm,
+    /// No two of them may have the same signed part. Otherwise a forged original could pass with the signature of another.
+    pub(super) copies: &'a [&'a Adapted],
+    pub(super) algorithm: &'static dyn SignatureVerificationAlgorithm,
 }
 
 impl SignatureVerificationAlgorithm for OverOriginal<'_> {
     fn verify_signature(&self, key: &[u8], message: &[u8], signature: &[u8]) -> Result<(), InvalidSignature> {
-        let Adapted { signed, original, .. } = self.adapted;
-        self.algorithm.verify_signature(key, if message == signed { original } else { message }, signature)
+        let copy = self.copies.iter().find(|copy| copy.signed == message).ok_or(InvalidSignature)?;
+        self.algorithm.verify_signature(key, &copy.original, signature)
     }
 
     fn public_key_alg_id(&self) -> AlgorithmIdentifier {

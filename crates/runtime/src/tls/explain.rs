@@ -41,6 +41,21 @@ pub(super) mod refusal {
         ))
     }
 
+    /// `extension` does not allow the use of the peer's own certificate.
+    pub(in crate::tls) fn purpose(extension: &str) -> Error {
+        because(&format!(
+            "is not for this side of a connection ({extension}). The members of a group are servers and clients: \
+             issue it again with `{ISSUE} -extfile <(echo extendedKeyUsage=serverAuth,clientAuth)`"
+        ))
+    }
+
+    /// `name` is the common name of an authority in the chain. `file` is `None` if the peer has sent it.
+    pub(in crate::tls) fn issuer(name: Option<&str>, file: Option<&str>, why: &str) -> Error {
+        let name = name.map_or_else(|| "an authority".to_owned(), |name| format!("the authority {name:?}"));
+        let source = file.map_or_else(|| "that it has sent along".to_owned(), |file| format!("in '{file}'"));
+        because(&format!("depends on {name} {source}, which cannot confirm it: {why}"))
+    }
+
     /// `file` has the issuer; `None` if the peer has sent it.
     pub(in crate::tls) fn no_authority(file: Option<&str>) -> Error {
         let issuer = file
@@ -73,10 +88,7 @@ pub(super) fn rejection(error: webpki::Error) -> Error {
         E::UnsupportedSignatureAlgorithmContext(_) => refusal::because(&format!(
             "or one of its issuers has a signature that is not supported, such as SHA-1. Issue it again with `{ISSUE}`"
         )),
-        E::RequiredEkuNotFoundContext(_) => refusal::because(&format!(
-            "is not for this side of a connection (extendedKeyUsage). The members of a group are servers and clients: \
-             issue it again with `{ISSUE} -extfile <(echo extendedKeyUsage=serverAuth,clientAuth)`"
-        )),
+        E::RequiredEkuNotFoundContext(_) => refusal::purpose("extendedKeyUsage"),
         error => refusal::because(&format!("is not accepted: {error}")),
     }
 }

@@ -4,6 +4,7 @@ use super::TlsError;
 use super::authorities::Authorities;
 use super::explain::{ISSUE, NEW_KEY};
 use super::keys::{self, KeyError};
+use super::retired::is_retired;
 use super::x509::Fields;
 use crate::listen::describe;
 use jiff::Timestamp;
@@ -155,23 +156,29 @@ fn certificates((directive, file): Setting<'_>) -> Result<Vec<Loaded>, TlsError>
     Ok(found)
 }
 
-/// Returns the certificates in a file and in the files of a directory, each once. Other files in the directory are ignored.
-pub(super) fn trusted(
-    file: Setting<'_>,
-    (directive, directory): Setting<'_>,
-) -> Result<Vec<Loaded>, TlsError> {
+/// The contents of the file and the directory of authorities.
+pub(super) struct Trusted {
+    /// Each certificate once.
+    pub(super) certificates: Vec<Loaded>,
+    /// A warning for each retired file that has a certificate which is not trusted otherwise.
+    pub(super) ignored: Vec<TlsError>,
+}
+
+/// Reads the certificates in a file and in the files of a directory. Other files in the directory are ignored.
+pub(super) fn trusted(file: Setting<'_>, (directive, directory): Setting<'_>) -> Result<Trusted, TlsError> {
     let mut found = if file.1.is_empty() { Vec::new() } else { certificates(file)? };
     if directory.is_empty() {
-        return Ok(found);
+        return Ok(Trusted { certificates: found, ignored: Vec::new() });
     }
     let fail = |why: String| TlsError::new(directive, directory, why);
     let entries = std::fs::read_dir(lossless::path(directory)).map_err(|error| fail(describe(&error)))?;
     let mut paths: Vec<_> = entries.flatten().map(|entry| entry.path()).filter(|p| p.is_file()).collect();
     paths.sort_unstable();
     let files = paths.iter().map(|path| lossless::text(path.as_os_str().as_encoded_bytes()));
-    let listed: Vec<_> =
-        files.flat_map(|file| certificates((directive, &file)).unwrap_or_default()).collect();
-    if listed.is_empty() {
+    let (mut retired, listed): (Vec<_>, Vec<_>) = files
+        .flat_map(|file| certificates((directive, &file)).unwrap_or_default())
+        .partition(|certificate| certificate.facts.file.rsplit('/').next().is_some_and(is_retired));
+    if listed.is_empty() && retired.is_empty() {
         return Err(fail("has no file with a certificate".into()));
     }
     for certificate in listed {
@@ -179,7 +186,14 @@ pub(super) fn trusted(
             found.push(certificate);
         }
     }
-    Ok(found)
+    retired.retain(|certificate| found.iter().all(|other| other.der != certificate.der));
+    let why = "is not trusted, because its name marks it as retired. To trust it, give it a name like ca.crt";
+    let mut ignored: Vec<_> = retired.iter().map(|certificate| certificate.error(why.into())).collect();
+    ignored.dedup();
+    if found.is_empty() {
+        return Err(ignored.swap_remove(0));
+    }
+    Ok(Trusted { certificates: found, ignored })
 }
 
 /// A certificate with its issuers, and its key.
@@ -204,12 +218,20 @@ impl Identity {
         let bad_key = |why: String| TlsError::new(key_file.0, key_file.1, why);
         let key = keys::read(&text, password.1)
             .map_err(|error: KeyError| bad_key(error.explain(password.0, &argument(key_file.1))))?;
-        let key = provider.key_provider.load_private_key(key).map_err(|_| {
-            let key = own.fields.unsupported_key().unwrap_or_else(|| "a key of this type or size".to_owned());
-            bad_key(format!(
+        let unsupported = |key: &str| {
+            format!(
                 "{key} is not supported. Make a new one with `{NEW_KEY}`, and its certificate with `{ISSUE}`"
-            ))
-        })?;
+            )
+        };
+        let kind = if keys::has_more_primes(&key) {
+            "an RSA key with more than two primes"
+        } else {
+            "a key of this type or size"
+        };
+        let key = provider
+            .key_provider
+            .load_private_key(key)
+            .map_err(|_| bad_key(unsupported(own.fields.unsupported_key().as_deref().unwrap_or(kind))))?;
         let belongs = |certificate: &Loaded| {
             key.public_key().is_none_or(|key| certificate.fields.public_key().as_deref() == Some(&*key))
         };
@@ -219,7 +241,11 @@ impl Identity {
                     "begins with another certificate than that of {}. Put that one first, and its issuers after it",
                     key_file.0
                 )),
-                false => bad_key("does not belong to the certificate".into()),
+                // The library reads a key with explicit curve parameters, but encodes it with the name of the curve.
+                false => match own.fields.unsupported_key() {
+                    Some(key) => own.error(unsupported(&key)),
+                    None => bad_key("does not belong to the certificate".into()),
+                },
             });
         }
         let is_supported = |algorithm: Vec<u8>| {

@@ -4,7 +4,9 @@
 //! protect the file, so their age does not weaken connections.
 
 use cbc::cipher::block_padding::Pkcs7;
-use cbc::cipher::{BlockCipherDecrypt, BlockModeDecrypt as _, KeyInit, KeyIvInit as _};
+use cbc::cipher::{
+    Block, BlockCipherDecrypt, BlockCipherEncrypt, BlockModeDecrypt as _, KeyInit, KeyIvInit as _,
+};
 use md5::{Digest as _, Md5};
 use pkcs8::EncryptedPrivateKeyInfoRef;
 use pkcs8::der::Decode as _;
@@ -45,7 +47,7 @@ impl KeyError {
 /// Returns `None` if the padding is wrong.
 type Decrypt = fn(key: &[u8], iv: &[u8], data: &[u8]) -> Option<Vec<u8>>;
 
-/// A block cipher in CBC mode.
+/// A block cipher with its mode.
 struct Cipher {
     /// In the header `DEK-Info`.
     name: &'static str,
@@ -55,11 +57,47 @@ struct Cipher {
     decrypt: Decrypt,
 }
 
-const CIPHERS: [Cipher; 10] = [
+const CIPHERS: [Cipher; 16] = [
     Cipher { name: "DES-EDE3-CBC", oid: "", key_bytes: 24, decrypt: cbc::<des::TdesEde3> },
     Cipher { name: "AES-128-CBC", oid: "", key_bytes: 16, decrypt: cbc::<aes::Aes128Dec> },
     Cipher { name: "AES-192-CBC", oid: "", key_bytes: 24, decrypt: cbc::<aes::Aes192Dec> },
     Cipher { name: "AES-256-CBC", oid: "", key_bytes: 32, decrypt: cbc::<aes::Aes256Dec> },
+    Cipher {
+        name: "AES-128-OFB",
+        oid: "2.16.840.1.101.3.4.1.3",
+        key_bytes: 16,
+        decrypt: ofb::<aes::Aes128Enc>,
+    },
+    Cipher {
+        name: "AES-192-OFB",
+        oid: "2.16.840.1.101.3.4.1.23",
+        key_bytes: 24,
+        decrypt: ofb::<aes::Aes192Enc>,
+    },
+    Cipher {
+        name: "AES-256-OFB",
+        oid: "2.16.840.1.101.3.4.1.43",
+        key_bytes: 32,
+        decrypt: ofb::<aes::Aes256Enc>,
+    },
+    Cipher {
+        name: "AES-128-CFB",
+        oid: "2.16.840.1.101.3.4.1.4",
+        key_bytes: 16,
+        decrypt: cfb::<aes::Aes128Enc>,
+    },
+    Cipher {
+        name: "AES-192-CFB",
+        oid: "2.16.840.1.101.3.4.1.24",
+        key_bytes: 24,
+        decrypt: cfb::<aes::Aes192Enc>,
+    },
+    Cipher {
+        name: "AES-256-CFB",
+        oid: "2.16.840.1.101.3.4.1.44",
+        key_bytes: 32,
+        decrypt: cfb::<aes::Aes256Enc>,
+    },
     Cipher {
         name: "CAMELLIA-128-CBC",
         oid: "1.2.392.200011.61.1.1.1.2",
@@ -103,6 +141,41 @@ fn cbc<C: BlockCipherDecrypt + KeyInit>(key: &[u8], iv: &[u8], data: &[u8]) -> O
     let plain =
         cbc::Decryptor::<C>::new_from_slices(key, iv).ok()?.decrypt_padded::<Pkcs7>(&mut buffer).ok()?;
     Some(plain.to_vec())
+}
+
+fn cfb<C: BlockCipherEncrypt + KeyInit>(key: &[u8], iv: &[u8], data: &[u8]) -> Option<Vec<u8>> {
+    with_feedback::<C>(key, iv, data, |block, encrypted| block[..encrypted.len()].copy_from_slice(encrypted))
+}
+
+fn ofb<C: BlockCipherEncrypt + KeyInit>(key: &[u8], iv: &[u8], data: &[u8]) -> Option<Vec<u8>> {
+    with_feedback::<C>(key, iv, data, |_, _| {})
+}
+
+/// Decrypts with a key stream. `feed` turns a block of that stream into the cipher's next input, given the encrypted block.
+fn with_feedback<C: BlockCipherEncrypt + KeyInit>(
+    key: &[u8],
+    iv: &[u8],
+    data: &[u8],
+    feed: fn(&mut [u8], &[u8]),
+) -> Option<Vec<u8>> {
+    let (cipher, mut block) = (C::new_from_slice(key).ok()?, Block::<C>::try_from(iv).ok()?);
+    let mut plain = Vec::new();
+    for encrypted in data.chunks(iv.len()) {
+        cipher.encrypt_block(&mut block);
+        plain.extend(encrypted.iter().zip(block.iter()).map(|(byte, mask)| byte ^ mask));
+        feed(&mut block, encrypted);
+    }
+    Some(plain)
+}
+
+/// Returns whether this is an RSA key with more than two primes. PKCS #1 lists the others in a tenth field.
+pub(super) fn has_more_primes(key: &PrivateKeyDer<'_>) -> bool {
+    let fields = |der| Vec::<AnyRef<'_>>::from_der(der).unwrap_or_default();
+    let outer = fields(key.secret_der());
+    match key {
+        PrivateKeyDer::Pkcs8(_) => outer.get(2).is_some_and(|inner| fields(inner.value()).len() == 10),
+        _ => outer.len() == 10,
+    }
 }
 
 /// Returns the first key in a file, which may have certificates and curve parameters, too.
@@ -235,7 +308,7 @@ mod tests {
         #[test]
         fn malformed_encrypted_key_is_refused(
             kind in "(RSA |EC |ENCRYPTED )",
-            header in "(AES-256-CBC|DES-EDE3-CBC|ARIA-128-CBC|x),[0-9A-Fé]{0,34}",
+            header in "(AES-256-CBC|AES-128-CFB|DES-EDE3-CBC|ARIA-128-CBC|x),[0-9A-Fé]{0,34}",
             body in "([A-Za-z0-9+/]{64}\n){0,3}",
         ) {
             let header = if kind == "ENCRYPTED " { String::new() } else { format!("DEK-Info: {header}\n\n") };

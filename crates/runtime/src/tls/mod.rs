@@ -11,7 +11,9 @@ mod current;
 mod explain;
 mod files;
 mod keys;
+mod limits;
 mod names;
+mod retired;
 mod sessions;
 mod verify;
 mod x509;
@@ -59,7 +61,7 @@ pub struct Tls {
     client: Option<Arc<ClientConfig>>,
     /// The certificates in use.
     pub certificates: Certificates,
-    /// Own certificates that can be used here, but that other processes refuse.
+    /// Own certificates that can be used here, but that other processes refuse, and files that are not trusted.
     pub warnings: Vec<TlsError>,
 }
 
@@ -107,7 +109,7 @@ impl Tls {
     pub fn load(config: &ServerConfig) -> Result<Tls, TlsError> {
         let provider = Arc::new(ciphers::provider(config)?);
         let versions = ciphers::versions(&config.tls_protocols)?;
-        let trusted = files::trusted(
+        let files::Trusted { certificates: trusted, ignored } = files::trusted(
             ("tls-ca-cert-file", &config.tls_ca_cert_file),
             ("tls-ca-cert-dir", &config.tls_ca_cert_dir),
         )?;
@@ -145,8 +147,12 @@ impl Tls {
             client: client_identity.as_ref().map(|identity| identity.certificate.clone()),
             authority,
         };
-        let warnings =
-            client_identity.iter().chain([&identity]).filter_map(|own| own.warning.clone()).collect();
+        let warnings = client_identity
+            .iter()
+            .chain([&identity])
+            .filter_map(|own| own.warning.clone())
+            .chain(ignored)
+            .collect();
 
         let bad_versions = |error| TlsError::new("tls-protocols", &config.tls_protocols, explain(&error));
         let builder = rustls::ServerConfig::builder_with_provider(provider.clone())
@@ -230,7 +236,7 @@ pub fn client_with_password(files: &ClientFiles, password: &str) -> Result<Arc<C
         Some(file) => (file, ""),
         None => ("", SYSTEM_AUTHORITIES),
     };
-    let trusted = files::trusted(("cacert", file), ("cacert", directory))?;
+    let trusted = files::trusted(("cacert", file), ("cacert", directory))?.certificates;
     let authorities = Arc::new(Authorities::new(trusted, provider.signature_verification_algorithms)?);
     let identity = files.identity.as_ref().map(|(cert, key)| {
         Identity::read(

@@ -1,6 +1,6 @@
 //! Connects the checks of peers to `rustls`: their certificates, and their proof that they have the key.
 
-use super::adapted::{Adapted, HostName};
+use super::adapted::{Adapted, HostName, Position};
 use super::authorities::{Authorities, Peer};
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::crypto::{verify_tls12_signature, verify_tls13_signature};
@@ -12,8 +12,9 @@ use std::sync::Arc;
 
 /// Returns a certificate with the same key that `rustls` can read.
 fn readable<'a>(certificate: &CertificateDer<'a>) -> CertificateDer<'a> {
-    let adapted =
-        ParsedCertificate::try_from(certificate).err().and_then(|_| Adapted::of(certificate, HostName::Any));
+    let adapted = ParsedCertificate::try_from(certificate)
+        .err()
+        .and_then(|_| Adapted::of(certificate, Position::Peer(HostName::Any)));
     adapted.map_or_else(|| certificate.clone(), |adapted| adapted.certificate)
 }
 

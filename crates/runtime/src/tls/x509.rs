@@ -1,18 +1,23 @@
-//! Reads the fields of a certificate. Nothing here verifies it.
+//! Reads the fields of a certificate. Nothing here decides whether it is trusted.
 
 use super::Validity;
+use rustls::crypto::WebPkiSupportedAlgorithms;
 use std::fmt::Write as _;
 use std::time::UNIX_EPOCH;
 use tanist_config::choice::TlsAuthUser;
 use x509_cert::Version;
 use x509_cert::certificate::{CertificateInner, Raw, TbsCertificateInner};
 use x509_cert::der::asn1::{AnyRef, ObjectIdentifier, UintRef};
-use x509_cert::der::{Decode as _, Encode as _};
+use x509_cert::der::oid::AssociatedOid as _;
+use x509_cert::der::{Decode, Encode as _, Tag, TagNumber, Tagged as _};
 use x509_cert::ext::pkix::name::GeneralName;
 use x509_cert::ext::pkix::{BasicConstraints, SubjectAltName};
 
 /// Sizes of RSA keys that the cryptographic library accepts.
 const RSA_BITS: std::ops::RangeInclusive<usize> = 2048..=8192;
+
+/// The tag of a URI among the alternative names.
+pub(super) const URI: Tag = Tag::ContextSpecific { constructed: false, number: TagNumber(6) };
 
 /// A decoded certificate.
 #[derive(Clone, Debug)]
@@ -55,6 +60,48 @@ impl Fields {
 
     pub(super) fn is_self_issued(&self) -> bool {
         self.names_as_issuer(self)
+    }
+
+    /// Whether `other` is above this certificate. If both have one name, only the signature shows that.
+    pub(super) fn is_below(&self, other: &Fields, algorithms: &WebPkiSupportedAlgorithms) -> bool {
+        self.names_as_issuer(other)
+            && (!self.is_self_issued()
+                || self.key_bytes() != other.key_bytes() && self.is_signed_by(other, algorithms))
+    }
+
+    fn key_bytes(&self) -> &[u8] {
+        self.signed().subject_public_key_info().subject_public_key.raw_bytes()
+    }
+
+    fn is_signed_by(&self, other: &Fields, algorithms: &WebPkiSupportedAlgorithms) -> bool {
+        let (Ok(signed), Some(id)) = (self.signed().to_der(), self.signature_algorithm()) else {
+            return false;
+        };
+        let mut fitting = algorithms.all.iter().filter(|algorithm| *algorithm.signature_alg_id() == *id);
+        fitting
+            .any(|a| a.verify_signature(other.key_bytes(), &signed, self.0.signature().raw_bytes()).is_ok())
+    }
+
+    /// The encoded values of the extensions of one type.
+    fn extensions(&self, id: ObjectIdentifier) -> impl Iterator<Item = &[u8]> {
+        let all = self.signed().extensions().into_iter().flatten();
+        all.filter(move |extension| extension.extn_id == id).map(|extension| extension.extn_value.as_bytes())
+    }
+
+    /// Whether an extension is absent or passes a test. A malformed one does not pass.
+    pub(super) fn allows<'a, T: Decode<'a>>(
+        &'a self,
+        id: ObjectIdentifier,
+        test: impl Fn(T) -> bool,
+    ) -> bool {
+        self.extensions(id).all(|value| T::from_der(value).is_ok_and(&test))
+    }
+
+    /// The URIs among the alternative names.
+    pub(super) fn uris(&self) -> Vec<&[u8]> {
+        let lists =
+            self.extensions(SubjectAltName::OID).filter_map(|value| Vec::<AnyRef<'_>>::from_der(value).ok());
+        lists.flatten().filter(|name| name.tag() == URI).map(AnyRef::value).collect()
     }
 
     /// Whether it may issue other certificates, once it is trusted. Roots of version 1 cannot have `CA:TRUE`.

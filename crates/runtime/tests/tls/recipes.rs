@@ -6,6 +6,7 @@ use rustls_pki_types::pem::PemObject as _;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer};
 use std::process::Command;
 use std::sync::Arc;
+use std::time::{Duration, SystemTime};
 use tanist_config::ServerConfig;
 use tanist_config::choice::TlsAuthUser;
 use tanist_runtime::stream::{Connector, Stream};
@@ -16,7 +17,7 @@ use tanist_runtime::tls::{self, ClientFiles, Tls};
 const FUNCTIONS: &str = r#"
 key() { [ -f $1.key ] || openssl ecparam -genkey -name prime256v1 -out $1.key; }
 request() { key $1; openssl req -new -key $1.key -subj "/CN=${CN:-$1}" -out $1.csr; }
-root() { key $1; openssl req -x509 -key $1.key -subj "/CN=${CN:-$1}" -days 9 -out $1.crt; }
+root() { key $1; openssl req -x509 -key $1.key -subj "/CN=${CN:-$1}" -days 9 -out $1.crt "${@:2}"; }
 issue() {
   local name=$1 by=$2; shift 2; request $name
   if [ $# = 0 ] && openssl req -help 2>&1 | grep -q x509v1; then
@@ -27,10 +28,12 @@ issue() {
 }
 extended() { printf '%s\n' "${@:3}" >$1.ext; issue $1 $2 -extfile $1.ext; }
 dated() {
-  request $1; : >index; echo 01 >serial
+  request $1; : >index; echo 01 >serial; printf '%s\n' "${@:5}" >$1.ext
+  local by="-cert $2.crt"; [ $1 != $2 ] || by=-selfsign
   printf '[ca]\ndefault_ca=c\n[c]\ndatabase=index\nserial=serial\nnew_certs_dir=.\npolicy=p\n[p]\nCN=supplied\n' >ca.cnf
-  openssl ca -batch -config ca.cnf -md sha256 -cert $2.crt -keyfile $2.key -startdate $3 -enddate $4 -in $1.csr -out $1.crt
+  openssl ca -batch -config ca.cnf -md sha256 $by -keyfile $2.key -startdate $3 -enddate $4 -in $1.csr -out $1.crt ${5:+-extfile $1.ext}
 }
+CA=basicConstraints=critical,CA:TRUE
 root ca; issue plain ca
 "#;
 
@@ -171,6 +174,199 @@ async fn forged_expired_and_wrongly_chained_certificates_are_refused() {
     assert_refused(&files, &own, "of-leaf", "all/leaf.crt', which is not an authority").await;
 }
 
+/// The configuration of `plain` with `ca` and these certificates in its file of authorities.
+fn trusting(files: &Files, names: &str) -> ServerConfig {
+    let read = |name| std::fs::read(files.path(&format!("{name}.crt"))).unwrap();
+    let file = format!("{names}.pem");
+    files.write(&file, &names.split_whitespace().chain(["ca"]).flat_map(read).collect::<Vec<_>>());
+    ServerConfig { tls_ca_cert_file: files.path(&file), ..files.config("plain") }
+}
+
+/// Checks rows of trusted certificates, a peer, and the reason for its refusal, which is empty if it is accepted.
+async fn assert_results(files: &Files, rows: &[(&str, &str, &str)]) {
+    for &(trusted, peer, reason) in rows {
+        let own = trusting(files, trusted);
+        if reason.is_empty() {
+            assert_accepted(&own, &files.config(peer)).await;
+        } else {
+            assert_refused(files, &own, peer, reason).await;
+        }
+    }
+}
+
+#[tokio::test]
+async fn trusted_authorities_count_only_while_they_are_valid() {
+    let files = made(
+        "dates",
+        r#"
+        PAST='20200101000000Z 20200517000000Z'
+        dated old old $PAST $CA; issue of-old old
+        cp old.key renewed.key; CN=old root renewed
+        extended middle old $CA; issue of-middle middle
+        dated lapsed ca $PAST $CA; issue of-lapsed lapsed
+        dated lone old $PAST $CA; issue of-lone lone
+        dated early early 20900102000000Z 20910101000000Z $CA; issue of-early early
+        "#,
+    );
+    let expired = |name: &str, file: &str| {
+        let file = files.path(file);
+        format!("\"{name}\" in '{file}', which cannot confirm it: the certificate has expired on 2020-05-17")
+    };
+    let rows = [
+        ("old", "of-old", &*expired("old", "old.pem")),
+        ("old", "old", "certificate has expired"),
+        ("middle old", "of-middle", &expired("old", "middle old.pem")),
+        ("lapsed", "of-lapsed", &expired("lapsed", "lapsed.pem")),
+        ("lone", "of-lone", &expired("lone", "lone.pem")),
+        ("early", "of-early", "is not valid before 2090"),
+        ("old renewed middle", "of-middle", ""),
+        ("renewed old", "of-old", ""),
+        ("middle", "of-middle", ""),
+    ];
+    assert_results(&files, &rows).await;
+}
+
+#[tokio::test]
+async fn root_that_expires_after_the_start_is_no_longer_trusted() {
+    let files = made("expiring", "");
+    let mut params = rcgen::CertificateParams::default();
+    params.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
+    let (key, end) = (rcgen::KeyPair::generate().unwrap(), SystemTime::now() + Duration::from_secs(2));
+    params.not_after = end.into();
+    files.write("brief.crt", params.self_signed(&key).unwrap().pem().as_bytes());
+    files.write("brief.key", key.serialize_pem().as_bytes());
+    let own = Tls::load(&trusting(&files, "brief")).unwrap();
+    run(
+        &files,
+        "cp plain.key peer.key; openssl x509 -req -in plain.csr -CA brief.crt -CAkey brief.key -set_serial 1 -out peer.crt",
+    );
+    std::thread::sleep((end + Duration::from_secs(1)).duration_since(SystemTime::now()).unwrap_or_default());
+    let (error, _) =
+        connect_with(&own, Tls::load(&files.config("peer")).unwrap().client().unwrap()).await.unwrap_err();
+    assert!(error.contains("which cannot confirm it: the certificate has expired"), "{error}");
+}
+
+#[tokio::test]
+async fn trusted_authorities_keep_their_limits() {
+    let files = made(
+        "limits",
+        r#"
+        root other; extended last other $CA,pathlen:0; extended app last $CA; issue admin app; cat app.crt last.crt >>admin.crt
+        extended mail other $CA extendedKeyUsage=emailProtection; issue of-mail mail
+        extended unsigning other $CA keyUsage=digitalSignature; issue of-unsigning unsigning; cat unsigning.crt >>of-unsigning.crt
+        root named -addext 'nameConstraints=critical,permitted;DNS:example.com'
+        extended middle named $CA certificatePolicies=critical,1.2.3.4 policyConstraints=critical,requireExplicitPolicy:0
+        extended inside middle subjectAltName=DNS:a.example.com; extended outside middle subjectAltName=DNS:example.org
+        CN=named extended namesake named $CA; extended of-namesake namesake subjectAltName=DNS:example.org
+        "#,
+    );
+    let rows = [
+        ("last other", "app", ""),
+        ("last other", "admin", "PathLenConstraintViolated"),
+        ("last", "app", ""),
+        ("last", "admin", "(pathlen)"),
+        ("mail other", "of-mail", "it is not for this side of a connection (extendedKeyUsage)"),
+        ("mail", "of-mail", "it is not for this side of a connection (extendedKeyUsage)"),
+        ("other", "of-unsigning", "keyCertSign"),
+        ("unsigning", "of-unsigning", "keyCertSign"),
+        ("named middle", "inside", ""),
+        ("named middle", "outside", "NameConstraintViolation"),
+        ("named namesake", "of-namesake", "the other side's certificate"),
+    ];
+    assert_results(&files, &rows).await;
+}
+
+#[tokio::test]
+async fn uris_must_satisfy_the_name_constraints() {
+    let files = made(
+        "uris",
+        r#"
+        root named -addext 'nameConstraints=critical,permitted;URI:.example.com,excluded;URI:no.example.com'
+        extended middle named $CA subjectAltName=URI:spiffe://a.example.com 'nameConstraints=excluded;URI:b.example.com'
+        uri() { extended $1 middle subjectAltName=critical,URI:$2; cat middle.crt >>$1.crt; }
+        uri inside spiffe://a.example.com/app; uri second spiffe://a.example.com/app,URI:spiffe://badexample.com/app
+        uri excluded spiffe://NO.example.com/app; uri lower spiffe://b.example.com/app
+        change() { openssl x509 -in $1.crt -outform DER | LC_ALL=C sed $2 | openssl x509 -inform DER; }
+        cp inside.key forged.key; { change inside s,com/app,com/adm,; cat inside.crt middle.crt; } >forged.crt
+        "#,
+    );
+    let rows = [
+        ("named", "inside", ""),
+        ("named", "second", "(nameConstraints)"),
+        ("named middle", "excluded", "(nameConstraints)"),
+        ("named", "lower", "(nameConstraints)"),
+        ("middle", "lower", "(nameConstraints)"),
+        ("named", "forged", "not issued by an authority"),
+    ];
+    assert_results(&files, &rows).await;
+}
+
+#[tokio::test]
+async fn copy_among_the_authorities_does_not_exempt_a_peer_from_checks() {
+    let files = made(
+        "copies",
+        r#"
+        root other; issue old other; extended marked other $CA
+        root mail -addext extendedKeyUsage=emailProtection; root weak -sha1; CN=127.0.0.1 root local
+        "#,
+    );
+    let rows = [
+        ("old", "old", "not issued by an authority"),
+        ("marked", "marked", "not issued by an authority"),
+        ("mail", "mail", "(extendedKeyUsage)"),
+        ("old other", "old", ""),
+        ("weak", "weak", ""),
+    ];
+    assert_results(&files, &rows).await;
+    for (name, is_accepted) in [("plain", false), ("other", false), ("weak", false), ("local", true)] {
+        let identity = Some((files.path("plain.crt"), files.path("plain.key")));
+        let authorities = Some(trusting(&files, name).tls_ca_cert_file);
+        let client =
+            tls::client_with_password(&ClientFiles { authorities, identity, any_host: false }, "").unwrap();
+        match connect_with(&Tls::load(&files.config(name)).unwrap(), client).await {
+            Ok(_) => assert!(is_accepted, "{name}"),
+            Err((_, error)) => assert!(!is_accepted && error.contains("--any-host"), "{name}: {error}"),
+        }
+    }
+}
+
+#[tokio::test]
+async fn certificate_for_one_side_is_refused_on_the_other() {
+    let files = made(
+        "sides",
+        "extended cipher ca keyUsage=keyEncipherment; extended server ca nsCertType=server; extended client ca nsCertType=client",
+    );
+    let own = files.config("plain");
+    for (name, is_server, reason) in
+        [("cipher", true, "(keyUsage)"), ("server", true, "(nsCertType)"), ("client", false, "(nsCertType)")]
+    {
+        let peer = files.config(name);
+        let as_server = connect(&peer, &own).await.err().map(|(_, error)| error);
+        let as_client = connect(&own, &peer).await.err().map(|(error, _)| error);
+        let (right, wrong) = if is_server { (as_server, as_client) } else { (as_client, as_server) };
+        assert_eq!(right, None, "{name}");
+        assert!(wrong.expect(name).contains(reason), "{name}");
+    }
+}
+
+#[tokio::test]
+async fn retired_file_in_the_directory_is_not_trusted() {
+    let files = made(
+        "retired",
+        "root other; issue of-other other; mkdir d; cp ca.crt d/ca; cp other.crt d/other.crt.disabled",
+    );
+    let own = ServerConfig {
+        tls_ca_cert_file: String::new(),
+        tls_ca_cert_dir: files.path("d"),
+        ..files.config("plain")
+    };
+    assert_accepted(&own, &own).await;
+    assert_refused(&files, &own, "of-other", "not issued by an authority").await;
+    assert_eq!(Tls::load(&own).unwrap().warnings[0].value, files.path("d/other.crt.disabled"));
+    run(&files, "rm d/ca");
+    assert!(Tls::load(&own).unwrap_err().why.contains("retired"));
+}
+
 #[tokio::test]
 async fn certificate_of_version_1_is_useless_without_its_key() {
     let files = made("stolen", "key thief");
@@ -235,6 +431,10 @@ fn encrypted_keys_open_with_their_password_only() {
         for how in '-v1 PBE-SHA1-3DES' '-v2 des3 -v2prf hmacWithSHA1' '-v2 aes256 -v2prf hmacWithSHA512' '-scrypt -scrypt_N 16'; do
           openssl pkcs8 -topk8 -in plain.key $how -passout 'pass:sésame 1' -out "plain/$how"
         done
+        for cipher in aes-{128,192,256}-{cfb,ofb}; do
+          openssl pkey -in plain.key -$cipher -passout 'pass:sésame 1' -out plain/$cipher
+          openssl pkey -in plain.key -$cipher -passout 'pass:sésame 1' -traditional -out plain/traditional-$cipher
+        done
         for name in des3 traditional-des3; do cat plain.crt plain/$name | sed 's/$/ \r/' >plain/windows-$name; done
         "#,
     );
@@ -254,7 +454,7 @@ fn encrypted_keys_open_with_their_password_only() {
             count += 1;
         }
     }
-    assert_eq!(count, 30);
+    assert_eq!(count, 42);
 }
 
 #[tokio::test]
@@ -264,7 +464,8 @@ async fn unsupported_files_are_named_with_a_command_that_helps() {
         r#"
         openssl genrsa -out small.key 1024; openssl genpkey -algorithm ed448 -out ed448.key
         openssl ecparam -genkey -name secp256k1 -out curve.key
-        for name in small ed448 curve; do issue $name ca; done
+        openssl genrsa -primes 3 -out primes.key 2048; openssl ec -in plain.key -param_enc explicit -out explicit.key
+        for name in small ed448 curve primes explicit; do issue $name ca; done
         openssl x509 -in plain.crt -outform DER -out 'a b.der'; openssl pkey -in plain.key -outform DER -out key.der
         openssl pkcs12 -export -in plain.crt -inkey plain.key -passout pass: -out plain.p12
         openssl x509 -in plain.crt -trustout -out trusted.crt; openssl crl2pkcs7 -nocrl -certfile plain.crt -out plain.p7b
@@ -284,6 +485,14 @@ async fn unsupported_files_are_named_with_a_command_that_helps() {
         ("small.crt", "small.key", "tls-key-file", "an RSA key of 1024 bits", ["new.crt", "new.key"]),
         ("ed448.crt", "ed448.key", "tls-key-file", "an Ed448 key", ["new.crt", "new.key"]),
         ("curve.crt", "curve.key", "tls-key-file", "another curve", ["new.crt", "new.key"]),
+        ("primes.crt", "primes.key", "tls-key-file", "more than two primes", ["new.crt", "new.key"]),
+        (
+            "explicit.crt",
+            "explicit.key",
+            "tls-cert-file",
+            "explicit curve parameters",
+            ["new.crt", "new.key"],
+        ),
         ("a b.der", "plain.key", "tls-cert-file", "DER format", ["new.pem", "plain.key"]),
         ("plain.crt", "key.der", "tls-key-file", "DER format", ["plain.crt", "new.pem"]),
         ("plain.csr", "plain.key", "tls-cert-file", "a request", ["new.crt", "plain.key"]),
@@ -347,7 +556,7 @@ async fn handshake_completes_without_the_task_that_began_it() {
         stream
     };
     let connector = Connector { tls: tls.client(), ..Connector::default() };
-    let open = tokio::time::timeout(std::time::Duration::from_secs(60), connector.connect("127.0.0.1", port));
+    let open = tokio::time::timeout(Duration::from_secs(60), connector.connect("127.0.0.1", port));
     let (_accepted, opened) = tokio::join!(begin, open);
     opened.unwrap().unwrap();
 }
