@@ -31,8 +31,16 @@ pub struct Leftovers(Vec<Leftover>);
 #[derive(Debug)]
 struct Leftover {
     path: PathBuf,
-    /// The process id in its name.
-    process: u32,
+    name: Name,
+}
+
+/// The form of a temporary file's name, with the process id in it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Name {
+    /// Tanist uses it too.
+    Own(u32),
+    /// Only Redis and Valkey use it.
+    Foreign(u32),
 }
 
 impl Leftovers {
@@ -48,7 +56,7 @@ impl Leftovers {
         self.add(dir, |_, name| {
             let (numbers, replaced) = name.strip_prefix("temp-")?.split_once('.')?;
             let (process, count) = numbers.split_once('-')?;
-            number(process).filter(|_| number(count).is_some() && accepts(replaced))
+            number(process).filter(|_| number(count).is_some() && accepts(replaced)).map(Name::Own)
         })
     }
 
@@ -56,25 +64,39 @@ impl Leftovers {
     pub fn of_snapshots(self, path: &Path) -> Leftovers {
         let (target, _) = Os.target(path);
         self.add(directory_of(&target), |path, name| {
-            let process = number(name.strip_prefix("temp-")?.strip_suffix(".rdb")?)?;
-            (path.file_name() != target.file_name() && is_unfinished_snapshot(path)).then_some(process)
+            let numbers = name.strip_prefix("temp-")?.strip_suffix(".rdb")?;
+            let name = match numbers.split_once('.') {
+                None => Name::Own(number(numbers)?),
+                // A replica was receiving it, since this time in seconds since 1970.
+                Some((time, process)) => {
+                    Name::Foreign(number(time).filter(|_| time.len() == 10).and(number(process))?)
+                }
+            };
+            (path.file_name() != target.file_name() && is_unfinished_snapshot(path)).then_some(name)
         })
     }
 
     /// Adds the unfinished base files of rewrites in `dir`.
     pub fn of_rewrites(self, dir: &Path) -> Leftovers {
-        self.add(dir, |_, name| number(name.strip_prefix("temp-rewriteaof-bg-")?.strip_suffix(".aof")?))
+        self.add(dir, |_, name| {
+            let rest = name.strip_prefix("temp-rewriteaof-")?.strip_suffix(".aof")?;
+            match rest.strip_prefix("bg-") {
+                Some(process) => number(process).map(Name::Own),
+                None => number(rest).map(Name::Foreign),
+            }
+        })
     }
 
-    /// Adds the files in `dir` for which `process_of` returns a process id.
-    fn add(mut self, dir: &Path, process_of: impl Fn(&Path, &str) -> Option<u32>) -> Leftovers {
+    /// Adds the files in `dir` whose names `parse` accepts.
+    fn add(mut self, dir: &Path, parse: impl Fn(&Path, &str) -> Option<Name>) -> Leftovers {
         for entry in fs::read_dir(dir).into_iter().flatten().flatten() {
             let path = Os.absolute(&entry.path());
             if entry.file_type().is_ok_and(|kind| kind.is_file())
-                && let Some(process) = process_of(&path, &entry.file_name().to_string_lossy())
+                && let Some(name @ (Name::Own(process) | Name::Foreign(process))) =
+                    parse(&path, &entry.file_name().to_string_lossy())
                 && process <= MAX_PROCESS_ID
             {
-                self.0.push(Leftover { path, process });
+                self.0.push(Leftover { path, name });
             }
         }
         self
@@ -85,7 +107,7 @@ impl Leftovers {
     pub fn remove(mut self) {
         self.0.retain(|file| {
             // This process is about to use the name, so the file cannot wait for the thread.
-            let has_own_name = file.process == std::process::id();
+            let has_own_name = file.name == Name::Own(std::process::id());
             !remove_if_abandoned(&file.path, if has_own_name { Duration::ZERO } else { MIN_AGE })
                 && !has_own_name
         });
