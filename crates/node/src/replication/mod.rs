@@ -3,7 +3,8 @@
 //! The replication core (`tanist-replication`) decides; this module connects it to the log, the sessions and the shell.
 //! What a step means for other components is in `dispatch/replication`.
 //! - `replicas`: serving replicas: resyncs, snapshots, sending, acknowledgements; `wait`: clients that wait for them.
-//! - `upstream`: the link to the primary; `sync`: receiving its snapshot; `stall`: entries that cannot be applied.
+//! - `upstream`: the link to the primary; `sync`: receiving its snapshot; `stall`: entries that cannot be applied;
+//!   `backoff`: pauses between full resyncs that fail.
 //! - `failover`: the state of `FAILOVER`; `recovery`: the search for a role after a restart, with the help of the nodes
 //!   that `peers` has recorded; `hello`: hello messages of sentinels.
 //! - `quorum`: quorum commit; `durability`: what counts for it; `clones`: nodes that must not count; `handover`:
@@ -11,6 +12,7 @@
 //! - `restore`: backups, and the claim of a restored node; `disk`: whether the files can be written.
 //! - `node_status`: the current state; `report`: `INFO`, and state changes published to sentinels.
 
+mod backoff;
 mod clones;
 mod disk;
 mod durability;

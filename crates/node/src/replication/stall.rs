@@ -10,15 +10,10 @@
 //!
 //! Rules (`docs/internals/invariants.md`): E1 and E2.
 
+use super::backoff::Backoff;
 use crate::log::apply::ApplyError;
 use std::time::Duration;
-use tanist_types::{LogPos, Mono};
-
-/// Pause before the second attempt. The first one begins at once, and each later pause is twice as long.
-const FIRST_PAUSE: Duration = Duration::from_secs(1);
-const MAX_PAUSE: Duration = Duration::from_secs(60);
-/// After this time without a failure, the next attempt begins at once again.
-const CALM_PERIOD: Duration = Duration::from_secs(600);
+use tanist_types::LogPos;
 
 /// The entry at which the log has stopped, if it has, and the failures before it.
 #[derive(Debug, Default)]
@@ -26,9 +21,7 @@ pub(crate) struct Stalls {
     current: Option<Stall>,
     /// Number of entries at which the log has stopped in this run.
     total: u64,
-    /// The pause after the next failure, unless that comes after `calm_at`.
-    next_pause: Duration,
-    calm_at: Mono,
+    pub(super) backoff: Backoff,
 }
 
 #[derive(Debug)]
@@ -59,14 +52,6 @@ impl Stalls {
     #[inline]
     pub(crate) fn has_partial_entry(&self) -> bool {
         self.current.as_ref().is_some_and(|stall| stall.error.is_partial)
-    }
-
-    /// Counts a failed attempt. Returns the earliest time of the next one.
-    pub(super) fn back_off(&mut self, now: Mono) -> Mono {
-        let pause = if now < self.calm_at { self.next_pause } else { Duration::ZERO };
-        self.next_pause = (pause * 2).clamp(FIRST_PAUSE, MAX_PAUSE);
-        self.calm_at = now + CALM_PERIOD;
-        now + pause
     }
 
     /// Writes the lines for `INFO replication`. `retry_in` is the time until the next attempt.

@@ -1,6 +1,7 @@
 //! The link to a primary: connecting, accepting its stream, acknowledging.
 
 use super::Repl;
+use super::backoff::Backoff;
 use super::foreign::Source;
 use super::sync::FullSync;
 use crate::Peer;
@@ -78,8 +79,11 @@ pub(crate) struct Upstream {
     held: [bool; 2],
     /// Why the last connection failed.
     last_failure: String,
-    /// No connection is opened before this time, even on request (see [`super::Stalls`]).
+    /// No connection is opened before this time, even on request: after a stall (see [`super::Stalls`]), or a
+    /// snapshot that could not be stored.
     pub(super) not_before: Mono,
+    /// Counts the snapshots in a row that could not be stored.
+    unstored: Backoff,
 }
 
 /// Reason to pause reading from the primary.
@@ -125,6 +129,7 @@ impl Upstream {
             held: [false; 2],
             last_failure: String::new(),
             not_before: Mono::ZERO,
+            unstored: Backoff::default(),
             source: Source::Group,
             is_foreign: false,
             followed: None,
@@ -193,6 +198,7 @@ impl Upstream {
         self.take_over = false;
         self.next_ack = now.mono + ACK_PERIOD;
         self.ack_now = true;
+        self.unstored = Backoff::default();
         self.link.loaded(now.mono)
     }
 
@@ -415,9 +421,15 @@ impl Repl {
         let up = self.upstream.as_mut()?;
         outs.log(LogLevel::Warning, format!("Link to primary {}: {fault}", up.address));
         up.is_foreign |= fault == LinkFault::Foreign;
-        // Each attempt costs the primary a snapshot, which may be as unusable here as the entry.
-        if self.stalls.is_stalled() && matches!(fault, LinkFault::Unsupported(_) | LinkFault::Snapshot(_)) {
-            up.not_before = self.stalls.back_off(now.mono);
+        match fault {
+            // The next snapshot may be as unusable here as the entry.
+            LinkFault::Unsupported(_) | LinkFault::Snapshot(_) | LinkFault::Storage(_)
+                if self.stalls.is_stalled() =>
+            {
+                up.not_before = self.stalls.backoff.fail(now.mono);
+            }
+            LinkFault::Storage(_) => up.not_before = up.unstored.fail(now.mono),
+            _ => {}
         }
         let refusal = match fault {
             LinkFault::Refused(why) | LinkFault::NotNow(why) if up.asking => Some(why),
@@ -429,6 +441,13 @@ impl Repl {
         up.reset(outs);
         up.link.closed(now.mono);
         refusal
+    }
+
+    /// Ends the pause after a snapshot that could not be stored, because the disk works again.
+    pub(crate) fn end_storage_pause(&mut self) {
+        if let Some(up) = self.upstream.as_mut().filter(|_| !self.stalls.is_stalled()) {
+            up.not_before = Mono::ZERO;
+        }
     }
 
     /// R1: accepts the stream of the primary, or refuses it because of a later promise.

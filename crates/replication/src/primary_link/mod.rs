@@ -162,6 +162,9 @@ pub enum LinkFault {
     /// The snapshot could not be loaded.
     #[error("the snapshot could not be loaded: {0}")]
     Snapshot(String),
+    /// A write to this node's disk has failed during a full resync.
+    #[error("the snapshot could not be stored: {0}")]
+    Storage(String),
 }
 
 /// An action that is due.

@@ -21,7 +21,11 @@ impl Node {
         let needs_base = file.is_stalled() || matches!(file.stage, Stage::Planned | Stage::First);
         let lacks_base = needs_base && self.log.rewrites.failures > 0;
         let lacks_snapshot = !self.saving.last_ok && !self.config.save.is_empty();
+        let had_failed = self.repl.disk.has_failed();
         self.repl.disk.update(file.failure(), lacks_base, lacks_snapshot, now.mono);
+        if had_failed && !self.repl.disk.has_failed() {
+            self.repl.end_storage_pause();
+        }
         let fails_to_append = self.log.write_failure(&self.config).is_some();
         let refuses_writes = fails_to_append || self.cannot_save();
         let refused_before = std::mem::replace(&mut self.repl.disk.refuses_writes, refuses_writes);

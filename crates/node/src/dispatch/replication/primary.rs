@@ -185,7 +185,7 @@ impl Node {
         }
         if self.repl.waits_to_flush() {
             let why = "the state file could not be written, so the old data cannot be replaced";
-            self.upstream_failed(LinkFault::Snapshot(why.into()), now, outs);
+            self.upstream_failed(LinkFault::Storage(why.into()), now, outs);
         } else {
             self.repl.election.retry_attach(attach_request(attempt));
         }

@@ -51,7 +51,7 @@ impl Node {
                 Ok(true) => self.swap_in_dataset(&mut up, now, outs),
                 other => other.map(drop),
             },
-            Err(why) => Err(LinkFault::Snapshot(format!("temporary file: {why}"))),
+            Err(why) => Err(LinkFault::Storage(format!("temporary file: {why}"))),
         };
         self.repl.upstream = Some(up);
         if let Err(fault) = done {
