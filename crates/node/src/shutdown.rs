@@ -1,6 +1,6 @@
 //! Clean shutdown: writes stop, replicas catch up, the data is saved if requested, and the process exits. With
-//! quorum commit or a failed disk, a primary first waits for a switchover. If the data cannot be saved, the process ends
-//! only by `FORCE`, or by a signal while another node has the data.
+//! quorum commit or a failed disk, a primary first waits for a switchover. It returns to that step once if its disk fails
+//! later. If the data cannot be saved, the process ends only by `FORCE`, or by a signal while another node has the data.
 //!
 //! [`Awaits`] has the current step; `SHUTDOWN ABORT` cancels any of them.
 
@@ -46,6 +46,16 @@ pub(crate) struct Shutdown {
     /// It followed a primary when writes stopped, and has no data of its own. A primary cannot rely on its replicas in
     /// that way: they may be stopping too, and it would resume with its outdated files.
     pub(crate) is_copy: bool,
+    on_disk_failure: OnDiskFailure,
+}
+
+/// What a shutdown does when it cannot write the data.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum OnDiskFailure {
+    /// It returns to the wait for a switchover, which the sentinels begin because of that failure.
+    AwaitSwitchover,
+    /// It has waited for that already, or must not wait.
+    Decide,
 }
 
 /// What the shutdown is waiting for.
@@ -128,7 +138,7 @@ impl Shutdown {
         if self.request.force {
             return true;
         }
-        let is_signal = self.clients.is_empty() && self.request.save != Some(true);
+        let is_signal = self.is_plain_signal();
         if !self.is_copy {
             let text = "No other node is sure to keep the data of this one. Repair the disk and stop the node again, \
                         or give up the unsaved data with SHUTDOWN FORCE.";
@@ -147,6 +157,32 @@ impl Shutdown {
         };
         outs.log(LogLevel::Warning, text);
         is_signal
+    }
+
+    /// Whether only signals have requested the shutdown, and they demand no snapshot.
+    fn is_plain_signal(&self) -> bool {
+        self.clients.is_empty() && self.request.save != Some(true)
+    }
+
+    /// Whether the process cannot end without its files, but could after a switchover that was not awaited yet.
+    pub(crate) fn needs_switchover(&self) -> bool {
+        self.on_disk_failure == OnDiskFailure::AwaitSwitchover
+            && self.is_plain_signal()
+            && !self.request.force
+            && !self.is_copy
+    }
+
+    /// Returns to the wait for a switchover. A long save may have used up `shutdown-timeout`, so that is extended.
+    pub(crate) fn await_switchover(&mut self, now: Mono) {
+        let until = now + SWITCHOVER_TIMEOUT;
+        self.awaits = Awaits::Switchover { until };
+        self.until = self.until.max(until);
+        self.on_disk_failure = OnDiskFailure::Decide;
+    }
+
+    /// Whether the append-only file is to be completed next.
+    pub(crate) fn awaits_file(&self) -> bool {
+        self.awaits == Awaits::File
     }
 
     /// Whether only the final save is left, if there is one.
@@ -199,11 +235,12 @@ impl Shutdowns {
         by: Option<SessionId>,
         until: Mono,
         switchover_from: Option<Mono>,
+        on_disk_failure: OnDiskFailure,
     ) {
         let awaits = switchover_from
             .map_or(Awaits::Replicas, |now| Awaits::Switchover { until: now + SWITCHOVER_TIMEOUT });
-        self.running =
-            Some(Shutdown { request, clients: by.into_iter().collect(), awaits, until, is_copy: false });
+        let clients = by.into_iter().collect();
+        self.running = Some(Shutdown { request, clients, awaits, until, is_copy: false, on_disk_failure });
     }
 
     /// Adds a request to the shutdown in progress, if there is one. Repeated requests never extend the deadline; `NOW`,
@@ -215,6 +252,7 @@ impl Shutdowns {
         ending.request.force |= request.force;
         if request.now {
             ending.until = now;
+            ending.on_disk_failure = OnDiskFailure::Decide;
         }
         ending.awaits == Awaits::Save && request.save == Some(false)
     }

@@ -146,6 +146,8 @@ impl Node {
             SaveKind::Shutdown => {
                 if ok {
                     self.close_state(now, outs);
+                } else if self.leave_failed_disk(now, outs) {
+                    return;
                 }
                 let is_recorded = !self.repl.state_is_pending();
                 self.shutdown.saved(ok, is_recorded, &mut self.clients, outs);

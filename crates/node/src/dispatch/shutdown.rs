@@ -3,7 +3,7 @@
 use crate::clients::session::SessionId;
 use crate::node::Node;
 use crate::output::{LogLevel, Outputs};
-use crate::shutdown::{ShutdownRequest, exit};
+use crate::shutdown::{OnDiskFailure, Shutdown, ShutdownRequest, exit};
 use crate::snapshot::SaveKind;
 use std::time::Duration;
 use tanist_types::Now;
@@ -33,7 +33,11 @@ impl Node {
             && (!self.is_replica() || self.repl.disk.has_failed())
             && !self.scripting.is_suspended()
             && self.expects_switchover();
-        self.shutdown.begin(request, by, until, hands_over.then_some(now.mono));
+        let on_disk_failure = match timeout == 0 || hands_over && self.repl.disk.has_failed() {
+            true => OnDiskFailure::Decide,
+            false => OnDiskFailure::AwaitSwitchover,
+        };
+        self.shutdown.begin(request, by, until, hands_over.then_some(now.mono), on_disk_failure);
         if hands_over {
             outs.log(LogLevel::Notice, "Waiting for a switchover before shutting down.");
             return self.after_replication(now, outs);
@@ -50,6 +54,29 @@ impl Node {
             true => self.repl.can_leave_failed_disk(&self.log, &self.clients),
             false => self.repl.can_hand_over(&self.log, &self.clients),
         }
+    }
+
+    /// Makes a shutdown that cannot write the data wait for a switchover, after which another node has the data. Returns
+    /// whether it waits.
+    pub(crate) fn leave_failed_disk(&mut self, now: Now, outs: &mut Outputs) -> bool {
+        if !self.shutdown.running.as_ref().is_some_and(Shutdown::needs_switchover) {
+            return false;
+        }
+        // Records the failure, and reports it to the sentinels.
+        self.after_replication(now, outs);
+        if !self.repl.disk.has_failed() || self.scripting.is_suspended() || !self.expects_switchover() {
+            return false;
+        }
+        let Some(ending) = &mut self.shutdown.running else { return false };
+        ending.await_switchover(now.mono);
+        outs.log(
+            LogLevel::Warning,
+            "The data cannot be saved: waiting for a switchover before shutting down.",
+        );
+        outs.refresh_gates();
+        outs.release_paused();
+        self.after_replication(now, outs);
+        true
     }
 
     /// Stops the writes of clients and of the primary.
@@ -124,6 +151,13 @@ impl Node {
             self.repl.log_lagging_replicas(&self.log, now, outs);
             self.log.sync_file(&self.config, &self.saving, now, outs);
         }
+        if ending.awaits_file()
+            && self.log.is_complete_at_exit(receives_data).is_err()
+            && self.leave_failed_disk(now, outs)
+        {
+            return;
+        }
+        let Some(ending) = &mut self.shutdown.running else { return };
         if let Err(why) = ending.end_wait_for_file(|| self.log.is_complete_at_exit(receives_data), outs) {
             return self.shutdown.fail(&format!("{why}, can't exit."), &mut self.clients, outs);
         }

@@ -155,6 +155,48 @@ fn signal_lets_a_primary_with_a_failed_disk_wait_for_its_successor() {
 }
 
 #[test]
+fn signal_ends_a_primary_after_the_switchover_that_its_final_write_causes() {
+    for (has_log_file, is_replaced) in [(false, true), (true, true), (false, false), (true, false)] {
+        let mut c = pair();
+        c.run(0, "SUBSCRIBE __tanist__:state");
+        c.members[0].broken_disk = true;
+        let world = &mut c.members[0].world;
+        if has_log_file {
+            world.node.log.file.pretend_complete();
+        }
+        world.node.shutdown_by_signal(world.now, ShutdownRequest::default(), &mut world.outs);
+        if has_log_file {
+            world.node.step(world.now, Input::FileFailed("no space".into()), &mut world.outs);
+        }
+        (0..2).for_each(|_| c.advance_ms(100));
+        assert!(c.members[0].world.node.is_ending() && !c.members[0].has_exited, "{has_log_file}");
+        assert!(c.run(0, "SET b 1").starts_with("-MISCONF"));
+        if is_replaced {
+            switch_over(&mut c);
+        }
+        (0..5).for_each(|_| c.advance_ms(1_000));
+        let ends = (c.members[0].has_exited, c.members[0].world.node.is_ending());
+        assert_eq!(ends, (is_replaced, is_replaced), "{has_log_file}");
+    }
+}
+
+#[test]
+fn replica_that_cannot_store_a_snapshot_pauses_longer_each_time_until_its_disk_works() {
+    let mut c = Cluster::new(2);
+    c.run(0, "SET a 1");
+    c.run(1, "SET old 1");
+    assert_eq!(c.run(1, "CONFIG SET repl-diskless-load disabled"), "OK");
+    c.members[1].broken_disk = true;
+    assert_eq!(c.run(1, "REPLICAOF h 7000"), "OK");
+    (0..160).for_each(|_| c.advance_ms(250));
+    let attempts = c.members[0].world.node.stats.sync_full;
+    assert!((3..=8).contains(&attempts), "{attempts}");
+    c.members[1].broken_disk = false;
+    (0..12).for_each(|_| c.advance_ms(250));
+    assert_eq!(c.run(1, "GET a"), "1");
+}
+
+#[test]
 fn replica_keeps_a_bounded_log_for_a_file_that_fails() {
     let mut c = pair();
     let world = &mut c.members[1].world;
