@@ -74,7 +74,8 @@ impl Scanner {
         Scanner { at, whole: at, ..Scanner::default() }
     }
 
-    /// Like [`Scanner::new`], for a file that was edited: blocks are not checked.
+    /// Like [`Scanner::new`], for a file that was edited: blocks are not checked, and a blank line is an empty
+    /// annotation.
     #[must_use]
     pub fn without_checksums(at: u64) -> Scanner {
         Scanner { ignores_checksums: true, ..Scanner::new(at) }
@@ -97,7 +98,8 @@ impl Scanner {
             return self.search(false).map(|()| None);
         }
         let Some(&first) = self.buf.get(self.used) else { return Ok(None) };
-        let is_note = first == b'#';
+        let is_blank = matches!(self.buf[self.used..], [b'\n', ..] | [b'\r'] | [b'\r', b'\n', ..]);
+        let is_note = first == b'#' || is_blank && self.ignores_checksums;
         let length = match if is_note { self.note() } else { self.commands() } {
             Ok(0) => return Ok(None),
             Ok(length) => length,

@@ -168,13 +168,15 @@ fn append_only_files_are_checked_and_repaired() {
     let bad = format!("a.1.incr.aof: BAD: at offset {}: the file ends within a command", good.len());
     check(&(good.clone() + "*1"), &good, &["--fix", "--yes"], &[&bad, "1 of its files is bad"]);
     // Data may follow the damage, so it is removed only if that was confirmed.
-    let damaged = format!("{good}\r\n{good}");
-    let bad = format!("BAD: at offset {}: expected a command ('*'), found '\\r'", good.len());
+    let damaged = format!("{good}?\r\n{good}");
+    let bad = format!("BAD: at offset {}: expected a command ('*'), found '?'", good.len());
     assert_eq!(check(&good, &damaged, &["--fix"], &[&bad]), damaged);
     assert_eq!(check(&good, &damaged, &["--fix", "--yes"], &["manifest, 3 files, good"]), good);
+    // A blank line is no damage, also in the files of another server.
+    check(&good, &format!("{good}\r\n{good}"), &["--fix", "--yes"], &["a.2.incr.aof: 10 commands, complete"]);
     let module = good.clone() + &commands(&["FT.ADD x"]);
     check(&good, &module, &["--fix", "--yes"], &["BAD: at offset", "unknown command 'FT.ADD'"]);
-    let damaged = format!("{module}\r\n{good}");
+    let damaged = format!("{module}?\r\n{good}");
     write_append_only(&dir, &good, &damaged);
     tanist(&["check", "--fix", "--yes", dir.to_str().unwrap()]);
     assert_eq!(std::fs::read_to_string(dir.join("a.2.incr.aof")).unwrap(), module);

@@ -9,6 +9,7 @@ use tanist_config::ServerConfig;
 use tanist_text::lossless;
 
 use super::repair::{self, Removed, Repair};
+use super::rest::{Cause, Rest};
 use super::{edit, print, report, scan};
 
 /// Returns the manifest in a directory, if there is one.
@@ -38,7 +39,7 @@ pub(super) fn check(path: &Path, repair: Repair, config: &ServerConfig) -> Resul
     let files: Vec<_> = manifest.files().map(|f| path.with_file_name(lossless::path(&f.name))).collect();
     if let (Repair::AcceptEdit, Some(file)) = (repair, files.last()) {
         let accepted = edit::accept(file, config)?;
-        return Ok([check(path, Repair::No, config)?, accepted].concat());
+        return Ok([check(path, Repair::Done, config)?, accepted].concat());
     }
     // A missing file is reported when it is checked.
     let sizes: Vec<_> =
@@ -78,20 +79,36 @@ pub(super) fn check_file(
     }
     let mut check = scan::CommandCheck::new(config);
     let scanned = scan::scan(&mut file, start, |item| check.visit(item))?;
-    // Damage can be repaired also after a command that only the node's configuration explains.
-    let is_damaged = scanned.fault.is_some_and(|fault| !fault.is_incomplete_end());
-    let commands = if is_damaged { check.commands() } else { check.finish()? };
-    out.push(format!("{commands} commands{}", if scanned.fault.is_none() { ", complete" } else { "" }));
+    out.push(format!(
+        "{} commands{}",
+        check.commands(),
+        if scanned.fault.is_none() { ", complete" } else { "" }
+    ));
+    // A file can be repaired also with a command that only the node's configuration explains.
+    match (scanned.fault, repair) {
+        (Some(fault), _) if !fault.is_incomplete_end() => {}
+        (Some(_), Repair::Ask | Repair::Yes) | (_, Repair::Done) => {
+            let warning = |unknown| {
+                format!(
+                    "warning: {unknown}\nA node loads it only if 'rename-command' gives a command that name"
+                )
+            };
+            out.extend(check.finish_for_repair()?.map(warning));
+        }
+        _ => check.finish()?,
+    }
     let Some(fault) = scanned.fault else { return Ok(out) };
     let (good, rest) = (scanned.whole, size.saturating_sub(scanned.whole));
     let is_incomplete = fault.is_incomplete_end();
-    if edit::is_edited(&mut file, good)? {
-        if repair.accepts_edit(path) {
-            return accept_edit(path, is_last, config);
-        }
-        bail!(
+    let examined = Rest::read(&mut file, good, fault)?;
+    let loss = examined.loss();
+    match examined.cause {
+        Cause::Edit if repair.accepts_edit(path) => return accept_edit(path, is_last, config),
+        Cause::Edit => bail!(
             "at offset {good}: the file was edited by hand\n--accept-edit keeps the edit and all later writes"
-        );
+        ),
+        Cause::Mistake(mistake) => bail!("the file was edited by hand, and nothing was changed\n{mistake}"),
+        Cause::Other => {}
     }
     let if_edited = match fault.fault {
         Fault::BadChecksum | Fault::IncompleteWrite => {
@@ -104,17 +121,17 @@ pub(super) fn check_file(
             "{fault}\nThe first {good} of {size} bytes are good. Only the end of the last file can be removed{if_edited}"
         );
     }
-    if repair.permits(path, rest, size, is_incomplete) {
+    if repair.permits(path, rest, size, &loss, is_incomplete) {
         repair::cut(path, good, Removed::at(Some(fault)))?;
-        out.push(format!("removed the last {rest} bytes ({fault})"));
+        out.push(format!("removed the last {rest} bytes{loss} ({fault})"));
     } else if is_incomplete {
         out.push(format!(
-            "warning: {fault}. A server removes the last {rest} bytes when it starts, unless 'aof-load-truncated' is \
+            "warning: {fault}. A server removes the last {rest} bytes{loss} when it starts, unless 'aof-load-truncated' is \
              'no'; --fix removes them now{if_edited}"
         ));
     } else {
         bail!(
-            "{fault}\nThe first {good} of {size} bytes are good. --fix --yes removes the rest; make a copy first{if_edited}"
+            "{fault}\nThe first {good} of {size} bytes are good. --fix --yes removes the rest{loss}; make a copy first{if_edited}"
         );
     }
     Ok(out)
@@ -123,5 +140,5 @@ pub(super) fn check_file(
 /// Accepts the edit of a file, and checks the result.
 fn accept_edit(path: &Path, is_last: bool, config: &ServerConfig) -> Result<Vec<String>> {
     let accepted = edit::accept(path, config)?;
-    Ok([check_file(path, is_last, Repair::No, config)?, accepted].concat())
+    Ok([check_file(path, is_last, Repair::Done, config)?, accepted].concat())
 }

@@ -6,19 +6,19 @@
 //! data. Only `tanist restore` gives the edited data to the group (B6). The list of members stays (B5).
 
 use std::fs::{self, File};
-use std::io::{self, BufRead as _, BufReader, Read as _, Seek as _, SeekFrom, Write as _};
+use std::io::{self, Read as _, Write as _};
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Error, Result, bail};
-use tanist_aof::{FIRST_LINE, Header, Item, Manifest, Scanner, begin_block, block_length, seal_block};
+use tanist_aof::{FIRST_LINE, Header, Item, Manifest, begin_block, seal_block};
 use tanist_config::ServerConfig;
 use tanist_replication::Lineage;
 use tanist_runtime::durable::{Access, AtomicFile, Os, directory_of, run_blocking, temporary_beside};
 use tanist_text::lossless;
 use tanist_types::{Epoch, LogPos, ReplId, Rng};
 
-use super::{repair, scan};
+use super::{repair, rest, scan};
 
 /// Size in bytes from which a new block begins.
 const BLOCK_BYTES: usize = 64 << 10;
@@ -26,28 +26,6 @@ const BLOCK_BYTES: usize = 64 << 10;
 /// What to do after an edit was accepted.
 pub(super) const NEXT_STEP: &str = "A standalone node can start now. In a group, run 'tanist restore --config <file>' \
                                     first; otherwise the node copies the data of the others again";
-
-/// Returns whether commands were removed from or added to the block at offset `from`, and the rest can be read. A faulty
-/// disk changes bytes, but does not move them.
-pub(super) fn is_edited(file: &mut File, from: u64) -> io::Result<bool> {
-    // The stated end of the first block, and the beginning of the second.
-    let (mut end, mut next) = (None, None);
-    let scanned = scan::scan_with(Scanner::without_checksums(from), file, |item| {
-        if let Item::Note { line, at } = item
-            && let Some(length) = block_length(line)
-        {
-            if *at == from {
-                end = Some(at.saturating_add(line.len() as u64 + 2).saturating_add(length as u64));
-            } else {
-                next.get_or_insert(*at);
-            }
-        }
-        ControlFlow::Continue(())
-    })?;
-    let is_readable = scanned.fault.is_none_or(|fault| fault.is_incomplete_end());
-    // A last block that is too short may also be incomplete.
-    Ok(is_readable && end.is_some_and(|end| next.map_or(scanned.whole > end, |next| next != end)))
-}
 
 /// Accepts the commands in `path` as they are. Returns the findings.
 ///
@@ -62,7 +40,7 @@ pub(super) fn accept(path: &Path, config: &ServerConfig) -> Result<Vec<String>> 
         let part = Part::read(path, is_last, config, &mut last_header);
         parts.push(part.with_context(|| format!("nothing was changed because of {}", path.display()))?);
     }
-    if !parts.iter().any(|part| part.has_marks) {
+    if !parts.iter().any(|part| part.needs_rewrite) {
         return Ok(vec!["Tanist has not written these commands, so an edit needs no acceptance".to_owned()]);
     }
     let mut rng = Rng::from_seed(tanist_runtime::seed::seed()?);
@@ -76,7 +54,8 @@ pub(super) fn accept(path: &Path, config: &ServerConfig) -> Result<Vec<String>> 
     {
         part.rewrite(&header).with_context(|| format!("cannot write {}", part.path.display()))?;
         if part.end < size {
-            findings.push(format!("removed the incomplete last {} bytes", size - part.end));
+            findings
+                .push(format!("removed the last {} bytes, which are no complete command", size - part.end));
         }
     }
     findings.push(NEXT_STEP.to_owned());
@@ -106,8 +85,8 @@ struct Part<'a> {
     /// Their offsets: after a snapshot, and before an incomplete end.
     start: u64,
     end: u64,
-    /// It has checksums or positions.
-    has_marks: bool,
+    /// It has checksums, positions or blank lines, or lacks its last line end.
+    needs_rewrite: bool,
 }
 
 impl Part<'_> {
@@ -125,22 +104,28 @@ impl Part<'_> {
         if scan::begins_with_snapshot(&mut file)? {
             start = tanist_server::check_snapshot(&mut file).map_err(Error::msg)?.bytes;
         }
-        let (mut check, mut has_marks) = (scan::CommandCheck::new(config), false);
-        let scanned = scan::scan_with(Scanner::without_checksums(start), &mut file, |item| {
+        let (mut check, mut needs_rewrite) = (scan::CommandCheck::new(config), false);
+        let scanned = scan::scan_edited(&mut file, start, |item| {
             if let Item::Note { line, .. } = item {
-                has_marks |= is_mark(line);
+                needs_rewrite |= is_mark(line) || line.is_empty();
                 *lineage =
                     Header::parse(line).and_then(|header| header.lineage.parse().ok()).or(lineage.take());
             }
             check.visit(item)
         })?;
-        check.finish()?;
-        if let Some(fault) = scanned.fault
-            && !(is_last && fault.is_incomplete_end() && is_in_last_block(&mut file, scanned.whole)?)
-        {
-            bail!("{fault}; correct the edit");
+        if let Some(fault) = scanned.fault {
+            let mistake = if is_last {
+                rest::mistake(&mut file, fault)?
+            } else {
+                Some(rest::describe(&mut file, fault)?)
+            };
+            if let Some(mistake) = mistake {
+                bail!("{mistake}");
+            }
         }
-        Ok(Part { path, start, end: scanned.whole, has_marks })
+        check.finish_for_repair()?;
+        needs_rewrite |= scanned.whole > file.metadata()?.len();
+        Ok(Part { path, start, end: scanned.whole, needs_rewrite })
     }
 
     /// Replaces the file by one with new blocks.
@@ -157,7 +142,7 @@ impl Part<'_> {
         io::copy(&mut (&old).take(self.start), &mut blocks.file)?;
         blocks.file.write_all(FIRST_LINE)?;
         let mut result = Ok(());
-        scan::scan_with(Scanner::without_checksums(self.start), &mut old, |item| {
+        scan::scan_edited(&mut old, self.start, |item| {
             result = blocks.add(item, self.end);
             if result.is_ok() { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
         })?;
@@ -165,20 +150,9 @@ impl Part<'_> {
     }
 }
 
-/// Whether no block begins after this offset. Otherwise a wrong length or a missing `EXEC` hides later writes.
-fn is_in_last_block(file: &mut File, at: u64) -> io::Result<bool> {
-    file.seek(SeekFrom::Start(at))?;
-    for line in BufReader::new(file).split(b'\n').skip(1) {
-        if block_length(line?.trim_ascii_end()).is_some() {
-            return Ok(false);
-        }
-    }
-    Ok(true)
-}
-
 /// Whether an annotation is a checksum or a position.
 fn is_mark(line: &[u8]) -> bool {
-    line.starts_with(b"#TANIST-") || block_length(line).is_some()
+    line.starts_with(b"#TANIST-") || line.starts_with(b"#SUM:")
 }
 
 /// Writes commands in blocks.
@@ -194,7 +168,7 @@ impl Blocks<'_> {
     /// Adds what precedes offset `end` of an item.
     fn add(&mut self, item: &Item<'_>, end: u64) -> io::Result<()> {
         match *item {
-            Item::Note { line, at } if at < end && !is_mark(line) => {
+            Item::Note { line, at } if at < end && !line.is_empty() && !is_mark(line) => {
                 // A file is cut at a time only between blocks.
                 if !self.entries.is_empty() && !self.is_in_transaction {
                     self.finish_block()?;

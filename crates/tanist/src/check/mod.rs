@@ -10,6 +10,7 @@ pub(crate) mod redis_check_aof;
 pub(crate) mod redis_check_rdb;
 mod repair;
 mod report;
+mod rest;
 mod scan;
 mod statistics;
 mod topology;

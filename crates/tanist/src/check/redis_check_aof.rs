@@ -13,6 +13,7 @@ use tanist_config::ServerConfig;
 use tanist_runtime::listen::describe;
 use tanist_text::lossless;
 
+use super::rest::{Cause, Rest};
 use super::scan::{self, Scanned};
 use super::{edit, redis_check_rdb, repair};
 use crate::output::{confirm, print_progress as print};
@@ -147,16 +148,26 @@ impl Check {
             print(format_args!("{label} {name} is valid"));
             return Ok(());
         }
-        if edit::is_edited(&mut file, good).map_err(cannot)? {
-            if self.fix {
-                return accept_edit(path, name);
+        repair::require_bytes_as_written(&mut file)
+            .map_err(|error| format!("AOF {name} is not valid: {error}"))?;
+        let examined =
+            scanned.fault.map(|fault| Rest::read(&mut file, good, fault)).transpose().map_err(cannot)?;
+        match examined.map_or(Cause::Other, |rest| rest.cause) {
+            Cause::Edit if self.fix => return accept_edit(path, name),
+            Cause::Edit => print(format_args!("AOF {name} was edited by hand. --fix offers to accept that.")),
+            Cause::Mistake(mistake) => {
+                return Err(format!("AOF {name} is not valid. It was edited by hand: {mistake}"));
             }
-            print(format_args!("AOF {name} was edited by hand. --fix offers to accept that."));
-        } else if scanned
-            .fault
-            .is_some_and(|e| matches!(e.fault, Fault::BadChecksum | Fault::IncompleteWrite))
-        {
-            print("If you have edited the file, run 'tanist check --accept-edit' on it instead of --fix.");
+            Cause::Other => {
+                if scanned
+                    .fault
+                    .is_some_and(|e| matches!(e.fault, Fault::BadChecksum | Fault::IncompleteWrite))
+                {
+                    print(
+                        "If you have edited the file, run 'tanist check --accept-edit' on it instead of --fix.",
+                    );
+                }
+            }
         }
         if !self.fix {
             return Err(format!("AOF {name} is not valid. Use the --fix option to try fixing it."));

@@ -23,17 +23,20 @@ pub(super) enum Repair {
     Yes,
     /// The files were edited by hand; their commands are accepted as they are.
     AcceptEdit,
+    /// Nothing is changed: the result of that is checked.
+    Done,
 }
 
 impl Repair {
-    /// Whether the last `rest` of `size` bytes are to be removed.
-    pub(super) fn permits(self, path: &Path, rest: u64, size: u64, is_incomplete: bool) -> bool {
+    /// Whether the last `rest` of `size` bytes are to be removed. `loss` names the commands in them.
+    pub(super) fn permits(self, path: &Path, rest: u64, size: u64, loss: &str, is_incomplete: bool) -> bool {
         match self {
-            Repair::No | Repair::AcceptEdit => false,
+            Repair::No | Repair::AcceptEdit | Repair::Done => false,
             Repair::Yes => true,
-            Repair::Ask if stdin().is_terminal() => {
-                output::confirm(format_args!("Remove the last {rest} of {size} bytes of {}?", path.display()))
-            }
+            Repair::Ask if stdin().is_terminal() => output::confirm(format_args!(
+                "Remove the last {rest} of {size} bytes of {}{loss}?",
+                path.display()
+            )),
             Repair::Ask => is_incomplete,
         }
     }
@@ -41,7 +44,7 @@ impl Repair {
     /// Whether a file with the signs of an edit is to be accepted.
     pub(super) fn accepts_edit(self, path: &Path) -> bool {
         match self {
-            Repair::No => false,
+            Repair::No | Repair::Done => false,
             Repair::Yes | Repair::AcceptEdit => true,
             Repair::Ask => stdin().is_terminal() && confirm_edit(path),
         }
@@ -120,14 +123,19 @@ pub(super) fn require_unused(file: &File) -> Result<()> {
 pub(super) fn require_bytes_as_written(file: &mut File) -> Result<()> {
     let mut head = Vec::new();
     file.rewind()?;
-    file.by_ref().take(FIRST_LINE.len() as u64).read_to_end(&mut head)?;
+    file.by_ref().take(FIRST_LINE.len() as u64 + 1).read_to_end(&mut head)?;
     file.rewind()?;
+    // What follows the text of the first line, if that is Tanist's or begins a command.
+    let line_end = match head.as_slice() {
+        [b'*', count @ ..] => &count[count.iter().take_while(|byte| byte.is_ascii_digit()).count()..],
+        head => head.strip_prefix(FIRST_LINE.trim_ascii_end()).unwrap_or_default(),
+    };
     let change = match head.as_slice() {
         [0xef, 0xbb, 0xbf, ..] => "added a byte-order mark",
         [0xff, 0xfe, ..] | [0xfe, 0xff, ..] => "converted it to UTF-16",
-        head if head.strip_prefix(FIRST_LINE.trim_ascii_end()).is_some_and(|end| end.starts_with(b"\n")) => {
-            "changed its line ends from CR LF to LF"
-        }
+        _ if line_end.starts_with(b"\n") => "changed its line ends from CR LF to LF",
+        _ if line_end.starts_with(b"\r\r\n") => "changed its line ends from CR LF to CR CR LF",
+        _ if matches!(line_end, [b'\r', b'#' | b'$' | b'*', ..]) => "changed its line ends from CR LF to CR",
         _ => return Ok(()),
     };
     bail!(

@@ -3,8 +3,9 @@
 use std::fs::File;
 use std::io::{ErrorKind, Read, Result, Seek, SeekFrom};
 use std::ops::ControlFlow;
+use std::os::unix::fs::FileExt as _;
 
-use tanist_aof::{Item, ScanError, Scanner};
+use tanist_aof::{Fault, Item, ScanError, Scanner};
 use tanist_config::ServerConfig;
 use tanist_resp::Args;
 
@@ -28,12 +29,55 @@ pub(super) fn scan(
 }
 
 /// Like [`scan`], from the position of a new scanner on.
-pub(super) fn scan_with(
-    mut scanner: Scanner,
+fn scan_with(
+    scanner: Scanner,
     file: &mut File,
-    mut visit: impl FnMut(&Item<'_>) -> ControlFlow<()>,
+    visit: impl FnMut(&Item<'_>) -> ControlFlow<()>,
 ) -> Result<Scanned> {
     file.seek(SeekFrom::Start(scanner.position()))?;
+    scan_bytes(scanner, file, visit)
+}
+
+/// Like [`scan`], for a file that may have been edited: checksums are ignored, blank lines are empty annotations, and a
+/// last command that lacks only its line end is complete. So [`Scanned::whole`] may lie after the end of the file.
+pub(super) fn scan_edited(
+    file: &mut File,
+    from: u64,
+    visit: impl FnMut(&Item<'_>) -> ControlFlow<()>,
+) -> Result<Scanned> {
+    let (end, line_end) = find_ending(file, from)?;
+    scan_bytes(Scanner::without_checksums(from), with_ending(file, from, end, line_end)?, visit)
+}
+
+/// Returns the offset up to which an edited file is read, and the line end that completes its last command there.
+fn find_ending(file: &mut File, from: u64) -> Result<(u64, &'static str)> {
+    let size = file.metadata()?.len();
+    let scanned = scan_with(Scanner::without_checksums(from), file, |_| ControlFlow::Continue(()))?;
+    if scanned.fault.is_some_and(|e| matches!(e.fault, Fault::EndsInCommand | Fault::EndsInTransaction)) {
+        let mut last = [0];
+        file.read_exact_at(&mut last, size - 1)?;
+        // CR LF is missing, or only LF, or only CR.
+        for (end, line_end) in [(size, "\r\n"), (size, "\n"), (size - u64::from(last == *b"\n"), "\r\n")] {
+            let bytes = with_ending(file, scanned.whole, end, line_end)?;
+            let scanner = Scanner::without_checksums(scanned.whole);
+            if scan_bytes(scanner, bytes, |_| ControlFlow::Continue(()))?.fault.is_none() {
+                return Ok((end, line_end));
+            }
+        }
+    }
+    Ok((size, ""))
+}
+
+fn with_ending(file: &mut File, from: u64, end: u64, line_end: &'static str) -> Result<impl Read> {
+    file.seek(SeekFrom::Start(from))?;
+    Ok(file.take(end.saturating_sub(from)).chain(line_end.as_bytes()))
+}
+
+fn scan_bytes(
+    mut scanner: Scanner,
+    mut file: impl Read,
+    mut visit: impl FnMut(&Item<'_>) -> ControlFlow<()>,
+) -> Result<Scanned> {
     let mut chunk = vec![0; 256 * 1024];
     loop {
         let read = match file.read(&mut chunk) {
@@ -65,24 +109,36 @@ fn visit_all(
 
 type Check = dyn Fn(Args<'_, '_>) -> std::result::Result<(), String>;
 
-/// Counts commands, and stops at the first one that a node cannot run.
+/// Counts commands, and finds those that a node cannot run.
 pub(super) struct CommandCheck {
     check: Box<Check>,
     commands: u64,
-    /// The offset of that command, and the reason.
-    unsupported: Option<(u64, String)>,
+    /// Offset and error of the first command with an unknown name, and of the first one with another fault.
+    unknown: Option<String>,
+    invalid: Option<String>,
 }
 
 impl CommandCheck {
     pub(super) fn new(config: &ServerConfig) -> CommandCheck {
-        CommandCheck { check: Box::new(tanist_server::command_check(config)), commands: 0, unsupported: None }
+        CommandCheck {
+            check: Box::new(tanist_server::command_check(config)),
+            commands: 0,
+            unknown: None,
+            invalid: None,
+        }
     }
 
     pub(super) fn visit(&mut self, item: &Item<'_>) -> ControlFlow<()> {
         if let Item::Commands { batch, bytes, at } = item {
             for i in 0..batch.len() {
                 if let Err(why) = (self.check)(batch.args(i, bytes)) {
-                    self.unsupported.get_or_insert((at + batch.byte_range(i).start as u64, why));
+                    let (at, why) = (at + batch.byte_range(i).start as u64, why.trim_start_matches("ERR "));
+                    let first = if why.starts_with("unknown command") {
+                        &mut self.unknown
+                    } else {
+                        &mut self.invalid
+                    };
+                    first.get_or_insert_with(|| format!("at offset {at}: {why}"));
                 }
             }
             self.commands += batch.len() as u64;
@@ -95,16 +151,21 @@ impl CommandCheck {
         self.commands
     }
 
-    /// Returns the number of commands.
-    pub(super) fn finish(self) -> anyhow::Result<u64> {
-        match self.unsupported {
-            Some((at, why)) => anyhow::bail!(
-                "at offset {at}: {}\nIf 'rename-command' has given it that name, check the node's configuration file \
-                 together with this file",
-                why.trim_start_matches("ERR ")
+    /// Fails if a node with the configuration cannot run one of the commands.
+    pub(super) fn finish(self) -> anyhow::Result<()> {
+        match self.finish_for_repair()? {
+            Some(unknown) => anyhow::bail!(
+                "{unknown}\nIf 'rename-command' has given it that name, check the node's configuration file together \
+                 with this file"
             ),
-            None => Ok(self.commands),
+            None => Ok(()),
         }
+    }
+
+    /// Like [`CommandCheck::finish`], but returns the first unknown command instead of failing. It may have been renamed,
+    /// and a repair keeps it as it is.
+    pub(super) fn finish_for_repair(self) -> anyhow::Result<Option<String>> {
+        self.invalid.map_or(Ok(self.unknown), |why| Err(anyhow::Error::msg(why)))
     }
 }
 

@@ -77,6 +77,70 @@ fn edited_file_is_refused_until_the_edit_is_accepted() {
 }
 
 #[test]
+fn slips_of_an_edit_are_accepted_or_named_and_lose_no_write() {
+    let mut group = Group::new("slips", 1, "appendonly yes\nappendfsync no\nsave \"\"");
+    group.flush_between_writes(&[0]);
+    group.stop(0);
+    let path = group.edit(0, FLUSHALL, FLUSHALL);
+    let whole = fs::read_to_string(&path).unwrap();
+    let edited = whole.replace(FLUSHALL, "");
+    let cut = |text: &str, bytes: usize| text[..text.len() - bytes].to_owned();
+    let line = whole.lines().position(|line| line == "FLUSHALL").unwrap() + 1;
+    let near = format!("near line {line},");
+    for (slip, refusal) in [
+        (whole.replace("FLUSHALL\r\n", ""), Some(near.as_str())),
+        (whole.replace("FLUSHALL", "PING"), Some("correct the edit")),
+        (whole.replace("FLUSHALL", "FLUSHALL?"), Some(&near)),
+        (whole.replace("*1\r\n$8\r\n", ""), Some("correct the edit")),
+        (whole.replace("$5\r\nlater", "later"), Some("correct the edit")),
+        (whole.replace(FLUSHALL, "*1\r\n$5\r\nMULTI\r\n"), Some("correct the edit")),
+        (edited.replace("\r\n", "\r\r\n"), Some("to CR CR LF")),
+        (edited.replace("\r\n", "\r"), Some("from CR LF to CR.")),
+        (whole.replace(FLUSHALL, "\r\n"), None),
+        (whole.replace(FLUSHALL, "\n\n"), None),
+        (whole.replace("#SUM", "\r\n#SUM"), None),
+        (edited.clone() + "\n", None),
+        (cut(&edited, 1), None),
+        (cut(&edited, 2) + "\n", None),
+        (cut(&edited, 2), None),
+    ] {
+        fs::write(&path, &slip).unwrap();
+        group.check(0, &["--fix", "--yes"], refusal.is_none(), refusal.unwrap_or("accepted the commands"));
+        let result = fs::read_to_string(&path).unwrap();
+        let has_last_write = result.contains("later\r\n$1\r\n1\r\n");
+        assert!(if refusal.is_some() { result == slip } else { has_last_write }, "{slip:?}");
+    }
+    group.start(0);
+    assert_eq!([group.call(0, "GET k"), group.call(0, "GET later")], ["saved", "1"]);
+    group.stop(0);
+    // Without another change, a missing line end may also be the result of a power failure.
+    fs::write(&path, cut(&whole, 2)).unwrap();
+    group.check(0, &["--fix", "--yes"], true, "with 1 complete command");
+}
+
+#[test]
+fn file_with_a_renamed_command_is_repaired_without_the_configuration() {
+    let mut group = Group::new("edited-renamed", 1, "appendonly yes\nsave \"\"\nrename-command FLUSHDB WIPE");
+    group.set(&[0], "wiped", "1");
+    assert_eq!(group.call(0, "WIPE"), "OK");
+    group.flush_between_writes(&[0]);
+    group.stop(0);
+    let path = group.edit(0, FLUSHALL, "");
+    let edited = fs::read_to_string(&path).unwrap();
+    for options in [&["--accept-edit"][..], &["--fix", "--yes"]] {
+        fs::write(&path, &edited).unwrap();
+        group.check(0, options, true, "unknown command 'WIPE'");
+    }
+    fs::write(&path, fs::read_to_string(&path).unwrap() + "#SUM:").unwrap();
+    group.check(0, &["--fix"], true, "removed the last 5 bytes");
+    group.start(0);
+    assert_eq!(
+        ["EXISTS wiped", "GET k", "GET later"].map(|command| group.call(0, command)),
+        ["0", "saved", "1"]
+    );
+}
+
+#[test]
 fn edited_data_replaces_that_of_the_group_only_by_a_restore() {
     for settings in ["appendonly yes", "quorum-commit yes\nappendonly yes\nappendfsync always"] {
         let mut group = Group::new("edited-group", 3, settings);
