@@ -55,7 +55,9 @@ pub use node::{Node, Seeds};
 pub use output::{Appender, Entries, FileTask, LogLevel, Output, Outputs};
 pub use replication::{NodeStatus, QuorumStatus};
 pub use shutdown::ShutdownRequest;
-pub use snapshot::{Census, DatabaseCensus, Distribution, LoadError, Statistics, TypeStatistics};
+pub use snapshot::{
+    Census, DatabaseCensus, Distribution, LoadError, SnapshotPoint, Statistics, TypeStatistics,
+};
 pub use table::check_renames;
 pub use tanist_aof::{BaseFormat, FileEntry, Manifest};
 pub use tanist_keyspace::Garbage;

@@ -131,6 +131,14 @@ impl Lineage {
         if pos <= segment_end { Relation::Prefix } else { Relation::Diverged }
     }
 
+    /// Returns whether a log with the lineage `other` that ends at `pos` is a prefix of this one, which ends at `end`.
+    /// Its last segments need not be stored here if they are empty, as after restarts without a write.
+    #[must_use]
+    pub fn continues(&self, other: &Lineage, pos: LogPos, end: LogPos) -> bool {
+        let last_used = other.segments.iter().rposition(|segment| segment.start < pos).unwrap_or(0);
+        other.segments[last_used..].iter().any(|s| self.relation(s.id, pos, end) == Relation::Prefix)
+    }
+
     /// The lineage with these segments; `None` unless they are in order.
     #[must_use]
     pub fn from_segments(segments: Vec<Segment>) -> Option<Lineage> {
@@ -214,6 +222,16 @@ mod tests {
             assert_eq!(lineage.relation(ids[id], LogPos(pos), LogPos(300)), Relation::Diverged, "{id} {pos}");
         }
         assert_eq!(lineage.relation(ids[3], LogPos(10), LogPos(300)), Relation::Unknown);
+    }
+
+    #[test]
+    fn log_is_continued_if_it_differs_only_by_empty_segments() {
+        let (lineage, ids) = three();
+        let mut other = Lineage::new(ids[0], Epoch(0), LogPos(0));
+        other.start_segment(ids[3], Epoch(0), LogPos(80));
+        assert!(lineage.continues(&other, LogPos(80), LogPos(300)));
+        assert!(!lineage.continues(&other, LogPos(81), LogPos(300)));
+        assert!(!lineage.continues(&Lineage::new(ids[3], Epoch(0), LogPos(0)), LogPos(0), LogPos(300)));
     }
 
     #[test]

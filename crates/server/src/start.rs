@@ -32,7 +32,7 @@ use tanist_runtime::listen::ListenError;
 use tanist_runtime::notify::Supervisor;
 use tanist_runtime::signals::{Signals, Stop};
 use tanist_runtime::{Clock, KernelTimer, daemon, limits, listen, log, seed, title, tls};
-use tanist_storage::{Host as _, NewerSnapshot, Source, StateFile};
+use tanist_storage::{Host as _, SkippedSnapshot, Source, StateFile};
 use tanist_text::lossless;
 use tanist_types::{NodeId, Rng, RunId};
 use tokio::runtime::{Builder, LocalOptions, LocalRuntime};
@@ -213,10 +213,10 @@ fn serve(
     let durable = run_blocking(state_file.read(&Os, configured_primary, &mut rng))?;
     let (files, states) = Files::new(state_file.path());
     files.claim(node.config())?;
-    let source = run_blocking(tanist_storage::find(&Os, node.config()))?;
     if let Some(durable) = durable {
         node.restore_state(durable);
     }
+    let source = run_blocking(tanist_storage::find(&Os, node.config(), node.saved_snapshots()))?;
     if state_file.is_disabled() {
         node.work_without_state_file();
     }
@@ -316,16 +316,16 @@ async fn load(shared: &Arc<SharedNode>, source: Source, alarm: &KernelTimer) -> 
     loaded.await.map_err(|_| "Loading the append-only file failed.".to_owned())?
 }
 
-/// Loads the append-only file, and reports a snapshot file that is newer.
+/// Loads the append-only file, and keeps a snapshot file with other data.
 async fn load_files(host: &FileThread<'_>, source: Source) -> Result<(), String> {
     let config = host.with_node(|node, _, _| node.config().clone());
-    let newer = match &source {
-        Source::Files(manifest) => NewerSnapshot::find(&Os, &config, manifest).await,
+    let skipped = match &source {
+        Source::Files(manifest) => SkippedSnapshot::find(&Os, &config, manifest).await,
         Source::Snapshot => None,
     };
     tanist_storage::load(host, source).await?;
-    if let Some(snapshot) = newer {
-        snapshot.report(host).await;
+    if let Some(snapshot) = skipped {
+        snapshot.keep_if_needed(host).await;
     }
     Ok(())
 }

@@ -118,13 +118,13 @@ impl NodeProcess {
                 StateFile::find(&Calls::without_faults(disk), Path::new(ROOTS[0]), node.config()).await;
             let mut state = found.map_err(|error| error.to_string())?;
             let stored = state.read(&shared.calls, None, rng).await?;
-            let source = tanist_storage::find(&shared.calls, node.config()).await?;
             if let Some(mut durable) = stored {
                 if plan.canary {
                     drop_group(&mut durable);
                 }
                 node.restore_state(durable);
             }
+            let source = tanist_storage::find(&shared.calls, node.config(), node.saved_snapshots()).await?;
             Ok(Threads::start(Rc::clone(&shared), state, source))
         });
         shared.calls.speed.set(Some(plan.disk));

@@ -15,14 +15,12 @@
 
 mod jobs;
 mod log_files;
-mod newer_snapshot;
 mod start;
 mod state;
 
 pub use jobs::{Job, Jobs, temporary_files};
 pub use log_files::{LogFiles, Pending, Turn};
-pub use newer_snapshot::NewerSnapshot;
-pub use start::{Source, existing_files, find, load};
+pub use start::{SkippedSnapshot, Source, existing_files, find, load};
 pub use state::StateFile;
 pub use tanist_node::Location;
 

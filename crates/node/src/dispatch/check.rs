@@ -1,10 +1,9 @@
-//! Checks files of other servers without serving them.
+//! Checks files without serving them.
 
 use crate::error::Error;
 use crate::node::Node;
 use crate::output::{Output, Outputs};
-use crate::snapshot::{Census, LoadError, Statistics};
-use tanist_replication::Lineage;
+use crate::snapshot::{Census, LoadError, SnapshotPoint, Statistics};
 use tanist_resp::Args;
 use tanist_types::{LogPos, Now};
 
@@ -44,15 +43,25 @@ impl Node {
         Ok(Census { version, libraries, log: loaded.log, empty: loaded.empty, bytes, ..*census })
     }
 
-    /// Returns the end of this node's log, and whether it shares a replication id with the lineage of a snapshot.
+    /// Compares a snapshot with this lineage and position with the node's log.
     #[must_use]
-    pub fn compare_log(&self, lineage: Option<&str>) -> (LogPos, bool) {
-        let is_known = |id| self.log.lineage.segments().iter().any(|own| own.id == id);
-        let other = lineage.and_then(|text| text.parse::<Lineage>().ok());
-        (
-            self.log.end(),
-            other.is_some_and(|other| other.segments().iter().any(|segment| is_known(segment.id))),
-        )
+    pub fn locate_snapshot(&self, lineage: &str, position: LogPos) -> SnapshotPoint {
+        let end = self.log.end();
+        let is_prefix = lineage.parse().is_ok_and(|other| self.log.lineage.continues(&other, position, end));
+        match (is_prefix, position == end) {
+            (true, true) => SnapshotPoint::End,
+            (true, false) => SnapshotPoint::Earlier,
+            (false, true) if self.data.total_keys() > 0 || !self.library_codes().is_empty() => {
+                SnapshotPoint::SameLength
+            }
+            (false, _) => SnapshotPoint::Unrelated,
+        }
+    }
+
+    /// Returns the checksums that the state file has for the node's own snapshot file, if it has a record of that.
+    #[must_use]
+    pub fn saved_snapshots(&self) -> Option<&[u64]> {
+        self.repl.election.durable().snapshots.checksums()
     }
 
     /// Checks the name and the number of arguments of a logged command.

@@ -23,6 +23,19 @@ use tanist_config::ServerConfig;
 use tanist_config::choice::RdbVersionCheck;
 use tanist_rdb::NewerVersions;
 
+/// Where a snapshot lies in the node's log.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum SnapshotPoint {
+    /// At its end: it has the node's data.
+    End,
+    /// The log continues it.
+    Earlier,
+    /// It has other replication ids, but the position at which the log ends, and the node has data.
+    SameLength,
+    /// It has entries that are not known to be in the log.
+    Unrelated,
+}
+
 /// Returns what `rdb-version-check` sets for snapshots and payloads.
 pub(crate) fn newer_versions(config: &ServerConfig) -> NewerVersions {
     match config.rdb_version_check {

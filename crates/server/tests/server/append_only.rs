@@ -47,7 +47,7 @@ fn files_of_other_servers_are_loaded() {
         (("older", &[(MANIFEST, LIST), (INCREMENT, COMMAND), ("dump.rdb", &old)], &[]), "1 "),
         // An earlier start without the append-only file has saved an empty snapshot.
         (("emptied", &[(MANIFEST, LIST), (INCREMENT, COMMAND), ("dump.rdb", &empty)], &[]), "1 "),
-        (("newer", &[(MANIFEST, LIST), (INCREMENT, COMMAND), ("dump.rdb", &new)], &[]), " v"),
+        (("newer", &[(MANIFEST, LIST), (INCREMENT, COMMAND), ("dump.rdb", &new)], &[]), "1 "),
         (("snapshot", &[("dump.rdb", &new), ("appendonlydir/other", b"x")], &[]), " v"),
         (("off", &[(MANIFEST, LIST), (INCREMENT, COMMAND)], &["--appendonly", "no"]), " "),
     ];
@@ -56,9 +56,29 @@ fn files_of_other_servers_are_loaded() {
         let server = Server::start_in(directory(name, files), &args);
         let mut client = server.connect();
         assert_eq!(client.command("MGET a k"), values, "{name}");
-        assert_eq!(server.log().contains("dump.rdb is newer"), name == "newer", "{name}");
+        let is_kept = server.dir.join("dump.rdb.not-loaded-1").exists();
+        assert_eq!(is_kept, matches!(name, "older" | "newer"), "{name}");
         drop(stopped(server));
     }
+}
+
+#[test]
+fn snapshot_that_the_state_file_records_replaces_older_files_of_another_server() {
+    let dir = directory("outdated", &[(MANIFEST, LIST), (INCREMENT, COMMAND)]);
+    fs::File::open(dir.join(INCREMENT)).unwrap().set_modified(UNIX_EPOCH).unwrap();
+    let mut server = Server::start_in(dir, &["--appendonly", "no"]);
+    // A node that has been a replica has a state file.
+    let primary = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let follow = format!("REPLICAOF 127.0.0.1 {}", primary.local_addr().unwrap().port());
+    for command in ["SET k v", &follow, "REPLICAOF NO ONE", "SAVE"] {
+        assert_eq!(server.connect().command(command), "OK");
+    }
+    assert_eq!(server.stop(), Some(0));
+    let dir = std::mem::take(&mut server.dir);
+    fs::remove_file(dir.join("log")).unwrap();
+    let server = Server::start_in(dir, &["--appendonly", "yes"]);
+    assert_eq!(server.connect().command("MGET a k"), " v");
+    assert!(server.dir.join("appendonlydir.replaced").exists(), "{}", server.log());
 }
 
 /// A new append-only file would replace them.

@@ -182,13 +182,19 @@ fn start_deletes_only_abandoned_temporary_files() {
     let abandoned = [
         "temp-7.rdb",
         "temp-rewriteaof-bg-7.aof",
+        "temp-1700000000.7.rdb",
+        "temp-rewriteaof-7.aof",
         "temp-7-1.tanist-0.state",
         "appendonlydir/temp-7-2.appendonly.aof.manifest",
     ];
     let others = [
         ("temp-8.rdb", part),
         ("temp-rewriteaof-bg-8.aof", part),
+        ("temp-1700000000.8.rdb", part),
+        ("temp-rewriteaof-8.aof", part),
         ("temp-9.rdb", whole),
+        ("temp-1700000000.9.rdb", whole),
+        ("temp-2026.12.rdb", part),
         ("temp-10.rdb", b"notes of a user"),
         ("temp-20261226.rdb", part),
         ("temp-2026-12.csv", part),
@@ -199,8 +205,8 @@ fn start_deletes_only_abandoned_temporary_files() {
         files.push(fs::File::options().append(true).open(dir.join(name)).unwrap());
         files.last().unwrap().set_modified(std::time::UNIX_EPOCH).unwrap();
     }
-    // The first two are those of a server that has not written for a long time.
-    files.truncate(2);
+    // The first four are those of servers that have not written for a long time.
+    files.truncate(4);
     fs::write(dir.join("temp-11.rdb"), part).unwrap();
     let server = Server::start_in(dir, &[]);
     server.wait_for_log("temp-11.rdb (22 bytes)");
@@ -232,7 +238,7 @@ fn await_later_time() {
 }
 
 #[test]
-fn newer_snapshot_with_other_data_is_kept_and_named_in_the_log() {
+fn earlier_snapshot_that_was_copied_back_is_kept_and_named_in_the_log() {
     const LOG: [&str; 4] = ["--appendonly", "yes", "--save", "3600 1"];
     const KEPT: &str = "dump.rdb.not-loaded-1";
     let mut server = Server::start_in(directory("newer"), &LOG);
@@ -274,4 +280,52 @@ fn snapshot_of_a_run_without_the_append_only_file_is_kept() {
     assert_eq!(server.connect().command("SET k v"), "OK");
     let server = restart(server, &["--appendonly", "yes"], |_| {});
     assert!(exists(&server, "dump.rdb.not-loaded-1"), "{}", server.log());
+}
+
+/// Returns the names of the snapshots that were kept.
+fn kept(server: &Server) -> Vec<String> {
+    let names =
+        fs::read_dir(&server.dir).unwrap().map(|file| file.unwrap().file_name().into_string().unwrap());
+    names.filter(|name| name.contains("not-loaded")).collect()
+}
+
+#[test]
+fn snapshot_of_another_history_is_kept_once_whatever_its_times() {
+    const LOG: [&str; 4] = ["--appendonly", "yes", "--save", ""];
+    // Both logs have the same length.
+    let [other, server] = ["other-history", "own-history"].map(|name| {
+        let server = Server::start_in(directory(name), &LOG);
+        let mut c = server.connect();
+        assert_eq!([c.command(&format!("SET k {}", &name[..2])), c.command("SAVE")], ["OK"; 2]);
+        server
+    });
+    let backup = fs::read(other.dir.join("dump.rdb")).unwrap();
+    let mut server = restart(server, &LOG, |dir| {
+        fs::write(dir.join("dump.rdb"), &backup).unwrap();
+        fs::File::open(dir.join("dump.rdb")).unwrap().set_modified(std::time::UNIX_EPOCH).unwrap();
+    });
+    assert_eq!(kept(&server), ["dump.rdb.not-loaded-1"], "{}", server.log());
+    // A copy of the directory has two separate files.
+    server = restart(server, &LOG, |dir| {
+        fs::remove_file(dir.join("dump.rdb")).unwrap();
+        fs::write(dir.join("dump.rdb"), &backup).unwrap();
+    });
+    assert_eq!(server.connect().command("SAVE"), "OK");
+    assert_eq!(kept(&server), ["dump.rdb.not-loaded-1"]);
+    assert_eq!(fs::read(server.dir.join("dump.rdb.not-loaded-1")).unwrap(), backup);
+}
+
+#[test]
+fn own_snapshots_are_not_kept_at_restarts() {
+    const SAVING: [&str; 4] = ["--appendonly", "yes", "--save", "3600 1"];
+    const UNSAVED: [&str; 4] = ["--appendonly", "yes", "--save", ""];
+    // The first snapshot has no replication id, like that of another server, and becomes the base file.
+    let mut server = Server::start_in(directory("own-snapshots"), &["--save", "3600 1"]);
+    assert_eq!(server.connect().command("SET k v"), "OK");
+    let runs = [(UNSAVED, "PING"), (SAVING, "PING"), (SAVING, "PING"), (SAVING, "INCR n"), (SAVING, "PING")];
+    for (run, (args, command)) in runs.into_iter().chain([(UNSAVED, "INCR n"); 3]).enumerate() {
+        server = restart(server, &args, |_| {});
+        assert!(kept(&server).is_empty(), "run {run}: {}", server.log());
+        server.connect().command(command);
+    }
 }

@@ -85,7 +85,7 @@ fn start(config: ServerConfig, files: Volume, now: Now, rng: &mut Rng) -> Result
     disk.volume.replace(files);
     let host = Shared::new(Calls::on(&disk, Rng::from_seed(0)));
     host.calls.working_dir.replace(config.dir.clone());
-    let source = run_blocking(tanist_storage::find(&host.calls, &config))?;
+    let source = run_blocking(tanist_storage::find(&host.calls, &config, None))?;
     if config.appendonly && matches!(source, Source::Snapshot) {
         return Ok(None);
     }

@@ -1,4 +1,4 @@
-//! What the beginning of a file shows about it.
+//! What the bytes of a file show about it, without loading it.
 
 use crate::CHUNK;
 use std::io;
@@ -12,13 +12,54 @@ const HEAD: usize = 4096;
 
 /// Whether Tanist wrote this file; `None` if it is empty, or a power failure has left nothing of its first line.
 pub(super) async fn is_by_tanist(fs: &impl FileSystem, path: &Path) -> io::Result<Option<bool>> {
+    let head = read_head(fs, path).await?;
+    let is_blank =
+        head.len() <= FIRST_LINE.len() && head.iter().zip(FIRST_LINE).all(|(a, b)| *a == 0 || a == b);
+    Ok((!is_blank || head == FIRST_LINE).then(|| has(&head, b"#TANIST-") || has(&head, b"tanist-lineage")))
+}
+
+/// Whether a base or incremental file begins with the position and the replication id of its data.
+pub(super) async fn names_replication_id(fs: &impl FileSystem, path: &Path) -> io::Result<bool> {
+    let head = read_head(fs, path).await?;
+    Ok(has(&head, b"#TANIST-LOG:") || has(&head, b"tanist-lineage"))
+}
+
+async fn read_head(fs: &impl FileSystem, path: &Path) -> io::Result<Vec<u8>> {
     let file = fs.open(path, Mode::Read).await?;
     let mut head = vec![0; fs.file_metadata(&file).await?.len.min(HEAD as u64) as usize];
     fs.read_at(&file, &mut head, 0).await?;
-    let has = |mark: &[u8]| head.windows(mark.len()).any(|window| window == mark);
-    let is_blank =
-        head.len() <= FIRST_LINE.len() && head.iter().zip(FIRST_LINE).all(|(a, b)| *a == 0 || a == b);
-    Ok((!is_blank || head == FIRST_LINE).then(|| has(b"#TANIST-") || has(b"tanist-lineage")))
+    Ok(head)
+}
+
+fn has(head: &[u8], mark: &[u8]) -> bool {
+    head.windows(mark.len()).any(|window| window == mark)
+}
+
+/// Returns the checksum at the end of a snapshot file; `None` if it was saved without one.
+pub(super) async fn checksum(fs: &impl FileSystem, path: &Path) -> io::Result<Option<u64>> {
+    let (file, mut sum) = (fs.open(path, Mode::Read).await?, [0; 8]);
+    let Some(at) = fs.file_metadata(&file).await?.len.checked_sub(8) else { return Ok(None) };
+    fs.read_at(&file, &mut sum, at).await?;
+    Ok(Some(u64::from_le_bytes(sum)).filter(|sum| *sum != 0))
+}
+
+/// Whether two files have the same bytes.
+pub(super) async fn is_equal(fs: &impl FileSystem, one: &Path, other: &Path) -> io::Result<bool> {
+    let (one, other) = (fs.open(one, Mode::Read).await?, fs.open(other, Mode::Read).await?);
+    let len = fs.file_metadata(&one).await?.len;
+    if len != fs.file_metadata(&other).await?.len {
+        return Ok(false);
+    }
+    let (mut ones, mut others) = (vec![0; CHUNK], vec![0; CHUNK]);
+    for at in (0..len).step_by(CHUNK) {
+        let size = (len - at).min(CHUNK as u64) as usize;
+        fs.read_at(&one, &mut ones[..size], at).await?;
+        fs.read_at(&other, &mut others[..size], at).await?;
+        if ones[..size] != others[..size] {
+            return Ok(false);
+        }
+    }
+    Ok(true)
 }
 
 /// Result of reading the beginning of a file.

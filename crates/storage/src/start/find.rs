@@ -1,6 +1,6 @@
 //! Finds the files of the append-only file, and decides what is loaded at the start.
 
-use super::contents::{Contents, is_by_tanist};
+use super::contents::{Contents, checksum, is_by_tanist};
 use super::unusable;
 use crate::create_directory;
 use std::io;
@@ -25,11 +25,16 @@ pub enum Source {
     Files(Manifest),
 }
 
-/// Decides what to load at the start, and moves an old single file into the directory.
+/// Decides what to load at the start, and moves an old single file into the directory. `saved` is
+/// [`tanist_node::Node::saved_snapshots`].
 ///
 /// # Errors
 /// The text for the log, if the files cannot be used.
-pub async fn find(fs: &impl FileSystem, config: &ServerConfig) -> Result<Source, String> {
+pub async fn find(
+    fs: &impl FileSystem,
+    config: &ServerConfig,
+    saved: Option<&[u64]>,
+) -> Result<Source, String> {
     let location = Location::of(config);
     if !config.appendonly {
         return Ok(Source::Snapshot);
@@ -51,13 +56,14 @@ pub async fn find(fs: &impl FileSystem, config: &ServerConfig) -> Result<Source,
         return Ok(Source::Snapshot);
     }
     let snapshot = lossless::path(&config.dbfilename);
-    if !is_replaced(fs, &snapshot, &location, &manifest).await.map_err(failed)? {
+    if !is_replaced(fs, &snapshot, saved, &location, &manifest).await.map_err(failed)? {
         return Ok(Source::Files(manifest));
     }
     let kept = location.dir.with_extension("replaced");
     fs.rename(&location.dir, &kept).await.map_err(failed)?;
     tracing::warn!(
-        "{} is newer than the append-only file, so it is loaded. The directory {} was renamed to {}.",
+        "{} is newer than the append-only file of another server, and this node has saved it, so it is loaded. The \
+         directory {} was renamed to {}.",
         snapshot.display(),
         location.dir.display(),
         kept.display()
@@ -202,10 +208,12 @@ async fn adopt_single_file(
     adopt.await.map_err(|error| unusable(&old, &error))
 }
 
-/// Whether another server wrote the append-only file, and began a snapshot with data after its last write to it.
+/// Whether another server wrote the append-only file, and this node has saved a snapshot with data after the last write
+/// to it. Only the state file shows that: the files of other servers have no replication id.
 async fn is_replaced(
     fs: &impl FileSystem,
     snapshot: &Path,
+    saved: Option<&[u64]>,
     location: &Location,
     manifest: &Manifest,
 ) -> io::Result<bool> {
@@ -217,11 +225,15 @@ async fn is_replaced(
             None => {}
         }
     }
+    let sum = checksum(fs, snapshot).await.unwrap_or_default();
+    if !sum.zip(saved).is_some_and(|(sum, saved)| saved.contains(&sum)) {
+        return Ok(false);
+    }
     let Some(written) = last_write(fs, location, manifest).await? else { return Ok(false) };
     let Ok(contents) = Contents::read(fs, snapshot).await else { return Ok(false) };
     let written = written.duration_since(UNIX_EPOCH).unwrap_or_default().as_secs() as i64;
-    // Snapshots store whole seconds, and the forked process writes its time slightly late.
-    Ok(contents.has_data && contents.started_at.is_some_and(|started_at| started_at > written + 1))
+    // Snapshots store whole seconds.
+    Ok(contents.has_data && contents.started_at.is_some_and(|started_at| started_at > written))
 }
 
 /// The last write to any of the files that contains data.

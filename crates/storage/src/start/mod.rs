@@ -1,19 +1,22 @@
 //! Loads the data at the start, and for `DEBUG LOADAOF`.
 //!
 //! With `appendonly yes` the node loads the files of the manifest. If there are none, it loads the snapshot file and
-//! makes it the base of a new append-only file. (Redis and Valkey start without data then.) It also does so if the
-//! snapshot is newer than files that another server wrote.
+//! makes it the base of a new append-only file. (Redis and Valkey start without data then.) It also does so if it
+//! has saved the snapshot itself after another server wrote those files.
 //!
-//! - `find`: which files exist and which are loaded; `contents`: what the beginning of a file shows.
+//! - `find`: which files exist and which are loaded; `contents`: what the bytes of a file show.
 //! - `snapshot`: loads the snapshot file and makes a base file of it; `append_only`: loads the append-only file.
+//! - `skipped_snapshot`: keeps a snapshot file that is not loaded.
 
 mod append_only;
 mod contents;
 mod find;
+mod skipped_snapshot;
 mod snapshot;
 
 pub(crate) use append_only::reload;
 pub use find::{Source, existing_files, find};
+pub use skipped_snapshot::SkippedSnapshot;
 pub(crate) use snapshot::feed_snapshot;
 
 use crate::Host;
