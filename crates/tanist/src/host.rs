@@ -1,6 +1,7 @@
 //! The host on which a command runs: its addresses and its systemd services.
 
-use std::net::{IpAddr, ToSocketAddrs, UdpSocket};
+use std::io;
+use std::net::{IpAddr, Ipv6Addr, ToSocketAddrs, UdpSocket};
 use std::process::Command;
 
 use anyhow::{Context, Result, bail};
@@ -14,7 +15,17 @@ pub(crate) fn addresses(host: &str) -> Vec<IpAddr> {
 
 /// Whether the name or address belongs to this host.
 pub(crate) fn is_local(host: &str) -> bool {
-    addresses(host).into_iter().any(|ip| UdpSocket::bind((ip, 0)).is_ok())
+    addresses(host).into_iter().any(|ip| ip.is_loopback() || sends_from(ip).is_ok_and(|source| source == ip))
+}
+
+/// Returns the source address of packets to `ip`, which is `ip` only if this host has it. No packet is sent. A successful `bind`
+/// proves nothing, because `ip_nonlocal_bind` allows every address.
+fn sends_from(ip: IpAddr) -> io::Result<IpAddr> {
+    // IPv4 would choose the first address of the interface, and has no route from a foreign one. IPv6 has such a route, but
+    // chooses the destination itself if it can.
+    let socket = UdpSocket::bind((if ip.is_ipv4() { ip } else { Ipv6Addr::UNSPECIFIED.into() }, 0))?;
+    socket.connect((ip, socket.local_addr()?.port()))?;
+    Ok(socket.local_addr()?.ip())
 }
 
 /// Whether this is a loopback address, also with the `-` of `bind`.
