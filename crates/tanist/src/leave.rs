@@ -128,6 +128,7 @@ impl Leave {
         let id = fields(&node.client.call(&["TANIST", "STATUS"])?).remove("node-id");
         let members = quorum_members(group)?;
         departure.ids.extend(id.filter(|id| members.iter().any(|member| member.id == *id)));
+        require_replicas(group, &mut node.client, is_primary)?;
         require_majority(&members, &departure.ids)?;
 
         if is_primary {
@@ -173,8 +174,10 @@ impl Leave {
         let primary = group.primary()?;
         if is_gone(&primary) {
             bail!(
-                "{primary} is the primary. If its host runs, run `{}` there; otherwise wait for the failover",
-                group.access.suggest_local("leave")
+                "{primary} is the primary. If its host runs, run `{}` there; otherwise wait for the failover. If that \
+                 address was mistyped, repeat `{}` on every host with the right ones",
+                group.access.suggest_local("leave"),
+                group.access.suggest_local("join HOST...")
             );
         }
         let others = group.listed("SENTINELS")?.into_iter().filter(|sentinel| !is_gone(sentinel));
@@ -411,6 +414,30 @@ fn quorum_members(group: &mut Group) -> Result<Vec<QuorumMember>> {
     let primary = group.primary()?.to_string();
     let info = connect(&primary, group.password.as_deref())?.info("replication");
     Ok(QuorumMember::all(&info.with_context(|| format!("the primary {primary}"))?))
+}
+
+/// Fails if the primary would have fewer replicas than `min-replicas-to-write` without this node.
+fn require_replicas(group: &mut Group, node: &mut Client, is_primary: bool) -> Result<()> {
+    if !is_primary && node.info("replication")?.text("master_link_status") != "up" {
+        return Ok(());
+    }
+    let primary = group.primary()?;
+    let info = connect(&primary.to_string(), group.password.as_deref())?.info("replication")?;
+    let left = info.values().filter(|line| line.contains(",state=online,offset=")).count().saturating_sub(1);
+    // Any replica can replace a primary that leaves.
+    for address in if is_primary { group.listed("REPLICAS")? } else { vec![primary] } {
+        let Ok(mut client) = connect(&address.to_string(), group.password.as_deref()) else { continue };
+        let config = fields(&client.call(&["CONFIG", "GET", "min-replicas-*"])?);
+        let needed = config.number("min-replicas-to-write");
+        if needed > left && config.number("min-replicas-max-lag") > 0 {
+            bail!(
+                "without this node, the primary would refuse all writes: {address} has `min-replicas-to-write {needed}`, and the \
+                 number of replicas would be {left}. First add a host, or send `CONFIG SET min-replicas-to-write {left}` to each \
+                 node"
+            );
+        }
+    }
+    Ok(())
 }
 
 /// Fails if writes would stop as soon as these nodes do.

@@ -137,11 +137,11 @@ fn group_of_two_is_not_healthy_and_keeps_its_majority() {
     group.expect("status --agree --wait 60", 0, "no failover is possible after the next failure");
     group.expect("status", 1, "1 of the 2 members");
     group.expect("drill reboot --dir cluster", 2, "Nothing was changed");
-    group.expect(
-        &format!("leave --port {} --sentinel {}", group.port + 1, group.sentinel(1)),
-        2,
-        "no majority",
-    );
+    let leave = format!("leave --port {} --sentinel {}", group.port + 1, group.sentinel(1));
+    assert_eq!(call(&group.node(0), "CONFIG SET min-replicas-to-write 1"), "OK");
+    group.expect(&leave, 2, "`CONFIG SET min-replicas-to-write 0`");
+    assert_eq!(call(&group.node(0), "CONFIG SET min-replicas-to-write 0"), "OK");
+    group.expect(&leave, 2, "no majority");
     assert_eq!(call(&group.node(0), "SET k v"), "OK");
 }
 
