@@ -61,6 +61,9 @@ complete -c tanist -n "__fish_tanist_using_subcommand up" -l tls -d 'Use TLS for
 complete -c tanist -n "__fish_tanist_using_subcommand up" -l detach -d 'Return when the group is ready; stop it with `tanist down`'
 complete -c tanist -n "__fish_tanist_using_subcommand up" -s h -l help -d 'Print help'
 complete -c tanist -n "__fish_tanist_using_subcommand join" -l name -d 'Name of the group [default: TANIST_GROUP, that of the running group, or mymaster]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand join" -l sentinel-port -d 'Port of the sentinels [default: that in /etc/tanist/sentinel.conf, or that of the running group]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand join" -l user -d 'Log in to the nodes as this user, which needs all permissions [default: default]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand join" -l sentinel-user -d 'Log in to the sentinels as this user, which needs all permissions [default: default]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand join" -l cacert -d 'Certificates of the authorities that issued those of the servers [default: the authorities of this system]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand join" -l cert -d 'Certificate to show to the servers (tls-auth-clients)' -r
 complete -c tanist -n "__fish_tanist_using_subcommand join" -l key -d 'Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted' -r

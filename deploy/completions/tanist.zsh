@@ -52,6 +52,9 @@ _arguments "${_arguments_options[@]}" : \
 (join)
 _arguments "${_arguments_options[@]}" : \
 '--name=[Name of the group \[default\: TANIST_GROUP, that of the running group, or mymaster\]]:NAME:_default' \
+'--sentinel-port=[Port of the sentinels \[default\: that in /etc/tanist/sentinel.conf, or that of the running group\]]:PORT:_default' \
+'--user=[Log in to the nodes as this user, which needs all permissions \[default\: default\]]:USER:_default' \
+'--sentinel-user=[Log in to the sentinels as this user, which needs all permissions \[default\: default\]]:USER:_default' \
 '--cacert=[Certificates of the authorities that issued those of the servers \[default\: the authorities of this system\]]:FILE:_default' \
 '--cert=[Certificate to show to the servers (tls-auth-clients)]:FILE:_default' \
 '--key=[Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted]:FILE:_default' \

@@ -1,5 +1,6 @@
 """The procedures of the manual for a group, each with the result that it promises."""
 
+import subprocess
 import time
 
 from group import PASSWORD, commands
@@ -45,6 +46,11 @@ def install(group):
     [block] = group.tutorial.blocks("1. Install and join", 1)
     assert len(block.splitlines()) == 2, "at most six commands for a group on three hosts"
     first, second, third = group.hosts
+    if group.kind.named:
+        # As with keepalived: every host can bind every address.
+        for host in group.all:
+            setting = "echo 1 >/proc/sys/net/ipv4/ip_nonlocal_bind"
+            subprocess.run(["ip", "netns", "exec", host.name, "sh", "-c", setting], check=True)
     # Any order is possible, and only the host that begins needs the name. A mistake there can be corrected.
     named = block.replace("tanist join", "tanist join --name mymaster" if group.kind.named else "tanist join")
     two_hosts = named.replace(f"={PASSWORD}", "=mistyped").replace(f" {third.address}", "")
@@ -52,7 +58,10 @@ def install(group):
     join = block.splitlines()[1]
     expect("rejects the password", group.run(second, join, status=2))
     expect("waits for it", group.run(second, f"REDISCLI_AUTH=mistyped {join}"))
-    expect(f"this host has the primary of {group.name}", group.run(first, block))
+    # The primary's host has run alone, and joins after a replica.
+    alone = "(unset REDISCLI_AUTH; redis-cli CONFIG SET maxmemory-samples 7)"
+    expect(f"this host has the primary of {group.name}", group.run(first, block.replace(join, f"{alone}\n{join}")))
+    expect("samples\n7", group.run(second, "redis-cli CONFIG GET maxmemory-samples"))
     expect("this host has a replica of 10.0.0.1:6379 and has its data", group.run(third, block))
     [check] = group.tutorial.blocks("2. Check the group", 1)
     expect(check.splitlines()[-1], group.run(third, commands(check)))
@@ -120,7 +129,12 @@ def change_hosts(group):
         expect("rejects the password", group.run(new, add.replace(join, f"TANIST_PASSWORD=wrong {join}"), status=2))
         refused(group, new, f"TANIST_PASSWORD=wrong {join}", "rejects the password")
         refused(group, new, f"{join} --name other", f"already form the group {group.name}")
-        expect("copied users: app", group.run(new, join))
+        refused(group, new, f"{join} mistyped.invalid", "has no address")
+        group.run(new, "unset REDISCLI_AUTH; redis-cli ACL SETUSER old on nopass")
+        output = group.run(new, join)
+        for text in ("copied users: app", "`ACL DELUSER old`", "the quorum of the sentinels is 3 now"):
+            expect(text, output)
+        group.run(new, "redis-cli ACL DELUSER old; redis-cli CONFIG REWRITE")
         group.hosts = list(group.all)
         group.status(new)
         group.run(new, healthy)
@@ -161,6 +175,8 @@ def change_password(group):
     with group.writing("change the password"):
         group.each(both)
         group.each(use)
+        addresses = " ".join(host.address for host in group.hosts)
+        group.run(group.primary()[0], f"REDISCLI_AUTH=new-secret tanist join {addresses}; redis-cli PING")
         # The clients of this test still have the old one until here.
     group.each(remove)
     group.password = "new-secret"

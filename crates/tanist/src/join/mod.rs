@@ -1,21 +1,29 @@
 //! `tanist join`: makes the node and the sentinel of this host members of a group.
 //!
 //! Everything is checked before the first change: `survey` asks the hosts, `plan` finds the group and its primary, and
-//! `settings` compares the nodes. Then `node` and `sentinel` configure the two processes with commands, and those save the
-//! changes in their configuration files themselves. Each step can be repeated.
+//! `settings` compares the nodes. Then `service` starts the sentinel, and `node` and `sentinel` configure the two processes
+//! with commands. Those save the changes in their configuration files themselves. Each step can be repeated.
 
+mod login;
 mod node;
 mod plan;
+mod probe;
 mod sentinel;
+mod sentinel_file;
+mod service;
 mod settings;
 mod survey;
+
+use std::fmt::Display;
 
 use anyhow::{Context, Result, bail};
 use clap::Args;
 
+use self::login::{Login, Logins};
 use self::node::LocalNode;
 use self::plan::Plan;
 use self::sentinel::LocalSentinel;
+use self::service::Service;
 use self::settings::Settings;
 use self::survey::Survey;
 use crate::client::TlsOptions;
@@ -47,31 +55,37 @@ pub struct Join {
     /// Do not copy the users and settings of the group's nodes
     #[arg(long)]
     own_settings: bool,
+    /// Port of the sentinels [default: that in /etc/tanist/sentinel.conf, or that of the running group]
+    #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1..))]
+    sentinel_port: Option<u16>,
+    /// Log in to the nodes as this user, which needs all permissions [default: default]
+    #[arg(long)]
+    user: Option<String>,
+    /// Log in to the sentinels as this user, which needs all permissions [default: default]
+    #[arg(long, value_name = "USER")]
+    sentinel_user: Option<String>,
     #[command(flatten)]
     tls: TlsOptions,
 }
 
-/// The passwords that the command has.
-struct Passwords {
-    node: String,
-    sentinel: String,
-    /// Whether the sentinels have a password of their own, which their clients then need too.
-    is_separate: bool,
-    /// `REDISCLI_AUTH`, if it is another one: the processes of this host may have it from an earlier attempt.
-    former: Option<String>,
+fn warn(text: impl Display) {
+    print_stderr(format_args!("warning: {text}"));
 }
 
 impl Join {
     /// Returns when the node has the data of the group, or is its primary.
     pub fn execute(&self) -> Result<()> {
         self.tls.apply()?;
-        let (group, mut passwords) = self.group()?;
+        let (group, mut logins) = self.group()?;
         group.use_tls()?;
-        let (plan, mut node, sentinel, mut settings) =
-            self.check(&group, &mut passwords).context("nothing was changed")?;
-        let mut sentinel = sentinel.start(&plan, &passwords)?;
+        let (plan, mut node, sentinel, mut settings, mut survey) =
+            self.check(&group, &mut logins).context("nothing was changed")?;
+        let mut sentinel = sentinel.start(&plan, &logins)?;
         node.configure(&plan, &mut settings)?;
-        sentinel.monitor(&plan, &passwords.node)?;
+        if !plan.follows() && !self.own_settings {
+            node.share_settings(&plan, &mut survey)?;
+        }
+        sentinel.monitor(&plan, &logins.node)?;
         settings.report()?;
         if plan.hosts < 3 {
             print_stderr(
@@ -89,32 +103,33 @@ impl Join {
     fn check(
         &self,
         group: &Group,
-        passwords: &mut Passwords,
-    ) -> Result<(Plan, LocalNode, LocalSentinel, Settings)> {
+        logins: &mut Logins,
+    ) -> Result<(Plan, LocalNode, LocalSentinel, Settings, Survey)> {
         let this = this_host(&group.topology)?;
         // The certificate of this host need not name its loopback address.
         tanist_runtime::tls::note_host_name([127, 0, 0, 1].into(), &this.host);
-        let mut node = LocalNode::find(&this, passwords)?;
-        let mut survey = Survey::of(&group.topology, &this, passwords)?;
-        let mut sentinel = LocalSentinel::find(passwords)?;
-        survey.groups.extend(sentinel.groups());
-        let plan = Plan::new(group, &this, &node.state, &mut survey, &passwords.node, &self.tls)?;
-        if plan.follows() && !self.discard_data {
-            node.require_no_data(&plan, &survey)?;
+        let mut node = LocalNode::find(&this, logins)?;
+        let service = Service::find(self.sentinel_port, logins)?;
+        let mut survey = Survey::of(&group.topology.nodes, &this, &service, logins)?;
+        // A primary that accepts writes must not seem to be behind its replicas.
+        node.read_state()?;
+        let plan = Plan::new(group, &this, &node.state, &mut survey, &logins.node, &self.tls)?;
+        if plan.follows() {
+            node.check_data(&plan, &survey, self.discard_data)?;
         }
         if let Some(primary) = survey.model(&plan).filter(|_| plan.is_primary_up) {
             node.check_membership(&mut primary.client)?;
         }
         let mut settings = Settings::default();
         if let Some(model) = survey.model(&plan).filter(|_| plan.follows() && !self.own_settings) {
-            settings = Settings::compare(model, &mut node.client)
+            settings = Settings::compare(&mut model.client, &model.address, &mut node.client)
                 .context("to join without the users and settings of the group, add --own-settings")?;
         }
-        sentinel.prepare(&plan, survey)?;
-        Ok((plan, node, sentinel, settings))
+        let sentinel = LocalSentinel::prepare(service, &plan, &group.topology.nodes, &mut survey)?;
+        Ok((plan, node, sentinel, settings, survey))
     }
 
-    fn group(&self) -> Result<(Group, Passwords)> {
+    fn group(&self) -> Result<(Group, Logins)> {
         let hosts = self.hosts.join(" ");
         let variable = |name: &str| match name {
             "TANIST_NODES" => Some(hosts.clone()),
@@ -130,19 +145,30 @@ impl Join {
         let Some(node) = group.password.clone().or(of_cli.clone()) else {
             bail!("the nodes of a group need a password: set TANIST_PASSWORD to the same one on every host");
         };
-        let passwords = Passwords {
-            sentinel: group.sentinel_password.clone().unwrap_or_else(|| node.clone()),
+        let login = |user: &Option<String>, password: &String| Login {
+            user: user.clone().filter(|user| user != "default"),
+            password: password.clone(),
+        };
+        let logins = Logins {
+            node: login(&self.user, &node),
+            sentinel: login(&self.sentinel_user, group.sentinel_password.as_ref().unwrap_or(&node)),
             is_separate: group.sentinel_password.is_some(),
             former: of_cli.filter(|former| *former != node),
-            node,
         };
-        Ok((group, passwords))
+        Ok((group, logins))
     }
 }
 
 /// Returns the node of this host in the list.
 fn this_host(topology: &Topology) -> Result<Endpoint> {
     let nodes = &topology.nodes;
+    if let Some(unknown) = nodes.iter().find(|node| host::addresses(&node.host).is_empty()) {
+        bail!(
+            "the name {} has no address, so a group on that host would not be found. Correct the name, or add it to DNS or \
+             /etc/hosts. If that host does not exist yet, leave it out; it can join later",
+            unknown.host
+        );
+    }
     for (i, node) in nodes.iter().enumerate() {
         if let Some(same) = nodes[..i].iter().find(|other| host::is_same_member(other, node)) {
             bail!("{} and {} are the same host; list each host once", same.host, node.host);

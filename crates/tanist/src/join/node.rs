@@ -8,13 +8,15 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, bail};
 use rustix::fs::Access;
 
-use super::Passwords;
+use super::login::{self, Login, Logins};
 use super::plan::Plan;
 use super::settings::Settings;
-use super::survey::{self, NodeState, Survey};
+use super::survey::{self, NodeState, Presence, Survey};
+use super::warn;
 use crate::client::{self, Client, Fields, Lookup, fields};
 use crate::diagnosis::QuorumMember;
 use crate::host;
+use crate::output::print_result;
 use crate::topology::Endpoint;
 
 /// Time limit of a reply; some wait for the disk.
@@ -27,9 +29,18 @@ const MAX_MEMBERS: usize = 5;
 pub(super) struct LocalNode {
     pub(super) client: Client,
     pub(super) state: NodeState,
-    password: String,
-    /// Whether it was a member of quorum commit, and the group has removed it.
-    has_left: bool,
+    login: Login,
+    past: Past,
+}
+
+/// What the node must get rid of before it follows the primary.
+#[derive(PartialEq, Eq)]
+enum Past {
+    Nothing,
+    /// It was a member of quorum commit, and the group has removed it.
+    Membership,
+    /// Its data is discarded, and the primary has not joined yet. That host would take the data for the group's.
+    Data,
 }
 
 /// Fails unless the process is Tanist's and can save its configuration.
@@ -54,36 +65,54 @@ fn setting(node: &mut Client, name: &str) -> Result<String> {
     Ok(fields(&node.request(&["CONFIG", "GET", name])?).text(name).to_owned())
 }
 
+fn save(node: &mut Client) -> Result<()> {
+    if !setting(node, "aclfile")?.is_empty() {
+        node.request(&["ACL", "SAVE"]).context("the node cannot save its users")?;
+    }
+    node.request(&["CONFIG", "REWRITE"]).context("the node cannot save its configuration")?;
+    Ok(())
+}
+
 impl LocalNode {
-    pub(super) fn find(this: &Endpoint, passwords: &Passwords) -> Result<LocalNode> {
+    pub(super) fn find(this: &Endpoint, logins: &Logins) -> Result<LocalNode> {
         let explain = |e| survey::explain(e, "the node on this host", "REDISCLI_AUTH");
-        let mut client = survey::connect(&Endpoint::new("127.0.0.1", this.port))
-            .map_err(explain)?
-            .context("the node on this host does not reply; start it with 'systemctl start tanist-server'")?;
+        let Presence::Found(mut client) =
+            survey::connect(&Endpoint::new("127.0.0.1", this.port)).map_err(explain)?
+        else {
+            bail!("the node on this host does not reply; start it with 'systemctl start tanist-server'");
+        };
         client.set_timeout(Some(REPLY_TIMEOUT))?;
-        let mut login = client.authenticate(Some(&passwords.node));
-        if let (Err(_), Some(former)) = (&login, &passwords.former) {
-            login = client.authenticate(Some(former));
-        }
-        login.map_err(|e| explain(e.into()))?;
+        let is_open = client.call(&["PING"]).map_err(|e| explain(e.into()))?.as_error().is_none();
+        login::send_any(&logins.local(&logins.node), &mut client).map_err(|e| explain(e.into()))?;
         require_tanist(&mut client, "node")?;
         if client::tls().is_some() && setting(&mut client, "tls-replication")? != "yes" {
             bail!(
                 "the node on this host would replicate without TLS. Add `tls-replication yes` to its configuration"
             );
         }
-        let state = NodeState::read(&mut client)?;
-        Ok(LocalNode { client, state, password: passwords.node.clone(), has_left: false })
+        let state = NodeState { is_open, ..NodeState::default() };
+        Ok(LocalNode { client, state, login: logins.node.clone(), past: Past::Nothing })
     }
 
-    /// Fails if the node has data that is not the group's; a replica loses its own.
-    pub(super) fn require_no_data(&self, plan: &Plan, survey: &Survey) -> Result<()> {
+    pub(super) fn read_state(&mut self) -> Result<()> {
+        self.state = NodeState { is_open: self.state.is_open, ..NodeState::read(&mut self.client)? };
+        Ok(())
+    }
+
+    /// Fails if the node has data that is not the group's and may not be discarded; a replica loses its own.
+    pub(super) fn check_data(&mut self, plan: &Plan, survey: &Survey, may_discard: bool) -> Result<()> {
         let is_member = |at: &Endpoint| host::is_same_member(at, &plan.primary) || survey.node(at).is_some();
-        if self.state.has_data && !self.state.follows.as_ref().is_some_and(is_member) {
+        if !self.state.has_data || self.state.follows.as_ref().is_some_and(is_member) {
+            return Ok(());
+        }
+        if !may_discard {
             bail!(
                 "the node on this host has data, which it would replace with that of the group. Use --discard-data if it is \
                  not needed"
             );
+        }
+        if plan.awaits_primary && self.state.follows.is_none() && !self.state.has_replicas {
+            self.past = Past::Data;
         }
         Ok(())
     }
@@ -92,8 +121,9 @@ impl LocalNode {
     pub(super) fn check_membership(&mut self, primary: &mut Client) -> Result<()> {
         let id = self.id()?;
         let lists_it = |info: &Fields| QuorumMember::all(info).iter().any(|member| member.id == id);
-        self.has_left =
-            lists_it(&self.client.info("replication")?) && !lists_it(&primary.info("replication")?);
+        if lists_it(&self.client.info("replication")?) && !lists_it(&primary.info("replication")?) {
+            self.past = Past::Membership;
+        }
         Ok(())
     }
 
@@ -102,18 +132,26 @@ impl LocalNode {
     }
 
     pub(super) fn configure(&mut self, plan: &Plan, settings: &mut Settings) -> Result<()> {
-        let (node, password) = (&mut self.client, self.password.as_str());
-        // The password comes first, so that the node is never open to other hosts without one.
-        if setting(node, "requirepass")? != password {
+        let (node, password) = (&mut self.client, self.login.password.as_str());
+        // The password comes first, so that the node is never open to other hosts without one. A node that accepts it keeps its
+        // other passwords.
+        let needs_password = match self.login.user {
+            Some(_) => self.state.is_open && !settings.has_user("default"),
+            None => self.state.is_open || self.login.send(node).is_err(),
+        };
+        if needs_password {
+            // An unchanged value has no effect, although the user may have other passwords by now.
+            node.request(&["ACL", "SETUSER", "default", "resetpass", &format!(">{password}")])?;
             node.request(&["CONFIG", "SET", "requirepass", password])?;
-            node.request(&["AUTH", password])?;
         }
+        self.login.establish(node)?;
         match &settings.replication_user {
             Some((user, password)) => {
                 drop(node.request(&["CONFIG", "SET", "masteruser", user, "masterauth", password])?)
             }
             None if setting(node, "masteruser")?.is_empty() => {
-                drop(node.request(&["CONFIG", "SET", "masterauth", password])?)
+                let user = self.login.user.as_deref().unwrap_or_default();
+                drop(node.request(&["CONFIG", "SET", "masteruser", user, "masterauth", password])?)
             }
             None => {}
         }
@@ -125,22 +163,56 @@ impl LocalNode {
             node.request(&["CONFIG", "SET", "replica-announce-ip", &plan.this.host])?;
         }
         let Endpoint { host, port } = &plan.primary;
-        if self.has_left {
+        if self.past == Past::Data {
+            node.request(&["FLUSHALL"]).context("FLUSHALL")?;
+        }
+        if self.past == Past::Membership {
             // It needs a new identity, because it must not vote with what it remembers of the group.
             node.request(&["TANIST", "RESTORE", "FROM", host, &port.to_string()])?;
         } else if plan.follows()
             && !self.state.follows.as_ref().is_some_and(|at| host::is_same_member(at, &plan.primary))
         {
             node.request(&["REPLICAOF", host, &port.to_string()]).context("REPLICAOF")?;
+        } else if !plan.follows() && self.state.follows.is_some() {
+            node.request(&["REPLICAOF", "NO", "ONE"]).context("REPLICAOF")?;
         }
-        self.save()
+        save(node)
     }
 
-    fn save(&mut self) -> Result<()> {
-        if !setting(&mut self.client, "aclfile")?.is_empty() {
-            self.client.request(&["ACL", "SAVE"]).context("the node cannot save its users")?;
+    /// On the primary: copies its users and settings to the replicas that have joined before it, and reports what others lack.
+    pub(super) fn share_settings(&mut self, plan: &Plan, survey: &mut Survey) -> Result<()> {
+        for replica in survey.nodes.iter_mut().filter(|node| node.state.is_replica_of(&plan.this)) {
+            let (address, client) = (&replica.address, &mut replica.client);
+            let is_waiting = !replica.state.has_data && !self.state.has_replicas;
+            let mut share = || -> Result<Option<String>> {
+                client.set_timeout(Some(REPLY_TIMEOUT))?;
+                if !client.info("server")?.contains_key("tanist_version") {
+                    return Ok(None);
+                }
+                let mut settings = Settings::compare(&mut self.client, &plan.this, client)?;
+                if is_waiting {
+                    settings.apply(client)?;
+                    if let Some((user, password)) = &settings.replication_user {
+                        client.request(&["CONFIG", "SET", "masteruser", user, "masterauth", password])?;
+                    }
+                    save(client)?;
+                }
+                settings.warnings.iter().for_each(|warning| warn(format_args!("on {address}, {warning}")));
+                Ok(settings.summary())
+            };
+            match share() {
+                Ok(None) => {}
+                Ok(Some(copied)) if is_waiting => {
+                    print_result(format_args!("copied to {address}: {copied}"))?
+                }
+                Ok(Some(lacking)) => warn(format_args!(
+                    "{address} differs in {lacking}. Repeat this command on that host to copy them"
+                )),
+                Err(e) => warn(format_args!(
+                    "{address} may lack users and settings of this node. Repeat this command on that host: {e:#}"
+                )),
+            }
         }
-        self.client.request(&["CONFIG", "REWRITE"]).context("the node cannot save its configuration")?;
         Ok(())
     }
 
@@ -157,7 +229,7 @@ impl LocalNode {
             let is_up = info.text("master_link_status") == "up";
             if is_up && counts {
                 // The group's quorum commit has arrived with the data.
-                return self.save().map(|()| true);
+                return save(&mut self.client).map(|()| true);
             }
             if !plan.is_primary_up {
                 return Ok(is_up);

@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 
 use anyhow::{Result, bail};
 
-use super::survey::{NodeState, Survey};
+use super::login::Login;
+use super::survey::{NodeState, Survey, is_unconfirmed};
 use crate::client::{Fields, Lookup, TlsOptions};
 use crate::container::Group;
 use crate::host::{self, is_same_member};
@@ -21,6 +22,8 @@ pub(super) struct Plan {
     pub(super) primary: Endpoint,
     /// Whether the primary has replied, if it is on another host.
     pub(super) is_primary_up: bool,
+    /// Whether the group is new, and the host of its primary has not joined yet.
+    pub(super) awaits_primary: bool,
     /// Number of hosts.
     pub(super) hosts: usize,
     /// Whether members are known by host names.
@@ -33,7 +36,7 @@ impl Plan {
         this: &Endpoint,
         own: &NodeState,
         survey: &mut Survey,
-        password: &str,
+        login: &Login,
         tls: &TlsOptions,
     ) -> Result<Plan> {
         let listed = &group.topology.nodes;
@@ -42,23 +45,37 @@ impl Plan {
             others.chain([(this.clone(), own.clone())]).collect()
         };
         let name = name(group.given_name(), listed, &nodes(survey), &survey.groups)?;
-        let views: Vec<&Fields> = survey.groups.iter().filter(|group| group.text("name") == name).collect();
-        let known = views.iter().map(|view| view.number("num-other-sentinels") + 1).max();
-        let named = views
-            .iter()
-            .max_by_key(|view| view.number("config-epoch"))
-            .and_then(|view| sentinels::endpoint(view));
-        if let (None, Some(silent)) = (&named, survey.silent.first()) {
-            bail!(
-                "{silent} accepts connections but does not reply, so it may belong to a group. Stop it, or try again"
-            );
-        }
-        let mut primary = named.map_or_else(|| primary_without_sentinels(listed, &nodes(survey)), Ok)?;
+        let mut views: Vec<Fields> =
+            survey.groups.iter().filter(|group| group.text("name") == name).cloned().collect();
         // The group may have another address of this host than the list.
-        let is_listed = listed.iter().any(|node| is_same_member(node, &primary));
-        let is_alias = !is_listed && primary.port == this.port && host::is_local(&primary.host);
-        if is_alias || is_same_member(&primary, this) {
+        let is_listed = |at: &Endpoint| listed.iter().any(|node| is_same_member(node, at));
+        let is_this = |at: &Endpoint| {
+            is_same_member(at, this) || !is_listed(at) && at.port == this.port && host::is_local(&at.host)
+        };
+        let mut mistyped = unconfirmed_primaries(&nodes(survey), &views);
+        mistyped.retain(|at| !is_listed(at) && !is_this(at));
+        mistyped.iter().try_for_each(|at| survey.include(at, login))?;
+        mistyped.retain(|at| survey.node(at).is_none());
+        survey.unknown.retain(|(at, _)| !mistyped.contains(at));
+        views.retain(|view| sentinels::endpoint(view).is_none_or(|at| !mistyped.contains(&at)));
+        let nodes = |survey: &Survey| without_primaries(nodes(survey), &mistyped);
+
+        let known = views.iter().map(|view| view.number("num-other-sentinels") + 1).max();
+        let named = views.iter().max_by_key(|view| view.number("config-epoch")).and_then(sentinels::endpoint);
+        let is_named = named.is_some();
+        let mut primary = named.map_or_else(|| primary_without_sentinels(listed, &nodes(survey)), Ok)?;
+        if is_this(&primary) {
             primary = this.clone();
+            let members = survey.sentinels.iter_mut().filter(|sentinel| sentinel.group(&name).is_some());
+            let lists = members
+                .filter_map(|sentinel| sentinels::members(&mut sentinel.client, "REPLICAS", &name).ok());
+            let replicas: BTreeSet<Endpoint> =
+                lists.flatten().filter_map(|replica| sentinels::endpoint(&replica)).collect();
+            let is_member = own.has_replicas
+                || survey.own_groups.iter().filter_map(sentinels::endpoint).any(|at| is_this(&at));
+            if !is_member {
+                replicas.iter().filter(|at| !is_this(at)).try_for_each(|at| survey.include(at, login))?;
+            }
             let other = survey.sentinels.iter().find(|sentinel| sentinel.group(&name).is_some());
             let access = other.map(|sentinel| Access {
                 sentinel: sentinel.address.to_string(),
@@ -66,11 +83,28 @@ impl Plan {
                 tls: tls.clone(),
                 passwords: Vec::new(),
             });
-            require_fit_primary(&name, own, &nodes(survey), access.as_ref())?;
+            let mut others = nodes(survey);
+            let own = others.pop().map(|(_, state)| state).unwrap_or_default();
+            require_fit_primary(&name, &own, &others, access.as_ref())?;
+            if !is_member {
+                require_replies(&survey.unknown)?;
+            }
         } else {
-            survey.include(&primary, password)?;
+            survey.include(&primary, login)?;
+            if !is_named && survey.node(&primary).is_none_or(|node| !node.state.has_replicas) {
+                require_replies(&survey.unknown)?;
+            }
         }
         let is_primary_up = survey.node(&primary).is_some();
+        // A sentinel would follow that node to the mistyped address, and keep it as a member.
+        if let Some(at) =
+            survey.node(&primary).and_then(|node| mistyped.iter().find(|at| node.state.is_replica_of(at)))
+        {
+            bail!(
+                "{primary} waits for the primary {at}, which is not in the list. Run this command on that node's host first"
+            );
+        }
+        let awaits_primary = !is_primary_up && unconfirmed(&primary, &nodes(survey), &views);
         if survey.node(&primary).is_some_and(|node| node.state.is_open) {
             bail!(
                 "the primary {primary} has no password, and its clients could not use a node that has one. Set requirepass and \
@@ -82,6 +116,7 @@ impl Plan {
             name,
             this: this.clone(),
             is_primary_up,
+            awaits_primary,
             hosts: listed.len().max(known.unwrap_or(0)),
             uses_names: listed.iter().any(is_name) || is_name(&primary),
             primary,
@@ -92,6 +127,40 @@ impl Plan {
     pub(super) fn follows(&self) -> bool {
         self.primary != self.this
     }
+}
+
+/// Whether nothing shows that a primary has ever run at this address: no sentinel has reached it, and no replica has its data.
+fn unconfirmed(primary: &Endpoint, nodes: &[(Endpoint, NodeState)], views: &[Fields]) -> bool {
+    let names_it = |view: &&Fields| sentinels::endpoint(view).is_some_and(|at| is_same_member(&at, primary));
+    views.iter().filter(names_it).all(is_unconfirmed)
+        && !nodes.iter().any(|(_, state)| state.has_data && state.is_replica_of(primary))
+}
+
+/// Returns the primaries that members wait for and have never reached. Such an address may be a mistake in an earlier list.
+fn unconfirmed_primaries(nodes: &[(Endpoint, NodeState)], views: &[Fields]) -> BTreeSet<Endpoint> {
+    let followed = nodes.iter().filter_map(|(_, state)| state.follows.clone());
+    let all = views.iter().filter_map(sentinels::endpoint).chain(followed);
+    all.filter(|primary| unconfirmed(primary, nodes, views)).collect()
+}
+
+/// Returns the nodes as if none followed one of these primaries.
+fn without_primaries(
+    mut nodes: Vec<(Endpoint, NodeState)>,
+    primaries: &BTreeSet<Endpoint>,
+) -> Vec<(Endpoint, NodeState)> {
+    for (_, state) in &mut nodes {
+        state.follows.take_if(|at| primaries.contains(at));
+    }
+    nodes
+}
+
+/// Fails if a member may run although it has not replied. It may have the group's primary or its data.
+fn require_replies(unknown: &[(Endpoint, String)]) -> Result<()> {
+    let Some((member, why)) = unknown.first() else { return Ok(()) };
+    bail!(
+        "{member} {why}, so it may belong to a running group, which would get a second primary. Check the address, the firewall \
+         and that host, and try again. Only if the group is new and that host does not exist yet, leave it out; it can join later"
+    )
 }
 
 /// Returns the name of the group: the given one, that under which sentinels monitor the listed nodes, or the default.
@@ -162,14 +231,16 @@ fn require_fit_primary(
     nodes: &[(Endpoint, NodeState)],
     access: Option<&Access>,
 ) -> Result<()> {
-    let with_data = nodes.iter().find(|(_, state)| state.has_data && state.follows.is_some());
-    match (&own.follows, with_data) {
+    let ahead = nodes
+        .iter()
+        .find(|(_, state)| state.has_data && state.follows.is_some() && !own.has_writes_of(state));
+    match (&own.follows, ahead) {
         (Some(primary), _) => bail!(
             "this host should have the primary of {name}, but its node is a replica of {primary}. If a failover is running, try \
              again afterwards"
         ),
-        (None, Some((replica, _))) if !own.has_data && !own.has_replicas => bail!(
-            "this host is still the primary of {name}, but its node is empty, and {replica} would lose its data by copying it. \
+        (None, Some((replica, _))) if !own.has_replicas => bail!(
+            "this host is still the primary of {name}, but its node lacks writes that {replica} has and would lose. \
              {}; then try again",
             match access {
                 Some(access) =>
@@ -183,6 +254,7 @@ fn require_fit_primary(
 
 #[cfg(test)]
 mod tests {
+    use super::super::survey::Position;
     use super::*;
 
     fn at(host: u8) -> Endpoint {
@@ -222,13 +294,63 @@ mod tests {
         assert_eq!(primary(&[node(1, None, false), node(2, None, true), node(3, None, true)]), None);
     }
 
+    fn with_log(host: u8, follows: Option<u8>, id: &str, offset: usize) -> (Endpoint, NodeState) {
+        (at(host), NodeState { end: Position { id: id.into(), offset }, ..node(host, follows, true).1 })
+    }
+
     #[test]
-    fn empty_node_does_not_replace_the_primary() {
-        let nodes = [node(2, Some(1), true)];
+    fn node_without_the_writes_of_the_replicas_does_not_replace_the_primary() {
+        let nodes = [with_log(2, Some(1), "a", 100)];
         let access = Access { sentinel: "10.0.0.2:26379".into(), ..Access::default() };
         let error = require_fit_primary("g", &NodeState::default(), &nodes, Some(&access)).unwrap_err();
         assert!(error.to_string().contains("`tanist failover --sentinel 10.0.0.2:26379`"), "{error}");
-        assert!(require_fit_primary("g", &node(1, None, true).1, &nodes, None).is_ok());
+        let is_fit = |id, offset, (previous, end): (&str, usize)| {
+            let previous_end = Position { id: previous.into(), offset: end };
+            let own = NodeState { previous_end, ..with_log(1, None, id, offset).1 };
+            require_fit_primary("g", &own, &nodes, None).is_ok()
+        };
+        assert!(is_fit("a", 100, ("", 0)) && is_fit("b", 500, ("a", 100)));
+        assert!(!is_fit("b", 500, ("", 0)), "it has other keys");
+        assert!(!is_fit("a", 99, ("", 0)) && !is_fit("b", 500, ("a", 99)), "it has an old snapshot");
         assert!(require_fit_primary("g", &NodeState::default(), &[node(2, Some(1), false)], None).is_ok());
+    }
+
+    /// Plans for a listed host. The ports are closed, and all hosts of the list are loopback addresses.
+    fn plan(own: &NodeState, this: usize, mut survey: Survey) -> Result<Plan> {
+        let group = Group::read(&|name| (name == "TANIST_NODES").then(|| "127.0.0.1:1 127.0.0.2:1".into()))?;
+        let (this, login) = (&group.topology.nodes[this], Login { user: None, password: String::new() });
+        Plan::new(&group, this, own, &mut survey, &login, &TlsOptions::default())
+    }
+
+    fn unreachable(host: &str) -> Vec<(Endpoint, String)> {
+        vec![(Endpoint::new(host, 1), "cannot be reached".into())]
+    }
+
+    #[test]
+    fn no_group_begins_while_a_host_cannot_be_reached() {
+        let new = NodeState::default();
+        assert!(!plan(&new, 0, Survey::default()).unwrap().follows());
+        for (this, other) in [(0, "127.0.0.2"), (1, "127.0.0.1")] {
+            let error =
+                plan(&new, this, Survey { unknown: unreachable(other), ..Survey::default() }).unwrap_err();
+            assert!(error.to_string().contains("second primary"), "{error}");
+        }
+        let primary = NodeState { has_replicas: true, ..new };
+        assert!(plan(&primary, 0, Survey { unknown: unreachable("127.0.0.2"), ..Survey::default() }).is_ok());
+    }
+
+    #[test]
+    fn unlisted_primary_that_never_ran_is_replaced() {
+        let primary = |has_data, replicas: &str| {
+            let view = [("name", DEFAULT_NAME), ("ip", "10.0.0.11"), ("port", "1"), ("num-slaves", replicas)];
+            let groups = vec![view.map(|(k, v)| (k.into(), v.into())).into()];
+            let own =
+                NodeState { follows: Some(Endpoint::new("10.0.0.11", 1)), has_data, ..NodeState::default() };
+            // The survey has this result already, so nothing connects to the address.
+            let survey = Survey { groups, unknown: unreachable("10.0.0.11"), ..Survey::default() };
+            plan(&own, 0, survey).unwrap().primary.host
+        };
+        assert_eq!(primary(false, "0"), "127.0.0.1");
+        assert_eq!([primary(true, "0"), primary(false, "2")], ["10.0.0.11"; 2], "it has run and is down");
     }
 }

@@ -1,26 +1,21 @@
-//! Starts, protects and configures the sentinel of this host.
+//! Protects and configures the sentinel of this host.
 
-use std::thread::sleep;
-use std::time::{Duration, Instant};
-
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result};
 use tanist_sentinel::core::ANONYMOUS_USER;
 
-use super::Passwords;
-use super::node::{REPLY_TIMEOUT, require_tanist};
+use super::login::{Login, Logins};
 use super::plan::Plan;
-use super::settings::set_user;
+use super::sentinel_file::{PATH, SentinelFile};
+use super::service::Service;
+use super::settings::{set_user, surplus_users};
 use super::survey::{self, OtherSentinel, Survey};
+use super::warn;
 use crate::client::{Client, Fields, Lookup, Value, fields, items};
 use crate::host;
-use crate::output::print_stderr;
+use crate::output::{print_result, print_stderr};
 use crate::sentinels;
 use crate::topology::{DEFAULT_NAME, Endpoint, Kind};
 
-/// Unit of the Debian package and the release archive.
-const UNIT: &str = "tanist-sentinel";
-/// Time for a started sentinel to listen.
-const START_TIMEOUT: Duration = Duration::from_secs(10);
 /// Settings of a group that a new sentinel copies from another one.
 const COPIED: [&str; 6] = [
     "down-after-milliseconds",
@@ -38,9 +33,9 @@ const DISCOVERY: &str = "on nopass &* +ping +info +role +command +client|setname
 
 /// The sentinel of this host, before the first change.
 pub(super) struct LocalSentinel {
-    address: Endpoint,
-    /// Present if it runs.
-    running: Option<OtherSentinel>,
+    service: Service,
+    /// Differences from the other sentinels that remain.
+    warnings: Vec<String>,
     /// The other sentinels of the group.
     others: Vec<OtherSentinel>,
     /// Whether the nodes report `pick-policy majority`, which earlier sentinels do not list.
@@ -56,75 +51,44 @@ pub(super) struct Started {
     picks_by_majority: bool,
 }
 
-fn find(address: &Endpoint, passwords: &Passwords) -> Result<Option<OtherSentinel>> {
-    let read = |password: &str| -> Result<Option<OtherSentinel>> {
-        let Some(client) = survey::connect(address)? else { return Ok(None) };
-        client.set_timeout(Some(REPLY_TIMEOUT))?;
-        OtherSentinel::read(address, client, password).map(Some)
-    };
-    let mut found = read(&passwords.sentinel);
-    for earlier in [Some(&passwords.node), passwords.former.as_ref()].into_iter().flatten() {
-        if found.as_ref().is_err_and(survey::is_denied) {
-            found = read(earlier);
-        }
-    }
-    let mut found = found.map_err(|e| survey::explain(e, "the sentinel on this host", "REDISCLI_AUTH"))?;
-    found.iter_mut().try_for_each(|sentinel| require_tanist(&mut sentinel.client, "sentinel"))?;
-    Ok(found)
-}
-
 impl LocalSentinel {
-    pub(super) fn find(passwords: &Passwords) -> Result<LocalSentinel> {
-        let address = Endpoint::new("127.0.0.1", Kind::Sentinel.default_port());
-        Ok(LocalSentinel {
-            running: find(&address, passwords)?,
-            address,
-            others: Vec::new(),
-            picks_by_majority: false,
-        })
-    }
-
-    /// Returns the groups that it monitors.
-    pub(super) fn groups(&self) -> Vec<Fields> {
-        self.running.iter().flat_map(|sentinel| sentinel.groups.clone()).collect()
-    }
-
     /// Takes what the sentinel copies from the other hosts.
-    pub(super) fn prepare(&mut self, plan: &Plan, mut survey: Survey) -> Result<()> {
+    pub(super) fn prepare(
+        mut service: Service,
+        plan: &Plan,
+        listed: &[Endpoint],
+        survey: &mut Survey,
+    ) -> Result<LocalSentinel> {
+        let mut picks_by_majority = false;
         if let Some(node) = survey.model(plan) {
             let status = fields(&node.client.call(&["TANIST", "STATUS"])?);
-            self.picks_by_majority = status.text("majority") == "1" && status.text("quorum-commit") != "1";
+            picks_by_majority = status.text("majority") == "1" && status.text("quorum-commit") != "1";
         }
-        self.others =
-            survey.sentinels.into_iter().filter(|other| other.group(&plan.name).is_some()).collect();
-        Ok(())
+        let mut others = std::mem::take(&mut survey.sentinels);
+        others.retain(|other| other.group(&plan.name).is_some());
+        let is_listed = |at: &&Endpoint| listed.iter().any(|node| host::is_same(&node.host, &at.host));
+        let mut ports = others.iter().map(|other| &other.address).filter(is_listed).map(|at| at.port);
+        let port = ports.next().filter(|first| ports.all(|port| port == *first));
+        let warnings = others.first_mut().map_or(Ok(Vec::new()), |model| service.copy(model, port))?;
+        Ok(LocalSentinel { service, warnings, others, picks_by_majority })
     }
 
-    /// Starts the service, removes the example and sets the password. If the sentinel turns out to be unusable, it is stopped
-    /// again.
-    pub(super) fn start(mut self, plan: &Plan, passwords: &Passwords) -> Result<Started> {
-        let enabled = host::systemctl(&["enable", "--now", "--quiet", UNIT]);
-        let mut own = match self.running.take() {
-            Some(running) => {
-                if let Err(e) = enabled {
-                    print_stderr(format_args!(
-                        "warning: make sure that the sentinel starts with the host: {e:#}"
-                    ));
-                }
-                running
-            }
-            None => enabled.and_then(|()| self.await_start(passwords)).map_err(|e| {
-                let _ = host::systemctl(&["disable", "--now", "--quiet", UNIT]);
-                e.context("the sentinel does not start; nothing was changed")
-            })?,
-        };
-        self.protect(&mut own, passwords)?;
+    /// Starts the service, sets the password, and removes the example or a primary that was mistyped.
+    pub(super) fn start(mut self, plan: &Plan, logins: &Logins) -> Result<Started> {
+        let mut own = self.service.start(logins)?;
+        self.warnings.iter().for_each(warn);
+        protect(&mut own, &mut self.others, logins)?;
         let mut example = Fields::new();
-        for group in sentinels::groups(&mut own.client)?.into_iter().filter(survey::is_example) {
+        for group in sentinels::groups(&mut own.client)? {
             let name = group.text("name");
             let is_own_node = [usize::from(plan.this.port), Kind::Node.default_port().into()]
                 .contains(&group.number("port"));
-            if name == plan.name || name == DEFAULT_NAME && is_own_node {
+            let is_example =
+                survey::is_example(&group) && (name == plan.name || name == DEFAULT_NAME && is_own_node);
+            let is_mistyped = name == plan.name
+                && survey::is_unconfirmed(&group)
+                && sentinels::endpoint(&group).is_some_and(|at| !host::is_same_member(&at, &plan.primary));
+            if is_example || is_mistyped {
                 own.client.request(&["SENTINEL", "REMOVE", name])?;
                 example = group;
             }
@@ -136,76 +100,87 @@ impl LocalSentinel {
             picks_by_majority: self.picks_by_majority,
         })
     }
+}
 
-    fn await_start(&self, passwords: &Passwords) -> Result<OtherSentinel> {
-        let start = Instant::now();
-        loop {
-            match find(&self.address, passwords)? {
-                Some(sentinel) => return Ok(sentinel),
-                None if start.elapsed() > START_TIMEOUT => bail!("it does not listen on {}", self.address),
-                None => sleep(Duration::from_millis(50)),
-            }
+/// Makes the password necessary for changes. Clients and sentinels that have used the group before keep working.
+fn protect(own: &mut OtherSentinel, others: &mut [OtherSentinel], logins: &Logins) -> Result<()> {
+    let (login, password) = (&logins.sentinel, logins.sentinel.password.as_str());
+    let is_public = match others.first() {
+        Some(model) => model.is_public,
+        None => !logins.is_separate && own.is_public,
+    };
+    // The user `default` is copied if the command logs in as another one, because it may be switched off.
+    let copies_default = login.user.is_some() && others.first().is_some_and(|model| !model.is_open);
+    let client = &mut own.client;
+    let mut for_peers = login.clone();
+    let mut users = Value::Array(Vec::new());
+    if let Some(model) = others.first_mut() {
+        // Sentinels before Redis 6.2 have neither command.
+        users = model.client.call(&["ACL", "LIST"])?;
+        let theirs = fields(&model.client.call(&["SENTINEL", "CONFIG", "GET", "sentinel-*"])?);
+        if let Some(user) = theirs.get("sentinel-user").filter(|user| !user.is_empty()) {
+            for_peers = Login { user: Some(user.clone()), password: theirs.text("sentinel-pass").to_owned() };
         }
     }
-
-    /// Makes the password necessary for changes. Clients and sentinels that have used the group before keep working.
-    fn protect(&mut self, own: &mut OtherSentinel, passwords: &Passwords) -> Result<()> {
-        let password = passwords.sentinel.as_str();
-        let is_public = match self.others.first() {
-            Some(model) => model.is_public,
-            None => !passwords.is_separate && own.is_public,
-        };
-        let client = &mut own.client;
-        let mut login = (String::new(), password.to_owned());
-        let mut users = Value::Array(Vec::new());
-        if let Some(model) = self.others.first_mut() {
-            // Sentinels before Redis 6.2 have neither command.
-            users = model.client.call(&["ACL", "LIST"])?;
-            let theirs = fields(&model.client.call(&["SENTINEL", "CONFIG", "GET", "sentinel-*"])?);
-            if !theirs.text("sentinel-user").is_empty() {
-                login = (theirs.text("sentinel-user").to_owned(), theirs.text("sentinel-pass").to_owned());
-            }
-        }
-        if is_public {
-            let rules: Vec<Vec<u8>> = DISCOVERY.split(' ').map(Into::into).collect();
-            set_user(client, ANONYMOUS_USER.as_bytes(), &rules, &[])?;
-        } else {
-            client.request(&["ACL", "DELUSER", ANONYMOUS_USER])?;
-        }
-        if own.is_open || client.authenticate(Some(password)).is_err() {
-            client.request(&["ACL", "SETUSER", "default", "resetpass", &format!(">{password}")])?;
-            client.request(&["AUTH", password])?;
-            // Connections from before the password would stay logged in.
-            client.request(&["CLIENT", "KILL", "USER", "default", "SKIPME", "yes"])?;
-        }
-        for line in items(&users).iter().filter_map(Value::as_bytes) {
-            let words: Vec<Vec<u8>> = line.split(|byte| *byte == b' ').skip(1).map(<[u8]>::to_vec).collect();
-            if let Some((name, rules)) = words.split_first().filter(|(name, _)| *name != b"default")
-                && let Err(e) = set_user(client, name, rules, &[])
-            {
-                let name = String::from_utf8_lossy(name);
-                print_stderr(format_args!("warning: the sentinels' user '{name}' was not copied: {e:#}"));
-            }
-        }
-        let present = fields(&client.request(&["SENTINEL", "CONFIG", "GET", "sentinel-user"])?);
-        if !login.0.is_empty() || present.text("sentinel-user").is_empty() {
-            client.request(&[
-                "SENTINEL",
-                "CONFIG",
-                "SET",
-                "sentinel-user",
-                &login.0,
-                "sentinel-pass",
-                &login.1,
-            ])?;
-        }
-        // Only a sentinel with an ACL file needs and accepts this.
-        client.call(&["ACL", "SAVE"])?;
-        self.others
-            .iter_mut()
-            .filter(|other| other.is_open)
-            .try_for_each(|other| share_password(other, password))
+    if is_public {
+        let rules: Vec<Vec<u8>> = DISCOVERY.split(' ').map(Into::into).collect();
+        set_user(client, ANONYMOUS_USER.as_bytes(), &rules, &[])?;
+    } else {
+        client.request(&["ACL", "DELUSER", ANONYMOUS_USER])?;
     }
+    let needs_password = own.is_open || login.user.is_none() && login.send(client).is_err();
+    if needs_password {
+        client.request(&["ACL", "SETUSER", "default", "resetpass", &format!(">{password}")])?;
+    }
+    login.establish(client)?;
+    if needs_password {
+        // Connections from before the password would stay logged in.
+        client.request(&["CLIENT", "KILL", "USER", "default", "SKIPME", "yes"])?;
+    }
+    for line in items(&users).iter().filter_map(Value::as_bytes) {
+        let words: Vec<Vec<u8>> = line.split(|byte| *byte == b' ').skip(1).map(<[u8]>::to_vec).collect();
+        if let Some((name, rules)) =
+            words.split_first().filter(|(name, _)| copies_default || *name != b"default")
+            && let Err(e) = set_user(client, name, rules, &[])
+        {
+            warn(format_args!(
+                "the sentinels' user '{}' was not copied: {e:#}",
+                String::from_utf8_lossy(name)
+            ));
+        }
+    }
+    if !items(&users).is_empty() {
+        let surplus = surplus_users(&client.request(&["ACL", "LIST"])?, &users);
+        for name in
+            surplus.iter().filter(|name| *name != ANONYMOUS_USER && Some(*name) != login.user.as_ref())
+        {
+            warn(format_args!(
+                "this sentinel has the user '{name}', which the others lack. If it must not log in, send `ACL DELUSER {name}` \
+                 to this sentinel"
+            ));
+        }
+    }
+    let present = fields(&client.request(&["SENTINEL", "CONFIG", "GET", "sentinel-user"])?);
+    if for_peers.user.is_some() || present.text("sentinel-user").is_empty() {
+        let (user, password) = (for_peers.user.unwrap_or_default(), for_peers.password);
+        client.request(&["SENTINEL", "CONFIG", "SET", "sentinel-user", &user, "sentinel-pass", &password])?;
+    }
+    // Only a sentinel with an ACL file needs and accepts this.
+    client.call(&["ACL", "SAVE"])?;
+    others.iter_mut().filter(|other| other.is_open).try_for_each(|other| share_password(other, password))
+}
+
+/// Returns the quorum for a group of `sentinels` that gets one more, if it changes. A majority stays a majority; any other
+/// quorum is the operator's choice.
+fn raised_quorum(quorum: usize, sentinels: usize) -> Option<usize> {
+    let majority = |all: usize| all / 2 + 1;
+    (quorum == majority(sentinels) && quorum < majority(sentinels + 1)).then_some(quorum + 1)
+}
+
+/// Whether the sentinel lists one on this host for the group.
+fn lists_this_host(other: &mut OtherSentinel, group: &str) -> bool {
+    let peers = sentinels::members(&mut other.client, "SENTINELS", group).unwrap_or_default();
+    peers.iter().any(|peer| host::is_local(peer.text("ip")))
 }
 
 /// Lets a sentinel without a password log in to ours, so that the two can vote together.
@@ -228,13 +203,19 @@ fn share_password(other: &mut OtherSentinel, password: &str) -> Result<()> {
 
 impl Started {
     /// Makes the sentinel monitor the group, unless it does already.
-    pub(super) fn monitor(&mut self, plan: &Plan, password: &str) -> Result<()> {
+    pub(super) fn monitor(&mut self, plan: &Plan, login: &Login) -> Result<()> {
         let name = plan.name.as_str();
+        let (user, password) = (login.user.as_deref().unwrap_or_default(), login.password.as_str());
         let is_member = sentinels::groups(&mut self.client)?.iter().any(|group| group.text("name") == name);
         if !is_member {
             self.announce(plan)?;
             let model = self.others.first().and_then(|model| model.group(name)).cloned().unwrap_or_default();
-            let quorum = model.get("quorum").cloned().unwrap_or_else(|| (plan.hosts / 2 + 1).to_string());
+            let count = self.others.len().max(model.number("num-other-sentinels") + 1);
+            let is_new = !self.others.iter_mut().any(|other| lists_this_host(other, name));
+            let raised =
+                raised_quorum(model.number("quorum"), count).filter(|_| is_new).map(|n| n.to_string());
+            let quorum = raised.as_ref().or(model.get("quorum")).cloned();
+            let quorum = quorum.unwrap_or_else(|| (plan.hosts / 2 + 1).to_string());
             let Endpoint { host, port } = &plan.primary;
             self.client
                 .request(&["SENTINEL", "MONITOR", name, host, &port.to_string(), &quorum])
@@ -243,7 +224,7 @@ impl Started {
             settings
                 .extend(self.picks_by_majority.then(|| ("pick-policy".to_owned(), "majority".to_owned())));
             settings.extend(model);
-            let mut words = vec!["SENTINEL", "SET", name, "auth-pass", password];
+            let mut words = vec!["SENTINEL", "SET", name, "auth-user", user, "auth-pass", password];
             words
                 .extend(COPIED.iter().filter_map(|option| Some([*option, settings.get(*option)?])).flatten());
             self.client.request(&words).context("SENTINEL SET")?;
@@ -254,11 +235,50 @@ impl Started {
                     ));
                 }
             }
+            if let Some(quorum) = raised {
+                self.set_quorum_of_others(name, &quorum)?;
+            }
+            self.report_omissions(name);
             return Ok(());
         }
-        // The user is set too, because the password is that of the default user.
-        self.client.request(&["SENTINEL", "SET", name, "auth-user", "", "auth-pass", password])?;
+        self.client.request(&["SENTINEL", "SET", name, "auth-user", user, "auth-pass", password])?;
         Ok(())
+    }
+
+    fn set_quorum_of_others(&mut self, name: &str, quorum: &str) -> Result<()> {
+        for other in &mut self.others {
+            if let Err(e) = other.client.request(&["SENTINEL", "SET", name, "quorum", quorum]) {
+                warn(format_args!("the sentinel {} keeps its quorum: {e}", other.address));
+            }
+        }
+        Ok(print_result(format_args!("the quorum of the sentinels is {quorum} now"))?)
+    }
+
+    /// Warns about the groups and settings of a replaced sentinel. Its groups are not copied, because sentinels do not reveal
+    /// the passwords for them.
+    fn report_omissions(&mut self, name: &str) {
+        let file = SentinelFile::read().ok().flatten();
+        if let Some((former, lines)) = file.and_then(|file| file.left_behind(name)) {
+            if !lines.is_empty() {
+                warn(format_args!(
+                    "these lines of {former} were not copied: `{}`. If you need them, stop the sentinel, add them to {PATH} \
+                     with all other lines of the groups that they name, and start it again",
+                    lines.join("`, `")
+                ));
+            }
+            return;
+        }
+        let own = sentinels::groups(&mut self.client).unwrap_or_default();
+        let Some(model) = self.others.iter_mut().max_by_key(|other| other.groups.len()) else { return };
+        for group in model.groups.clone() {
+            let [name, ip, port, quorum] = ["name", "ip", "port", "quorum"].map(|field| group.text(field));
+            if own.iter().all(|own| own.text("name") != name) && lists_this_host(model, name) {
+                warn(format_args!(
+                    "the group {name} has lost its sentinel on this host. Stop the new one, add `sentinel monitor {name} {ip} \
+                     {port} {quorum}` and the other lines of that group to its configuration, and start it again"
+                ));
+            }
+        }
     }
 
     /// Uses host names if the list or the other sentinels do.
@@ -279,5 +299,18 @@ impl Started {
             set("announce-ip", &plan.this.host)?;
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn quorum_of_a_majority_grows_with_the_group() {
+        let raised =
+            [(1, 1), (2, 2), (2, 3), (3, 4)].map(|(quorum, sentinels)| raised_quorum(quorum, sentinels));
+        assert_eq!(raised, [Some(2), None, Some(3), None]);
+        assert_eq!([raised_quorum(1, 3), raised_quorum(2, 1), raised_quorum(0, 1)], [None; 3]);
     }
 }

@@ -3,9 +3,10 @@
 use anyhow::{Context, Result, bail};
 use tanist_config::{Directive, Mutability, ServerConfig};
 
-use super::survey::OtherNode;
-use crate::client::{Client, Fields, Lookup, Value, fields, items};
-use crate::output::{print_result, print_stderr};
+use super::warn;
+use crate::client::{Client, Fields, Lookup, Value, fields, items, text};
+use crate::output::print_result;
+use crate::topology::Endpoint;
 
 /// Beginnings of the names of directives that describe one host or process, or that `join` sets itself.
 const OWN: [&str; 32] = [
@@ -46,7 +47,7 @@ const OWN: [&str; 32] = [
 /// A user that exists for a moment, switched off, to check the rules of another one.
 const TRIAL_USER: &[u8] = b"tanist-join-trial";
 
-/// What the node of this host lacks.
+/// What a node lacks.
 #[derive(Debug, Default)]
 pub(super) struct Settings {
     values: Vec<(&'static str, String)>,
@@ -55,7 +56,7 @@ pub(super) struct Settings {
     /// `masteruser` and `masterauth`, if replicas log in as a user of their own.
     pub(super) replication_user: Option<(String, String)>,
     /// Differences that remain.
-    warnings: Vec<String>,
+    pub(super) warnings: Vec<String>,
 }
 
 fn is_shared(directive: &Directive) -> bool {
@@ -73,18 +74,23 @@ fn value_of<'a>(config: &'a Fields, directive: &Directive) -> Option<&'a String>
 }
 
 impl Settings {
-    /// Compares the node of this host with one of the group. Fails if it cannot take that one's place.
-    pub(super) fn compare(model: &mut OtherNode, own: &mut Client) -> Result<Settings> {
-        let cannot = |what: &str| format!("cannot read the {what} of {}", model.address);
-        let theirs =
-            fields(&model.client.request(&["CONFIG", "GET", "*"]).with_context(|| cannot("settings"))?);
+    /// Compares a joining node with one of the group. Fails if it cannot take that one's place.
+    pub(super) fn compare(model: &mut Client, address: &Endpoint, own: &mut Client) -> Result<Settings> {
+        let cannot = |what: &str| format!("cannot read the {what} of {address}");
+        let theirs = fields(&model.request(&["CONFIG", "GET", "*"]).with_context(|| cannot("settings"))?);
         let mut settings = Settings::of_values(&theirs, &fields(&own.request(&["CONFIG", "GET", "*"])?))?;
-        let users = match model.client.request(&["ACL", "LIST"]) {
+        let users = match model.request(&["ACL", "LIST"]) {
             // Redis 5 has no users.
             Err(_) if !theirs.contains_key("aclfile") => Value::Array(Vec::new()),
             users => users.with_context(|| cannot("users"))?,
         };
         let present = own.request(&["ACL", "LIST"])?;
+        for name in surplus_users(&present, &users) {
+            settings.warnings.push(format!(
+                "this node has the user '{name}', which the group lacks. If it must not log in, send `ACL DELUSER {name}` to \
+                 this node and save its users"
+            ));
+        }
         for line in items(&users).iter().filter_map(Value::as_bytes) {
             let user: Vec<Vec<u8>> = line.split(|byte| *byte == b' ').skip(1).map(<[u8]>::to_vec).collect();
             let Some((name, rules)) = user.split_first() else { continue };
@@ -159,6 +165,18 @@ impl Settings {
         Ok(())
     }
 
+    /// Whether this user is copied.
+    pub(super) fn has_user(&self, name: &str) -> bool {
+        self.users.iter().any(|user| user[0] == name.as_bytes())
+    }
+
+    /// Returns the users and settings that are copied, if there are any.
+    pub(super) fn summary(&self) -> Option<String> {
+        let users = self.users.iter().map(|user| format!("user {}", String::from_utf8_lossy(&user[0])));
+        let all: Vec<String> = users.chain(self.values.iter().map(|(name, _)| (*name).to_owned())).collect();
+        (!all.is_empty()).then(|| all.join(", "))
+    }
+
     /// Prints what was copied and what still differs.
     pub(super) fn report(&self) -> Result<()> {
         let users: Vec<_> = self.users.iter().map(|user| String::from_utf8_lossy(&user[0])).collect();
@@ -169,9 +187,31 @@ impl Settings {
         if !names.is_empty() {
             print_result(format_args!("copied settings: {}", names.join(", ")))?;
         }
-        self.warnings.iter().for_each(|warning| print_stderr(format_args!("warning: {warning}")));
+        self.warnings.iter().for_each(warn);
         Ok(())
     }
+}
+
+/// Returns the users that can log in according to the first reply to `ACL LIST`, and that the second one lacks.
+pub(super) fn surplus_users(own: &Value, theirs: &Value) -> Vec<String> {
+    let words = |list| -> Vec<Vec<String>> {
+        items(list)
+            .iter()
+            .filter_map(text)
+            .map(|line| line.split(' ').skip(1).map(Into::into).collect())
+            .collect()
+    };
+    let theirs = words(theirs);
+    let is_surplus = |user: &Vec<String>| {
+        user.iter().skip(1).any(|rule| rule == "on")
+            && theirs.iter().all(|other| other.first() != user.first())
+    };
+    words(own)
+        .into_iter()
+        .filter(is_surplus)
+        .map(|mut user| user.remove(0))
+        .filter(|name| name != "default")
+        .collect()
 }
 
 /// Replaces the rules of a user with these, which are words of `ACL LIST`, and `more`.
@@ -226,6 +266,15 @@ mod tests {
                 && settings.warnings[1].contains("keeps its `maxmemory 7`")
         );
         assert!(compare(&[("databases", "32")], &[]).unwrap_err().to_string().contains("Add `databases 32`"));
+    }
+
+    #[test]
+    fn users_that_the_group_lacks_are_found() {
+        let list = |lines: &[&str]| {
+            Value::Array(lines.iter().map(|line| Value::Bulk(line.as_bytes().to_vec().into())).collect())
+        };
+        let own = list(&["user app on", "user default on", "user locked off", "user old on #1"]);
+        assert_eq!(surplus_users(&own, &list(&["user app on ~*"])), ["old"]);
     }
 
     #[test]

@@ -1,17 +1,21 @@
 //! Asks the nodes and sentinels of the other hosts what they are. Nothing is changed.
 //!
-//! A host that refuses the connection has not joined yet. Any other failure stops the command: a group that cannot be seen
-//! would get a second primary.
+//! A host that refuses the connection has not joined yet. One that cannot be reached or does not reply may belong to a
+//! group, which must not get a second primary. Any other failure stops the command.
 
+use std::collections::BTreeSet;
 use std::io::{self, ErrorKind};
 use std::time::Duration;
 
 use anyhow::{Context, Error, Result, bail};
 
-use super::Passwords;
+use super::login::{self, Login, Logins};
 use super::plan::Plan;
+use super::probe;
+use super::sentinel_file::former_replicas;
+use super::service::Service;
 use crate::client::{Client, Fields, Lookup};
-use crate::topology::{Endpoint, Topology};
+use crate::topology::Endpoint;
 use crate::{host, sentinels};
 
 /// Time limit of each connection and reply.
@@ -26,6 +30,27 @@ pub(super) struct NodeState {
     pub(super) has_replicas: bool,
     /// Whether it needs no password.
     pub(super) is_open: bool,
+    /// The end of its replication log.
+    pub(super) end: Position,
+    /// Where its log left the previous replication id, as after a promotion.
+    pub(super) previous_end: Position,
+}
+
+/// A position in a replication log.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Position {
+    /// The replication id.
+    pub(super) id: String,
+    pub(super) offset: usize,
+}
+
+/// The result of a connection attempt.
+pub(super) enum Presence<T> {
+    Found(T),
+    /// The host runs, and the member has not joined.
+    Refused,
+    /// The member may run. The text continues a sentence about it.
+    Unknown(String),
 }
 
 pub(super) struct OtherNode {
@@ -50,27 +75,50 @@ pub(super) struct Survey {
     pub(super) sentinels: Vec<OtherSentinel>,
     /// The groups of all sentinels, once for each sentinel.
     pub(super) groups: Vec<Fields>,
-    /// Members that accept a connection and do not reply.
-    pub(super) silent: Vec<Endpoint>,
+    /// The groups of this host's sentinel.
+    pub(super) own_groups: Vec<Fields>,
+    /// Members that cannot be reached or do not reply, each with the rest of a sentence about it.
+    pub(super) unknown: Vec<(Endpoint, String)>,
 }
 
-/// Connects without logging in. Returns `None` if nothing listens there, or the host cannot be reached.
-pub(super) fn connect(address: &Endpoint) -> Result<Option<Client>> {
+/// Connects without logging in.
+pub(super) fn connect(address: &Endpoint) -> Result<Presence<Client>> {
     use ErrorKind::{AddrNotAvailable, ConnectionRefused, HostUnreachable, NetworkUnreachable, TimedOut};
     // The name of a host that does not run may have no address.
     if host::addresses(&address.host).is_empty() {
-        return Ok(None);
+        return Ok(Presence::Unknown("has no address".to_owned()));
     }
-    match address.login_within(TIMEOUT, None) {
-        Err(e)
-            if matches!(
-                kind(&e),
-                Some(ConnectionRefused | TimedOut | HostUnreachable | NetworkUnreachable | AddrNotAvailable)
-            ) =>
-        {
-            Ok(None)
+    // A host may be reachable at only some of its addresses.
+    let mut presence = Presence::Refused;
+    let mut has_refused = false;
+    for ip in host::addresses(&address.host) {
+        tanist_runtime::tls::note_host_name(ip, &address.host);
+        match Client::connect((ip, address.port).into(), TIMEOUT) {
+            Ok(client) => return Ok(Presence::Found(client)),
+            Err(e) if e.kind() == ConnectionRefused => has_refused = true,
+            Err(e)
+                if matches!(e.kind(), TimedOut | HostUnreachable | NetworkUnreachable | AddrNotAvailable) =>
+            {
+                presence = Presence::Unknown(format!("cannot be reached ({})", e.kind()));
+            }
+            Err(e) => return Err(e.into()),
         }
-        result => result.map(Some),
+    }
+    Ok(if has_refused { Presence::Refused } else { presence })
+}
+
+impl<T> Presence<T> {
+    fn and_then<U>(self, ask: impl FnOnce(T) -> Result<Presence<U>>) -> Result<Presence<U>> {
+        match self {
+            Presence::Found(member) => match ask(member) {
+                Err(e) if kind(&e) == Some(ErrorKind::WouldBlock) => {
+                    Ok(Presence::Unknown("accepts connections but does not reply".to_owned()))
+                }
+                result => result,
+            },
+            Presence::Refused => Ok(Presence::Refused),
+            Presence::Unknown(why) => Ok(Presence::Unknown(why)),
+        }
     }
 }
 
@@ -78,7 +126,7 @@ fn kind(error: &Error) -> Option<ErrorKind> {
     error.downcast_ref::<io::Error>().map(io::Error::kind)
 }
 
-pub(super) fn is_denied(error: &Error) -> bool {
+fn is_denied(error: &Error) -> bool {
     kind(error) == Some(ErrorKind::PermissionDenied)
 }
 
@@ -86,7 +134,9 @@ pub(super) fn is_denied(error: &Error) -> bool {
 pub(super) fn explain(error: Error, member: &str, variable: &str) -> Error {
     let hint = match kind(&error) {
         Some(ErrorKind::PermissionDenied) => {
-            format!("{member} rejects the password; set {variable} to the one that it has")
+            format!(
+                "{member} rejects the password; set {variable} to the one that it has (for a named user, add --user or --sentinel-user)"
+            )
         }
         _ if crate::client::tls().is_some() => {
             format!(
@@ -96,6 +146,11 @@ pub(super) fn explain(error: Error, member: &str, variable: &str) -> Error {
         _ => format!("{member} cannot be used; if it requires TLS, add --tls and the certificates"),
     };
     error.context(hint)
+}
+
+/// Whether the sentinel has never reached the primary in this description, or any other node of the group.
+pub(super) fn is_unconfirmed(group: &Fields) -> bool {
+    group.text("runid").is_empty() && group.number("num-slaves") == 0 && group.number("config-epoch") == 0
 }
 
 /// Whether the sentinel's description is that of the example in the packages, which monitors the node beside it.
@@ -113,68 +168,155 @@ impl NodeState {
             has_data: is_loading || node.info("keyspace")?.keys().any(|name| name.starts_with("db")),
             has_replicas: info.number("connected_slaves") > 0,
             is_open: false,
+            end: Position {
+                id: info.text("master_replid").to_owned(),
+                offset: info.number("master_repl_offset"),
+            },
+            previous_end: Position {
+                id: info.text("master_replid2").to_owned(),
+                offset: info.number("second_repl_offset").saturating_sub(1),
+            },
         })
+    }
+
+    pub(super) fn is_replica_of(&self, primary: &Endpoint) -> bool {
+        self.follows.as_ref().is_some_and(|at| host::is_same_member(at, primary))
+    }
+
+    /// Whether its log contains the whole log of the other node.
+    pub(super) fn has_writes_of(&self, other: &NodeState) -> bool {
+        [&self.end, &self.previous_end]
+            .iter()
+            .any(|end| end.id == other.end.id && end.offset >= other.end.offset)
     }
 }
 
 impl Survey {
     /// Asks all hosts but this one. If the sentinels accept only the password of `redis-cli`, that becomes theirs.
-    pub(super) fn of(topology: &Topology, this: &Endpoint, passwords: &mut Passwords) -> Result<Survey> {
-        let mut survey = Survey::ask(topology, this, passwords);
-        if let Some(former) = passwords.former.clone().filter(|_| !passwords.is_separate)
+    pub(super) fn of(
+        listed: &[Endpoint],
+        this: &Endpoint,
+        own: &Service,
+        logins: &mut Logins,
+    ) -> Result<Survey> {
+        let mut survey = Survey::ask(listed, this, own, logins);
+        if let Some(former) = logins.former.clone().filter(|_| !logins.is_separate)
             && survey.as_ref().is_err_and(is_denied)
         {
-            passwords.sentinel = former;
-            survey = Survey::ask(topology, this, passwords).or(survey);
+            logins.sentinel.password = former;
+            survey = Survey::ask(listed, this, own, logins).or(survey);
         }
         survey
     }
 
-    fn ask(topology: &Topology, this: &Endpoint, passwords: &Passwords) -> Result<Survey> {
+    fn ask(listed: &[Endpoint], this: &Endpoint, own: &Service, logins: &Logins) -> Result<Survey> {
+        let hosts = listed.iter().filter(|node| node.host != this.host);
+        let sentinels: BTreeSet<Endpoint> =
+            hosts.map(|node| Endpoint::new(&node.host, own.address.port)).collect();
         let (nodes, sentinels) = std::thread::scope(|scope| {
-            let nodes = topology.nodes.iter().filter(|node| *node != this);
-            let nodes: Vec<_> = nodes.map(|at| (at, scope.spawn(|| ask_node(at, &passwords.node)))).collect();
-            let sentinels = topology.sentinels.iter().filter(|sentinel| sentinel.host != this.host);
+            let nodes = listed.iter().filter(|node| *node != this);
+            let nodes: Vec<_> = nodes.map(|at| (at, scope.spawn(|| ask_node(at, &logins.node)))).collect();
             let sentinels: Vec<_> =
-                sentinels.map(|at| (at, scope.spawn(|| ask_sentinel(at, &passwords.sentinel)))).collect();
+                sentinels.iter().map(|at| (at, scope.spawn(|| ask_sentinel(at, &logins.sentinel)))).collect();
             let nodes: Vec<_> =
                 nodes.into_iter().filter_map(|(at, thread)| Some((at, thread.join().ok()?))).collect();
             let sentinels: Vec<_> =
                 sentinels.into_iter().filter_map(|(at, thread)| Some((at, thread.join().ok()?))).collect();
             (nodes, sentinels)
         });
-        let mut survey = Survey::default();
+        let own_groups = own.groups().to_vec();
+        let mut survey = Survey { groups: own_groups.clone(), own_groups, ..Survey::default() };
         for (address, node) in nodes {
-            let node = survey.unless_silent(address, node);
-            survey
-                .nodes
-                .extend(node.map_err(|e| explain(e, &format!("the node {address}"), "TANIST_PASSWORD"))?);
+            survey.add_node(address, node?);
         }
         for (address, sentinel) in sentinels {
-            let sentinel = survey.unless_silent(address, sentinel);
-            let explain = |e| explain(e, &format!("the sentinel {address}"), "TANIST_SENTINEL_PASSWORD");
-            survey.sentinels.extend(sentinel.map_err(explain)?);
+            survey.add_sentinel(address, sentinel?);
         }
-        survey.groups = survey.sentinels.iter().flat_map(|sentinel| sentinel.groups.clone()).collect();
+        if survey.groups.is_empty() && survey.nodes.is_empty() {
+            survey.discover_replicas(this, &logins.node);
+        }
+        survey.discover_sentinels(listed, logins)?;
         Ok(survey)
     }
 
-    fn unless_silent<T>(&mut self, address: &Endpoint, reply: Result<Option<T>>) -> Result<Option<T>> {
-        if reply.as_ref().is_err_and(|e| kind(e) == Some(ErrorKind::WouldBlock)) {
-            self.silent.push(address.clone());
-            return Ok(None);
+    fn found<T>(&mut self, address: &Endpoint, presence: Presence<T>) -> Option<T> {
+        match presence {
+            Presence::Found(member) => return Some(member),
+            Presence::Refused => {}
+            Presence::Unknown(why) => self.unknown.push((address.clone(), why)),
         }
-        reply
+        None
     }
 
-    /// Adds the primary, if the list of hosts lacks it.
-    pub(super) fn include(&mut self, primary: &Endpoint, password: &str) -> Result<()> {
-        if self.node(primary).is_none() && !self.silent.contains(primary) {
-            let node = self.unless_silent(primary, ask_node(primary, password));
-            self.nodes
-                .extend(node.map_err(|e| explain(e, &format!("the primary {primary}"), "TANIST_PASSWORD"))?);
+    fn add_node(&mut self, address: &Endpoint, presence: Presence<OtherNode>) {
+        let node = self.found(address, presence);
+        self.nodes.extend(node);
+    }
+
+    fn add_sentinel(&mut self, address: &Endpoint, presence: Presence<OtherSentinel>) {
+        if let Some(sentinel) = self.found(address, presence) {
+            self.groups.extend(sentinel.groups.iter().cloned());
+            self.sentinels.push(sentinel);
+        }
+    }
+
+    /// Adds the replicas of the server that this host's node replaces. They would copy the new node, even if the list lacks them.
+    fn discover_replicas(&mut self, this: &Endpoint, login: &Login) {
+        for address in former_replicas().iter().filter(|address| !host::is_local(&address.host)) {
+            if let Ok(Presence::Found(node)) = ask_node(address, login)
+                && node.state.is_replica_of(this)
+            {
+                self.nodes.push(node);
+            }
+        }
+    }
+
+    /// Adds the sentinels that monitor the nodes from other ports or hosts, if none of those found so far does.
+    fn discover_sentinels(&mut self, listed: &[Endpoint], logins: &Logins) -> Result<()> {
+        let is_ours = |primary: Endpoint| {
+            listed.iter().any(|node| host::is_same_member(node, &primary))
+                || self.nodes.iter().any(|node| node.state.is_replica_of(&primary))
+        };
+        if self
+            .sentinels
+            .iter()
+            .flat_map(|sentinel| &sentinel.groups)
+            .filter_map(sentinels::endpoint)
+            .any(is_ours)
+        {
+            return Ok(());
+        }
+        let counts =
+            self.nodes.iter_mut().map(|node| (probe::count_sentinels(&mut node.client), &node.address));
+        let own = usize::from(!self.own_groups.is_empty());
+        let Some((count, address)) = counts.max().filter(|(count, _)| *count > own) else { return Ok(()) };
+        let Presence::Found(node) = ask_node(address, &logins.node)? else { return Ok(()) };
+        let mut announced = probe::announced_sentinels(node.client, count);
+        announced.retain(|sentinel| !host::is_local(&sentinel.host));
+        let before = self.sentinels.len();
+        for address in &announced {
+            self.add_sentinel(address, ask_sentinel(address, &logins.sentinel)?);
+        }
+        match announced.first() {
+            Some(sentinel) if self.sentinels.len() == before => {
+                bail!(
+                    "the sentinel {sentinel} monitors these nodes, but this host cannot reach it; check the firewall"
+                )
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Adds a node of the group, if the list of hosts lacks it.
+    pub(super) fn include(&mut self, address: &Endpoint, login: &Login) -> Result<()> {
+        if self.node(address).is_none() && !self.is_unknown(address) {
+            self.add_node(address, ask_node(address, login)?);
         }
         Ok(())
+    }
+
+    pub(super) fn is_unknown(&self, address: &Endpoint) -> bool {
+        self.unknown.iter().any(|(at, _)| host::is_same_member(at, address))
     }
 
     pub(super) fn node(&self, address: &Endpoint) -> Option<&OtherNode> {
@@ -191,25 +333,33 @@ impl Survey {
     }
 }
 
-fn ask_node(address: &Endpoint, password: &str) -> Result<Option<OtherNode>> {
-    let Some(mut client) = connect(address)? else { return Ok(None) };
-    let greeting = client.call(&["PING"])?;
-    // In protected mode, a node has no password and so has not joined yet.
-    if greeting.as_error().is_some_and(|error| error.starts_with(b"DENIED")) {
-        return Ok(None);
-    }
-    client.authenticate(Some(password))?;
-    let state = NodeState { is_open: greeting.as_error().is_none(), ..NodeState::read(&mut client)? };
-    Ok(Some(OtherNode { address: address.clone(), state, client }))
+fn ask_node(address: &Endpoint, login: &Login) -> Result<Presence<OtherNode>> {
+    let ask = |mut client: Client| {
+        let greeting = client.call(&["PING"])?;
+        // In protected mode, a node has no password and so has not joined yet.
+        if greeting.as_error().is_some_and(|error| error.starts_with(b"DENIED")) {
+            return Ok(Presence::Refused);
+        }
+        let is_open = greeting.as_error().is_none();
+        if !is_open {
+            login.send(&mut client)?;
+        }
+        let state = NodeState { is_open, ..NodeState::read(&mut client)? };
+        Ok(Presence::Found(OtherNode { address: address.clone(), state, client }))
+    };
+    let node = connect(address).and_then(|presence| presence.and_then(ask));
+    node.map_err(|e| explain(e, &format!("the node {address}"), "TANIST_PASSWORD"))
 }
 
-fn ask_sentinel(address: &Endpoint, password: &str) -> Result<Option<OtherSentinel>> {
-    let Some(client) = connect(address)? else { return Ok(None) };
-    OtherSentinel::read(address, client, password).map(Some)
+fn ask_sentinel(address: &Endpoint, login: &Login) -> Result<Presence<OtherSentinel>> {
+    let ask = |client| OtherSentinel::read(address, client, std::slice::from_ref(login)).map(Presence::Found);
+    let sentinel = connect(address).and_then(|presence| presence.and_then(ask));
+    sentinel.map_err(|e| explain(e, &format!("the sentinel {address}"), "TANIST_SENTINEL_PASSWORD"))
 }
 
 impl OtherSentinel {
-    pub(super) fn read(address: &Endpoint, mut client: Client, password: &str) -> Result<OtherSentinel> {
+    /// Logs in with the first of `logins` that the sentinel accepts, and reads its groups.
+    pub(super) fn read(address: &Endpoint, mut client: Client, logins: &[Login]) -> Result<OtherSentinel> {
         let mut is_allowed = |words: &[&str]| match client.request(words) {
             Err(e) if e.kind() == ErrorKind::PermissionDenied => Ok(false),
             result => result.map(|_| true),
@@ -217,7 +367,9 @@ impl OtherSentinel {
         let is_public = is_allowed(&["SENTINEL", "MASTERS"])?;
         // No group has a comma in its name, so nothing is reset.
         let is_open = is_allowed(&["SENTINEL", "RESET", ","])?;
-        client.authenticate(Some(password))?;
+        if !is_open {
+            login::send_any(logins, &mut client)?;
+        }
         let mut groups = sentinels::groups(&mut client).context("SENTINEL MASTERS")?;
         groups.retain(|group| !is_example(group));
         if groups.iter().any(|group| sentinels::endpoint(group).is_none()) {
