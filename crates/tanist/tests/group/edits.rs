@@ -8,6 +8,9 @@ use tanist::client;
 use super::restore::FLUSHALL;
 use super::{Group, tanist, text};
 
+/// Settings for files without a snapshot, whose check takes most of the time of `tanist check`.
+const COMMANDS_ONLY: &str = "appendonly yes\nappendfsync no\naof-use-rdb-preamble no\nsave \"\"";
+
 impl Group {
     /// Replaces a text in the append-only file of a stopped node, as with an editor. Returns that file.
     fn edit(&self, i: usize, old: &str, new: &str) -> PathBuf {
@@ -78,7 +81,7 @@ fn edited_file_is_refused_until_the_edit_is_accepted() {
 
 #[test]
 fn slips_of_an_edit_are_accepted_or_named_and_lose_no_write() {
-    let mut group = Group::new("slips", 1, "appendonly yes\nappendfsync no\nsave \"\"");
+    let mut group = Group::new("slips", 1, COMMANDS_ONLY);
     group.flush_between_writes(&[0]);
     group.stop(0);
     let path = group.edit(0, FLUSHALL, FLUSHALL);
@@ -120,7 +123,7 @@ fn slips_of_an_edit_are_accepted_or_named_and_lose_no_write() {
 
 #[test]
 fn file_with_a_renamed_command_is_repaired_without_the_configuration() {
-    let mut group = Group::new("edited-renamed", 1, "appendonly yes\nsave \"\"\nrename-command FLUSHDB WIPE");
+    let mut group = Group::new("edited-renamed", 1, &format!("{COMMANDS_ONLY}\nrename-command FLUSHDB WIPE"));
     group.set(&[0], "wiped", "1");
     assert_eq!(group.call(0, "WIPE"), "OK");
     group.flush_between_writes(&[0]);
