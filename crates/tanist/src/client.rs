@@ -12,6 +12,7 @@ use std::time::Duration;
 use anyhow::Result;
 use clap::Args;
 use rustls::ClientConfig;
+use tanist_protocol::{NodeStatus, Request, info};
 use tanist_runtime::stream::blocking::BlockingStream;
 use tanist_runtime::tls::{self, ClientFiles};
 
@@ -209,11 +210,16 @@ impl Client {
         }
     }
 
+    /// Returns the reply to `TANIST STATUS`; `None` if the server refuses it, as Redis and Valkey do.
+    pub(crate) fn status(&mut self) -> io::Result<Option<NodeStatus>> {
+        Ok(NodeStatus::parse(&self.call(&Request::Status.words())?))
+    }
+
     /// Returns the fields of `INFO <section>`.
     pub fn info(&mut self, section: &str) -> io::Result<BTreeMap<String, String>> {
         let reply = self.request(&["INFO", section])?;
         let text = text(&reply).unwrap_or_default();
-        Ok(text.lines().filter_map(|l| l.split_once(':')).map(|(k, v)| (k.into(), v.into())).collect())
+        Ok(info::fields(&text).map(|(k, v)| (k.into(), v.into())).collect())
     }
 }
 

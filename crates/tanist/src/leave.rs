@@ -125,7 +125,7 @@ impl Leave {
                 group.name
             );
         }
-        let id = fields(&node.client.call(&["TANIST", "STATUS"])?).remove("node-id");
+        let id = node.client.status()?.map(|status| status.node_id.to_string());
         let members = quorum_members(group)?;
         departure.ids.extend(id.filter(|id| members.iter().any(|member| member.id == *id)));
         require_replicas(group, &mut node.client, is_primary)?;
@@ -461,7 +461,7 @@ fn forget_member(group: &Group, primary: &Endpoint, id: &str) -> Result<Option<S
         return Ok(Some(format!("{primary} is not the primary")));
     }
     if QuorumMember::all(&info).iter().any(|member| member.id == id) {
-        client.request(&["TANIST", "FORGET", id])?;
+        client.request(&tanist_protocol::Request::Forget(id.parse()?).words())?;
         return Ok(Some(format!("{primary} still counts the node {id}")));
     }
     // With quorum commit, this reply waits until the whole log is committed, and with it the change.

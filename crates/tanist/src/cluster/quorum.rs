@@ -64,8 +64,8 @@ fn missing_members(layout: &Layout, primary: &Member, all: usize) -> Result<usiz
         return Ok(0);
     }
     let info = text(&client.call(&["INFO", "replication"])?).unwrap_or_default();
-    let members = info.lines().find_map(|line| line.strip_prefix("tanist_quorum_members:")?.parse().ok());
-    Ok(all.saturating_sub(members.unwrap_or(0)))
+    let members = tanist_protocol::info::fields(&info).find(|(name, _)| *name == "tanist_quorum_members");
+    Ok(all.saturating_sub(members.and_then(|(_, count)| count.parse().ok()).unwrap_or(0)))
 }
 
 fn connect(layout: &Layout, primary: &Member) -> Result<Client> {

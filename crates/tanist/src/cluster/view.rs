@@ -7,6 +7,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use tanist_metrics::QuorumStatus;
+use tanist_protocol::info::{is_replica, part};
 
 use super::layout::{Kind, Layout, Member, reported_at};
 use crate::client::{Client, fields, items, text};
@@ -393,12 +394,10 @@ fn read_info(node: &mut NodeView, info: &BTreeMap<String, String>) {
     node.link = info.get("master_link_status").cloned().unwrap_or_default();
     node.follows = info.get("master_host").zip(info.get("master_port")).and_then(|(h, p)| parse_addr(h, p));
     for (name, value) in info {
-        let numbered = name.strip_prefix("slave").is_some_and(|n| n.parse::<u32>().is_ok());
-        if numbered && value.contains("state=online") {
-            let field = |name: &str| value.split(',').find_map(|f| f.strip_prefix(name));
+        if is_replica(name) && value.contains("state=online") {
             // Replicas can be known by host names, which are not looked up.
-            let ip = field("ip=").and_then(|ip| ip.parse().ok()).unwrap_or(Ipv4Addr::UNSPECIFIED.into());
-            let port = field("port=").and_then(|port| port.parse().ok());
+            let ip = part(value, "ip").and_then(|ip| ip.parse().ok()).unwrap_or(Ipv4Addr::UNSPECIFIED.into());
+            let port = part(value, "port").and_then(|port| port.parse().ok());
             node.online.extend(port.map(|port| SocketAddr::new(ip, port)));
         }
     }

@@ -10,6 +10,7 @@ use std::io::{self, ErrorKind};
 use std::net::IpAddr;
 
 use anyhow::{Context, Result};
+use tanist_protocol::{NodeStatus, info};
 
 use crate::client::{Client, Fields, Lookup, fields, items, text};
 use crate::remote::{connect, resolve};
@@ -53,16 +54,12 @@ impl QuorumMember {
     pub(crate) fn all(info: &Fields) -> Vec<QuorumMember> {
         let member = |i: usize| {
             let line = info.get(&format!("tanist_member{i}"))?;
-            let part = |name: &str| line.split(',').find_map(|part| part.strip_prefix(name));
-            let address = part("address=").and_then(|address| {
+            let part = |name: &str| info::part(line, name);
+            let address = part("address").and_then(|address| {
                 let (host, port) = address.rsplit_once(':')?;
                 Some(Endpoint::new(host.trim_matches(['[', ']']), port.parse().ok()?))
             });
-            Some(QuorumMember {
-                id: part("id=")?.to_owned(),
-                address,
-                is_lost: part("state=") == Some("lost"),
-            })
+            Some(QuorumMember { id: part("id")?.to_owned(), address, is_lost: part("state") == Some("lost") })
         };
         (0..).map_while(member).collect()
     }
@@ -74,8 +71,8 @@ struct Node {
     /// `None` for a loopback address, which says nothing about the host.
     host: Option<IpAddr>,
     info: Fields,
-    /// `TANIST STATUS`; empty for Redis and Valkey.
-    status: Fields,
+    /// `TANIST STATUS`; `None` for Redis and Valkey.
+    status: Option<NodeStatus>,
     /// `min-replicas-to-write`, if it is in effect.
     min_replicas: usize,
     /// `ACL LIST`, if that is permitted.
@@ -169,7 +166,7 @@ impl Members<'_> {
         info.append(&mut client.info("persistence")?);
         info.append(&mut client.info("server")?);
         let is_tanist = info.contains_key("tanist_role");
-        let status = if is_tanist { fields(&client.call(&["TANIST", "STATUS"])?) } else { Fields::new() };
+        let status = if is_tanist { client.status()? } else { None };
         let mut min_replicas = 0;
         if info.contains_key("min_slaves_good_slaves") {
             let setting = "min-replicas-to-write";

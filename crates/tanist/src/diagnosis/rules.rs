@@ -147,8 +147,8 @@ fn successor(facts: &Facts) -> Option<String> {
     let nodes = || nodes(facts);
     // Beside Redis or Valkey nodes, the sentinels choose by the offsets alone.
     let has_votes =
-        primary.status.text("quorum-commit") == "1" || nodes().all(|node| !node.status.is_empty());
-    if let Some(node) = nodes().find(|node| has_votes && node.status.text("voting") == "0") {
+        primary.status.as_ref().is_some_and(|s| s.quorum_commit) || nodes().all(|node| node.status.is_some());
+    if let Some(node) = nodes().find(|node| has_votes && node.status.as_ref().is_some_and(|s| !s.voting)) {
         let address = &node.address;
         return Some(format!(
             "{address} has restarted and cannot vote until it has caught up; `--wait` waits for that"
@@ -167,7 +167,7 @@ fn successor(facts: &Facts) -> Option<String> {
         ));
     }
     let needs_majority =
-        primary.status.text("majority") == "1" && primary.status.text("quorum-commit") != "1";
+        primary.status.as_ref().is_some_and(|s| s.majority == Some(true) && !s.quorum_commit);
     (needs_majority && left <= all / 2).then(|| {
         format!("after the next failure, {left} of {all} nodes would be no majority for `pick-policy majority`. {add_host}")
     })
@@ -214,13 +214,13 @@ fn quorum_commit(facts: &Facts) -> Option<String> {
 /// Checks that the nodes accept the sentinel's commands. They store the name of the group in their first election.
 fn former_name(facts: &Facts, sentinel: &Sentinel) -> Option<String> {
     // With Redis or Valkey on either side, the commands contain no name.
-    if !sentinel.info.contains_key("tanist_version") || nodes(facts).any(|node| node.status.is_empty()) {
+    if !sentinel.info.contains_key("tanist_version") || nodes(facts).any(|node| node.status.is_none()) {
         return None;
     }
     let is_unknown = |name: &&str| {
         !name.is_empty() && *name != facts.name && !sentinel.names.iter().any(|known| known == name)
     };
-    let name = nodes(facts).map(|node| node.status.text("group")).find(is_unknown)?;
+    let name = nodes(facts).filter_map(|node| Some(node.status.as_ref()?.group.as_str())).find(is_unknown)?;
     let [ip, port, quorum] = ["ip", "port", "quorum"].map(|field| sentinel.primary.text(field));
     Some(format!(
         "no failover is possible: nodes belong to the group {name}, which the sentinel {} does not monitor. Send \

@@ -3,9 +3,21 @@ use std::path::Path;
 use super::*;
 use crate::client::TlsOptions;
 use crate::suggest::Access;
+use tanist_protocol::NodeStatus;
 
 fn set(fields: &mut Fields, name: &str, value: &str) {
     fields.insert(name.to_owned(), value.to_owned());
+}
+
+/// Makes it a Tanist node, and returns its status.
+fn status(node: &mut Node) -> &mut NodeStatus {
+    let id = "a".repeat(40);
+    let words = format!(
+        "node-id {id} run-id {id} role replica promised-epoch 1 accepted-epoch 1 last-epoch 1 offset 0 voting 1"
+    );
+    let reply =
+        tanist_resp::Value::Array(words.split(' ').map(|w| tanist_resp::Value::Bulk(w.into())).collect());
+    node.status.insert(NodeStatus::parse(&reply).unwrap())
 }
 
 /// Returns a group with a node and a sentinel on each of the hosts 10.0.0.`n`.
@@ -57,7 +69,7 @@ fn members(facts: &mut Facts, states: &[&str]) {
 /// Lets the nodes belong to the group `old`.
 fn rename(facts: &mut Facts) {
     let nodes = facts.replicas.iter_mut().chain([&mut facts.primary]);
-    nodes.for_each(|node| set(&mut node.status, "group", "old"));
+    nodes.for_each(|node| status(node).group = "old".into());
     facts.sentinels.iter_mut().for_each(|sentinel| set(&mut sentinel.info, "tanist_version", "1"));
 }
 
@@ -111,7 +123,7 @@ fn groups_that_survive_a_failure_are_healthy() {
     members(&mut facts, &["primary", "online", "online"]);
     facts.primary.min_replicas = 1;
     // The other nodes are Redis or Valkey.
-    set(&mut facts.replicas[0].status, "voting", "0");
+    status(&mut facts.replicas[0]).voting = false;
     assert_eq!(missing(&facts), [""; 0]);
 }
 
@@ -132,13 +144,13 @@ fn each_lack_is_named_with_its_remedy() {
             f.replicas.iter_mut().for_each(|n| set(&mut n.info, "slave_priority", "0"))
         }),
         ("cannot vote until", |f| {
-            set(&mut f.primary.status, "voting", "1");
-            f.replicas.iter_mut().for_each(|n| set(&mut n.status, "voting", "0"));
+            status(&mut f.primary).voting = true;
+            f.replicas.iter_mut().for_each(|n| status(n).voting = false);
         }),
         ("`min-replicas-to-write 2` of 10.0.0.2", |f| f.replicas[0].min_replicas = 2),
         ("pick-policy majority", |f| {
             f.replicas.pop();
-            set(&mut f.primary.status, "majority", "1");
+            status(&mut f.primary).majority = Some(true);
         }),
         ("`tanist leave 10.0.0.4:6379 --sentinel s:1 ", |f| {
             members(f, &["primary", "online", "online", "lost"])

@@ -7,7 +7,7 @@ use anyhow::{Context, Result, bail};
 
 use super::settings::{ExtraDirectives, Settings};
 use super::{Fault, Options};
-use crate::client::{Client, Lookup, fields};
+use crate::client::Client;
 use crate::cluster::{Layout, Member, config};
 
 /// What a node reports, and how it would start again.
@@ -75,9 +75,8 @@ pub(super) fn require_safe(layout: &Layout, options: &Options) -> Result<()> {
 pub(super) fn require_majority(layout: &Layout, fault: Fault) -> Result<()> {
     let needs_majority = |node: &Member| {
         let client = Client::login(node.addr(), Duration::from_secs(5), layout.password.as_deref());
-        let status =
-            client.and_then(|mut client| client.call(&["TANIST", "STATUS"])).map(|status| fields(&status));
-        status.is_ok_and(|status| status.text("quorum-commit") == "1" || status.text("majority") == "1")
+        let status = client.and_then(|mut client| client.status());
+        status.ok().flatten().is_some_and(|status| status.quorum_commit || status.majority == Some(true))
     };
     let loses_vote = || match fault {
         Fault::Reboot => true,

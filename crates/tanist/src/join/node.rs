@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
 use rustix::fs::Access;
+use tanist_protocol::{Address, NodeStatus, Request};
 
 use super::login::{self, Login, Logins};
 use super::plan::Plan;
@@ -128,7 +129,8 @@ impl LocalNode {
     }
 
     fn id(&mut self) -> Result<String> {
-        Ok(fields(&self.client.request(&["TANIST", "STATUS"])?).text("node-id").to_owned())
+        let status = NodeStatus::parse(&self.client.request(&Request::Status.words())?);
+        Ok(status.map(|status| status.node_id.to_string()).unwrap_or_default())
     }
 
     pub(super) fn configure(&mut self, plan: &Plan, settings: &mut Settings) -> Result<()> {
@@ -168,7 +170,7 @@ impl LocalNode {
         }
         if self.past == Past::Membership {
             // It needs a new identity, because it must not vote with what it remembers of the group.
-            node.request(&["TANIST", "RESTORE", "FROM", host, &port.to_string()])?;
+            node.request(&Request::Restore(Some(Address { host: host.clone(), port: *port })).words())?;
         } else if plan.follows()
             && !self.state.follows.as_ref().is_some_and(|at| host::is_same_member(at, &plan.primary))
         {

@@ -61,8 +61,8 @@ impl LocalSentinel {
     ) -> Result<LocalSentinel> {
         let mut picks_by_majority = false;
         if let Some(node) = survey.model(plan) {
-            let status = fields(&node.client.call(&["TANIST", "STATUS"])?);
-            picks_by_majority = status.text("majority") == "1" && status.text("quorum-commit") != "1";
+            let status = node.client.status()?;
+            picks_by_majority = status.is_some_and(|s| s.majority == Some(true) && !s.quorum_commit);
         }
         let mut others = std::mem::take(&mut survey.sentinels);
         others.retain(|other| other.group(&plan.name).is_some());
