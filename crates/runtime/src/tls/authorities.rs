@@ -139,10 +139,7 @@ impl Authorities {
     fn verify_self_signed(&self, check: &Check<'_>, anchor: TrustAnchor<'_>) -> Result<(), Error> {
         match check.run(&self.algorithms, &[anchor], &[], &|_| Ok(())) {
             // The certificate is trusted byte for byte, so its signature may be weak. `webpki` has checked the dates before.
-            Err(
-                webpki::Error::UnsupportedSignatureAlgorithmContext(_)
-                | webpki::Error::UnsupportedSignatureAlgorithmForPublicKeyContext(_),
-            ) => Ok(()),
+            Err(webpki::Error::UnsupportedSignatureAlgorithmContext(_)) => Ok(()),
             result => result.map_err(rejection),
         }
     }

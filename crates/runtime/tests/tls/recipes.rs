@@ -432,7 +432,7 @@ fn encrypted_keys_open_with_their_password_only() {
           openssl pkcs8 -topk8 -in plain.key $how -passout 'pass:sésame 1' -out "plain/$how"
         done
         for cipher in aes-{128,192,256}-{cfb,ofb}; do
-          openssl pkey -in plain.key -$cipher -passout 'pass:sésame 1' -out plain/$cipher
+          openssl pkcs8 -topk8 -in plain.key -v2 $cipher -iter 1 -passout 'pass:sésame 1' -out plain/$cipher
           openssl pkey -in plain.key -$cipher -passout 'pass:sésame 1' -traditional -out plain/traditional-$cipher
         done
         for name in des3 traditional-des3; do cat plain.crt plain/$name | sed 's/$/ \r/' >plain/windows-$name; done
