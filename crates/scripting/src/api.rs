@@ -1,30 +1,25 @@
 //! The functions of `redis` (also called `server`).
 
 use crate::convert;
-use crate::debugger;
-use crate::engine::{FunctionRef, Registered, ScriptRequest, ScriptResponse, Shared};
+use crate::engine::{FunctionRef, Registered, ScriptRequest, ScriptResponse};
 use crate::flags::Flags;
 use crate::lua::{Kind, Lua, LuaError, LuaResult};
 use crate::sha1;
-use tanist_resp::{Proto, double};
-
-/// Maximum length in bytes of a number as an argument.
-const MAX_NUMBER_BYTES: usize = 40;
+use tanist_resp::Proto;
 
 /// `redis.call(command, ...)`
-pub(crate) fn call(lua: Lua) -> LuaResult {
+pub(crate) fn call(lua: &mut Lua) -> LuaResult {
     run_command(lua, true)
 }
 
 /// `redis.pcall(command, ...)`: returns errors instead of raising them.
-pub(crate) fn pcall(lua: Lua) -> LuaResult {
+pub(crate) fn pcall(lua: &mut Lua) -> LuaResult {
     run_command(lua, false)
 }
 
-fn run_command(lua: Lua, raises: bool) -> LuaResult {
-    let shared = Shared::of(lua);
-    shared.killed()?;
-    if let Err(raise) = take_arguments(lua, shared) {
+fn run_command(lua: &mut Lua, raises: bool) -> LuaResult {
+    lua.killed()?;
+    if let Err(raise) = lua.ask_with_stack(ScriptRequest::Call) {
         return match raise {
             LuaError::Table(text) if !raises => {
                 lua.set_top(0);
@@ -34,75 +29,27 @@ fn run_command(lua: Lua, raises: bool) -> LuaResult {
             raise => Err(raise),
         };
     }
-    let debugged = shared.run_state().debugger.is_some();
-    if debugged {
-        debugger::report_call(shared);
+    let (stack, state) = lua.split();
+    if let Some(debugger) = &mut state.debugger {
+        debugger.report_reply(&state.reply, stack.memory().limit());
     }
-    shared.ask(ScriptRequest::Call);
-    if debugged {
-        debugger::report_reply(shared);
-    }
-    let (reply, proto) = {
-        let state = shared.run_state();
-        // The script's strings may be freed from here on.
-        state.request.clear();
-        (state.reply.as_slice(), state.proto)
-    };
-    let failed = reply.first() == Some(&b'-');
-    lua.set_top(0);
-    convert::push_reply(lua, reply, proto);
+    let failed = state.reply.first() == Some(&b'-');
+    stack.set_top(0);
+    convert::push_reply(stack, &state.reply, state.proto);
     if failed && raises { Err(LuaError::Top) } else { Ok(1) }
 }
 
-/// Copies the arguments on the stack to the request. Numbers are formatted as in replies.
-fn take_arguments(lua: Lua, shared: &Shared) -> Result<(), LuaError> {
-    let count = lua.top();
-    if count == 0 {
-        return Err(LuaError::Table("Please specify at least one argument for this call".into()));
-    }
-    let state = shared.run_state();
-    state.request.clear();
-    state.scratch.clear();
-    for i in 1..=count {
-        let argument = match lua.kind(i) {
-            Kind::String => lua.bytes(i).unwrap_or_default(),
-            Kind::Number => {
-                // Reserve space for all numbers now: growing the buffer would move those that the request
-                // refers to.
-                if state.scratch.is_empty() {
-                    state.scratch.reserve(MAX_NUMBER_BYTES * (count - i + 1) as usize);
-                }
-                let start = state.scratch.len();
-                print_number(lua.number(i).unwrap_or_default(), &mut state.scratch);
-                crate::engine::borrow_forever(&state.scratch[start..])
-            }
-            _ => return Err(LuaError::Table("Command arguments must be strings or integers".into())),
-        };
-        state.request.push(argument);
-    }
-    Ok(())
-}
-
-fn print_number(n: f64, out: &mut Vec<u8>) {
-    if n.is_nan() {
-        out.extend_from_slice(if n.is_sign_negative() { b"-nan" } else { b"nan" });
-    } else if n == 0.0 {
-        out.push(b'0');
-    } else {
-        out.extend_from_slice(double::format(n).as_bytes());
-    }
-}
-
 /// `redis.error_reply(text)`
-pub(crate) fn error_reply(lua: Lua) -> LuaResult {
+pub(crate) fn error_reply(lua: &mut Lua) -> LuaResult {
     if lua.top() != 1 || lua.kind(1) != Kind::String {
         lua.set_top(0);
         lua.push_error_table("wrong number or type of arguments");
         return Ok(1);
     }
+    let (lua, state) = lua.split();
     let text = lua.bytes(1).unwrap_or_default();
     let text = text.strip_prefix(b"-").unwrap_or(text);
-    debugger::report_error(Shared::of(lua), &[b"-", text]);
+    state.report_error(&[b"-", text]);
     lua.push_table(0, 1);
     if text.contains(&b' ') {
         lua.push_bytes(text);
@@ -114,7 +61,7 @@ pub(crate) fn error_reply(lua: Lua) -> LuaResult {
 }
 
 /// `redis.status_reply(text)`
-pub(crate) fn status_reply(lua: Lua) -> LuaResult {
+pub(crate) fn status_reply(lua: &mut Lua) -> LuaResult {
     if lua.top() != 1 || lua.kind(1) != Kind::String {
         lua.set_top(0);
         lua.push_error_table("wrong number or type of arguments");
@@ -127,7 +74,7 @@ pub(crate) fn status_reply(lua: Lua) -> LuaResult {
 }
 
 /// `redis.sha1hex(text)`
-pub(crate) fn sha1hex(lua: Lua) -> LuaResult {
+pub(crate) fn sha1hex(lua: &mut Lua) -> LuaResult {
     if lua.top() != 1 {
         return Err(LuaError::Table("wrong number of arguments".into()));
     }
@@ -137,7 +84,7 @@ pub(crate) fn sha1hex(lua: Lua) -> LuaResult {
 }
 
 /// `redis.log(level, ...)`
-pub(crate) fn log(lua: Lua) -> LuaResult {
+pub(crate) fn log(lua: &mut Lua) -> LuaResult {
     let count = lua.top();
     if count < 2 {
         return Err(LuaError::Table("server.log() requires two arguments or more.".into()));
@@ -148,27 +95,21 @@ pub(crate) fn log(lua: Lua) -> LuaResult {
     if !(0.0..4.0).contains(&level) {
         return Err(LuaError::Table("Invalid log level.".into()));
     }
-    let shared = Shared::of(lua);
-    let state = shared.run_state();
-    state.request.clear();
+    let (stack, state) = lua.split();
     state.scratch.clear();
     state.scratch.push(b'0' + level as u8);
     for i in 2..=count {
         if i > 2 {
             state.scratch.push(b' ');
         }
-        state.scratch.extend_from_slice(lua.text(i).unwrap_or(b"(null)"));
+        state.scratch.extend_from_slice(stack.text(i).unwrap_or(b"(null)"));
     }
-    let (level, text) = state.scratch.split_at(1);
-    state.request.push(crate::engine::borrow_forever(level));
-    state.request.push(crate::engine::borrow_forever(text));
-    shared.ask(ScriptRequest::Log);
-    shared.run_state().request.clear();
+    lua.ask_with_scratch(ScriptRequest::Log, |line| line.split_at(1).into());
     Ok(0)
 }
 
 /// `redis.setresp(version)`
-pub(crate) fn setresp(lua: Lua) -> LuaResult {
+pub(crate) fn setresp(lua: &mut Lua) -> LuaResult {
     if lua.top() != 1 {
         return Err(LuaError::Table("server.setresp() requires one argument.".into()));
     }
@@ -177,12 +118,12 @@ pub(crate) fn setresp(lua: Lua) -> LuaResult {
         Some(3.0) => Proto::Resp3,
         _ => return Err(LuaError::Table("RESP version must be 2 or 3.".into())),
     };
-    Shared::of(lua).run_state().proto = proto;
+    lua.run_state().proto = proto;
     Ok(0)
 }
 
 /// `redis.set_repl(flags)`
-pub(crate) fn set_repl(lua: Lua) -> LuaResult {
+pub(crate) fn set_repl(lua: &mut Lua) -> LuaResult {
     if lua.top() != 1 {
         return Err(LuaError::Table("server.set_repl() requires one argument.".into()));
     }
@@ -192,42 +133,39 @@ pub(crate) fn set_repl(lua: Lua) -> LuaResult {
             "Invalid replication flags. Use REPL_AOF, REPL_REPLICA, REPL_ALL or REPL_NONE.".into(),
         ));
     }
-    Shared::of(lua).run_state().repl = flags as u8;
+    lua.run_state().repl = flags as u8;
     Ok(0)
 }
 
 /// `redis.replicate_commands()`: always true, since only effects are replicated.
-pub(crate) fn replicate_commands(lua: Lua) -> LuaResult {
+pub(crate) fn replicate_commands(lua: &mut Lua) -> LuaResult {
     lua.push_bool(true);
     Ok(1)
 }
 
 /// `redis.breakpoint()`: stops at the next line. Returns whether a debugger is attached.
-pub(crate) fn breakpoint(lua: Lua) -> LuaResult {
-    let debugger = &mut Shared::of(lua).run_state().debugger;
+pub(crate) fn breakpoint(lua: &mut Lua) -> LuaResult {
+    let debugger = &mut lua.run_state().debugger;
     if let Some(debugger) = debugger {
         debugger.request_stop();
     }
-    lua.push_bool(debugger.is_some());
+    let attached = debugger.is_some();
+    lua.push_bool(attached);
     Ok(1)
 }
 
 /// `redis.debug(...)`: prints values in the debugger, if one is attached.
-pub(crate) fn debug(lua: Lua) -> LuaResult {
-    let shared = Shared::of(lua);
-    if let Some(debugger) = &mut shared.run_state().debugger {
-        debugger.show_arguments(lua, shared.memory.limit());
+pub(crate) fn debug(lua: &mut Lua) -> LuaResult {
+    let (stack, state) = lua.split();
+    if let Some(debugger) = &mut state.debugger {
+        debugger.show_arguments(stack);
     }
     Ok(0)
 }
 
 /// `redis.acl_check_cmd(name, ...)`
-pub(crate) fn acl_check_cmd(lua: Lua) -> LuaResult {
-    let shared = Shared::of(lua);
-    take_arguments(lua, shared)?;
-    let answer = shared.ask(ScriptRequest::Check);
-    shared.run_state().request.clear();
-    match answer {
+pub(crate) fn acl_check_cmd(lua: &mut Lua) -> LuaResult {
+    match lua.ask_with_stack(ScriptRequest::Check)? {
         ScriptResponse::Unknown => {
             Err(LuaError::Table("Invalid command passed to server.acl_check_cmd()".into()))
         }
@@ -239,8 +177,8 @@ pub(crate) fn acl_check_cmd(lua: Lua) -> LuaResult {
 }
 
 /// `os.clock()`: the time comes from the caller of the engine.
-pub(crate) fn clock(lua: Lua) -> LuaResult {
-    let seconds = match Shared::of(lua).ask(ScriptRequest::Clock) {
+pub(crate) fn clock(lua: &mut Lua) -> LuaResult {
+    let seconds = match lua.ask(ScriptRequest::Clock) {
         ScriptResponse::Seconds(seconds) => seconds,
         _ => 0.0,
     };
@@ -249,8 +187,8 @@ pub(crate) fn clock(lua: Lua) -> LuaResult {
 }
 
 /// `math.random([low,] high)`
-pub(crate) fn random(lua: Lua) -> LuaResult {
-    let fraction = f64::from(Shared::of(lua).run_state().random.draw() % i32::MAX) / f64::from(i32::MAX);
+pub(crate) fn random(lua: &mut Lua) -> LuaResult {
+    let fraction = f64::from(lua.run_state().random.draw() % i32::MAX) / f64::from(i32::MAX);
     let number = match lua.top() {
         0 => fraction,
         1 => {
@@ -274,17 +212,17 @@ pub(crate) fn random(lua: Lua) -> LuaResult {
 }
 
 /// `math.randomseed(n)`
-pub(crate) fn randomseed(lua: Lua) -> LuaResult {
+pub(crate) fn randomseed(lua: &mut Lua) -> LuaResult {
     let seed = lua.check_integer(1)? as i32;
-    Shared::of(lua).run_state().random = crate::random::Lrand48::seeded(seed);
+    lua.run_state().random = crate::random::Lrand48::seeded(seed);
     Ok(0)
 }
 
 /// `redis.register_function(name, callback)` or `{function_name=, callback=, flags=, description=}`; only
 /// while a library is loaded.
-pub(crate) fn register_function(lua: Lua) -> LuaResult {
+pub(crate) fn register_function(lua: &mut Lua) -> LuaResult {
     let fail = |text: &'static str| Err(LuaError::Table(text.into()));
-    if !Shared::of(lua).run_state().registering {
+    if !lua.run_state().registering {
         return fail("server.register_function can only be called on FUNCTION LOAD command");
     }
     let registered = match lua.top() {
@@ -308,12 +246,12 @@ pub(crate) fn register_function(lua: Lua) -> LuaResult {
         }
         _ => return fail("wrong number of arguments to server.register_function"),
     };
-    Shared::of(lua).run_state().registered.push(registered);
+    lua.run_state().registered.push(registered);
     Ok(0)
 }
 
 /// Reads the named arguments from the table in argument 1.
-fn read_named_arguments(lua: Lua) -> Result<Registered, LuaError> {
+fn read_named_arguments(lua: &mut Lua) -> Result<Registered, LuaError> {
     let fail = |text: &'static str| Err(LuaError::Table(text.into()));
     let (mut name, mut description, mut flags, mut callback) = (None, None, Flags::default(), false);
     lua.push_nil();
@@ -362,7 +300,7 @@ fn read_named_arguments(lua: Lua) -> Result<Registered, LuaError> {
 }
 
 /// Reads the flags in the table at stack index 3.
-fn read_flags(lua: Lua) -> Result<Flags, LuaError> {
+fn read_flags(lua: &mut Lua) -> Result<Flags, LuaError> {
     let mut flags = Flags::default();
     for i in 1.. {
         lua.raw_get_at(3, i);

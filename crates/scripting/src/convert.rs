@@ -4,14 +4,15 @@
 //! array a table, null `false` (`nil` in RESP3), a status `{ok=}`, an error `{err=}`. RESP3 adds `{map=}`,
 //! `{set=}`, `{double=}`, `{big_number=}`, `{verbatim_string={string=, format=}}` and booleans.
 
-use crate::engine::{RunState, Shared};
-use crate::lua::{Kind, Lua, to_integer};
+use crate::lua::{Kind, Stack, to_integer};
+use crate::shared::RunState;
 use tanist_resp::{Proto, Reply};
 
 /// Pushes the first reply in `bytes` and returns the rest. Malformed bytes become `nil`, and so do values
-/// nested deeper than Lua's stack allows.
-pub(crate) fn push_reply(lua: Lua, bytes: &[u8], proto: Proto) -> &[u8] {
+/// nested deeper than Lua's stack allows. The stack must have a free slot.
+pub(crate) fn push_reply<'b>(lua: &mut Stack, bytes: &'b [u8], proto: Proto) -> &'b [u8] {
     if !lua.ensure(4) {
+        lua.push_nil();
         return b"";
     }
     let Some((kind, line, rest)) = split(bytes) else {
@@ -73,7 +74,7 @@ pub(crate) fn push_reply(lua: Lua, bytes: &[u8], proto: Proto) -> &[u8] {
     }
 }
 
-fn push_bulk<'b>(lua: Lua, line: &[u8], rest: &'b [u8], proto: Proto) -> &'b [u8] {
+fn push_bulk<'b>(lua: &mut Stack, line: &[u8], rest: &'b [u8], proto: Proto) -> &'b [u8] {
     match usize::try_from(int(line)).ok().and_then(|n| Some((rest.get(..n)?, rest.get(n + 2..)?))) {
         Some((data, rest)) => {
             lua.push_bytes(data);
@@ -86,20 +87,20 @@ fn push_bulk<'b>(lua: Lua, line: &[u8], rest: &'b [u8], proto: Proto) -> &'b [u8
     }
 }
 
-fn push_null(lua: Lua, proto: Proto) {
+fn push_null(lua: &mut Stack, proto: Proto) {
     match proto {
         Proto::Resp2 => lua.push_bool(false),
         Proto::Resp3 => lua.push_nil(),
     }
 }
 
-fn push_tagged(lua: Lua, tag: &str, text: &[u8]) {
+fn push_tagged(lua: &mut Stack, tag: &str, text: &[u8]) {
     lua.push_table(0, 1);
     lua.push_bytes(text);
     lua.set_field(-2, tag);
 }
 
-fn push_array<'b>(lua: Lua, line: &[u8], mut rest: &'b [u8], proto: Proto) -> &'b [u8] {
+fn push_array<'b>(lua: &mut Stack, line: &[u8], mut rest: &'b [u8], proto: Proto) -> &'b [u8] {
     let Ok(n) = usize::try_from(int(line)) else {
         push_null(lua, proto);
         return rest;
@@ -116,7 +117,7 @@ fn push_array<'b>(lua: Lua, line: &[u8], mut rest: &'b [u8], proto: Proto) -> &'
     rest
 }
 
-fn push_map<'b>(lua: Lua, line: &[u8], mut rest: &'b [u8], proto: Proto) -> &'b [u8] {
+fn push_map<'b>(lua: &mut Stack, line: &[u8], mut rest: &'b [u8], proto: Proto) -> &'b [u8] {
     lua.push_table(0, 1);
     lua.push_table(0, 0);
     for _ in 0..int(line).max(0) {
@@ -131,7 +132,7 @@ fn push_map<'b>(lua: Lua, line: &[u8], mut rest: &'b [u8], proto: Proto) -> &'b 
     rest
 }
 
-fn push_set<'b>(lua: Lua, line: &[u8], mut rest: &'b [u8], proto: Proto) -> &'b [u8] {
+fn push_set<'b>(lua: &mut Stack, line: &[u8], mut rest: &'b [u8], proto: Proto) -> &'b [u8] {
     lua.push_table(0, 1);
     lua.push_table(0, 0);
     for _ in 0..int(line).max(0) {
@@ -147,7 +148,7 @@ fn push_set<'b>(lua: Lua, line: &[u8], mut rest: &'b [u8], proto: Proto) -> &'b 
 }
 
 /// Pops a value and its key and adds them to the table below. A nil key is ignored.
-fn set_pair(lua: Lua) {
+fn set_pair(lua: &mut Stack) {
     if lua.kind(-2) == Kind::Nil {
         lua.pop(2);
     } else {
@@ -155,7 +156,7 @@ fn set_pair(lua: Lua) {
     }
 }
 
-fn push_verbatim<'b>(lua: Lua, line: &[u8], rest: &'b [u8]) -> &'b [u8] {
+fn push_verbatim<'b>(lua: &mut Stack, line: &[u8], rest: &'b [u8]) -> &'b [u8] {
     let parts = usize::try_from(int(line)).ok().and_then(|n| Some((rest.get(..n)?, rest.get(n + 2..)?)));
     let Some(([a, b, c, b':', text @ ..], rest)) = parts else {
         lua.push_nil();
@@ -183,11 +184,10 @@ fn int(line: &[u8]) -> i64 {
 }
 
 /// Writes the value on top of the stack as the script's reply.
-pub(crate) fn write_reply(lua: Lua, shared: &Shared) {
-    let state = shared.run_state();
+pub(crate) fn write_reply(lua: &mut Stack, state: &mut RunState) {
     let RunState { output, errors, client, proto, .. } = &mut *state;
-    let mut writer = Writer { lua, script: *proto, errors, shared, exceeds_limit: false };
-    writer.value(&mut Reply::new(output, *client));
+    let mut writer = Writer { script: *proto, errors, exceeds_limit: false };
+    writer.value(lua, &mut Reply::new(output, *client));
     if writer.exceeds_limit {
         output.clear();
         finish_error(state, b"ERR not enough memory for the reply", false, false);
@@ -195,11 +195,9 @@ pub(crate) fn write_reply(lua: Lua, shared: &Shared) {
 }
 
 struct Writer<'a> {
-    lua: Lua,
     /// The protocol that the script has set.
     script: Proto,
     errors: &'a mut Vec<Vec<u8>>,
-    shared: &'a Shared,
     /// The reply exceeds the memory limit of scripts. A few tables that refer to each other repeatedly can
     /// produce a reply of any size.
     exceeds_limit: bool,
@@ -207,9 +205,8 @@ struct Writer<'a> {
 
 impl Writer<'_> {
     /// Pops a value and writes it.
-    fn value(&mut self, reply: &mut Reply<'_>) {
-        let lua = self.lua;
-        self.exceeds_limit |= !self.shared.memory.allows(reply.position());
+    fn value(&mut self, lua: &mut Stack, reply: &mut Reply<'_>) {
+        self.exceeds_limit |= !lua.memory().allows(reply.position());
         if self.exceeds_limit {
             return lua.pop(1);
         }
@@ -225,37 +222,36 @@ impl Writer<'_> {
                 (Proto::Resp2, false) => reply.null(),
                 (Proto::Resp3, b) => reply.bool(b),
             },
-            Kind::Table => self.table(reply),
+            Kind::Table => self.table(lua, reply),
             _ => reply.null(),
         }
         lua.pop(1);
     }
 
     /// Writes the table on top of the stack, which stays there.
-    fn table(&mut self, reply: &mut Reply<'_>) {
-        let lua = self.lua;
-        if self.has("err", Kind::String) {
+    fn table(&mut self, lua: &mut Stack, reply: &mut Reply<'_>) {
+        if has(lua, "err", Kind::String) {
             lua.pop(1);
-            let (text, counted) = (error_text(lua), self.is_counted());
+            let (text, counted) = (error_text(lua), is_counted(lua));
             return self.error(reply, &text, counted);
         }
-        if self.has("ok", Kind::String) {
+        if has(lua, "ok", Kind::String) {
             line(reply, b'+', lua.bytes(-1).unwrap_or_default());
             return lua.pop(1);
         }
-        if self.has("double", Kind::Number) {
+        if has(lua, "double", Kind::Number) {
             reply.double(lua.number(-1).unwrap_or_default());
             return lua.pop(1);
         }
-        if self.has("map", Kind::Table) {
-            self.map(reply);
+        if has(lua, "map", Kind::Table) {
+            self.map(lua, reply);
             return lua.pop(1);
         }
-        if self.has("set", Kind::Table) {
-            self.set(reply);
+        if has(lua, "set", Kind::Table) {
+            self.set(lua, reply);
             return lua.pop(1);
         }
-        if self.has("big_number", Kind::String) {
+        if has(lua, "big_number", Kind::String) {
             let digits = one_line(lua.bytes(-1).unwrap_or_default());
             match reply.proto() {
                 Proto::Resp2 => reply.bulk(&digits),
@@ -263,27 +259,13 @@ impl Writer<'_> {
             }
             return lua.pop(1);
         }
-        if self.has("verbatim_string", Kind::Table) {
-            if self.verbatim(reply) {
+        if has(lua, "verbatim_string", Kind::Table) {
+            if verbatim(lua, reply) {
                 return lua.pop(1);
             }
             lua.pop(1);
         }
-        self.array(reply);
-    }
-
-    /// Pushes a field of the table on top of the stack if it has this type. Returns whether it did.
-    fn has(&self, name: &str, kind: Kind) -> bool {
-        self.lua.field(-1, name);
-        if self.lua.kind(-1) == kind {
-            return true;
-        }
-        self.lua.pop(1);
-        false
-    }
-
-    fn is_counted(&self) -> bool {
-        is_counted(self.lua)
+        self.array(lua, reply);
     }
 
     fn error(&mut self, reply: &mut Reply<'_>, text: &[u8], counted: bool) {
@@ -293,53 +275,32 @@ impl Writer<'_> {
         reply.error_bytes(text);
     }
 
-    fn map(&mut self, reply: &mut Reply<'_>) {
-        let lua = self.lua;
+    fn map(&mut self, lua: &mut Stack, reply: &mut Reply<'_>) {
         let (mark, mut n) = (reply.deferred(), 0);
         lua.push_nil();
         while lua.next(-2) {
             // Stack: table, key, value. The key is written first and must stay for `next`.
             lua.push_copy(-2);
-            self.value(reply);
-            self.value(reply);
+            self.value(lua, reply);
+            self.value(lua, reply);
             n += 1;
         }
         reply.finish_map(mark, n);
     }
 
-    fn set(&mut self, reply: &mut Reply<'_>) {
-        let lua = self.lua;
+    fn set(&mut self, lua: &mut Stack, reply: &mut Reply<'_>) {
         let (mark, mut n) = (reply.deferred(), 0);
         lua.push_nil();
         while lua.next(-2) {
             lua.pop(1);
             lua.push_copy(-1);
-            self.value(reply);
+            self.value(lua, reply);
             n += 1;
         }
         reply.finish_set(mark, n);
     }
 
-    /// Writes the verbatim string on top of the stack. Returns `false` if it is malformed.
-    fn verbatim(&self, reply: &mut Reply<'_>) -> bool {
-        let lua = self.lua;
-        lua.field(-1, "format");
-        lua.field(-2, "string");
-        let ok = match (lua.bytes(-2), lua.bytes(-1)) {
-            (Some(format), Some(string)) => {
-                let mut format3 = *b"   ";
-                format3.iter_mut().zip(format).for_each(|(to, from)| *to = *from);
-                reply.verbatim(format3, string);
-                true
-            }
-            _ => false,
-        };
-        lua.pop(2);
-        ok
-    }
-
-    fn array(&mut self, reply: &mut Reply<'_>) {
-        let lua = self.lua;
+    fn array(&mut self, lua: &mut Stack, reply: &mut Reply<'_>) {
         let (mark, mut n) = (reply.deferred(), 0);
         loop {
             lua.raw_get_at(-1, n + 1);
@@ -347,11 +308,38 @@ impl Writer<'_> {
                 lua.pop(1);
                 break;
             }
-            self.value(reply);
+            self.value(lua, reply);
             n += 1;
         }
         reply.finish_array(mark, n);
     }
+}
+
+/// Pushes a field of the table on top of the stack if it has this type. Returns whether it did.
+fn has(lua: &mut Stack, name: &str, kind: Kind) -> bool {
+    lua.field(-1, name);
+    if lua.kind(-1) == kind {
+        return true;
+    }
+    lua.pop(1);
+    false
+}
+
+/// Writes the verbatim string on top of the stack. Returns `false` if it is malformed.
+fn verbatim(lua: &mut Stack, reply: &mut Reply<'_>) -> bool {
+    lua.field(-1, "format");
+    lua.field(-2, "string");
+    let ok = match (lua.bytes(-2), lua.bytes(-1)) {
+        (Some(format), Some(string)) => {
+            let mut format3 = *b"   ";
+            format3.iter_mut().zip(format).for_each(|(to, from)| *to = *from);
+            reply.verbatim(format3, string);
+            true
+        }
+        _ => false,
+    };
+    lua.pop(2);
+    ok
 }
 
 fn line(reply: &mut Reply<'_>, kind: u8, text: &[u8]) {
@@ -370,7 +358,7 @@ fn code(text: &[u8]) -> Vec<u8> {
 }
 
 /// Returns the text of the error table on top of the stack.
-fn error_text(lua: Lua) -> Vec<u8> {
+fn error_text(lua: &mut Stack) -> Vec<u8> {
     lua.field(-1, "err");
     let text = lua.text(-1).unwrap_or(b"ERR unknown error").to_vec();
     lua.pop(1);
@@ -378,7 +366,7 @@ fn error_text(lua: Lua) -> Vec<u8> {
 }
 
 /// Returns whether the error table on top of the stack is already counted in `errorstats`.
-fn is_counted(lua: Lua) -> bool {
+fn is_counted(lua: &mut Stack) -> bool {
     lua.field(-1, "ignore_error_stats_update");
     let counted = lua.kind(-1) == Kind::Boolean && lua.boolean(-1);
     lua.pop(1);
@@ -387,7 +375,7 @@ fn is_counted(lua: Lua) -> bool {
 
 /// Writes the error on top of the stack as the script's reply. The error handler has made it a table. `bare`
 /// (for a library that is being loaded) writes only its text.
-pub(crate) fn write_error(lua: Lua, state: &mut RunState, bare: bool) {
+pub(crate) fn write_error(lua: &mut Stack, state: &mut RunState, bare: bool) {
     if lua.kind(-1) != Kind::Table {
         // The error handler itself failed: stack overflow or out of memory.
         let text = lua.text(-1).unwrap_or(b"unknown error");

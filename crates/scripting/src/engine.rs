@@ -6,9 +6,8 @@
 //! Until it resumes the script, the caller owns the node and may serve other clients.
 //!
 //! Why the `unsafe` code here is sound:
-//! - The two sides share one allocation ([`Shared`]) that lives as long as the state. The script's side
-//!   accesses it only while the script runs, the caller's side only while it is suspended, and neither keeps
-//!   a reference across a switch.
+//! - The two sides share one allocation ([`Shared`]) that lives as long as the state. Each side has its own
+//!   handle ([`Lua`]), which a switch borrows mutably, so neither keeps a reference across it.
 //! - No value that needs dropping is live on the script's stack when it suspends or when Lua raises an error,
 //!   so a cancelled script's stack can be discarded.
 //! - The state can move to another thread, even while a script is suspended: neither Lua nor the functions
@@ -17,16 +16,15 @@
 
 use crate::convert;
 use crate::debugger::{self, Debugger};
-use crate::lua::{GLOBALS, Kind, Lua, LuaError};
-use crate::memory::{self, Memory};
-use crate::random::Lrand48;
+use crate::lua::{GLOBALS, Kind, Lua};
+use crate::memory;
 use crate::sandbox;
+use crate::shared::{RunState, Shared, killed_text};
 use corosensei::stack::DefaultStack;
-use corosensei::{Coroutine, CoroutineResult, Yielder};
+use corosensei::{Coroutine, CoroutineResult};
 use mlua_sys as sys;
-use std::cell::{Cell, UnsafeCell};
 use std::ffi::c_int;
-use std::ptr::{self, NonNull};
+use std::ptr::NonNull;
 use tanist_resp::Proto;
 
 /// Instructions between two [`ScriptRequest::Pause`] requests.
@@ -114,17 +112,9 @@ pub struct FunctionRef(c_int);
 
 impl FunctionRef {
     /// Pops the function on top of the stack and stores it.
-    pub(crate) fn of(lua: Lua) -> FunctionRef {
+    pub(crate) fn of(lua: &mut Lua) -> FunctionRef {
         FunctionRef(lua.keep())
     }
-}
-
-/// Extends the lifetime of bytes in a run state's buffer, for its request. The request is only read while the
-/// script is suspended, and the buffer does not change during that time.
-pub(crate) fn borrow_forever(bytes: &[u8]) -> &'static [u8] {
-    // SAFETY: see above; callers of `Engine::request` get the request only for as long as they borrow the
-    // engine.
-    unsafe { std::slice::from_raw_parts(bytes.as_ptr(), bytes.len()) }
 }
 
 /// A function registered by a library that is being loaded.
@@ -142,89 +132,6 @@ enum Job {
     Script,
     Function,
     Load,
-}
-
-/// The data of a run that both sides access.
-pub(crate) struct RunState {
-    /// Arguments of [`ScriptRequest::Call`], [`ScriptRequest::Check`], [`ScriptRequest::Log`] and [`ScriptRequest::DebugSend`]. The bytes belong to Lua
-    /// strings or to `scratch`.
-    pub(crate) request: Vec<&'static [u8]>,
-    pub(crate) scratch: Vec<u8>,
-    /// The reply to [`ScriptRequest::Call`].
-    pub(crate) reply: Vec<u8>,
-    /// The protocol of replies to the script, set by `redis.setresp`.
-    pub(crate) proto: Proto,
-    /// The protocol of the client, and the script's reply in it.
-    pub(crate) client: Proto,
-    pub(crate) output: Vec<u8>,
-    /// Error codes in `output` that are not yet counted in `errorstats`.
-    pub(crate) errors: Vec<Vec<u8>>,
-    /// The flags set by `redis.set_repl`.
-    pub(crate) repl: u8,
-    pub(crate) random: Lrand48,
-    /// Functions registered by the library that is being loaded.
-    pub(crate) registered: Vec<Registered>,
-    pub(crate) registering: bool,
-    /// The debugging session of this run, if any.
-    pub(crate) debugger: Option<Box<Debugger>>,
-    killed: bool,
-    purpose: Purpose,
-}
-
-/// The user data of the state's allocator, through which functions called by Lua reach this crate's data.
-pub(crate) struct Shared {
-    pub(crate) memory: Memory,
-    yielder: Cell<*const Yielder<ScriptResponse, ScriptRequest>>,
-    run_state: UnsafeCell<RunState>,
-}
-
-impl Shared {
-    /// Returns the shared data of a Lua state.
-    pub(crate) fn of<'a>(lua: Lua) -> &'a Shared {
-        let mut user_data = ptr::null_mut();
-        // SAFETY: only `Engine::new` creates states, and it passes a `Shared` to their allocator.
-        unsafe {
-            sys::lua_getallocf(lua.raw(), &mut user_data);
-            &*user_data.cast::<Shared>()
-        }
-    }
-
-    /// For the script's side, between two suspensions.
-    #[expect(clippy::mut_from_ref, reason = "only one side runs at a time, see the module comment")]
-    pub(crate) fn run_state(&self) -> &mut RunState {
-        // SAFETY: no other reference is live. Functions hold this one for a few lines, which neither suspend
-        // nor call Lua code that could call another function of this crate.
-        unsafe { &mut *self.run_state.get() }
-    }
-
-    /// Suspends the script and returns the response. Outside of a run it returns [`ScriptResponse::Continue`] at once.
-    pub(crate) fn ask(&self, ask: ScriptRequest) -> ScriptResponse {
-        // SAFETY: the yielder belongs to the running coroutine, or is null.
-        match unsafe { self.yielder.get().as_ref() } {
-            Some(yielder) => yielder.suspend(ask),
-            None => ScriptResponse::Continue,
-        }
-    }
-
-    /// Returns the error to raise if the script was killed. Functions that could keep it running check this
-    /// first.
-    pub(crate) fn killed(&self) -> Result<(), LuaError> {
-        let run_state = self.run_state();
-        if run_state.killed { Err(LuaError::Table(killed_text(run_state.purpose).into())) } else { Ok(()) }
-    }
-}
-
-fn killed_text(purpose: Purpose) -> &'static str {
-    match purpose {
-        Purpose::Scripts => "Script killed by user with SCRIPT KILL.",
-        Purpose::Functions => "Script killed by user with FUNCTION KILL.",
-    }
-}
-
-impl AsRef<Memory> for Shared {
-    fn as_ref(&self) -> &Memory {
-        &self.memory
-    }
 }
 
 type Script = Coroutine<ScriptResponse, ScriptRequest, bool, DefaultStack>;
@@ -254,31 +161,13 @@ impl Engine {
     /// If the system has no memory for the stack.
     pub fn new(purpose: Purpose, versions: Versions) -> Result<Engine, String> {
         let stack = DefaultStack::new(STACK).map_err(|error| error.to_string())?;
-        let shared = Box::new(Shared {
-            memory: Memory::default(),
-            yielder: Cell::new(ptr::null()),
-            run_state: UnsafeCell::new(RunState {
-                request: Vec::new(),
-                scratch: Vec::new(),
-                reply: Vec::new(),
-                proto: Proto::Resp2,
-                client: Proto::Resp2,
-                output: Vec::new(),
-                errors: Vec::new(),
-                repl: REPL_ALL,
-                random: Lrand48::default(),
-                registered: Vec::new(),
-                registering: false,
-                debugger: None,
-                killed: false,
-                purpose,
-            }),
-        });
-        let shared = NonNull::from(Box::leak(shared));
-        // SAFETY: the allocator has the required signature, and its user data outlives the state.
-        let lua = Lua::new(unsafe { sys::lua_newstate(memory::allocate::<Shared>, shared.as_ptr().cast()) });
-        sandbox::set_up(lua, purpose, versions);
-        debugger::watch_slices(lua, hook);
+        let shared = NonNull::from(Box::leak(Box::new(Shared::new(purpose))));
+        // SAFETY: the allocator has the required signature. Its user data outlives the state, which outlives
+        // the handle, see `Drop`. The allocator does not fail yet, so the state is not null.
+        let mut lua =
+            unsafe { Lua::from_raw(sys::lua_newstate(memory::allocate::<Shared>, shared.as_ptr().cast())) };
+        sandbox::set_up(&mut lua, purpose, versions);
+        watch_slices(&lua);
         Ok(Engine { lua, shared, stack: Some(stack), running: None, purpose })
     }
 
@@ -306,7 +195,10 @@ impl Engine {
 
     /// Removes a compiled function from the state.
     pub fn forget(&mut self, function: FunctionRef) {
+        // A script may be suspended where allocations can fail, and an error must not unwind this stack.
+        let before = self.lua.memory().set_enforced(false);
         self.lua.forget(function.0);
+        self.lua.memory().set_enforced(before);
     }
 
     /// Prepares a run; [`Engine::resume`] with [`ScriptResponse::Continue`] starts it. `client` is the protocol of the
@@ -321,7 +213,7 @@ impl Engine {
         if self.is_running() {
             return;
         }
-        let lua = self.lua;
+        let lua = &mut self.lua;
         lua.set_top(sandbox::FIXED);
         let job = match self.purpose {
             Purpose::Scripts => {
@@ -347,7 +239,7 @@ impl Engine {
             return;
         }
         self.lua.set_top(sandbox::FIXED);
-        sandbox::show_library_globals(self.lua, true);
+        sandbox::show_library_globals(&mut self.lua, true);
         self.run_state_mut().registering = true;
         self.start(function, Job::Load);
     }
@@ -360,18 +252,16 @@ impl Engine {
         run_state.output.shrink_to(KEPT_CAPACITY);
         run_state.errors.clear();
         run_state.registered.clear();
-        let (lua, shared) = (self.lua, self.shared);
+        let raw = self.lua.raw();
         let Some(stack) = self.stack.take() else { return };
         if self.is_debugged() {
-            debugger::watch_lines(lua);
+            debugger::watch_lines(&self.lua);
         }
         self.running = Some(Coroutine::with_stack(stack, move |yielder, _| {
-            // SAFETY: the shared data outlives the coroutine, see `Drop`.
-            let shared = unsafe { shared.as_ref() };
-            shared.yielder.set(yielder);
-            let ok = run(lua, shared, function, job);
-            shared.yielder.set(ptr::null());
-            ok
+            // SAFETY: the state outlives the coroutine, see `Drop`, and `resume` borrows the engine mutably.
+            let lua = &mut unsafe { Lua::from_raw(raw) };
+            // SAFETY: this is the coroutine of the yielder. The engine does not use its own handle to suspend.
+            unsafe { lua.with_yielder(yielder, |lua| run(lua, function, job)) }
         }));
     }
 
@@ -384,7 +274,7 @@ impl Engine {
                 self.stack = self.running.take().map(Script::into_stack);
                 let debugged = self.is_debugged();
                 if std::mem::take(&mut self.run_state_mut().killed) || debugged {
-                    debugger::watch_slices(self.lua, hook);
+                    watch_slices(&self.lua);
                 }
                 let run_state = self.run_state_mut();
                 run_state.registering = false;
@@ -420,9 +310,7 @@ impl Engine {
     /// Returns the arguments of the script's request, and the buffer for the reply: RESP in the protocol of
     /// [`Engine::proto`].
     pub fn request(&mut self) -> (&[&[u8]], &mut Vec<u8>) {
-        let run_state = self.run_state_mut();
-        run_state.reply.clear();
-        (&run_state.request, &mut run_state.reply)
+        self.run_state_mut().request()
     }
 
     /// The protocol of replies to the script.
@@ -452,18 +340,13 @@ impl Engine {
     /// Sets the limit in bytes for the state's memory; a script that exceeds it gets the error `not enough
     /// memory`. Temporary buffers of this crate's functions do not count, but each result must fit the limit.
     pub fn set_memory_limit(&mut self, bytes: usize) {
-        self.memory_of_state().set_limit(bytes);
+        self.lua.memory().set_limit(bytes);
     }
 
     /// Bytes that the state has allocated.
     #[must_use]
     pub fn memory(&self) -> usize {
-        self.memory_of_state().used()
-    }
-
-    fn memory_of_state(&self) -> &Memory {
-        // SAFETY: the shared data is alive, and this field is never borrowed mutably.
-        &unsafe { self.shared.as_ref() }.memory
+        self.lua.memory().used()
     }
 
     /// Takes the functions that the loaded library has registered.
@@ -472,13 +355,11 @@ impl Engine {
     }
 
     fn run_state(&self) -> &RunState {
-        // SAFETY: the script does not run while a caller borrows the engine.
-        unsafe { &*self.shared.as_ref().run_state.get() }
+        self.lua.run_state_ref()
     }
 
     fn run_state_mut(&mut self) -> &mut RunState {
-        // SAFETY: as in `run_state`.
-        unsafe { &mut *self.shared.as_ref().run_state.get() }
+        self.lua.run_state()
     }
 }
 
@@ -488,9 +369,9 @@ impl Drop for Engine {
             // SAFETY: nothing on its stack needs dropping, see the module comment.
             unsafe { script.force_reset() };
         }
-        // SAFETY: no code runs in the state any more; its allocator's user data is freed last.
+        // SAFETY: no code runs in the state any more, since scripts cannot create finalizers. Its allocator's
+        // user data is freed last.
         unsafe {
-            self.shared.as_ref().yielder.set(ptr::null());
             sys::lua_close(self.lua.raw());
             drop(Box::from_raw(self.shared.as_ptr()));
         }
@@ -503,21 +384,23 @@ const KEPT_CAPACITY: usize = 64 << 10;
 pub const REPL_ALL: u8 = 3;
 
 /// Runs a function on the script's stack. Returns whether it ended without an error.
-fn run(lua: Lua, shared: &Shared, function: FunctionRef, job: Job) -> bool {
+fn run(lua: &mut Lua, function: FunctionRef, job: Job) -> bool {
     let arguments = lua.top() - sandbox::FIXED;
     // SAFETY: the function is in the registry and goes below its arguments; the protected call catches
     // errors.
     let ok = unsafe {
         sys::lua_rawgeti_(lua.raw(), sys::LUA_REGISTRYINDEX, function.0);
         sys::lua_insert(lua.raw(), sandbox::FIXED + 1);
-        shared.memory.begin();
+        lua.memory().begin();
         sys::lua_pcall(lua.raw(), arguments, 1, sandbox::ERROR_HANDLER) == sys::LUA_OK
     };
-    let limit_hit = shared.memory.end();
+    let limit_hit = lua.memory().end();
     if !ok {
-        convert::write_error(lua, shared.run_state(), job == Job::Load);
+        let (stack, state) = lua.split();
+        convert::write_error(stack, state, job == Job::Load);
     } else if job != Job::Load {
-        convert::write_reply(lua, shared);
+        let (stack, state) = lua.split();
+        convert::write_reply(stack, state);
     }
     lua.set_top(sandbox::FIXED);
     if limit_hit {
@@ -527,10 +410,10 @@ fn run(lua: Lua, shared: &Shared, function: FunctionRef, job: Job) -> bool {
     if job == Job::Load {
         sandbox::show_library_globals(lua, false);
     }
-    ok && shared.run_state().errors.is_empty() && !shared.run_state().output.starts_with(b"-")
+    ok && lua.run_state().errors.is_empty() && !lua.run_state().output.starts_with(b"-")
 }
 
-fn push_strings<'k>(lua: Lua, strings: impl ExactSizeIterator<Item = &'k [u8]>) {
+fn push_strings<'k>(lua: &mut Lua, strings: impl ExactSizeIterator<Item = &'k [u8]>) {
     lua.push_table(strings.len(), 0);
     for (i, string) in strings.enumerate() {
         lua.push_bytes(string);
@@ -538,18 +421,27 @@ fn push_strings<'k>(lua: Lua, strings: impl ExactSizeIterator<Item = &'k [u8]>) 
     }
 }
 
-/// Lua calls this hook after every slice of instructions.
+/// Calls the hook at slices only.
+fn watch_slices(lua: &Lua) {
+    // SAFETY: the state is alive.
+    unsafe { sys::lua_sethook(lua.raw(), Some(hook), sys::LUA_MASKCOUNT, SLICE as c_int) };
+}
+
+/// Runs after every slice of instructions.
+///
+/// # Safety
+/// Only Lua calls it, in the state of an engine.
 unsafe extern "C-unwind" fn hook(raw: *mut sys::lua_State, _: *mut sys::lua_Debug) {
-    let lua = Lua::new(raw);
-    let shared = Shared::of(lua);
-    if !shared.run_state().killed {
-        if shared.ask(ScriptRequest::Pause) != ScriptResponse::Kill {
+    // SAFETY: Lua passes its running thread; the handles of outer frames are borrowed by their calls.
+    let lua = &mut unsafe { Lua::from_raw(raw) };
+    if !lua.run_state().killed {
+        if lua.ask(ScriptRequest::Pause) != ScriptResponse::Kill {
             return;
         }
-        shared.run_state().killed = true;
+        lua.run_state().killed = true;
     }
-    let text = killed_text(shared.run_state().purpose);
-    shared.memory.set_enforced(false);
+    let text = killed_text(lua.run_state().purpose);
+    lua.memory().set_enforced(false);
     // SAFETY: Lua reserves stack slots for hooks and lets them raise errors; nothing here needs dropping.
     // From now on the hook runs at every instruction, so the script cannot catch the error and continue.
     unsafe {
@@ -559,13 +451,13 @@ unsafe extern "C-unwind" fn hook(raw: *mut sys::lua_State, _: *mut sys::lua_Debu
         } else {
             sys::lua_pushnil(raw);
         }
-        shared.memory.set_enforced(true);
+        lua.memory().set_enforced(true);
         sys::lua_error(raw);
     }
 }
 
 /// The error handler of every run: converts an error into a table and adds the position, like Redis.
-pub(crate) fn handle_error(lua: Lua) -> crate::lua::LuaResult {
+pub(crate) fn handle_error(lua: &mut Lua) -> crate::lua::LuaResult {
     let position = lua.position(1).or_else(|| lua.position(2));
     if lua.kind(1) != Kind::Table {
         // Like `tostring`, without metatables.
@@ -591,6 +483,6 @@ pub(crate) fn handle_error(lua: Lua) -> crate::lua::LuaResult {
 }
 
 /// Pops a table and makes it the globals of the running thread.
-pub(crate) fn set_globals(lua: Lua) {
+pub(crate) fn set_globals(lua: &mut Lua) {
     lua.replace(GLOBALS);
 }

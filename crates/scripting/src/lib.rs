@@ -4,8 +4,8 @@
 //! [`Engine`] runs the command.
 //!
 //! - `engine`: a Lua state that runs one script at a time, on a separate stack.
-//! - `lua`: safe methods around Lua's C API; `memory`: its allocator. Only these, `engine` and
-//!   `debugger::frames` use `unsafe`.
+//! - `lua`: methods around Lua's C API; `memory`: its allocator; `shared`: the data that a script shares with
+//!   the caller of the engine. These, `engine` and `debugger::frames` contain nearly all `unsafe` code.
 //! - `sandbox`, `api`, `libs/`: the globals and libraries of scripts.
 //! - `debugger/`: `SCRIPT DEBUG`.
 //! - `convert`: conversion between replies and Lua values.
@@ -24,6 +24,7 @@ mod random;
 mod sandbox;
 mod scripts;
 pub mod sha1;
+mod shared;
 
 #[cfg(test)]
 mod tests;

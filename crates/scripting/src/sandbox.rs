@@ -6,9 +6,9 @@
 //! next one.
 
 use crate::api;
-use crate::engine::{Purpose, Shared, Versions, handle_error, set_globals};
+use crate::engine::{Purpose, Versions, handle_error, set_globals};
 use crate::libs;
-use crate::lua::{GLOBALS, Kind, Lua, LuaError, LuaResult, upvalue};
+use crate::lua::{GLOBALS, Kind, Lua, LuaError, LuaResult, Stack, upvalue};
 use mlua_sys as sys;
 use std::ffi::{c_int, c_void};
 
@@ -48,6 +48,11 @@ const BASE: [&str; 21] = [
     "xpcall",
 ];
 
+/// Messages that Lua creates where it cannot raise an error. If the memory limit refused such a string, Lua
+/// would end the process. They are kept in the registry, so that Lua finds them interned and allocates nothing.
+const UNPROTECTED_MESSAGES: [&str; 3] =
+    ["C stack overflow", "cannot resume non-suspended coroutine", "error in error handling"];
+
 /// The key under which the metatable of a proxy stores the real table. Only its address is used.
 static MARK: u8 = 0;
 
@@ -56,13 +61,17 @@ fn mark() -> *const c_void {
 }
 
 /// Sets up a new state.
-pub(crate) fn set_up(lua: Lua, purpose: Purpose, versions: Versions) {
+pub(crate) fn set_up(lua: &mut Lua, purpose: Purpose, versions: Versions) {
     lua.push_table(0, 64);
     lua.push_function(handle_error, 0);
     lua.push_table(0, 8);
     lua.push_table(0, 4);
     debug_assert_eq!(lua.top(), FIXED);
-    open_libraries(lua);
+    for message in UNPROTECTED_MESSAGES {
+        lua.push_bytes(message.as_bytes());
+        lua.keep();
+    }
+    lua.open_libraries();
     for name in BASE {
         copy_global(lua, name);
     }
@@ -111,45 +120,30 @@ pub(crate) fn set_up(lua: Lua, purpose: Purpose, versions: Versions) {
 }
 
 /// Selects the globals: while a library is loaded, it can do little more than register functions.
-pub(crate) fn show_library_globals(lua: Lua, on: bool) {
+pub(crate) fn show_library_globals(lua: &mut Lua, on: bool) {
     lua.push_copy(if on { LIBRARY_GLOBALS } else { REAL_GLOBALS });
     lua.set_field(GLOBALS_METATABLE, "__index");
 }
 
-fn open_libraries(lua: Lua) {
-    type Open = unsafe extern "C-unwind" fn(*mut sys::lua_State) -> c_int;
-    let openers: [(&str, Open); 4] = [
-        ("", sys::luaopen_base),
-        ("table", sys::luaopen_table),
-        ("string", sys::luaopen_string),
-        ("math", sys::luaopen_math),
-    ];
-    for (name, open) in openers {
-        lua.push_c_function(open);
-        lua.push_bytes(name.as_bytes());
-        lua.call(1, 0);
-    }
-}
-
-fn copy_global(lua: Lua, name: &str) {
+fn copy_global(lua: &mut Lua, name: &str) {
     lua.push_bytes(name.as_bytes());
     lua.raw_get(GLOBALS);
     lua.set_field(REAL_GLOBALS, name);
 }
 
 /// Pops a table and makes it a read-only global.
-fn set_read_only_global(lua: Lua, name: &str) {
+fn set_read_only_global(lua: &mut Lua, name: &str) {
     protect(lua);
     lua.set_field(REAL_GLOBALS, name);
 }
 
-fn function<F: Fn(Lua) -> LuaResult + Copy>(lua: Lua, name: &str, f: F) {
+fn function<F: Fn(&mut Lua) -> LuaResult + Copy>(lua: &mut Lua, name: &str, f: F) {
     lua.push_function(f, 0);
     lua.set_field(-2, name);
 }
 
 /// Replaces the table on top of the stack by a read-only proxy.
-fn protect(lua: Lua) {
+fn protect(lua: &mut Lua) {
     lua.push_table(0, 0);
     lua.push_table(0, 4);
     lua.push_copy(-3);
@@ -164,7 +158,7 @@ fn protect(lua: Lua) {
 }
 
 /// Creates the proxy for the globals. Reading an undefined global is an error.
-fn protect_globals(lua: Lua) {
+fn protect_globals(lua: &mut Lua) {
     reject_undefined(lua, REAL_GLOBALS);
     lua.push_table(0, 0);
     let metatable = GLOBALS_METATABLE;
@@ -187,7 +181,7 @@ fn protect_globals(lua: Lua) {
     set_globals(lua);
 }
 
-fn reject_undefined(lua: Lua, table: c_int) {
+fn reject_undefined(lua: &mut Lua, table: c_int) {
     let table = lua.absolute(table);
     lua.push_table(0, 1);
     lua.push_function(absent, 0);
@@ -195,7 +189,7 @@ fn reject_undefined(lua: Lua, table: c_int) {
     lua.set_metatable(table);
 }
 
-fn absent(lua: Lua) -> LuaResult {
+fn absent(lua: &mut Lua) -> LuaResult {
     let name = String::from_utf8_lossy(lua.text(2).unwrap_or_default()).into_owned();
     Err(LuaError::At(format!("Script attempted to access nonexistent global variable '{name}'").into()))
 }
@@ -209,7 +203,7 @@ fn bare_read_only_error() -> LuaError {
 }
 
 /// Pushes the real table of the proxy at `index`. Returns `false`, with nothing pushed, if it is no proxy.
-pub(crate) fn push_real(lua: Lua, index: c_int) -> bool {
+pub(crate) fn push_real(lua: &mut Stack, index: c_int) -> bool {
     if lua.kind(index) != Kind::Table || !lua.push_metatable(index) {
         return false;
     }
@@ -223,7 +217,7 @@ pub(crate) fn push_real(lua: Lua, index: c_int) -> bool {
     false
 }
 
-fn is_read_only(lua: Lua, index: c_int) -> bool {
+fn is_read_only(lua: &mut Lua, index: c_int) -> bool {
     let yes = push_real(lua, index);
     if yes {
         lua.pop(1);
@@ -232,21 +226,21 @@ fn is_read_only(lua: Lua, index: c_int) -> bool {
 }
 
 /// Makes the function `name` of the table on top of the stack check its arguments first.
-fn wrap<F: Fn(Lua) -> Result<(), LuaError> + Copy>(lua: Lua, name: &str, check: F) {
+fn wrap<F: Fn(&mut Lua) -> Result<(), LuaError> + Copy>(lua: &mut Lua, name: &str, check: F) {
     lua.field(-1, name);
     lua.push_wrapped(check);
     lua.set_field(-2, name);
 }
 
 /// Replaces a proxy in the first argument by the real table.
-fn unwrap_read_only(lua: Lua) -> Result<(), LuaError> {
+fn unwrap_read_only(lua: &mut Lua) -> Result<(), LuaError> {
     if push_real(lua, 1) {
         lua.replace(1);
     }
     Ok(())
 }
 
-fn wrap_base(lua: Lua) {
+fn wrap_base(lua: &mut Lua) {
     lua.push_copy(REAL_GLOBALS);
     wrap(lua, "next", unwrap_read_only);
     wrap(lua, "rawget", unwrap_read_only);
@@ -282,7 +276,7 @@ fn wrap_base(lua: Lua) {
 }
 
 /// `pairs(t)`
-fn pairs(lua: Lua) -> LuaResult {
+fn pairs(lua: &mut Lua) -> LuaResult {
     lua.check_table(1)?;
     lua.set_top(1);
     lua.push_copy(upvalue(1));
@@ -292,7 +286,7 @@ fn pairs(lua: Lua) -> LuaResult {
 }
 
 /// `pcall(f, ...)`: if the error is a table with a string in `err`, returns that string.
-fn pcall(lua: Lua) -> LuaResult {
+fn pcall(lua: &mut Lua) -> LuaResult {
     if lua.top() == 0 {
         lua.push_bool(true);
     }
@@ -318,33 +312,37 @@ fn pcall(lua: Lua) -> LuaResult {
 
 /// `xpcall(f, handler)`. The handler is skipped for a killed script: Lua runs handlers of errors raised in
 /// its hook without calling the hook again, so an endless handler could not be stopped.
-fn xpcall(lua: Lua) -> LuaResult {
+#[allow(unsafe_code)]
+fn xpcall(lua: &mut Lua) -> LuaResult {
     if lua.top() < 2 {
         return Err(LuaError::Argument(2, "value expected".into()));
     }
     lua.set_top(2);
     lua.push_function(
         |lua| {
-            if Shared::of(lua).killed().is_err() {
+            if lua.killed().is_err() {
                 return Ok(1);
             }
             lua.set_top(1);
             lua.push_copy(upvalue(1));
             lua.insert(1);
-            lua.call_unprotected(1);
+            // SAFETY: Lua calls this closure, and it holds nothing that needs dropping.
+            unsafe { lua.call_unprotected(1) };
             Ok(1)
         },
         1,
     );
     lua.insert(1);
     let ok = lua.call_handled(0, sys::LUA_MULTRET, 1);
+    // The results may fill the stack, so the handler's slot is freed first.
+    lua.remove(1);
     lua.push_bool(ok);
-    lua.replace(1);
+    lua.insert(1);
     Ok(lua.top())
 }
 
 /// `unpack(t [, from [, to]])`. Lua's own version relies on integer overflow.
-fn unpack(lua: Lua) -> LuaResult {
+fn unpack(lua: &mut Lua) -> LuaResult {
     lua.check_table(1)?;
     let optional = |argument, default| match lua.kind(argument) {
         Kind::None | Kind::Nil => Ok(default),
@@ -367,24 +365,24 @@ fn unpack(lua: Lua) -> LuaResult {
 }
 
 /// `loadstring(code [, name])`, without support for bytecode.
-fn loadstring(lua: Lua) -> LuaResult {
+fn loadstring(lua: &mut Lua) -> LuaResult {
     let code = lua.check_text(1)?;
     let name = match lua.kind(2) {
         Kind::None | Kind::Nil => code,
         _ => lua.check_text(2)?,
     };
-    Ok(push_compiled(lua, code, name))
+    let compiled = lua.compile(code, &String::from_utf8_lossy(name));
+    Ok(compile_results(lua, compiled))
 }
 
 /// `load(f [, name])`: `f` returns the code piece by piece.
-fn load(lua: Lua) -> LuaResult {
+fn load(lua: &mut Lua) -> LuaResult {
     if lua.kind(1) != Kind::Function {
         return Err(lua.expected(1, "function"));
     }
-    let name = match lua.kind(2) {
-        Kind::None | Kind::Nil => b"=(load)".as_slice(),
-        _ => lua.check_text(2)?,
-    };
+    if !matches!(lua.kind(2), Kind::None | Kind::Nil) {
+        lua.check_text(2)?;
+    }
     lua.set_top(2);
     let mut code = Vec::new();
     loop {
@@ -406,12 +404,13 @@ fn load(lua: Lua) -> LuaResult {
         }
         lua.pop(1);
     }
-    Ok(push_compiled(lua, &code, name))
+    let compiled = lua.compile(&code, &String::from_utf8_lossy(lua.bytes(2).unwrap_or(b"=(load)")));
+    Ok(compile_results(lua, compiled))
 }
 
-/// Compiles the code. Pushes the function, or nil and a message. Returns the number of results.
-fn push_compiled(lua: Lua, code: &[u8], name: &[u8]) -> c_int {
-    if lua.compile(code, &String::from_utf8_lossy(name)) {
+/// Leaves the function, or nil and the message, on top of the stack. Returns the number of results.
+fn compile_results(lua: &mut Lua, compiled: bool) -> c_int {
+    if compiled {
         return 1;
     }
     lua.push_nil();
@@ -419,7 +418,7 @@ fn push_compiled(lua: Lua, code: &[u8], name: &[u8]) -> c_int {
     2
 }
 
-fn fill_math(lua: Lua) {
+fn fill_math(lua: &mut Lua) {
     lua.push_bytes(b"math");
     lua.raw_get(GLOBALS);
     function(lua, "random", api::random);
@@ -431,7 +430,7 @@ fn fill_math(lua: Lua) {
 const MAX_PATTERN_ITEMS: usize = 4096;
 
 /// Limits patterns by the stack space that they need, and protects the metatable of strings.
-fn wrap_strings(lua: Lua) {
+fn wrap_strings(lua: &mut Lua) {
     lua.push_bytes(b"string");
     lua.raw_get(GLOBALS);
     for name in ["find", "match", "gmatch", "gfind", "gsub"] {
@@ -460,7 +459,7 @@ fn wrap_strings(lua: Lua) {
     lua.pop(1);
 }
 
-fn push_api(lua: Lua, purpose: Purpose, versions: Versions) {
+fn push_api(lua: &mut Lua, purpose: Purpose, versions: Versions) {
     lua.push_table(0, 32);
     function(lua, "call", api::call);
     function(lua, "pcall", api::pcall);
@@ -485,7 +484,7 @@ fn push_api(lua: Lua, purpose: Purpose, versions: Versions) {
 }
 
 /// Adds what is available even while a library is loaded: the log and versions.
-fn fill_common_api(lua: Lua, versions: Versions) {
+fn fill_common_api(lua: &mut Lua, versions: Versions) {
     function(lua, "log", api::log);
     for (name, level) in [("LOG_DEBUG", 0.0), ("LOG_VERBOSE", 1.0), ("LOG_NOTICE", 2.0), ("LOG_WARNING", 3.0)]
     {
@@ -512,7 +511,7 @@ fn version_number(text: &str) -> f64 {
     f64::from(parts.fold(0u32, |number, part| number << 8 | u32::from(part)))
 }
 
-fn fill_library_globals(lua: Lua, versions: Versions) {
+fn fill_library_globals(lua: &mut Lua, versions: Versions) {
     lua.push_table(0, 16);
     function(lua, "register_function", api::register_function);
     fill_common_api(lua, versions);

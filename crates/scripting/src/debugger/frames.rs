@@ -6,8 +6,8 @@
 #![allow(unsafe_code)]
 
 use super::session;
-use crate::engine::{SLICE, Shared};
-use crate::lua::Lua;
+use crate::engine::SLICE;
+use crate::lua::{Lua, Stack};
 use mlua_sys as sys;
 use std::ffi::{CStr, c_int};
 
@@ -15,35 +15,32 @@ use std::ffi::{CStr, c_int};
 const SCRIPT: &[u8] = b"@user_script";
 
 /// Calls the hook at lines and slices, for a debugged run.
-pub(crate) fn watch_lines(lua: Lua) {
+pub(crate) fn watch_lines(lua: &Stack) {
     // SAFETY: the state is alive and not running.
     unsafe {
         sys::lua_sethook(lua.raw(), Some(hook), sys::LUA_MASKCOUNT | sys::LUA_MASKLINE, SLICE as c_int)
     };
 }
 
-/// Calls `hook` at slices only.
-pub(crate) fn watch_slices(lua: Lua, hook: sys::lua_Hook) {
-    // SAFETY: as in `watch_lines`.
-    unsafe { sys::lua_sethook(lua.raw(), Some(hook), sys::LUA_MASKCOUNT, SLICE as c_int) };
-}
-
-/// Lua calls this hook before each line and after every slice of instructions.
+/// Runs before each line and after every slice of instructions.
+///
+/// # Safety
+/// Only Lua calls it, in the state of an engine.
 unsafe extern "C-unwind" fn hook(raw: *mut sys::lua_State, event: *mut sys::lua_Debug) {
-    let lua = Lua::new(raw);
-    let shared = Shared::of(lua);
+    // SAFETY: Lua passes its running thread; the handles of outer frames are borrowed by their calls.
+    let lua = &mut unsafe { Lua::from_raw(raw) };
     // SAFETY: Lua passes a valid event.
     let slice = unsafe { (*event).event } == sys::LUA_HOOKCOUNT;
-    shared.memory.set_enforced(false);
-    let error = match session::on_event(lua, shared, slice) {
+    lua.memory().set_enforced(false);
+    let error = match session::on_event(lua, slice) {
         Ok(()) => {
-            shared.memory.set_enforced(true);
+            lua.memory().set_enforced(true);
             return;
         }
         Err(error) => error,
     };
     lua.push_error_table(error);
-    shared.memory.set_enforced(true);
+    lua.memory().set_enforced(true);
     // SAFETY: Lua reserves stack slots for hooks and lets them raise errors; nothing here needs dropping.
     unsafe { sys::lua_error(raw) };
 }
@@ -57,7 +54,7 @@ pub(super) struct Frame {
 }
 
 /// Returns the function at `level` of the call stack; 0 is the running one.
-pub(super) fn frame(lua: Lua, level: c_int) -> Option<Frame> {
+pub(super) fn frame(lua: &Stack, level: c_int) -> Option<Frame> {
     let ar = info(lua, level, c"nSl")?;
     // SAFETY: the strings live as long as the function; `name` may be null.
     let name = unsafe { (!ar.name.is_null()).then(|| CStr::from_ptr(ar.name).to_bytes().to_vec()) };
@@ -65,7 +62,7 @@ pub(super) fn frame(lua: Lua, level: c_int) -> Option<Frame> {
 }
 
 /// Returns the current line of the function at `level`, if it belongs to the script.
-pub(super) fn line_of_script(lua: Lua, level: c_int) -> Option<usize> {
+pub(super) fn line_of_script(lua: &Stack, level: c_int) -> Option<usize> {
     line(&info(lua, level, c"Sl")?)
 }
 
@@ -75,7 +72,7 @@ fn line(ar: &sys::lua_Debug) -> Option<usize> {
     usize::try_from(ar.currentline).ok().filter(|_| source == SCRIPT)
 }
 
-fn info(lua: Lua, level: c_int, what: &CStr) -> Option<sys::lua_Debug> {
+fn info(lua: &Stack, level: c_int, what: &CStr) -> Option<sys::lua_Debug> {
     // SAFETY: Lua fills `ar` before it is read.
     unsafe {
         let mut ar: sys::lua_Debug = std::mem::zeroed();
@@ -87,7 +84,7 @@ fn info(lua: Lua, level: c_int, what: &CStr) -> Option<sys::lua_Debug> {
 
 /// Pushes local variable `i` (from 1) of the function at `level` and returns its name. `None`, with nothing
 /// pushed, if there are fewer.
-pub(super) fn push_local(lua: Lua, level: c_int, i: c_int) -> Option<Vec<u8>> {
+pub(super) fn push_local(lua: &Stack, level: c_int, i: c_int) -> Option<Vec<u8>> {
     if !lua.ensure(1) {
         return None;
     }
@@ -100,10 +97,4 @@ pub(super) fn push_local(lua: Lua, level: c_int, i: c_int) -> Option<Vec<u8>> {
         let name = sys::lua_getlocal(lua.raw(), &raw const ar, i);
         (!name.is_null()).then(|| CStr::from_ptr(name).to_bytes().to_vec())
     }
-}
-
-/// Pushes an existing global variable.
-pub(super) fn push_global(lua: Lua, name: &CStr) {
-    // SAFETY: the stack has a free slot; reading an existing global raises no error.
-    unsafe { sys::lua_getfield_(lua.raw(), sys::LUA_GLOBALSINDEX, name.as_ptr()) };
 }

@@ -17,10 +17,9 @@ mod frames;
 mod session;
 mod show;
 
-pub(crate) use frames::{watch_lines, watch_slices};
-pub(crate) use session::{report_call, report_error, report_reply};
+pub(crate) use frames::watch_lines;
 
-use crate::lua::Lua;
+use crate::lua::Stack;
 use std::ops::Range;
 
 /// Maximum number of breakpoints.
@@ -119,7 +118,8 @@ impl Debugger {
     }
 
     /// `redis.debug(...)`: prints the values on the stack of the running function.
-    pub(crate) fn show_arguments(&mut self, lua: Lua, max: usize) {
+    pub(crate) fn show_arguments(&mut self, lua: &mut Stack) {
+        let max = lua.memory().limit();
         let mut line = format!("<debug> line {}: ", self.current).into_bytes();
         for i in 1..=lua.top() {
             if i > 1 {

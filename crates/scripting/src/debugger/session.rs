@@ -6,8 +6,10 @@
 use super::command::Command;
 use super::{Debugger, Reason, frames, show};
 use crate::api;
-use crate::engine::{RunState, ScriptRequest, ScriptResponse, Shared, borrow_forever};
-use crate::lua::{Kind, Lua};
+use crate::engine::{ScriptRequest, ScriptResponse};
+use crate::lua::{GLOBALS, Kind, Lua, Stack};
+use crate::sandbox;
+use crate::shared::RunState;
 
 /// Maximum number of printed arguments of a command, including its name.
 const MAX_ARGUMENTS: usize = 10;
@@ -23,83 +25,81 @@ const CALL_ERRORS: [&[u8]; 4] = [
 ///
 /// # Errors
 /// The message of an error that ends the script.
-pub(super) fn on_event(lua: Lua, shared: &Shared, slice: bool) -> Result<(), &'static str> {
+pub(super) fn on_event(lua: &mut Lua, slice: bool) -> Result<(), &'static str> {
     let Some(line) = frames::line_of_script(lua, 0) else { return Ok(()) };
-    let Some(debugger) = &mut shared.run_state().debugger else { return Ok(()) };
+    let Some(debugger) = &mut lua.run_state().debugger else { return Ok(()) };
     debugger.current = line;
     let reason = if slice { None } else { debugger.reason() };
     let reason = match reason {
         Some(reason) => reason,
-        None if slice && runs_too_long(shared) => Reason::TooLong,
+        None if slice && runs_too_long(lua) => Reason::TooLong,
         None => return Ok(()),
     };
-    if let Some(debugger) = &mut shared.run_state().debugger {
+    if let Some(debugger) = &mut lua.run_state().debugger {
         debugger.stop(reason);
     }
-    if !run_prompt(lua, shared)? && reason == Reason::TooLong {
+    if !run_prompt(lua)? && reason == Reason::TooLong {
         return Err("timeout during Lua debugging with client closing connection");
     }
-    let now = seconds(shared);
-    if let Some(debugger) = &mut shared.run_state().debugger {
+    let now = seconds(lua);
+    if let Some(debugger) = &mut lua.run_state().debugger {
         debugger.resumed_at = Some(now);
     }
     Ok(())
 }
 
-fn seconds(shared: &Shared) -> f64 {
-    match shared.ask(ScriptRequest::Clock) {
+fn seconds(lua: &mut Lua) -> f64 {
+    match lua.ask(ScriptRequest::Clock) {
         ScriptResponse::Seconds(seconds) => seconds,
         _ => 0.0,
     }
 }
 
-fn runs_too_long(shared: &Shared) -> bool {
-    let now = seconds(shared);
-    let Some(debugger) = &mut shared.run_state().debugger else { return false };
+fn runs_too_long(lua: &mut Lua) -> bool {
+    let now = seconds(lua);
+    let Some(debugger) = &mut lua.run_state().debugger else { return false };
     now - *debugger.resumed_at.get_or_insert(now) >= debugger.max_run_secs
 }
 
 /// Runs the client's commands until one resumes the script. Returns `false` if the client has disconnected.
-fn run_prompt(lua: Lua, shared: &Shared) -> Result<bool, &'static str> {
+fn run_prompt(lua: &mut Lua) -> Result<bool, &'static str> {
     loop {
-        send(shared);
-        let Some(command) = receive(shared)? else { return Ok(false) };
+        send(lua);
+        let Some(command) = receive(lua)? else { return Ok(false) };
         match command {
             Command::Step => {
-                if let Some(debugger) = &mut shared.run_state().debugger {
+                if let Some(debugger) = &mut lua.run_state().debugger {
                     debugger.step = true;
                 }
                 return Ok(true);
             }
             Command::Continue => return Ok(true),
             Command::Abort => return Err("script aborted for user request"),
-            Command::Eval => evaluate(lua, shared),
-            Command::Call => call(lua, shared),
-            command => inspect(lua, shared, command),
+            Command::Eval => evaluate(lua),
+            Command::Call => call(lua),
+            command => inspect(lua, command),
         }
     }
 }
 
 /// Sends the queued output.
-fn send(shared: &Shared) {
-    let RunState { request, scratch, debugger: Some(debugger), .. } = shared.run_state() else { return };
-    *scratch = debugger.message();
-    request.clear();
-    request.push(borrow_forever(scratch));
+fn send(lua: &mut Lua) {
+    let state = lua.run_state();
+    let Some(debugger) = &mut state.debugger else { return };
+    state.scratch = debugger.message();
     // A client that disconnects is noticed at the next read.
-    shared.ask(ScriptRequest::DebugSend);
-    shared.run_state().request.clear();
+    lua.ask_with_scratch(ScriptRequest::DebugSend, |message| [message]);
 }
 
 /// Waits for a command. `None`: the client has disconnected.
-fn receive(shared: &Shared) -> Result<Option<Command>, &'static str> {
+fn receive(lua: &mut Lua) -> Result<Option<Command>, &'static str> {
     loop {
-        let Some(debugger) = &mut shared.run_state().debugger else { return Ok(None) };
+        let Some(debugger) = &mut lua.run_state().debugger else { return Ok(None) };
         if let Some(command) = debugger.next_command()? {
             return Ok(Some(command));
         }
-        let answer = shared.ask(ScriptRequest::DebugReceive);
-        let RunState { reply, debugger: Some(debugger), .. } = shared.run_state() else { return Ok(None) };
+        let answer = lua.ask(ScriptRequest::DebugReceive);
+        let RunState { reply, debugger: Some(debugger), .. } = lua.run_state() else { return Ok(None) };
         if answer == ScriptResponse::Disconnected {
             debugger.detach();
             return Ok(None);
@@ -109,9 +109,9 @@ fn receive(shared: &Shared) -> Result<Option<Command>, &'static str> {
 }
 
 /// Runs a command that only prints something or changes the session.
-fn inspect(lua: Lua, shared: &Shared, command: Command) {
-    let max = shared.memory.limit();
-    let Some(debugger) = &mut shared.run_state().debugger else { return };
+fn inspect(lua: &mut Lua, command: Command) {
+    let max = lua.memory().limit();
+    let (lua, RunState { debugger: Some(debugger), .. }) = lua.split() else { return };
     match command {
         Command::Help => debugger.print_help(),
         Command::Maxlen => {
@@ -153,7 +153,7 @@ fn leading_number(word: &[u8]) -> i64 {
 }
 
 /// Prints the call stack.
-fn trace(lua: Lua, debugger: &mut Debugger) {
+fn trace(lua: &mut Stack, debugger: &mut Debugger) {
     let mut level = 0;
     while let Some(frame) = frames::frame(lua, level) {
         if let Some(line) = frame.line_of_script {
@@ -167,7 +167,7 @@ fn trace(lua: Lua, debugger: &mut Debugger) {
 }
 
 /// Prints the innermost local variable of this name, or `KEYS` or `ARGV`.
-fn print(lua: Lua, debugger: &mut Debugger, name: &[u8], max: usize) {
+fn print(lua: &mut Stack, debugger: &mut Debugger, name: &[u8], max: usize) {
     let mut level = 0;
     while frames::frame(lua, level).is_some() {
         let mut i = 1;
@@ -182,17 +182,18 @@ fn print(lua: Lua, debugger: &mut Debugger, name: &[u8], max: usize) {
         level += 1;
     }
     match name {
-        b"KEYS" | b"ARGV" => {
-            frames::push_global(lua, if name == b"KEYS" { c"KEYS" } else { c"ARGV" });
+        b"KEYS" | b"ARGV" if sandbox::push_real(lua, GLOBALS) => {
+            lua.push_bytes(name);
+            lua.raw_get(-2);
             show_value(lua, debugger, b"<value> ", max);
-            lua.pop(1);
+            lua.pop(2);
         }
         _ => debugger.print("No such variable."),
     }
 }
 
 /// Prints all local variables of the running function.
-fn print_all(lua: Lua, debugger: &mut Debugger, max: usize) {
+fn print_all(lua: &mut Stack, debugger: &mut Debugger, max: usize) {
     let (mut i, mut any) = (1, false);
     while let Some(name) = frames::push_local(lua, 0, i) {
         if name != b"(*temporary)" {
@@ -208,18 +209,18 @@ fn print_all(lua: Lua, debugger: &mut Debugger, max: usize) {
 }
 
 /// Prints the value on top of the stack, which stays there.
-fn show_value(lua: Lua, debugger: &mut Debugger, before: &[u8], max: usize) {
+fn show_value(lua: &mut Stack, debugger: &mut Debugger, before: &[u8], max: usize) {
     let mut line = before.to_vec();
     show::value(lua, debugger.display_limit(max), &mut line);
     debugger.print_truncated(line);
 }
 
 /// `eval`: runs the client's code, as an expression if possible, and prints the result.
-fn evaluate(lua: Lua, shared: &Shared) {
-    if compile(lua, shared) {
+fn evaluate(lua: &mut Lua) {
+    if compile(lua) {
         let ok = lua.call(0, 1);
-        let max = shared.memory.limit();
-        let Some(debugger) = &mut shared.run_state().debugger else { return };
+        let max = lua.memory().limit();
+        let (lua, RunState { debugger: Some(debugger), .. }) = lua.split() else { return };
         if ok {
             show_value(lua, debugger, b"<retval> ", max);
         } else {
@@ -230,8 +231,9 @@ fn evaluate(lua: Lua, shared: &Shared) {
 }
 
 /// Compiles the arguments of the command. Pushes the function, or another value and returns `false`.
-fn compile(lua: Lua, shared: &Shared) -> bool {
-    let Some(debugger) = &mut shared.run_state().debugger else {
+fn compile(lua: &mut Lua) -> bool {
+    let (lua, state) = lua.split();
+    let Some(debugger) = &mut state.debugger else {
         lua.push_nil();
         return false;
     };
@@ -250,7 +252,7 @@ fn compile(lua: Lua, shared: &Shared) -> bool {
 }
 
 /// Returns the text of the error on top of the stack.
-fn message(lua: Lua) -> Vec<u8> {
+fn message(lua: &mut Stack) -> Vec<u8> {
     match lua.kind(-1) {
         Kind::Table => {
             lua.field(-1, "err");
@@ -264,67 +266,68 @@ fn message(lua: Lua) -> Vec<u8> {
 }
 
 /// `valkey`, `redis`: runs a command like `redis.call`, which prints it and the reply.
-fn call(lua: Lua, shared: &Shared) {
-    let Some(debugger) = &mut shared.run_state().debugger else { return };
+fn call(lua: &mut Lua) {
+    let (stack, RunState { debugger: Some(debugger), .. }) = lua.split() else { return };
     let count = debugger.words.len() - 1;
-    if !lua.ensure(count as i32 + 1) {
+    if !stack.ensure(count as i32 + 1) {
         return debugger.print("max lua stack reached");
     }
-    lua.push_function(api::call, 0);
+    stack.push_function(api::call, 0);
     for i in 1..=count {
-        lua.push_bytes(debugger.word(i).unwrap_or_default());
+        stack.push_bytes(debugger.word(i).unwrap_or_default());
     }
     debugger.step = true;
     // An error is already printed.
     lua.call(count as i32, 1);
-    if let Some(debugger) = &mut shared.run_state().debugger {
+    if let Some(debugger) = &mut lua.run_state().debugger {
         debugger.step = false;
     }
     lua.pop(1);
 }
 
-/// Prints the command that is about to run, in step mode.
-#[cold]
-pub(crate) fn report_call(shared: &Shared) {
-    let RunState { request, debugger: Some(debugger), .. } = shared.run_state() else { return };
-    if !debugger.step {
-        return;
+impl Debugger {
+    /// Prints the command that is about to run, in step mode.
+    #[cold]
+    pub(crate) fn report_call(&mut self, request: &[&[u8]]) {
+        if !self.step {
+            return;
+        }
+        let mut line = b"<command>".to_vec();
+        for word in request.iter().take(MAX_ARGUMENTS) {
+            line.push(b' ');
+            line.extend_from_slice(word);
+        }
+        if request.len() > MAX_ARGUMENTS {
+            line.extend_from_slice(format!(" ... ({} more)", request.len() - MAX_ARGUMENTS).as_bytes());
+        }
+        self.output.push(line);
     }
-    let mut line = b"<command>".to_vec();
-    for word in request.iter().take(MAX_ARGUMENTS) {
-        line.push(b' ');
-        line.extend_from_slice(word);
+
+    /// Prints the reply of a command, in step mode. `max` limits the formatted bytes.
+    #[cold]
+    pub(crate) fn report_reply(&mut self, reply: &[u8], max: usize) {
+        if !self.step {
+            return;
+        }
+        let mut line = b"<reply> ".to_vec();
+        show::reply(reply, self.display_limit(max), &mut line);
+        self.print_truncated(line);
+        if reply.first() == Some(&b'-') {
+            let bare = CALL_ERRORS.iter().any(|begin| reply.starts_with(begin));
+            let text = if bare { reply[b"-ERR ".len()..].trim_ascii_end() } else { reply };
+            self.output.push([b"<error> ", text].concat());
+        }
     }
-    if request.len() > MAX_ARGUMENTS {
-        line.extend_from_slice(format!(" ... ({} more)", request.len() - MAX_ARGUMENTS).as_bytes());
-    }
-    debugger.output.push(line);
 }
 
-/// Prints the reply of a command, in step mode.
-#[cold]
-pub(crate) fn report_reply(shared: &Shared) {
-    let max = shared.memory.limit();
-    let RunState { reply, debugger: Some(debugger), .. } = shared.run_state() else { return };
-    if !debugger.step {
-        return;
-    }
-    let mut line = b"<reply> ".to_vec();
-    show::reply(reply, debugger.display_limit(max), &mut line);
-    debugger.print_truncated(line);
-    if reply.first() == Some(&b'-') {
-        let bare = CALL_ERRORS.iter().any(|begin| reply.starts_with(begin));
-        let text = if bare { reply[b"-ERR ".len()..].trim_ascii_end() } else { reply };
-        debugger.output.push([b"<error> ", text].concat());
-    }
-}
-
-/// Prints an error raised by a function of this crate, in step mode.
-#[cold]
-pub(crate) fn report_error(shared: &Shared, text: &[&[u8]]) {
-    if let Some(debugger) = &mut shared.run_state().debugger
-        && debugger.step
-    {
-        debugger.output.push([b"<error> ", text.concat().as_slice()].concat());
+impl RunState {
+    /// Prints an error raised by a function of this crate, in step mode.
+    #[cold]
+    pub(crate) fn report_error(&mut self, text: &[&[u8]]) {
+        if let Some(debugger) = &mut self.debugger
+            && debugger.step
+        {
+            debugger.output.push([b"<error> ", text.concat().as_slice()].concat());
+        }
     }
 }

@@ -1,6 +1,6 @@
 //! Formats Lua values and replies for the debugging client.
 
-use crate::lua::{Kind, Lua};
+use crate::lua::{Kind, Stack};
 use crate::sandbox;
 use std::io::Write;
 
@@ -9,11 +9,11 @@ const MAX_DEPTH: usize = 10;
 
 /// Appends the value on top of the stack, which stays there. Stops soon after `max` bytes, since tables that
 /// refer to each other have no natural end.
-pub(super) fn value(lua: Lua, max: usize, out: &mut Vec<u8>) {
+pub(super) fn value(lua: &mut Stack, max: usize, out: &mut Vec<u8>) {
     nested(lua, max, 0, out);
 }
 
-fn nested(lua: Lua, max: usize, depth: usize, out: &mut Vec<u8>) {
+fn nested(lua: &mut Stack, max: usize, depth: usize, out: &mut Vec<u8>) {
     if depth == MAX_DEPTH || !lua.ensure(8) {
         return out.extend_from_slice(b"<max recursion level reached! Nested table?>");
     }
@@ -35,7 +35,7 @@ fn nested(lua: Lua, max: usize, depth: usize, out: &mut Vec<u8>) {
 }
 
 /// Appends the table on top of the stack; without keys if they are 1, 2, 3 and so on.
-fn table(lua: Lua, max: usize, depth: usize, out: &mut Vec<u8>) {
+fn table(lua: &mut Stack, max: usize, depth: usize, out: &mut Vec<u8>) {
     // A read-only table is an empty proxy; print the real one.
     if !sandbox::push_real(lua, -1) {
         lua.push_copy(-1);
@@ -64,7 +64,7 @@ fn table(lua: Lua, max: usize, depth: usize, out: &mut Vec<u8>) {
 }
 
 /// Whether the keys of the table on top of the stack are 1, 2, 3 and so on, in this order.
-fn is_sequence(lua: Lua) -> bool {
+fn is_sequence(lua: &mut Stack) -> bool {
     let mut expected = 1.0;
     lua.push_nil();
     while lua.next(-2) {

@@ -4,7 +4,7 @@ use super::function;
 use crate::lua::{Kind, Lua, LuaError, LuaResult};
 
 /// Pushes the library.
-pub(crate) fn push(lua: Lua) {
+pub(crate) fn push(lua: &mut Lua) {
     lua.push_table(0, 12);
     function(lua, "tobit", |lua| push_result(lua, bits(lua, 1)?));
     function(lua, "bnot", |lua| push_result(lua, !bits(lua, 1)?));
@@ -21,18 +21,18 @@ pub(crate) fn push(lua: Lua) {
 }
 
 /// Rounds a number to an integer and returns its low 32 bits.
-fn bits(lua: Lua, argument: i32) -> Result<u32, LuaError> {
+fn bits(lua: &Lua, argument: i32) -> Result<u32, LuaError> {
     let n = lua.check_number(argument)?;
     // 2^52 + 2^51: adding it leaves the integer's bits at the end of the mantissa.
     Ok((n + 6_755_399_441_055_744.0).to_bits() as u32)
 }
 
-fn push_result(lua: Lua, bits: u32) -> LuaResult {
+fn push_result(lua: &Lua, bits: u32) -> LuaResult {
     lua.push_number(f64::from(bits as i32));
     Ok(1)
 }
 
-fn fold(lua: Lua, f: fn(u32, u32) -> u32) -> LuaResult {
+fn fold(lua: &mut Lua, f: fn(u32, u32) -> u32) -> LuaResult {
     let mut all = bits(lua, 1)?;
     for i in (2..=lua.top()).rev() {
         all = f(all, bits(lua, i)?);
@@ -40,13 +40,13 @@ fn fold(lua: Lua, f: fn(u32, u32) -> u32) -> LuaResult {
     push_result(lua, all)
 }
 
-fn shift(lua: Lua, f: fn(u32, u32) -> u32) -> LuaResult {
+fn shift(lua: &mut Lua, f: fn(u32, u32) -> u32) -> LuaResult {
     let value = bits(lua, 1)?;
     push_result(lua, f(value, bits(lua, 2)? & 31))
 }
 
 /// `bit.tohex(x [, digits])`: a negative number of digits asks for capitals.
-fn tohex(lua: Lua) -> LuaResult {
+fn tohex(lua: &mut Lua) -> LuaResult {
     let value = bits(lua, 1)?;
     let digits = if lua.kind(2) == Kind::None { 8 } else { bits(lua, 2)? as i32 };
     let all = if digits < 0 { format!("{value:08X}") } else { format!("{value:08x}") };

@@ -23,7 +23,7 @@ enum Setting {
 const DEFAULTS: [f64; 9] = [0.0, 2.0, 10.0, 1000.0, 1000.0, 0.0, 1.0, 1.0, 14.0];
 
 /// Pushes a new instance of the library.
-pub(crate) fn push(lua: Lua) {
+pub(crate) fn push(lua: &mut Lua) {
     lua.push_table(0, 16);
     lua.push_table(DEFAULTS.len(), 0);
     for (i, value) in DEFAULTS.into_iter().enumerate() {
@@ -80,31 +80,31 @@ pub(crate) fn push(lua: Lua) {
 }
 
 /// Pushes `cjson.null`, which can be stored in a table, unlike nil.
-pub(super) fn push_null(lua: Lua) {
+pub(super) fn push_null(lua: &mut Lua) {
     lua.push_mark(std::ptr::null());
 }
 
 /// Adds a function to the library. The settings are on top of the stack, the library below them.
-fn function<F: Fn(Lua) -> LuaResult + Copy>(lua: Lua, name: &str, f: F) {
+fn function<F: Fn(&mut Lua) -> LuaResult + Copy>(lua: &mut Lua, name: &str, f: F) {
     lua.push_copy(-1);
     lua.push_function(f, 1);
     lua.set_field(-3, name);
 }
 
-fn setting(lua: Lua, setting: Setting) -> f64 {
+fn setting(lua: &mut Lua, setting: Setting) -> f64 {
     lua.raw_get_at(upvalue(1), setting as usize);
     let value = lua.number(-1).unwrap_or_default();
     lua.pop(1);
     value
 }
 
-fn set(lua: Lua, setting: Setting, value: f64) {
+fn set(lua: &mut Lua, setting: Setting, value: f64) {
     lua.push_number(value);
     lua.raw_set_at(upvalue(1), setting as usize);
 }
 
 /// Sets the number of arguments; missing ones become nil. Fails if there are more.
-fn arguments(lua: Lua, count: c_int) -> Result<(), LuaError> {
+fn arguments(lua: &mut Lua, count: c_int) -> Result<(), LuaError> {
     if lua.top() > count {
         return Err(LuaError::Argument(count + 1, "found too many arguments".into()));
     }
@@ -113,7 +113,7 @@ fn arguments(lua: Lua, count: c_int) -> Result<(), LuaError> {
 }
 
 /// Changes a numeric setting if the argument is not nil. Pushes its value.
-fn integer(lua: Lua, argument: c_int, which: Setting, min: i32, max: i32) -> LuaResult {
+fn integer(lua: &mut Lua, argument: c_int, which: Setting, min: i32, max: i32) -> LuaResult {
     if lua.kind(argument) != Kind::Nil {
         let value = lua.check_integer(argument)?;
         if value < min.into() || value > max.into() {
@@ -121,13 +121,14 @@ fn integer(lua: Lua, argument: c_int, which: Setting, min: i32, max: i32) -> Lua
         }
         set(lua, which, value as f64);
     }
-    lua.push_number(setting(lua, which));
+    let value = setting(lua, which);
+    lua.push_number(value);
     Ok(1)
 }
 
 /// Changes a setting to one of `words` if the argument is not nil; `true` stands for the second. Pushes its
 /// value.
-fn choice(lua: Lua, argument: c_int, which: Setting, words: &[&str]) -> LuaResult {
+fn choice(lua: &mut Lua, argument: c_int, which: Setting, words: &[&str]) -> LuaResult {
     match lua.kind(argument) {
         Kind::Nil => {}
         Kind::Boolean => set(lua, which, f64::from(u8::from(lua.boolean(argument)))),
@@ -147,11 +148,13 @@ fn choice(lua: Lua, argument: c_int, which: Setting, words: &[&str]) -> LuaResul
     Ok(1)
 }
 
-fn decode(lua: Lua) -> LuaResult {
+#[allow(unsafe_code)]
+fn decode(lua: &mut Lua) -> LuaResult {
     if lua.top() != 1 {
         return Err(LuaError::Argument(1, "expected 1 argument".into()));
     }
-    let text = lua.check_text(1)?;
+    // SAFETY: the code below removes only values that it has pushed.
+    let text = unsafe { lua.check_text_unbound(1) }?;
     if text.len() >= 2 && (text[0] == 0 || text[1] == 0) {
         return Err(LuaError::At("JSON parser does not support UTF-16 or UTF-32".into()));
     }
@@ -161,12 +164,11 @@ fn decode(lua: Lua) -> LuaResult {
     Ok(1)
 }
 
-fn encode(lua: Lua) -> LuaResult {
+fn encode(lua: &mut Lua) -> LuaResult {
     if lua.top() != 1 {
         return Err(LuaError::Argument(1, "expected 1 argument".into()));
     }
     let mut encoder = Encoder {
-        lua,
         out: Vec::new(),
         depth: setting(lua, Setting::EncodeDepth) as usize,
         precision: setting(lua, Setting::Precision) as usize,
@@ -177,13 +179,12 @@ fn encode(lua: Lua) -> LuaResult {
             setting(lua, Setting::SparseSafe) as i64,
         ),
     };
-    encoder.value(0)?;
+    encoder.value(lua, 0)?;
     lua.push_bytes(&encoder.out);
     Ok(1)
 }
 
 struct Encoder {
-    lua: Lua,
     out: Vec<u8>,
     depth: usize,
     precision: usize,
@@ -195,38 +196,32 @@ struct Encoder {
 
 impl Encoder {
     /// Writes the value on top of the stack, which stays there.
-    fn value(&mut self, depth: usize) -> Result<(), LuaError> {
-        let lua = self.lua;
+    fn value(&mut self, lua: &mut Lua, depth: usize) -> Result<(), LuaError> {
         check_size(lua, &self.out)?;
         match lua.kind(-1) {
             Kind::String => self.string(lua.bytes(-1).unwrap_or_default()),
-            Kind::Number => self.number(-1)?,
+            Kind::Number => self.number(lua, -1)?,
             Kind::Boolean => self.out.extend_from_slice(if lua.boolean(-1) { b"true" } else { b"false" }),
             Kind::Nil => self.out.extend_from_slice(b"null"),
             Kind::LightUserdata if lua.address(-1).is_null() => self.out.extend_from_slice(b"null"),
-            Kind::Table => self.table(depth + 1)?,
-            _ => return Err(self.error(-1, "type not supported")),
+            Kind::Table => self.table(lua, depth + 1)?,
+            _ => return Err(encode_error(lua, -1, "type not supported")),
         }
         Ok(())
     }
 
-    fn error(&self, index: c_int, why: &str) -> LuaError {
-        LuaError::At(format!("Cannot serialise {}: {why}", self.lua.kind(index).name()).into())
-    }
-
-    fn table(&mut self, depth: usize) -> Result<(), LuaError> {
-        if depth > self.depth || !self.lua.ensure(3) {
+    fn table(&mut self, lua: &mut Lua, depth: usize) -> Result<(), LuaError> {
+        if depth > self.depth || !lua.ensure(3) {
             return Err(LuaError::At(format!("Cannot serialise, excessive nesting ({depth})").into()));
         }
-        match self.array_length()? {
-            Some(n) => self.array(n, depth),
-            None => self.object(depth),
+        match self.array_length(lua)? {
+            Some(n) => self.array(lua, n, depth),
+            None => self.object(lua, depth),
         }
     }
 
     /// Returns the highest index if the table on top of the stack is a non-empty array.
-    fn array_length(&self) -> Result<Option<i64>, LuaError> {
-        let lua = self.lua;
+    fn array_length(&self, lua: &mut Lua) -> Result<Option<i64>, LuaError> {
         let (mut highest, mut count) = (0, 0);
         lua.push_nil();
         while lua.next(-2) {
@@ -243,29 +238,28 @@ impl Encoder {
         let highest = i64::from(highest);
         if ratio > 0 && highest > count * ratio && highest > safe {
             if !convert {
-                return Err(self.error(-1, "excessively sparse array"));
+                return Err(encode_error(lua, -1, "excessively sparse array"));
             }
             return Ok(None);
         }
         Ok(Some(highest).filter(|&n| n > 0))
     }
 
-    fn array(&mut self, n: i64, depth: usize) -> Result<(), LuaError> {
+    fn array(&mut self, lua: &mut Lua, n: i64, depth: usize) -> Result<(), LuaError> {
         self.out.push(b'[');
         for i in 1..=n {
             if i > 1 {
                 self.out.push(b',');
             }
-            self.lua.raw_get_at(-1, i as usize);
-            self.value(depth)?;
-            self.lua.pop(1);
+            lua.raw_get_at(-1, i as usize);
+            self.value(lua, depth)?;
+            lua.pop(1);
         }
         self.out.push(b']');
         Ok(())
     }
 
-    fn object(&mut self, depth: usize) -> Result<(), LuaError> {
-        let lua = self.lua;
+    fn object(&mut self, lua: &mut Lua, depth: usize) -> Result<(), LuaError> {
         self.out.push(b'{');
         let mut first = true;
         lua.push_nil();
@@ -276,30 +270,30 @@ impl Encoder {
             match lua.kind(-2) {
                 Kind::Number => {
                     self.out.push(b'"');
-                    self.number(-2)?;
+                    self.number(lua, -2)?;
                     self.out.extend_from_slice(b"\":");
                 }
                 Kind::String => {
                     self.string(lua.bytes(-2).unwrap_or_default());
                     self.out.push(b':');
                 }
-                _ => return Err(self.error(-2, "table key must be a number or string")),
+                _ => return Err(encode_error(lua, -2, "table key must be a number or string")),
             }
-            self.value(depth)?;
+            self.value(lua, depth)?;
             lua.pop(1);
         }
         self.out.push(b'}');
         Ok(())
     }
 
-    fn number(&mut self, index: c_int) -> Result<(), LuaError> {
-        let n = self.lua.number(index).unwrap_or_default();
+    fn number(&mut self, lua: &mut Lua, index: c_int) -> Result<(), LuaError> {
+        let n = lua.number(index).unwrap_or_default();
         if n.is_finite() {
             number::print(&mut self.out, n, self.precision);
             return Ok(());
         }
         match self.invalid {
-            0 => return Err(self.error(index, "must not be NaN or Inf")),
+            0 => return Err(encode_error(lua, index, "must not be NaN or Inf")),
             1 if n.is_nan() => {
                 self.out.extend_from_slice(if n.is_sign_negative() { b"-nan" } else { b"nan" })
             }
@@ -336,4 +330,8 @@ impl Encoder {
         self.out.extend_from_slice(&bytes[from..]);
         self.out.push(b'"');
     }
+}
+
+fn encode_error(lua: &Lua, index: c_int, why: &str) -> LuaError {
+    LuaError::At(format!("Cannot serialise {}: {why}", lua.kind(index).name()).into())
 }

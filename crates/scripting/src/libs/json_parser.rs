@@ -41,7 +41,7 @@ impl Token {
 }
 
 pub(super) struct Parser<'a> {
-    lua: Lua,
+    lua: &'a mut Lua,
     text: &'a [u8],
     at: usize,
     /// Position of the current token, or of the error in it.
@@ -54,7 +54,7 @@ pub(super) struct Parser<'a> {
 
 impl<'a> Parser<'a> {
     /// Creates a parser that allows `max_depth` nested levels.
-    pub(super) fn new(lua: Lua, text: &'a [u8], max_depth: usize, invalid: bool) -> Parser<'a> {
+    pub(super) fn new(lua: &'a mut Lua, text: &'a [u8], max_depth: usize, invalid: bool) -> Parser<'a> {
         Parser { lua, text, at: 0, index: 0, depth: 0, max_depth, invalid }
     }
 

@@ -7,7 +7,7 @@ use crate::lua::{Kind, Lua, LuaError, LuaResult};
 const MAX_DEPTH: usize = 16;
 
 /// Pushes the library.
-pub(crate) fn push(lua: Lua) {
+pub(crate) fn push(lua: &mut Lua) {
     lua.push_table(0, 8);
     function(lua, "pack", pack);
     function(lua, "unpack", |lua| unpack(lua, 0, 0));
@@ -26,14 +26,14 @@ pub(crate) fn push(lua: Lua) {
     text(lua, "_DESCRIPTION", "MessagePack C implementation for Lua");
 }
 
-fn optional(lua: Lua, argument: i32) -> Result<i64, LuaError> {
+fn optional(lua: &Lua, argument: i32) -> Result<i64, LuaError> {
     match lua.kind(argument) {
         Kind::None | Kind::Nil => Ok(0),
         _ => lua.check_integer(argument),
     }
 }
 
-fn pack(lua: Lua) -> LuaResult {
+fn pack(lua: &mut Lua) -> LuaResult {
     let count = lua.top();
     if count == 0 {
         return Err(argument_error("MessagePack pack needs input."));
@@ -56,7 +56,7 @@ fn argument_error(text: &'static str) -> LuaError {
 }
 
 /// Pops a value and writes it.
-fn write(lua: Lua, out: &mut Vec<u8>, level: usize) -> Result<(), LuaError> {
+fn write(lua: &mut Lua, out: &mut Vec<u8>, level: usize) -> Result<(), LuaError> {
     check_size(lua, out)?;
     match lua.kind(-1) {
         Kind::String => {
@@ -135,7 +135,7 @@ fn write_integer(out: &mut Vec<u8>, n: i64) {
     }
 }
 
-fn write_table(lua: Lua, out: &mut Vec<u8>, level: usize) -> Result<(), LuaError> {
+fn write_table(lua: &mut Lua, out: &mut Vec<u8>, level: usize) -> Result<(), LuaError> {
     if !lua.ensure(4) {
         return Err(LuaError::At("stack overflow (in function mp_encode_lua_table)".into()));
     }
@@ -160,7 +160,7 @@ fn write_table(lua: Lua, out: &mut Vec<u8>, level: usize) -> Result<(), LuaError
 }
 
 /// Returns the number of pairs of the table on top of the stack, and whether it is an array.
-fn shape(lua: Lua) -> (usize, bool) {
+fn shape(lua: &mut Lua) -> (usize, bool) {
     let (mut count, mut max_key, mut dense) = (0usize, 0i32, true);
     lua.push_nil();
     while lua.next(-2) {
@@ -175,8 +175,10 @@ fn shape(lua: Lua) -> (usize, bool) {
 
 /// Reads up to `limit` values from `offset` on; all if both are 0. Otherwise the first result is the next
 /// offset, or -1 at the end.
-fn unpack(lua: Lua, limit: i64, offset: i64) -> LuaResult {
-    let bytes = lua.check_text(1)?;
+#[allow(unsafe_code)]
+fn unpack(lua: &mut Lua, limit: i64, offset: i64) -> LuaResult {
+    // SAFETY: the code below removes only values above the first argument.
+    let bytes = unsafe { lua.check_text_unbound(1) }?;
     if offset < 0 || limit < 0 {
         // lua-cmsgpack prints the length here, not the limit.
         let len = bytes.len();
@@ -199,17 +201,18 @@ fn unpack(lua: Lua, limit: i64, offset: i64) -> LuaResult {
     if all {
         return Ok(count);
     }
+    let left = reader.left.len();
     if !lua.ensure(1) {
         return Err(LuaError::At("stack overflow (in function mp_unpack_full)".into()));
     }
-    let next = if reader.left.is_empty() { -1.0 } else { (bytes.len() - reader.left.len()) as f64 };
+    let next = if left == 0 { -1.0 } else { (bytes.len() - left) as f64 };
     lua.push_number(next);
     lua.insert(2);
     Ok(count + 1)
 }
 
 struct Reader<'a> {
-    lua: Lua,
+    lua: &'a mut Lua,
     left: &'a [u8],
 }
 

@@ -9,7 +9,7 @@ const MAX_INT_BYTES: usize = 32;
 const DEFAULT_ALIGN: usize = 8;
 
 /// Pushes the library.
-pub(crate) fn push(lua: Lua) {
+pub(crate) fn push(lua: &mut Lua) {
     lua.push_table(0, 3);
     function(lua, "pack", pack);
     function(lua, "unpack", unpack);
@@ -99,7 +99,7 @@ impl<'a> Format<'a> {
     }
 }
 
-fn pack(lua: Lua) -> LuaResult {
+fn pack(lua: &mut Lua) -> LuaResult {
     let mut format = Format::new(lua.check_text(1)?);
     let mut out = Vec::new();
     let mut argument = 2;
@@ -154,9 +154,11 @@ fn to_unsigned(n: f64) -> u64 {
     if n < TWO_POW_63 { n as u64 } else { (to_integer(n - TWO_POW_63) as u64) ^ (1 << 63) }
 }
 
-fn unpack(lua: Lua) -> LuaResult {
-    let mut format = Format::new(lua.check_text(1)?);
-    let data = lua.check_text(2)?;
+#[allow(unsafe_code)]
+fn unpack(lua: &mut Lua) -> LuaResult {
+    // SAFETY: the code below removes only values above the third argument.
+    let (format, data) = unsafe { (lua.check_text_unbound(1)?, lua.check_text_unbound(2)?) };
+    let mut format = Format::new(format);
     let start = match lua.kind(3) {
         Kind::None | Kind::Nil => 1,
         _ => lua.check_integer(3)?,
@@ -239,7 +241,7 @@ fn integer(format: &Format<'_>, bytes: &[u8], signed: bool) -> f64 {
     value as i64 as f64
 }
 
-fn size(lua: Lua) -> LuaResult {
+fn size(lua: &mut Lua) -> LuaResult {
     let mut format = Format::new(lua.check_text(1)?);
     let mut at = 0;
     while let Some((option, size, padding)) = format.next(at)? {

@@ -108,3 +108,42 @@ fn scripts_cannot_exceed_the_memory_limit() {
         assert!(used < 40 << 20, "{used} bytes after {code}");
     }
 }
+
+#[test]
+fn error_of_a_coroutine_at_the_memory_limit_does_not_end_the_process() {
+    let mut world = World::new();
+    world.run("return 1");
+    world.scripts.engine().expect("a state").set_memory_limit(2 << 20);
+    // Each coroutine resumes the next until Lua refuses one. Their stacks have grown before memory runs out.
+    let code = "
+        local all, kept, message = {}
+        local function fill() while true do kept = {kept} end end
+        local function grow(depth) if depth > 0 then pcall(grow, depth - 1) end end
+        local function descend(n)
+            if n == 150 then pcall(fill) end
+            local ok, text = coroutine.resume(all[n], n + 1)
+            if not ok then message = message or text end
+        end
+        for i = 1, 250 do all[i] = coroutine.create(function() grow(5) descend(coroutine.yield()) end) end
+        collectgarbage('stop')
+        for i = 1, 250 do coroutine.resume(all[i]) end
+        descend(1)
+        return message";
+    assert_eq!(world.run(code), "$16\r\nC stack overflow\r\n");
+}
+
+#[test]
+fn results_of_xpcall_may_fill_the_stack() {
+    assert_eq!(
+        World::new().run("return select('#', xpcall(function() return unpack({}, 1, 100) end, error))"),
+        ":101\r\n"
+    );
+}
+
+#[test]
+fn reply_nested_deeper_than_the_stack_ends_in_nil() {
+    let code = "local t, depth = redis.call('echo', string.rep('*1\\r\\n', 9000) .. ':1\\r\\n'), 0
+        while t do t, depth = t[1], depth + 1 end
+        return depth > 7000 and depth < 9000";
+    assert_eq!(World::new().run(code), ":1\r\n");
+}
