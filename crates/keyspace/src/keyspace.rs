@@ -5,7 +5,7 @@ use crate::db::{Db, ExpireProgress};
 use crate::entry::{Entry, OwnedEntry};
 use crate::snapshot::{self, Snapshot, SnapshotPart, SnapshotProgress};
 use crate::store::{Store, hash_key};
-use crate::write::DbMut;
+use crate::write::{DbMut, Writer};
 use tanist_collections::{DeferredFree, EncodingPolicy, KeyHash, Seed};
 use tanist_types::{DbIndex, UnixMs};
 
@@ -113,15 +113,15 @@ impl Keyspace {
     #[inline]
     #[must_use]
     pub fn db_mut(&mut self, index: DbIndex) -> DbMut<'_> {
-        DbMut {
-            db: &mut self.dbs[index.index()],
+        let db = &mut self.dbs[index.index()];
+        let writer = Writer {
             index,
             snapshot: &mut self.snapshot,
+            snapshot_slot: db.snapshot_slot,
             deferred_free: &mut self.deferred_free,
-            policy: &self.policy,
             access_on_write: self.access_on_write,
-            created: &mut self.created,
-        }
+        };
+        DbMut { db, writer, policy: &self.policy, created: &mut self.created }
     }
 
     /// Switches the recording of created keys for [`Keyspace::take_created`] on or off.

@@ -3,12 +3,11 @@
 //! Invariants, checked by [`Store::check`]: every address in `main` belongs to a live entry that only this
 //! store owns. `volatile` holds exactly the entries with an expiry, `fields` the hashes with expiring fields.
 //! `entry_bytes` is the memory of all entries. Entries are borrowed from the store, so they cannot outlive a
-//! change of it.
+//! change of it. A [`Slot`] borrows the store mutably, so it cannot become stale.
 #![allow(unsafe_code)]
 
 use crate::access::Access;
-use crate::entry::{Entry, EntryPtr, Form, OwnedEntry};
-use std::mem::ManuallyDrop;
+use crate::entry::{Entry, EntryMut, EntryPtr, Form, OwnedEntry};
 use tanist_collections::table::{Found, Table};
 use tanist_collections::{KeyHash, Seed};
 use tanist_types::{Rng, UnixMs};
@@ -83,9 +82,15 @@ impl Store {
         self.volatile.end_reserve();
     }
 
-    /// Finds the slot of a key.
+    /// Finds the entry of a key, for changes.
     #[inline]
-    pub(crate) fn locate(&self, key: &[u8], h: KeyHash) -> Option<Found> {
+    pub(crate) fn slot(&mut self, key: &[u8], h: KeyHash) -> Option<Slot<'_>> {
+        let found = self.locate(key, h)?;
+        Some(Slot { store: self, h, found })
+    }
+
+    #[inline]
+    fn locate(&self, key: &[u8], h: KeyHash) -> Option<Found> {
         // SAFETY: the entry is read only during the call.
         self.main.find(h.0, |address| unsafe { view(address) }.key_is(key))
     }
@@ -97,31 +102,27 @@ impl Store {
         Some(unsafe { view(found.address) })
     }
 
-    /// Whether the hash is that of an entry other than `except`.
+    /// Whether an entry has this hash.
     #[inline]
-    pub(crate) fn has_other(&self, h: KeyHash, except: Option<Found>) -> bool {
-        let except = except.map_or(0, |found| found.address);
-        self.main.find(h.0, |address| address != except && hash_of(self.seed, address) == h.0).is_some()
+    pub(crate) fn has_hash(&self, h: KeyHash) -> bool {
+        self.find_by_hash(h, |_| true).is_some()
     }
 
-    /// Finds the `n`-th slot, from zero, whose key has this hash.
-    pub(crate) fn locate_nth(&self, h: KeyHash, n: usize) -> Option<Found> {
-        let mut left = n;
-        self.main.find(h.0, |address| {
-            let same = hash_of(self.seed, address) == h.0;
-            let is = same && left == 0;
-            left -= usize::from(same && !is);
-            is
-        })
+    /// Finds the first entry with this hash whose address `is` accepts.
+    #[inline]
+    fn find_by_hash(&self, h: KeyHash, mut is: impl FnMut(u64) -> bool) -> Option<Found> {
+        // SAFETY: the address comes from the table, and the entry is read only during the call.
+        self.main.find(h.0, |address| is(address) && self.hash(unsafe { view(address) }) == h)
     }
 
-    /// The entry in a slot. For this and the methods below, the slot must have been found after the last
-    /// change.
-    #[inline]
-    pub(crate) fn at(&self, h: KeyHash, found: Found) -> Entry<'_> {
-        debug_assert!(self.main.find(h.0, |address| address == found.address).is_some());
-        // SAFETY: the caller found the address in this store and has not changed it since.
-        unsafe { view(found.address) }
+    /// Calls `edit` with every entry that has this hash, like [`Slot::edit`].
+    #[cold]
+    pub(crate) fn edit_all(&mut self, h: KeyHash, edit: &mut dyn FnMut(&mut EntryMut<'_>)) {
+        let mut done = Vec::new();
+        while let Some(found) = self.find_by_hash(h, |address| !done.contains(&address)) {
+            done.push(found.address);
+            Slot { store: self, h, found }.edit(&mut *edit);
+        }
     }
 
     /// Adds an entry; its key must not exist yet.
@@ -131,154 +132,11 @@ impl Store {
         let fields = entry.entry().has_expiring_fields();
         self.entry_bytes += entry.entry().allocated();
         let address = entry.into_ptr().addr();
-        let seed = self.seed;
-        self.main.insert(h.0, address, &|address| hash_of(seed, address));
-        if volatile {
-            self.volatile.insert(h.0, address, &|address| hash_of(seed, address));
-        }
-        self.index_fields(h, address, false, fields);
-    }
-
-    /// Updates the index of hashes with expiring fields for the entry at this address.
-    #[inline]
-    fn index_fields(&mut self, h: KeyHash, address: u64, had: bool, has: bool) {
-        if had == has {
-            return;
-        }
-        let seed = self.seed;
-        if has {
-            self.fields.insert(h.0, address, &|address| hash_of(seed, address));
-        } else if let Some(indexed) = self.fields.find(h.0, |other| other == address) {
-            self.fields.remove(h.0, indexed);
-        }
-    }
-
-    /// Removes the entry in a slot and returns it.
-    pub(crate) fn remove(&mut self, h: KeyHash, found: Found) -> OwnedEntry {
-        // SAFETY: the table drops the address below, so the entry has a single owner again.
-        let entry = unsafe { owned(found.address) };
-        if entry.entry().expiry().is_some() {
-            self.remove_from_volatile(h, found.address);
-        }
-        self.index_fields(h, found.address, entry.entry().has_expiring_fields(), false);
-        self.main.remove(h.0, found);
-        self.entry_bytes -= entry.entry().allocated();
-        entry
-    }
-
-    /// Replaces the entry in a slot with another one of the same key. Returns the old entry.
-    #[inline]
-    pub(crate) fn replace(&mut self, h: KeyHash, found: Found, entry: OwnedEntry) -> OwnedEntry {
-        // SAFETY: the table drops the address below.
-        let old = unsafe { owned(found.address) };
-        self.entry_bytes += entry.entry().allocated();
-        self.entry_bytes -= old.entry().allocated();
-        let volatile = entry.entry().expiry().is_some();
-        let fields = entry.entry().has_expiring_fields();
-        let address = entry.into_ptr().addr();
-        self.index_fields(h, found.address, old.entry().has_expiring_fields(), false);
-        self.main.replace(h.0, found, address);
-        self.index_fields(h, address, false, fields);
-        match (old.entry().expiry().is_some(), volatile) {
-            (false, false) => {}
-            (false, true) => self.add_to_volatile(h, address),
-            (true, false) => self.remove_from_volatile(h, found.address),
-            (true, true) => {
-                if let Some(indexed) = self.volatile.find(h.0, |address| address == found.address) {
-                    self.volatile.replace(h.0, indexed, address);
-                }
-            }
-        }
-        old
-    }
-
-    /// Sets value and expiry of the entry in a slot. Returns the old entry if a new allocation was needed.
-    #[inline]
-    pub(crate) fn overwrite(
-        &mut self,
-        h: KeyHash,
-        found: Found,
-        form: Form<'_>,
-        expiry: Option<UnixMs>,
-        access: Access,
-    ) -> Option<OwnedEntry> {
-        let entry = self.at(h, found);
-        let had = entry.expiry().is_some();
-        // In place the entry keeps its size class; only the separate allocation of a long string can change.
-        let before = entry.external_bytes();
-        match self.change(found, |entry| entry.overwrite(form, expiry, access)) {
-            Err(form) => {
-                let new = OwnedEntry::new(self.at(h, found).key(), form, expiry, access);
-                Some(self.replace(h, found, new))
-            }
-            Ok(()) => {
-                self.entry_bytes += self.at(h, found).external_bytes();
-                self.entry_bytes -= before;
-                self.index_expiry(h, found.address, had, expiry.is_some());
-                None
-            }
-        }
-    }
-
-    /// Writes an integer over an integer; see [`OwnedEntry::overwrite_int`].
-    #[inline]
-    pub(crate) fn overwrite_int(&mut self, found: Found, n: i64, access: Access) -> bool {
-        self.change(found, |entry| entry.overwrite_int(n, access))
-    }
-
-    /// Updates the index of expiring entries for an entry that keeps its address.
-    #[inline]
-    fn index_expiry(&mut self, h: KeyHash, address: u64, had: bool, has: bool) {
-        match (had, has) {
-            (false, true) => self.add_to_volatile(h, address),
-            (true, false) => self.remove_from_volatile(h, address),
-            _ => {}
-        }
-    }
-
-    /// Sets or removes the expiry of the entry in a slot.
-    pub(crate) fn set_expiry(&mut self, h: KeyHash, found: Found, expiry: Option<UnixMs>) {
-        let had = self.at(h, found).expiry().is_some();
-        if !self.change(found, |entry| entry.overwrite_expiry(expiry)) {
-            let new = self.edit(h, found, |entry| entry.with_expiry(expiry));
-            drop(self.replace(h, found, new));
-            return;
-        }
-        self.index_expiry(h, found.address, had, expiry.is_some());
-    }
-
-    /// Changes the entry in a slot in place and updates the memory count. `edit` must keep its expiry and
-    /// size; a long string may be reallocated.
-    pub(crate) fn edit<R>(&mut self, h: KeyHash, found: Found, edit: impl FnOnce(&mut OwnedEntry) -> R) -> R {
-        let old = self.at(h, found);
-        let had = old.has_expiring_fields();
-        self.entry_bytes -= old.allocated();
-        let result = self.change(found, edit);
-        let new = self.at(h, found);
-        let has = new.has_expiring_fields();
-        self.entry_bytes += new.allocated();
-        self.index_fields(h, found.address, had, has);
-        result
-    }
-
-    #[inline]
-    fn change<R>(&mut self, found: Found, change: impl FnOnce(&mut OwnedEntry) -> R) -> R {
-        let Some(ptr) = EntryPtr::from_addr(found.address) else {
-            unreachable!("tables hold no zero address")
-        };
-        // SAFETY: the address was found in this store since its last change, and `self` is borrowed uniquely.
-        let mut entry: ManuallyDrop<OwnedEntry> = unsafe { ptr.borrow_mut() };
-        change(&mut entry)
-    }
-
-    fn add_to_volatile(&mut self, h: KeyHash, address: u64) {
-        let seed = self.seed;
-        self.volatile.insert(h.0, address, &|address| hash_of(seed, address));
-    }
-
-    fn remove_from_volatile(&mut self, h: KeyHash, address: u64) {
-        if let Some(indexed) = self.volatile.find(h.0, |other| other == address) {
-            self.volatile.remove(h.0, indexed);
+        // SAFETY: the store owns the entry now.
+        unsafe {
+            add_to(&mut self.main, self.seed, h, address);
+            update_index(&mut self.volatile, self.seed, h, address, false, volatile);
+            update_index(&mut self.fields, self.seed, h, address, false, fields);
         }
     }
 
@@ -299,9 +157,10 @@ impl Store {
     }
 
     fn walk(&self, table: &Table, from: u64, visit: &mut dyn FnMut(Entry<'_>)) -> Option<u64> {
-        let seed = self.seed;
         // SAFETY: the addresses belong to live entries, and `self` stays borrowed during the call.
-        table.visit(from, &|address| hash_of(seed, address), &mut |address| visit(unsafe { view(address) }))
+        unsafe {
+            table.visit(from, &|address| hash_of(self.seed, address), &mut |address| visit(view(address)))
+        }
     }
 
     /// Visits every entry.
@@ -329,7 +188,8 @@ impl Store {
     /// Panics if an invariant is violated.
     pub(crate) fn check(&self) {
         let seed = self.seed;
-        let hash = |address| hash_of(seed, address);
+        // SAFETY: as in `walk`.
+        let hash = |address| unsafe { hash_of(seed, address) };
         self.main.check(&hash);
         self.volatile.check(&hash);
         self.fields.check(&hash);
@@ -364,6 +224,173 @@ impl Store {
     }
 }
 
+/// An entry in its store, found for changes. Methods that can move or free the entry consume the slot.
+pub(crate) struct Slot<'a> {
+    store: &'a mut Store,
+    h: KeyHash,
+    found: Found,
+}
+
+impl Slot<'_> {
+    /// The hash of the entry's key.
+    #[inline]
+    pub(crate) fn hash(&self) -> KeyHash {
+        self.h
+    }
+
+    /// The entry, for reading.
+    #[inline]
+    pub(crate) fn entry(&self) -> Entry<'_> {
+        // SAFETY: the address is in the store, which changes only through `self`.
+        unsafe { view(self.found.address) }
+    }
+
+    /// Whether another entry has the same hash.
+    #[inline]
+    pub(crate) fn shares_hash(&self) -> bool {
+        self.store.find_by_hash(self.h, |address| address != self.found.address).is_some()
+    }
+
+    /// See [`Store::edit_all`], which moves no entry.
+    pub(crate) fn edit_all(&mut self, edit: &mut dyn FnMut(&mut EntryMut<'_>)) {
+        self.store.edit_all(self.h, edit);
+    }
+
+    /// Removes the entry and returns it.
+    pub(crate) fn remove(mut self) -> OwnedEntry {
+        let entry = self.entry();
+        let (volatile, fields, bytes) =
+            (entry.expiry().is_some(), entry.has_expiring_fields(), entry.allocated());
+        self.index_expiry(volatile, false);
+        self.index_fields(fields, false);
+        self.store.main.remove(self.h.0, self.found);
+        self.store.entry_bytes -= bytes;
+        // SAFETY: no table has the address any more, so the entry has a single owner again.
+        unsafe { owned(self.found.address) }
+    }
+
+    /// Replaces the entry with another one of the same key. Returns the old entry.
+    #[inline]
+    pub(crate) fn replace(mut self, entry: OwnedEntry) -> OwnedEntry {
+        let (old, new) = (self.entry(), entry.entry());
+        let (had_expiry, had_fields) = (old.expiry().is_some(), old.has_expiring_fields());
+        let (volatile, fields) = (new.expiry().is_some(), new.has_expiring_fields());
+        self.store.entry_bytes = self.store.entry_bytes + new.allocated() - old.allocated();
+        let (old, address) = (self.found.address, entry.into_ptr().addr());
+        self.index_fields(had_fields, false);
+        if had_expiry && volatile {
+            let indexed = find_indexed(&self.store.volatile, self.h, old);
+            self.store.volatile.replace(self.h.0, indexed, address);
+        } else {
+            self.index_expiry(had_expiry, false);
+        }
+        self.store.main.replace(self.h.0, self.found, address);
+        self.found.address = address;
+        self.index_fields(false, fields);
+        self.index_expiry(false, volatile && !had_expiry);
+        // SAFETY: no table has the old address any more.
+        unsafe { owned(old) }
+    }
+
+    /// Sets value and expiry. Returns the old entry if a new allocation was needed.
+    #[inline]
+    pub(crate) fn overwrite(
+        mut self,
+        form: Form<'_>,
+        expiry: Option<UnixMs>,
+        access: Access,
+    ) -> Option<OwnedEntry> {
+        let had = self.entry().expiry().is_some();
+        // In place the entry keeps its size class; only the separate allocation of a long string can change.
+        let before = self.entry().external_bytes();
+        match self.change(|entry| entry.overwrite(form, expiry, access)) {
+            Err(form) => {
+                let new = OwnedEntry::new(self.entry().key(), form, expiry, access);
+                Some(self.replace(new))
+            }
+            Ok(()) => {
+                self.store.entry_bytes += self.entry().external_bytes();
+                self.store.entry_bytes -= before;
+                self.index_expiry(had, expiry.is_some());
+                None
+            }
+        }
+    }
+
+    /// Writes an integer over an integer; see [`OwnedEntry::overwrite_int`].
+    #[inline]
+    pub(crate) fn overwrite_int(&mut self, n: i64, access: Access) -> bool {
+        self.change(|entry| entry.overwrite_int(n, access))
+    }
+
+    /// Sets or removes the expiry.
+    pub(crate) fn set_expiry(mut self, expiry: Option<UnixMs>) {
+        let had = self.entry().expiry().is_some();
+        if self.change(|entry| entry.overwrite_expiry(expiry)) {
+            return self.index_expiry(had, expiry.is_some());
+        }
+        let new = ValueEdit::begin(&mut self).slot.change(|entry| entry.with_expiry(expiry));
+        drop(self.replace(new));
+    }
+
+    /// Changes the value in place, and updates the memory count and the index of expiring fields.
+    pub(crate) fn edit<R>(&mut self, edit: impl FnOnce(&mut EntryMut<'_>) -> R) -> R {
+        ValueEdit::begin(self).slot.change(|entry| edit(&mut entry.entry_mut()))
+    }
+
+    /// Private, because `change` must not replace the entry.
+    #[inline]
+    fn change<R>(&mut self, change: impl FnOnce(&mut OwnedEntry) -> R) -> R {
+        let Some(ptr) = EntryPtr::from_addr(self.found.address) else {
+            unreachable!("tables hold no zero address")
+        };
+        // SAFETY: the address is in the store, which is borrowed mutably.
+        let mut entry = unsafe { ptr.borrow_mut() };
+        change(&mut entry)
+    }
+
+    /// Updates the index of entries with an expiry.
+    #[inline]
+    fn index_expiry(&mut self, had: bool, has: bool) {
+        let Store { volatile, seed, .. } = self.store;
+        // SAFETY: the store owns this entry and those in the index.
+        unsafe { update_index(volatile, *seed, self.h, self.found.address, had, has) };
+    }
+
+    /// Updates the index of hashes with expiring fields.
+    #[inline]
+    fn index_fields(&mut self, had: bool, has: bool) {
+        let Store { fields, seed, .. } = self.store;
+        // SAFETY: as in `index_expiry`.
+        unsafe { update_index(fields, *seed, self.h, self.found.address, had, has) };
+    }
+}
+
+/// A change of a value in place. Dropping it updates the store, also after a panic: an address that stayed in
+/// the index of expiring fields would dangle once the entry is removed.
+struct ValueEdit<'e, 'a> {
+    slot: &'e mut Slot<'a>,
+    had_fields: bool,
+}
+
+impl<'e, 'a> ValueEdit<'e, 'a> {
+    #[inline]
+    fn begin(slot: &'e mut Slot<'a>) -> ValueEdit<'e, 'a> {
+        let had_fields = slot.entry().has_expiring_fields();
+        slot.store.entry_bytes -= slot.entry().allocated();
+        ValueEdit { slot, had_fields }
+    }
+}
+
+impl Drop for ValueEdit<'_, '_> {
+    #[inline]
+    fn drop(&mut self) {
+        let has_fields = self.slot.entry().has_expiring_fields();
+        self.slot.store.entry_bytes += self.slot.entry().allocated();
+        self.slot.index_fields(self.had_fields, has_fields);
+    }
+}
+
 impl Drop for Store {
     fn drop(&mut self) {
         // SAFETY: the store owns the entries, each address occurs once, and the table is not used afterwards.
@@ -393,10 +420,44 @@ unsafe fn owned(address: u64) -> OwnedEntry {
     unsafe { ptr.into_owned() }
 }
 
+/// # Safety
+/// The address belongs to a live entry.
 #[inline]
-fn hash_of(seed: Seed, address: u64) -> u64 {
-    // SAFETY: a store's table calls this for one of its entries, which is not changed during the call.
+unsafe fn hash_of(seed: Seed, address: u64) -> u64 {
+    // SAFETY: guaranteed by the caller.
     hash_key(seed, unsafe { view(address) }.key()).0
+}
+
+/// # Safety
+/// The address and those in the table belong to live entries.
+#[inline]
+unsafe fn add_to(table: &mut Table, seed: Seed, h: KeyHash, address: u64) {
+    // SAFETY: the table passes only its own addresses.
+    table.insert(h.0, address, &|address| unsafe { hash_of(seed, address) });
+}
+
+/// Adds an address to an index or removes it, if the entry `had` the indexed property and now `has` not, or the
+/// reverse.
+///
+/// # Safety
+/// As for [`add_to`].
+#[inline]
+unsafe fn update_index(index: &mut Table, seed: Seed, h: KeyHash, address: u64, had: bool, has: bool) {
+    match (had, has) {
+        // SAFETY: guaranteed by the caller.
+        (false, true) => unsafe { add_to(index, seed, h, address) },
+        (true, false) => index.remove(h.0, find_indexed(index, h, address)),
+        _ => {}
+    }
+}
+
+/// Finds an address in an index.
+///
+/// # Panics
+/// If it is not found, as when a caller has passed a wrong hash. Continuing would free an indexed entry.
+#[inline]
+fn find_indexed(index: &Table, h: KeyHash, address: u64) -> Found {
+    index.find(h.0, |other| other == address).expect("the entry must be indexed under its hash")
 }
 
 /// The hash of a key. Unit tests leave out everything after a `#`, to get keys with the same hash.

@@ -3,12 +3,12 @@
 
 use crate::access::AccessOnWrite;
 use crate::db::Db;
-use crate::entry::{Entry, Form, MAX_INLINE_STRING, OwnedEntry};
+use crate::entry::{Entry, EntryMut, Form, MAX_INLINE_STRING, OwnedEntry};
 use crate::keyspace::CreatedKeys;
 use crate::object::{Object, Typed};
 use crate::snapshot::{self, DbSlot, Snapshot};
+use crate::store::{Slot, Store};
 use crate::value::{StrRef, StrValue, ValueRef};
-use tanist_collections::table::Found;
 use tanist_collections::{EncodingPolicy, KeyHash, size_class};
 use tanist_types::{DbIndex, UnixMs};
 
@@ -102,12 +102,20 @@ pub struct Edited<R> {
 #[derive(Debug)]
 pub struct DbMut<'k> {
     pub(crate) db: &'k mut Db,
+    pub(crate) writer: Writer<'k>,
+    pub(crate) policy: &'k EncodingPolicy,
+    pub(crate) created: &'k mut Option<CreatedKeys>,
+}
+
+/// Changes existing entries. It is separate from the database, which their [`Slot`]s borrow.
+#[derive(Debug)]
+pub(crate) struct Writer<'k> {
     pub(crate) index: DbIndex,
     pub(crate) snapshot: &'k mut Option<Snapshot>,
+    /// See [`Db::snapshot_slot`].
+    pub(crate) snapshot_slot: Option<DbSlot>,
     pub(crate) deferred_free: &'k mut Vec<OwnedEntry>,
-    pub(crate) policy: &'k EncodingPolicy,
     pub(crate) access_on_write: AccessOnWrite,
-    pub(crate) created: &'k mut Option<CreatedKeys>,
 }
 
 impl DbMut<'_> {
@@ -130,35 +138,12 @@ impl DbMut<'_> {
 
     #[inline]
     fn put(&mut self, key: &[u8], h: KeyHash, form: Form<'_>, expiry: Expiry) -> Replaced {
-        let Some(found) = self.db.store.locate(key, h) else {
-            self.add(h, OwnedEntry::new(key, form, expiry.after(None), self.access_on_write.access));
+        let Some(slot) = self.db.store.slot(key, h) else {
+            self.add(h, OwnedEntry::new(key, form, expiry.after(None), self.writer.access_on_write.access));
             return Replaced::Nothing;
         };
-        self.put_at(h, found, form, expiry);
+        self.writer.put_at(slot, form, expiry);
         Replaced::Old
-    }
-
-    #[inline]
-    fn put_at(&mut self, h: KeyHash, found: Found, form: Form<'_>, expiry: Expiry) {
-        let old = self.db.store.at(h, found);
-        let access = self.access_on_write.after_overwrite(old.access());
-        let expiry = expiry.after(old.expiry());
-        if let Some(slot) = self.claim(h, Some(found)) {
-            let new = OwnedEntry::new(self.db.store.at(h, found).key(), form, expiry, access);
-            let old = self.db.store.replace(h, found, new);
-            self.save(slot, old);
-        } else if let Some(old) = self.db.store.overwrite(h, found, form, expiry, access) {
-            free_or_defer(self.snapshot, self.deferred_free, old);
-        }
-    }
-
-    /// Writes an integer over an existing value, which usually is an integer too.
-    #[inline]
-    fn put_int_at(&mut self, h: KeyHash, found: Found, n: i64) {
-        let access = self.access_on_write.after_overwrite(self.db.store.at(h, found).access());
-        if self.snapshot.is_some() || !self.db.store.overwrite_int(found, n, access) {
-            self.put_at(h, found, Form::Int(n), Expiry::Keep);
-        }
     }
 
     /// Calls `decide` with the entry of `key` and applies the [`Change`] that it returns, with a single
@@ -170,124 +155,63 @@ impl DbMut<'_> {
         h: KeyHash,
         decide: impl FnOnce(Option<Entry<'_>>) -> Change<'v>,
     ) {
-        let Some(found) = self.db.store.locate(key, h) else {
+        let Some(slot) = self.db.store.slot(key, h) else {
             let form = match decide(None) {
                 Change::Set(value, expiry) => (Form::of(value), expiry),
                 Change::SetInt(n) => (Form::Int(n), Expiry::Clear),
                 Change::Leave | Change::Remove | Change::SetExpiry(_) => return,
             };
-            return self
-                .add(h, OwnedEntry::new(key, form.0, form.1.after(None), self.access_on_write.access));
+            return self.add(
+                h,
+                OwnedEntry::new(key, form.0, form.1.after(None), self.writer.access_on_write.access),
+            );
         };
-        match decide(Some(self.db.store.at(h, found))) {
+        match decide(Some(slot.entry())) {
             Change::Leave => {}
-            Change::Remove => self.remove_at(h, found),
-            Change::Set(value, expiry) => self.put_at(h, found, Form::of(value), expiry),
-            Change::SetInt(n) => self.put_int_at(h, found, n),
-            Change::SetExpiry(expiry) => self.set_expiry_at(h, found, expiry),
+            Change::Remove => self.writer.remove_at(slot),
+            Change::Set(value, expiry) => self.writer.put_at(slot, Form::of(value), expiry),
+            Change::SetInt(n) => self.writer.put_int_at(slot, n),
+            Change::SetExpiry(expiry) => self.writer.set_expiry_at(slot, expiry),
         }
     }
 
     /// Adds an entry; its key must not exist yet.
     #[inline]
     pub(crate) fn add(&mut self, h: KeyHash, entry: OwnedEntry) {
-        self.claim(h, None);
+        self.writer.claim_new(&mut self.db.store, h);
         if let Some(created) = self.created {
-            created.push((self.index, entry.entry().key().into()));
+            created.push((self.writer.index, entry.entry().key().into()));
         }
         self.db.store.insert(h, entry);
     }
 
     /// Sets or removes the expiry. Returns false if the key does not exist.
     pub fn set_expiry(&mut self, key: &[u8], h: KeyHash, expiry: Option<UnixMs>) -> bool {
-        let Some(found) = self.db.store.locate(key, h) else { return false };
-        self.set_expiry_at(h, found, expiry);
+        let Some(slot) = self.db.store.slot(key, h) else { return false };
+        self.writer.set_expiry_at(slot, expiry);
         true
-    }
-
-    fn set_expiry_at(&mut self, h: KeyHash, found: Found, expiry: Option<UnixMs>) {
-        if self.db.store.at(h, found).expiry() == expiry {
-            return;
-        }
-        match self.claim_small(h, found) {
-            None => self.db.store.set_expiry(h, found, expiry),
-            Some(slot) => {
-                let old = self.db.store.at(h, found);
-                let new = old.copy(old.key(), expiry);
-                let old = self.db.store.replace(h, found, new);
-                self.save(slot, old);
-            }
-        }
-    }
-
-    /// Returns the snapshot's slot of this database if the snapshot still needs the entry at `found`, which is
-    /// about to change; then the caller must [save](DbMut::save) it. `None` means a key that is about to be
-    /// created. If other keys have the same hash, the snapshot gets copies of them all here and needs nothing
-    /// more.
-    #[inline]
-    fn claim(&mut self, h: KeyHash, found: Option<Found>) -> Option<DbSlot> {
-        let snapshot = self.snapshot.as_mut()?;
-        let slot = self.db.snapshot_slot?;
-        if !snapshot.claim(slot, h) {
-            return None;
-        }
-        if self.db.store.has_other(h, found) {
-            snapshot.save_all(slot, h, self.index, &mut self.db.store);
-            return None;
-        }
-        Some(slot)
-    }
-
-    /// Like [`DbMut::claim`], but registers a large collection with the snapshot, so that it need not be saved
-    /// and may be changed in place or moved.
-    #[inline]
-    fn claim_small(&mut self, h: KeyHash, found: Found) -> Option<DbSlot> {
-        let slot = self.claim(h, Some(found))?;
-        let snapshot = self.snapshot.as_mut()?;
-        if !snapshot.is_large(self.db.store.at(h, found)) {
-            return Some(slot);
-        }
-        let now = self.index;
-        self.db.store.edit(h, found, |entry| snapshot.track_large(slot, h, now, entry));
-        None
-    }
-
-    /// Passes the old value of a claimed entry to the snapshot.
-    #[inline]
-    fn save(&mut self, slot: DbSlot, old: OwnedEntry) {
-        let Some(snapshot) = self.snapshot else { unreachable!("the snapshot needs the entry") };
-        snapshot.save(slot, old);
-    }
-
-    /// Saves the entry for the snapshot, if that still needs it, before the entry is changed in place.
-    #[inline]
-    fn save_for_snapshot(&mut self, h: KeyHash, found: Found) {
-        if let Some(slot) = self.claim_small(h, found) {
-            let old = self.db.store.at(h, found).duplicate();
-            self.save(slot, old);
-        }
     }
 
     /// Appends to the string at `key` and returns its new length. Keeps the expiry; creates a missing key.
     /// Panics if the value has another type.
     pub fn append(&mut self, key: &[u8], h: KeyHash, tail: &[u8]) -> usize {
-        let Some(found) = self.db.store.locate(key, h) else {
+        let Some(slot) = self.db.store.slot(key, h) else {
             self.put(key, h, Form::of(StrValue::Bytes(tail)), Expiry::Keep);
             return tail.len();
         };
-        let from = str_of(self.db.store.at(h, found)).len();
-        self.change(h, found, from, tail)
+        let from = str_of(slot.entry()).len();
+        self.writer.change(slot, from, tail)
     }
 
     /// Overwrites the string at `key` from `offset` on and returns its new length. Fills a gap with zeros,
     /// keeps the expiry, creates a missing key, and does nothing if `part` is empty. The caller limits
     /// `offset` (`proto-max-bulk-len`). Panics if the value has another type.
     pub fn set_range(&mut self, key: &[u8], h: KeyHash, offset: usize, part: &[u8]) -> usize {
-        let found = self.db.store.locate(key, h);
+        let slot = self.db.store.slot(key, h);
         if part.is_empty() {
-            return found.map_or(0, |found| str_of(self.db.store.at(h, found)).len());
+            return slot.map_or(0, |slot| str_of(slot.entry()).len());
         }
-        let Some(found) = found else {
+        let Some(slot) = slot else {
             let len = offset + part.len();
             // As in Redis, a new string gets spare capacity only when it grows.
             let mut bytes = Vec::with_capacity(if len > MAX_INLINE_STRING { size_class(len) } else { len });
@@ -299,42 +223,14 @@ impl DbMut<'_> {
             self.put(key, h, form, Expiry::Keep);
             return len;
         };
-        self.change(h, found, offset, part)
-    }
-
-    /// Writes `part` at `offset` of an existing string and returns its new length.
-    fn change(&mut self, h: KeyHash, found: Found, offset: usize, part: &[u8]) -> usize {
-        let entry = self.db.store.at(h, found);
-        let value = str_of(entry);
-        if entry.is_long() || offset + part.len() <= value.len() && !matches!(value, StrRef::Int(_)) {
-            self.save_for_snapshot(h, found);
-            return self.db.store.edit(h, found, |entry| write_in_place(entry, offset, part));
-        }
-        let mut buffer = itoa::Buffer::new();
-        let old = value.as_bytes(&mut buffer);
-        let mut bytes = Vec::with_capacity(old.len().max(offset + part.len()));
-        bytes.extend_from_slice(old);
-        write_at(&mut bytes, offset, part);
-        let len = bytes.len();
-        self.put_at(h, found, modified(&mut bytes), Expiry::Keep);
-        len
+        self.writer.change(slot, offset, part)
     }
 
     /// Removes `key`. Returns false if it did not exist.
     pub fn remove(&mut self, key: &[u8], h: KeyHash) -> bool {
-        let Some(found) = self.db.store.locate(key, h) else { return false };
-        self.remove_at(h, found);
+        let Some(slot) = self.db.store.slot(key, h) else { return false };
+        self.writer.remove_at(slot);
         true
-    }
-
-    #[inline]
-    fn remove_at(&mut self, h: KeyHash, found: Found) {
-        let needed = self.claim(h, Some(found));
-        let old = self.db.store.remove(h, found);
-        match needed {
-            Some(slot) => self.save(slot, old),
-            None => free_or_defer(self.snapshot, self.deferred_free, old),
-        }
     }
 
     /// Removes `key` and returns its entry, copied if it is a large collection that the snapshot still needs.
@@ -342,27 +238,27 @@ impl DbMut<'_> {
         let old = self.remove_for_move(key, h)?;
         let copy = snapshot::tracker(old.entry()).map(|_| old.entry().duplicate());
         let Some(copy) = copy else { return Some(old) };
-        free_or_defer(self.snapshot, self.deferred_free, old);
+        free_or_defer(self.writer.snapshot, self.writer.deferred_free, old);
         Some(copy)
     }
 
     /// Removes `key` and returns its entry, to be passed to [`DbMut::insert_moved`] for any key and database.
     pub(crate) fn remove_for_move(&mut self, key: &[u8], h: KeyHash) -> Option<OwnedEntry> {
-        let found = self.db.store.locate(key, h)?;
-        let needed = self.claim_small(h, found);
-        let old = self.db.store.remove(h, found);
-        let Some(slot) = needed else { return Some(old) };
+        let mut slot = self.db.store.slot(key, h)?;
+        let needed = self.writer.claim_small(&mut slot);
+        let old = slot.remove();
+        let Some(db) = needed else { return Some(old) };
         let copy = old.entry().duplicate();
-        self.save(slot, old);
+        self.writer.save(db, old);
         Some(copy)
     }
 
     /// Adds an entry returned by [`DbMut::remove_for_move`]; its key must not exist yet.
     pub(crate) fn insert_moved(&mut self, h: KeyHash, entry: OwnedEntry) {
-        if let Some(snapshot) = self.snapshot
+        if let Some(snapshot) = self.writer.snapshot
             && let Some(id) = snapshot::tracker(entry.entry())
         {
-            snapshot.moved(id, self.index, h, entry.entry().key());
+            snapshot.moved(id, self.writer.index, h, entry.entry().key());
         }
         self.add(h, entry);
     }
@@ -389,7 +285,7 @@ impl DbMut<'_> {
         usable: impl FnOnce(Entry<'_>) -> bool,
         change: impl FnOnce(&mut T, &EncodingPolicy) -> R,
     ) -> Edit<R> {
-        let Some(found) = self.db.store.locate(key, h) else {
+        let Some(mut slot) = self.db.store.slot(key, h) else {
             if missing == Missing::Leave {
                 return Edit::Missing;
             }
@@ -399,28 +295,33 @@ impl DbMut<'_> {
             if !emptied {
                 self.add(
                     h,
-                    OwnedEntry::new(key, Form::Object(value.into()), None, self.access_on_write.access),
+                    OwnedEntry::new(
+                        key,
+                        Form::Object(value.into()),
+                        None,
+                        self.writer.access_on_write.access,
+                    ),
                 );
             }
             return Edit::Done(Edited { result, created: !emptied, emptied });
         };
-        let entry = self.db.store.at(h, found);
+        let entry = slot.entry();
         if !usable(entry) {
             return Edit::Unusable;
         }
         if T::of(entry.value()).is_none() {
             return Edit::WrongType;
         }
-        self.save_for_snapshot(h, found);
-        let tracker = self.tracker(h, found);
+        self.writer.save_for_snapshot(&mut slot);
+        let tracker = self.writer.snapshot.as_ref().and_then(|_| snapshot::tracker(slot.entry()));
         let policy = self.policy;
-        let (result, emptied) = self.db.store.edit(h, found, |entry| {
+        let (result, emptied) = slot.edit(|entry| {
             let Some(value) = entry.collection_mut::<T>() else { unreachable!("the type was checked above") };
             let result = change(value, policy);
             (result, value.is_empty() && !T::MAY_BE_EMPTY)
         });
-        if let Some((snapshot, id)) = self.snapshot.as_mut().zip(tracker) {
-            let changed = self.db.store.at(h, found);
+        if let Some((snapshot, id)) = self.writer.snapshot.as_mut().zip(tracker) {
+            let changed = slot.entry();
             debug_assert_eq!(
                 snapshot::tracker(changed),
                 tracker,
@@ -429,27 +330,146 @@ impl DbMut<'_> {
             snapshot.note_bytes(id, snapshot::tracker_bytes(changed));
         }
         if emptied {
-            self.remove_at(h, found);
+            self.writer.remove_at(slot);
         }
         Edit::Done(Edited { result, created: false, emptied })
-    }
-
-    /// The snapshot's id of the entry's collection, if it is tracked.
-    #[inline]
-    fn tracker(&self, h: KeyHash, found: Found) -> Option<u64> {
-        self.snapshot.as_ref().and_then(|_| snapshot::tracker(self.db.store.at(h, found)))
     }
 
     /// Renames `from` to `to` and replaces the target; value, expiry and usage bits move along. Returns false
     /// if `from` does not exist. Does nothing if both are the same key.
     pub fn rename(&mut self, from: &[u8], from_h: KeyHash, to: &[u8], to_h: KeyHash) -> bool {
         if from == to {
-            return self.db.store.locate(from, from_h).is_some();
+            return self.db.find(from, from_h).is_some();
         }
         let Some(entry) = self.remove_for_move(from, from_h) else { return false };
         self.remove(to, to_h);
         self.insert_moved(to_h, entry.with_key(to));
         true
+    }
+}
+
+impl Writer<'_> {
+    #[inline]
+    fn put_at(&mut self, mut slot: Slot<'_>, form: Form<'_>, expiry: Expiry) {
+        let old = slot.entry();
+        let access = self.access_on_write.after_overwrite(old.access());
+        let expiry = expiry.after(old.expiry());
+        if let Some(db) = self.claim(&mut slot) {
+            let new = OwnedEntry::new(slot.entry().key(), form, expiry, access);
+            let old = slot.replace(new);
+            self.save(db, old);
+        } else if let Some(old) = slot.overwrite(form, expiry, access) {
+            free_or_defer(self.snapshot, self.deferred_free, old);
+        }
+    }
+
+    /// Writes an integer over an existing value, which usually is an integer too.
+    #[inline]
+    fn put_int_at(&mut self, mut slot: Slot<'_>, n: i64) {
+        let access = self.access_on_write.after_overwrite(slot.entry().access());
+        if self.snapshot.is_some() || !slot.overwrite_int(n, access) {
+            self.put_at(slot, Form::Int(n), Expiry::Keep);
+        }
+    }
+
+    fn set_expiry_at(&mut self, mut slot: Slot<'_>, expiry: Option<UnixMs>) {
+        if slot.entry().expiry() == expiry {
+            return;
+        }
+        match self.claim_small(&mut slot) {
+            None => slot.set_expiry(expiry),
+            Some(db) => {
+                let old = slot.entry();
+                let new = old.copy(old.key(), expiry);
+                let old = slot.replace(new);
+                self.save(db, old);
+            }
+        }
+    }
+
+    /// Returns the snapshot's slot of this database if the snapshot still needs the entry, which is about to
+    /// change; then the caller must [save](Writer::save) it. If other keys have the same hash, the snapshot gets
+    /// copies of them all here and needs nothing more.
+    #[inline]
+    fn claim(&mut self, slot: &mut Slot<'_>) -> Option<DbSlot> {
+        let (snapshot, db, h) = (self.snapshot.as_mut()?, self.snapshot_slot?, slot.hash());
+        if !snapshot.claim(db, h) {
+            return None;
+        }
+        if slot.shares_hash() {
+            slot.edit_all(&mut |entry| snapshot.save_copy(db, h, self.index, entry));
+            return None;
+        }
+        Some(db)
+    }
+
+    /// Like [`Writer::claim`], for a key that is about to be created.
+    #[inline]
+    fn claim_new(&mut self, store: &mut Store, h: KeyHash) {
+        if let Some((snapshot, db)) = self.snapshot.as_mut().zip(self.snapshot_slot)
+            && snapshot.claim(db, h)
+            && store.has_hash(h)
+        {
+            store.edit_all(h, &mut |entry| snapshot.save_copy(db, h, self.index, entry));
+        }
+    }
+
+    /// Like [`Writer::claim`], but registers a large collection with the snapshot, so that it need not be saved
+    /// and may be changed in place or moved.
+    #[inline]
+    fn claim_small(&mut self, slot: &mut Slot<'_>) -> Option<DbSlot> {
+        let db = self.claim(slot)?;
+        let snapshot = self.snapshot.as_mut()?;
+        if !snapshot.is_large(slot.entry()) {
+            return Some(db);
+        }
+        let (h, now) = (slot.hash(), self.index);
+        slot.edit(|entry| snapshot.track_large(db, h, now, entry));
+        None
+    }
+
+    /// Passes the old value of a claimed entry to the snapshot.
+    #[inline]
+    fn save(&mut self, db: DbSlot, old: OwnedEntry) {
+        let Some(snapshot) = self.snapshot else { unreachable!("the snapshot needs the entry") };
+        snapshot.save(db, old);
+    }
+
+    /// Saves the entry for the snapshot, if that still needs it, before the entry is changed in place.
+    #[inline]
+    fn save_for_snapshot(&mut self, slot: &mut Slot<'_>) {
+        if let Some(db) = self.claim_small(slot) {
+            let old = slot.entry().duplicate();
+            self.save(db, old);
+        }
+    }
+
+    /// Writes `part` at `offset` of an existing string and returns its new length.
+    fn change(&mut self, mut slot: Slot<'_>, offset: usize, part: &[u8]) -> usize {
+        let entry = slot.entry();
+        let value = str_of(entry);
+        if entry.is_long() || offset + part.len() <= value.len() && !matches!(value, StrRef::Int(_)) {
+            self.save_for_snapshot(&mut slot);
+            return slot.edit(|entry| write_in_place(entry, offset, part));
+        }
+        let mut buffer = itoa::Buffer::new();
+        let old = value.as_bytes(&mut buffer);
+        let mut bytes = Vec::with_capacity(old.len().max(offset + part.len()));
+        bytes.extend_from_slice(old);
+        write_at(&mut bytes, offset, part);
+        let len = bytes.len();
+        self.put_at(slot, modified(&mut bytes), Expiry::Keep);
+        len
+    }
+
+    #[inline]
+    fn remove_at(&mut self, mut slot: Slot<'_>) {
+        let needed = self.claim(&mut slot);
+        let old = slot.remove();
+        match needed {
+            Some(db) => self.save(db, old),
+            None => free_or_defer(self.snapshot, self.deferred_free, old),
+        }
     }
 }
 
@@ -500,7 +520,7 @@ fn modified(bytes: &mut Vec<u8>) -> Form<'_> {
     Form::Long(std::mem::take(bytes))
 }
 
-fn write_in_place(entry: &mut OwnedEntry, offset: usize, part: &[u8]) -> usize {
+fn write_in_place(entry: &mut EntryMut<'_>, offset: usize, part: &[u8]) -> usize {
     let end = offset + part.len();
     let long = entry.with_long(|bytes| {
         grow(bytes, end);

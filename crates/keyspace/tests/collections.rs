@@ -1,6 +1,6 @@
 //! Collections in entries: edits, overwrites and snapshots.
 
-use tanist_keyspace::collections::{Hash, List, Listpack, Set};
+use tanist_keyspace::collections::{FieldExpiry, Hash, IGNORE_EXPIRY, List, Listpack, Set};
 use tanist_keyspace::{Edit, Edited, Expiry, KeyHash, Keyspace, Missing, SnapshotPart, StrValue, ValueRef};
 use tanist_types::{DbIndex, UnixMs};
 
@@ -99,4 +99,37 @@ fn snapshot_has_the_old_value_of_an_edited_list() {
     }
     assert_eq!(seen.len(), 1);
     assert!(seen[0].contains("old") && !seen[0].contains("new"), "{seen:?}");
+}
+
+fn hash_with_expiring_field(data: &Keyspace) -> Hash {
+    let mut hash = Hash::default();
+    hash.set(b"f", b"v", FieldExpiry::At(UnixMs(5)), IGNORE_EXPIRY, data.policy());
+    hash
+}
+
+#[test]
+fn hash_that_replaces_a_string_of_the_same_size_is_indexed() {
+    let (mut data, key) = (keyspace().0, [b'k'; 300]);
+    let (h, hash) = (data.hash(&key), hash_with_expiring_field(&data));
+    data.db_mut(DB).set_int(&key, h, 1);
+    data.db_mut(DB).set_object(&key, h, hash, Expiry::Clear);
+    assert_eq!(data.db(DB).expiring_fields_len(), 1);
+    data.check();
+}
+
+#[test]
+fn panic_in_an_edit_leaves_no_address_in_the_index() {
+    let (mut data, h) = keyspace();
+    let hash = hash_with_expiring_field(&data);
+    data.db_mut(DB).set_object(b"k", h, hash, Expiry::Clear);
+    let edit = std::panic::AssertUnwindSafe(|| {
+        let change = |hash: &mut Hash, policy: &_| {
+            hash.set_expiry(b"f", None, policy);
+            panic!("after the change");
+        };
+        let _: Edit<()> = data.db_mut(DB).edit(b"k", h, Missing::Leave, |_| true, change);
+    });
+    assert!(std::panic::catch_unwind(edit).is_err());
+    assert_eq!(data.db(DB).expiring_fields_len(), 0);
+    data.check();
 }

@@ -30,6 +30,7 @@ use layout::{
     EMBSTR, HAS_EXPIRY, INT, KEY_AT, KINDS, LONG, REPR, SHORT, WIDE, expiry_at, field_at, is_object,
 };
 pub(crate) use layout::{Form, HASH, LIST, MAX_INLINE_STRING, SET, SORTED_SET, STREAM};
+pub(crate) use owned::EntryMut;
 pub use owned::OwnedEntry;
 use std::marker::PhantomData;
 use std::mem::ManuallyDrop;
@@ -97,13 +98,13 @@ impl std::fmt::Debug for Entry<'_> {
 
 impl<'a> Entry<'a> {
     #[inline]
-    pub(super) fn header(&self) -> &'a AtomicU32 {
+    fn header(&self) -> &'a AtomicU32 {
         // SAFETY: the first four bytes of a live entry, aligned to 8, are its header; shared accesses are all atomic.
         unsafe { self.ptr.cast::<AtomicU32>().as_ref() }
     }
 
     #[inline]
-    pub(super) fn kind(&self) -> u8 {
+    fn kind(&self) -> u8 {
         self.header().load(Ordering::Relaxed) as u8
     }
 
@@ -112,13 +113,13 @@ impl<'a> Entry<'a> {
     /// # Safety
     /// The layout for the entry's kind has a `T` there.
     #[inline]
-    pub(super) unsafe fn field<T: Copy>(&self, offset: usize) -> T {
+    unsafe fn field<T: Copy>(&self, offset: usize) -> T {
         // SAFETY: the caller guarantees the field; it need not be aligned.
         unsafe { self.ptr.add(offset).cast::<T>().read_unaligned() }
     }
 
     #[inline]
-    pub(super) fn key_len(&self, kind: u8) -> usize {
+    fn key_len(&self, kind: u8) -> usize {
         // SAFETY: every layout has the key length at 4; the kind gives its width.
         unsafe {
             if kind & WIDE != 0 { self.field::<u32>(4) as usize } else { usize::from(self.field::<u8>(4)) }
@@ -126,7 +127,7 @@ impl<'a> Entry<'a> {
     }
 
     #[inline]
-    pub(super) fn short_len(&self, kind: u8) -> usize {
+    fn short_len(&self, kind: u8) -> usize {
         match kind & REPR {
             // SAFETY: these kinds have the length there.
             EMBSTR | SHORT => usize::from(unsafe { self.field::<u16>(field_at(kind)) }),
@@ -136,7 +137,7 @@ impl<'a> Entry<'a> {
 
     /// Size in bytes by the layout; the allocation has that size class.
     #[inline]
-    pub(super) fn size(&self) -> usize {
+    fn size(&self) -> usize {
         let kind = self.kind();
         usize::from(KEY_AT[usize::from(kind) % KINDS]) + self.key_len(kind) + self.short_len(kind)
     }

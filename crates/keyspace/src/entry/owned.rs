@@ -20,10 +20,44 @@ pub struct OwnedEntry {
     pub(super) ptr: NonNull<u8>,
 }
 
-// SAFETY: the entry is plain memory that this value owns.
+// SAFETY: this value owns the entry: plain memory, and collections that are `Send`, as asserted below.
 unsafe impl Send for OwnedEntry {}
-// SAFETY: shared access only reads plain memory, except for the header, which is accessed atomically.
+// SAFETY: shared access only reads, except for the header, which is accessed atomically. The collections are
+// `Sync`, as asserted below.
 unsafe impl Sync for OwnedEntry {}
+
+const _: () = {
+    const fn is_send_and_sync<T: Send + Sync>() {}
+    is_send_and_sync::<Object>();
+};
+
+/// An entry whose value may be changed in place. Unlike `&mut OwnedEntry`, it cannot be used to replace or free
+/// the entry or to change its expiry, so tables can lend it while they store the address.
+pub(crate) struct EntryMut<'a>(&'a mut OwnedEntry);
+
+impl EntryMut<'_> {
+    /// The entry, for reading.
+    #[inline]
+    pub(crate) fn entry(&self) -> Entry<'_> {
+        self.0.entry()
+    }
+
+    /// See [`OwnedEntry::collection_mut`].
+    #[inline]
+    pub(crate) fn collection_mut<T: Typed>(&mut self) -> Option<&mut T> {
+        self.0.collection_mut()
+    }
+
+    /// See [`OwnedEntry::with_long`].
+    pub(crate) fn with_long<R>(&mut self, change: impl FnOnce(&mut Vec<u8>) -> R) -> Option<R> {
+        self.0.with_long(change)
+    }
+
+    /// See [`OwnedEntry::short_mut`].
+    pub(crate) fn short_mut(&mut self) -> Option<&mut [u8]> {
+        self.0.short_mut()
+    }
+}
 
 impl std::fmt::Debug for OwnedEntry {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
@@ -182,6 +216,12 @@ impl OwnedEntry {
         unsafe { EntryPtr(self.ptr).view() }
     }
 
+    /// The entry, for changing its value.
+    #[inline]
+    pub(crate) fn entry_mut(&mut self) -> EntryMut<'_> {
+        EntryMut(self)
+    }
+
     /// Transfers ownership to a table.
     #[inline]
     pub(crate) fn into_ptr(self) -> EntryPtr {
@@ -189,7 +229,7 @@ impl OwnedEntry {
     }
 
     /// Sets a new value and expiry without moving the entry. Returns the value if it needs another size
-    /// class.
+    /// class, or if the old or new value is a collection.
     #[inline]
     pub(crate) fn overwrite<'f>(
         &mut self,
@@ -205,8 +245,8 @@ impl OwnedEntry {
         let entry = self.entry();
         let old = entry.kind();
         let key_len = entry.key_len(old);
-        if is_object(old) {
-            // The allocation is hardly ever of the right class, and collections are rarely overwritten.
+        if is_object(old) || matches!(form, Form::Object(_)) {
+            // The allocation is hardly ever of the right class, and a hash may have to be indexed.
             return Err(form);
         }
         let kind = kind_of(&form) | old & WIDE | if expiry.is_some() { HAS_EXPIRY } else { 0 };

@@ -14,7 +14,7 @@ use super::part::{
 };
 use crate::access::Access;
 use crate::db::Db;
-use crate::entry::OwnedEntry;
+use crate::entry::{EntryMut, OwnedEntry};
 use crate::store::Store;
 use std::collections::BTreeMap;
 use tanist_collections::{DeferredFree, EmitProgress, KeyHash};
@@ -79,7 +79,7 @@ impl LargeCollections {
     /// Adds an entry that is no longer in the keyspace; `db` was its database when the snapshot began.
     pub(super) fn add_owned(&mut self, db: DbIndex, mut entry: OwnedEntry) {
         let id = self.next_id();
-        if let Some(table) = tracked_mut(&mut entry) {
+        if let Some(table) = tracked_mut(&mut entry.entry_mut()) {
             table.track(id);
         }
         let bytes = entry.entry().allocated() + tracker_bytes(entry.entry());
@@ -87,7 +87,7 @@ impl LargeCollections {
     }
 
     /// Adds the collection of an entry that stays in the keyspace, in database `now`.
-    pub(super) fn track(&mut self, db: DbIndex, now: DbIndex, h: KeyHash, entry: &mut OwnedEntry) {
+    pub(super) fn track(&mut self, db: DbIndex, now: DbIndex, h: KeyHash, entry: &mut EntryMut<'_>) {
         let id = self.next_id();
         if let Some((frozen, bytes)) = freeze(entry) {
             return self.insert_owned(id, db, frozen, bytes);
@@ -111,11 +111,11 @@ impl LargeCollections {
         db: DbIndex,
         (h, key): (KeyHash, &[u8]),
     ) {
-        let Some(found) = store.locate(key, h) else { unreachable!("the walk has just found this key") };
+        let Some(mut slot) = store.slot(key, h) else { unreachable!("the walk has just found this key") };
         match now {
-            Some(now) => store.edit(h, found, |entry| self.track(db, now, h, entry)),
+            Some(now) => slot.edit(|entry| self.track(db, now, h, entry)),
             None => {
-                let entry = store.remove(h, found);
+                let entry = slot.remove();
                 self.add_owned(db, entry);
             }
         }
@@ -181,9 +181,9 @@ impl LargeCollections {
         for (&id, large) in &self.all {
             if let Location::Live(at, h, key) = &large.location
                 && *at == db
-                && let Some(found) = store.locate(key, *h)
+                && let Some(slot) = store.slot(key, *h)
             {
-                removed.push((id, store.remove(*h, found)));
+                removed.push((id, slot.remove()));
             }
         }
         removed.into_iter().for_each(|(id, entry)| self.take_over(id, entry));
@@ -195,9 +195,9 @@ impl LargeCollections {
         for large in self.all.values() {
             if let Location::Live(db, h, key) = &large.location
                 && let store = &mut dbs[db.index()].store
-                && let Some(found) = store.locate(key, *h)
+                && let Some(mut slot) = store.slot(key, *h)
             {
-                let untracked = store.edit(*h, found, |entry| tracked_mut(entry)?.untrack());
+                let untracked = slot.edit(|entry| tracked_mut(entry)?.untrack());
                 garbage.extend(untracked);
             }
         }
@@ -270,15 +270,15 @@ impl Large {
                 (emit_nodes(entry.entry(), &mut self.nodes, budget, emit), self.bytes)
             }
             (Location::Owned(entry), Some(outline)) => {
-                let progress = emit_table(entry, outline, budget, emit);
+                let progress = emit_table(&mut entry.entry_mut(), outline, budget, emit);
                 (progress, entry.entry().allocated() + tracker_bytes(entry.entry()))
             }
             (Location::Live(db, h, key), Some(outline)) => {
                 let store = &mut dbs[db.index()].store;
-                let Some(found) = store.locate(key, *h) else {
+                let Some(mut slot) = store.slot(key, *h) else {
                     unreachable!("a live collection is in its database")
                 };
-                store.edit(*h, found, |entry| {
+                slot.edit(|entry| {
                     let progress = emit_table(entry, outline, budget, emit);
                     (progress, tracker_bytes(entry.entry()))
                 })

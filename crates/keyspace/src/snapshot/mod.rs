@@ -12,14 +12,14 @@
 //! elements of large collections.
 //!
 //! A recorded hash stands for all keys that have it: when it is recorded, the old values of all of them are
-//! saved ([`Snapshot::save_all`]). So the snapshot is exact even if keys have the same 64-bit hash.
+//! saved ([`Snapshot::save_copy`]). So the snapshot is exact even if keys have the same 64-bit hash.
 
 mod large;
 mod part;
 mod queue;
 
 use crate::db::Db;
-use crate::entry::{Entry, OwnedEntry};
+use crate::entry::{Entry, EntryMut, OwnedEntry};
 use crate::store::Store;
 use crate::value::{StrRef, ValueRef};
 use large::LargeCollections;
@@ -113,19 +113,12 @@ impl Snapshot {
         }
     }
 
-    /// Saves the old values of all entries with this hash, in database `now`.
-    #[cold]
-    pub(crate) fn save_all(&mut self, slot: DbSlot, h: KeyHash, now: DbIndex, store: &mut Store) {
-        let index = self.databases[slot.0].index;
-        let mut n = 0;
-        while let Some(found) = store.locate_nth(h, n) {
-            let entry = store.at(h, found);
-            if self.is_large(entry) {
-                store.edit(h, found, |entry| self.large.track(index, now, h, entry));
-            } else {
-                self.queue.push(index, entry.duplicate());
-            }
-            n += 1;
+    /// Saves the old value of an entry whose hash was claimed and that stays in database `now`.
+    pub(crate) fn save_copy(&mut self, slot: DbSlot, h: KeyHash, now: DbIndex, entry: &mut EntryMut<'_>) {
+        if self.is_large(entry.entry()) {
+            self.track_large(slot, h, now, entry);
+        } else {
+            self.queue.push(self.databases[slot.0].index, entry.entry().duplicate());
         }
     }
 
@@ -136,7 +129,7 @@ impl Snapshot {
     }
 
     /// Registers a large collection whose hash was claimed and that stays in the keyspace, in database `now`.
-    pub(crate) fn track_large(&mut self, slot: DbSlot, h: KeyHash, now: DbIndex, entry: &mut OwnedEntry) {
+    pub(crate) fn track_large(&mut self, slot: DbSlot, h: KeyHash, now: DbIndex, entry: &mut EntryMut<'_>) {
         self.large.track(self.databases[slot.0].index, now, h, entry);
     }
 

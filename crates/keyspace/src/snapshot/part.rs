@@ -1,7 +1,7 @@
 //! What a snapshot emits: whole entries, and large collections in pieces.
 
 use crate::access::Access;
-use crate::entry::{Entry, Form, OwnedEntry};
+use crate::entry::{Entry, EntryMut, Form, OwnedEntry};
 use crate::value::ValueRef;
 use tanist_collections::{
     Collection, EmitProgress, Encoding, Hash, List, ListNode, Listpack, Pair, Set, SnapshotTable, SortedSet,
@@ -94,7 +94,7 @@ fn tracked<'a>(entry: Entry<'a>) -> Option<&'a dyn SnapshotTable> {
 }
 
 /// Like [`tracked`], for changes.
-pub(super) fn tracked_mut(entry: &mut OwnedEntry) -> Option<&mut dyn SnapshotTable> {
+pub(super) fn tracked_mut<'e>(entry: &'e mut EntryMut<'_>) -> Option<&'e mut dyn SnapshotTable> {
     match entry.entry().value() {
         ValueRef::Set(_) => entry.collection_mut::<Set>()?.tracked_mut(),
         ValueRef::Hash(_) => entry.collection_mut::<Hash>()?.tracked_mut(),
@@ -136,7 +136,7 @@ pub(super) fn node_info(entry: Entry<'_>) -> Option<CollectionInfo<'_>> {
 }
 
 /// Returns a copy of a list or stream that shares its nodes, and the bytes that the copy takes without them.
-pub(super) fn freeze(entry: &mut OwnedEntry) -> Option<(OwnedEntry, usize)> {
+pub(super) fn freeze(entry: &mut EntryMut<'_>) -> Option<(OwnedEntry, usize)> {
     let (object, bytes) = match entry.entry().value() {
         ValueRef::List(_) => {
             let list = entry.collection_mut::<List>()?.freeze();
@@ -156,7 +156,7 @@ pub(super) fn freeze(entry: &mut OwnedEntry) -> Option<(OwnedEntry, usize)> {
 
 /// Emits more elements of a tracked hash table, of about `budget` bytes.
 pub(super) fn emit_table(
-    entry: &mut OwnedEntry,
+    entry: &mut EntryMut<'_>,
     outline: CollectionInfo<'_>,
     budget: usize,
     emit: &mut dyn FnMut(Piece<'_>),
