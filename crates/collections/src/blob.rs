@@ -14,12 +14,14 @@ use std::mem::ManuallyDrop;
 use std::ptr::NonNull;
 
 /// How the header encodes the length.
-pub(crate) trait Format {
+///
+/// # Safety
+/// [`Format::total`] depends on nothing but the first [`Format::HEADER`] bytes.
+pub(crate) unsafe trait Format {
     /// Length of the header in bytes, at most eight. The total length is never less.
     const HEADER: usize;
 
-    /// Returns the total length. `header` has the first eight bytes in little-endian order; bytes after the
-    /// header are ignored.
+    /// Returns the total length. `header` has the first eight bytes in little-endian order.
     fn total(header: u64) -> usize;
 }
 
@@ -61,7 +63,7 @@ impl<F: Format> Blob<F> {
     /// # Panics
     /// If the header does not encode this length.
     pub(crate) fn build(header: &[u8], body: usize, fill: impl FnOnce(&mut [u8])) -> Blob<F> {
-        assert!(header.len() == F::HEADER && F::HEADER <= 8);
+        assert!(header.len() == F::HEADER && F::HEADER <= 8 && isize::try_from(body).is_ok());
         let total = F::HEADER + body;
         let layout = layout(total);
         // SAFETY: the layout is not of size zero; a class has at least eight bytes.
@@ -130,7 +132,8 @@ impl<F: Format> Blob<F> {
 
         let (allocated, needed) = (size_class(total), size_class(new_total));
         if needed > allocated {
-            self.reallocate(total, new_total);
+            // SAFETY: the allocation still has the size class of `total`; the header is set below.
+            unsafe { self.reallocate(total, new_total) };
         }
         // SAFETY: the allocation fits the longer of the two totals, so also the tail at its old and new
         // position, and the parts before it. The parts are borrowed, so they do not overlap this allocation.
@@ -142,15 +145,18 @@ impl<F: Format> Blob<F> {
             copy_parts(gap, parts);
         }
         if needed < allocated {
-            self.reallocate(total, new_total);
+            // SAFETY: the allocation still has the size class of `total`; the header is set below.
+            unsafe { self.reallocate(total, new_total) };
         }
         // SAFETY: as in `new`.
         unsafe { copy_parts(self.ptr, &[header]) };
     }
 
-    /// Changes the allocation from the size class of `from` bytes to that of `to` bytes. The caller updates
-    /// the header.
-    fn reallocate(&mut self, from: usize, to: usize) {
+    /// Changes the allocation from the size class of `from` bytes to that of `to` bytes.
+    ///
+    /// # Safety
+    /// The allocation has the size class of `from`. The caller then makes the header encode `to`.
+    unsafe fn reallocate(&mut self, from: usize, to: usize) {
         let new = layout(to);
         // SAFETY: the allocation has the layout of `from` bytes, and the new size is neither zero nor too large.
         let ptr = unsafe { realloc(self.ptr.as_ptr(), layout(from), new.size()) };

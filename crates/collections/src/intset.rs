@@ -14,7 +14,9 @@ const HEADER: usize = 8;
 
 struct IntsetFormat;
 
-impl Format for IntsetFormat {
+// SAFETY: the length is computed from the first eight bytes, which belong to the header.
+#[allow(unsafe_code)]
+unsafe impl Format for IntsetFormat {
     const HEADER: usize = HEADER;
 
     #[inline]

@@ -1,7 +1,7 @@
 //! Prefetches the elements that the next commands will look up in a large collection.
 #![allow(unsafe_code)]
 
-use crate::element_table::{Element, Scored};
+use crate::element_table::{Element, ElementTable, Scored};
 use crate::seed::{KeyHash, Seed};
 use crate::sorted_set::RankTree;
 use crate::table::Table;
@@ -30,9 +30,9 @@ impl<'a> Prefetch<'a> {
         Prefetch { table, seed, order: None }
     }
 
-    /// Adds the order of a sorted set.
-    pub(crate) fn ordered(self, order: &'a RankTree) -> Prefetch<'a> {
-        Prefetch { order: Some(order), ..self }
+    /// Like [`Prefetch::new`], for the members and the order of a sorted set.
+    pub(crate) fn ordered(members: &'a ElementTable<Scored>, order: &'a RankTree) -> Prefetch<'a> {
+        Prefetch { order: Some(order), ..members.ahead() }
     }
 
     /// Whether both belong to the same sorted set.
@@ -64,7 +64,7 @@ impl<'a> Prefetch<'a> {
     pub fn score(self, hash: KeyHash) -> Option<f64> {
         self.order?;
         let found = self.table.find(hash.0, |_| true)?;
-        // SAFETY: only sorted sets have an order, and their elements are scored members, which live as long
+        // SAFETY: only `ordered` sets an order, and its table has scored members, which live as long
         // as the borrow.
         let element = unsafe { Element::<Scored>::at(found.address) };
         Some(f64::from_bits(element.prefix()))

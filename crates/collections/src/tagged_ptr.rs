@@ -35,6 +35,9 @@ unsafe impl ThinPtr for Never {}
 const TAG_MASK: usize = 3;
 const BOXED_TAG: usize = 1;
 const THIRD_TAG: usize = 2;
+/// Replaces [`THIRD_TAG`] while a [`GuardMut`] has the value. It stays if the guard is leaked, when the pointer
+/// may be stale.
+const LENT_TAG: usize = 3;
 
 /// Owns an `A`, a boxed `T` or a `C`. See the module's documentation.
 pub(crate) struct TaggedPtr<A: ThinPtr, T, C: ThinPtr = Never> {
@@ -133,6 +136,18 @@ impl<A: ThinPtr, T, C: ThinPtr> TaggedPtr<A, T, C> {
         unsafe { self.tagged.byte_sub(tag) }
     }
 
+    /// Returns a second owner of a value of the third type.
+    ///
+    /// # Safety
+    /// The value is of neither other type. While one owner changes or drops it, the other is not used.
+    #[inline]
+    unsafe fn third(&self) -> ManuallyDrop<C> {
+        // The first condition removes the check for `Never`.
+        assert!(size_of::<C>() == 0 || self.tag() != LENT_TAG, "a guard was leaked");
+        // SAFETY: the pointer is a `C`, as `ThinPtr` guarantees.
+        unsafe { std::mem::transmute_copy(&self.ptr(THIRD_TAG)) }
+    }
+
     /// Returns a reference to the value.
     #[inline]
     pub(crate) fn get(&self) -> Kind<&A, &T, Guard<'_, C>> {
@@ -141,12 +156,8 @@ impl<A: ThinPtr, T, C: ThinPtr> TaggedPtr<A, T, C> {
             0 => Kind::Compact(unsafe { NonNull::from(&self.tagged).cast::<A>().as_ref() }),
             // SAFETY: this is the pointer of a box that `self` owns, borrowed as long as `self`.
             BOXED_TAG => Kind::Large(unsafe { self.ptr(BOXED_TAG).cast::<T>().as_ref() }),
-            // SAFETY: the pointer is a `C`; the copy is never dropped and lives no longer than the borrow of
-            // `self`.
-            _ => Kind::Other(Guard {
-                value: ManuallyDrop::new(unsafe { std::mem::transmute_copy(&self.ptr(THIRD_TAG)) }),
-                borrows: PhantomData,
-            }),
+            // SAFETY: the copy is never dropped and lives no longer than the borrow of `self`.
+            _ => Kind::Other(Guard { value: unsafe { self.third() }, borrows: PhantomData }),
         }
     }
 
@@ -158,11 +169,12 @@ impl<A: ThinPtr, T, C: ThinPtr> TaggedPtr<A, T, C> {
             0 => Kind::Compact(unsafe { NonNull::from(&mut self.tagged).cast::<A>().as_mut() }),
             // SAFETY: as in `get`, borrowed uniquely.
             BOXED_TAG => Kind::Large(unsafe { self.ptr(BOXED_TAG).cast::<T>().as_mut() }),
-            // SAFETY: as in `get`; the guard stores the pointer back when it is dropped.
-            _ => Kind::Other(GuardMut {
-                value: ManuallyDrop::new(unsafe { std::mem::transmute_copy(&self.ptr(THIRD_TAG)) }),
-                word: &mut self.tagged,
-            }),
+            _ => {
+                // SAFETY: as in `get`; `self` cannot reach the value until the guard stores the pointer back.
+                let value = unsafe { self.third() };
+                self.tagged = tag(self.tagged, LENT_TAG);
+                Kind::Other(GuardMut { value, word: &mut self.tagged })
+            }
         }
     }
 
@@ -184,12 +196,12 @@ impl<A: ThinPtr, T, C: ThinPtr> TaggedPtr<A, T, C> {
     pub(crate) fn into_kind(self) -> Kind<A, Box<T>, C> {
         let word = ManuallyDrop::new(self);
         match word.tag() {
-            // SAFETY: `tagged_ptr` owned an `A` and is not used again.
+            // SAFETY: `word` owned an `A` and is not used again.
             0 => Kind::Compact(unsafe { std::mem::transmute_copy(&word.tagged) }),
             // SAFETY: as above; the pointer is from a box.
             BOXED_TAG => Kind::Large(unsafe { Box::from_raw(word.ptr(BOXED_TAG).cast::<T>().as_ptr()) }),
             // SAFETY: as above.
-            _ => Kind::Other(unsafe { std::mem::transmute_copy(&word.ptr(THIRD_TAG)) }),
+            _ => Kind::Other(ManuallyDrop::into_inner(unsafe { word.third() })),
         }
     }
 }
@@ -197,7 +209,7 @@ impl<A: ThinPtr, T, C: ThinPtr> TaggedPtr<A, T, C> {
 impl<A: ThinPtr, T, C: ThinPtr> Drop for TaggedPtr<A, T, C> {
     fn drop(&mut self) {
         let word = TaggedPtr::<A, T, C> { tagged: self.tagged, owns: PhantomData };
-        // `tagged_ptr` now owns the value; `into_kind` takes it without calling this function again.
+        // `word` now owns the value; `into_kind` takes it without calling this function again.
         drop(word.into_kind());
     }
 }
@@ -292,5 +304,14 @@ mod tests {
             };
             assert_eq!(len, 2001);
         }
+    }
+
+    #[test]
+    #[should_panic = "a guard was leaked"]
+    fn pointer_is_unusable_after_its_guard_was_leaked() {
+        let [.., word] = all();
+        let mut word = ManuallyDrop::new(word);
+        std::mem::forget(word.get_mut());
+        word.get();
     }
 }

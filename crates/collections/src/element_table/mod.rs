@@ -39,18 +39,90 @@ pub(crate) struct ElementTable<S: Shape> {
     shape: PhantomData<S>,
 }
 
-/// Result of looking up a name: the hash, and the position of the element if it exists. Valid until the table
-/// changes.
-pub(crate) struct ElementSlot {
+/// A name that was looked up for changes, and its element if there is one. It borrows the table mutably, and
+/// methods that can move or free the element consume it, so it cannot become stale.
+pub(crate) struct ElementSlot<'a, S: Shape> {
+    members: &'a mut ElementTable<S>,
+    name: &'a [u8],
     hash: u64,
     found: Option<Found>,
 }
 
-impl ElementSlot {
-    /// Whether the element exists.
+impl<S: Shape> ElementSlot<'_, S> {
+    /// Returns the element, if it exists.
     #[inline]
-    pub(crate) fn is_taken(&self) -> bool {
-        self.found.is_some()
+    pub(crate) fn element(&self) -> Option<Element<'_, S>> {
+        // SAFETY: the address is in the table, which changes only through `self`.
+        self.found.map(|found| unsafe { Element::at(found.address) })
+    }
+
+    /// Sets the element. Parts that its shape does not have are ignored. Returns its address.
+    #[inline]
+    pub(crate) fn put(self, prefix: u64, value: &[u8], expiry: Option<UnixMs>) -> u64 {
+        let parts = &Parts { prefix, name: self.name, value, expiry };
+        let Some(found) = self.found else { return self.members.add(self.hash, parts) };
+        let indexed = S::VALUE && self.members.expiring.is_some();
+        let had_expiry = indexed && self.element().is_some_and(|element| element.expiry().is_some());
+        let is_needed = self.members.claim_for_snapshot(self.hash, Some(found));
+        // SAFETY: the table's element is live, and the table is borrowed mutably, so there are no references to
+        // it.
+        let address = if !is_needed && unsafe { element::rewrite::<S>(found.address, parts) } {
+            found.address
+        } else {
+            let (address, bytes) = element::create::<S>(parts);
+            self.members.exchange(self.hash, found, (address, bytes), is_needed);
+            address
+        };
+        if had_expiry || parts.expiry.is_some() {
+            self.members.reindex(
+                self.hash,
+                had_expiry.then_some(found.address),
+                parts.expiry.map(|_| address),
+            );
+        }
+        address
+    }
+
+    /// Sets or removes the expiry of the element. Returns whether the element exists.
+    pub(crate) fn set_expiry(self, expiry: Option<UnixMs>) -> bool {
+        let Some((found, old)) = self.found.zip(self.element()) else { return false };
+        let had_expiry = old.expiry().is_some();
+        // The name can only be kept by copying it to a new allocation: the old element is read while the new
+        // one is written.
+        let (address, bytes) = element::create::<S>(&Parts { expiry, ..old.parts() });
+        let is_needed = self.members.claim_for_snapshot(self.hash, Some(found));
+        self.members.exchange(self.hash, found, (address, bytes), is_needed);
+        self.members.reindex(self.hash, had_expiry.then_some(found.address), expiry.map(|_| address));
+        true
+    }
+
+    /// Sets the prefix of the element.
+    ///
+    /// # Panics
+    /// If the element does not exist.
+    #[inline]
+    pub(crate) fn set_prefix(&mut self, prefix: u64) {
+        let Some(found) = self.found else { panic!("the element does not exist") };
+        if self.members.claim_for_snapshot(self.hash, Some(found))
+            && let Some(tracker) = &mut self.members.tracker
+        {
+            // The element must keep its address, which is also stored elsewhere. So the snapshot gets a copy.
+            // SAFETY: the table's element is live.
+            let (copy, _) = element::create::<S>(&unsafe { Element::<S>::at(found.address) }.parts());
+            // SAFETY: the copy has no other owner.
+            unsafe { tracker.save(copy) };
+        }
+        // SAFETY: the table's element is live, and the table is borrowed mutably, so there are no references to
+        // it.
+        unsafe { element::set_prefix::<S>(found.address, prefix) };
+    }
+
+    /// Removes the element. Returns whether it existed.
+    #[inline]
+    pub(crate) fn remove(self) -> bool {
+        let Some(found) = self.found else { return false };
+        self.members.remove_found(self.hash, found);
+        true
     }
 }
 
@@ -90,49 +162,26 @@ impl<S: Shape> ElementTable<S> {
         self.seed
     }
 
-    /// Looks up a name.
+    /// Returns the hash of a name, and the position of its element.
     #[inline]
-    pub(crate) fn locate(&self, name: &[u8]) -> ElementSlot {
+    fn locate(&self, name: &[u8]) -> (u64, Option<Found>) {
         let hash = hash_name(self.seed, name);
         // SAFETY: the element is only read during the call.
-        let found = self.table.find(hash, |address| unsafe { Element::<S>::at(address) }.name_is(name));
-        ElementSlot { hash, found }
+        (hash, self.table.find(hash, |address| unsafe { Element::<S>::at(address) }.name_is(name)))
     }
 
-    /// Returns the element at `place`, which must have been located since the last change.
+    /// Looks up a name, for changes.
     #[inline]
-    pub(crate) fn at(&self, place: &ElementSlot) -> Option<Element<'_, S>> {
-        // SAFETY: the address is from the table, whose elements do not change while `self` is borrowed.
-        place.found.map(|found| unsafe { Element::at(found.address) })
+    pub(crate) fn slot<'a>(&'a mut self, name: &'a [u8]) -> ElementSlot<'a, S> {
+        let (hash, found) = self.locate(name);
+        ElementSlot { members: self, name, hash, found }
     }
 
     /// Returns the element with this name.
     #[inline]
     pub(crate) fn get(&self, name: &[u8]) -> Option<Element<'_, S>> {
-        self.at(&self.locate(name))
-    }
-
-    /// Sets the element at `place`, which must have been located with the same name since the last change.
-    /// Returns the element's address.
-    #[inline]
-    pub(crate) fn put(&mut self, place: &ElementSlot, parts: &Parts<'_>) -> u64 {
-        let Some(found) = place.found else { return self.add(place.hash, parts) };
-        let indexed = S::VALUE && self.expiring.is_some();
-        let had_expiry = indexed && self.at(place).is_some_and(|element| element.expiry().is_some());
-        let is_needed = self.claim_for_snapshot(place.hash, Some(found));
-        // SAFETY: the table's element is live, and `self` is borrowed mutably, so there are no references to
-        // it.
-        let address = if !is_needed && unsafe { element::rewrite::<S>(found.address, parts) } {
-            found.address
-        } else {
-            let (address, bytes) = element::create::<S>(parts);
-            self.exchange(place.hash, found, (address, bytes), is_needed);
-            address
-        };
-        if had_expiry || parts.expiry.is_some() {
-            self.reindex(place.hash, had_expiry.then_some(found.address), parts.expiry.map(|_| address));
-        }
-        address
+        // SAFETY: the address is from the table, whose elements do not change while `self` is borrowed.
+        self.locate(name).1.map(|found| unsafe { Element::at(found.address) })
     }
 
     /// Replaces an element by a new one, given by its address and memory, and releases the old one.
@@ -153,7 +202,8 @@ impl<S: Shape> ElementTable<S> {
             return false;
         }
         let (seed, except) = (self.seed, found.map_or(0, |found| found.address));
-        let is_other = |address| address != except && hash_of::<S>(seed, address) == hash;
+        // SAFETY: the table passes only addresses of live elements.
+        let is_other = |address| address != except && unsafe { hash_of::<S>(seed, address) } == hash;
         let is_shared = self.table.find(hash, is_other).is_some();
         if is_shared {
             self.save_all(hash);
@@ -167,7 +217,8 @@ impl<S: Shape> ElementTable<S> {
         let Some(tracker) = &mut self.tracker else { return };
         let seed = self.seed;
         self.table.find(hash, |address| {
-            if hash_of::<S>(seed, address) == hash {
+            // SAFETY: the table passes only addresses of live elements.
+            if unsafe { hash_of::<S>(seed, address) } == hash {
                 // SAFETY: the table's element is live and not changed during the call; the copy has no other
                 // owner.
                 unsafe { tracker.save(element::create::<S>(&Element::<S>::at(address).parts()).0) };
@@ -202,25 +253,13 @@ impl<S: Shape> ElementTable<S> {
         match (found, new) {
             (Some(found), Some(new)) => table.replace(hash, found, new),
             (Some(found), None) => table.remove(hash, found),
-            (None, Some(new)) => table.insert(hash, new, &|address| hash_of::<S>(seed, address)),
+            // SAFETY: the table passes only addresses of live elements.
+            (None, Some(new)) => table.insert(hash, new, &|address| unsafe { hash_of::<S>(seed, address) }),
             (None, None) => {}
         }
         if table.is_empty() {
             self.expiring = None;
         }
-    }
-
-    /// Sets or removes the expiry of the element at `place`. Returns whether the element exists.
-    pub(crate) fn set_expiry(&mut self, place: &ElementSlot, expiry: Option<UnixMs>) -> bool {
-        let Some((found, old)) = place.found.zip(self.at(place)) else { return false };
-        let had_expiry = old.expiry().is_some();
-        // The name can only be kept by copying it to a new allocation: the old element is read while the new
-        // one is written.
-        let (address, bytes) = element::create::<S>(&Parts { expiry, ..old.parts() });
-        let is_needed = self.claim_for_snapshot(place.hash, Some(found));
-        self.exchange(place.hash, found, (address, bytes), is_needed);
-        self.reindex(place.hash, had_expiry.then_some(found.address), expiry.map(|_| address));
-        true
     }
 
     /// Checks about `budget` of the elements that have an expiry, beginning at position `from`, and calls
@@ -240,7 +279,9 @@ impl<S: Shape> ElementTable<S> {
             && let Some(position) = at
         {
             buckets -= 1;
-            at = expiring.visit(position, &|address| hash_of::<S>(self.seed, address), &mut |address| {
+            // SAFETY: `expiring` passes only addresses of live elements.
+            let hash = |address| unsafe { hash_of::<S>(self.seed, address) };
+            at = expiring.visit(position, &hash, &mut |address| {
                 examined += 1;
                 // SAFETY: `expiring` contains addresses of live elements, which do not change while `self` is
                 // borrowed.
@@ -260,7 +301,8 @@ impl<S: Shape> ElementTable<S> {
         self.heap += bytes;
         self.claim_for_snapshot(hash, None);
         let seed = self.seed;
-        self.table.insert(hash, address, &|address| hash_of::<S>(seed, address));
+        // SAFETY: the table passes only addresses of live elements.
+        self.table.insert(hash, address, &|address| unsafe { hash_of::<S>(seed, address) });
         if parts.expiry.is_some() {
             self.reindex(hash, None, Some(address));
         }
@@ -270,52 +312,40 @@ impl<S: Shape> ElementTable<S> {
     /// Adds an element unless its name exists. Returns whether it was added.
     #[inline]
     pub(crate) fn insert(&mut self, parts: &Parts<'_>) -> bool {
-        let place = self.locate(parts.name);
-        let new = !place.is_taken();
-        if new {
-            self.add(place.hash, parts);
+        let (hash, found) = self.locate(parts.name);
+        if found.is_none() {
+            self.add(hash, parts);
         }
-        new
+        found.is_none()
     }
 
-    /// Removes the element at `place`. Returns whether it existed.
-    pub(crate) fn remove_at(&mut self, place: &ElementSlot) -> bool {
-        let Some(found) = place.found else { return false };
+    /// Removes an element that was just found.
+    fn remove_found(&mut self, hash: u64, found: Found) {
         if S::VALUE && self.expiring.is_some() {
-            self.reindex(place.hash, Some(found.address), None);
+            self.reindex(hash, Some(found.address), None);
         }
-        let is_needed = self.claim_for_snapshot(place.hash, Some(found));
-        self.table.remove(place.hash, found);
+        let is_needed = self.claim_for_snapshot(hash, Some(found));
+        self.table.remove(hash, found);
         // SAFETY: the table no longer contains the address.
         unsafe { self.release(found.address, is_needed) };
-        true
+    }
+
+    /// Removes the element at an address.
+    ///
+    /// # Safety
+    /// The element is in this table, and no reference to it is used afterwards.
+    pub(crate) unsafe fn remove_address(&mut self, address: u64) {
+        // SAFETY: guaranteed by the caller.
+        let hash = unsafe { hash_of::<S>(self.seed, address) };
+        if let Some(found) = self.table.find(hash, |other| other == address) {
+            self.remove_found(hash, found);
+        }
     }
 
     /// Removes the element with this name. Returns whether it existed.
     #[inline]
     pub(crate) fn remove(&mut self, name: &[u8]) -> bool {
-        self.remove_at(&self.locate(name))
-    }
-
-    /// Sets the prefix of the element at `place`.
-    ///
-    /// # Panics
-    /// If the element does not exist.
-    #[inline]
-    pub(crate) fn set_prefix(&mut self, place: &ElementSlot, prefix: u64) {
-        let Some(found) = place.found else { panic!("the element does not exist") };
-        if self.claim_for_snapshot(place.hash, Some(found))
-            && let Some(tracker) = &mut self.tracker
-        {
-            // The element must keep its address, which is also stored elsewhere. So the snapshot gets a copy.
-            // SAFETY: the table's element is live.
-            let (copy, _) = element::create::<S>(&unsafe { Element::<S>::at(found.address) }.parts());
-            // SAFETY: the copy has no other owner.
-            unsafe { tracker.save(copy) };
-        }
-        // SAFETY: the table's element is live, and `self` is borrowed mutably, so there are no references to
-        // it.
-        unsafe { element::set_prefix::<S>(found.address, prefix) };
+        self.slot(name).remove()
     }
 
     /// Visits the elements of one home bucket, beginning at position `from`. Returns the next position,
@@ -325,7 +355,8 @@ impl<S: Shape> ElementTable<S> {
         let seed = self.seed;
         // SAFETY: the addresses are those of live elements, and `self` stays borrowed during the call.
         let mut visit = |address| visit(unsafe { Element::at(address) });
-        self.table.visit(from, &|address| hash_of::<S>(seed, address), &mut visit)
+        // SAFETY: the table passes only addresses of live elements.
+        self.table.visit(from, &|address| unsafe { hash_of::<S>(seed, address) }, &mut visit)
     }
 
     /// Visits about `count` elements, beginning at `cursor`. Returns the next cursor; zero is the beginning
@@ -392,7 +423,8 @@ impl<S: Shape> ElementTable<S> {
     #[cfg(test)]
     pub(crate) fn check(&self) {
         let seed = self.seed;
-        self.table.check(&|address| hash_of::<S>(seed, address));
+        // SAFETY: the table passes only addresses of live elements.
+        self.table.check(&|address| unsafe { hash_of::<S>(seed, address) });
         let (mut heap, mut expiring) = (0, 0);
         self.for_each(&mut |element| {
             heap += element.allocated();
@@ -481,9 +513,11 @@ unsafe impl<S: Shape> Send for ElementTable<S> {}
 // SAFETY: shared access only reads.
 unsafe impl<S: Shape> Sync for ElementTable<S> {}
 
+/// # Safety
+/// The address is that of a live element of this shape.
 #[inline]
-fn hash_of<S: Shape>(seed: Seed, address: u64) -> u64 {
-    // SAFETY: the table calls this for one of its live elements, which does not change during the call.
+unsafe fn hash_of<S: Shape>(seed: Seed, address: u64) -> u64 {
+    // SAFETY: guaranteed by the caller.
     hash_name(seed, unsafe { Element::<S>::at(address) }.name())
 }
 

@@ -43,19 +43,19 @@ fn change<S: Shape>(members: &mut ElementTable<S>, model: &mut Model, rng: &mut 
         }
         _ => text(rng, max_len),
     };
-    let place = members.locate(&name);
-    assert_eq!(place.is_taken(), model.contains_key(&name));
+    let slot = members.slot(&name);
+    assert_eq!(slot.element().is_some(), model.contains_key(&name));
     let expiry = (S::VALUE && rng.chance(1, 2)).then(|| UnixMs(rng.next_u64() as i64));
     match rng.below(if S::VALUE { 7 } else { 6 }) {
-        0 | 1 => assert_eq!(members.remove_at(&place), model.remove(&name).is_some()),
+        0 | 1 => assert_eq!(slot.remove(), model.remove(&name).is_some()),
         6 => {
-            assert_eq!(members.set_expiry(&place, expiry), model.contains_key(&name));
+            assert_eq!(slot.set_expiry(expiry), model.contains_key(&name));
             model.entry(name).and_modify(|element| element.2 = expiry);
         }
         _ => {
             let prefix = if S::PREFIX { (rng.next_u64() as f64).to_bits() } else { 0 };
             let value = if S::VALUE { text(rng, max_len) } else { Vec::new() };
-            let address = members.put(&place, &Parts { prefix, name: &name, value: &value, expiry });
+            let address = slot.put(prefix, &value, expiry);
             assert_eq!(members.get(&name).map(|element| element.address()), Some(address));
             model.insert(name, (prefix, value, expiry));
         }
@@ -132,17 +132,17 @@ fn snapshot_has_the_old_prefix() {
     let name = |n: i32| format!("{}#{n}", n / 3).into_bytes();
     let mut members = ElementTable::<Scored>::new(Seed::new(SEED));
     for n in 0..50 {
-        let place = members.locate(&name(n));
-        members.put(&place, &Parts { prefix: f64::from(n).to_bits(), name: &name(n), ..Parts::default() });
+        members.slot(&name(n)).put(f64::from(n).to_bits(), &[], None);
     }
     members.track(1);
     let mut seen = BTreeMap::new();
     while !members.emit(60, &mut |e| _ = seen.insert(e.name.to_vec(), e.score)).over {
         for n in 0..50 {
-            let place = members.locate(&name(n));
-            let address = members.at(&place).expect("it stays").address();
-            members.set_prefix(&place, (-1.0f64).to_bits());
-            assert_eq!(members.at(&place).expect("it stays").address(), address);
+            let name = name(n);
+            let mut slot = members.slot(&name);
+            let address = slot.element().expect("it stays").address();
+            slot.set_prefix((-1.0f64).to_bits());
+            assert_eq!(slot.element().expect("it stays").address(), address);
         }
     }
     assert_eq!(seen, (0..50).map(|n| (name(n), f64::from(n))).collect());
@@ -152,10 +152,8 @@ fn snapshot_has_the_old_prefix() {
 #[test]
 fn prefix_is_changed_in_place() {
     let mut members = ElementTable::<Scored>::new(Seed::new(SEED));
-    let place = members.locate(b"a");
-    let address = members.put(&place, &Parts { prefix: 7, name: b"a", ..Parts::default() });
-    let place = members.locate(b"a");
-    members.set_prefix(&place, 1.5f64.to_bits());
+    let address = members.slot(b"a").put(7, &[], None);
+    members.slot(b"a").set_prefix(1.5f64.to_bits());
     let element = members.get(b"a").expect("put");
     assert_eq!((element.address(), f64::from_bits(element.prefix())), (address, 1.5));
 }

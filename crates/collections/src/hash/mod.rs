@@ -197,9 +197,8 @@ impl Hash {
                 return previous;
             }
         }
-        let members = self.make_table(policy);
-        let place = members.locate(name);
-        let old = members.at(&place).map(|element| element.expiry());
+        let slot = self.make_table(policy).slot(name);
+        let old = slot.element().map(|element| element.expiry());
         let previous = match old {
             None => Previous::Absent,
             Some(Some(at)) if at <= now => Previous::Expired,
@@ -210,7 +209,7 @@ impl Hash {
             FieldExpiry::At(at) => Some(at),
             FieldExpiry::Keep => old.flatten().filter(|_| previous == Previous::Live),
         };
-        members.put(&place, &Parts { name, value, expiry, ..Parts::default() });
+        slot.put(0, value, expiry);
         previous
     }
 
@@ -250,9 +249,9 @@ impl Hash {
     pub fn remove(&mut self, name: &[u8], now: UnixMs) -> bool {
         match self.0.get_mut() {
             Kind::Large(members) => {
-                let place = members.locate(name);
-                let live = members.at(&place).is_some_and(|element| Pair::of(element).is_live(now));
-                live && members.remove_at(&place)
+                let slot = members.slot(name);
+                let live = slot.element().is_some_and(|element| Pair::of(element).is_live(now));
+                live && slot.remove()
             }
             Kind::Compact(pack) => {
                 let found = pack.find(name, 1);
@@ -269,9 +268,7 @@ impl Hash {
         {
             return pack.find(name, 1).is_some();
         }
-        let members = self.make_table(policy);
-        let place = members.locate(name);
-        members.set_expiry(&place, expiry)
+        self.make_table(policy).slot(name).set_expiry(expiry)
     }
 
     /// Checks about `budget` of the fields that have an expiry, beginning at position `from`, and calls

@@ -11,7 +11,9 @@ struct PlainFormat;
 /// Bytes of the length before a plain element.
 const HEADER: usize = 8;
 
-impl Format for PlainFormat {
+// SAFETY: the length is computed from the first eight bytes, which belong to the header.
+#[allow(unsafe_code)]
+unsafe impl Format for PlainFormat {
     const HEADER: usize = HEADER;
 
     #[inline]

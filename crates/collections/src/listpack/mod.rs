@@ -33,7 +33,9 @@ const MAX_PACK_IN_TESTS: usize = 1 << 20;
 
 struct ListpackFormat;
 
-impl Format for ListpackFormat {
+// SAFETY: the length is computed from the first four bytes, which belong to the header.
+#[allow(unsafe_code)]
+unsafe impl Format for ListpackFormat {
     const HEADER: usize = HEADER;
 
     #[inline]

@@ -6,7 +6,7 @@
 
 use super::rank_tree::{Item, RankTree, Search, range_of_score};
 use super::{Member, Place};
-use crate::element_table::{Element, ElementTable, Parts, Scored, SnapshotTable};
+use crate::element_table::{Element, ElementTable, Scored, SnapshotTable};
 use crate::prefetch::Prefetch;
 use crate::seed::Seed;
 use tanist_types::Rng;
@@ -32,7 +32,7 @@ impl Large {
 
     #[inline]
     pub(super) fn ahead(&self) -> Prefetch<'_> {
-        self.members.ahead().ordered(&self.order)
+        Prefetch::ordered(&self.members, &self.order)
     }
 
     pub(super) fn len(&self) -> usize {
@@ -56,11 +56,14 @@ impl Large {
     }
 
     /// Sets the score of a member. Returns the previous score.
+    ///
+    /// # Panics
+    /// If the score is NaN. The tree could not find such an item, and would keep its address after it is freed.
     pub(super) fn set(&mut self, name: &[u8], score: f64) -> Option<f64> {
-        let place = self.members.locate(name);
-        let Some(element) = self.members.at(&place) else {
-            let parts = Parts { prefix: score.to_bits(), name, ..Parts::default() };
-            let member = self.members.put(&place, &parts);
+        assert!(!score.is_nan(), "a score must not be NaN");
+        let mut slot = self.members.slot(name);
+        let Some(element) = slot.element() else {
+            let member = slot.put(score.to_bits(), &[], None);
             self.order.insert(Item { score, member }, At { score, name, member: None });
             return None;
         };
@@ -68,17 +71,17 @@ impl Large {
         if old != score {
             self.order.take(At { score: old, name, member: Some(member) });
             self.order.insert(Item { score, member }, At { score, name, member: None });
-            self.members.set_prefix(&place, score.to_bits());
+            slot.set_prefix(score.to_bits());
         }
         Some(old)
     }
 
     pub(super) fn remove(&mut self, name: &[u8]) -> Option<f64> {
-        let place = self.members.locate(name);
-        let element = self.members.at(&place)?;
+        let slot = self.members.slot(name);
+        let element = slot.element()?;
         let score = score_of(element);
         self.order.take(At { score, name, member: Some(element.address()) });
-        self.members.remove_at(&place);
+        slot.remove();
         Some(score)
     }
 
@@ -89,8 +92,8 @@ impl Large {
             // SAFETY: the member's item was in the tree until now, so the member is live.
             let element = unsafe { Element::<Scored>::at(item.member) };
             visit(member_of(element), item.score);
-            let place = self.members.locate(element.name());
-            self.members.remove_at(&place);
+            // SAFETY: the member is in the table, and `element` is not used again.
+            unsafe { self.members.remove_address(item.member) };
         }
     }
 
@@ -105,9 +108,10 @@ impl Large {
         reverse: bool,
         visit: &mut dyn FnMut(Member<'a>, f64) -> bool,
     ) {
-        // SAFETY: as in `partition`; `self` is borrowed as long as the visited members.
-        self.order
-            .walk(from, reverse, |item| visit(member_of(unsafe { Element::at(item.member) }), item.score));
+        self.order.walk(from, reverse, |item| {
+            // SAFETY: as in `partition`; `self` is borrowed as long as the visited members.
+            visit(member_of(unsafe { Element::at(item.member) }), item.score)
+        });
     }
 
     pub(super) fn scan(&self, cursor: u64, count: usize, visit: &mut dyn FnMut(Member<'_>, f64)) -> u64 {

@@ -56,7 +56,7 @@ impl Bucket {
     pub(super) fn matches(&self, tag: u16) -> u32 {
         #[cfg(target_arch = "x86_64")]
         {
-            simd::matches(&self.0, tag)
+            simd::matches(self, tag)
         }
         #[cfg(not(target_arch = "x86_64"))]
         {
@@ -132,7 +132,7 @@ impl Bucket {
 #[cfg(target_arch = "x86_64")]
 mod simd {
     #![allow(unsafe_code)]
-    use super::WORDS;
+    use super::Bucket;
     use std::arch::x86_64::{
         __m128i, _mm_castps_si128, _mm_castsi128_ps, _mm_cmpeq_epi16, _mm_load_si128, _mm_movemask_epi8,
         _mm_packs_epi16, _mm_packs_epi32, _mm_set1_epi16, _mm_setzero_si128, _mm_shuffle_ps, _mm_srai_epi32,
@@ -140,8 +140,8 @@ mod simd {
 
     /// Compares the upper 16 bits of all words with `tag`. SSE2 is part of every x86-64 processor.
     #[inline]
-    pub(super) fn matches(words: &[u64; WORDS], tag: u16) -> u32 {
-        let at = words.as_ptr().cast::<__m128i>();
+    pub(super) fn matches(bucket: &Bucket, tag: u16) -> u32 {
+        let at = bucket.0.as_ptr().cast::<__m128i>();
         // SAFETY: eight words are four vectors; a bucket is aligned to 64 bytes.
         let [a, b, c, d] = unsafe {
             [

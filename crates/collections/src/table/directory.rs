@@ -227,7 +227,7 @@ impl Directory {
                         segment.all().as_ptr(),
                         "copies must refer to the same memory"
                     );
-                    assert_eq!((lead.depth, lead.buckets), (segment.depth, segment.buckets));
+                    assert_eq!((lead.depth, lead.buckets()), (segment.depth, segment.buckets()));
                 }
             }
         }

@@ -16,6 +16,10 @@
 //! entry's hash; an entry is at most [`MAX_DISPLACEMENT`](segment) buckets after its home bucket, and the
 //! buckets from there up to the one before it are marked as overflowed; all directory slots with a segment's
 //! prefix contain that segment; counts are correct.
+//!
+//! The `unsafe` code relies on this: no copy of a segment leaves the table, so `&mut Table` excludes all other
+//! references to its buckets.
+#![allow(unsafe_code)]
 
 mod bucket;
 mod directory;
@@ -87,7 +91,7 @@ impl Table {
         let mut at = Some(0);
         while let Some(hash) = at {
             let segment = *self.root.segment_mut(hash);
-            if usize::from(segment.count) * 2 < usize::from(segment.buckets) * WORDS {
+            if usize::from(segment.count) * 2 < usize::from(segment.buckets()) * WORDS {
                 self.shrink(hash);
             }
             at = (hash | self.root.segment(hash).suffix_bits()).checked_add(1);
@@ -137,7 +141,9 @@ impl Table {
         loop {
             let segment = self.root.segment_mut(hash);
             let word = TaggedAddress::new(segment.tag(hash), address);
-            if usize::from(segment.count) < limit(segment.buckets) && segment.place(word).is_some() {
+            let has_space = usize::from(segment.count) < limit(segment.buckets());
+            // SAFETY: the table is borrowed mutably.
+            if has_space && unsafe { segment.place(word) }.is_some() {
                 segment.count += 1;
                 return;
             }
@@ -148,19 +154,21 @@ impl Table {
     /// Replaces a found address by another one with the same hash.
     #[inline]
     pub fn replace(&mut self, hash: u64, found: Found, address: u64) {
-        self.root.segment_mut(hash).set_address(found.spot, address);
+        // SAFETY: the table is borrowed mutably.
+        unsafe { self.root.segment_mut(hash).set_address(found.spot, address) };
     }
 
     /// Removes a found address.
     pub fn remove(&mut self, hash: u64, found: Found) {
         let segment = self.root.segment_mut(hash);
-        segment.clear(found.spot);
+        // SAFETY: the table is borrowed mutably.
+        unsafe { segment.clear(found.spot) };
         segment.count -= 1;
         self.len -= 1;
         // Entries close together, as removals in hash order leave them, may not fit into a smaller segment.
         // So shrinking is tried only now and then, not at every removal.
-        let interval = (segment.buckets / 2).max(1);
-        if usize::from(segment.count) * 2 < usize::from(segment.buckets) * WORDS
+        let interval = (segment.buckets() / 2).max(1);
+        if usize::from(segment.count) * 2 < usize::from(segment.buckets()) * WORDS
             && segment.count.is_multiple_of(interval)
         {
             self.shrink(hash);
@@ -170,9 +178,9 @@ impl Table {
     #[cold]
     fn grow(&mut self, hash: u64, hash_of: &dyn Fn(u64) -> u64) {
         let old = *self.root.segment_mut(hash);
-        if old.buckets < old.most_buckets(hash) || old.depth == MAX_DEPTH {
-            let size = if old.buckets == 1 { self.second_size } else { 0 };
-            self.rebuild(hash, old, next_size(old.buckets).max(size));
+        if old.buckets() < old.most_buckets(hash) || old.depth == MAX_DEPTH {
+            let size = if old.buckets() == 1 { self.second_size } else { 0 };
+            self.rebuild(hash, old, next_size(old.buckets()).max(size));
         } else {
             self.split(hash, old, hash_of);
         }
@@ -185,7 +193,8 @@ impl Table {
     /// Replaces a segment by another one with the same entries.
     fn rebuilt(&mut self, hash: u64, old: Segment, new: Segment) {
         self.root.rebuilt(hash, new);
-        self.free_replaced(&[old], &[new]);
+        // SAFETY: no directory slot refers to the old buckets any more.
+        unsafe { self.free_replaced(&[old], &[new]) };
     }
 
     fn split(&mut self, hash: u64, old: Segment, hash_of: &dyn Fn(u64) -> u64) {
@@ -206,7 +215,8 @@ impl Table {
         let new = halves
             .map(|words| Segment::build(depth, buckets_with_free_slots(words.len()), words.iter().copied()));
         self.bytes += self.root.split(hash, new);
-        self.free_replaced(&[old], &new);
+        // SAFETY: no directory slot refers to the old buckets any more.
+        unsafe { self.free_replaced(&[old], &new) };
     }
 
     #[cold]
@@ -215,7 +225,7 @@ impl Table {
         let old = *self.root.segment_mut(hash);
         // Entries close together may need the current size.
         let min = buckets_with_free_slots(usize::from(old.count));
-        if let Some(new) = Segment::build_within(old.depth, min, old.buckets, old.words()) {
+        if let Some(new) = Segment::build_within(old.depth, min, old.buckets(), old.words()) {
             self.rebuilt(hash, old, new);
         }
     }
@@ -246,15 +256,20 @@ impl Table {
             return false;
         };
         self.bytes -= self.root.merge(hash, union);
-        self.free_replaced(&[left, right], &[union]);
+        // SAFETY: no directory slot refers to the old buckets any more.
+        unsafe { self.free_replaced(&[left, right], &[union]) };
         true
     }
 
     /// Frees replaced segments and updates the memory in use.
-    fn free_replaced(&mut self, old: &[Segment], new: &[Segment]) {
+    ///
+    /// # Safety
+    /// As for [`Segment::free`], for each old segment.
+    unsafe fn free_replaced(&mut self, old: &[Segment], new: &[Segment]) {
         for segment in old {
             self.bytes -= segment.bytes();
-            segment.free();
+            // SAFETY: guaranteed by the caller.
+            unsafe { segment.free() };
         }
         self.bytes += new.iter().map(Segment::bytes).sum::<usize>();
     }
@@ -294,7 +309,7 @@ impl Table {
         for _ in 0..TRIES {
             let bits = rng.next_u64();
             let segment = self.root.segment(bits);
-            let slot = rng.below(u64::from(segment.buckets) * WORDS as u64) as usize;
+            let slot = rng.below(u64::from(segment.buckets()) * WORDS as u64) as usize;
             let address = segment.all()[slot / WORDS].word(slot % WORDS).address();
             if address != 0 {
                 return Some(address);
@@ -320,7 +335,7 @@ impl Table {
     /// Calls `visit` with every address.
     pub fn for_each(&self, visit: &mut dyn FnMut(u64)) {
         self.for_each_segment(&mut |_, segment| {
-            for home in 0..usize::from(segment.buckets) {
+            for home in 0..usize::from(segment.buckets()) {
                 segment.prefetch_entries(home + 2);
                 segment.all()[home].words().for_each(|word| visit(word.address()));
             }
@@ -355,7 +370,8 @@ impl Drop for Table {
         let mut segments = Vec::new();
         self.for_each_segment(&mut |_, segment| segments.push(*segment));
         for segment in segments {
-            segment.free();
+            // SAFETY: each segment was visited once, and the table is not used again.
+            unsafe { segment.free() };
         }
     }
 }

@@ -11,12 +11,12 @@ const MAX_DISPLACEMENT: usize = 16;
 const SIZES: [u16; 24] =
     [1, 2, 3, 4, 5, 6, 7, 8, 10, 12, 14, 16, 20, 24, 28, 32, 40, 48, 56, 64, 80, 96, 112, 128];
 
-/// A handle to a segment. Copies refer to the same buckets.
+/// A handle to a segment. Copies refer to the same buckets, so methods that change or free them are `unsafe`.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Segment {
     base: NonNull<Bucket>,
     /// Number of buckets.
-    pub(super) buckets: u16,
+    buckets: u16,
     /// Number of entries; correct only in the first directory slot of the segment.
     pub(super) count: u16,
     /// Number of leading hash bits that all entries share.
@@ -89,15 +89,21 @@ impl Segment {
         #[cfg(test)]
         MOVED.set(MOVED.get() + words.clone().count());
         let mut segment = Segment::empty(depth, buckets);
-        if segment.fill(words) {
-            return Some(segment);
+        // SAFETY: the new segment has no copies.
+        unsafe {
+            if segment.fill(words) {
+                return Some(segment);
+            }
+            segment.free();
         }
-        segment.free();
         None
     }
 
     /// Adds `words` to an empty segment. Returns false if some do not fit within reach of their home bucket.
-    fn fill(&mut self, words: impl Iterator<Item = TaggedAddress>) -> bool {
+    ///
+    /// # Safety
+    /// As for [`Segment::all_mut`].
+    unsafe fn fill(&mut self, words: impl Iterator<Item = TaggedAddress>) -> bool {
         // Length of each bucket, so that buckets need not be read.
         let mut lens = [0u8; 2 * Segment::MAX_BUCKETS as usize];
         for word in words {
@@ -105,11 +111,13 @@ impl Segment {
             let home = self.home(word.tag());
             match lens.get_mut(home) {
                 Some(len) if usize::from(*len) < WORDS => {
-                    self.all_mut()[home].put(usize::from(*len), word);
+                    // SAFETY: guaranteed by the caller.
+                    unsafe { self.all_mut()[home].put(usize::from(*len), word) };
                     *len += 1;
                 }
                 _ => {
-                    let Some(spot) = self.place(word) else { return false };
+                    // SAFETY: guaranteed by the caller.
+                    let Some(spot) = (unsafe { self.place(word) }) else { return false };
                     if let Some(len) = lens.get_mut(spot) {
                         *len += 1;
                     }
@@ -126,12 +134,21 @@ impl Segment {
         Segment { base, buckets, count: 0, depth }
     }
 
-    /// Frees the buckets. The table calls this once, when no directory slot refers to the segment.
-    pub(super) fn free(self) {
-        // SAFETY: the slice was leaked by `empty` with this length; the table frees a segment only once.
+    /// Frees the buckets.
+    ///
+    /// # Safety
+    /// No copy of the segment, and nothing borrowed from one, is used afterwards.
+    pub(super) unsafe fn free(self) {
+        // SAFETY: the slice was leaked by `empty` with this length, and the caller frees it only once.
         drop(unsafe {
             Box::from_raw(NonNull::slice_from_raw_parts(self.base, usize::from(self.buckets)).as_ptr())
         });
+    }
+
+    /// Number of buckets.
+    #[inline]
+    pub(super) fn buckets(&self) -> u16 {
+        self.buckets
     }
 
     /// Size of the buckets in bytes.
@@ -141,15 +158,15 @@ impl Segment {
 
     #[inline]
     pub(super) fn all(&self) -> &[Bucket] {
-        // SAFETY: segments in the table are not freed, and `&self` borrows from the table, so there are no
-        // writes.
+        // SAFETY: callers of `free` and `all_mut` guarantee that no other copy frees or changes the buckets.
         unsafe { std::slice::from_raw_parts(self.base.as_ptr(), usize::from(self.buckets)) }
     }
 
+    /// # Safety
+    /// Nothing borrowed from a copy of the segment is in use.
     #[inline]
-    pub(super) fn all_mut(&mut self) -> &mut [Bucket] {
-        // SAFETY: segments in the table are not freed, and the table lends only one `&mut Segment` at a time,
-        // from its own mutable borrow.
+    unsafe fn all_mut(&mut self) -> &mut [Bucket] {
+        // SAFETY: the segment is not freed, and the caller guarantees that this is the only reference.
         unsafe { std::slice::from_raw_parts_mut(self.base.as_ptr(), usize::from(self.buckets)) }
     }
 
@@ -253,14 +270,21 @@ impl Segment {
 
     /// Adds a word to the first bucket with a free slot, beginning with its home bucket. Returns the bucket's
     /// index, or `None` if there is none within reach.
+    ///
+    /// # Safety
+    /// As for [`Segment::all_mut`].
     #[inline]
-    pub(super) fn place(&mut self, word: TaggedAddress) -> Option<usize> {
+    pub(super) unsafe fn place(&mut self, word: TaggedAddress) -> Option<usize> {
         let home = self.home(word.tag());
-        if self.all_mut()[home].push(word) { Some(home) } else { self.place_displaced(home, word) }
+        // SAFETY: guaranteed by the caller.
+        unsafe { if self.all_mut()[home].push(word) { Some(home) } else { self.place_displaced(home, word) } }
     }
 
-    fn place_displaced(&mut self, home: usize, word: TaggedAddress) -> Option<usize> {
-        let all = self.all_mut();
+    /// # Safety
+    /// As for [`Segment::all_mut`].
+    unsafe fn place_displaced(&mut self, home: usize, word: TaggedAddress) -> Option<usize> {
+        // SAFETY: guaranteed by the caller.
+        let all = unsafe { self.all_mut() };
         let mut at = home;
         for step in 1..MAX_DISPLACEMENT.min(all.len()) {
             at = if at + 1 == all.len() { 0 } else { at + 1 };
@@ -275,15 +299,21 @@ impl Segment {
 
     /// Empties a slot and moves displaced entries back towards their home buckets, so that searches stay
     /// short.
-    pub(super) fn clear(&mut self, spot: Spot) {
+    ///
+    /// # Safety
+    /// As for [`Segment::all_mut`].
+    pub(super) unsafe fn clear(&mut self, spot: Spot) {
         let mut gap = spot.bucket;
-        self.all_mut()[gap].remove(spot.slot);
+        // SAFETY: guaranteed by the caller.
+        unsafe { self.all_mut()[gap].remove(spot.slot) };
         while self.all()[gap].has_overflowed() {
             let Some((displaced, word)) = self.displaced_entry(gap) else {
-                self.all_mut()[gap].set_overflowed(false);
+                // SAFETY: guaranteed by the caller.
+                unsafe { self.all_mut()[gap].set_overflowed(false) };
                 return;
             };
-            let all = self.all_mut();
+            // SAFETY: guaranteed by the caller.
+            let all = unsafe { self.all_mut() };
             all[displaced.bucket].remove(displaced.slot);
             all[gap].push(word);
             gap = displaced.bucket;
@@ -315,8 +345,12 @@ impl Segment {
     }
 
     /// Replaces an address.
-    pub(super) fn set_address(&mut self, spot: Spot, address: u64) {
-        self.all_mut()[spot.bucket].set_address(spot.slot, address);
+    ///
+    /// # Safety
+    /// As for [`Segment::all_mut`].
+    pub(super) unsafe fn set_address(&mut self, spot: Spot, address: u64) {
+        // SAFETY: guaranteed by the caller.
+        unsafe { self.all_mut()[spot.bucket].set_address(spot.slot, address) };
     }
 
     /// Iterates over all words, in the order of their buckets.
