@@ -30,14 +30,19 @@ pub enum Side {
 ///
 /// # Errors
 /// If the system allows no further process.
-pub fn fork(connection: BorrowedFd<'_>, ended: impl FnOnce(u32) + Send + 'static) -> io::Result<Side> {
+///
+/// # Safety
+/// The child follows the rules in the module comment. In particular, it uses, opens and closes no other
+/// descriptor: objects that it has inherited still have the numbers of the closed ones.
+pub unsafe fn fork(connection: BorrowedFd<'_>, ended: impl FnOnce(u32) + Send + 'static) -> io::Result<Side> {
     let parent = rustix::process::getpid();
-    // SAFETY: the child obeys the rules in the module comment; `become_child` and `exit` do their part.
+    // SAFETY: the caller guarantees that the child follows the rules in the module comment.
     let pid = unsafe { libc::fork() };
     match Pid::from_raw(pid.max(0)) {
         None if pid < 0 => Err(io::Error::last_os_error()),
         None => {
-            become_child(parent, connection.as_raw_fd());
+            // SAFETY: this is the child.
+            unsafe { become_child(parent, connection.as_raw_fd()) };
             Ok(Side::Child)
         }
         Some(child) => {
@@ -63,7 +68,9 @@ pub fn exit(status: i32) -> ! {
     unsafe { libc::_exit(status) }
 }
 
-fn become_child(parent: Pid, connection: i32) {
+/// # Safety
+/// This process is a child of [`fork`].
+unsafe fn become_child(parent: Pid, connection: i32) {
     // Printing a panic would take the lock of standard error, and unwinding would run destructors.
     std::panic::set_hook(Box::new(|_| exit(1)));
     // SAFETY: the closed descriptors belong to objects that this process never uses or drops, since it ends
@@ -97,7 +104,8 @@ mod tests {
         let (mut client, mut connection) = UnixStream::pair().unwrap();
         let (mut other, inherited) = UnixStream::pair().unwrap();
         let (ended, child_ended) = mpsc::channel();
-        let side = fork(connection.as_fd(), move |pid| ended.send(pid).unwrap()).unwrap();
+        // SAFETY: the child uses only its connection, and ends with `exit`.
+        let side = unsafe { fork(connection.as_fd(), move |pid| ended.send(pid).unwrap()) }.unwrap();
         let Side::Parent(pid) = side else {
             // Runs until it receives a byte.
             let mut byte = [0];

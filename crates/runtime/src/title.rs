@@ -37,14 +37,18 @@ struct Title {
 
 /// Replaces the arguments by the title, unless the configuration disables that. `mode` is `{server-mode}`.
 ///
-/// Call it before other threads start, and after the last use of [`std::env::args_os`].
-pub fn start(config: &ServerConfig, config_file: Option<&Path>, mode: &'static str) {
+/// Call it before other threads start, or the title is limited to the space of the arguments.
+///
+/// # Safety
+/// From now on no thread reads the arguments, as [`std::env::args_os`] does: [`follow`] may write there at any time.
+pub unsafe fn start(config: &ServerConfig, config_file: Option<&Path>, mode: &'static str) {
     let mut title = TITLE.lock().unwrap_or_else(PoisonError::into_inner);
     if !config.set_proc_title || std::env::var_os(KEEP_ARGUMENTS_VARIABLE).is_some() || title.is_some() {
         return;
     }
     let arguments: Vec<_> = std::env::args_os().map(|argument| argument.into_encoded_bytes()).collect();
-    let Some((memory, used)) = take_memory(&arguments) else {
+    // SAFETY: there is no title yet, and the caller guarantees that the arguments are not read again.
+    let Some((memory, used)) = (unsafe { take_memory(&arguments) }) else {
         return tracing::warn!("Can't set the process title: the list of processes shows the arguments");
     };
     let config_file = config_file.map_or(&b"-"[..], |file| file.as_os_str().as_encoded_bytes());
@@ -103,7 +107,10 @@ impl Title {
 }
 
 /// Returns the memory for the title, and how much of it the arguments use. `None` if they are not where Linux puts them.
-fn take_memory(arguments: &[Vec<u8>]) -> Option<(&'static mut [u8], usize)> {
+///
+/// # Safety
+/// The memory has not been taken before, and nothing else reads it afterwards.
+unsafe fn take_memory(arguments: &[Vec<u8>]) -> Option<(&'static mut [u8], usize)> {
     // SAFETY: the C library sets this pointer before `main`, and nothing changes it.
     let start = unsafe { program_invocation_name };
     if start.is_null() || arguments.is_empty() {

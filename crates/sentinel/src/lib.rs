@@ -3,7 +3,7 @@
 //! [`core`] is a pure state machine that takes all decisions; `shell` does the I/O. Without the feature
 //! `shell` only the core is built, without tokio.
 
-#![forbid(unsafe_code)]
+#![deny(unsafe_code)]
 
 pub mod core;
 #[cfg(feature = "shell")]

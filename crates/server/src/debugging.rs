@@ -44,7 +44,11 @@ impl DebugLink for Link<'_> {
         let ended = |pid| tracing::info!("The debugging session in process {pid} has ended");
         let stream = self.stream.borrow();
         let socket = stream.descriptor().ok_or("the connection is not open")?;
-        match fork::fork(socket, ended).map_err(|e| e.to_string())? {
+        #[allow(unsafe_code)]
+        // SAFETY: in the child, the node only runs the script on its copy of the data, does I/O through this link,
+        // and ends with `exit` below.
+        let side = unsafe { fork::fork(socket, ended) };
+        match side.map_err(|e| e.to_string())? {
             Side::Child => Ok(Forked::Child),
             Side::Parent(pid) => {
                 tracing::info!("A script is debugged in process {pid}");

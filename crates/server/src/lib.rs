@@ -16,7 +16,7 @@
 //!   data for `INFO`; `memory`: allocator settings and the lazyfree thread;
 //!   `service_status`: the status for systemd.
 
-#![forbid(unsafe_code)]
+#![deny(unsafe_code)]
 
 mod accept;
 mod buffer;

@@ -88,7 +88,11 @@ fn start(args: &[String]) -> Result<i32, String> {
     }
     let log = start_log(config)?;
     log_startup(&options);
-    title::start(config, options.file.as_deref(), "");
+    #[allow(unsafe_code)]
+    // SAFETY: the command line has been parsed, and nothing reads the arguments again.
+    unsafe {
+        title::start(config, options.file.as_deref(), "");
+    }
     Ok(serve(options, log, &supervisor, &startup).unwrap_or_else(|text| {
         for line in text.lines() {
             tracing::warn!("{line}");

@@ -88,7 +88,11 @@ fn start(args: &[String]) -> Result<u8, String> {
     check_files(&mut config, Path::new(""), &file.display().to_string())?;
     let handle = log::init(log_options(&server)).map_err(|e| format!("Can't write to 'logfile': {e}"))?;
     tracing::warn!("Tanist sentinel {VERSION} is starting, PID: {}", std::process::id());
-    title::start(&server, Some(&file), "[sentinel]");
+    #[allow(unsafe_code)]
+    // SAFETY: the command line has been parsed, and nothing reads the arguments again.
+    unsafe {
+        title::start(&server, Some(&file), "[sentinel]");
+    }
     affinity::configure(&server);
     OomScore::default().follow(&server, false);
     if let Some(warning) = supervisor.complaint(server.supervised) {
