@@ -9,6 +9,7 @@ use std::path::Path;
 
 use thiserror::Error;
 
+use crate::choice::AppendFsync;
 use crate::codec::Source;
 use crate::directive::Directive;
 use crate::file::{ConfigFile, LineError, SourceLine, Statement};
@@ -150,6 +151,13 @@ impl Loaded {
         loaded.read_text(text, includes, 0)?;
         let ineffective = loaded.config.without_effect();
         loaded.warnings.extend(ineffective.into_iter().map(without_effect));
+        let config = &loaded.config;
+        if config.appendonly && config.appendfsync == AppendFsync::Always && config.no_appendfsync_on_rewrite
+        {
+            let text = "'no-appendfsync-on-rewrite yes' suspends 'appendfsync always' during saves and rewrites: a power \
+                        failure can lose the writes that are acknowledged in that time";
+            loaded.warnings.push(text.to_owned());
+        }
         Ok(loaded)
     }
 

@@ -275,3 +275,11 @@ fn rewrite_with_defaults_has_every_directive() {
             .all(|d| { loaded.seen.contains_key(d.name) || config.value(d).is_empty() })
     );
 }
+
+#[test]
+fn suspended_sync_of_every_write_causes_a_warning() {
+    for (policy, warnings) in [("always", 1), ("everysec", 0)] {
+        let text = format!("appendonly yes\nappendfsync {policy}\nno-appendfsync-on-rewrite yes\n");
+        assert_eq!(load(&text).unwrap().warnings.len(), warnings, "{policy}");
+    }
+}

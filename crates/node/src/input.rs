@@ -94,6 +94,11 @@ pub enum Input {
         /// Whether all bytes had been sent.
         sent: bool,
     },
+    /// The host has refused the connection of an exchange: no process listens at the address.
+    ExchangeRefused {
+        /// Number of the exchange.
+        number: u64,
+    },
     /// Number of idle connections kept for later exchanges.
     ExchangesKept(usize),
     /// Result of [`crate::Output::SpillWrite`] (`None`) or [`crate::Output::SpillRead`] (the bytes).

@@ -176,6 +176,10 @@ impl Node {
             Input::ExchangeEnded { number, .. } if is_question(number) => {
                 self.repl.question_failed(number, now)
             }
+            Input::ExchangeRefused { number } if is_question(number) => {
+                self.repl.question_refused(number, now)
+            }
+            Input::ExchangeRefused { number } => self.exchange_ended(number, false, outs),
             Input::Exchanged { number, bytes } => self.exchanged(number, &bytes, outs),
             Input::ExchangeEnded { number, sent } => self.exchange_ended(number, sent, outs),
             Input::ExchangesKept(count) => self.migration.kept_connections = count,

@@ -10,6 +10,8 @@
 //!    also waits for a former replica that is loading or fails to send its data, and longer for one that refuses its
 //!    password.
 //!
+//! Without sentinels, a configured primary comes before all that, unless it is a replica of this node.
+//!
 //! A node that has moved waits longer, as the sentinels still look for it at its old address: they promote a former
 //! replica after their own timeouts. If it resumed before, it would remain a second primary, unknown to the sentinels.
 //!
@@ -28,7 +30,7 @@ use tanist_types::{LogPos, Mono, ReplId};
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
 /// Pause before a question is repeated, because the peer was unreachable or its answer decided nothing.
 const RETRY: Duration = Duration::from_millis(100);
-/// After the first useful answer, the other peers are waited for no longer than this.
+/// After the first useful answer, a former replica that has no process is waited for no longer than this.
 const GRACE: Duration = Duration::from_millis(500);
 /// Time in which Tanist sentinels assign a role to a node that is still at the address that they know.
 const ASSIGNMENT_TIME: Duration = Duration::from_secs(1);
@@ -129,6 +131,8 @@ pub enum Reason {
     Sentinels,
     /// The former replicas.
     Replicas,
+    /// The configuration.
+    Configuration,
     /// No sentinel and no other node with the data is recorded.
     Alone,
     /// Nothing was decided within the timeout.
@@ -148,16 +152,26 @@ struct Peer {
     /// When the next question is due.
     next: Mono,
     answer: Option<Answer>,
+    /// Its host has refused the last connection, so no process has its data in memory.
+    is_absent: bool,
 }
 
 impl Peer {
     fn new(address: Address, question: Question, now: Mono) -> Peer {
-        Peer { address, question, asked: None, next: now, answer: None }
+        Peer { address, question, asked: None, next: now, answer: None, is_absent: false }
     }
 
     fn due(&self) -> Mono {
         self.asked.map_or(self.next, |at| at + ANSWER_TIMEOUT)
     }
+}
+
+/// The primary that the configuration names.
+#[derive(Clone, Debug)]
+struct Configured {
+    address: Address,
+    /// Whether it is recorded as a replica of this node.
+    was_replica: bool,
 }
 
 /// End of this node's log: replication id of the last entry, and position.
@@ -188,6 +202,8 @@ pub struct Recovery {
     unknown_peers: bool,
     /// Whether the first of `histories` began with a restore.
     is_restored: bool,
+    /// The configured primary, until it turns out to be a replica of this node.
+    configured: Option<Configured>,
     /// When a peer first gave an answer that allows a decision.
     informed: Option<Mono>,
     /// When [`verdict`](Self::verdict) was last called.
@@ -215,6 +231,7 @@ impl Recovery {
                 && *peers == Peers::default()
                 && stored.lineage.members().is_none(),
             is_restored: false,
+            configured: None,
             informed: None,
             last_verdict: now,
         };
@@ -227,6 +244,54 @@ impl Recovery {
             recovery.is_restored = given_up.is_some();
         }
         recovery
+    }
+
+    /// Makes the search end with this configured primary, unless that is a replica of this node. After a `FAILOVER`
+    /// the configuration may still name the former primary, and the two would follow each other.
+    pub fn prefer_configured(&mut self, address: Address) {
+        let was_replica = self.peer_at(&address).is_some();
+        if !was_replica {
+            self.peers.push(Peer::new(address.clone(), Question::Position, self.began));
+        }
+        self.configured = Some(Configured { address, was_replica });
+    }
+
+    fn peer_at(&self, address: &Address) -> Option<&Peer> {
+        self.peers.iter().find(|p| p.question == Question::Position && p.address == *address)
+    }
+
+    /// Returns whether the node at this address has this node's log and waits for its primary, or still follows this
+    /// node. `None` until that is known.
+    pub fn is_own_replica(&mut self, address: &Address, now: Mono) -> Option<bool> {
+        let role = match self.peer_at(address)?.answer.as_ref()? {
+            Answer::Loading => return None,
+            Answer::Position(Some(report)) if self.rank(report).is_some() => report.role.clone(),
+            _ => return Some(false),
+        };
+        match role {
+            ReplicaRole::Waiting => Some(true),
+            ReplicaRole::Following(primary) => {
+                self.is_this(&primary, now >= self.began + ANSWER_TIMEOUT, now)
+            }
+            ReplicaRole::Primary | ReplicaRole::Recovering => Some(false),
+        }
+    }
+
+    /// Returns what the configured primary decides; `None` if there is none, or if it is a replica of this node.
+    fn consult_configured(&mut self, now: Mono) -> Option<Verdict> {
+        let Configured { address, was_replica } = self.configured.clone()?;
+        let is_gone = |p: &Peer| p.answer.is_none() && (p.is_absent || now >= self.began + ANSWER_TIMEOUT);
+        // A former replica that is down may return as a replica, however late.
+        let is_due = !was_replica && self.peer_at(&address).is_some_and(is_gone);
+        match self.is_own_replica(&address, now) {
+            Some(true) => {
+                self.configured = None;
+                self.timed_from = now;
+                None
+            }
+            None if !is_due => Some(Verdict::Wait(Awaited::Replicas)),
+            Some(false) | None => Some(Verdict::Follow(address, Reason::Configuration)),
+        }
     }
 
     /// Adds the replication ids of a log, in its order. The state file may lack the latest ones.
@@ -262,6 +327,7 @@ impl Recovery {
     pub fn questions(&mut self, now: Mono) -> Vec<(PeerIx, Address, Question)> {
         let mut due = Vec::new();
         for (ix, peer) in self.peers.iter_mut().enumerate().filter(|(_, p)| p.due() <= now) {
+            peer.is_absent &= peer.asked.is_none();
             peer.asked = Some(now);
             due.push((PeerIx(ix), peer.address.clone(), peer.question.clone()));
         }
@@ -287,6 +353,7 @@ impl Recovery {
         };
         let Some(peer) = self.peers.get_mut(ix.0) else { return };
         (peer.asked, peer.next, peer.answer) = (None, now + RETRY, Some(answer));
+        peer.is_absent = false;
         if informs {
             self.informed.get_or_insert(now);
         }
@@ -298,6 +365,21 @@ impl Recovery {
         peer.asked = None;
         peer.next = now + RETRY;
         peer.answer = None;
+        peer.is_absent = false;
+    }
+
+    /// Records that the host of a peer has refused the connection.
+    pub fn absent(&mut self, ix: PeerIx, now: Mono) {
+        self.failed(ix, now);
+        if let Some(peer) = self.peers.get_mut(ix.0) {
+            peer.is_absent = true;
+        }
+    }
+
+    /// Returns the former replicas that have not reported their positions.
+    pub fn silent_replicas(&self) -> impl Iterator<Item = &Address> {
+        let is_silent = |p: &&Peer| matches!(p.answer, None | Some(Answer::Refused));
+        self.peers.iter().filter(|p| p.question == Question::Position).filter(is_silent).map(|p| &p.address)
     }
 
     /// Records the end of an attempt to copy from a former replica. All peers are asked again, because roles may have
@@ -316,6 +398,9 @@ impl Recovery {
     /// Returns what to do now.
     pub fn verdict(&mut self, own: Position, observed: Observed<'_>, now: Mono) -> Verdict {
         self.last_verdict = now;
+        if let Some(verdict) = self.consult_configured(now) {
+            return verdict;
+        }
         let sentinels = self.peers.iter().filter(|p| matches!(p.question, Question::Primary { .. })).count();
         let majority = sentinels / 2 + 1;
         // The sentinels switch one by one, and the timeout must not end the search between their answers.
@@ -438,14 +523,18 @@ impl Recovery {
             return Verdict::Wait(Awaited::Replicas);
         }
         // The address may belong to a stranger by now, so the wait ends.
-        let may_wait = self.timeout.is_none() || self.informed.is_none() && self.may_be_replaced(now);
+        let may_wait = !over || self.may_be_replaced(now);
         if may_wait && self.refusing_replica().is_some() {
             return Verdict::Wait(Awaited::Access);
         }
         let reports = self.reports();
         let all = !self.unknown_peers
             && self.peers.iter().all(|p| p.question != Question::Position || p.answer.is_some());
-        let enough = self.timeout.is_some() && self.informed.is_some_and(|at| now >= at + GRACE);
+        // A replica that is only slow or cut off may be the one that has confirmed the last writes.
+        let may_run = |p: &Peer| p.question == Question::Position && p.answer.is_none() && !p.is_absent;
+        let enough = self.timeout.is_some()
+            && self.informed.is_some_and(|at| now >= at + GRACE)
+            && !self.peers.iter().any(may_run);
         if !all && !enough && !over {
             return Verdict::Wait(Awaited::Replicas);
         }

@@ -6,7 +6,9 @@
 //! Version 2 added the lines from `sentinels` on: peers, and the checksums of the node's own snapshot file. A file of
 //! version 1 is read without them.
 
-use crate::election::{AckFloor, Address, DurableRole, PersistentState, Promise, Restoration, RestoreSource};
+use crate::election::{
+    AckFloor, Address, DurableRole, PersistentState, Promise, Restoration, RestoreSource, UnloggedChanges,
+};
 use crate::lineage::{Lineage, LogEnd};
 use crate::own_snapshots::OwnSnapshots;
 use crate::peers::{KnownSentinel, Peers};
@@ -112,6 +114,13 @@ pub fn encode_state(state: &PersistentState) -> Vec<u8> {
     if let Some(end) = state.file_end {
         let _ = writeln!(text, "flushed-end {end}");
     }
+    match state.unlogged {
+        Some(UnloggedChanges::Present) => text.push_str("unlogged yes\n"),
+        Some(UnloggedChanges::Until(end)) => {
+            text.push_str(&format!("unlogged-until {} {}\n", end.epoch, end.pos))
+        }
+        None => {}
+    }
     let crc = crc(text.as_bytes());
     let _ = writeln!(text, "checksum {crc}");
     text.into_bytes()
@@ -168,6 +177,7 @@ pub fn decode_state(bytes: &[u8]) -> Result<PersistentState, StateFileError> {
         restoration: None,
         file_end: None,
         ports: Vec::new(),
+        unlogged: None,
     };
     if head == HEADER_V1 {
         return Ok(durable);
@@ -197,6 +207,11 @@ pub fn decode_state(bytes: &[u8]) -> Result<PersistentState, StateFileError> {
             Some(("restore-log", size)) => {
                 let source = RestoreSource::Log(parse(("restore-log", size))?);
                 durable.restoration = Some(Restoration::Requested(Some(source)));
+            }
+            Some(("unlogged", "yes")) => durable.unlogged = Some(UnloggedChanges::Present),
+            Some(("unlogged-until", value)) => {
+                let end = parse_with(("unlogged-until", value), parse_log_end)?;
+                durable.unlogged = Some(UnloggedChanges::Until(end));
             }
             Some(("port", port)) => durable.ports.push(parse(("port", port))?),
             Some(("restore", id)) => durable.restoration = Some(Restoration::Began(parse(("restore", id))?)),
@@ -356,6 +371,7 @@ mod tests {
         durable.restoration = Some(Restoration::Began(ReplId::random(&mut rng)));
         durable.file_end = Some(LogPos(600));
         durable.ports = vec![6380, 6379];
+        durable.unlogged = durable.synced.map(UnloggedChanges::Until);
         durable
     }
 
@@ -439,6 +455,7 @@ mod tests {
             restoration: None,
             file_end: None,
             ports: Vec::new(),
+            unlogged: None,
             ..stored
         };
         assert_eq!(decode_state(old.as_bytes()), Ok(expected));

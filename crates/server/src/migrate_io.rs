@@ -175,10 +175,15 @@ async fn exchange(
             progress.sent.set(false);
             continue;
         }
-        if let Err(error) = outcome {
-            tracing::debug!("The connection to another server: {}", tanist_runtime::listen::describe(&error));
+        if let Err(error) = &outcome {
+            tracing::debug!("The connection to another server: {}", tanist_runtime::listen::describe(error));
         }
-        let input = Input::ExchangeEnded { number, sent: progress.sent.get() };
+        let input = match outcome {
+            Err(error) if error.kind() == io::ErrorKind::ConnectionRefused => {
+                Input::ExchangeRefused { number }
+            }
+            _ => Input::ExchangeEnded { number, sent: progress.sent.get() },
+        };
         return shared.with_node(|node, now, outs| node.step(now, input, outs));
     }
 }

@@ -3,7 +3,7 @@
 
 use crate::calls::Calls;
 use crate::disk::Disk;
-use crate::host::{Action, Ctx, ProcessEvent};
+use crate::host::{Action, Ctx, Loss, ProcessEvent};
 use crate::invariants::files::Checked;
 use crate::net::{ConnId, HostId, Side};
 use crate::plan::{MAX_LAG, Plan};
@@ -227,6 +227,11 @@ impl NodeProcess {
             ProcessEvent::Wake => self.node.step(ctx.now, Input::Tick, &mut self.outs),
             ProcessEvent::Accepted { conn, from } => self.accepted(conn, &from.address(), ctx),
             ProcessEvent::Data { conn, bytes } => self.data(conn, &bytes, ctx),
+            ProcessEvent::Lost { conn, why: Loss::Refused } if self.exchanges.contains_key(&conn) => {
+                if let Some((number, _)) = self.exchanges.remove(&conn) {
+                    self.node.step(ctx.now, Input::ExchangeRefused { number }, &mut self.outs);
+                }
+            }
             ProcessEvent::Lost { conn, .. } => self.lost(conn, ctx),
             ProcessEvent::Connected { conn } => {
                 if let Some((_, bytes)) = self.exchanges.get_mut(&conn) {

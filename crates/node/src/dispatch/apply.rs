@@ -203,6 +203,9 @@ impl Node {
         if !applier.tolerance.allows(failure) {
             return Err(ApplyError::new(failure));
         }
+        if !self.log.is_replaying {
+            self.repl.note_unlogged_change();
+        }
         let source = if self.log.is_replaying { "append-only file" } else { "primary's log" };
         outs.log(
             LogLevel::Warning,

@@ -80,6 +80,9 @@ impl Node {
         }
         if self.log.dirty > 0 && !session.is_primary() && self.is_replica() {
             self.memory.local_expiries.note_write(&self.data, db, command, args);
+            if !self.log.is_replaying {
+                self.repl.note_unlogged_change();
+            }
         }
         (self.log.dirty, self.log.rewritten) = outer_changes;
         let blocks = self.clients.blocking.blocks(session);

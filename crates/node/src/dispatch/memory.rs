@@ -17,7 +17,7 @@ impl Node {
             config: &self.config,
             data: &mut self.data,
             log: &mut self.log,
-            repl: &self.repl,
+            repl: &mut self.repl,
             clients: &mut self.clients,
             stats: &mut self.stats,
             scripting: &self.scripting,

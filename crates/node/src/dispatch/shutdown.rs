@@ -119,16 +119,21 @@ impl Node {
         self.shutdown.is_requested()
     }
 
-    /// Records in the state file that the data files have everything. Then a member of a group with quorum commit keeps its
-    /// vote, and a primary detects that a flush was cut off its append-only file.
+    /// Records in the state file that the data files have everything. Then a node of a group that elects by majority keeps
+    /// its vote, and a primary detects that a flush was cut off its append-only file.
     pub(crate) fn close_state(&mut self, now: Now, outs: &mut Outputs) {
         if let Some(end) = self.file_end_to_record() {
             self.repl.election.note_file_end(end);
         }
-        if self.log.lineage.members().is_some() {
+        if self.is_counted_by_majority() {
             self.repl.election.close();
         }
         self.after_replication(now, outs);
+    }
+
+    /// Whether elections need the votes of a majority: with quorum commit or `pick-policy majority`.
+    fn is_counted_by_majority(&self) -> bool {
+        self.log.lineage.members().is_some() || self.repl.election.durable().majority
     }
 
     /// Continues the shutdown as far as possible. Called after acknowledgements, deadlines and saves.
@@ -142,7 +147,7 @@ impl Node {
             self.repl.needs_followup = true;
             self.stop_writes(now, outs);
         }
-        let has_record = self.log.lineage.members().is_some() || self.file_end_to_record().is_some();
+        let has_record = self.is_counted_by_majority() || self.file_end_to_record().is_some();
         // E2: data with a part of an entry is not saved. The files stay as they are.
         let is_partial = self.repl.stalls.has_partial_entry();
         let (receives_data, can_save) = (self.receives_data() || is_partial, !self.snapshot_running());

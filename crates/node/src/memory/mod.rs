@@ -47,7 +47,7 @@ pub(crate) struct Remover<'a> {
     pub(crate) config: &'a ServerConfig,
     pub(crate) data: &'a mut Keyspace,
     pub(crate) log: &'a mut Log,
-    pub(crate) repl: &'a Repl,
+    pub(crate) repl: &'a mut Repl,
     pub(crate) clients: &'a mut Clients,
     pub(crate) stats: &'a mut Stats,
     pub(crate) scripting: &'a Scripting,

@@ -1,7 +1,7 @@
 //! How far quorum commit binds a node, by all that it has stored: after a restart its log may lack the members, and its
 //! state file may not be the one that belongs to its log.
 //!
-//! Rules (`docs/internals/invariants.md`): B5, B7, T6.
+//! Rules (`docs/internals/invariants.md`): B5, B7, M3, T6.
 
 use super::Repl;
 use crate::error::Error;
@@ -53,6 +53,24 @@ impl Repl {
         } else {
             Membership::None
         }
+    }
+
+    /// M3: whether this node is one of several members, or may become one at any time. Then only the log may change its
+    /// data.
+    pub(crate) fn shares_data(&self, log: &Log) -> bool {
+        matches!(self.membership(log), Membership::Member | Membership::Learner)
+    }
+
+    /// M3: whether this replica needs a full resync before it may acknowledge anything, and so become a member.
+    pub(crate) fn must_replace_data(&self, log: &Log) -> bool {
+        self.election.has_unlogged_changes() && log.lineage.members().is_some()
+    }
+
+    /// M3: records that the data has changed without an entry in the log.
+    #[cold]
+    pub(crate) fn note_unlogged_change(&mut self) {
+        self.needs_followup |= !self.election.has_unlogged_changes();
+        self.election.note_unlogged_change();
     }
 
     /// Whether the absence of members from the log does not show that the group has none.

@@ -49,12 +49,6 @@ impl Repl {
         log.lineage.members().is_some() && !self.is_replica()
     }
 
-    /// Whether the log has members, and this node is one of several. Then only the log may change its data.
-    pub(crate) fn shares_data(&self, log: &Log) -> bool {
-        let own = self.election.durable().node;
-        log.lineage.members().is_some_and(|members| members.majority() > 1 && members.contains(own))
-    }
-
     /// C1: the end of the part of the log that a majority of the members has, each as durably as its settings demand.
     pub(crate) fn committed(&self, log: &Log) -> LogPos {
         let confirmed = log.file.confirmed().filter(|_| self.syncs_always);

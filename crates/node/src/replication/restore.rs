@@ -3,13 +3,13 @@
 //!
 //! Rule (`docs/internals/invariants.md`): B6. Design: `2026-12-26-restoring-a-backup.md` among the decisions.
 
-use super::{LoadedFile, Repl};
+use super::{LoadedFile, Membership, Repl};
 use crate::log::Log;
 use crate::output::{LogLevel, Outputs};
 use std::time::Duration;
 use tanist_config::ServerConfig;
 use tanist_replication::{DurableRole, Restoration, RestoreSource};
-use tanist_types::{LogPos, Mono, NodeId, Now};
+use tanist_types::{Epoch, LogPos, Mono, NodeId, Now};
 
 /// Time for which a restored node claims to be the primary of its sentinels. Addresses are reused, so a claim without
 /// an end could reach the sentinels of another group.
@@ -72,6 +72,7 @@ impl Repl {
         let closed_at = self.election.take_file_end().filter(|_| self.loaded_file == LoadedFile::Log);
         let is_replaced = self.check_snapshot_file();
         let is_complete = self.return_vote(log);
+        self.election.check_loaded_changes(log.key());
         self.restore.dir.clone_from(&config.dir);
         self.restore.snapshot = SnapshotPath::Same(config.dbfilename.clone());
         self.follow_paths(config);
@@ -183,6 +184,18 @@ impl Repl {
         if is_copied || until <= now.mono {
             self.end_claim();
         }
+    }
+
+    /// Whether the epoch of this node comes from a restore that no other node has taken part in, as after the test of a
+    /// backup. No group relies on its promise, which would keep it from following any primary.
+    pub(crate) fn is_restored_alone(&self, log: &Log) -> bool {
+        let stored = self.election.durable();
+        matches!(stored.restoration, Some(Restoration::Began(_)))
+            && stored.promised.epoch > Epoch::ZERO
+            && stored.promised.leader.is_none()
+            && stored.group.is_none()
+            && stored.peers.replicas().is_empty()
+            && matches!(self.membership(log), Membership::None | Membership::Alone)
     }
 
     /// When the claim ends at the latest.

@@ -14,7 +14,7 @@ use std::time::Duration;
 use tanist_config::ServerConfig;
 use tanist_replication::{
     Ack, AckRequest, Address, AttachKind, Handshake, Incoming, LinkAction, LinkFault, PrimaryLink,
-    PrimaryState, PsyncRequest, RequestId, Sender,
+    PrimaryState, PsyncRequest, RequestId, Restoration, Sender,
 };
 use tanist_resp::Batch;
 use tanist_types::{DbIndex, LogPos, Mono, NodeId, Now};
@@ -346,7 +346,7 @@ impl Repl {
         };
         let id = log.lineage.current().id;
         let pos = log.end();
-        let needs_snapshot = self.ask_full || self.stalls.is_stalled();
+        let needs_snapshot = self.ask_full || self.stalls.is_stalled() || self.must_replace_data(log);
         let request = if needs_snapshot || pos == LogPos::ZERO && !self.ever_followed {
             PsyncRequest::Full
         } else {
@@ -419,7 +419,16 @@ impl Repl {
     ) -> Option<String> {
         self.note_interrupted_load();
         let up = self.upstream.as_mut()?;
-        outs.log(LogLevel::Warning, format!("Link to primary {}: {fault}", up.address));
+        let stored = self.election.durable();
+        let remedy = match stored.restoration {
+            Some(Restoration::Began(_)) if fault == LinkFault::Fenced(stored.promised.epoch) => format!(
+                ". This node has restored a backup. To discard its data and copy the primary, send it 'TANIST RESTORE \
+                 FROM {} {}'",
+                up.address.host, up.address.port
+            ),
+            _ => String::new(),
+        };
+        outs.log(LogLevel::Warning, format!("Link to primary {}: {fault}{remedy}", up.address));
         up.is_foreign |= fault == LinkFault::Foreign;
         match fault {
             // The next snapshot may be as unusable here as the entry.

@@ -16,6 +16,7 @@ pub(crate) use suspended::{Suspended, SuspendedWork, suspend_transaction};
 
 use crate::context::Ctx;
 use crate::dispatch::QueueRun;
+use crate::log::Log;
 use crate::output::{LogLevel, Outputs};
 use tanist_resp::Args;
 use tanist_scripting::{Engine, Libraries, Purpose, ScriptRequest, ScriptResponse, Scripts, Step, Versions};
@@ -112,14 +113,14 @@ impl Script {
         }
     }
 
-    /// Returns whether effects of the script are logged now.
-    fn replicates(&self) -> bool {
-        self.engine.repl() & REPL_REPLICA != 0
+    /// Returns whether effects of the script are logged now. With quorum commit they always are (M3).
+    fn replicates(&self, log: &Log) -> bool {
+        self.engine.repl() & REPL_REPLICA != 0 || log.lineage.members().is_some()
     }
 
     /// Runs the command that the script requests.
     fn call(&mut self, ctx: &mut Ctx<'_>) {
-        let (proto, replicate) = (self.engine.proto(), self.replicates());
+        let (proto, replicate) = (self.engine.proto(), self.replicates(&ctx.node.log));
         let (request, reply) = self.engine.request();
         let session = &mut *ctx.session;
         let (own_db, own_proto) = (session.db, session.proto);
@@ -130,8 +131,10 @@ impl Script {
         let mut run =
             QueueRun { now: ctx.now, session: ctx.session, out: reply, outs: ctx.outs, watch: ctx.watch };
         ctx.node.call_from_script(&mut run, Args::from_slices(request), &mut self.rules);
-        if let Some(saved_effects) = saved_effects {
-            ctx.node.log.effects = saved_effects;
+        if let Some(saved_effects) = saved_effects
+            && !std::mem::replace(&mut ctx.node.log.effects, saved_effects).is_empty()
+        {
+            ctx.node.repl.note_unlogged_change();
         }
         let session = &mut *ctx.session;
         session.in_script = false;

@@ -7,6 +7,7 @@ use crate::clients::watch::Queued;
 use crate::command::Command;
 use crate::context::Ctx;
 use crate::error::Error;
+use crate::log::Log;
 use crate::log::effects::Effects;
 use crate::output::{LogLevel, Outputs};
 use crate::replication::{HeldBy, Repl};
@@ -265,10 +266,10 @@ impl Scripting {
 
     /// Adds an effect to those of the suspended work, unless its script has turned replication off. The caller has checked
     /// that changes are logged.
-    pub(crate) fn add_suspended_effect(&mut self, db: DbIndex, args: &[&[u8]]) {
+    pub(crate) fn add_suspended_effect(&mut self, log: &Log, db: DbIndex, args: &[&[u8]]) {
         if let Some(suspended) = &mut self.suspended {
             let is_replicated = match &suspended.work {
-                SuspendedWork::Script(script) => script.script.replicates(),
+                SuspendedWork::Script(script) => script.script.replicates(log),
                 SuspendedWork::Migrate(_) => true,
             };
             if is_replicated {

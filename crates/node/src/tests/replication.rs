@@ -266,6 +266,7 @@ impl Cluster {
         let target = self.members.get_mut(usize::from(port - 7000)).filter(|m| !m.down);
         let replies = match (self.sentinels.get(&port), target) {
             (Some(replies), _) => Some(replies.as_bytes().to_vec()),
+            (None, Some(target)) if target.frozen => return,
             (None, Some(target)) => {
                 let session = target.world.connect();
                 Some(target.world.raw(session, bytes).0)
@@ -274,7 +275,7 @@ impl Cluster {
         };
         let input = match replies {
             Some(bytes) => Input::Exchanged { number, bytes },
-            None => Input::ExchangeEnded { number, sent: false },
+            None => Input::ExchangeRefused { number },
         };
         let world = &mut self.members[from].world;
         world.node.step(world.now, input, &mut world.outs);

@@ -214,15 +214,71 @@ fn hello_of_unprivileged_client_is_ignored() {
 #[test]
 fn replicaof_decides_the_role_without_sentinels() {
     let mut c = pair();
-    c.stop(0);
+    (0..2).for_each(|i| c.stop(i));
     let primary = PrimaryAddr { host: "h".into(), port: 7001 };
     c.start_with(0, 2, |node| node.config.replicaof = Some(primary));
-    assert_eq!(c.field(0, "role"), "replica");
     // `replicaof no one` turns the replica into a primary.
-    c.stop(1);
     c.start_with(1, 2, |node| node.declare_primary());
     c.advance_ms(3_000);
-    assert_eq!(c.field(1, "role"), "primary");
+    assert_eq!([0, 1].map(|i| c.field(i, "role")), ["replica", "primary"]);
+}
+
+/// The configuration was not rewritten after the failover.
+#[test]
+fn restarted_primary_does_not_follow_its_own_replica() {
+    for replica_is_down in [false, true] {
+        let mut c = pair();
+        c.run(0, "FAILOVER");
+        c.advance_ms(1_000);
+        ["SET b 1", "SAVE"].iter().for_each(|line| drop(c.run(1, line)));
+        c.run(0, "SAVE");
+        c.stop(1);
+        if replica_is_down {
+            c.stop(0);
+        }
+        let primary = PrimaryAddr { host: "10.0.0.0".into(), port: 7000 };
+        c.start_with(1, 2, |node| node.config.replicaof = Some(primary));
+        c.advance_ms(10_000);
+        if replica_is_down {
+            c.start(0, 2);
+            c.advance_ms(1_000);
+        }
+        assert_eq!([0, 1].map(|i| c.field(i, "role")), ["replica", "primary"], "{replica_is_down}");
+        assert_eq!(c.run(1, "GET b"), "1");
+    }
+}
+
+#[test]
+fn restarted_primary_waits_for_a_slow_replica_although_another_one_has_answered() {
+    let mut c = Cluster::new(3);
+    (1..3).for_each(|i| c.follow(i, 0));
+    c.run(0, "SAVE");
+    c.members[1].frozen = true;
+    c.run(0, "SET a 1");
+    c.stop(0);
+    (c.members[1].frozen, c.members[2].frozen) = (false, true);
+    c.start(0, 2);
+    c.advance_ms(1_500);
+    assert_eq!(c.field(0, "role"), "idle");
+    c.members[2].frozen = false;
+    c.advance_ms(1_400);
+    assert_eq!(c.run(0, "GET a"), "1");
+}
+
+#[test]
+fn nodes_of_the_majority_policy_keep_their_votes_through_a_clean_shutdown() {
+    let mut c = pair();
+    for i in [1, 0] {
+        assert_eq!(c.run(i, "TANIST POLICY g majority"), "OK");
+        c.run(i, "SHUTDOWN SAVE NOW");
+        c.advance_ms(100);
+    }
+    (0..2).for_each(|i| c.stop(i));
+    for i in 0..2 {
+        c.start(i, 2);
+        assert_eq!(c.field(i, "voting"), "1", "{i}");
+        c.stop(i);
+    }
 }
 
 #[test]

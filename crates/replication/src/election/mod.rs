@@ -19,12 +19,14 @@ mod resume;
 mod start;
 #[cfg(test)]
 mod tests;
+mod unlogged;
 
 pub use attach::AttachKind;
 pub use fence::{FenceAnswer, FenceGrant};
 pub use origin::Origin;
 pub use restore::{Restoration, RestoreSource};
 pub use tanist_protocol::{Address, Promise, Refusal};
+pub use unlogged::UnloggedChanges;
 
 use crate::lease::Grants;
 use crate::lineage::{Lineage, LogEnd};
@@ -107,6 +109,8 @@ pub struct PersistentState {
     /// The last ports on which the process has listened. The next one may be started with any of them, and must find
     /// this state although the file is named after another.
     pub ports: Vec<u16>,
+    /// M3: changes of its data that are not in the log.
+    pub unlogged: Option<UnloggedChanges>,
 }
 
 /// The current role.
@@ -201,7 +205,7 @@ pub struct ElectionState {
     replicas_since: PersistId,
     prepared: Option<Prepared>,
     pending: Vec<(PersistId, Pending)>,
-    /// The condition for the vote before the last process was closed, if it was.
+    /// The condition for the vote before the last process was closed, until the files are loaded.
     closed_floor: Option<Option<AckFloor>>,
     pub(crate) grants: Grants,
     durability: Durability,
@@ -275,9 +279,15 @@ impl ElectionState {
             return None;
         }
         self.handed_out = self.newest;
-        self.durable.lineage = lineage.clone();
-        self.durable.end = end;
+        if self.closed_floor.is_none() {
+            self.durable.lineage = lineage.clone();
+            self.durable.end = end;
+        }
         let mut written = self.durable.clone();
+        // A process that is still loading acknowledges nothing, so the record of the clean shutdown stays valid.
+        if let Some(floor) = self.closed_floor {
+            (written.closed, written.floor) = (true, floor);
+        }
         if let Some(prepared) = &self.prepared {
             prepared.put(&mut written);
         }

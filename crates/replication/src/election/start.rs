@@ -38,6 +38,7 @@ impl PersistentState {
             restoration: None,
             file_end: None,
             ports: Vec::new(),
+            unlogged: None,
         }
     }
 
@@ -111,8 +112,10 @@ impl ElectionState {
         let is_complete = lineage.current().id == stored.lineage.current().id && end == stored.end;
         if is_complete {
             self.durable.floor = floor;
-            self.changed();
         }
+        // The state file must lose the record before this node acknowledges entries or sends them to replicas.
+        self.changed();
+        self.standalone_until = self.newest;
         is_complete
     }
 

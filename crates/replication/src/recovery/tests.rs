@@ -216,12 +216,12 @@ fn unreachable_primary_is_followed_after_the_timeout() {
 fn node_without_sentinels_resumes_once_all_replicas_have_answered() {
     let mut w = World::new(0, &[REPLICA, OTHER]);
     w.ask(0, |at, _| report(ReplicaRole::Waiting, 7, 100).filter(|_| at.port == REPLICA));
+    assert_eq!(w.verdict(2_999), Verdict::Wait(Awaited::Replicas), "the other one may have more");
+    assert_eq!(w.verdict(3_000), Verdict::Resume(Reason::Replicas));
+    assert!(w.recovery.silent_replicas().eq([&address(OTHER)]));
+    w.recovery.absent(PeerIx(1), at(0));
     assert_eq!(w.verdict(499), Verdict::Wait(Awaited::Replicas));
-    assert_eq!(
-        w.verdict(500),
-        Verdict::Resume(Reason::Replicas),
-        "the other one is not waited for any longer"
-    );
+    assert_eq!(w.verdict(500), Verdict::Resume(Reason::Replicas), "the other one has no process");
     w.ask(100, |_, _| report(ReplicaRole::Waiting, 7, 90));
     assert_eq!(w.verdict(100), Verdict::Resume(Reason::Replicas));
 }
@@ -259,6 +259,26 @@ fn replica_that_refuses_the_password_is_waited_for_a_minute() {
     w.ask(0, |_, _| Some(Answer::Refused));
     assert_eq!(w.verdict(59_999), Verdict::Wait(Awaited::Access));
     assert_eq!(w.verdict(60_000), Verdict::Resume(Reason::Timeout));
+}
+
+#[test]
+fn replica_that_refuses_the_password_is_waited_for_although_another_one_has_answered() {
+    let mut w = World::new(0, &[REPLICA, OTHER]);
+    w.ask(
+        0,
+        |at, _| if at.port == OTHER { Some(Answer::Refused) } else { report(ReplicaRole::Waiting, 7, 100) },
+    );
+    assert_eq!(w.verdict(59_999), Verdict::Wait(Awaited::Access));
+    assert_eq!(w.verdict(60_000), Verdict::Resume(Reason::Replicas));
+}
+
+#[test]
+fn configured_primary_that_was_no_replica_is_followed_although_it_is_silent() {
+    let mut w = World::new(0, &[REPLICA]);
+    w.recovery.prefer_configured(address(OTHER));
+    w.ask(0, |at, _| report(ReplicaRole::Waiting, 7, 100).filter(|_| at.port == REPLICA));
+    assert_eq!(w.verdict(999), Verdict::Wait(Awaited::Replicas));
+    assert_eq!(w.verdict(1_000), Verdict::Follow(address(OTHER), Reason::Configuration));
 }
 
 #[test]

@@ -15,6 +15,7 @@ mod acl;
 mod addr;
 mod admission;
 mod busy;
+mod claims;
 mod commands;
 mod conf;
 mod counts;

@@ -317,6 +317,15 @@ impl Sentinel {
         Some(ix)
     }
 
+    /// Removes a replica and closes its connections.
+    pub(crate) fn remove_replica(&mut self, g: &mut Group, ix: NodeIx) {
+        self.event(g, Level::Warning, "-slave", Subject::Node(ix), "");
+        if let Some(n) = g.nodes.remove(&ix) {
+            self.close_link(&n.cmd);
+            self.close_link(&n.sub);
+        }
+    }
+
     fn status_arrived(&mut self, g: &mut Group, ix: NodeIx, value: &Value) {
         let at = self.now.mono;
         let Some(status) = NodeStatus::parse(value) else { return };

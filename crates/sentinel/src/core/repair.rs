@@ -5,6 +5,7 @@
 //! sentinels has recently announced the same configuration, else for longer than hellos need to arrive.
 
 use super::Sentinel;
+use super::claims::{Claim, claim_of};
 use super::events::Subject;
 use super::foreign::{is_foreign_member, is_foreign_primary};
 use super::group::{DataNode, Group, NodeIx};
@@ -69,6 +70,9 @@ impl Sentinel {
         if is_foreign_member(g, n, self.me) {
             return self.report_foreign_member(g, ix);
         }
+        if claim_of(g, n).is_some_and(|claim| claim != Claim::Settled) {
+            return;
+        }
         if let Some(n) = g.nodes.get_mut(&ix) {
             n.fixed_at = Some(now);
         }
@@ -106,7 +110,7 @@ impl Sentinel {
         let is_stranded =
             |n: &DataNode| n.stranded_since.is_some_and(|at| now.since(at) >= timing::EPOCH_AHEAD_LIMIT);
         let is_restored = |n: &DataNode| {
-            n.status_of_run().is_some_and(|s| s.is_restored)
+            claim_of(g, n) == Some(Claim::Valid)
                 && n.may_respond()
                 && g.is_tanist()
                 && !is_foreign_member(g, n, self.me)
@@ -122,6 +126,7 @@ impl Sentinel {
         if !self.in_tilt() {
             self.check_majority(g);
         }
+        self.check_claims(g);
         self.update_stranded(g);
         // Another leader has completed an epoch after our fence. If it promoted the same primary, no switch shows that.
         if g.failover.is_none() && g.config_epoch.0 >= g.vote.epoch.0 {

@@ -51,6 +51,10 @@ pub(crate) struct Node {
     pub(crate) replicas: Vec<String>,
     /// Addresses of the members of quorum commit. Their ids are those of new nodes there.
     pub(crate) members: Vec<String>,
+    /// Whether it has restored a backup. It is in no group then.
+    pub(crate) restored: bool,
+    /// Whether its status lists the members.
+    pub(crate) reports_members: bool,
     /// Replicas that connect just before a sentinel subscribes to state changes.
     pub(crate) joining: Vec<String>,
     queued: Vec<Vec<String>>,
@@ -90,6 +94,8 @@ impl Node {
             refuses_auth: String::new(),
             replicas: Vec::new(),
             members: Vec::new(),
+            restored: false,
+            reports_members: false,
             joining: Vec::new(),
             queued: Vec::new(),
             in_multi: false,
@@ -195,6 +201,7 @@ impl Node {
             "PROMOTE" if words[6] != self.run => Value::Error(b"WRONGRUN it restarted".to_vec()),
             "PROMOTE" => {
                 self.role = "master".into();
+                self.restored = false;
                 self.follows.clear();
                 self.epoch = number(3);
                 ok
@@ -203,6 +210,7 @@ impl Node {
                 Value::Error(format!("FENCED {} {}", self.promised, self.leader).into_bytes())
             }
             "FOLLOW" => {
+                self.restored = false;
                 self.follow(&words[4].clone(), &words[5].clone());
                 ok
             }
@@ -237,7 +245,8 @@ impl Node {
             ("node-id", self.id.clone()),
             ("run-id", self.run.clone()),
             ("boot", "1".into()),
-            ("group", "mymaster".into()),
+            ("group", if self.restored { "" } else { "mymaster" }.into()),
+            ("restored", u8::from(self.restored).to_string()),
             ("role", role.into()),
             ("promised-epoch", self.promised.to_string()),
             ("promised-leader", self.leader.clone()),
@@ -259,6 +268,9 @@ impl Node {
             ("foreign-primary", u8::from(self.foreign_primary).to_string()),
         ];
         let majority = self.majority.map(|known| ("majority", u8::from(known).to_string()));
+        let ids: Vec<_> =
+            self.members.iter().map(|addr| long_id(addr.trim_start_matches("127.0.0.1:"))).collect();
+        let majority = majority.into_iter().chain(self.reports_members.then(|| ("members", ids.join("+"))));
         let disk = [("disk", self.disk.clone()), ("misconf", u8::from(self.misconf).to_string())];
         let fields =
             fields.into_iter().chain(majority).chain(disk.into_iter().filter(|_| !self.disk.is_empty()));

@@ -133,6 +133,8 @@ impl World {
                 "refuses-promote" => n.refuses_promote = value.replace('_', " "),
                 "replicas" => n.replicas = value.split(',').map(str::to_owned).collect(),
                 "members" => n.members = value.split(',').map(str::to_owned).collect(),
+                "restored" => n.restored = value == "yes",
+                "reports-members" => n.reports_members = value == "yes",
                 "joining" => n.joining = value.split(',').map(str::to_owned).collect(),
                 other => panic!("unknown field of a node: {other}"),
             }

@@ -310,7 +310,7 @@ impl Node {
             self.stats.dirty_since_save += words.len() as u64 - 1;
             if migration.in_transaction {
                 if self.log.records_changes(&self.repl) {
-                    self.scripting.add_suspended_effect(migration.db, &words);
+                    self.scripting.add_suspended_effect(&self.log, migration.db, &words);
                 }
                 return;
             }

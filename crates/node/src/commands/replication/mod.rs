@@ -123,7 +123,7 @@ pub(crate) const COMMANDS: &[Command] = &[
                 .flags(TANIST)
                 .since("7.2.0")
                 .about("Promotes this node to the primary of an epoch.", "O(N) with the number of clients"),
-            Command::sub("follow", "tanist|follow", 7, Group::Server, tanist::follow_unless_restored)
+            Command::sub("follow", "tanist|follow", 7, Group::Server, tanist::from_sentinel)
                 .flags(TANIST)
                 .since("7.2.0")
                 .about("Makes this node follow the primary of an epoch.", "O(N) with the number of clients"),

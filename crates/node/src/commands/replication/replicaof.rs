@@ -80,11 +80,15 @@ fn follow(ctx: &mut Ctx<'_>, primary: Address, membership: Membership) -> Outcom
         Membership::Learner if same => Source::Any,
         _ => node.prepare_for_new_primary(),
     };
+    let starts_over = !ctx.session.is_sentinel() && node.repl.is_restored_alone(&node.log);
     let change = node.repl.election.follow_manually(&primary);
     node.cancel_search(Some(by), ctx.outs);
     node.apply_role_change(change, Some(by), ctx.now, ctx.outs);
+    if starts_over {
+        node.abandon_restore("REPLICAOF names a primary", ctx.outs);
+    }
     node.repl.needs_followup = true;
-    if same && node.repl.upstream.is_some() {
+    if same && !starts_over && node.repl.upstream.is_some() {
         node.repl.accept_source(source);
         node.reconnect_now(ctx.now, ctx.outs);
         ctx.reply().simple("OK Already connected to specified master");

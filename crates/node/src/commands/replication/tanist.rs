@@ -37,12 +37,6 @@ pub(super) fn from_sentinel(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     execute(ctx, args)
 }
 
-/// Executes `FOLLOW`, unless that would undo a restore.
-pub(super) fn follow_unless_restored(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
-    ctx.session.sentinel = true;
-    if ctx.node.repl.claims_group() { Err(super::replicaof::RESTORED) } else { execute(ctx, args) }
-}
-
 /// Parses and executes a request.
 pub(super) fn execute(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     match Request::parse(&args.iter().skip(1).collect::<Vec<_>>())? {
@@ -139,11 +133,19 @@ fn promote(ctx: &mut Ctx<'_>, request: &PromoteRequest) -> Outcome {
 
 fn follow(ctx: &mut Ctx<'_>, request: FollowRequest) -> Outcome {
     let id = RequestId(ctx.session.id.0);
+    // B6: an election after the restore has settled the claim, also if it has chosen another node.
+    let has_claim = ctx.node.repl.claims_group();
+    if has_claim && request.epoch <= ctx.node.repl.election.durable().accepted {
+        return Err(super::replicaof::RESTORED);
+    }
     let same = ctx.node.is_following(&request.primary);
     let change = ctx.node.repl.election.follow(&request, id).map_err(refused)?;
     let own_session = ctx.session.id;
     ctx.node.cancel_search(Some(own_session), ctx.outs);
     ctx.node.apply_role_change(change, Some(own_session), ctx.now, ctx.outs);
+    if has_claim {
+        ctx.node.abandon_restore("the sentinels have elected another node since the restore", ctx.outs);
+    }
     if !same || ctx.node.repl.upstream.is_none() {
         ctx.node.follow(request.primary, ctx.now, ctx.outs);
     } else {

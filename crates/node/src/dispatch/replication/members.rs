@@ -4,7 +4,7 @@ use crate::node::Node;
 use crate::output::{LogLevel, Outputs};
 use crate::replication::QuorumStatus;
 use tanist_replication::{Members, MembersEntry};
-use tanist_types::Now;
+use tanist_types::{Now, ReplId};
 
 impl Node {
     /// Tends the members of a primary: founds the group if an operator has asked for it, and adds its nodes one after the
@@ -15,6 +15,7 @@ impl Node {
         }
         match self.log.lineage.members() {
             None if self.config.quorum_commit && self.repl.may_found => {
+                self.spread_unlogged_changes(now, outs);
                 let members = Members::founded_by(self.repl.own_membership(), None);
                 self.set_members(Some(members), outs);
                 self.repl.begin_quorum(&self.log, now);
@@ -33,6 +34,18 @@ impl Node {
         }
     }
 
+    /// M3: if the data of this primary has changes that are not in its log, the replicas get them with a full resync.
+    fn spread_unlogged_changes(&mut self, now: Now, outs: &mut Outputs) {
+        if self.repl.election.has_unlogged_changes() {
+            let text = "This node has changes that were not replicated, so its replicas need a full resync";
+            outs.log(LogLevel::Warning, text);
+            let id = ReplId::random(&mut self.rng);
+            self.repl.rename_history(id, &mut self.log, outs);
+            self.restart_file(now, outs);
+            self.repl.election.end_unlogged_changes(self.log.key());
+        }
+    }
+
     /// Returns this node's part in quorum commit, for programs that embed the node.
     #[must_use]
     pub fn quorum_status(&self) -> QuorumStatus<'_> {
@@ -43,6 +56,13 @@ impl Node {
     pub(crate) fn adopt_group_setting(&mut self) {
         self.config.quorum_commit = self.log.lineage.members().is_some();
         self.repl.wants_quorum = self.config.quorum_commit;
+    }
+
+    /// Turns `quorum-commit` on if the files of this start list members. Otherwise the configuration decides.
+    pub(super) fn adopt_stored_setting(&mut self) {
+        if self.repl.latest_members(&self.log).is_some() {
+            (self.config.quorum_commit, self.repl.wants_quorum) = (true, true);
+        }
     }
 
     /// `CONFIG SET quorum-commit yes` starts a new group.

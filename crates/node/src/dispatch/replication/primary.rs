@@ -123,7 +123,13 @@ impl Node {
             applier.tolerance = tolerance;
             self.apply_batch(applier, batch, buf, now, outs)
                 .map_err(|error| self.stall(error, tolerance, outs))
-        })
+        })?;
+        // M3: the primary adds a node that has acknowledged the list of members.
+        if self.repl.must_replace_data(&self.log) {
+            let why = "this node has changed its own data, so it needs a full resync to become a member";
+            return Err(LinkFault::Connection(why.into()));
+        }
+        Ok(())
     }
 
     fn handle_incoming(

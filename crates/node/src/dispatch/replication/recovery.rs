@@ -33,6 +33,11 @@ impl Node {
         match self.repl.next_verdict(&self.log, &self.clients, &self.config, now, outs) {
             None | Some(Verdict::Wait(_)) => {}
             Some(Verdict::Resume(reason)) => self.resume(reason, now, outs),
+            Some(Verdict::Follow(primary, Reason::Configuration)) => {
+                self.cancel_search(None, outs);
+                self.follow_configured(primary, now, outs);
+                self.repl.needs_followup = true;
+            }
             Some(Verdict::Follow(primary, reason)) => {
                 let by = match reason {
                     Reason::Sentinels => "its sentinels name it",
@@ -51,12 +56,22 @@ impl Node {
                 format!("Former replica {ahead} has newer data that cannot be copied back: it will be lost"),
             );
         }
-        if let Some(primary) = self.repl.take_configured_primary().filter(|_| reason != Reason::Sentinels) {
+        if let Some(primary) =
+            self.repl.take_configured_primary(now, outs).filter(|_| reason != Reason::Sentinels)
+        {
             return self.follow_found(primary, "the configuration names it", now, outs);
+        }
+        if let Some(silent) = self.repl.silent_replicas() {
+            let text = format!(
+                "No position from the former replicas {silent}: writes that only they have will be lost"
+            );
+            outs.log(LogLevel::Warning, text);
         }
         let (level, why) = match reason {
             Reason::Sentinels => (LogLevel::Notice, "a majority of the sentinels names this node"),
-            Reason::Replicas => (LogLevel::Notice, "its former replicas have nothing newer"),
+            Reason::Replicas | Reason::Configuration => {
+                (LogLevel::Notice, "its former replicas have nothing newer")
+            }
             Reason::Alone => (LogLevel::Notice, "no other node has its data"),
             Reason::Timeout => (
                 LogLevel::Warning,

@@ -5,7 +5,7 @@ use crate::node::Node;
 use crate::output::{LogLevel, Outputs};
 use crate::replication::Source;
 use tanist_replication::{Address, Members};
-use tanist_types::{LogPos, Now};
+use tanist_types::{Epoch, LogPos, Now};
 
 impl Node {
     /// Makes this node the primary with the data that it has, and the only member if its group uses quorum commit.
@@ -41,6 +41,7 @@ impl Node {
         }
         let end = self.log.end();
         self.log.backlog.reset(end);
+        self.repl.election.end_unlogged_changes(self.log.key());
         self.repl.needs_followup = true;
     }
 
@@ -65,5 +66,17 @@ impl Node {
         self.follow(primary, now, outs);
         self.repl.accept_source(Source::Any);
         self.repl.needs_followup = true;
+    }
+
+    /// Gives up restored data that no group has accepted, with the epochs that the restore has skipped, and continues as
+    /// a new node. The node has left its role before.
+    pub(crate) fn abandon_restore(&mut self, why: &str, outs: &mut Outputs) {
+        // Until the full resync ends, its log must not rank above that of the group.
+        self.log.lineage.limit_epochs(Epoch::ZERO);
+        self.repl.ask_full = true;
+        let id = self.repl.election.start_over(self.log.key(), &mut self.rng);
+        self.identity.node_id = id;
+        let text = format!("The restored data is given up: {why}. This node continues as the new node {id}");
+        outs.log(LogLevel::Warning, text);
     }
 }

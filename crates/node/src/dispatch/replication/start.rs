@@ -29,6 +29,7 @@ impl Node {
             self.disown_foreign_files(outs);
         }
         self.repl.check_files(&self.log, &self.config);
+        self.adopt_stored_setting();
         if configured.is_none() {
             self.repl.check_loaded_members(&self.log);
             if self.repl.awaits_group(&self.log) {
@@ -38,7 +39,7 @@ impl Node {
         let stored = self.repl.election.durable();
         let (role, grouped) = (stored.role.clone(), stored.group.is_some());
         let declared = self.repl.declared_primary;
-        let watched = grouped || !stored.peers.sentinels().is_empty();
+        let (watched, had_replicas) = (self.repl.is_watched(), !stored.peers.replicas().is_empty());
         let membership = self.repl.membership(&self.log);
         let restored = match self.repl.restore.files {
             // A file can be replaced by mistake, so other members give up committed writes only on request.
@@ -54,6 +55,10 @@ impl Node {
             (DurableRole::Replica(primary), None) if !declared => self.follow(primary, now, outs),
             (DurableRole::Replica(primary), Some(_)) if grouped => self.follow(primary, now, outs),
             (DurableRole::Replica(_), Some(primary)) => self.follow_configured(primary, now, outs),
+            // The configured primary may have become a replica of this node.
+            (DurableRole::Primary, Some(primary)) if had_replicas && self.is_replica() => {
+                self.begin_search(Some(primary), now, outs)
+            }
             (_, Some(primary)) if !watched || !self.is_replica() => {
                 self.follow_configured(primary, now, outs)
             }
@@ -71,10 +76,14 @@ impl Node {
         self.after_replication(now, outs);
     }
 
-    fn follow_configured(&mut self, primary: Address, now: Now, outs: &mut Outputs) {
+    pub(super) fn follow_configured(&mut self, primary: Address, now: Now, outs: &mut Outputs) {
         let is_new = self.repl.election.durable().role != DurableRole::Replica(primary.clone());
+        let starts_over = is_new && self.repl.is_restored_alone(&self.log);
         let source = is_new.then(|| self.prepare_for_new_primary());
         self.repl.election.follow_manually(&primary);
+        if starts_over {
+            self.abandon_restore("the configuration names a primary", outs);
+        }
         self.follow(primary, now, outs);
         if let Some(source) = source {
             self.repl.accept_source(source);

@@ -1,5 +1,6 @@
 //! Full resync from the primary: replaces the data of this node.
 
+use crate::memory::local_expiry::LocalExpiries;
 use crate::node::Node;
 use crate::output::{LogLevel, Output, Outputs};
 use crate::replication::{Dataset, FullSync, LoadPlan, SyncStart, Upstream};
@@ -107,7 +108,15 @@ impl Node {
         if lineage.members().is_none() && !up.restore {
             self.repl.election.note_no_members();
         }
+        let had_members = self.repl.latest_members(&self.log).is_some();
         self.log.lineage = lineage;
+        // A former replica may lack the members, and then the state file has the later list.
+        let stays_bound = up.restore && self.repl.latest_members(&self.log).is_some();
+        if self.log.lineage.members().is_some() || had_members && !stays_bound {
+            self.adopt_group_setting();
+        }
+        self.repl.election.end_unlogged_changes(self.log.key());
+        self.memory.local_expiries = LocalExpiries::default();
         self.repl.ever_followed = true;
         self.repl.outdated = false;
         self.repl.ask_full = false;

@@ -65,7 +65,10 @@ impl Repl {
         // sentinels guarantee more than a node that resumes by itself can.
         let is_unlimited = election.durable().majority || !election.may_resume() && !self.declared_primary;
         let timeout = (seconds > 0 && !is_unlimited).then(|| super::secs(seconds));
-        let recovery = Recovery::new(election.durable(), &log.lineage, timeout, now.mono);
+        let mut recovery = Recovery::new(election.durable(), &log.lineage, timeout, now.mono);
+        if let Some(primary) = configured.clone().filter(|_| !self.is_watched()) {
+            recovery.prefer_configured(primary);
+        }
         self.search = Some(Box::new(Search {
             recovery,
             pending: BTreeMap::new(),
@@ -75,6 +78,11 @@ impl Repl {
             awaited: None,
             hellos: BTreeMap::new(),
         }));
+    }
+
+    /// Returns whether sentinels have monitored this node.
+    pub(crate) fn is_watched(&self) -> bool {
+        self.belongs_to_group() || !self.election.durable().peers.sentinels().is_empty()
     }
 
     /// Sends the due questions. Returns the decision if there is one.
@@ -120,9 +128,27 @@ impl Repl {
         self.search.as_ref()?.recovery.out_of_reach(own)
     }
 
-    /// Returns the configured primary, once.
-    pub(crate) fn take_configured_primary(&mut self) -> Option<Address> {
-        self.search.as_mut()?.configured.take()
+    /// Returns the former replicas that have not reported their positions, as text.
+    pub(crate) fn silent_replicas(&self) -> Option<String> {
+        let silent: Vec<Address> = self.search.as_ref()?.recovery.silent_replicas().cloned().collect();
+        (!silent.is_empty()).then(|| list(&silent))
+    }
+
+    /// Returns the configured primary, once, unless it is a replica of this node.
+    pub(crate) fn take_configured_primary(&mut self, now: Now, outs: &mut Outputs) -> Option<Address> {
+        // Without sentinels the search gets here only if it is one.
+        let is_watched = self.is_watched();
+        let search = self.search.as_mut()?;
+        let primary = search.configured.take()?;
+        if is_watched && search.recovery.is_own_replica(&primary, now.mono) != Some(true) {
+            return Some(primary);
+        }
+        let text = format!(
+            "The configured primary {primary} is a replica of this node, so this node does not follow it. Run CONFIG \
+             REWRITE to update the configuration file, or FAILOVER to change the roles"
+        );
+        outs.log(LogLevel::Warning, text);
+        None
     }
 
     /// Records that the newer data of a former replica is being copied.

@@ -114,6 +114,15 @@ impl Repl {
         true
     }
 
+    /// Handles a peer whose host has refused the connection.
+    pub(crate) fn question_refused(&mut self, number: u64, now: Now) {
+        if let Some(search) = &mut self.search
+            && let Some(pending) = search.pending.remove(&number)
+        {
+            search.recovery.absent(pending.peer, now.mono);
+        }
+    }
+
     /// Handles a peer that could not be reached or closed the connection.
     pub(crate) fn question_failed(&mut self, number: u64, now: Now) {
         if let Some(search) = &mut self.search

@@ -8,6 +8,7 @@ mod handover;
 mod identity;
 mod silence;
 mod starts;
+mod unlogged;
 
 use super::replication::{Cluster, leader, promote_line};
 

@@ -112,7 +112,7 @@ fn restored_replica_stays_the_primary_and_is_copied() {
     state.restoration = Some(tanist_replication::Restoration::Requested(None));
     c.members[1].states.push(tanist_replication::encode_state(&state));
     c.start(1, 2);
-    assert!(c.run(1, "TANIST FOLLOW g 9999999 h 7000 -").starts_with("-RESTORED"));
+    assert!(c.run(1, "TANIST FOLLOW g 4 h 7000 -").starts_with("-RESTORED"));
     assert_eq!([0, 2].map(|i| c.run(i, "TANIST RESTORE FROM h 7001")), ["OK"; 2]);
     wait(&mut c);
     assert_eq!([0, 1, 2].map(|i| c.run(i, "GET a")), ["old"; 3]);
@@ -126,4 +126,74 @@ fn failover_before_the_first_entry_promotes_the_replica() {
     assert_eq!((c.field(0, "offset"), c.run(0, "FAILOVER")), ("0".into(), "OK".into()));
     c.advance_ms(1_000);
     assert_eq!([0, 1].map(|i| c.field(i, "role")), ["replica", "primary"]);
+}
+
+#[test]
+fn member_adopts_the_setting_from_its_files_and_from_a_full_resync() {
+    let mut c = group(3);
+    let setting = |c: &Cluster| c.members[2].world.node.config.quorum_commit;
+    assert!(setting(&c), "it has joined by a full resync");
+    c.run(2, "SAVE");
+    c.stop(2);
+    c.start(2, 2);
+    assert!(setting(&c));
+}
+
+#[test]
+fn member_keeps_its_vote_if_a_start_ends_while_it_loads() {
+    let mut c = group(3);
+    c.run(2, "SHUTDOWN SAVE NOW");
+    c.advance_ms(100);
+    (0..3).for_each(|i| c.stop(i));
+    let (written, now) = (c.members[2].states.len(), c.members[2].world.now);
+    let state = crate::decode_state(&c.members[2].states[written - 1]).unwrap();
+    c.members[2].world = Cluster::world(2, 2, state);
+    (c.members[2].world.now, c.members[2].down) = (now, false);
+    c.members[2].world.node.await_file();
+    c.advance_ms(1_000);
+    assert!(c.members[2].states.len() > written);
+    c.stop(2);
+    c.start(2, 3);
+    assert_eq!(c.field(2, "voting"), "1");
+}
+
+#[test]
+fn node_with_a_tested_backup_joins_a_group() {
+    for restarts in [false, true] {
+        let mut c = Cluster::new(2);
+        (0..2).for_each(|i| drop(c.run(i, "CONFIG SET quorum-commit yes")));
+        c.run(0, "SET a current");
+        ["SET a backup", "TANIST RESTORE", "SAVE"].iter().for_each(|line| drop(c.run(1, line)));
+        if restarts {
+            c.stop(1);
+            let primary = tanist_config::PrimaryAddr { host: "h".into(), port: 7000 };
+            c.start_with(1, 2, |node| node.config.replicaof = Some(primary));
+        } else {
+            assert_eq!(c.run(1, "REPLICAOF h 7000"), "OK");
+        }
+        wait(&mut c);
+        assert_eq!((c.run(1, "GET a"), members(&mut c, 0)), ("current".into(), 2), "{restarts}");
+    }
+}
+
+#[test]
+fn one_election_settles_the_claims_of_all_restored_nodes() {
+    let mut c = group(3);
+    (0..3).for_each(|i| c.stop(i));
+    for i in (0..3).rev() {
+        c.start(i, 2);
+        assert_eq!(c.run(i, "TANIST RESTORE"), "OK");
+    }
+    let epoch = c.field(0, "accepted-epoch").parse::<u64>().unwrap() + 1;
+    // The last node misses the election.
+    (0..2).for_each(|i| drop(c.run(i, &format!("TANIST FENCE g {epoch} {} 0", super::leader("1")))));
+    let promote = super::promote_line(&mut c, 0, epoch);
+    assert_eq!([promote.as_str(), "SET a 1"].map(|line| c.run(0, line)), ["OK"; 2]);
+    assert_eq!([1, 2].map(|i| c.run(i, &format!("TANIST FOLLOW g {epoch} h 7000 -"))), ["OK"; 2]);
+    wait(&mut c);
+    assert_eq!(
+        [1, 2].map(|i| (c.run(i, "GET a"), c.field(i, "restored"))),
+        [(); 2].map(|()| ("1".into(), "0".into()))
+    );
+    assert_eq!(members(&mut c, 0), 3);
 }

@@ -80,11 +80,7 @@ impl Sentinel {
     fn forget(&mut self, g: &mut Group, addr: &Addr) -> usize {
         let node = g.node_at(addr);
         if let Some(ix) = node {
-            self.event(g, Level::Warning, "-slave", Subject::Node(ix), "");
-        }
-        if let Some(n) = node.and_then(|ix| g.nodes.remove(&ix)) {
-            self.close_link(&n.cmd);
-            self.close_link(&n.sub);
+            self.remove_replica(g, ix);
         }
         let at_address = g.peers.values().filter(|p| p.lost_addr.as_ref().unwrap_or(&p.addr).same(addr));
         let peers: Vec<PeerIx> = at_address.map(|p| p.ix).collect();

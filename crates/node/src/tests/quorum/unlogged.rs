@@ -1,0 +1,77 @@
+//! Only the log changes the data of a member (M3).
+
+use super::{Cluster, group, members};
+
+const UNREPLICATED: &str = "EVAL redis.set_repl(0);return(redis.call('set','k','local')) 0";
+
+/// Returns a primary with the key `k` and a replica, without quorum commit.
+fn pair() -> Cluster {
+    let mut c = Cluster::new(2);
+    c.follow(1, 0);
+    c.run(0, "SET k shared");
+    c
+}
+
+fn begin_quorum_commit(c: &mut Cluster) {
+    c.run(0, "CONFIG SET quorum-commit yes");
+    (0..3).for_each(|_| c.advance_ms(1_000));
+    assert_eq!(members(c, 0), 2);
+}
+
+#[test]
+fn member_that_restarted_with_an_older_snapshot_refuses_writes() {
+    let mut c = pair();
+    c.run(1, "SAVE");
+    begin_quorum_commit(&mut c);
+    (0..2).for_each(|i| c.stop(i));
+    c.start_with(1, 2, |node| node.config.replica_read_only = false);
+    assert!(c.run(1, "SET k local").starts_with("-READONLY"));
+}
+
+#[test]
+fn replica_with_own_changes_becomes_a_member_by_a_full_resync() {
+    let write = ["CONFIG SET replica-read-only no", "SET k local"];
+    let evict =
+        ["CONFIG SET replica-ignore-maxmemory no maxmemory-policy allkeys-random maxmemory 1", "GET k"];
+    for (lines, restarts) in [(write, false), (write, true), (evict, false)] {
+        let mut c = pair();
+        lines.iter().for_each(|line| drop(c.run(1, line)));
+        assert_ne!(c.run(1, "GET k"), "shared");
+        if restarts {
+            c.run(1, "SAVE");
+            c.stop(1);
+            c.start(1, 2);
+        }
+        begin_quorum_commit(&mut c);
+        assert_eq!(c.run(1, "GET k"), "shared", "{lines:?} {restarts}");
+    }
+}
+
+#[test]
+fn snapshot_with_own_changes_is_not_continued_after_the_full_resync() {
+    let mut c = pair();
+    ["CONFIG SET replica-read-only no", "SET k local", "SAVE"].iter().for_each(|line| drop(c.run(1, line)));
+    let changed = c.members[1].dump.clone();
+    begin_quorum_commit(&mut c);
+    c.stop(1);
+    c.members[1].dump = changed;
+    c.start(1, 2);
+    (0..3).for_each(|_| c.advance_ms(1_000));
+    assert_eq!(c.run(1, "GET k"), "shared");
+}
+
+#[test]
+fn script_cannot_turn_replication_off() {
+    let mut c = group(3);
+    assert_eq!(c.run(0, UNREPLICATED), "OK");
+    assert_eq!(c.run(1, "GET k"), "local");
+}
+
+#[test]
+fn unreplicated_changes_of_the_founder_reach_all_members() {
+    let mut c = pair();
+    c.run(0, UNREPLICATED);
+    assert_eq!(c.run(1, "GET k"), "shared");
+    begin_quorum_commit(&mut c);
+    assert_eq!(c.run(1, "GET k"), "local");
+}

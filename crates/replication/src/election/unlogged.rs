@@ -1,0 +1,46 @@
+//! M3: records whether the data has changes that are not in the log, such as the writes of a writable replica's clients.
+//!
+//! The data files contain these changes under an ordinary log position, so the record is part of the state file.
+
+use super::ElectionState;
+use crate::lineage::LogEnd;
+
+/// Changes of the data that are not in the log.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum UnloggedChanges {
+    /// The data has some.
+    Present,
+    /// The data had some until the log ended here. Files that do not end later may still have them.
+    Until(LogEnd),
+}
+
+impl ElectionState {
+    /// Whether the data may differ from that of other nodes with the same log.
+    #[must_use]
+    pub fn has_unlogged_changes(&self) -> bool {
+        self.durable.unlogged == Some(UnloggedChanges::Present)
+    }
+
+    /// Records a change that is not in the log.
+    pub fn note_unlogged_change(&mut self) {
+        if !self.has_unlogged_changes() {
+            self.durable.unlogged = Some(UnloggedChanges::Present);
+            self.changed();
+        }
+    }
+
+    /// Records that the data is exactly that of the log which ends at `key`.
+    pub fn end_unlogged_changes(&mut self, key: LogEnd) {
+        if self.durable.unlogged.is_some() {
+            self.durable.unlogged = Some(UnloggedChanges::Until(key));
+            self.changed();
+        }
+    }
+
+    /// Checks whether the loaded files, which end at `key`, may be from before the changes ended.
+    pub fn check_loaded_changes(&mut self, key: LogEnd) {
+        if matches!(self.durable.unlogged, Some(UnloggedChanges::Until(end)) if key <= end) {
+            self.note_unlogged_change();
+        }
+    }
+}
