@@ -149,8 +149,9 @@ fn release_server() -> Result<PathBuf> {
 }
 
 pub(crate) fn interop() -> Result<()> {
-    let mut run = cargo();
-    let run = run.args(["run", "--quiet", "--package", "interop"]);
+    // Selected alone, the package has other features than in the tests, and its TLS library is built again.
+    step("build interop", cargo().args(["build", "--quiet", "--workspace", "--bin", "interop"]))?;
+    let mut run = Command::new(target_dir().join("debug/interop"));
     step("interop", run.env("TANIST_SERVER", release_server()?))
 }
 
