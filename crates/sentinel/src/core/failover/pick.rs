@@ -88,7 +88,8 @@ pub(super) fn pick(
 ) -> Option<NodeIx> {
     let able = |c: &&Candidate<'_>| c.status.role != NodeRole::Loading && c.status.voting;
     let restored = answers.iter().filter(able).filter(|c| c.status.is_restored);
-    if let Some(latest) = restored.max_by_key(|c| c.status.key.epoch) {
+    // Of several nodes with the same backup, the one that clients have written to has the longest log.
+    if let Some(latest) = restored.max_by_key(|c| c.status.key) {
         return Some(latest.ix);
     }
     // B7: a newcomer is a candidate only as a group of its own.
@@ -240,6 +241,12 @@ mod tests {
             picked(&[a, b, member(4, 1, [4, 5, 6])], PickPolicy::Majority, 3, None).is_some(),
             "a stranger"
         );
+    }
+
+    #[test]
+    fn restored_node_with_the_most_writes_is_picked() {
+        let restored = |seed, offset| NodeStatus { is_restored: true, ..status(seed, 9, offset) };
+        assert_eq!(picked(&[restored(1, 20), restored(2, 10)], PickPolicy::Majority, 2, None), Some(0));
     }
 
     #[test]
