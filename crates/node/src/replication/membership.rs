@@ -101,6 +101,15 @@ impl Repl {
         }
     }
 
+    /// M1: removes the members from a loaded log if the state file shows that quorum commit has ended later in that log.
+    pub(crate) fn drop_ended_members(&self, log: &mut Log) {
+        let stored = self.election.durable();
+        let continues = stored.lineage.segments().iter().any(|s| s.id == log.lineage.current().id);
+        if continues && stored.end > log.end() && stored.lineage.members().is_none() && !self.wants_quorum {
+            log.lineage.set_members(None);
+        }
+    }
+
     /// B5: a node without a state file is a new one, so it does not lead the members in its data files. That also holds
     /// for a list of one: the group may have grown since the files were written.
     pub(crate) fn check_loaded_members(&mut self, log: &Log) {
