@@ -1,7 +1,7 @@
 //! Decides what follows from a backup that an operator has restored on a node (rule B6).
 //!
 //! Such a node claims the group, and is normally elected at once. There are two exceptions, because the election discards
-//! acknowledged writes: a claim that a later election has settled, and a backup on a host that has left the group.
+//! acknowledged writes: a claim that has lost an election, and a backup on a host that has left the group.
 
 use super::Sentinel;
 use super::events::Subject;
@@ -9,14 +9,13 @@ use super::failover::epoch_of_primary;
 use super::group::{DataNode, Group, NodeIx};
 use super::io::Level;
 use tanist_protocol::{NodeRole, NodeStatus};
-use tanist_types::Epoch;
 
 /// What a sentinel does with a node that has restored a backup.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Claim {
     /// It is elected.
     Valid,
-    /// It follows the primary, which was elected after the restore.
+    /// It follows the primary: it has taken part in that election with its claim.
     Settled,
     /// The decision waits for the primary's current lists of members and replicas.
     Unchecked,
@@ -36,9 +35,9 @@ pub(super) fn claim_of(g: &Group, n: &DataNode) -> Option<Claim> {
     if n.ix == g.primary || !status.is_restored && !is_ahead() {
         return valid;
     }
-    // Without its state file, a node may restore a backup in an epoch that the group has left long ago.
-    let knew_epoch = status.accepted > Epoch::ZERO && n.confirmed_node.is_none_or(|id| id == status.node_id);
-    if status.is_restored && knew_epoch && status.accepted < epoch_of_primary(g) {
+    // Epochs do not show the order: a node may restore a backup in one that the group has left long ago.
+    let has_lost = status.promised.leader.is_some() && status.promised.epoch <= epoch_of_primary(g);
+    if status.is_restored && has_lost {
         return Some(Claim::Settled);
     }
     let primary = g.primary();
@@ -46,7 +45,9 @@ pub(super) fn claim_of(g: &Group, n: &DataNode) -> Option<Claim> {
     else {
         return valid;
     };
-    if !primary.is_reachable() || members.contains(&status.node_id) {
+    // A replica beyond the maximum number of members has its id, but is not listed once it was stopped.
+    let is_known = status.is_restored && n.confirmed_node == Some(status.node_id);
+    if !primary.is_reachable() || members.contains(&status.node_id) || is_known {
         return valid;
     }
     if primary.info_at.is_none_or(|at| at < n.run_since.max(n.role_since)) {

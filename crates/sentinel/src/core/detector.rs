@@ -21,6 +21,8 @@ pub(crate) enum Evidence {
     },
     /// It reports that it is idle.
     Idle,
+    /// Another node has its address: it has lost its disk, and the replicas have the data.
+    Replaced,
 }
 
 /// Failure detector of one instance.
@@ -110,7 +112,7 @@ impl Detector {
     pub(crate) fn is_down(&self, now: Mono, down_after: Duration) -> bool {
         let evident = match self.evidence {
             Some(Evidence::Rebooted { until }) => now < until,
-            Some(Evidence::Refused | Evidence::Idle) => true,
+            Some(Evidence::Refused | Evidence::Idle | Evidence::Replaced) => true,
             None => false,
         };
         let loads_too_long = self.loading_until.is_some_and(|until| now >= until);

@@ -5,9 +5,11 @@
 //! logged:
 //! - a hello from an unknown sentinel about an unknown primary;
 //! - a primary that was never seen in the right role here, and has replicas of which none is ours;
-//! - a Tanist node that was in a group and is not the one that we knew at its address.
+//! - a Tanist node that was in a group and is not the one that we knew at its address;
+//! - a replica that has been given the later log of an unknown primary.
 
 use super::Sentinel;
+use super::detector::Evidence;
 use super::events::Subject;
 use super::group::{DataNode, Group, NodeIx};
 use super::hello::Hello;
@@ -46,7 +48,13 @@ pub(crate) fn is_foreign_member(g: &Group, n: &DataNode, me: RunId) -> bool {
     let placed = || g.nodes.values().any(|m| m.confirmed_node == Some(status.node_id));
     let follows = || n.info.primary.as_ref().is_some_and(|addr| g.node_at(addr).is_some());
     let promised = || has_our_leader(g, status, me);
-    !status.group.is_empty() && n.confirmed_node.is_some() && !placed() && !follows() && !promised()
+    let is_stranger = !status.group.is_empty() && n.confirmed_node.is_some() && !placed();
+    (is_stranger || has_later_log(g, n, status)) && !follows() && !promised()
+}
+
+/// Returns whether a replica has received a log of a later epoch than that of our primary.
+fn has_later_log(g: &Group, n: &DataNode, status: &NodeStatus) -> bool {
+    n.ix != g.primary && n.info.primary.is_some() && status.key.epoch.0 > g.config_epoch.0
 }
 
 /// Returns whether a node has promised its epoch to one of our sentinels.
@@ -74,6 +82,22 @@ impl Sentinel {
         let ours = g.node_at(named).is_some_and(|ix| !is_foreign_primary(g, &g.nodes[&ix]));
         let known = named.is_name() || ours || followed;
         g.peer_by_id(&hello.run_id).is_none() && !known
+    }
+
+    /// B7: marks the primary as down for as long as a newcomer has its address, so that no replica is made to copy it.
+    pub(crate) fn check_replaced_primary(&mut self, g: &mut Group) {
+        let primary = g.primary();
+        let Some(status) = primary.status_of_run() else { return };
+        let is_refused = |n: &DataNode| n.status_of_run().is_some_and(|s| s.has_foreign_primary);
+        let is_other = primary.confirmed_node.is_some_and(|id| id != status.node_id);
+        let is_replaced = status.is_newcomer && g.replicas().any(|n| is_other || is_refused(n));
+        let evidence = match (is_replaced, primary.detector.evidence()) {
+            (true, None | Some(Evidence::Rebooted { .. })) => Some(Evidence::Replaced),
+            (false, Some(Evidence::Replaced)) => None,
+            _ => return,
+        };
+        g.primary_mut().detector.set_evidence(evidence);
+        self.update_node_state(g, g.primary);
     }
 
     /// Emits `+foreign-sentinel`, at most once per [`timing::FOREIGN_LOG_INTERVAL`].

@@ -162,7 +162,10 @@ impl DataNode {
 
     /// Returns whether a response can be expected. An idle or restarted primary counts as down but responds.
     pub(crate) fn may_respond(&self) -> bool {
-        let speaks = matches!(self.detector.evidence(), Some(Evidence::Idle | Evidence::Rebooted { .. }));
+        let speaks = matches!(
+            self.detector.evidence(),
+            Some(Evidence::Idle | Evidence::Replaced | Evidence::Rebooted { .. })
+        );
         self.is_reachable() || (self.cmd.is_up() && speaks)
     }
 

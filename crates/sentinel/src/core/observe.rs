@@ -356,6 +356,7 @@ impl Sentinel {
             return;
         }
         record_place(g, ix);
+        self.check_replaced_primary(g);
         if ix == g.primary {
             self.adopt_epoch_of_primary(g);
             self.note_disk_of_primary(g);

@@ -45,6 +45,8 @@ pub(crate) struct Node {
     /// Its reply to `FENCE` waits for its disk, and whether it does so now.
     pub(crate) has_slow_disk: bool,
     pub(crate) is_syncing: bool,
+    /// It has never shared a log with another node.
+    pub(crate) is_newcomer: bool,
     /// Error reply to `PROMOTE`.
     pub(crate) refuses_promote: String,
     /// Addresses of its replicas.
@@ -89,6 +91,7 @@ impl Node {
             refuses: String::new(),
             has_slow_disk: false,
             is_syncing: false,
+            is_newcomer: false,
             refuses_promote: String::new(),
             prepare: String::new(),
             refuses_auth: String::new(),
@@ -247,6 +250,7 @@ impl Node {
             ("boot", "1".into()),
             ("group", if self.restored { "" } else { "mymaster" }.into()),
             ("restored", u8::from(self.restored).to_string()),
+            ("newcomer", u8::from(self.is_newcomer).to_string()),
             ("role", role.into()),
             ("promised-epoch", self.promised.to_string()),
             ("promised-leader", self.leader.clone()),

@@ -124,6 +124,7 @@ impl World {
                 "handover" => n.handover = value == "yes",
                 "disk" => n.disk = value.into(),
                 "slow-disk" => n.has_slow_disk = value == "yes",
+                "newcomer" => n.is_newcomer = value == "yes",
                 "misconf" => n.misconf = value == "yes",
                 "foreign-primary" => n.foreign_primary = value == "yes",
                 "voting" => n.voting = value == "yes",

@@ -133,9 +133,9 @@ fn promote(ctx: &mut Ctx<'_>, request: &PromoteRequest) -> Outcome {
 
 fn follow(ctx: &mut Ctx<'_>, request: FollowRequest) -> Outcome {
     let id = RequestId(ctx.session.id.0);
-    // B6: an election after the restore has settled the claim, also if it has chosen another node.
+    // B6: an election in which this node was fenced has settled the claim, also if it has chosen another node.
     let has_claim = ctx.node.repl.claims_group();
-    if has_claim && request.epoch <= ctx.node.repl.election.durable().accepted {
+    if has_claim && ctx.node.repl.election.durable().promised.leader.is_none() {
         return Err(super::replicaof::RESTORED);
     }
     let same = ctx.node.is_following(&request.primary);

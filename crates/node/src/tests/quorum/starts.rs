@@ -80,6 +80,16 @@ fn member_that_promotes_itself_commits_only_once_its_epoch_is_durable() {
 }
 
 #[test]
+fn snapshot_does_not_bring_back_quorum_commit_after_its_end() {
+    let mut c = group(3);
+    ["SAVE", "CONFIG SET quorum-commit no", "SET a 1"].iter().for_each(|line| drop(c.run(0, line)));
+    c.stop(0);
+    c.start(0, 2);
+    wait(&mut c);
+    assert_eq!((c.run(0, "GET a"), members(&mut c, 0)), ("1".into(), 0));
+}
+
+#[test]
 fn single_member_restarts_with_its_files() {
     let mut c = group(1);
     ["SET a 1", "SAVE"].iter().for_each(|line| drop(c.run(0, line)));
@@ -185,8 +195,9 @@ fn one_election_settles_the_claims_of_all_restored_nodes() {
         assert_eq!(c.run(i, "TANIST RESTORE"), "OK");
     }
     let epoch = c.field(0, "accepted-epoch").parse::<u64>().unwrap() + 1;
-    // The last node misses the election.
-    (0..2).for_each(|i| drop(c.run(i, &format!("TANIST FENCE g {epoch} {} 0", super::leader("1")))));
+    let unfenced = c.run(2, &format!("TANIST FOLLOW g {epoch} h 7000 -"));
+    assert!(unfenced.starts_with("-RESTORED"), "that election may be older than the restore: {unfenced}");
+    (0..3).for_each(|i| drop(c.run(i, &format!("TANIST FENCE g {epoch} {} 0", super::leader("1")))));
     let promote = super::promote_line(&mut c, 0, epoch);
     assert_eq!([promote.as_str(), "SET a 1"].map(|line| c.run(0, line)), ["OK"; 2]);
     assert_eq!([1, 2].map(|i| c.run(i, &format!("TANIST FOLLOW g {epoch} h 7000 -"))), ["OK"; 2]);

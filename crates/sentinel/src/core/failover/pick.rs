@@ -48,7 +48,10 @@ impl<'a> Candidate<'a> {
             None => {
                 // The log of a foreign node can be longer than those of the members without containing them.
                 let lists = |members: &Vec<NodeId>| members.contains(&self.status.node_id);
-                covered.filter(|v| v.status.members.as_ref().is_none_or(lists)).count() >= quorum
+                // B7: a newcomer may replace a node that has acknowledged more.
+                let counts = |v: &&Candidate<'_>| v.ix == self.ix || !v.status.is_newcomer;
+                covered.filter(counts).filter(|v| v.status.members.as_ref().is_none_or(lists)).count()
+                    >= quorum
             }
         }
     }
@@ -205,6 +208,11 @@ mod tests {
                 assert_eq!(picked_any(&[restarted.clone(), newcomer(2, offset)]), Some(0));
             }
         }
+    }
+
+    #[test]
+    fn newcomer_does_not_complete_a_majority() {
+        assert_eq!(picked(&[status(1, 0, 10), newcomer(2, 0)], PickPolicy::Majority, 2, None), None);
     }
 
     #[test]
