@@ -84,8 +84,11 @@ impl Authorities {
                 .trusted
                 .iter()
                 .filter(|other| certificate.names_as_issuer(&other.fields) && !other.fields.is_self_issued());
-            // A renewed authority keeps its name.
-            let Some(issuer) = named.max_by_key(|other| other.facts.validity.until) else { break };
+            // A renewed authority keeps its name, but may have a new key.
+            let rank = |other: &&Loaded| {
+                (certificate.is_signed_by(&other.fields, &self.algorithms), other.facts.validity.until)
+            };
+            let Some(issuer) = named.max_by_key(rank) else { break };
             issuers.push(issuer.der.clone());
             certificate = &issuer.fields;
         }

@@ -73,7 +73,7 @@ impl Fields {
         self.signed().subject_public_key_info().subject_public_key.raw_bytes()
     }
 
-    fn is_signed_by(&self, other: &Fields, algorithms: &WebPkiSupportedAlgorithms) -> bool {
+    pub(super) fn is_signed_by(&self, other: &Fields, algorithms: &WebPkiSupportedAlgorithms) -> bool {
         let (Ok(signed), Some(id)) = (self.signed().to_der(), self.signature_algorithm()) else {
             return false;
         };
