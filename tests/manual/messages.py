@@ -352,6 +352,7 @@ ELSEWHERE = [
     ("ACL DELUSER", "tests/deploy/procedures.py", "redis-cli ACL DELUSER old"),
     ("CONFIG SET min-replicas-to-write", "crates/tanist/tests/maintenance.rs", "`CONFIG SET min-replicas-to-write 0`"),
     ("TANIST FORGET", "crates/node/src/tests/quorum/mod.rs", "TANIST FORGET"),
+    ("TANIST RESTORE FROM", "crates/tanist/tests/group/restore.rs", "TANIST RESTORE FROM"),
 ]
 
 # Texts that look like suggestions but need no test, and why.

@@ -7,6 +7,7 @@ use clap::Args;
 
 use crate::client::{Client, TlsOptions};
 use crate::container::Group;
+use crate::host;
 use crate::topology::{Endpoint, Kind};
 
 /// Check whether the node or sentinel on this host answers
@@ -32,9 +33,10 @@ impl Health {
         let group = Group::for_client();
         let of_group = || group.as_ref().map_or(Kind::Node.default_port(), |group| group.port(Kind::Node));
         let node = Endpoint::new("127.0.0.1", self.port.unwrap_or_else(of_group));
+        let login = |password| node.login(password).map_err(|e| host::explain_refusal(e, node.port));
         if !self.ready {
             // Any reply will do: LOADING, MASTERDOWN, BUSY and NOAUTH also come from a running process.
-            return match node.login(None)?.call(&["PING"]) {
+            return match login(None)?.call(&["PING"]) {
                 // The request was no TLS handshake, which the server has noticed: it runs.
                 Err(error) if !self.tls.tls && error.kind() == ErrorKind::InvalidData => Ok(true),
                 reply => Ok(reply.map(|_| true)?),
@@ -42,7 +44,7 @@ impl Health {
         }
         let group = group?;
         group.use_tls()?;
-        let mut client = node.login(group.password.as_deref())?;
+        let mut client = login(group.password.as_deref())?;
         match reason_not_ready(&mut client)? {
             None => Ok(true),
             Some(reason) => {

@@ -9,9 +9,10 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
 use clap::Args;
+use tanist_protocol::Address;
 
 use crate::client::{Client, Fields, Lookup, TlsOptions, Value, fields, text};
-use crate::diagnosis::QuorumMember;
+use crate::diagnosis::{QuorumMember, has_disk_fault};
 use crate::output::{print_progress, print_result, print_stderr};
 use crate::remote::{Group, Target, connect};
 use crate::sentinels::{self, PASSWORD_HINT};
@@ -110,9 +111,12 @@ impl Leave {
             self.port.map_or_else(|| container::Group::for_client().map(|g| g.port(Kind::Node)), Ok)?;
         let mut sentinel = Local::find(&own, group.sentinel_password.as_deref())?;
         require_permission(&mut sentinel.client, &self.sentinel)?;
-        let mut node = Local::find(&Endpoint::new("127.0.0.1", port), group.password.as_deref()).with_context(|| {
+        let node = Local::find(&Endpoint::new("127.0.0.1", port), group.password.as_deref());
+        let mut node = node.map_err(|e| host::explain_refusal(e, port)).with_context(|| {
             let leave = group.access.suggest_local("leave HOST");
-            format!("if the node cannot run any more, stop the sentinel and run `{leave}` on a host that stays")
+            format!(
+                "if the node cannot run any more, stop the sentinel and run `{leave}` on a host that stays"
+            )
         })?;
         let others = group.listed("SENTINELS")?.iter().map(Endpoint::to_string).collect();
         let mut remaining = connect_all(group, others)?;
@@ -129,7 +133,7 @@ impl Leave {
         let members = quorum_members(group)?;
         departure.ids.extend(id.filter(|id| members.iter().any(|member| member.id == *id)));
         require_replicas(group, &mut node.client, is_primary)?;
-        require_majority(&members, &departure.ids)?;
+        require_majority(group, &members, &departure.ids)?;
 
         if is_primary {
             let (primary, _) = group.switch_over(self.limit(), Request::Plain)?;
@@ -158,6 +162,13 @@ impl Leave {
         sentinel.client.request(&["SENTINEL", "REMOVE", &group.name])?;
         if !has_other_groups {
             sentinel.stop()?;
+        }
+        // This comes last, because the other sentinels would redirect a node that keeps running.
+        if let Err(e) = node.detach(&primary) {
+            print_stderr(format_args!(
+                "warning: the node may return to {} when it starts again: {e:#}",
+                group.name
+            ));
         }
         node.stop()?;
         Ok((remaining, departure))
@@ -319,6 +330,21 @@ impl Local {
         }
     }
 
+    /// Makes the node a replica of port 0 on the host of `primary`, so that it neither returns to the group nor accepts writes
+    /// after a start. `join` recognizes the former group by that host.
+    fn detach(&mut self, primary: &Endpoint) -> Result<()> {
+        if self.client.status()?.is_some() {
+            let nowhere = Address { host: primary.host.clone(), port: 0 };
+            self.client.request(&tanist_protocol::Request::Restore(Some(nowhere)).words())?;
+        } else {
+            self.client.request(&["REPLICAOF", &primary.host, "0"])?;
+        }
+        if !self.client.info("server")?.text("config_file").is_empty() {
+            self.client.request(&["CONFIG", "REWRITE"]).context("CONFIG REWRITE")?;
+        }
+        Ok(())
+    }
+
     fn disable(&self) -> Result<()> {
         self.service.as_ref().map_or(Ok(()), |service| host::systemctl(&["disable", "--quiet", service]))
     }
@@ -441,13 +467,32 @@ fn require_replicas(group: &mut Group, node: &mut Client, is_primary: bool) -> R
 }
 
 /// Fails if writes would stop as soon as these nodes do.
-fn require_majority(members: &[QuorumMember], leaving: &[String]) -> Result<()> {
-    let staying = members.iter().filter(|member| !member.is_lost && !leaving.contains(&member.id)).count();
-    if !leaving.is_empty() && staying <= members.len() / 2 {
+fn require_majority(group: &Group, members: &[QuorumMember], leaving: &[String]) -> Result<()> {
+    if leaving.is_empty() {
+        return Ok(());
+    }
+    let connected = || members.iter().filter(|member| !member.is_lost && !leaving.contains(&member.id));
+    let staying = connected().count();
+    if staying <= members.len() / 2 {
         bail!(
             "without this node, only {staying} of the {} members of quorum commit would be connected, which is no majority. \
              First add a host, bring back or remove a lost one, or send `CONFIG SET quorum-commit no` to the primary",
             members.len()
+        );
+    }
+    let is_faulty = |address: &String| {
+        let info = connect(address, group.password.as_deref()).and_then(|mut node| Ok(node.info("default")?));
+        info.is_ok_and(|info| has_disk_fault(&info))
+    };
+    let addresses = connected().filter_map(|member| member.address.as_ref().map(Endpoint::to_string));
+    let faulty: Vec<String> = addresses.filter(is_faulty).collect();
+    let working = staying - faulty.len();
+    if working <= members.len() / 2 {
+        bail!(
+            "without this node, only {working} of the {} members of quorum commit could write their files, which is no \
+             majority. First repair the disk of {}, or add a host",
+            members.len(),
+            faulty.join(" and ")
         );
     }
     Ok(())

@@ -9,9 +9,9 @@ use clap::Args;
 use crate::client::{Client, Fields, Lookup, TlsOptions};
 use crate::container::Group;
 use crate::output::print_progress;
-use crate::sentinels;
 use crate::switchover::{Request, Switchover};
 use crate::topology::{DEFAULT_NAME, Endpoint, Kind};
+use crate::{host, sentinels};
 
 /// Pause between attempts.
 const RETRY: Duration = Duration::from_millis(100);
@@ -43,7 +43,8 @@ impl StepDown {
         group.use_tls()?;
         let port = self.port.unwrap_or_else(|| group.port(Kind::Node));
         let address = Endpoint::new("127.0.0.1", port);
-        let mut client = address.login(group.password.as_deref())?;
+        let mut client =
+            address.login(group.password.as_deref()).map_err(|e| host::explain_refusal(e, port))?;
         if !has_replicas(&mut client)? {
             print_progress("nothing to do: this node is not a primary with replicas");
             return Ok(());

@@ -172,6 +172,8 @@ fn members_that_leave_stop_counting() {
             .map(|all| all.as_array().unwrap().len())
     };
     assert_eq!(count(0), [5; 3]);
+    let info = call(&group.node(0), "INFO server");
+    let file = info.lines().find_map(|line| line.strip_prefix("config_file:")).unwrap();
     assert_eq!(call(&group.node(0), "SET k v"), "OK");
     group.expect(
         &format!("leave --port {} --sentinel {}", group.port, group.sentinel(0)),
@@ -179,6 +181,8 @@ fn members_that_leave_stop_counting() {
         "removed from shop",
     );
     assert_eq!([1, 4].map(count), [[4; 3]; 2]);
+    let config = std::fs::read_to_string(file).unwrap();
+    assert!(config.contains("replicaof 127.0.0.1 0\n"), "the node would return to the group: {config}");
 
     group.expect(
         &format!("failover --sentinel {} --to {}", group.sentinel(1), group.node(1)),

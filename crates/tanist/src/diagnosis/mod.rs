@@ -18,7 +18,7 @@ use crate::sentinels;
 use crate::suggest::Access;
 use crate::topology::Endpoint;
 use logins::Login;
-pub(crate) use rules::is_disk_full;
+pub(crate) use rules::{has_disk_fault, is_disk_full};
 
 /// The result of a diagnosis. Each sentence names a remedy.
 #[derive(Debug, Default)]

@@ -116,10 +116,20 @@ pub(super) fn rejected_login(other: &Node) -> String {
     )
 }
 
-fn disk(node: &Node) -> Option<String> {
+/// Returns the field of a node's `INFO` that reports a failed write to a file, and its value.
+fn failed_write(info: &Fields) -> Option<(&'static str, &str)> {
     let fields = ["aof_last_write_status", "rdb_last_bgsave_status", "tanist_disk_state"];
-    let mut states = fields.into_iter().map(|field| (field, node.info.text(field)));
-    let Some((field, state)) = states.find(|(_, state)| *state == "err" || state.ends_with("-failed")) else {
+    let mut states = fields.into_iter().map(|field| (field, info.text(field)));
+    states.find(|(_, state)| *state == "err" || state.ends_with("-failed"))
+}
+
+/// Returns whether the `INFO` of a node shows that it cannot write its files.
+pub(crate) fn has_disk_fault(info: &Fields) -> bool {
+    failed_write(info).is_some() || is_disk_full(info)
+}
+
+fn disk(node: &Node) -> Option<String> {
+    let Some((field, state)) = failed_write(&node.info) else {
         return is_disk_full(&node.info).then(|| {
             format!(
                 "the disk of {} is full, so it could not store its data or a new role. Free some space in its dir",

@@ -96,7 +96,8 @@ impl Join {
         if !plan.follows() {
             return Ok(print_result(format_args!("this host has the primary of {}", plan.name))?);
         }
-        let state = if node.await_data(&plan)? { "has its data" } else { "waits for it: no reply yet" };
+        let state =
+            if node.await_data(&plan, &survey)? { "has its data" } else { "waits for it: no reply yet" };
         Ok(print_result(format_args!("this host has a replica of {} and {state}", plan.primary))?)
     }
 
@@ -115,10 +116,11 @@ impl Join {
         node.read_state()?;
         let plan = Plan::new(group, &this, &node.state, &mut survey, &logins.node, &self.tls)?;
         if plan.follows() {
+            node.require_no_other_group(&plan, &survey)?;
             node.check_data(&plan, &survey, self.discard_data)?;
         }
         if let Some(primary) = survey.model(&plan).filter(|_| plan.is_primary_up) {
-            node.check_membership(&mut primary.client)?;
+            node.check_membership(&plan, &mut primary.client)?;
         }
         let mut settings = Settings::default();
         if let Some(model) = survey.model(&plan).filter(|_| plan.follows() && !self.own_settings) {

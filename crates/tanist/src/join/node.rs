@@ -16,9 +16,9 @@ use super::survey::{self, NodeState, Presence, Survey};
 use super::warn;
 use crate::client::{self, Client, Fields, Lookup, fields};
 use crate::diagnosis::QuorumMember;
-use crate::host;
 use crate::output::print_result;
 use crate::topology::Endpoint;
+use crate::{host, sentinels};
 
 /// Time limit of a reply; some wait for the disk.
 pub(super) const REPLY_TIMEOUT: Duration = Duration::from_secs(30);
@@ -38,9 +38,9 @@ pub(super) struct LocalNode {
 #[derive(PartialEq, Eq)]
 enum Past {
     Nothing,
-    /// It was a member of quorum commit, and the group has removed it.
-    Membership,
-    /// Its data is discarded, and the primary has not joined yet. That host would take the data for the group's.
+    /// It has left this group or comes from another one. It must not vote with what it has stored about that time.
+    Identity,
+    /// Its identity and, at once, its data: the primary has not joined yet, and that host would take the data for the group's.
     Data,
 }
 
@@ -74,13 +74,22 @@ fn save(node: &mut Client) -> Result<()> {
     Ok(())
 }
 
+/// Whether the node at this address is the primary of the group or one of its replicas.
+fn is_in_group(at: &Endpoint, plan: &Plan, survey: &Survey) -> bool {
+    host::is_same_member(at, &plan.primary)
+        || survey.node(at).is_some_and(|node| node.state.is_replica_of(&plan.primary))
+}
+
 impl LocalNode {
     pub(super) fn find(this: &Endpoint, logins: &Logins) -> Result<LocalNode> {
         let explain = |e| survey::explain(e, "the node on this host", "REDISCLI_AUTH");
         let Presence::Found(mut client) =
             survey::connect(&Endpoint::new("127.0.0.1", this.port)).map_err(explain)?
         else {
-            bail!("the node on this host does not reply; start it with 'systemctl start tanist-server'");
+            bail!(
+                "the node on this host does not reply; start it with 'systemctl start tanist-server'. {}",
+                host::BIND_HINT
+            );
         };
         client.set_timeout(Some(REPLY_TIMEOUT))?;
         let is_open = client.call(&["PING"]).map_err(|e| explain(e.into()))?.as_error().is_none();
@@ -100,30 +109,71 @@ impl LocalNode {
         Ok(())
     }
 
+    /// Fails if the node is part of another running group. That group would follow it to the data and the epoch of this one.
+    pub(super) fn require_no_other_group(&self, plan: &Plan, survey: &Survey) -> Result<()> {
+        let own = &self.state;
+        let shares_log = survey.node(&plan.primary).is_some_and(|primary| {
+            [&primary.state.end, &primary.state.previous_end].iter().any(|end| end.id == own.end.id)
+        });
+        if shares_log {
+            return Ok(());
+        }
+        let remedy = "Run `tanist leave` on this host, start tanist-server again, and repeat this command";
+        // The link of a node that has just started is not up yet.
+        let is_live =
+            |at| own.is_linked || own.has_data && matches!(survey::connect(at), Ok(Presence::Found(_)));
+        let mut monitored = survey.own_groups.iter().filter_map(sentinels::endpoint);
+        match &own.follows {
+            Some(at) if !is_in_group(at, plan, survey) && is_live(at) => bail!(
+                "the node on this host is a replica of {at}, which runs and is not in the group of {}. {remedy}. If no \
+                 sentinel monitors {at}, send `TANIST RESTORE FROM {} 0` to the node \
+                 instead, which detaches it",
+                plan.primary,
+                at.host
+            ),
+            None if own.has_replicas && monitored.any(|at| host::is_same_member(&at, &plan.this)) => bail!(
+                "the node on this host is the primary of another group than that of {}, and its replicas would lose their \
+                 data. {remedy}",
+                plan.primary
+            ),
+            _ => Ok(()),
+        }
+    }
+
     /// Fails if the node has data that is not the group's and may not be discarded; a replica loses its own.
     pub(super) fn check_data(&mut self, plan: &Plan, survey: &Survey, may_discard: bool) -> Result<()> {
         let is_member = |at: &Endpoint| host::is_same_member(at, &plan.primary) || survey.node(at).is_some();
-        if !self.state.has_data || self.state.follows.as_ref().is_some_and(is_member) {
+        let NodeState { follows, detached_from, has_data, has_replicas, .. } = &self.state;
+        if follows.as_ref().is_some_and(is_member) {
             return Ok(());
         }
-        if !may_discard {
+        let returns =
+            detached_from.as_ref().is_some_and(|host| is_member(&Endpoint::new(host, plan.primary.port)));
+        if *has_data && !returns && !may_discard {
             bail!(
                 "the node on this host has data, which it would replace with that of the group. Use --discard-data if it is \
                  not needed"
             );
         }
-        if plan.awaits_primary && self.state.follows.is_none() && !self.state.has_replicas {
+        if *has_data && plan.awaits_primary && follows.is_none() && detached_from.is_none() && !has_replicas {
             self.past = Past::Data;
+        } else if may_discard || detached_from.is_some() {
+            self.past = Past::Identity;
         }
         Ok(())
     }
 
-    /// Finds out whether the node is a former member of quorum commit.
-    pub(super) fn check_membership(&mut self, primary: &mut Client) -> Result<()> {
+    /// Finds out whether the node is a member of the group's quorum commit, which keeps its identity, or a former one.
+    pub(super) fn check_membership(&mut self, plan: &Plan, primary: &mut Client) -> Result<()> {
         let id = self.id()?;
         let lists_it = |info: &Fields| QuorumMember::all(info).iter().any(|member| member.id == id);
-        if lists_it(&self.client.info("replication")?) && !lists_it(&primary.info("replication")?) {
-            self.past = Past::Membership;
+        let own = self.client.info("replication")?;
+        // A former member that follows a replica has received its own removal.
+        let must_move = !QuorumMember::all(&own).is_empty() && !self.state.is_replica_of(&plan.primary);
+        if lists_it(&primary.info("replication")?) {
+            self.past = Past::Nothing;
+        } else if lists_it(&own) || must_move {
+            self.past = Past::Identity;
         }
         Ok(())
     }
@@ -168,14 +218,13 @@ impl LocalNode {
         if self.past == Past::Data {
             node.request(&["FLUSHALL"]).context("FLUSHALL")?;
         }
-        if self.past == Past::Membership {
-            // It needs a new identity, because it must not vote with what it remembers of the group.
+        if self.past != Past::Nothing {
             node.request(&Request::Restore(Some(Address { host: host.clone(), port: *port })).words())?;
         } else if plan.follows()
             && !self.state.follows.as_ref().is_some_and(|at| host::is_same_member(at, &plan.primary))
         {
             node.request(&["REPLICAOF", host, &port.to_string()]).context("REPLICAOF")?;
-        } else if !plan.follows() && self.state.follows.is_some() {
+        } else if !plan.follows() && (self.state.follows.is_some() || self.state.detached_from.is_some()) {
             node.request(&["REPLICAOF", "NO", "ONE"]).context("REPLICAOF")?;
         }
         save(node)
@@ -220,7 +269,7 @@ impl LocalNode {
 
     /// Waits until the replica has the data and, with quorum commit, counts. Returns `false` at once if the primary has not
     /// joined yet.
-    pub(super) fn await_data(&mut self, plan: &Plan) -> Result<bool> {
+    pub(super) fn await_data(&mut self, plan: &Plan, survey: &Survey) -> Result<bool> {
         let (mut progress, mut since) = ((0, 0), Instant::now());
         loop {
             let info = self.client.info("default")?;
@@ -229,6 +278,15 @@ impl LocalNode {
                 || members.len() >= MAX_MEMBERS
                 || members.iter().any(|member| member.id == id);
             let is_up = info.text("master_link_status") == "up";
+            let followed =
+                Endpoint::new(info.text("master_host"), info.text("master_port").parse().unwrap_or(0));
+            if is_up && !is_in_group(&followed, plan, survey) {
+                bail!(
+                    "a sentinel has made the node a replica of {followed} instead of {}. After a failover, repeat this \
+                     command. If that primary belongs to another group, remove this host from that group first",
+                    plan.primary
+                );
+            }
             if is_up && counts {
                 // The group's quorum commit has arrived with the data.
                 return save(&mut self.client).map(|()| true);

@@ -26,6 +26,10 @@ const TIMEOUT: Duration = Duration::from_secs(3);
 pub(super) struct NodeState {
     /// The primary of a replica.
     pub(super) follows: Option<Endpoint>,
+    /// Whether its link to that primary is up.
+    pub(super) is_linked: bool,
+    /// After `tanist leave`: the host that had the primary of its former group.
+    pub(super) detached_from: Option<String>,
     pub(super) has_data: bool,
     pub(super) has_replicas: bool,
     /// Whether it needs no password.
@@ -163,7 +167,10 @@ impl NodeState {
         let info = node.info("replication")?;
         let primary = Endpoint::new(info.text("master_host"), info.text("master_port").parse().unwrap_or(0));
         let is_loading = node.info("persistence")?.text("loading") == "1";
+        let is_detached = info.text("tanist_role") == "replica" && primary.port == 0;
         Ok(NodeState {
+            is_linked: info.text("master_link_status") == "up",
+            detached_from: is_detached.then(|| primary.host.clone()),
             follows: (info.text("role") == "slave" && primary.port != 0).then_some(primary),
             has_data: is_loading || node.info("keyspace")?.keys().any(|name| name.starts_with("db")),
             has_replicas: info.number("connected_slaves") > 0,
