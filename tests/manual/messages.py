@@ -201,6 +201,20 @@ CASES = [
         "fails grep '^replicaof 127' tanist.conf",
     ),
     Remedy(
+        """
+        node "repl-diskless-sync-delay 0"
+        mkdir replica other
+        tanist-server --port 6381 --dir replica --replicaof 127.0.0.1 6379 --daemonize yes
+        tanist-server --port 6380 --dir other --repl-diskless-sync-delay 0 --daemonize yes
+        eventually redis-cli -p 6380 SET key value
+        eventually prints state=online redis-cli INFO replication
+        printf '%s\\n' "CONFIG SET quorum-commit yes" "TANIST RESTORE" "CONFIG SET quorum-commit no" | redis-cli
+        redis-cli REPLICAOF 127.0.0.1 6380""",
+        "cat node.log",
+        ["TANIST RESTORE FROM 127.0.0.1 6380"],
+        "eventually prints value redis-cli GET key",
+    ),
+    Remedy(
         "node",
         "redis-cli -h 10.0.0.1 PING",
         ["CONFIG SET protected-mode no", "CONFIG REWRITE"],
