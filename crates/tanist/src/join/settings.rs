@@ -271,7 +271,7 @@ mod tests {
     #[test]
     fn users_that_the_group_lacks_are_found() {
         let list = |lines: &[&str]| {
-            Value::Array(lines.iter().map(|line| Value::Bulk(line.as_bytes().to_vec().into())).collect())
+            Value::Array(lines.iter().map(|line| Value::Bulk(line.as_bytes().to_vec())).collect())
         };
         let own = list(&["user app on", "user default on", "user locked off", "user old on #1"]);
         assert_eq!(surplus_users(&own, &list(&["user app on ~*"])), ["old"]);
