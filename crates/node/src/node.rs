@@ -166,7 +166,7 @@ impl Node {
             Input::Malformed(id, error) => return self.malformed(id, error, now, outs),
             Input::InputEnded(id) => return self.input_ended(id, now, outs),
             Input::PrimaryConnected { attempt, peer } => {
-                let handshake = self.repl.handshake(&self.log, &self.clients, &self.config);
+                let handshake = self.repl.handshake(&self.log, &self.config);
                 self.repl.primary_connected(attempt, peer, handshake, &self.config, now, outs);
             }
             Input::PrimaryClosed { attempt, why } => self.primary_closed(attempt, why, now, outs),

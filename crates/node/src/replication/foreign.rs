@@ -2,14 +2,12 @@
 //!
 //! Addresses are reused, and a primary that has lost its files may start as an empty standalone node. A member of
 //! quorum commit recognises its group by node ids: members change one at a time, and a node stays one until it is
-//! removed. Any other replica recognises only the primary that it has followed, and only while a Tanist sentinel is
-//! connected: the sentinels then replace the stranger, or name it as their primary.
+//! removed. Any other replica recognises only the primary that it has followed, and only if a Tanist sentinel has
+//! monitored it: the sentinels then replace the stranger, or name it as their primary.
 //!
 //! Rule (`docs/internals/invariants.md`): R8.
 
 use super::{Repl, Upstream};
-use crate::clients::Clients;
-use crate::clients::session::Session;
 use crate::log::Log;
 use tanist_replication::{LinkId, Members, Sender};
 use tanist_types::NodeId;
@@ -47,11 +45,11 @@ impl Repl {
     }
 
     /// The nodes by which the sender of the log must be recognised. Empty if any sender is accepted.
-    pub(super) fn expected_nodes(&self, log: &Log, clients: &Clients) -> Vec<NodeId> {
+    pub(super) fn expected_nodes(&self, log: &Log) -> Vec<NodeId> {
         let Some(up) = &self.upstream else { return Vec::new() };
         let known: Vec<NodeId> = match (self.fellow_members(log), up.followed) {
             (Some(members), _) => members.nodes().iter().map(|member| member.id).collect(),
-            (None, Some(primary)) if clients.sessions.others().any(Session::is_tanist_sentinel) => {
+            (None, Some(primary)) if self.last_seen.tanist_sentinel.is_some() => {
                 vec![primary]
             }
             (None, _) => return Vec::new(),

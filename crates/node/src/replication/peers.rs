@@ -18,6 +18,8 @@ const REPLICA_ABSENCE: Duration = Duration::from_secs(3600);
 pub(crate) struct LastSeen {
     sentinels: BTreeMap<RunId, Mono>,
     replicas: BTreeMap<(String, u16), Mono>,
+    /// The last request of any Tanist sentinel.
+    pub(super) tanist_sentinel: Option<Mono>,
 }
 
 impl Repl {
@@ -28,6 +30,11 @@ impl Repl {
         self.forget_silent_sentinels(now);
         let known = self.election.durable().peers.sentinels();
         self.last_seen.sentinels.retain(|id, _| known.iter().any(|s| s.id == *id));
+    }
+
+    /// Records a request of a Tanist sentinel.
+    pub(crate) fn note_tanist_sentinel(&mut self, now: Now) {
+        self.last_seen.tanist_sentinel = Some(now.mono);
     }
 
     fn forget_silent_sentinels(&mut self, now: Now) {

@@ -5,7 +5,6 @@ use super::backoff::Backoff;
 use super::foreign::Source;
 use super::sync::FullSync;
 use crate::Peer;
-use crate::clients::Clients;
 use crate::clients::session::{Session, SessionId};
 use crate::log::Log;
 use crate::log::apply::{Applier, BATCH, LIMITS};
@@ -336,7 +335,7 @@ impl Repl {
     }
 
     /// Returns what this node sends about itself to a primary.
-    pub(crate) fn handshake(&self, log: &Log, clients: &Clients, config: &ServerConfig) -> Handshake {
+    pub(crate) fn handshake(&self, log: &Log, config: &ServerConfig) -> Handshake {
         let durable = self.election.durable();
         let text = |s: &String| Some(s.clone()).filter(|s| !s.is_empty());
         let port = match config.replica_announce_port {
@@ -365,7 +364,7 @@ impl Repl {
             epochs: (durable.promised.epoch, durable.accepted),
             request,
             restore: false,
-            group_of: self.expected_nodes(log, clients),
+            group_of: self.expected_nodes(log),
         }
     }
 

@@ -34,6 +34,9 @@ pub(super) fn help(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
 /// Executes a request that marks its session as a sentinel's.
 pub(super) fn from_sentinel(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     ctx.session.sentinel = true;
+    if ctx.session.is_tanist_sentinel() {
+        ctx.node.repl.note_tanist_sentinel(ctx.now);
+    }
     execute(ctx, args)
 }
 

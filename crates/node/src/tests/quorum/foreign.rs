@@ -81,6 +81,8 @@ fn watched_replica_of_a_lost_disk() -> Cluster {
     let sentinel = replica.connect();
     replica.replies(sentinel, "CLIENT SETNAME sentinel-1-cmd");
     replica.replies(sentinel, "TANIST STATUS");
+    // A sentinel closes its connections to a replica that hangs.
+    c.run(1, "CLIENT KILL TYPE normal");
     replace_primary(&mut c);
     assert_eq!((c.run(1, "EXISTS a"), c.field(1, "foreign-primary")), (":1".into(), "1".into()));
     c

@@ -209,21 +209,23 @@ impl Sentinel {
         candidates: &[Candidate<'_>],
         preferred: Option<NodeIx>,
     ) -> Option<NodeIx> {
+        // B7: a newcomer would erase the data of a node that has not replied.
+        let is_complete = candidates.len() == g.nodes.len();
+        let is_known =
+            |ix: &NodeIx| is_complete || candidates.iter().any(|c| c.ix == *ix && !c.status.is_newcomer);
         // A primary that the members could not reach stays only if they cannot do without it.
         let connected: Vec<_> = candidates.iter().filter(|c| !c.status.is_isolated).copied().collect();
         let choice = [&connected, candidates]
             .into_iter()
-            .find_map(|c| pick(c, g.pick_policy(), g.fence_quorum(), preferred));
+            .find_map(|c| pick(c, g.pick_policy(), g.fence_quorum(), preferred).filter(is_known));
         if g.failover.as_ref().is_some_and(|f| f.kind == super::Kind::AcceptLoss) {
             return choice.or_else(|| pick_any(candidates));
         }
         let waited = g.last_resort().is_some_and(|at| self.now.mono >= at);
-        // B7: a newcomer would erase the data of a node that has not replied.
-        let is_known = |ix| candidates.iter().any(|c| c.ix == ix && !c.status.is_newcomer);
-        let last_resort =
-            candidates.len() == g.nodes.len() || waited && pick_any(candidates).is_some_and(is_known);
         match g.pick_policy() {
-            PickPolicy::BestEffort if last_resort => choice.or_else(|| pick_any(candidates)),
+            PickPolicy::BestEffort if is_complete || waited => {
+                choice.or_else(|| pick_any(candidates).filter(is_known))
+            }
             _ => choice,
         }
     }
