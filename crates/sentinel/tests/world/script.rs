@@ -132,7 +132,7 @@ impl World {
                 "refuses-auth" => n.refuses_auth = value.replace('_', " "),
                 "prepare" => n.prepare = value.replace('_', " "),
                 "refuses-promote" => n.refuses_promote = value.replace('_', " "),
-                "replicas" => n.replicas = value.split(',').map(str::to_owned).collect(),
+                "replicas" => n.replicas = value.split_terminator(',').map(str::to_owned).collect(),
                 "members" => n.members = value.split(',').map(str::to_owned).collect(),
                 "restored" => n.restored = value == "yes",
                 "reports-members" => n.reports_members = value == "yes",
