@@ -58,6 +58,12 @@ pub fn run_plan(plan: Plan, tracing: Tracing) -> Report {
     }
 }
 
+/// B7: whether a node has neither received a log nor had replicas, as after the loss of its disk.
+fn is_newcomer(s: &NodeStatus<'_>) -> bool {
+    let has_shared = if s.role == NodeRole::Primary { s.ex_primary.is_some() } else { s.key.pos.0 > 0 };
+    s.accepted.0 == 0 && !has_shared
+}
+
 impl World {
     fn run_phases(&mut self) -> Result<(), Failure> {
         self.boot()?;
@@ -234,8 +240,12 @@ impl World {
         if self.plan.keeps_votes() {
             return false;
         }
+        // Only sentinels keep a newcomer from serving as the primary.
+        let is_newcomer = |s: &NodeStatus<'_>| self.plan.sentinels > 0 && is_newcomer(s);
         // With quorum commit, a new node that has replaced a lost one does not count before the others have added it.
-        let counts = |s: &NodeStatus<'_>| s.voting && (s.is_member || !self.plan.settings.commits);
+        let counts = |s: &NodeStatus<'_>| {
+            s.voting && if self.plan.settings.commits { s.is_member } else { !is_newcomer(s) }
+        };
         // The roster may reveal an older state file that the node itself cannot recognise.
         let current = self.nodes().filter(|id| !self.outdated.contains(id));
         let voting = current.filter_map(|id| self.node_status(id)).filter(counts).count();
@@ -246,9 +256,9 @@ impl World {
         let latest_promise =
             self.nodes().filter_map(|id| self.node_status(id)).map(|s| s.promised.epoch).max();
         let is_primary = |id: HostId| {
-            self.node_status(id)
-                .is_some_and(|s| s.role == NodeRole::Primary && Some(s.accepted) >= latest_promise)
-                && !self.plan.settings.commits
+            self.node_status(id).is_some_and(|s| {
+                s.role == NodeRole::Primary && Some(s.accepted) >= latest_promise && !is_newcomer(&s)
+            }) && !self.plan.settings.commits
         };
         let primary = (0..self.plan.sentinels).filter_map(|i| self.view(HostId::sentinel(i))).any(is_primary);
         voting < needed && !primary
