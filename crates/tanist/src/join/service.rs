@@ -79,9 +79,13 @@ impl Service {
             service.move_to(service.address.port)?;
         }
         if service.running.is_none() && host::systemctl(&["is-active", "--quiet", UNIT]).is_ok() {
-            bail!(
-                "the sentinel on this host runs, but does not listen on {address}. Name its port with --sentinel-port"
-            );
+            // It may have begun to listen since the first attempt.
+            service.running = find(&service.address, logins)?;
+            if service.running.is_none() {
+                bail!(
+                    "the sentinel on this host runs, but does not listen on {address}. Name its port with --sentinel-port"
+                );
+            }
         }
         Ok(service)
     }
