@@ -231,13 +231,17 @@ fn require_fit_primary(
     nodes: &[(Endpoint, NodeState)],
     access: Option<&Access>,
 ) -> Result<()> {
-    let ahead = nodes
-        .iter()
-        .find(|(_, state)| state.has_data && state.follows.is_some() && !own.has_writes_of(state));
+    let ahead = nodes.iter().filter(|(_, state)| state.has_data && !own.has_writes_of(state));
+    let ahead = ahead.min_by_key(|(_, state)| state.follows.is_some());
     match (&own.follows, ahead) {
         (Some(primary), _) => bail!(
             "this host should have the primary of {name}, but its node is a replica of {primary}. If a failover is running, try \
              again afterwards"
+        ),
+        (None, Some((other, state))) if !own.has_replicas && state.follows.is_none() => bail!(
+            "this host would have the primary of {name}, but {other} is a primary with writes that the node here lacks. \
+             To keep them, make the other nodes replicas of {other}, let the sentinels monitor it if there are any, and \
+             list its host first; then try again"
         ),
         (None, Some((replica, _))) if !own.has_replicas => bail!(
             "this host is still the primary of {name}, but its node lacks writes that {replica} has and would lose. \
@@ -263,6 +267,15 @@ mod tests {
 
     fn node(host: u8, follows: Option<u8>, has_data: bool) -> (Endpoint, NodeState) {
         (at(host), NodeState { follows: follows.map(at), has_data, ..NodeState::default() })
+    }
+
+    #[test]
+    fn node_that_was_promoted_manually_is_not_replaced_by_an_empty_one() {
+        let (address, mut survivor) = node(2, None, true);
+        survivor.end.offset += 1;
+        let refusal =
+            require_fit_primary("g", &NodeState::default(), &[(address, survivor)], None).unwrap_err();
+        assert!(refusal.to_string().contains("10.0.0.2:6379 is a primary with writes"), "{refusal}");
     }
 
     #[test]
