@@ -48,7 +48,15 @@ impl<'a> Candidate<'a> {
             None => {
                 // The log of a foreign node can be longer than those of the members without containing them.
                 let lists = |members: &Vec<NodeId>| members.contains(&self.status.node_id);
-                // B7: a newcomer may replace a node that has acknowledged more.
+                // B7: nodes that have lost their disks may have copied each other. A member shows that they are no group.
+                let excludes = |s: &NodeStatus| {
+                    s.key.epoch >= self.status.key.epoch
+                        && s.members.as_ref().is_some_and(|members| !lists(members))
+                };
+                if answers.iter().any(|other| excludes(other.status)) {
+                    return false;
+                }
+                // A newcomer may replace a node that has acknowledged more.
                 let counts = |v: &&Candidate<'_>| v.ix == self.ix || !v.status.is_newcomer;
                 covered.filter(counts).filter(|v| v.status.members.as_ref().is_none_or(lists)).count()
                     >= quorum
@@ -208,6 +216,16 @@ mod tests {
                 assert_eq!(picked_any(&[restarted.clone(), newcomer(2, offset)]), Some(0));
             }
         }
+    }
+
+    #[test]
+    fn two_nodes_that_lost_their_disks_are_not_picked_over_a_member() {
+        let members = Some([3, 4, 5].map(|n| status(n, 0, 0).node_id).to_vec());
+        let survivor = NodeStatus { members, ..status(3, 0, 10) };
+        assert_eq!(
+            picked(&[status(1, 0, 50), status(2, 0, 50), survivor], PickPolicy::Majority, 2, None),
+            None
+        );
     }
 
     #[test]
