@@ -221,6 +221,14 @@ fn serve(
         node.restore_state(durable);
     }
     let source = run_blocking(tanist_storage::find(&Os, node.config(), node.saved_snapshots()))?;
+    let unused = tanist_node::Location::of(node.config());
+    if !node.config().appendonly && unused.manifest.exists() {
+        tracing::warn!(
+            "The append-only file in {} is not loaded, because appendonly is off. If it has newer data, start with \
+             appendonly yes: turning it on at run time replaces that file.",
+            unused.dir.display()
+        );
+    }
     if state_file.is_disabled() {
         node.work_without_state_file();
     }
