@@ -147,8 +147,9 @@ impl LocalNode {
         if follows.as_ref().is_some_and(is_member) {
             return Ok(());
         }
-        let returns =
-            detached_from.as_ref().is_some_and(|host| is_member(&Endpoint::new(host, plan.primary.port)));
+        // An empty group at the same addresses is probably a new one.
+        let returns = survey.node(&plan.primary).is_none_or(|primary| primary.state.has_data)
+            && detached_from.as_ref().is_some_and(|host| is_member(&Endpoint::new(host, plan.primary.port)));
         if *has_data && !returns && !may_discard {
             bail!(
                 "the node on this host has data, which it would replace with that of the group. Use --discard-data if it is \

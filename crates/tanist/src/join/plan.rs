@@ -61,7 +61,13 @@ impl Plan {
         let nodes = |survey: &Survey| without_primaries(nodes(survey), &mistyped);
 
         let known = views.iter().map(|view| view.number("num-other-sentinels") + 1).max();
-        let named = views.iter().max_by_key(|view| view.number("config-epoch")).and_then(sentinels::endpoint);
+        // A host that was joined alone by mistake has an empty group of the same name.
+        let is_empty = |at: Endpoint| {
+            nodes(survey).iter().any(|(other, state)| is_same_member(other, &at) && !state.has_data)
+        };
+        let rank =
+            |view: &&Fields| (!sentinels::endpoint(view).is_some_and(is_empty), view.number("config-epoch"));
+        let named = views.iter().max_by_key(rank).and_then(sentinels::endpoint);
         let is_named = named.is_some();
         let mut primary = named.map_or_else(|| primary_without_sentinels(listed, &nodes(survey)), Ok)?;
         if is_this(&primary) {
@@ -232,7 +238,7 @@ fn require_fit_primary(
     access: Option<&Access>,
 ) -> Result<()> {
     let ahead = nodes.iter().filter(|(_, state)| state.has_data && !own.has_writes_of(state));
-    let ahead = ahead.min_by_key(|(_, state)| state.follows.is_some());
+    let ahead = ahead.max_by_key(|(_, state)| (state.end.offset, state.follows.is_none()));
     match (&own.follows, ahead) {
         (Some(primary), _) => bail!(
             "this host should have the primary of {name}, but its node is a replica of {primary}. If a failover is running, try \
@@ -276,6 +282,14 @@ mod tests {
         let refusal =
             require_fit_primary("g", &NodeState::default(), &[(address, survivor)], None).unwrap_err();
         assert!(refusal.to_string().contains("10.0.0.2:6379 is a primary with writes"), "{refusal}");
+    }
+
+    #[test]
+    fn replica_with_the_most_writes_is_recommended() {
+        let nodes =
+            [with_log(2, Some(1), "a", 100), with_log(3, Some(1), "a", 200), with_log(4, Some(1), "a", 50)];
+        let refusal = require_fit_primary("g", &NodeState::default(), &nodes, None).unwrap_err();
+        assert!(refusal.to_string().contains("to 10.0.0.3:6379"), "{refusal}");
     }
 
     #[test]
