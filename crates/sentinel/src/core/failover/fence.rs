@@ -10,7 +10,7 @@ use super::super::link::Awaiting;
 use super::super::settings::PickPolicy;
 use super::super::timing;
 use super::Phase;
-use super::pick::{Candidate, candidates, pick, pick_any};
+use super::pick::{Candidate, Rules, candidates, pick, pick_any};
 use std::collections::BTreeMap;
 use tanist_protocol::{FenceRequest, NodeStatus, Refusal, Request};
 use tanist_resp::Value;
@@ -209,24 +209,26 @@ impl Sentinel {
         candidates: &[Candidate<'_>],
         preferred: Option<NodeIx>,
     ) -> Option<NodeIx> {
-        // B7: a newcomer would erase the data of a node that has not replied.
-        let is_complete = candidates.len() == g.nodes.len();
-        let is_known =
-            |ix: &NodeIx| is_complete || candidates.iter().any(|c| c.ix == *ix && !c.status.is_newcomer);
+        let rules = self.rules(g, candidates);
         // A primary that the members could not reach stays only if they cannot do without it.
         let connected: Vec<_> = candidates.iter().filter(|c| !c.status.is_isolated).copied().collect();
-        let choice = [&connected, candidates]
-            .into_iter()
-            .find_map(|c| pick(c, g.pick_policy(), g.fence_quorum(), preferred).filter(is_known));
-        if g.failover.as_ref().is_some_and(|f| f.kind == super::Kind::AcceptLoss) {
-            return choice.or_else(|| pick_any(candidates));
-        }
+        let choice = [&connected, candidates].into_iter().find_map(|c| pick(c, &rules, preferred));
+        let accepts_loss = g.failover.as_ref().is_some_and(|f| f.kind == super::Kind::AcceptLoss);
         let waited = g.last_resort().is_some_and(|at| self.now.mono >= at);
-        match g.pick_policy() {
-            PickPolicy::BestEffort if is_complete || waited => {
-                choice.or_else(|| pick_any(candidates).filter(is_known))
-            }
-            _ => choice,
+        let is_last_resort = rules.policy == PickPolicy::BestEffort && (rules.is_complete || waited);
+        let is_allowed = |c: &Candidate<'_>| accepts_loss || is_last_resort && rules.admits(c);
+        choice.or_else(|| pick_any(candidates).filter(is_allowed).map(|c| c.ix))
+    }
+
+    /// Returns the rules for a choice among these replies.
+    pub(super) fn rules<'a>(&self, g: &'a Group, candidates: &[Candidate<'_>]) -> Rules<'a> {
+        let absent = g.nodes.values().filter(|n| candidates.iter().all(|c| c.ix != n.ix));
+        let absent = absent.filter(|n| !is_foreign_member(g, n, self.me));
+        Rules {
+            policy: g.pick_policy(),
+            quorum: g.fence_quorum(),
+            is_complete: candidates.len() == g.nodes.len(),
+            absent: absent.filter_map(|n| Some(&n.report.as_ref()?.status)).collect(),
         }
     }
 
@@ -249,6 +251,6 @@ impl Group {
         let replicas = self.replicas().filter(|n| n.may_respond());
         let reports: Vec<_> =
             replicas.filter_map(|n| Some(Candidate::new(n.ix, &n.report.as_ref()?.status))).collect();
-        pick(&reports, PickPolicy::Majority, self.fence_quorum(), None).is_some()
+        pick(&reports, &Rules::new(PickPolicy::Majority, self.fence_quorum()), None).is_some()
     }
 }

@@ -30,8 +30,9 @@ impl<'a> Candidate<'a> {
     }
 
     /// Whether its log contains everything that a majority acknowledged: of the members in its own log, or else
-    /// `quorum` of the nodes.
-    fn is_safe(&self, answers: &[Candidate<'_>], quorum: usize) -> bool {
+    /// of the nodes.
+    fn is_safe(&self, answers: &[Candidate<'_>], rules: &Rules<'_>) -> bool {
+        let quorum = rules.quorum;
         let covered = answers.iter().filter(|v| dominates(self.status, v.status));
         match &self.status.members {
             Some(members) => {
@@ -40,7 +41,8 @@ impl<'a> Candidate<'a> {
                 };
                 let covered: BTreeSet<NodeId> =
                     covered.filter(|v| is_member(v.status)).map(|v| v.status.node_id).collect();
-                if answers.iter().any(|other| self.is_superseded_by(other.status, &covered)) {
+                let mut others = answers.iter().map(|other| other.status).chain(rules.absent.iter().copied());
+                if others.any(|other| self.is_superseded_by(other, &covered)) {
                     return false;
                 }
                 is_member(self.status) && covered.len() > members.len() / 2
@@ -70,13 +72,39 @@ impl<'a> Candidate<'a> {
         let (Some(own), Some(theirs)) = (&self.status.members, &other.members) else { return false };
         let can_do_without = theirs.iter().filter(|id| !majority.contains(id)).count() > theirs.len() / 2;
         let is_later = other.key > self.status.key;
+        let is_related = theirs.iter().any(|id| own.contains(id));
         can_do_without
             && match own.len() {
                 // A node that has lost its files founds a group in epoch zero, whose length says nothing.
-                1 => is_later || self.status.key.epoch == Epoch::ZERO && theirs.len() > 1,
+                1 => is_later || self.status.key.epoch == Epoch::ZERO && theirs.len() > 1 && !is_related,
                 // A stranger must not stop the elections of this group.
-                _ => is_later && theirs.iter().any(|id| own.contains(id)),
+                _ => is_later && is_related,
             }
+    }
+}
+
+/// What a choice depends on besides the replies.
+#[derive(Clone, Debug)]
+pub(super) struct Rules<'a> {
+    pub(super) policy: PickPolicy,
+    /// The majority of the nodes in a group without quorum commit.
+    pub(super) quorum: usize,
+    /// Whether every node of the group has replied.
+    pub(super) is_complete: bool,
+    /// The last reports of the nodes that have not.
+    pub(super) absent: Vec<&'a NodeStatus>,
+}
+
+impl Rules<'_> {
+    /// The rules if nothing is known but the replies.
+    pub(super) fn new(policy: PickPolicy, quorum: usize) -> Self {
+        Rules { policy, quorum, is_complete: true, absent: Vec::new() }
+    }
+
+    /// B7: whether a node may be chosen without an operator. A newcomer would erase the data of a node that has not
+    /// replied.
+    pub(super) fn admits(&self, candidate: &Candidate<'_>) -> bool {
+        self.is_complete || !candidate.status.is_newcomer
     }
 }
 
@@ -93,11 +121,10 @@ pub(super) fn candidates(answers: &BTreeMap<NodeIx, Option<NodeStatus>>) -> Vec<
 /// restored a backup comes before all others (B6).
 pub(super) fn pick(
     answers: &[Candidate<'_>],
-    policy: PickPolicy,
-    quorum: usize,
+    rules: &Rules<'_>,
     preferred: Option<NodeIx>,
 ) -> Option<NodeIx> {
-    let able = |c: &&Candidate<'_>| c.status.role != NodeRole::Loading && c.status.voting;
+    let able = |c: &&Candidate<'_>| c.status.role != NodeRole::Loading && c.status.voting && rules.admits(c);
     let restored = answers.iter().filter(able).filter(|c| c.status.is_restored);
     // Of several nodes with the same backup, the one that clients have written to has the longest log.
     if let Some(latest) = restored.max_by_key(|c| c.status.key) {
@@ -105,12 +132,13 @@ pub(super) fn pick(
     }
     // B7: a newcomer is a candidate only as a group of its own.
     let is_alone = |c: &Candidate<'_>| {
-        (c.status.members.is_some() || quorum == 1) && answers.iter().all(|other| other.status.is_newcomer)
+        (c.status.members.is_some() || rules.quorum == 1)
+            && answers.iter().all(|other| other.status.is_newcomer)
     };
     let able = answers.iter().filter(able).filter(|c| !c.status.is_newcomer || is_alone(c));
-    match policy {
+    match rules.policy {
         PickPolicy::Majority => {
-            able.filter(|c| c.is_safe(answers, quorum)).min_by_key(|c| c.order(preferred)).map(|c| c.ix)
+            able.filter(|c| c.is_safe(answers, rules)).min_by_key(|c| c.order(preferred)).map(|c| c.ix)
         }
         PickPolicy::BestEffort => pick_best(&able.collect::<Vec<_>>(), answers, preferred),
     }
@@ -144,19 +172,20 @@ fn pick_best(
 #[must_use]
 pub fn pick_by_majority(answers: &[&NodeStatus], nodes: Option<usize>) -> Option<usize> {
     let able: Vec<_> = (0..).zip(answers).map(|(i, status)| Candidate::new(NodeIx(i), status)).collect();
-    let chosen = pick(&able, PickPolicy::Majority, nodes.map_or(usize::MAX, |nodes| nodes / 2 + 1), None)?;
+    let rules = Rules::new(PickPolicy::Majority, nodes.map_or(usize::MAX, |nodes| nodes / 2 + 1));
+    let chosen = pick(&able, &rules, None)?;
     able.iter().position(|candidate| candidate.ix == chosen)
 }
 
 /// Returns the node with the most data if no node of the latest epoch has a vote, because the whole group has restarted. For
 /// groups and operators that accept the loss of data. Returns `None` while a node is loading its files.
-pub(super) fn pick_any(answers: &[Candidate<'_>]) -> Option<NodeIx> {
+pub(super) fn pick_any<'a>(answers: &[Candidate<'a>]) -> Option<Candidate<'a>> {
     let rank = |c: &&Candidate<'_>| {
         let s = c.status;
         (s.key.pos == LogPos::ZERO, s.is_newcomer, Reverse(s.key), s.priority == 0, s.run_id)
     };
     let best = answers.iter().filter(|c| c.status.role != NodeRole::Loading).min_by_key(rank)?;
-    answers.iter().all(|c| !c.status.is_starting).then_some(best.ix)
+    answers.iter().all(|c| !c.status.is_starting).then_some(*best)
 }
 
 #[cfg(test)]
@@ -173,7 +202,7 @@ mod tests {
     ) -> Option<u32> {
         let c: Vec<_> =
             statuses.iter().enumerate().map(|(i, s)| Candidate::new(NodeIx(i as u32), s)).collect();
-        pick(&c, policy, quorum, preferred.map(NodeIx)).map(|ix| ix.0)
+        pick(&c, &Rules::new(policy, quorum), preferred.map(NodeIx)).map(|ix| ix.0)
     }
 
     #[test]
@@ -199,7 +228,7 @@ mod tests {
 
     fn picked_any(statuses: &[NodeStatus]) -> Option<u32> {
         pick_any(&(0..).zip(statuses).map(|(i, s)| Candidate::new(NodeIx(i), s)).collect::<Vec<_>>())
-            .map(|ix| ix.0)
+            .map(|c| c.ix.0)
     }
 
     fn newcomer(seed: u64, offset: u64) -> NodeStatus {
@@ -270,6 +299,31 @@ mod tests {
     }
 
     #[test]
+    fn last_report_of_an_absent_node_supersedes_a_majority_that_was_given_up() {
+        let member = |seed, epoch, offset, list: &[u64]| {
+            let members = Some(list.iter().map(|n| status(*n, 0, 0).node_id).collect());
+            NodeStatus { members, ..status(seed, epoch, offset) }
+        };
+        let is_picked = |replies: &[NodeStatus], absent: NodeStatus| {
+            let replies: Vec<_> = (0..).zip(replies).map(|(i, s)| Candidate::new(NodeIx(i), s)).collect();
+            let rules =
+                Rules { is_complete: false, absent: vec![&absent], ..Rules::new(PickPolicy::Majority, 2) };
+            pick(&replies, &rules, None).is_some()
+        };
+        let former = [member(1, 0, 10, &[1, 2, 3]), member(2, 0, 10, &[1, 2, 3])];
+        assert!(is_picked(&former, member(3, 0, 20, &[1, 2, 3])), "a primary with uncommitted entries");
+        assert!(!is_picked(&former, member(3, 1, 20, &[3])), "a primary that has founded the group again");
+        assert!(
+            !is_picked(&[member(4, 0, 50, &[4])], former[0].clone()),
+            "a founder that has lost its files"
+        );
+        assert!(
+            is_picked(&[member(2, 0, 50, &[2])], former[0].clone()),
+            "a member that has removed the others"
+        );
+    }
+
+    #[test]
     fn restored_node_with_the_most_writes_is_picked() {
         let restored = |seed, offset| NodeStatus { is_restored: true, ..status(seed, 9, offset) };
         assert_eq!(picked(&[restored(1, 20), restored(2, 10)], PickPolicy::Majority, 2, None), Some(0));
@@ -284,7 +338,7 @@ mod tests {
             one.processes =
                 vec![tanist_types::Sighting { node: two.node_id, boot: two.boot, run, epoch: Epoch(1) }];
             let answers = [Candidate::new(NodeIx(0), &one), Candidate::new(NodeIx(1), &two)];
-            assert_eq!(pick(&answers, PickPolicy::Majority, 2, None).is_some(), counts);
+            assert_eq!(pick(&answers, &Rules::new(PickPolicy::Majority, 2), None).is_some(), counts);
         }
     }
 
@@ -319,7 +373,7 @@ mod tests {
         s[1].voting = false;
         assert_eq!(picked(&s, PickPolicy::BestEffort, 2, None), None);
         let answers = [Candidate::new(NodeIx(0), &s[0]), Candidate::new(NodeIx(1), &s[1])];
-        assert_eq!(pick_any(&answers), Some(NodeIx(1)));
+        assert_eq!(pick_any(&answers).map(|c| c.ix), Some(NodeIx(1)));
     }
 
     #[test]

@@ -27,8 +27,8 @@ impl Sentinel {
         // It may lack entries that others have acknowledged, which only an operator or the last resort accepts.
         let is_forced = match &f.phase {
             Phase::Fencing { answers } => {
-                f.kind == Kind::AcceptLoss
-                    && pick(&candidates(answers), g.pick_policy(), g.fence_quorum(), None).is_none()
+                let candidates = candidates(answers);
+                f.kind == Kind::AcceptLoss && pick(&candidates, &self.rules(g, &candidates), None).is_none()
             }
             _ => false,
         };
