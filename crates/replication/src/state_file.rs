@@ -121,6 +121,9 @@ pub fn encode_state(state: &PersistentState) -> Vec<u8> {
         }
         None => {}
     }
+    if let Some(primary) = state.followed {
+        let _ = writeln!(text, "followed {primary}");
+    }
     let crc = crc(text.as_bytes());
     let _ = writeln!(text, "checksum {crc}");
     text.into_bytes()
@@ -178,6 +181,7 @@ pub fn decode_state(bytes: &[u8]) -> Result<PersistentState, StateFileError> {
         file_end: None,
         ports: Vec::new(),
         unlogged: None,
+        followed: None,
     };
     if head == HEADER_V1 {
         return Ok(durable);
@@ -213,6 +217,7 @@ pub fn decode_state(bytes: &[u8]) -> Result<PersistentState, StateFileError> {
                 let end = parse_with(("unlogged-until", value), parse_log_end)?;
                 durable.unlogged = Some(UnloggedChanges::Until(end));
             }
+            Some(("followed", id)) => durable.followed = Some(parse(("followed", id))?),
             Some(("port", port)) => durable.ports.push(parse(("port", port))?),
             Some(("restore", id)) => durable.restoration = Some(Restoration::Began(parse(("restore", id))?)),
             Some(("flushed-end", value)) => durable.file_end = Some(LogPos(parse(("flushed-end", value))?)),
@@ -363,6 +368,7 @@ mod tests {
         );
         durable.snapshots = OwnSnapshots::new(Some(vec![0, u64::MAX]));
         durable.majority = true;
+        durable.followed = Some(tanist_types::NodeId::random(&mut rng));
         durable.closed = true;
         durable.lease = 900;
         durable.synced = Some(LogEnd { epoch: Epoch(8), pos: LogPos(600) });
@@ -456,6 +462,7 @@ mod tests {
             file_end: None,
             ports: Vec::new(),
             unlogged: None,
+            followed: None,
             ..stored
         };
         assert_eq!(decode_state(old.as_bytes()), Ok(expected));

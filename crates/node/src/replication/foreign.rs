@@ -7,7 +7,7 @@
 //!
 //! Rule (`docs/internals/invariants.md`): R8.
 
-use super::{Repl, Upstream};
+use super::Repl;
 use crate::log::Log;
 use tanist_replication::{LinkId, Members, Sender};
 use tanist_types::NodeId;
@@ -23,20 +23,21 @@ pub(crate) enum Source {
     Any,
 }
 
-impl Upstream {
+impl Repl {
     /// Once this node has the log of the chosen primary, it belongs to that group.
     pub(crate) fn restrict_source(&mut self) {
-        if self.restore || !self.link.is_streaming() {
+        let Some(up) = self.upstream.as_mut().filter(|up| !up.restore && up.link.is_streaming()) else {
             return;
+        };
+        if up.source == Source::Any {
+            up.source = Source::Group;
         }
-        self.followed = self.primary_state.filter(|s| s.sender == Sender::Primary).and_then(|s| s.node);
-        if self.source == Source::Any {
-            self.source = Source::Group;
+        if self.last_seen.has_tanist_sentinel || self.election.durable().followed.is_some() {
+            let primary = up.primary_state.filter(|state| state.sender == Sender::Primary);
+            self.election.note_followed(primary.and_then(|state| state.node));
         }
     }
-}
 
-impl Repl {
     /// The last members that this node has seen, if it is one of several.
     pub(super) fn fellow_members<'a>(&'a self, log: &'a Log) -> Option<&'a Members> {
         let stored = self.election.durable();
@@ -47,12 +48,10 @@ impl Repl {
     /// The nodes by which the sender of the log must be recognised. Empty if any sender is accepted.
     pub(super) fn expected_nodes(&self, log: &Log) -> Vec<NodeId> {
         let Some(up) = &self.upstream else { return Vec::new() };
-        let known: Vec<NodeId> = match (self.fellow_members(log), up.followed) {
+        let known: Vec<NodeId> = match (self.fellow_members(log), self.election.durable().followed) {
             (Some(members), _) => members.nodes().iter().map(|member| member.id).collect(),
-            (None, Some(primary)) if self.last_seen.tanist_sentinel.is_some() => {
-                vec![primary]
-            }
-            (None, _) => return Vec::new(),
+            (None, Some(primary)) => vec![primary],
+            (None, None) => return Vec::new(),
         };
         match up.source {
             Source::Group => known,

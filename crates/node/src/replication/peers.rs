@@ -18,8 +18,8 @@ const REPLICA_ABSENCE: Duration = Duration::from_secs(3600);
 pub(crate) struct LastSeen {
     sentinels: BTreeMap<RunId, Mono>,
     replicas: BTreeMap<(String, u16), Mono>,
-    /// The last request of any Tanist sentinel.
-    pub(super) tanist_sentinel: Option<Mono>,
+    /// A Tanist sentinel has sent a request to this process.
+    pub(super) has_tanist_sentinel: bool,
 }
 
 impl Repl {
@@ -33,8 +33,8 @@ impl Repl {
     }
 
     /// Records a request of a Tanist sentinel.
-    pub(crate) fn note_tanist_sentinel(&mut self, now: Now) {
-        self.last_seen.tanist_sentinel = Some(now.mono);
+    pub(crate) fn note_tanist_sentinel(&mut self) {
+        self.needs_followup |= !std::mem::replace(&mut self.last_seen.has_tanist_sentinel, true);
     }
 
     fn forget_silent_sentinels(&mut self, now: Now) {

@@ -16,7 +16,7 @@ use tanist_replication::{
     PrimaryState, PsyncRequest, RequestId, Restoration, Sender,
 };
 use tanist_resp::Batch;
-use tanist_types::{DbIndex, LogPos, Mono, NodeId, Now};
+use tanist_types::{DbIndex, LogPos, Mono, Now};
 
 /// Interval of acknowledgements to a Redis or Valkey primary.
 const ACK_PERIOD: Duration = Duration::from_secs(1);
@@ -52,8 +52,6 @@ pub(crate) struct Upstream {
     /// Whose log is accepted, and whether the last reply to `PSYNC` came from another node.
     pub(super) source: Source,
     pub(super) is_foreign: bool,
-    /// The primary whose log was last received from this address.
-    pub(super) followed: Option<NodeId>,
     /// How often it has been asked to take over, and whether a reply is pending.
     pub(crate) asked: u32,
     asking: bool,
@@ -131,7 +129,6 @@ impl Upstream {
             unstored: Backoff::default(),
             source: Source::Group,
             is_foreign: false,
-            followed: None,
         }
     }
 

@@ -2,7 +2,7 @@
 
 use super::{Address, DurableRole, ElectionState, Pending, Refusal, RequestId, Role, RoleChange};
 use tanist_protocol::FollowRequest;
-use tanist_types::Epoch;
+use tanist_types::{Epoch, NodeId};
 
 impl ElectionState {
     /// Follows a primary. The caller may connect at once; the reply follows as
@@ -43,8 +43,19 @@ impl ElectionState {
         let change = self.leave_role();
         self.prepared = None;
         self.role = Role::Replica;
+        if self.durable.role != role {
+            self.durable.followed = None;
+        }
         self.durable.role = role;
         self.changed();
         change
+    }
+
+    /// R8: records the node whose log this one receives from the address of its primary.
+    pub fn note_followed(&mut self, primary: Option<NodeId>) {
+        if self.durable.followed != primary {
+            self.durable.followed = primary;
+            self.changed();
+        }
     }
 }

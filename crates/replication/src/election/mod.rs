@@ -111,6 +111,8 @@ pub struct PersistentState {
     pub ports: Vec<u16>,
     /// M3: changes of its data that are not in the log.
     pub unlogged: Option<UnloggedChanges>,
+    /// R8: the node whose log it has received from the address of its primary, if a Tanist sentinel monitors it.
+    pub followed: Option<NodeId>,
 }
 
 /// The current role.

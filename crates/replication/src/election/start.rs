@@ -39,6 +39,7 @@ impl PersistentState {
             file_end: None,
             ports: Vec::new(),
             unlogged: None,
+            followed: None,
         }
     }
 
@@ -81,8 +82,14 @@ impl ElectionState {
             && !durable.had_replicas
             && durable.lineage.members().is_none()
             && durable.end == LogPos::ZERO;
-        let origin =
-            if durable.has_dependents() && !is_unassigned { Origin::Group } else { Origin::Newcomer };
+        // So has the founder of a group that no other node has joined.
+        let is_founder = durable.role == DurableRole::Primary
+            && durable.accepted == Epoch::ZERO
+            && !durable.had_replicas
+            && durable.peers.replicas().is_empty()
+            && durable.lineage.members().is_some_and(|members| members.is_only(durable.node));
+        let is_new = !durable.has_dependents() || is_unassigned || is_founder;
+        let origin = if is_new { Origin::Newcomer } else { Origin::Group };
         ElectionState {
             origin,
             durable,

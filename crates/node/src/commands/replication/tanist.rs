@@ -35,7 +35,7 @@ pub(super) fn help(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
 pub(super) fn from_sentinel(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     ctx.session.sentinel = true;
     if ctx.session.is_tanist_sentinel() {
-        ctx.node.repl.note_tanist_sentinel(ctx.now);
+        ctx.node.repl.note_tanist_sentinel();
     }
     execute(ctx, args)
 }

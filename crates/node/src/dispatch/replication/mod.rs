@@ -60,6 +60,7 @@ impl Node {
         self.repl.track_restore(now);
         if self.repl.is_fresh_replica() {
             self.repl.election.note_stream();
+            self.repl.restrict_source();
         }
         self.repl.track_durability(&self.log, &self.config, now);
         if self.log.file.stage == Stage::Planned

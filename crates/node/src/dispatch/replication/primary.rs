@@ -95,7 +95,6 @@ impl Node {
             self.stats.net_repl_in += bytes.len() as u64;
             let mut incoming = up.receive(bytes, now).into_iter();
             let result = incoming.try_for_each(|item| self.handle_incoming(&mut up, item, now, outs));
-            up.restrict_source();
             self.repl.upstream = Some(up);
             if let Err(fault) = result {
                 self.upstream_failed(fault, now, outs);

@@ -65,6 +65,16 @@ fn node_is_a_newcomer_until_it_shares_its_log() {
 }
 
 #[test]
+fn founder_without_replicas_is_a_newcomer_after_a_restart() {
+    for (nodes, expected) in [(1, "1"), (2, "0")] {
+        let mut c = group(nodes);
+        c.stop(0);
+        c.start(0, 2);
+        assert_eq!(c.field(0, "newcomer"), expected);
+    }
+}
+
+#[test]
 fn former_member_follows_any_node() {
     let mut c = group(3);
     c.run(0, "CONFIG SET quorum-commit no");
@@ -73,7 +83,7 @@ fn former_member_follows_any_node() {
 }
 
 /// Returns a pair without quorum commit whose replica has a key and a Tanist sentinel, after the primary lost its disk.
-fn watched_replica_of_a_lost_disk() -> Cluster {
+fn watched_replica_of_a_lost_disk(restarts: bool) -> Cluster {
     let mut c = Cluster::new(2);
     c.follow(1, 0);
     c.run(0, "SET a 1");
@@ -83,15 +93,23 @@ fn watched_replica_of_a_lost_disk() -> Cluster {
     replica.replies(sentinel, "TANIST STATUS");
     // A sentinel closes its connections to a replica that hangs.
     c.run(1, "CLIENT KILL TYPE normal");
+    if restarts {
+        c.run(1, "SAVE");
+        c.stop(1);
+    }
     replace_primary(&mut c);
+    if restarts {
+        c.start(1, 2);
+        c.advance_ms(1_000);
+    }
     assert_eq!((c.run(1, "EXISTS a"), c.field(1, "foreign-primary")), (":1".into(), "1".into()));
     c
 }
 
 #[test]
 fn watched_replica_copies_a_primary_that_lost_its_disk_only_on_request() {
-    for by_sentinel in [true, false] {
-        let mut c = watched_replica_of_a_lost_disk();
+    for (by_sentinel, restarts) in [(true, false), (false, false), (true, true), (false, true)] {
+        let mut c = watched_replica_of_a_lost_disk(restarts);
         let follow = format!("TANIST FOLLOW g 0 h 7000 {}", c.field(0, "node-id"));
         c.run(1, if by_sentinel { &follow } else { "REPLICAOF h 7000" });
         c.advance_ms(1_000);
