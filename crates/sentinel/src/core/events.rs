@@ -1,9 +1,9 @@
 //! Events, as in Redis Sentinel: each is logged and published on the channel of its name. Those of level
 //! warning also run the group's notification script.
 
-use super::Sentinel;
-use super::group::{Group, NodeIx, PeerIx};
-use super::io::{Level, Output};
+use crate::core::group::{Group, NodeIx, PeerIx};
+use crate::core::links::Addr;
+use crate::core::{Level, Output, Sentinel};
 
 /// The subject of an event.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -21,7 +21,7 @@ impl Sentinel {
     pub(crate) fn describe(&self, g: &Group, subject: Subject) -> String {
         let names = self.globals.announce_hostnames;
         let primary = &g.primary().addr;
-        let at = |kind: &str, name: &str, addr: &super::addr::Addr| {
+        let at = |kind: &str, name: &str, addr: &Addr| {
             format!(
                 "{kind} {name} {} {} @ {} {} {}",
                 addr.shown(names),

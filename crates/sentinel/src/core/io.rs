@@ -214,7 +214,7 @@ pub enum Input {
         /// How it ended.
         end: ScriptEnd,
     },
-    /// Resource usage; sent before each input for which [`needs_usage`](super::needs_usage) returns true.
+    /// Resource usage; sent before each input for which [`needs_usage`](crate::core::needs_usage) returns true.
     Used(Usage),
     /// SIGTERM or SIGINT arrived.
     Terminate,

@@ -1,9 +1,9 @@
 //! Metrics of the groups, and the record of failovers that they need.
 
-use super::Sentinel;
-use super::addr::Addr;
-use super::failover::{Failover, Kind, Phase};
-use super::group::{DataNode, Group, NodeIx, Peer};
+use crate::core::Sentinel;
+use crate::core::failover::{Failover, Kind, Phase};
+use crate::core::group::{DataNode, Group, NodeIx, Peer};
+use crate::core::links::Addr;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tanist_metrics::QuorumStatus;
@@ -26,7 +26,7 @@ impl Kind {
 
 impl Phase {
     /// Its name in metrics.
-    pub(super) fn step(&self) -> &'static str {
+    pub(crate) fn step(&self) -> &'static str {
         match self {
             Phase::Electing(_) => "election",
             Phase::Preparing { .. } => "preparation",
@@ -44,7 +44,7 @@ const RECENT: usize = 20;
 
 impl Sentinel {
     /// Records the end of a failover that this sentinel has led. `promoted` is the new primary.
-    pub(super) fn record_failover(&self, g: &mut Group, failover: &Failover, promoted: Option<NodeIx>) {
+    pub(crate) fn record_failover(&self, g: &mut Group, failover: &Failover, promoted: Option<NodeIx>) {
         let (reason, result) = (failover.kind.reason(), if promoted.is_some() { "done" } else { "aborted" });
         let failovers = &mut g.failovers;
         match failovers.counts.iter_mut().find(|(r, s, _)| (*r, *s) == (reason, result)) {
@@ -60,7 +60,7 @@ impl Sentinel {
     }
 
     /// Records that another sentinel has replaced the primary.
-    pub(super) fn record_foreign_failover(&self, g: &mut Group, addr: &Addr) {
+    pub(crate) fn record_foreign_failover(&self, g: &mut Group, addr: &Addr) {
         self.remember(g, "by another sentinel", "done", None, self.address(addr));
     }
 

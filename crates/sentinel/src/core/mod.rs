@@ -10,61 +10,36 @@
 //!   `failover`).
 //! - A group has exactly one primary at any time; a switch is one assignment (`group`).
 
-mod access;
-mod acl;
-mod addr;
-mod admission;
-mod busy;
-mod claims;
+mod clients;
 mod commands;
 mod conf;
-mod counts;
-mod detector;
-mod disk;
 mod election;
 mod events;
 mod failover;
-mod foreign;
-mod gossip;
 mod group;
-mod hello;
-mod hosts;
-mod identity;
-mod info;
 mod io;
-mod link;
 mod links;
-mod majority;
 mod metrics;
-mod observe;
-mod odown;
-mod renewed;
-mod repair;
+mod monitor;
+mod peers;
 mod scripts;
-mod seek;
-mod sessions;
-mod settings;
-mod shared;
-mod status;
 mod timers;
 mod timing;
-mod unwritable;
 
-pub use acl::ANONYMOUS_USER;
+pub use clients::acl::ANONYMOUS_USER;
 pub use conf::{BadConfig, Config};
 pub use failover::pick_by_majority;
 pub use io::{Input, Level, LinkId, LinkLoss, Output, PersistId, ScriptEnd, ScriptId, SessionId, Usage};
 pub use timers::Timer;
 
-use acl::Acl;
-pub(crate) use counts::Rate;
-use disk::Disk;
+pub(crate) use clients::Rate;
+use clients::{Sessions, acl::Acl};
+use conf::{Disk, Globals};
+use events::Subject;
 use group::{Group, GroupId};
-use io::Usage as Used;
+use links::{Hosts, Link, LinkRole};
 use scripts::Scripts;
 pub(crate) use scripts::unusable_script;
-use sessions::Sessions;
-use settings::Globals;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use tanist_types::{Epoch, Mono, Now, Rng, RunId};
@@ -99,14 +74,6 @@ pub fn needs_usage(input: &Input) -> bool {
     matches!(input, Input::Command { args, .. } if args.first().is_some_and(|name| name.eq_ignore_ascii_case(b"info")))
 }
 
-/// The owner of a link inside its group.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum LinkRole {
-    Command(group::NodeIx),
-    Channel(group::NodeIx),
-    Peer(group::PeerIx),
-}
-
 /// A sentinel.
 pub struct Sentinel {
     me: RunId,
@@ -127,10 +94,10 @@ pub struct Sentinel {
     file: conf::File,
     scripts: Scripts,
     names: BTreeMap<String, Option<IpAddr>>,
-    hosts: hosts::Hosts,
+    hosts: Hosts,
     /// Scripts of the current command that are missing or not executable; `None` before they are checked.
     unusable: Option<Vec<String>>,
-    used: Used,
+    used: Usage,
     /// The next timer, as of the end of the last step.
     next: Option<(Mono, Timer)>,
     /// When the next step was due, as of the end of the last one; shows whether this process was suspended.
@@ -172,9 +139,9 @@ impl Sentinel {
             file,
             scripts: Scripts::default(),
             names: BTreeMap::new(),
-            hosts: hosts::Hosts::default(),
+            hosts: Hosts::default(),
             unusable: None,
-            used: Used::default(),
+            used: Usage::default(),
             next: None,
             due: None,
             tilt_until: None,
@@ -271,8 +238,7 @@ impl Sentinel {
             }
         }
         for (id, (group, role)) in &self.links {
-            let owned =
-                self.groups.get(group).and_then(|g| links::link_of(g, *role)).and_then(link::Link::id);
+            let owned = self.groups.get(group).and_then(|g| links::link_of(g, *role)).and_then(Link::id);
             if owned != Some(*id) {
                 return Err(format!("link {id} has no owner"));
             }

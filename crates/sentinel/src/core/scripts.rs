@@ -1,9 +1,7 @@
 //! Notification and reconfiguration scripts: run in order, killed after a timeout, and repeated if they fail
 //! with exit status 1 (not with 2 or more).
 
-use super::Sentinel;
-use super::io::{Level, Output, ScriptEnd, ScriptId};
-use super::timing;
+use crate::core::{Level, Output, ScriptEnd, ScriptId, Sentinel, timing};
 use std::collections::BTreeMap;
 use tanist_types::Mono;
 

@@ -1,9 +1,8 @@
 //! All timers. The shell only wakes the core at the earliest; the core determines what is due.
 
-use super::group::{Group, NodeIx, PeerIx};
-use super::link::Awaiting;
-use super::link::Link;
-use super::{LinkRole, Sentinel, timing};
+use crate::core::group::{Group, NodeIx, PeerIx};
+use crate::core::links::{Awaiting, Link, LinkRole, connect_timeout};
+use crate::core::{Level, Sentinel, timing};
 use std::ops::Bound;
 use tanist_types::Mono;
 
@@ -110,7 +109,7 @@ impl Sentinel {
         }
         if self.tilt_until.is_some_and(|at| at <= now) {
             self.tilt_until = None;
-            self.event_text(None, super::Level::Warning, "-tilt", "#tilt mode exited");
+            self.event_text(None, Level::Warning, "-tilt", "#tilt mode exited");
         }
         if self.sessions.idle_check_at.is_some_and(|at| at <= now) {
             self.close_idle_sessions();
@@ -211,7 +210,7 @@ impl Sentinel {
             f(at, Due::Open(role));
         }
         if let Some(since) = link.opening_since() {
-            f(since + super::links::connect_timeout(g), Due::GiveUp(role));
+            f(since + connect_timeout(g), Due::GiveUp(role));
         }
         let silent = match role {
             LinkRole::Command(ix) => g.nodes.get(&ix).and_then(|n| n.detector.unanswered_since()),

@@ -1,10 +1,9 @@
 //! `ACL`: users, their permissions, and the log of denied commands.
 
 use super::{Call, Done, rows};
-use crate::core::Sentinel;
-use crate::core::acl::{check, object};
-use crate::core::io::Output;
-use crate::core::sessions::Blocker;
+use crate::core::clients::Blocker;
+use crate::core::clients::acl::{check, object};
+use crate::core::{Level, Output, Sentinel, SessionId};
 use tanist_acl::{DEFAULT, Users, random_password};
 use tanist_resp::Reply;
 use tanist_text::acl::CATEGORIES;
@@ -177,7 +176,7 @@ impl Sentinel {
     }
 
     /// Handles the contents of the file for `ACL LOAD`. They replace all users, or none if one is invalid.
-    pub(crate) fn users_read(&mut self, id: crate::core::SessionId, result: Result<Vec<u8>, String>) {
+    pub(crate) fn users_read(&mut self, id: SessionId, result: Result<Vec<u8>, String>) {
         let path = &self.globals.acl_file;
         let pass = self.globals.requirepass.as_deref().unwrap_or_default();
         let users = result
@@ -198,10 +197,10 @@ impl Sentinel {
     }
 
     /// Handles the result of `ACL SAVE`.
-    pub(crate) fn users_written(&mut self, id: crate::core::SessionId, result: Result<(), String>) {
+    pub(crate) fn users_written(&mut self, id: SessionId, result: Result<(), String>) {
         let reply = result.map_err(|why| {
             let line = format!("Cannot write the ACL file '{}': {why}", self.globals.acl_file);
-            self.log(crate::core::Level::Warning, line);
+            self.log(Level::Warning, line);
             SAVE_FAILED.to_owned()
         });
         self.finish_acl_file(id, reply);

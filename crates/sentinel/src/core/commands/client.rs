@@ -1,9 +1,8 @@
 //! `CLIENT`: names, lists and closes connections.
 
 use super::{Call, Done};
-use crate::core::Sentinel;
-use crate::core::io::SessionId;
-use crate::core::sessions::{ReplyMode, Session};
+use crate::core::clients::{ReplyMode, Session};
+use crate::core::{Sentinel, SessionId};
 use tanist_acl::Users;
 use tanist_resp::{Proto, Reply};
 

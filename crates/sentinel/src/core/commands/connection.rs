@@ -2,7 +2,7 @@
 
 use super::{Call, Done, NOT_A_NUMBER};
 use crate::core::Sentinel;
-use crate::core::sessions::ReplyMode;
+use crate::core::clients::ReplyMode;
 use tanist_acl::Reason;
 use tanist_resp::{Proto, Reply};
 

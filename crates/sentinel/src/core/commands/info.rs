@@ -2,7 +2,8 @@
 
 use super::connection::REDIS_VERSION;
 use super::{Call, Done};
-use crate::core::{Rate, Sentinel};
+use crate::core::Sentinel;
+use crate::core::clients::Rate;
 use std::fmt::Write as _;
 use tanist_resp::Reply;
 use tanist_text::line::{ListValue, OneLine};

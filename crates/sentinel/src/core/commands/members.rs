@@ -1,12 +1,10 @@
 //! Operator commands that name one member of a group by its address: `SENTINEL FORGET` and `SENTINEL FAILOVER ... TO`.
 
 use super::{Call, Done};
-use crate::core::Sentinel;
-use crate::core::addr::Addr;
-use crate::core::events::Subject;
 use crate::core::failover::Kind;
 use crate::core::group::{Group, PeerIx};
-use crate::core::io::Level;
+use crate::core::links::Addr;
+use crate::core::{Level, Sentinel, Subject};
 use tanist_resp::Reply;
 
 pub(super) const IN_PROGRESS: &str = "INPROG Failover already in progress";

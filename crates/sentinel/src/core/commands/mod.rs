@@ -12,10 +12,9 @@ mod set;
 mod show;
 mod table;
 
-use super::Sentinel;
-use super::acl::{check, object};
-use super::io::SessionId;
-use super::sessions::ReplyMode;
+use crate::core::clients::ReplyMode;
+use crate::core::clients::acl::{check, object};
+use crate::core::{Level, Sentinel, SessionId};
 use table::{Spec, TABLE};
 pub(crate) use table::{full_name, rows};
 use tanist_resp::Reply;
@@ -139,7 +138,7 @@ impl Sentinel {
         let Some(spec) = TABLE.iter().find(|c| c.name == name) else {
             if tanist_resp::begins_http_line(name.as_bytes()) {
                 self.log(
-                    super::Level::Warning,
+                    Level::Warning,
                     "A client sent an HTTP request and was disconnected: check who can reach this port.",
                 );
                 self.close_after_output(call.session);
@@ -203,7 +202,7 @@ impl Sentinel {
 
     /// Saves the configuration, then ends the process. For `SHUTDOWN` and signals.
     pub(crate) fn terminate(&mut self) {
-        self.log(super::Level::Warning, "A shutdown was requested.");
+        self.log(Level::Warning, "A shutdown was requested.");
         self.disk.mark_critical();
         self.exit();
     }

@@ -2,7 +2,7 @@
 
 use super::{Call, Done};
 use crate::core::Sentinel;
-use crate::core::hello::parse_hello;
+use crate::core::peers::parse_hello;
 use tanist_protocol::HELLO_CHANNEL;
 use tanist_resp::Reply;
 

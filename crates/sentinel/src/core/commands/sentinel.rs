@@ -2,13 +2,10 @@
 
 use super::members::{ABSTAINS, IN_PROGRESS};
 use super::{Call, Done, show};
-use crate::core::Sentinel;
-use crate::core::addr::Addr;
-use crate::core::conf;
-use crate::core::events::Subject;
 use crate::core::failover::Kind;
 use crate::core::group::{DataNode, Group, GroupId, NodeIx, Peer, PeerIx, Reconf, Vote};
-use crate::core::io::Level;
+use crate::core::links::Addr;
+use crate::core::{Level, Sentinel, Subject, conf};
 use tanist_resp::Reply;
 use tanist_text::glob;
 use tanist_types::{Epoch, RunId};

@@ -2,12 +2,9 @@
 
 use super::sentinel::NO_SUCH_GROUP;
 use super::{Call, Done};
-use crate::core::Sentinel;
 use crate::core::conf::{canonical, is_valid_in_hello, set_option};
-use crate::core::events::Subject;
 use crate::core::group::Group;
-use crate::core::io::Level;
-use crate::core::unusable_script;
+use crate::core::{Level, Sentinel, Subject, unusable_script};
 use std::time::Duration;
 use tanist_resp::Reply;
 use tanist_text::{glob, lossless};

@@ -1,11 +1,11 @@
 //! Fields of `SENTINEL MASTERS`, `REPLICAS` and `SENTINELS`, in Redis' order.
 
 use crate::core::Sentinel;
-use crate::core::detector::Detector;
-use crate::core::group::{DataNode, Group, Peer, Reconf};
-use crate::core::info::Role;
-use crate::core::link::Link;
-use crate::core::settings::{PickPolicy, STALE_VIEW};
+use crate::core::conf::STALE_VIEW;
+use crate::core::group::{DataNode, Group, Peer, Reconf, Role};
+use crate::core::links::Link;
+use crate::core::monitor::Detector;
+use tanist_protocol::PickPolicy;
 use tanist_resp::Reply;
 use tanist_types::Mono;
 

@@ -2,12 +2,12 @@
 //! the groups, then their settings: the order of the lines does not matter.
 
 use super::file::{File, Line, canonical};
-use super::{BadConfig, Loaded, LoadedGroup, server_directives, users};
-use crate::core::addr::Addr;
-use crate::core::settings::{GroupSettings, PickPolicy};
+use super::{BadConfig, GroupSettings, Loaded, LoadedGroup, server_directives, users};
+use crate::core::links::Addr;
 use crate::core::timing::Timing;
 use std::time::Duration;
 use tanist_config::LoadError;
+use tanist_protocol::PickPolicy;
 use tanist_types::{ConfigEpoch, Epoch};
 
 /// Applies the whole file.

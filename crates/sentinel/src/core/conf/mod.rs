@@ -2,20 +2,23 @@
 //! because people and scripts rely on them.
 
 mod apply;
+mod disk;
 mod file;
 mod render;
 mod server_directives;
+mod settings;
 mod users;
 
 pub(crate) use apply::{GROUP_OPTIONS, is_valid_in_hello, set as set_option};
+pub(crate) use disk::Disk;
 pub(crate) use file::{File, canonical};
+pub(crate) use settings::{Globals, GroupSettings, STALE_VIEW};
 pub(crate) use users::{FileUsers, UserSource};
 
-use super::addr::Addr;
-use super::group::Group;
-use super::settings::{Globals, GroupSettings};
-use super::timing::Timing;
-use super::{GroupId, Sentinel};
+use crate::core::group::{Group, GroupId};
+use crate::core::links::Addr;
+use crate::core::timing::Timing;
+use crate::core::{Level, Sentinel, Subject};
 use std::fmt;
 use tanist_config::IncludeReader;
 use tanist_types::{ConfigEpoch, Epoch, RunId};
@@ -196,7 +199,7 @@ impl Sentinel {
             }
         }
         let more = format!("quorum {}", g.settings.quorum);
-        self.event(&g, super::Level::Warning, "+monitor", super::events::Subject::Group, &more);
+        self.event(&g, Level::Warning, "+monitor", Subject::Group, &more);
         self.groups.insert(id, Box::new(g));
     }
 

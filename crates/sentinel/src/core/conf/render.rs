@@ -1,11 +1,12 @@
 //! Renders settings and state as statements of the file, in Redis' order and spelling.
 
 use super::file::WantedStatement;
+use super::{Globals, STALE_VIEW};
 use crate::core::Sentinel;
-use crate::core::addr::Addr;
 use crate::core::group::Group;
-use crate::core::settings::{Globals, PickPolicy, STALE_VIEW};
+use crate::core::links::Addr;
 use crate::core::timing::Timing;
+use tanist_protocol::PickPolicy;
 use tanist_text::lossless;
 use tanist_text::words::quote_if_needed;
 

@@ -2,8 +2,8 @@
 //! sentinel; those that restrict access are applied or rejected, so that no sentinel is open by mistake.
 //! Others that would matter but have no effect cause a warning.
 
-use crate::core::admission::Admission;
-use crate::core::settings::Globals;
+use super::Globals;
+use crate::core::clients::Admission;
 use tanist_config::choice::{AclPubsubDefault, Choice};
 use tanist_config::{Loaded, ServerConfig};
 

@@ -6,7 +6,7 @@
 use super::file::{File, WantedStatement};
 use super::{BadConfig, Loaded};
 use crate::core::Sentinel;
-use crate::core::acl::Table;
+use crate::core::clients::acl::Table;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use tanist_acl::{AclContext, DEFAULT, RuleError, User, Users};

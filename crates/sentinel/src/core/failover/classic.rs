@@ -3,15 +3,10 @@
 //! The offsets are read after the primary went down and, if its process is gone, after each replica has
 //! noticed that: only then has a replica processed everything that it received.
 
-use super::super::Sentinel;
-use super::super::addr::Addr;
-use super::super::events::Subject;
-use super::super::group::{DataNode, Group, NodeIx};
-use super::super::info::Role;
-use super::super::io::Level;
-use super::super::link::Awaiting;
-use super::super::timing;
 use super::{Kind, Phase};
+use crate::core::group::{DataNode, Group, NodeIx, Role};
+use crate::core::links::{Addr, Awaiting};
+use crate::core::{Level, Sentinel, Subject, timing};
 use std::cmp::Reverse;
 use std::time::Duration;
 use tanist_types::Mono;

@@ -6,15 +6,11 @@
 //!
 //! Rules (`docs/internals/invariants.md`): S-FO7, S-FO8.
 
-use super::super::Sentinel;
-use super::super::events::Subject;
-use super::super::group::{DataNode, Group, NodeIx};
-use super::super::io::{Level, PersistId};
-use super::super::settings::PickPolicy;
-use super::super::timing;
 use super::Phase;
-use super::poll::best_responding_replica;
-use tanist_protocol::{DiskCondition, NodeRole};
+use super::survey::best_responding_replica;
+use crate::core::group::{DataNode, Group, NodeIx};
+use crate::core::{Level, PersistId, Sentinel, Subject, timing};
+use tanist_protocol::{DiskCondition, NodeRole, PickPolicy};
 use tanist_types::{LogEnd, Mono, RunId};
 
 /// The state of a group while its primary refuses writes because of its disk.

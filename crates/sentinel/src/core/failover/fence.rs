@@ -1,18 +1,14 @@
 //! Fences a Tanist group for a new epoch: every reachable node promises to follow no primary of an earlier
 //! epoch, and reports the end of its log. The node to promote is chosen from these reports.
 
-use super::super::Sentinel;
-use super::super::events::Subject;
-use super::super::foreign::is_foreign_member;
-use super::super::group::{DataNode, Group, NodeIx, Report};
-use super::super::io::Level;
-use super::super::link::Awaiting;
-use super::super::settings::PickPolicy;
-use super::super::timing;
 use super::Phase;
 use super::pick::{Candidate, Rules, candidates, pick, pick_any};
+use crate::core::group::{DataNode, Group, NodeIx, Report};
+use crate::core::links::Awaiting;
+use crate::core::monitor::is_foreign_member;
+use crate::core::{Level, Sentinel, Subject, timing};
 use std::collections::BTreeMap;
-use tanist_protocol::{FenceRequest, NodeStatus, Refusal, Request};
+use tanist_protocol::{FenceRequest, NodeStatus, PickPolicy, Refusal, Request};
 use tanist_resp::Value;
 use tanist_types::Epoch;
 

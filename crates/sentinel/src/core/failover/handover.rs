@@ -2,9 +2,9 @@
 //!
 //! All sentinels see the request, so unlike an operator's it needs an election by majority.
 
-use super::super::Sentinel;
-use super::super::group::{Group, NodeIx};
-use super::poll::best_responding_replica;
+use super::survey::best_responding_replica;
+use crate::core::Sentinel;
+use crate::core::group::{Group, NodeIx};
 use tanist_types::Mono;
 
 impl Group {

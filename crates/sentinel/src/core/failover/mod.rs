@@ -10,28 +10,26 @@
 //! quorum-commit protocol). If anything fails after that, the next attempt opens a new epoch.
 
 mod classic;
+mod compare;
 mod disk_failure;
 mod fence;
 mod handover;
 mod pick;
 mod planned;
-mod poll;
 mod prepare;
 mod promote;
 mod repoint;
+mod survey;
 mod switch;
 
 pub(crate) use disk_failure::DiskFailure;
 pub use pick::pick_by_majority;
 pub(crate) use repoint::{Repoint, epoch_accepted, epoch_of_primary};
 
-use super::Sentinel;
-use super::detector::Evidence;
-use super::events::Subject;
-use super::group::{Group, NodeIx};
-use super::io::{Level, PersistId};
-use super::link::Awaiting;
-use super::timing;
+use crate::core::group::{Group, NodeIx};
+use crate::core::links::Awaiting;
+use crate::core::monitor::Evidence;
+use crate::core::{Level, PersistId, Sentinel, Subject, timing};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tanist_protocol::NodeStatus;

@@ -1,12 +1,11 @@
 //! Chooses the node to promote from the replies to a fence: rules S1 to S3 of the quorum-commit protocol,
 //! then Redis' order.
 
-use super::super::group::NodeIx;
-use super::super::settings::PickPolicy;
-use super::super::status::{dominates, rules_out};
+use super::compare::{dominates, rules_out};
+use crate::core::group::NodeIx;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
-use tanist_protocol::{NodeRole, NodeStatus};
+use tanist_protocol::{NodeRole, NodeStatus, PickPolicy};
 use tanist_types::{Epoch, LogPos, NodeId};
 
 /// A node that replied.
@@ -190,8 +189,8 @@ pub(super) fn pick_any<'a>(answers: &[Candidate<'a>]) -> Option<Candidate<'a>> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::super::status::tests::status;
     use super::*;
+    use crate::core::failover::compare::tests::status;
     use tanist_types::LogEnd;
 
     fn picked(

@@ -1,14 +1,10 @@
 //! Planned switchover: the primary pauses writes, the target receives the rest, then the roles change. No
 //! acknowledged write is lost. If the target does not catch up in time, the primary resumes writes.
 
-use super::super::Sentinel;
-use super::super::events::Subject;
-use super::super::group::{DataNode, Group, NodeIx};
-use super::super::info::Role;
-use super::super::io::Level;
-use super::super::link::Awaiting;
-use super::super::timing;
 use super::{Pause, Phase};
+use crate::core::group::{DataNode, Group, NodeIx, Role};
+use crate::core::links::Awaiting;
+use crate::core::{Level, Sentinel, Subject, timing};
 use tanist_protocol::Request;
 use tanist_resp::Value;
 use tanist_types::Epoch;

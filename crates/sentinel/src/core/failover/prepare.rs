@@ -3,14 +3,11 @@
 //! for a disk until clients write to the new primary. Slow or broken disks are found while writes continue.
 //! A switchover continues if the primary cannot save its promise (S-FO8).
 
-use super::super::Sentinel;
-use super::super::events::Subject;
-use super::super::foreign::is_foreign_member;
-use super::super::group::{Group, NodeIx};
-use super::super::io::Level;
-use super::super::link::Awaiting;
-use super::super::timing;
 use super::{Failover, Kind, Phase};
+use crate::core::group::{Group, NodeIx};
+use crate::core::links::Awaiting;
+use crate::core::monitor::is_foreign_member;
+use crate::core::{Level, Sentinel, Subject, timing};
 use std::collections::BTreeSet;
 use tanist_protocol::{Preparation, PrepareRequest, Refusal, Request};
 use tanist_resp::Value;

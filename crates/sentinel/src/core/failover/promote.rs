@@ -1,14 +1,10 @@
 //! Sends the chosen node its promotion, once. If it does not reply, no other node is promoted in this epoch.
 
-use super::super::Sentinel;
-use super::super::events::Subject;
-use super::super::group::{Group, NodeIx};
-use super::super::info::Role;
-use super::super::io::{Level, Output};
-use super::super::link::Awaiting;
-use super::super::timing;
 use super::pick::{candidates, pick};
 use super::{Kind, Phase};
+use crate::core::group::{Group, NodeIx, Role};
+use crate::core::links::Awaiting;
+use crate::core::{Level, Output, Sentinel, Subject, timing};
 use tanist_protocol::{PromoteRequest, Refusal, Request};
 use tanist_resp::Value;
 use tanist_types::{ConfigEpoch, Epoch, LogEnd};

@@ -1,14 +1,10 @@
 //! Moves the other nodes to the new primary after a switch, `parallel-syncs` at a time; the old primary
 //! first, because clients may still write to it.
 
-use super::super::Sentinel;
-use super::super::events::Subject;
-use super::super::foreign::{has_our_leader, is_foreign_member};
-use super::super::group::{DataNode, Group, NodeIx, Reconf};
-use super::super::info::Role;
-use super::super::io::Level;
-use super::super::link::Awaiting;
-use super::super::timing;
+use crate::core::group::{DataNode, Group, NodeIx, Reconf, Role};
+use crate::core::links::Awaiting;
+use crate::core::monitor::{has_our_leader, is_foreign_member};
+use crate::core::{Level, Sentinel, Subject, timing};
 use tanist_protocol::{FollowRequest, NodeRole, Request};
 use tanist_resp::Value;
 use tanist_types::{Epoch, Mono};

@@ -1,11 +1,9 @@
 //! Switches a group to another primary: `SENTINEL MASTER`, `get-master-addr-by-name` and `+switch-master`
 //! change together.
 
-use super::super::Sentinel;
-use super::super::addr::Addr;
-use super::super::events::Subject;
-use super::super::group::{Group, NodeIx, Reconf};
-use super::super::io::Level;
+use crate::core::group::{Group, NodeIx, Reconf};
+use crate::core::links::Addr;
+use crate::core::{Level, Sentinel, Subject};
 
 impl Sentinel {
     /// Makes the node at `addr` the primary, and adds it if it is new. `leading`: whether this was our own

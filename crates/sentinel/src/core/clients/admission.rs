@@ -1,16 +1,15 @@
 //! The server's directives that restrict clients, applied to a sentinel: `protected-mode`, `timeout`, `rename-command` and
 //! `tls-auth-clients-user`.
 
-use super::Sentinel;
-use super::commands::{Call, unknown};
-use super::io::SessionId;
+use crate::core::commands::{Call, unknown};
+use crate::core::{Sentinel, SessionId};
 use std::net::SocketAddr;
 use std::time::Duration;
 use tanist_config::ServerConfig;
 use tanist_resp::Reply;
 
 /// Reply to a connection from another host in protected mode.
-pub(super) const PROTECTED: &[u8] =
+pub(crate) const PROTECTED: &[u8] =
     b"-DENIED This sentinel is in protected mode and has no password, so it accepts \
 connections only from its own host. Set requirepass, or set protected-mode to no, and restart it.\r\n";
 /// How often idle clients are searched.
@@ -50,14 +49,14 @@ impl Admission {
 
 impl Sentinel {
     /// Returns whether protected mode refuses this client. The client of a Unix socket has no IP address.
-    pub(super) fn is_kept_out(&self, remote: &str) -> bool {
+    pub(crate) fn is_kept_out(&self, remote: &str) -> bool {
         self.globals.admission.is_protected
             && self.acl.users.default().no_password
             && remote.parse().is_ok_and(|remote: SocketAddr| !remote.ip().to_canonical().is_loopback())
     }
 
     /// Logs in a client as the first enabled user that its TLS certificate names.
-    pub(super) fn log_in_certified(&mut self, id: SessionId, names: &[String]) {
+    pub(crate) fn log_in_certified(&mut self, id: SessionId, names: &[String]) {
         let users = &self.acl.users;
         let user = names.iter().find_map(|name| users.get(name.as_bytes()).filter(|user| user.enabled));
         if let (Some(user), Some(session)) = (user, self.sessions.all.get_mut(&id)) {
@@ -66,7 +65,7 @@ impl Sentinel {
     }
 
     /// Executes a command under the name that its client has sent.
-    pub(super) fn execute_renamed(&mut self, id: SessionId, mut args: Vec<Vec<u8>>) {
+    pub(crate) fn execute_renamed(&mut self, id: SessionId, mut args: Vec<Vec<u8>>) {
         if !self.globals.admission.renames.is_empty() {
             let call = Call { session: id, args: &args };
             match self.globals.admission.original(call.word(0)) {
@@ -85,7 +84,7 @@ impl Sentinel {
 
     /// Closes the clients that were idle for longer than `timeout`, except subscribers and those whose command waits.
     /// Schedules the next check while there are clients.
-    pub(super) fn close_idle_sessions(&mut self) {
+    pub(crate) fn close_idle_sessions(&mut self) {
         let (now, timeout) = (self.now.mono, self.globals.admission.idle_timeout);
         let sessions = self.sessions.all.values();
         let idle: Vec<SessionId> = sessions
@@ -97,7 +96,7 @@ impl Sentinel {
         self.schedule_idle_check();
     }
 
-    pub(super) fn schedule_idle_check(&mut self) {
+    pub(crate) fn schedule_idle_check(&mut self) {
         if !self.globals.admission.idle_timeout.is_zero() && !self.sessions.all.is_empty() {
             self.sessions.idle_check_at.get_or_insert(self.now.mono + IDLE_CHECK_PERIOD);
         }

@@ -1,10 +1,8 @@
 //! Checks whether enough sentinels are reachable to elect a leader. Without them no failover is possible; the
 //! log and `INFO sentinel` show that in advance.
 
-use super::Sentinel;
-use super::group::Group;
-use super::io::Level;
-use super::timing;
+use crate::core::group::Group;
+use crate::core::{Level, Sentinel, timing};
 
 impl Sentinel {
     /// Logs when too few sentinels are reachable for a failover, and when enough are again. While the primary

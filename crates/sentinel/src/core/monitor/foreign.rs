@@ -8,14 +8,10 @@
 //! - a Tanist node that was in a group and is not the one that we knew at its address;
 //! - a replica that has been given the later log of an unknown primary.
 
-use super::Sentinel;
-use super::detector::Evidence;
-use super::events::Subject;
-use super::group::{DataNode, Group, NodeIx};
-use super::hello::Hello;
-use super::info::Role;
-use super::io::Level;
-use super::timing;
+use super::Evidence;
+use crate::core::group::{DataNode, Group, NodeIx, Role};
+use crate::core::peers::Hello;
+use crate::core::{Level, Sentinel, Subject, timing};
 use tanist_protocol::NodeStatus;
 use tanist_types::RunId;
 

@@ -1,11 +1,9 @@
 //! Instances that reject our password or deny a command: shown as `disconnected`, not counted as reachable,
 //! and logged once with the remedy.
 
-use super::Sentinel;
-use super::events::Subject;
-use super::group::{Group, NodeIx, PeerIx};
-use super::io::Level;
-use super::link::{Access, Awaiting};
+use super::{Access, Awaiting};
+use crate::core::group::{Group, NodeIx, PeerIx};
+use crate::core::{Level, Sentinel, Subject};
 use tanist_resp::Value;
 
 impl Sentinel {

@@ -1,10 +1,15 @@
 //! Incoming connections of clients and other sentinels: commands run one at a time, with replies in order;
 //! subscribers get events.
 
-use super::Sentinel;
-use super::counts::Counts;
-use super::io::{Output, SessionId};
-use super::timing;
+pub(crate) mod acl;
+mod admission;
+mod counts;
+
+pub(crate) use admission::Admission;
+use counts::Counts;
+pub(crate) use counts::Rate;
+
+use crate::core::{Output, Sentinel, SessionId, timing};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -120,7 +125,7 @@ impl Sentinel {
     pub(crate) fn session_opened(&mut self, id: SessionId, remote: String, local: String) {
         let is_full = self.sessions.all.len() >= self.globals.max_clients as usize;
         if is_full || self.is_kept_out(&remote) {
-            let error = if is_full { TOO_MANY } else { super::admission::PROTECTED };
+            let error = if is_full { TOO_MANY } else { admission::PROTECTED };
             self.sessions.counts.rejected += 1;
             self.out.push(Output::Reply { session: id, bytes: error.to_vec() });
             self.out.push(Output::Hangup { session: id });

@@ -1,6 +1,6 @@
 //! Parses `INFO` of any server version: unknown lines and invalid values are skipped.
 
-use super::addr::Addr;
+use crate::core::links::Addr;
 use tanist_protocol::DiskCondition;
 use tanist_protocol::info::{field, is_replica, part};
 use tanist_types::{NodeId, RunId};

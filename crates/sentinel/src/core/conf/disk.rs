@@ -12,11 +12,9 @@
 //!
 //! If the file is not writable at all, votes are kept in memory: see `unwritable`.
 
-use super::Sentinel;
-use super::group::{Group, GroupId, Vote};
-use super::io::{Level, Output, PersistId, SessionId};
-use super::timing;
-use super::unwritable::VoteStore;
+use crate::core::election::VoteStore;
+use crate::core::group::{Group, GroupId, Vote};
+use crate::core::{Level, Output, PersistId, Sentinel, SessionId, timing};
 use std::collections::VecDeque;
 use std::time::Duration;
 use tanist_types::Mono;

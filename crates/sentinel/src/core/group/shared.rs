@@ -3,11 +3,11 @@
 //! A request for a vote contains the address of the primary, not the name of the group. Therefore these
 //! groups also share their votes: the latest one counts for all. Only one of them runs a failover at a time.
 
-use super::Sentinel;
-use super::addr::Addr;
-use super::group::{DataNode, Group, GroupId, NodeIx, Vote};
-use super::settings::PickPolicy;
+use super::{DataNode, Group, GroupId, NodeIx, Vote};
+use crate::core::Sentinel;
+use crate::core::links::Addr;
 use std::collections::{BTreeMap, BTreeSet};
+use tanist_protocol::PickPolicy;
 use tanist_types::{ConfigEpoch, Epoch, RunId};
 
 fn is_same_node(a: &DataNode, b: &DataNode) -> bool {

@@ -8,13 +8,14 @@
 //! A failover that an operator requests needs no majority, but an epoch in which no other sentinel can be the
 //! leader.
 
-use super::Sentinel;
-use super::events::Subject;
-use super::failover::{Electing, Failover, Kind, Phase};
-use super::foreign::is_foreign_member;
-use super::group::{Group, Vote};
-use super::io::{Level, PersistId, SessionId};
-use super::timing;
+mod unwritable;
+
+pub(crate) use unwritable::VoteStore;
+
+use crate::core::failover::{Electing, Failover, Kind, Phase};
+use crate::core::group::{Group, Vote};
+use crate::core::monitor::is_foreign_member;
+use crate::core::{Level, Output, PersistId, Sentinel, SessionId, Subject, timing};
 use std::time::Duration;
 use tanist_types::{Epoch, Mono, Rng, RunId};
 
@@ -171,7 +172,7 @@ impl Sentinel {
         self.event(g, Level::Warning, "+elected-leader", Subject::Group, "");
         if self.crash_after_election {
             self.log(Level::Warning, "Simulated failure: crash after election");
-            return self.out.push(super::Output::Exit { status: 99 });
+            return self.out.push(Output::Exit { status: 99 });
         }
         self.begin_failover(g);
     }

@@ -5,15 +5,11 @@
 //! another sentinel's failover may be running, so the change must last for a while. An established primary
 //! that follows a node outside the group counts as down, as in Redis.
 
-use super::Sentinel;
-use super::addr::Addr;
-use super::events::Subject;
-use super::failover::epoch_accepted;
-use super::group::{DataNode, Group, NodeIx};
-use super::info::Role;
-use super::io::Level;
-use super::observe::is_idle;
-use super::timing;
+use super::is_idle;
+use crate::core::failover::epoch_accepted;
+use crate::core::group::{DataNode, Group, NodeIx, Role};
+use crate::core::links::Addr;
+use crate::core::{Level, Sentinel, Subject, timing};
 use std::time::Duration;
 use tanist_types::Epoch;
 

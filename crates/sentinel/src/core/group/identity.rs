@@ -5,12 +5,9 @@
 //! If the primary's list of replicas contradicts an alias, it is removed and checked again, because addresses
 //! are reused and host names move.
 
-use super::Sentinel;
-use super::addr::Addr;
-use super::events::Subject;
-use super::group::{DataNode, Group, NodeIx};
-use super::io::Level;
-use super::timing;
+use super::{DataNode, Group, NodeIx};
+use crate::core::links::Addr;
+use crate::core::{Level, Sentinel, Subject, timing};
 use tanist_types::{Mono, NodeId, RunId};
 
 /// Another address of a node.

@@ -3,11 +3,10 @@
 //!
 //! Names are only looked up if `resolve-hostnames` is on. A name that an instance is connected by needs no lookup.
 
-use super::addr::Addr;
-use super::group::{Group, GroupId, NodeIx};
-use super::hello::Hello;
-use super::io::Output;
-use super::{Sentinel, timing};
+use super::Addr;
+use crate::core::group::{Group, GroupId, NodeIx};
+use crate::core::peers::Hello;
+use crate::core::{Output, Sentinel, timing};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use tanist_types::Mono;

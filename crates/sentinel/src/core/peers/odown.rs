@@ -7,12 +7,9 @@
 //! Reports of sentinels that are down for us do not count. Otherwise a sentinel that loses its network would confirm a
 //! failure with what others said before, and replace a working primary as soon as it is connected again.
 
-use super::Sentinel;
-use super::events::Subject;
-use super::group::{Group, PeerIx, Vote};
-use super::io::{Level, SessionId};
-use super::link::Awaiting;
-use super::timing;
+use crate::core::group::{Group, PeerIx, Vote};
+use crate::core::links::Awaiting;
+use crate::core::{Level, Sentinel, SessionId, Subject, timing};
 use std::time::Duration;
 use tanist_resp::{Reply, Value};
 use tanist_types::{Epoch, Mono, RunId};

@@ -1,16 +1,20 @@
 //! Handles replies and pushed messages of the data nodes, and updates their state.
 
-use super::Sentinel;
-use super::addr::Addr;
-use super::detector::Evidence;
-use super::events::Subject;
-use super::failover::epoch_of_primary;
-use super::foreign::{is_foreign_member, record_place};
-use super::group::{DataNode, Group, NodeIx, Report};
-use super::info::{NodeInfo, Role};
-use super::io::Level;
-use super::link::Awaiting;
-use super::timing;
+mod busy;
+mod claims;
+mod detector;
+mod foreign;
+mod real_primary;
+mod repair;
+
+pub(crate) use detector::{Detector, Evidence};
+use foreign::record_place;
+pub(crate) use foreign::{has_our_leader, is_foreign_member};
+
+use crate::core::failover::epoch_of_primary;
+use crate::core::group::{DataNode, Group, NodeInfo, NodeIx, Reconf, Report, Role};
+use crate::core::links::{Addr, Awaiting};
+use crate::core::{Level, Sentinel, Subject, timing};
 use tanist_protocol::{
     DiskCondition, HELLO_CHANNEL, NodeRole, NodeStatus, PickPolicy, Request, STATE_CHANNEL, StateChange,
 };
@@ -45,7 +49,6 @@ impl Sentinel {
 
     /// Returns when the next `INFO` to a node is due.
     pub(crate) fn info_due(&self, g: &Group, n: &DataNode) -> Mono {
-        use super::group::Reconf;
         if n.info_requested {
             return Mono::ZERO;
         }

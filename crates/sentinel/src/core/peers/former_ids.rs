@@ -6,12 +6,9 @@
 //! silence longer than any election. Until then both ids count, so that no majority shrinks while an old vote
 //! may still be valid.
 
-use super::Sentinel;
-use super::addr::Addr;
-use super::events::Subject;
-use super::group::{Group, Peer, PeerIx};
-use super::io::Level;
-use super::timing;
+use crate::core::group::{Group, Peer, PeerIx};
+use crate::core::links::Addr;
+use crate::core::{Level, Sentinel, Subject, timing};
 use tanist_types::RunId;
 
 impl Sentinel {

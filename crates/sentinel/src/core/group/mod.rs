@@ -4,20 +4,22 @@
 //! Being the primary is a property of the group (`primary`), not of a node: a switch changes one field, and
 //! the links, detectors and reports of all nodes stay valid.
 
-use super::addr::Addr;
-use super::detector::{Detector, Evidence};
-use super::failover::{DiskFailure, Failover, Repoint};
-use super::identity::Alias;
-use super::info::{NodeInfo, Role};
-use super::io::PersistId;
-use super::link::Link;
-use super::settings::GroupSettings;
-use super::settings::PickPolicy;
-use super::timing;
+mod identity;
+mod info;
+mod shared;
+
+pub(crate) use identity::Alias;
+pub(crate) use info::{NodeInfo, Role};
+
+use crate::core::conf::GroupSettings;
+use crate::core::failover::{DiskFailure, Failover, Repoint};
+use crate::core::links::{Addr, Link};
+use crate::core::monitor::{Detector, Evidence};
+use crate::core::{PersistId, timing};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tanist_metrics::Failovers;
-use tanist_protocol::{NodeRole, NodeStatus};
+use tanist_protocol::{NodeRole, NodeStatus, PickPolicy};
 use tanist_types::{ConfigEpoch, Epoch, Mono, NodeId, RunId};
 
 /// Id of a group, in order of creation.

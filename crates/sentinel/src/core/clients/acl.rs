@@ -3,10 +3,9 @@
 //! Each session has a copy of its user, which is updated when users change. Users are stored in
 //! `sentinel.conf` (`conf/users.rs`), or in the ACL file if `aclfile` is set.
 
-use super::Sentinel;
-use super::commands::{Done, full_name, rows};
-use super::conf::{FileUsers, UserSource};
-use super::io::SessionId;
+use crate::core::commands::{Done, full_name, rows};
+use crate::core::conf::{FileUsers, UserSource};
+use crate::core::{Sentinel, SessionId};
 use std::collections::BTreeMap;
 use tanist_acl::{
     AclContext, Commands, Context, DEFAULT, Denial, Denials, Denied, Password, Reason, Selector,

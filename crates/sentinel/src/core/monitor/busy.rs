@@ -3,12 +3,9 @@
 //! Redis and Valkey Sentinel send it once when a node that answers `BUSY` is subjectively down. Their failover begins up to
 //! a second later; ours would begin at once, so for a primary it waits until the script had time to end.
 
-use super::Sentinel;
-use super::events::Subject;
-use super::group::{DataNode, Group, NodeIx};
-use super::io::Level;
-use super::link::Awaiting;
-use super::timing;
+use crate::core::group::{DataNode, Group, NodeIx};
+use crate::core::links::Awaiting;
+use crate::core::{Level, Sentinel, Subject, timing};
 use std::time::Duration;
 use tanist_resp::Value;
 

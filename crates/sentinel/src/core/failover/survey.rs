@@ -4,12 +4,11 @@
 //! The replicas of a crashed primary also get some time to apply what they have received, because a fence
 //! discards the rest.
 
-use super::super::Sentinel;
-use super::super::foreign::is_foreign_member;
-use super::super::group::{Group, NodeIx};
-use super::super::timing;
 use super::pick::Candidate;
 use super::{Kind, Phase};
+use crate::core::group::{Group, NodeIx};
+use crate::core::monitor::is_foreign_member;
+use crate::core::{Sentinel, timing};
 use std::cmp::Reverse;
 use tanist_protocol::{LinkState, NodeRole, NodeStatus};
 

@@ -1,8 +1,7 @@
 //! State of one outgoing connection. A lost one is reopened at once, then with growing delays. Replies arrive
 //! in the order of the commands.
 
-use super::io::LinkId;
-use super::timing;
+use crate::core::{LinkId, timing};
 use std::collections::VecDeque;
 use tanist_types::{Epoch, Mono};
 

@@ -1,15 +1,29 @@
 //! Opens, closes and uses outgoing connections.
 
-use super::events::Subject;
-use super::group::Group;
-use super::io::{Level, LinkId, LinkLoss, Output};
-use super::link::{Awaiting, Link};
-use super::{LinkRole, Sentinel, timing};
+mod access;
+mod addr;
+mod hosts;
+mod link;
+
+pub(crate) use addr::Addr;
+pub(crate) use hosts::Hosts;
+pub(crate) use link::{Access, Awaiting, Link};
+
+use crate::core::group::{Group, NodeIx, PeerIx};
+use crate::core::{Level, LinkId, LinkLoss, Output, Sentinel, Subject, timing};
 use std::net::IpAddr;
 use std::time::Duration;
 use tanist_protocol::{HELLO_CHANNEL, Request, STATE_CHANNEL};
 use tanist_resp::{Value, encode_command};
 use tanist_text::lossless::bytes;
+
+/// The owner of a link inside its group.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum LinkRole {
+    Command(NodeIx),
+    Channel(NodeIx),
+    Peer(PeerIx),
+}
 
 /// Returns the timeout of a connection attempt.
 pub(crate) fn connect_timeout(g: &Group) -> Duration {
@@ -156,7 +170,7 @@ impl Sentinel {
     }
 
     /// Subscribes to a channel of a node.
-    pub(crate) fn subscribe_node(&mut self, g: &mut Group, ix: super::group::NodeIx, channel: &str) {
+    pub(crate) fn subscribe_node(&mut self, g: &mut Group, ix: NodeIx, channel: &str) {
         let command = g.settings.command("SUBSCRIBE").to_owned();
         if let Some(n) = g.nodes.get_mut(&ix) {
             self.send(&mut n.sub, &[command.as_bytes(), channel.as_bytes()], Awaiting::Ignored);

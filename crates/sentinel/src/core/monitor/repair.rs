@@ -4,14 +4,11 @@
 //! A sentinel that was disconnected may itself be wrong, so a repair is delayed: briefly if a majority of the
 //! sentinels has recently announced the same configuration, else for longer than hellos need to arrive.
 
-use super::Sentinel;
 use super::claims::{Claim, claim_of};
-use super::events::Subject;
-use super::foreign::{is_foreign_member, is_foreign_primary};
-use super::group::{DataNode, Group, NodeIx};
-use super::info::Role;
-use super::io::Level;
-use super::timing;
+use super::foreign::is_foreign_primary;
+use super::is_foreign_member;
+use crate::core::group::{DataNode, Group, NodeIx, Role};
+use crate::core::{Level, Sentinel, Subject, timing};
 use std::time::Duration;
 use tanist_protocol::NodeStatus;
 

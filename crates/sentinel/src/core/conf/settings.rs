@@ -1,8 +1,9 @@
 //! Settings of the sentinel and of each group.
 
+use crate::core::clients::Admission;
 use std::collections::BTreeMap;
 use std::time::Duration;
-pub(crate) use tanist_protocol::PickPolicy;
+use tanist_protocol::PickPolicy;
 use tanist_types::RunId;
 
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -77,7 +78,7 @@ pub(crate) struct Globals {
     pub(crate) loglevel: String,
     /// `maxclients`: maximum number of incoming connections.
     pub(crate) max_clients: u32,
-    pub(crate) admission: super::admission::Admission,
+    pub(crate) admission: Admission,
 }
 
 /// Default of `maxclients`, as in Redis.
@@ -100,7 +101,7 @@ impl Default for Globals {
             acl_all_channels: false,
             loglevel: "notice".to_owned(),
             max_clients: MAX_CLIENTS,
-            admission: super::admission::Admission::default(),
+            admission: Admission::default(),
         }
     }
 }

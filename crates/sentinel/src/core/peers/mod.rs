@@ -1,13 +1,16 @@
 //! Other sentinels: discovers them by their hello messages, pings them, and adopts newer configurations.
 
-use super::Sentinel;
-use super::addr::Addr;
-use super::events::Subject;
-use super::group::{Group, PeerIx};
-use super::hello::{Hello, parse_hello};
-use super::io::Level;
-use super::link::Awaiting;
-use super::observe::is_sign_of_life;
+mod former_ids;
+mod hello;
+mod majority;
+mod odown;
+
+pub(crate) use hello::{Hello, parse_hello};
+
+use crate::core::group::{Group, PeerIx};
+use crate::core::links::{Addr, Awaiting};
+use crate::core::monitor::is_sign_of_life;
+use crate::core::{Level, Sentinel, Subject};
 use tanist_protocol::HELLO_CHANNEL;
 use tanist_resp::Value;
 use tanist_types::Epoch;

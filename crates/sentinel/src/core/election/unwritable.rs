@@ -9,10 +9,8 @@
 //! votes of this process, and a restart would read them without the newer ones: then no further vote is
 //! granted (`disk`).
 
-use super::Sentinel;
-use super::election::unused_epoch;
-use super::io::Level;
-use super::timing;
+use super::unused_epoch;
+use crate::core::{Level, Sentinel, timing};
 use tanist_types::Mono;
 
 /// Where votes are stored.

@@ -3,16 +3,14 @@
 //! Such a node claims the group, and is normally elected at once. There are two exceptions, because the election discards
 //! acknowledged writes: a claim that has lost an election, and a backup on a host that has left the group.
 
-use super::Sentinel;
-use super::events::Subject;
-use super::failover::epoch_of_primary;
-use super::group::{DataNode, Group, NodeIx};
-use super::io::Level;
+use crate::core::failover::epoch_of_primary;
+use crate::core::group::{DataNode, Group, NodeIx};
+use crate::core::{Level, Sentinel, Subject};
 use tanist_protocol::{NodeRole, NodeStatus};
 
 /// What a sentinel does with a node that has restored a backup.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum Claim {
+pub(crate) enum Claim {
     /// It is elected.
     Valid,
     /// It follows the primary: it has taken part in that election with its claim.
@@ -24,7 +22,7 @@ pub(super) enum Claim {
 }
 
 /// Returns the claim of a node, if it has one.
-pub(super) fn claim_of(g: &Group, n: &DataNode) -> Option<Claim> {
+pub(crate) fn claim_of(g: &Group, n: &DataNode) -> Option<Claim> {
     let status = n.status_of_run()?;
     let valid = status.is_restored.then_some(Claim::Valid);
     // A claim ends with its process or after a timeout, but the epoch of the restore would still cause an election.
@@ -63,7 +61,7 @@ fn is_healthy(primary: &NodeStatus) -> bool {
 
 impl Sentinel {
     /// Removes the nodes with a backup that are outside the group, so that no later election chooses them.
-    pub(super) fn check_claims(&mut self, g: &mut Group) {
+    pub(crate) fn check_claims(&mut self, g: &mut Group) {
         if g.failover.is_some() {
             return;
         }

@@ -1,7 +1,7 @@
 //! Checks the hello messages of other sentinels: unlike a node, a sentinel adopts their epochs and monitors their
 //! addresses.
 
-use super::addr::Addr;
+use crate::core::links::Addr;
 use tanist_protocol::Address;
 
 /// A hello whose host names can be resolved.
