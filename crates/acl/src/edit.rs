@@ -57,7 +57,7 @@ pub fn random_password(bits: i64, rng: &mut Rng) -> Result<String, &'static str>
     let digits = (bits as usize).div_ceil(4);
     let mut bytes = vec![0; digits.div_ceil(2)];
     rng.fill(&mut bytes);
-    let mut hex: String = bytes.iter().map(|b| format!("{b:02x}")).collect();
+    let mut hex = data_encoding::HEXLOWER.encode(&bytes);
     hex.truncate(digits);
     Ok(hex)
 }

@@ -25,7 +25,6 @@ mod log;
 mod reply;
 mod rules;
 mod selector;
-mod sha256;
 mod user;
 
 pub use denied::{Denied, Reason};

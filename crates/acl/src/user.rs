@@ -1,7 +1,9 @@
 //! A user: name, passwords and permissions.
 
 use super::selector::Selector;
-use super::sha256::sha256;
+use data_encoding::HEXLOWER;
+use sha2::{Digest as _, Sha256};
+use subtle::ConstantTimeEq as _;
 
 /// The SHA-256 of a password.
 #[derive(Clone, Copy, Debug)]
@@ -11,38 +13,26 @@ impl Password {
     /// Hashes a password.
     #[must_use]
     pub fn of(plain: &[u8]) -> Password {
-        Password(sha256(plain))
+        Password(Sha256::digest(plain).into())
     }
 
     /// Parses 64 hexadecimal digits in lower case.
     #[must_use]
     pub fn from_hex(digits: &[u8]) -> Option<Password> {
-        let value = |digit: u8| match digit {
-            b'0'..=b'9' => Some(digit - b'0'),
-            b'a'..=b'f' => Some(digit - b'a' + 10),
-            _ => None,
-        };
-        let mut hash = [0; 32];
-        if digits.len() != 2 * hash.len() {
-            return None;
-        }
-        for (byte, pair) in hash.iter_mut().zip(digits.as_chunks::<2>().0) {
-            *byte = value(pair[0])? << 4 | value(pair[1])?;
-        }
-        Some(Password(hash))
+        HEXLOWER.decode(digits).ok()?.try_into().ok().map(Password)
     }
 
     /// Returns 64 hexadecimal digits in lower case.
     #[must_use]
     pub fn hex(&self) -> String {
-        self.0.iter().map(|b| format!("{b:02x}")).collect()
+        HEXLOWER.encode(&self.0)
     }
 }
 
 impl PartialEq for Password {
     /// Takes the same time wherever the hashes differ, so that timing reveals nothing.
     fn eq(&self, other: &Password) -> bool {
-        self.0.iter().zip(&other.0).fold(0, |difference, (a, b)| difference | (a ^ b)) == 0
+        self.0.ct_eq(&other.0).into()
     }
 }
 
@@ -166,6 +156,16 @@ impl User {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn hash_is_sha256_in_lower_case() {
+        let digits = "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad";
+        assert_eq!(Password::of(b"abc").hex(), digits);
+        assert_eq!(Password::from_hex(digits.as_bytes()), Some(Password::of(b"abc")));
+        for wrong in [&digits.to_uppercase(), &digits[1..], &digits[2..], &format!("{digits}00")] {
+            assert_eq!(Password::from_hex(wrong.as_bytes()), None, "{wrong}");
+        }
+    }
 
     #[test]
     fn only_the_right_password_is_accepted() {

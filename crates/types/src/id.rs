@@ -1,6 +1,7 @@
 //! 160-bit identifiers, written as 40 lower-case hexadecimal digits as in Redis.
 
 use crate::Rng;
+use data_encoding::{HEXLOWER, HEXLOWER_PERMISSIVE};
 use std::fmt;
 use std::marker::PhantomData;
 use std::str::FromStr;
@@ -33,16 +34,9 @@ pub type NodeId = Id<NodeKind>;
 pub struct BootCount(pub u64);
 
 /// The text is not 40 hexadecimal digits.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
+#[error("an identifier is 40 hexadecimal digits")]
 pub struct BadId;
-
-impl fmt::Display for BadId {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("an identifier is 40 hexadecimal digits")
-    }
-}
-
-impl std::error::Error for BadId {}
 
 impl<K> Id<K> {
     /// Returns a new identifier from the core's random number generator.
@@ -68,12 +62,8 @@ impl<K> Id<K> {
     /// Returns the 40 hexadecimal digits without allocating.
     #[must_use]
     pub fn hex(&self) -> [u8; 40] {
-        const DIGITS: &[u8; 16] = b"0123456789abcdef";
         let mut out = [0; 40];
-        for (pair, b) in out.chunks_exact_mut(2).zip(self.bytes) {
-            pair[0] = DIGITS[usize::from(b >> 4)];
-            pair[1] = DIGITS[usize::from(b & 15)];
-        }
+        HEXLOWER.encode_mut(&self.bytes, &mut out);
         out
     }
 
@@ -85,11 +75,8 @@ impl<K> Id<K> {
         if text.len() != 40 {
             return Err(BadId);
         }
-        let digit = |b: u8| char::from(b).to_digit(16).map(|d| d as u8).ok_or(BadId);
         let mut bytes = [0; 20];
-        for (b, pair) in bytes.iter_mut().zip(text.chunks_exact(2)) {
-            *b = digit(pair[0])? << 4 | digit(pair[1])?;
-        }
+        HEXLOWER_PERMISSIVE.decode_mut(text, &mut bytes).map_err(|_| BadId)?;
         Ok(Id { bytes, kind: PhantomData })
     }
 }
@@ -137,10 +124,7 @@ impl<K> fmt::Display for Id<K> {
 
 impl<K> fmt::Debug for Id<K> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for b in &self.bytes[..4] {
-            write!(f, "{b:02x}")?;
-        }
-        Ok(())
+        HEXLOWER.encode_write(&self.bytes[..4], f)
     }
 }
 
