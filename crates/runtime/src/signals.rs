@@ -4,6 +4,8 @@ use std::io;
 use std::time::Duration;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::oneshot;
+use tokio_stream::wrappers::SignalStream;
+use tokio_stream::{StreamExt as _, StreamMap};
 
 /// The variable with the seconds for which the process keeps serving after SIGTERM. A load balancer, such as a service of
 /// Kubernetes, sends new connections for a while after that signal.
@@ -41,7 +43,7 @@ impl Drain {
 }
 
 /// The signal that requested the shutdown.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum Stop {
     /// SIGTERM.
     Terminate,
@@ -65,8 +67,7 @@ impl Stop {
 #[derive(Debug)]
 pub struct Signals {
     drain: Drain,
-    terminate: Signal,
-    interrupt: Signal,
+    stops: StreamMap<Stop, SignalStream>,
     _hangup: Signal,
     _file_too_large: Signal,
 }
@@ -79,8 +80,10 @@ impl Signals {
     pub fn listen() -> io::Result<Signals> {
         Ok(Signals {
             drain: Drain::from_environment()?,
-            terminate: signal(SignalKind::terminate())?,
-            interrupt: signal(SignalKind::interrupt())?,
+            stops: StreamMap::from_iter([
+                (Stop::Terminate, SignalStream::new(signal(SignalKind::terminate())?)),
+                (Stop::Interrupt, SignalStream::new(signal(SignalKind::interrupt())?)),
+            ]),
             _hangup: signal(SignalKind::hangup())?,
             _file_too_large: signal(SignalKind::from_raw(libc::SIGXFSZ))?,
         })
@@ -92,24 +95,17 @@ impl Signals {
     /// future is dropped.
     pub async fn stop(&mut self) -> Stop {
         if self.drain.timer.is_none() {
-            match Signals::receive(&mut self.terminate, &mut self.interrupt).await {
+            match self.stops.next().await.map_or(Stop::Terminate, |(stop, ())| stop) {
                 Stop::Terminate if !self.drain.time.is_zero() => self.drain.begin(),
                 stop => return stop,
             }
         }
         let Some(timer) = &mut self.drain.timer else { return Stop::Terminate };
         let stop = tokio::select! {
-            stop = Signals::receive(&mut self.terminate, &mut self.interrupt) => stop,
+            Some((stop, ())) = self.stops.next() => stop,
             _ = timer => Stop::Terminate,
         };
         self.drain.timer = None;
         stop
-    }
-
-    async fn receive(terminate: &mut Signal, interrupt: &mut Signal) -> Stop {
-        tokio::select! {
-            _ = terminate.recv() => Stop::Terminate,
-            _ = interrupt.recv() => Stop::Interrupt,
-        }
     }
 }
