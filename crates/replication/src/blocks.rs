@@ -2,6 +2,9 @@
 //!
 //! It stores the backlog and the snapshot being sent: one writer at the end, any number of readers with cursors, and
 //! whole blocks dropped from the front. All blocks but the last are full, so a position is found by division.
+//!
+//! Readers copy their bytes, and blocks are not shared as `Bytes`: most reads are from the last block, which still grows,
+//! and a block that a slow reader holds could not be reused.
 
 use std::collections::VecDeque;
 use tanist_types::LogPos;
