@@ -3,7 +3,7 @@
 use super::*;
 use std::fs::File;
 use std::os::unix::fs::{MetadataExt, PermissionsExt, symlink};
-use std::path::PathBuf;
+use tempfile::{TempDir, tempdir};
 
 /// Begins to replace a file, with these bytes in a temporary file of this name.
 fn pending(path: &Path, temporary: &str, bytes: &[u8]) -> AtomicFile<Os> {
@@ -13,90 +13,73 @@ fn pending(path: &Path, temporary: &str, bytes: &[u8]) -> AtomicFile<Os> {
     new
 }
 
-/// A directory that is removed at the end of the test.
-struct Temp(PathBuf);
-
-impl Temp {
-    fn new(name: &str) -> Temp {
-        let path = std::env::temp_dir().join(format!("tanist-durable-{name}-{}", std::process::id()));
-        std::fs::create_dir_all(&path).unwrap();
-        Temp(path)
-    }
-
-    fn names(&self) -> Vec<String> {
-        let entries = std::fs::read_dir(&self.0).unwrap();
-        entries.map(|e| e.unwrap().file_name().into_string().unwrap()).collect()
-    }
-}
-
-impl Drop for Temp {
-    fn drop(&mut self) {
-        let _ = std::fs::remove_dir_all(&self.0);
-    }
+/// Returns the names of the files in a directory.
+fn names(dir: &TempDir) -> Vec<String> {
+    std::fs::read_dir(dir).unwrap().map(|e| e.unwrap().file_name().into_string().unwrap()).collect()
 }
 
 #[test]
 fn write_replaces_the_whole_file() {
-    let dir = Temp::new("replace");
-    let path = dir.0.join("state");
+    let dir = tempdir().unwrap();
+    let path = dir.path().join("state");
     assert_eq!(read(&path, 10).unwrap(), None);
     write(&path, b"old").unwrap();
     write(&path, b"new").unwrap();
     assert_eq!(read(&path, 3).unwrap(), Some(b"new".to_vec()));
     assert_eq!(read(&path, 2).unwrap_err().kind(), io::ErrorKind::FileTooLarge);
-    assert_eq!(dir.names(), ["state"]);
+    assert_eq!(names(&dir), ["state"]);
 }
 
 #[test]
 fn dropped_file_is_deleted_and_the_old_one_stays() {
-    let dir = Temp::new("abandon");
-    let path = dir.0.join("state");
+    let dir = tempdir().unwrap();
+    let path = dir.path().join("state");
     write(&path, b"old").unwrap();
     let pending = pending(&path, "half", b"half");
-    assert_eq!(dir.names().len(), 2);
+    assert_eq!(names(&dir).len(), 2);
     assert!(run_blocking(pending.commit(&Os, Err(io::ErrorKind::StorageFull.into()))).is_err());
-    assert_eq!(dir.names(), ["state"]);
+    assert_eq!(names(&dir), ["state"]);
     assert_eq!(read(&path, 10).unwrap(), Some(b"old".to_vec()));
 }
 
 #[test]
 fn temporary_name_is_used_until_commit() {
-    let dir = Temp::new("named");
-    let path = dir.0.join("state");
+    let dir = tempdir().unwrap();
+    let path = dir.path().join("state");
     let pending = pending(&path, "half", b"new");
-    assert_eq!(dir.names(), ["half"]);
+    assert_eq!(names(&dir), ["half"]);
     run_blocking(pending.commit(&Os, Ok(()))).unwrap();
-    assert_eq!(dir.names(), ["state"]);
+    assert_eq!(names(&dir), ["state"]);
     assert_eq!(read(&path, 10).unwrap(), Some(b"new".to_vec()));
 }
 
 #[test]
 fn unnamed_file_is_readable_but_not_listed() {
-    let dir = Temp::new("unnamed");
-    let mut file = Unnamed::create_or_in_memory(&dir.0.join("x")).unwrap();
+    let dir = tempdir().unwrap();
+    let mut file = Unnamed::create_or_in_memory(&dir.path().join("x")).unwrap();
     file.append(b"0123").unwrap();
     file.append(b"456").unwrap();
-    assert!(dir.names().is_empty());
+    assert!(names(&dir).is_empty());
     assert_eq!(file.read_at(2, 4).unwrap(), b"2345");
     assert!(file.read_at(5, 4).is_err());
 }
 
 #[test]
 fn a_missing_directory_is_an_error() {
-    let dir = Temp::new("missing");
-    assert_eq!(write(&dir.0.join("a/b"), b"").unwrap_err().kind(), io::ErrorKind::NotFound);
+    let dir = tempdir().unwrap();
+    assert_eq!(write(&dir.path().join("a/b"), b"").unwrap_err().kind(), io::ErrorKind::NotFound);
     assert!(write(Path::new("/"), b"").is_err());
 }
 
 #[test]
 fn lock_is_exclusive() {
-    let dir = Temp::new("lock");
-    let path = dir.0.join("lock");
+    let dir = tempdir().unwrap();
+    let path = dir.path().join("lock");
     let first = Lock::acquire(&path).unwrap();
     assert_eq!(Lock::acquire(&path).unwrap_err().kind(), io::ErrorKind::WouldBlock);
     drop(first);
     assert!(Lock::acquire(&path).is_ok());
-    assert!(Lock::acquire(&dir.0).is_ok());
+    assert!(Lock::acquire(dir.path()).is_ok());
 }
 
 fn mode(path: &Path) -> u32 {
@@ -105,8 +88,8 @@ fn mode(path: &Path) -> u32 {
 
 #[test]
 fn replaced_file_keeps_permissions_and_owner() {
-    let dir = Temp::new("access");
-    let path = dir.0.join("conf");
+    let dir = tempdir().unwrap();
+    let path = dir.path().join("conf");
     write_secret(&path, b"requirepass secret").unwrap();
     assert_eq!(mode(&path), 0o600);
     for expected in [0o640, 0o600, 0o444] {
@@ -126,9 +109,10 @@ fn replaced_file_keeps_permissions_and_owner() {
 
 #[test]
 fn symbolic_links_stay_and_their_target_is_replaced() {
-    let dir = Temp::new("links");
-    std::fs::create_dir(dir.0.join("real")).unwrap();
-    let (file, link, second) = (dir.0.join("real/conf"), dir.0.join("link"), dir.0.join("real/second"));
+    let dir = tempdir().unwrap();
+    std::fs::create_dir(dir.path().join("real")).unwrap();
+    let (file, link, second) =
+        (dir.path().join("real/conf"), dir.path().join("link"), dir.path().join("real/second"));
     symlink("real/second", &link).unwrap();
     symlink("conf", &second).unwrap();
     assert_eq!(read(&link, 10).unwrap(), None, "a dangling link");
@@ -138,13 +122,13 @@ fn symbolic_links_stay_and_their_target_is_replaced() {
         assert_eq!(std::fs::read(&file).unwrap(), contents);
     }
     assert_eq!(Os.target(&link).0, file);
-    assert_eq!(std::fs::read_dir(dir.0.join("real")).unwrap().count(), 2);
+    assert_eq!(std::fs::read_dir(dir.path().join("real")).unwrap().count(), 2);
 }
 
 #[test]
 fn leftover_temporary_file_is_replaced() {
-    let dir = Temp::new("leftover");
-    let (path, leftover) = (dir.0.join("state"), dir.0.join("half"));
+    let dir = tempdir().unwrap();
+    let (path, leftover) = (dir.path().join("state"), dir.path().join("half"));
     std::fs::write(&leftover, b"of an earlier process").unwrap();
     let reader = File::open(&leftover).unwrap();
     let _pending = pending(&path, "half", b"secret");
@@ -154,8 +138,8 @@ fn leftover_temporary_file_is_replaced() {
 /// No temporary file fits next to a file with the longest possible name, not even for root.
 #[test]
 fn irreplaceable_file_is_written_in_place() {
-    let dir = Temp::new("in-place");
-    let path = dir.0.join("x".repeat(255));
+    let dir = tempdir().unwrap();
+    let path = dir.path().join("x".repeat(255));
     assert!(write(&path, b"new").is_err(), "the file does not exist");
     std::fs::write(&path, b"old").unwrap();
     let before = std::fs::metadata(&path).unwrap().ino();
@@ -190,8 +174,8 @@ fn unsupported_directory_sync_is_ignored() {
 
 #[test]
 fn read_only_lock_file_can_be_locked() {
-    let dir = Temp::new("foreign-lock");
-    let path = dir.0.join("lock");
+    let dir = tempdir().unwrap();
+    let path = dir.path().join("lock");
     drop(Lock::acquire(&path).unwrap());
     std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o444)).unwrap();
     let _first = Lock::acquire(&path).unwrap();

@@ -99,7 +99,8 @@ mod tests {
 
     #[test]
     fn every_path_component_can_be_a_pattern() {
-        let root = std::env::temp_dir().join(format!("tanist-include-{}", std::process::id()));
+        let temporary = tempfile::tempdir().unwrap();
+        let root = temporary.path();
         for (folder, file) in [("b.d", "x.conf"), ("a.d", "x.conf"), ("a.d", "y.conf"), ("c.d", "z.conf")] {
             std::fs::create_dir_all(root.join(folder)).unwrap();
             std::fs::write(root.join(folder).join(file), file).unwrap();
@@ -112,7 +113,6 @@ mod tests {
         assert_eq!(found("*.d/x.conf"), ["x.conf a.d", "x.conf b.d"]);
         assert_eq!(found("[ac].d/*.conf"), ["x.conf a.d", "y.conf a.d", "z.conf c.d"]);
         assert!(found("*/none.conf").is_empty() && found("none/*.conf").is_empty());
-        std::fs::remove_dir_all(&root).unwrap();
     }
 
     #[test]

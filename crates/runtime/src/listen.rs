@@ -206,13 +206,13 @@ mod tests {
 
     #[test]
     fn unix_socket_replaces_a_stale_file() {
-        let path = std::env::temp_dir().join(format!("tanist-listen-{}.sock", std::process::id()));
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("socket");
         drop(unix(&path, 0o700, None, 16).unwrap());
         let listener = unix(&path, 0o700, None, 16).unwrap();
         let mode = std::fs::metadata(&path).unwrap().permissions().mode();
         assert_eq!(mode & 0o777, 0o700);
         drop(listener);
-        std::fs::remove_file(&path).unwrap();
         let error = unix(Path::new("/nonexistent/x.sock"), 0, None, 16).unwrap_err();
         assert_eq!(error.to_string(), "Can't listen on the Unix socket: bind: No such file or directory");
     }

@@ -84,9 +84,10 @@ mod tests {
 
     #[test]
     fn oom_score_is_applied_and_restored() {
-        let file = std::env::temp_dir().join(format!("tanist-oom-{}", std::process::id()));
+        let dir = tempfile::tempdir().unwrap();
+        let file = dir.path().join("oom_score_adj");
         std::fs::write(&file, "22\n").expect("a file");
-        let mut oom = OomScore { file: file.clone(), state: None };
+        let mut oom = OomScore { file, state: None };
         let mut config = ServerConfig::default();
         let mut written = |config: &ServerConfig, is_replica| {
             oom.adjust(config, is_replica).expect("it can be written");
@@ -103,6 +104,5 @@ mod tests {
         }
         config.set("oom-score-adj", &["no"]).expect("a mode");
         assert_eq!(written(&config, true), "22");
-        std::fs::remove_file(file).expect("the file");
     }
 }

@@ -7,26 +7,26 @@ use rcgen::{
     BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair, SanType, date_time_ymd,
 };
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 use std::time::SystemTime;
 use tanist_config::ServerConfig;
 use tanist_config::choice::{TlsAuthClients, TlsAuthUser};
 use tanist_runtime::stream::{Connector, Stream};
 use tanist_runtime::tls::{self, Tls};
+use tempfile::TempDir;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpListener;
 
 /// Files of a test, in a directory that is removed on drop.
 struct Files {
-    dir: PathBuf,
+    dir: TempDir,
     authority: CertifiedIssuer<'static, KeyPair>,
 }
 
 impl Files {
     fn new(name: &str) -> Files {
-        let dir = std::env::temp_dir().join(format!("tanist-tls-{}-{name}", std::process::id()));
-        fs::create_dir_all(&dir).unwrap();
+        let dir = TempDir::with_prefix(format!("tanist-tls-{name}-")).unwrap();
         let mut params = CertificateParams::default();
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         let authority = CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap();
@@ -36,11 +36,11 @@ impl Files {
     }
 
     fn path(&self, name: &str) -> String {
-        self.dir.join(name).display().to_string()
+        self.dir.path().join(name).display().to_string()
     }
 
     fn write(&self, name: &str, text: &[u8]) {
-        fs::write(self.dir.join(name), text).unwrap();
+        fs::write(self.dir.path().join(name), text).unwrap();
     }
 
     /// Creates `name.crt` and `name.key`.
@@ -63,12 +63,6 @@ impl Files {
             tls_key_file: self.path(&format!("{name}.key")),
             ..ServerConfig::default()
         }
-    }
-}
-
-impl Drop for Files {
-    fn drop(&mut self) {
-        let _ = fs::remove_dir_all(&self.dir);
     }
 }
 

@@ -330,17 +330,17 @@ mod tests {
 
     #[test]
     fn copy_of_a_running_member_gets_a_new_id() {
-        let dir = std::env::temp_dir().join(format!("tanist-copied-state-{}", std::process::id()));
-        std::fs::create_dir_all(&dir).unwrap();
+        let temporary = tempfile::tempdir().unwrap();
+        let dir = temporary.path();
         let mut rng = Rng::from_seed(1);
         let (mut state, other) = (PersistentState::fresh(&mut rng), PersistentState::fresh(&mut rng));
         state.lineage.set_members(format!("2:{}+{}", state.node, other.node).parse().ok());
         let mut id =
-            |port| run_blocking(StateFile::new(&dir, port).read(&Os, None, &mut rng)).unwrap().unwrap().node;
+            |port| run_blocking(StateFile::new(dir, port).read(&Os, None, &mut rng)).unwrap().unwrap().node;
         let has_times = dir.metadata().unwrap().created().is_ok();
         for closed in [false, true] {
             state.closed = closed;
-            run_blocking(StateFile::new(&dir, 1).replace(&Os, &encode_state(&state))).unwrap();
+            run_blocking(StateFile::new(dir, 1).replace(&Os, &encode_state(&state))).unwrap();
             // File times advance in steps.
             std::thread::sleep(std::time::Duration::from_millis(20));
             std::fs::copy(dir.join("tanist-1.state"), dir.join("tanist-2.state")).unwrap();
@@ -348,41 +348,38 @@ mod tests {
             let copy = id(2);
             assert_eq!((copy == state.node, id(2)), (closed || !has_times, copy));
         }
-        std::fs::remove_dir_all(&dir).unwrap();
     }
 
     #[test]
     fn unreadable_file_of_another_port_stops_the_search() {
-        let dir = std::env::temp_dir().join(format!("tanist-unreadable-state-{}", std::process::id()));
-        std::fs::create_dir_all(&dir).unwrap();
+        let temporary = tempfile::tempdir().unwrap();
+        let dir = temporary.path();
         std::os::unix::fs::symlink("tanist-1.state", dir.join("tanist-1.state")).unwrap();
-        assert!(run_blocking(StateFile::find(&Os, &dir, &ServerConfig::default())).is_err());
-        std::fs::remove_dir_all(&dir).unwrap();
+        assert!(run_blocking(StateFile::find(&Os, dir, &ServerConfig::default())).is_err());
     }
 
     #[test]
     fn only_find_replaces_a_stale_link_by_the_file_of_a_former_port() {
-        let dir = std::env::temp_dir().join(format!("tanist-former-state-{}", std::process::id()));
-        std::fs::create_dir_all(&dir).unwrap();
+        let temporary = tempfile::tempdir().unwrap();
+        let dir = temporary.path();
         let (own, former) = (dir.join("tanist-1.state"), dir.join("tanist-2.state"));
         std::os::unix::fs::symlink(dir.join("gone/tanist-1.state"), &own).unwrap();
         std::fs::write(&former, "x").unwrap();
         let config = ServerConfig { port: 1, tls_port: 2, ..ServerConfig::default() };
-        assert!(run_blocking(StateFile::new(&dir, 1).can_be_found(&Os, &config)));
+        assert!(run_blocking(StateFile::new(dir, 1).can_be_found(&Os, &config)));
         assert!(own.is_symlink() && former.exists());
-        run_blocking(StateFile::find(&Os, &dir, &config)).unwrap();
+        run_blocking(StateFile::find(&Os, dir, &config)).unwrap();
         assert_eq!((std::fs::read(&own).unwrap(), former.exists()), (b"x".into(), false));
-        std::fs::remove_dir_all(&dir).unwrap();
     }
 
     #[test]
     fn only_one_process_can_use_a_state_file() {
-        let dir = std::env::temp_dir().join(format!("tanist-state-{}", std::process::id()));
-        std::fs::create_dir_all(&dir).unwrap();
-        let (mut one, mut two) = (StateFile::new(&dir, 1), StateFile::new(&dir, 1));
+        let temporary = tempfile::tempdir().unwrap();
+        let dir = temporary.path();
+        let (mut one, mut two) = (StateFile::new(dir, 1), StateFile::new(dir, 1));
         let mut rng = Rng::from_seed(1);
         assert_eq!(run_blocking(one.read(&Os, None, &mut rng)), Ok(None));
-        assert_eq!(std::fs::read_dir(&dir).unwrap().count(), 0, "reading no state leaves no file");
+        assert_eq!(std::fs::read_dir(dir).unwrap().count(), 0, "reading no state leaves no file");
         run_blocking(one.replace(&Os, b"x")).unwrap();
         assert!(run_blocking(two.replace(&Os, b"y")).is_err());
         let refusal = run_blocking(two.read(&Os, None, &mut rng)).unwrap_err();
@@ -390,6 +387,5 @@ mod tests {
         assert_eq!(std::fs::read(dir.join("tanist-1.state")).unwrap(), b"x");
         drop(one);
         run_blocking(two.replace(&Os, b"y")).unwrap();
-        std::fs::remove_dir_all(&dir).unwrap();
     }
 }

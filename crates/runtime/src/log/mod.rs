@@ -204,14 +204,12 @@ mod tests {
     use super::*;
 
     fn logged(format: Format, timestamps: Timestamps, write: impl FnOnce(&Handle)) -> String {
-        let name = format!("tanist-log-{}-{format:?}-{timestamps:?}.log", std::process::id());
-        let path = std::env::temp_dir().join(name);
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("log");
         let options = Options { file: Some(path.clone()), format, timestamps, ..Options::default() };
         let (layer, handle) = layer(options).unwrap();
         tracing::subscriber::with_default(tracing_subscriber::registry().with(layer), || write(&handle));
-        let text = std::fs::read_to_string(&path).unwrap();
-        std::fs::remove_file(&path).unwrap();
-        text
+        std::fs::read_to_string(&path).unwrap()
     }
 
     #[test]
@@ -266,9 +264,8 @@ mod tests {
 
     #[test]
     fn moved_file_is_reopened() {
-        let dir = std::env::temp_dir().join(format!("tanist-log-{}", std::process::id()));
-        std::fs::create_dir_all(&dir).unwrap();
-        let (path, moved) = (dir.join("a.log"), dir.join("a.log.1"));
+        let dir = tempfile::tempdir().unwrap();
+        let (path, moved) = (dir.path().join("a.log"), dir.path().join("a.log.1"));
         let (layer, _) = layer(Options { file: Some(path.clone()), ..Options::default() }).unwrap();
         tracing::subscriber::with_default(tracing_subscriber::registry().with(layer), || {
             tracing::info!("first");
@@ -277,7 +274,6 @@ mod tests {
         });
         assert!(std::fs::read_to_string(&moved).unwrap().ends_with("first\n"));
         assert!(std::fs::read_to_string(&path).unwrap().ends_with("second\n"));
-        std::fs::remove_dir_all(&dir).unwrap();
     }
 
     #[test]

@@ -108,9 +108,10 @@ mod tests {
     use super::*;
     use std::io::Read as _;
     use std::os::unix::net::{UnixDatagram, UnixListener};
+    use tempfile::TempDir;
 
-    fn sender(name: &str, facility: SyslogFacility) -> (Sender, PathBuf) {
-        let socket = std::env::temp_dir().join(format!("tanist-syslog-{}-{name}", std::process::id()));
+    fn sender(dir: &TempDir, facility: SyslogFacility) -> (Sender, PathBuf) {
+        let socket = dir.path().join("socket");
         (Sender::new(Syslog { socket: socket.clone(), ident: "shop".to_owned(), facility }), socket)
     }
 
@@ -123,7 +124,8 @@ mod tests {
 
     #[test]
     fn messages_reach_a_receiver_that_starts_late_stalls_and_restarts() {
-        let (mut sender, path) = sender("datagrams", SyslogFacility::Local3);
+        let dir = tempfile::tempdir().unwrap();
+        let (mut sender, path) = sender(&dir, SyslogFacility::Local3);
         let now = jiff::Timestamp::now();
         sender.send(Level::Notice, now, "lost");
         for _ in 0..2 {
@@ -143,13 +145,13 @@ mod tests {
 
     #[test]
     fn messages_on_a_stream_end_with_a_zero() {
-        let (mut sender, path) = sender("stream", SyslogFacility::User);
+        let dir = tempfile::tempdir().unwrap();
+        let (mut sender, path) = sender(&dir, SyslogFacility::User);
         let listener = UnixListener::bind(&path).unwrap();
         sender.send(Level::Debug, jiff::Timestamp::now(), "one");
         drop(sender);
         let mut text = String::new();
         listener.accept().unwrap().0.read_to_string(&mut text).unwrap();
         assert!(text.starts_with("<15>") && text.ends_with("]: one\0"), "{text}");
-        std::fs::remove_file(path).unwrap();
     }
 }

@@ -511,7 +511,7 @@ async fn unsupported_files_are_named_with_a_command_that_helps() {
     follow_advice(&files, &error("plain.p12", "plain.key").why.replace("new.pem", "new.pem -passin pass:"));
     connect(&own, &pair("new.pem", "new.pem")).await.unwrap();
     // OpenSSL 1.1 has no providers.
-    if files.dir.join("des.key").exists() {
+    if files.dir.path().join("des.key").exists() {
         let passwords = "new.key -passin pass:sesame -passout pass:sesame";
         follow_advice(&files, &error("plain.crt", "des.key").why.replace("new.key", passwords));
         let converted =
