@@ -47,6 +47,7 @@ const COMPONENTS: [&str; 10] = [
 pub(crate) fn verify(lints: bool) -> Result<()> {
     step("format", cargo().args(["fmt", "--all", "--check"]))?;
     lint_python()?;
+    check_dependencies()?;
     if lints {
         let clippy = ["clippy", "--quiet", "--workspace", "--all-targets", "--", "--deny", "warnings"];
         step("lints", cargo().args(clippy))?;
@@ -60,12 +61,32 @@ pub(crate) fn verify(lints: bool) -> Result<()> {
     Ok(())
 }
 
-/// Runs Ruff on all Python files. The variable `RUFF` can name the program.
+/// Runs Ruff on all Python files.
 fn lint_python() -> Result<()> {
-    let mut ruff = Command::new(std::env::var_os("RUFF").unwrap_or_else(|| "ruff".into()));
-    output(Command::new(ruff.get_program()).arg("--version"))
+    let mut ruff = tool("RUFF", "ruff")
         .context("install Ruff in the version that ruff.toml requires, for example with pip")?;
-    step("lints of Python", ruff.current_dir(root()).args(["check", "--quiet"]))
+    step("lints of Python", ruff.args(["check", "--quiet"]))
+}
+
+/// Checks the licences, duplicate versions and sources of all dependencies against `deny.toml`.
+fn check_dependencies() -> Result<()> {
+    let mut deny = tool("CARGO_DENY", "cargo-deny")
+        .context("install cargo-deny, for example with `cargo install --locked cargo-deny`")?;
+    // An exception that is no longer needed is an error, too.
+    let unneeded =
+        ["--deny", "unmatched-skip", "--deny", "unnecessary-skip", "--deny", "license-not-encountered"];
+    step(
+        "dependencies",
+        deny.args(["--workspace", "check"]).args(unneeded).args(["licenses", "bans", "sources"]),
+    )
+}
+
+/// Returns a command that runs `program`, or the program in `variable`, in the repository. Fails if it is not installed.
+fn tool(variable: &str, program: &str) -> Result<Command> {
+    let mut tool = Command::new(std::env::var_os(variable).unwrap_or_else(|| program.into()));
+    output(Command::new(tool.get_program()).arg("--version"))?;
+    tool.current_dir(root());
+    Ok(tool)
 }
 
 /// Checks that no core depends on an impure crate, and that each has the lint file that forbids clocks, files
