@@ -1,5 +1,6 @@
-//! What a replica sent about itself with `REPLCONF`.
+//! The options of `REPLCONF`, in which a replica describes itself: their encoding and their parser.
 
+use crate::primary_link::Handshake;
 use crate::wire::Ack;
 use tanist_resp::Args;
 use tanist_types::{BootCount, Epoch, LogPos, NodeId, RunId};
@@ -72,6 +73,25 @@ pub enum Replconf {
 /// The command is invalid; the text is the error reply.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct BadReplconf(pub String);
+
+/// Returns the `REPLCONF` commands of a handshake. Options are sent separately, because other servers reject ours.
+pub(crate) fn replconf_commands(h: &Handshake) -> Vec<Vec<String>> {
+    macro_rules! replconf {
+        ($($word:expr),*) => { vec!["REPLCONF".to_owned(), $($word.to_string()),*] };
+    }
+    let group_of: Vec<String> = h.group_of.iter().map(NodeId::to_string).collect();
+    let commands = [
+        Some(replconf!["listening-port", h.port]),
+        h.announce_ip.as_ref().map(|ip| replconf!["ip-address", ip]),
+        Some(replconf!["capa", "eof", "capa", "psync2", "capa", "tanist"]),
+        Some(replconf!["version", h.version]),
+        Some(replconf!["tanist-id", h.group.as_deref().unwrap_or("-"), h.node, h.run, h.boot.0]),
+        Some(replconf!["tanist-pos", h.epochs.0, h.epochs.1]),
+        (!group_of.is_empty()).then(|| replconf!["tanist-group-of", group_of.join("+")]),
+        h.restore.then(|| replconf!["tanist-restore", 1]),
+    ];
+    commands.into_iter().flatten().collect()
+}
 
 impl ReplicaInfo {
     /// Handles one `REPLCONF` command (`args[0]` is its name). If any option is invalid, none is stored.
@@ -260,6 +280,34 @@ mod tests {
         assert_eq!(info.filter, SnapshotFilter::Functions);
         assert_eq!(info.epochs, Some((Epoch(7), Epoch(5))));
         assert_eq!(info.id.map(|id| (id.group, id.boot)), Some((Some("mygroup".into()), BootCount(3))));
+    }
+
+    #[test]
+    fn options_of_a_handshake_round_trip() {
+        let (node, run) = ("a".repeat(40).parse().unwrap(), "b".repeat(40).parse().unwrap());
+        let id = TanistId { group: None, node, run, boot: BootCount(3) };
+        let sent = Handshake {
+            user: String::new(),
+            password: String::new(),
+            port: 6380,
+            announce_ip: Some("h".into()),
+            version: "7.2.4".into(),
+            group: None,
+            node,
+            run,
+            boot: id.boot,
+            epochs: (Epoch(7), Epoch(5)),
+            request: crate::PsyncRequest::Full,
+            restore: true,
+            group_of: vec![node; 2],
+        };
+        let mut info = ReplicaInfo::default();
+        for words in replconf_commands(&sent) {
+            assert_eq!(send(&mut info, &words.join(" ")), Ok(Replconf::Stored));
+        }
+        assert!(info.eof && info.psync2 && info.tanist && info.restores);
+        assert_eq!((info.port, info.ip, info.version), (Some(6380), sent.announce_ip, Some([7, 2, 4])));
+        assert_eq!((info.id, info.epochs, info.group_of), (Some(id), Some(sent.epochs), sent.group_of));
     }
 
     #[test]

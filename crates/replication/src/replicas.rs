@@ -212,7 +212,7 @@ impl Replicas {
         if let Some((promised, _)) = link.info.epochs
             && promised > epoch
         {
-            out.extend_from_slice(format!("-FENCED {promised}\r\n").as_bytes());
+            crate::wire::put_fenced(out, promised);
             return SyncDecision::Fenced;
         }
         let reason = match request.request {

@@ -82,6 +82,15 @@ pub enum PsyncReply {
     Refused(String),
 }
 
+impl PsyncReply {
+    /// The error that is parsed as [`PsyncReply::Cloned`].
+    pub const CLONED: &'static str = "CLONED another process has used this node id";
+    /// The error that is parsed as [`PsyncReply::Foreign`].
+    pub const FOREIGN: &'static str = "FOREIGN this node does not belong to that group";
+    /// The error of a replica without a link to its primary; parsed as [`PsyncReply::NotNow`].
+    pub const NO_LINK: &'static str = "NOMASTERLINK Can't SYNC while not connected with my master";
+}
+
 /// Parses the arguments of `PSYNC`. An invalid id or offset requests a full resync.
 #[must_use]
 pub fn parse_psync(id: &[u8], offset: &[u8]) -> PsyncRequest {
@@ -95,18 +104,12 @@ pub fn parse_psync(id: &[u8], offset: &[u8]) -> PsyncRequest {
 
 /// Appends a `PSYNC` command.
 pub fn put_psync(out: &mut Vec<u8>, request: PsyncRequest) {
-    match request {
-        PsyncRequest::Full => encode_command(out, &[b"PSYNC", b"?", b"-1"]),
-        PsyncRequest::From { id, pos } => {
-            let mut digits = itoa::Buffer::new();
-            encode_command(out, &[b"PSYNC", &id.hex(), digits.format(u128::from(pos.0) + 1).as_bytes()]);
-        }
-        PsyncRequest::TakeOver { id, pos } => {
-            let mut digits = itoa::Buffer::new();
-            let offset = digits.format(u128::from(pos.0) + 1).as_bytes();
-            encode_command(out, &[b"PSYNC", &id.hex(), offset, b"FAILOVER"]);
-        }
-    }
+    let (PsyncRequest::From { id, pos } | PsyncRequest::TakeOver { id, pos }) = request else {
+        return encode_command(out, &[b"PSYNC", b"?", b"-1"]);
+    };
+    let offset = (u128::from(pos.0) + 1).to_string();
+    let args: [&[u8]; 4] = [b"PSYNC", &id.hex(), offset.as_bytes(), b"FAILOVER"];
+    encode_command(out, if matches!(request, PsyncRequest::TakeOver { .. }) { &args } else { &args[..3] });
 }
 
 /// Appends the line `+CONTINUE`. Replicas without PSYNC2 get no id.
@@ -127,6 +130,11 @@ pub fn put_full_sync(out: &mut Vec<u8>, id: ReplId, pos: LogPos, primary: Option
     out.extend_from_slice(format!(" {pos}").as_bytes());
     put_primary_state(out, primary);
     out.extend_from_slice(b"\r\n");
+}
+
+/// Appends the line of [`PsyncReply::Fenced`].
+pub(crate) fn put_fenced(out: &mut Vec<u8>, promised: Epoch) {
+    out.extend_from_slice(format!("-FENCED {promised}\r\n").as_bytes());
 }
 
 fn put_primary_state(out: &mut Vec<u8>, primary: Option<PrimaryState>) {
@@ -333,8 +341,18 @@ mod tests {
             assert_eq!(parse_psync_reply(line.trim_ascii_end()), expected);
         }
         assert_eq!(parse_psync_reply(b"+CONTINUE"), PsyncReply::Continue { id: None, primary: None });
-        assert_eq!(parse_psync_reply(b"-FENCED 7"), PsyncReply::Fenced(Epoch(7)));
-        assert!(matches!(parse_psync_reply(b"-NOMASTERLINK Can't SYNC"), PsyncReply::NotNow(_)));
+        let mut fenced = Vec::new();
+        put_fenced(&mut fenced, Epoch(7));
+        assert_eq!(
+            (&*fenced, parse_psync_reply(&fenced)),
+            (&b"-FENCED 7\r\n"[..], PsyncReply::Fenced(Epoch(7)))
+        );
+        let parse = |error| parse_psync_reply(format!("-{error}").as_bytes());
+        assert_eq!(
+            [PsyncReply::CLONED, PsyncReply::FOREIGN].map(parse),
+            [PsyncReply::Cloned, PsyncReply::Foreign]
+        );
+        assert!(matches!(parse(PsyncReply::NO_LINK), PsyncReply::NotNow(_)));
         for bad in
             [&b"+FULLRESYNC"[..], b"+FULLRESYNC x y", b"-ERR", b"", b"+FULLRESYNC \xff 1", b"-FENCED x"]
         {

@@ -580,26 +580,8 @@ fn handshake_commands(i: &Handshake) -> (Vec<u8>, VecDeque<Expect>) {
     } else {
         command(&[b"AUTH", &lossless::bytes(&i.user), &lossless::bytes(&i.password)], Expect::Auth);
     }
-    let port = i.port.to_string();
-    command(&[b"REPLCONF", b"listening-port", port.as_bytes()], Expect::Any);
-    if let Some(ip) = &i.announce_ip {
-        command(&[b"REPLCONF", b"ip-address", ip.as_bytes()], Expect::Any);
-    }
-    command(&[b"REPLCONF", b"capa", b"eof", b"capa", b"psync2", b"capa", b"tanist"], Expect::Any);
-    command(&[b"REPLCONF", b"version", i.version.as_bytes()], Expect::Any);
-    let group = i.group.as_deref().unwrap_or("-");
-    let boot = i.boot.0.to_string();
-    let id: [&[u8]; 6] =
-        [b"REPLCONF", b"tanist-id", group.as_bytes(), &i.node.hex(), &i.run.hex(), boot.as_bytes()];
-    command(&id, Expect::Any);
-    let (promised, accepted) = (i.epochs.0.to_string(), i.epochs.1.to_string());
-    command(&[b"REPLCONF", b"tanist-pos", promised.as_bytes(), accepted.as_bytes()], Expect::Any);
-    if !i.group_of.is_empty() {
-        let ids: Vec<String> = i.group_of.iter().map(NodeId::to_string).collect();
-        command(&[b"REPLCONF", b"tanist-group-of", ids.join("+").as_bytes()], Expect::Any);
-    }
-    if i.restore {
-        command(&[b"REPLCONF", b"tanist-restore", b"1"], Expect::Any);
+    for words in crate::replica_info::replconf_commands(i) {
+        command(&words.iter().map(String::as_bytes).collect::<Vec<_>>(), Expect::Any);
     }
     (out, expected)
 }

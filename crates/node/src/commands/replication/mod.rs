@@ -13,7 +13,9 @@ use crate::context::Ctx;
 use crate::error::{Error, Outcome};
 use crate::output::LogLevel;
 use crate::replication::Membership;
-use tanist_replication::{Address, LinkId, PsyncRequest, Replconf, Role, SyncRequest, parse_psync};
+use tanist_replication::{
+    Address, LinkId, PsyncReply, PsyncRequest, Replconf, Role, SyncRequest, parse_psync,
+};
 use tanist_resp::Args;
 
 const ADMIN: Flags = Flags::ADMIN.and(Flags::NOSCRIPT);
@@ -205,13 +207,13 @@ fn start_sync(ctx: &mut Ctx<'_>, request: SyncRequest) -> Outcome {
     let streaming = ctx.node.repl.upstream.as_ref().is_some_and(|up| up.link.is_streaming());
     // A node without a role has no log to serve, except to another one that lost more of it.
     if ctx.node.is_replica() && !restores && (!streaming || ctx.node.repl.is_resuming()) {
-        return Err(Error::new("NOMASTERLINK Can't SYNC while not connected with my master"));
+        return Err(Error::fixed(PsyncReply::NO_LINK));
     }
     if ctx.node.repl.stalls.has_partial_entry() {
         return Err(Error::PARTIAL_ENTRY);
     }
     if ctx.node.repl.is_foreign_replica(link, &ctx.node.log) {
-        return Err(Error::fixed("FOREIGN this node does not belong to that group"));
+        return Err(Error::fixed(PsyncReply::FOREIGN));
     }
     if ctx.node.repl.is_clone(link, &ctx.node.log, ctx.now) {
         let name = ctx.node.repl.replica_name(link);
@@ -219,7 +221,7 @@ fn start_sync(ctx: &mut Ctx<'_>, request: SyncRequest) -> Outcome {
             LogLevel::Warning,
             format!("Replica {name} runs with a copy of a member's files: it needs a new id"),
         );
-        return Err(Error::fixed("CLONED another process has used this node id"));
+        return Err(Error::fixed(PsyncReply::CLONED));
     }
     // From now on the connection carries only the snapshot and the log.
     crate::commands::connection::stop_messages(ctx);

@@ -138,8 +138,8 @@ fn parse_answer(question: &Question, replies: &[Value], own: RunId) -> Option<An
     let last = replies.last()?;
     match question {
         Question::Primary { .. } => {
-            let is_tanist =
-                replies.iter().filter_map(Value::as_str).any(|info| info.contains("\ntanist_version:"));
+            let mut fields = replies.iter().filter_map(Value::as_str).flat_map(tanist_protocol::info::fields);
+            let is_tanist = fields.any(|(name, _)| name == "tanist_version");
             match last {
                 _ if is_tanist => Some(Answer::Assigns(parse_address(last))),
                 Value::Error(_) => is_denied(last).then_some(Answer::Refused),
