@@ -37,6 +37,7 @@ mod request;
 mod status;
 #[cfg(test)]
 mod tests;
+mod vote;
 
 pub use address::Address;
 pub use hello::{HELLO_CHANNEL, Hello};
@@ -46,3 +47,4 @@ pub use request::{
     BadRequest, FenceRequest, FollowRequest, PickPolicy, PrepareRequest, PromoteRequest, Request,
 };
 pub use status::{DiskCondition, LinkState, NodeRole, NodeStatus};
+pub use vote::{DownReply, DownRequest, SENTINEL_PREFIX, Vote, connection_name, is_connection_of};

@@ -13,7 +13,7 @@ words! {
     }
 }
 
-/// A promise to follow no primary of a lower epoch, and in this epoch only the decisions of this leader (G2).
+/// A promise to follow no primary of a lower epoch, and in this epoch only the decisions of this leader (F1).
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Promise {
     /// The epoch.

@@ -41,11 +41,16 @@ fn status_reply(fields: &str) -> Value {
     Value::Array(with_ids(fields).split([' ', '=']).map(|word| Value::Bulk(word.into())).collect())
 }
 
-fn written(status: &NodeStatus, proto: Proto) -> Value {
-    let (mut bytes, mut decoder) = (Vec::new(), Decoder::new());
-    status.write(&mut Reply::new(&mut bytes, proto));
-    decoder.feed(&bytes);
+fn decoded(bytes: &[u8]) -> Value {
+    let mut decoder = Decoder::new();
+    decoder.feed(bytes);
     decoder.next().unwrap().unwrap()
+}
+
+fn written(status: &NodeStatus, proto: Proto) -> Value {
+    let mut bytes = Vec::new();
+    status.write(&mut Reply::new(&mut bytes, proto));
+    decoded(&bytes)
 }
 
 fn parse_request<W: AsRef<[u8]>>(args: &[W]) -> Result<Request, BadRequest> {
@@ -244,6 +249,42 @@ fn hello_has_the_format_of_redis() {
     for bad in [&text[1..40], "", ",,,,,,,", &text.replace("6379", "99999"), &format!("{text},9")] {
         assert_eq!(Hello::parse(bad.as_bytes()), None, "{bad}");
     }
+}
+
+#[test]
+fn requests_between_sentinels_have_the_format_of_redis() {
+    let parse =
+        |line: &str| DownRequest::parse(&with_ids(line).split(' ').map(Vec::from).collect::<Vec<_>>());
+    let report = DownRequest { primary: Some(at("::1", 6379)), epoch: Epoch(7), candidate: None };
+    for (line, request) in [
+        ("::1 6379 7 <c>", DownRequest { candidate: Some(id('c')), ..report.clone() }),
+        ("::1 6379 7 *", report),
+        ("0.0.0.0 0 0 *", DownRequest::default()),
+    ] {
+        assert_eq!(request.words().join(" "), with_ids(&format!("SENTINEL is-master-down-by-addr {line}")));
+        assert_eq!(parse(line), Some(request));
+    }
+    assert_eq!(parse("h 65536 0 x"), Some(DownRequest::default()));
+    assert_eq!(["h x 0 *", "h 1 -1 *", "h 1 0"].map(parse), [None, None, None]);
+    let name = connection_name(id('c'), "cmd");
+    assert_eq!(name, "sentinel-cccccccc-cmd");
+    assert!(is_connection_of(&name, id('c')) && !is_connection_of(&name, id('d')));
+}
+
+#[test]
+fn replies_between_sentinels_have_the_format_of_redis() {
+    let granted = DownReply { is_down: true, vote: Vote { epoch: Epoch(7), leader: Some(id('c')) } };
+    for (text, reply) in [(":1 $40 <c> :7 ", granted), (":0 $1 * :0 ", DownReply::default())] {
+        for proto in [Proto::Resp2, Proto::Resp3] {
+            let mut bytes = Vec::new();
+            reply.write(&mut Reply::new(&mut bytes, proto));
+            assert_eq!(bytes, with_ids(&format!("*3 {text}")).replace(' ', "\r\n").as_bytes());
+            assert_eq!(DownReply::parse(&decoded(&bytes)), Some(reply));
+        }
+    }
+    let negative = decoded(with_ids("*3\r\n:1\r\n$40\r\n<c>\r\n:-1\r\n").as_bytes());
+    assert_eq!(DownReply::parse(&negative), Some(DownReply { is_down: true, ..DownReply::default() }));
+    assert_eq!(DownReply::parse(&decoded(b"-NOPERM\r\n")), None);
 }
 
 #[test]

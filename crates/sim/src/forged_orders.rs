@@ -59,7 +59,8 @@ impl World {
         }
         let (epoch, run, key) = (s.promised.epoch, s.run, s.key);
         let Some(leader) = s.promised.leader else { return };
-        let status = self.observe(node, &[b"TANIST", b"STATUS"]);
+        let status =
+            self.observe(node, &Request::Status.words().iter().map(String::as_bytes).collect::<Vec<_>>());
         let Some(id) = status.as_ref().and_then(NodeStatus::parse).map(|s| s.node_id) else { return };
         let extra = ByteLen(1 + self.fault_rng.below(10_000));
         let mut request =

@@ -76,7 +76,7 @@ pub(crate) struct InvariantChecker {
     /// The length of each history, as written by its primary.
     history_ends: BTreeMap<ReplId, LogPos>,
     /// The leader for which each sentinel has voted in each epoch.
-    votes: BTreeMap<(HostId, u64), String>,
+    votes: BTreeMap<(HostId, u64), RunId>,
     /// The number of replicas that a primary must have heard from to accept a write, and within which time.
     needed: Option<(usize, Duration)>,
     /// When a data node last received data from a replica, by connection.
@@ -380,10 +380,9 @@ impl InvariantChecker {
     }
 
     /// W4: a sentinel votes for one leader per epoch.
-    pub(crate) fn voted(&mut self, voter: HostId, epoch: u64, leader: &str) {
-        let first = self.votes.entry((voter, epoch)).or_insert_with(|| leader.to_owned());
+    pub(crate) fn voted(&mut self, voter: HostId, epoch: u64, leader: RunId) {
+        let first = *self.votes.entry((voter, epoch)).or_insert(leader);
         if first != leader {
-            let first = first.clone();
             self.fail(format!("W4: {voter} has voted in epoch {epoch} for {first} and for {leader}"));
         }
     }
@@ -542,11 +541,11 @@ mod tests {
     #[test]
     fn second_vote_is_detected() {
         let mut watch = InvariantChecker::default();
-        watch.voted(HostId::sentinel(0), 1, "a");
-        watch.voted(HostId::sentinel(0), 1, "a");
-        watch.voted(HostId::sentinel(1), 1, "b");
+        watch.voted(HostId::sentinel(0), 1, RunId::from_bytes([b'a'; 20]));
+        watch.voted(HostId::sentinel(0), 1, RunId::from_bytes([b'a'; 20]));
+        watch.voted(HostId::sentinel(1), 1, RunId::from_bytes([b'b'; 20]));
         assert_eq!(watch.broken, None);
-        watch.voted(HostId::sentinel(0), 1, "b");
+        watch.voted(HostId::sentinel(0), 1, RunId::from_bytes([b'b'; 20]));
         assert!(watch.broken.unwrap().starts_with("W4"));
     }
 

@@ -9,11 +9,12 @@ use crate::trace::Text;
 use crate::world::{SENTINEL_PORT, sentinel_conf};
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr};
+use tanist_protocol::{DownReply, Vote};
 use tanist_resp::{Batch, Decoder, Limits, Value};
 use tanist_sentinel::core::{
     Config, Input, Level, LinkId, LinkLoss, Output, PersistId, ProcessInfo, Sentinel, SessionId,
 };
-use tanist_types::{Mono, Now, Rng};
+use tanist_types::{Mono, Now, Rng, RunId};
 
 /// The sentinel's configuration file.
 const FILE: &str = "/data/sentinel.conf";
@@ -256,12 +257,10 @@ pub(crate) fn vote_in_file(file: &[u8]) -> Option<u64> {
     text.lines().filter_map(|line| line.strip_prefix(STATEMENT)?.split(' ').nth(1)?.parse().ok()).max()
 }
 
-/// Parses the reply to a vote request: epoch and leader.
-fn vote(value: &Value) -> Option<(u64, &str)> {
-    let Value::Array(parts) = value else { return None };
-    let [Value::Int(_), leader, Value::Int(epoch)] = parts.as_slice() else { return None };
-    let leader = leader.as_str().filter(|l| l.len() == 40)?;
-    Some((u64::try_from(*epoch).ok()?, leader))
+/// Returns the epoch and the leader if this is a reply with a vote.
+fn vote(value: &Value) -> Option<(u64, RunId)> {
+    let Vote { epoch, leader } = DownReply::parse(value)?.vote;
+    Some((epoch.0, leader?))
 }
 
 fn ip(host: &str) -> IpAddr {

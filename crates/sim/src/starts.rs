@@ -121,7 +121,8 @@ impl World {
         // An operator who replaces files and then sends `REPLICAOF NO ONE` restores a backup. A Redis sentinel does not.
         let is_sentinel =
             self.plan.faults.kinds.contains(&FaultKind::LoseState) || self.fault_rng.chance(1, 4);
-        let name = if is_sentinel { "sentinel-00000000-cmd" } else { "operator" };
+        let sentinel = tanist_protocol::connection_name(tanist_types::RunId::from_bytes([0; 20]), "cmd");
+        let name = if is_sentinel { &sentinel } else { "operator" };
         let naming = ["CLIENT", "SETNAME", name].map(str::to_owned).to_vec();
         self.order_all(id, &[naming, ["REPLICAOF".to_owned()].into_iter().chain(target).collect()]);
     }

@@ -215,7 +215,7 @@ impl Session {
     /// Whether the client seems to be a sentinel.
     pub(crate) fn is_sentinel(&self) -> bool {
         self.sentinel
-            || self.name.starts_with(b"sentinel-")
+            || self.name.starts_with(tanist_protocol::SENTINEL_PREFIX.as_bytes())
             || SENTINEL_CHANNELS.iter().any(|channel| self.channels.contains(*channel))
     }
 
@@ -235,7 +235,7 @@ impl Session {
     /// Whether this is the connection on which a Tanist sentinel sends commands. Other clients may ask for
     /// the status too.
     pub(crate) fn is_tanist_sentinel(&self) -> bool {
-        self.sentinel && self.name.starts_with(b"sentinel-")
+        self.sentinel && self.name.starts_with(tanist_protocol::SENTINEL_PREFIX.as_bytes())
     }
 
     /// Whether its command is blocked or delayed.

@@ -3,12 +3,13 @@
 use super::members::{ABSTAINS, IN_PROGRESS};
 use super::{Call, Done, show};
 use crate::core::failover::Kind;
-use crate::core::group::{DataNode, Group, GroupId, NodeIx, Peer, PeerIx, Reconf, Vote};
+use crate::core::group::{DataNode, Group, GroupId, NodeIx, Peer, PeerIx, Reconf};
 use crate::core::links::Addr;
 use crate::core::{Level, Sentinel, Subject, conf};
+use tanist_protocol::{DownReply, DownRequest};
 use tanist_resp::Reply;
 use tanist_text::glob;
-use tanist_types::{Epoch, RunId};
+use tanist_types::Epoch;
 
 /// Redis' error for an unknown group.
 pub(super) const NO_SUCH_GROUP: &str = "ERR No such master with that name";
@@ -71,43 +72,15 @@ impl Sentinel {
     }
 
     pub(crate) fn cmd_is_down(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Done {
-        let (Some(port), Some(epoch)) =
-            (Self::required_number(call, 3, r), call.number(4).and_then(|n| u64::try_from(n).ok()))
-        else {
-            if call.number(3).is_some() {
-                r.error(super::NOT_A_NUMBER);
-            }
+        let Some(request) = DownRequest::parse(&call.args[2..]) else {
+            r.error(super::NOT_A_NUMBER);
             return Done::Now;
         };
-        let session = call.session;
-        let candidate: Option<RunId> = call.text(5).parse().ok();
-        let sender = self.sessions.all.get(&session).map(|s| s.name.clone()).unwrap_or_default();
-        let addr = u16::try_from(port).ok().map(|p| Addr::new(&call.text(2), p));
-        let groups = addr.map_or_else(Vec::new, |a| self.groups_at(&a));
-        let Some(group) = groups.first().copied() else {
-            let bytes = self.down_reply(session, false, Vote::default());
-            r.raw(&bytes);
-            return Done::Now;
-        };
-        self.with_group(group, |s, g| {
-            let known = match &candidate {
-                Some(id) => g.peer_by_id(id),
-                None => s.peer_of_session(g, &sender),
-            };
-            if let Some(ix) = known {
-                s.peer_asked(g, ix);
-            }
-            let down = g.primary().detector.down() && !s.in_tilt();
-            match candidate {
-                Some(id) => s.vote_asked(g, session, Epoch(epoch), id, down),
-                None => {
-                    let bytes = s.down_reply(session, down, Vote::default());
-                    s.reply(session, bytes);
-                }
-            }
-        });
-        self.asked_sharing(&groups, &sender, candidate, Epoch(epoch));
-        Done::Later
+        if self.peer_asked(call.session, &request) {
+            return Done::Later;
+        }
+        DownReply::default().write(r);
+        Done::Now
     }
 
     /// Returns how many sentinels can vote, and whether they reach the quorum and a majority.

@@ -172,8 +172,8 @@ impl Sentinel {
         ];
         self.common(g, &mut f, &p.link, &p.detector, false);
         f.push(("last-hello-message", self.since(p.last_hello)));
-        f.push(("voted-leader", p.vote.map_or_else(|| "?".to_owned(), |(_, id)| id.to_string())));
-        f.push(("voted-leader-epoch", p.vote.map_or(0, |(e, _)| e.0).to_string()));
+        f.push(("voted-leader", p.vote.leader.map_or_else(|| "?".to_owned(), |id| id.to_string())));
+        f.push(("voted-leader-epoch", p.vote.epoch.to_string()));
         f
     }
 }

@@ -13,10 +13,12 @@
 //! If the file is not writable at all, votes are kept in memory: see `unwritable`.
 
 use crate::core::election::VoteStore;
-use crate::core::group::{Group, GroupId, Vote};
+use crate::core::group::{Group, GroupId};
 use crate::core::{Level, Output, PersistId, Sentinel, SessionId, timing};
 use std::collections::VecDeque;
 use std::time::Duration;
+use tanist_protocol::{DownReply, Vote};
+use tanist_resp::{Proto, Reply};
 use tanist_types::Mono;
 
 #[derive(Clone, PartialEq, Debug)]
@@ -112,6 +114,13 @@ impl Disk {
     }
 }
 
+/// Encodes the reply to another sentinel's request.
+fn down_reply(is_down: bool, vote: Vote) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    DownReply { is_down, vote }.write(&mut Reply::new(&mut bytes, Proto::Resp2));
+    bytes
+}
+
 impl Sentinel {
     /// Sends bytes to a session, after its queued replies.
     pub(crate) fn reply(&mut self, session: SessionId, bytes: Vec<u8>) {
@@ -158,9 +167,14 @@ impl Sentinel {
             let (group, granted) = (g.id, g.vote);
             self.disk.held.push_back(QueuedReply::Vote { session, group, down, granted });
         } else {
-            let bytes = self.down_reply(session, down, g.durable_vote);
+            let bytes = down_reply(down, g.durable_vote);
             self.reply(session, bytes);
         }
+    }
+
+    /// Replies to a request that is not for a vote.
+    pub(crate) fn reply_down(&mut self, session: SessionId, down: bool) {
+        self.reply(session, down_reply(down, Vote::default()));
     }
 
     /// Votes, and marks the file as outdated.
@@ -231,7 +245,7 @@ impl Sentinel {
                 QueuedReply::Exit => self.out.push(Output::Exit { status: 0 }),
                 QueuedReply::Vote { session, group, down, granted } => {
                     let vote = if counts { granted } else { self.revoke_vote(group, granted) };
-                    let bytes = self.down_reply(session, down, vote);
+                    let bytes = down_reply(down, vote);
                     self.out.push(Output::Reply { session, bytes });
                 }
             }

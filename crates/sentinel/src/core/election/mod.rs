@@ -13,10 +13,11 @@ mod unwritable;
 pub(crate) use unwritable::VoteStore;
 
 use crate::core::failover::{Electing, Failover, Kind, Phase};
-use crate::core::group::{Group, Vote};
+use crate::core::group::Group;
 use crate::core::monitor::is_foreign_member;
 use crate::core::{Level, Output, PersistId, Sentinel, SessionId, Subject, timing};
 use std::time::Duration;
+use tanist_protocol::Vote;
 use tanist_types::{Epoch, Mono, Rng, RunId};
 
 impl Sentinel {
@@ -149,10 +150,8 @@ impl Sentinel {
         if !e.durable {
             return;
         }
-        let ours = |v: &(Epoch, RunId)| v.0 == epoch && v.1 == self.me;
-        let in_epoch = |v: &(Epoch, RunId)| v.0 >= epoch;
-        let votes = 1 + g.peers.values().filter(|p| p.vote.as_ref().is_some_and(ours)).count();
-        let answered = g.peers.values().filter(|p| p.vote.as_ref().is_some_and(in_epoch)).count();
+        let votes = 1 + g.peers.values().filter(|p| p.vote == Vote { epoch, leader: Some(self.me) }).count();
+        let answered = g.peers.values().filter(|p| p.vote.epoch >= epoch).count();
         let reachable = g.reachable_peers();
         let opposed = votes <= answered;
         // As in Redis an operator's request needs no majority, but it must not override another leader of the
@@ -181,7 +180,7 @@ impl Sentinel {
     pub(crate) fn election_timed_out(&mut self, g: &mut Group) {
         let ordered = g.failover.as_ref().is_some_and(|f| f.kind.is_ordered());
         let opposed = g.failover.as_ref().is_some_and(|f| {
-            g.peers.values().any(|p| p.vote.is_some_and(|(e, l)| e >= f.epoch && l != self.me))
+            g.peers.values().any(|p| p.vote.epoch >= f.epoch && p.vote.leader != Some(self.me))
         });
         let Some(Phase::Electing(e)) = g.failover.as_ref().map(|f| &f.phase) else { return };
         if ordered && e.durable && !opposed {

@@ -19,8 +19,8 @@ use crate::core::{PersistId, timing};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tanist_metrics::Failovers;
-use tanist_protocol::{NodeRole, NodeStatus, PickPolicy};
-use tanist_types::{ConfigEpoch, Epoch, Mono, NodeId, RunId};
+use tanist_protocol::{NodeRole, NodeStatus, PickPolicy, Vote};
+use tanist_types::{ConfigEpoch, Mono, NodeId, RunId};
 
 /// Id of a group, in order of creation.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
@@ -190,9 +190,8 @@ pub(crate) struct Peer {
     pub(crate) config_epoch: ConfigEpoch,
     /// When it last reported the primary as down; `None` if it has reported it as up since.
     pub(crate) down_reported_at: Option<Mono>,
-    pub(crate) asked: Option<Mono>,
-    /// The last vote that it reported.
-    pub(crate) vote: Option<(Epoch, RunId)>,
+    /// The last vote with a leader that it reported.
+    pub(crate) vote: Vote,
     /// Its former address, if another sentinel has announced the same one.
     pub(crate) lost_addr: Option<Addr>,
     /// Whether it has been logged that it rejects our commands.
@@ -204,14 +203,6 @@ impl Peer {
     pub(crate) fn is_reachable(&self) -> bool {
         self.link.is_usable() && !self.detector.down()
     }
-}
-
-/// A vote of this sentinel.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub(crate) struct Vote {
-    pub(crate) epoch: Epoch,
-    /// Lost in a restart, unlike the epoch.
-    pub(crate) leader: Option<RunId>,
 }
 
 /// A monitored group.
@@ -353,8 +344,7 @@ impl Group {
                 last_hello: now,
                 config_epoch: ConfigEpoch(0),
                 down_reported_at: None,
-                asked: None,
-                vote: None,
+                vote: Vote::default(),
                 lost_addr: None,
                 complained: false,
             },

@@ -3,12 +3,12 @@
 //! A request for a vote contains the address of the primary, not the name of the group. Therefore these
 //! groups also share their votes: the latest one counts for all. Only one of them runs a failover at a time.
 
-use super::{DataNode, Group, GroupId, NodeIx, Vote};
+use super::{DataNode, Group, GroupId, NodeIx};
 use crate::core::Sentinel;
 use crate::core::links::Addr;
 use std::collections::{BTreeMap, BTreeSet};
 use tanist_protocol::PickPolicy;
-use tanist_types::{ConfigEpoch, Epoch, RunId};
+use tanist_types::ConfigEpoch;
 
 fn is_same_node(a: &DataNode, b: &DataNode) -> bool {
     a.is_at(&b.addr) || b.is_at(&a.addr) || a.is_same_run(b)
@@ -43,34 +43,6 @@ impl Sentinel {
             self.groups.values().map(Box::as_ref).filter(|g| g.primary().is_at(addr)).collect();
         found.sort_by_key(|g| std::cmp::Reverse(g.vote.epoch));
         found.iter().map(|g| g.id).collect()
-    }
-
-    /// Applies a request about the primary to `groups`, of which the first has already replied. The sender
-    /// reports the primary as down for all of them; if it got our vote, they all wait for its failover.
-    pub(crate) fn asked_sharing(
-        &mut self,
-        groups: &[GroupId],
-        sender: &str,
-        candidate: Option<RunId>,
-        epoch: Epoch,
-    ) {
-        let Some((first, others)) = groups.split_first() else { return };
-        let Some((vote, asked_at)) = self.groups.get(first).map(|g| (g.vote, g.vote_asked_at)) else {
-            return;
-        };
-        let elected = candidate.is_some_and(|id| id != self.me && vote == Vote { epoch, leader: Some(id) });
-        for id in others {
-            self.with_group(*id, |s, g| {
-                let known = candidate.map_or_else(|| s.peer_of_session(g, sender), |id| g.peer_by_id(&id));
-                if let Some(ix) = known {
-                    s.peer_asked(g, ix);
-                }
-                g.vote_asked_at = g.vote_asked_at.max(asked_at);
-                if elected {
-                    s.defer_election(g);
-                }
-            });
-        }
     }
 
     /// Switches these groups to the node at `addr`, which replaced their primary in this epoch.

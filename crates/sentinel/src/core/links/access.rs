@@ -4,6 +4,7 @@
 use super::{Access, Awaiting};
 use crate::core::group::{Group, NodeIx, PeerIx};
 use crate::core::{Level, Sentinel, Subject};
+use tanist_protocol::DownRequest;
 use tanist_resp::Value;
 
 impl Sentinel {
@@ -52,8 +53,7 @@ impl Sentinel {
     pub(crate) fn test_vote_access(&mut self, g: &mut Group, ix: PeerIx, reply: &Value) {
         let Some(p) = g.peers.get_mut(&ix) else { return };
         if p.link.access == Access::NoVotes || p.link.access == Access::Granted && is_denial(reply) {
-            let args: [&[u8]; 6] = [b"SENTINEL", b"is-master-down-by-addr", b"0.0.0.0", b"0", b"0", b"*"];
-            self.send(&mut p.link, &args, Awaiting::MayVote);
+            self.send(&mut p.link, &DownRequest::default().words(), Awaiting::MayVote);
         }
     }
 

@@ -13,7 +13,7 @@ use crate::core::group::{Group, NodeIx, PeerIx};
 use crate::core::{Level, LinkId, LinkLoss, Output, Sentinel, Subject, timing};
 use std::net::IpAddr;
 use std::time::Duration;
-use tanist_protocol::{HELLO_CHANNEL, Request, STATE_CHANNEL};
+use tanist_protocol::{HELLO_CHANNEL, Request, STATE_CHANNEL, connection_name};
 use tanist_resp::{Value, encode_command};
 use tanist_text::lossless::bytes;
 
@@ -49,10 +49,10 @@ fn link_of_mut(g: &mut Group, role: LinkRole) -> Option<&mut Link> {
 
 impl Sentinel {
     /// Sends a command if the link is up. Returns whether it was sent.
-    pub(crate) fn send(&mut self, link: &mut Link, args: &[&[u8]], what: Awaiting) -> bool {
+    pub(crate) fn send(&mut self, link: &mut Link, args: &[impl AsRef<[u8]>], what: Awaiting) -> bool {
         let Some(id) = link.ready_id() else { return false };
         let mut bytes = Vec::with_capacity(64);
-        encode_command(&mut bytes, args);
+        encode_command(&mut bytes, &args.iter().map(AsRef::as_ref).collect::<Vec<_>>());
         self.out.push(Output::Send { link: id, bytes });
         link.push(what);
         true
@@ -60,7 +60,7 @@ impl Sentinel {
 
     /// Sends a request to a Tanist node, like [`send`](Self::send).
     pub(crate) fn request(&mut self, link: &mut Link, request: &Request, what: Awaiting) -> bool {
-        self.send(link, &request.words().iter().map(String::as_bytes).collect::<Vec<_>>(), what)
+        self.send(link, &request.words(), what)
     }
 
     /// Starts to open a link.
@@ -152,8 +152,7 @@ impl Sentinel {
         } else {
             (g.settings.auth_user.clone(), g.settings.auth_pass.clone())
         };
-        let me: String = self.me.to_string().chars().take(8).collect();
-        let name = format!("sentinel-{me}-{kind}");
+        let name = connection_name(self.me, kind);
         let auth = g.settings.command("AUTH").to_owned();
         let client = g.settings.command("CLIENT").to_owned();
         let (auth, client) = if is_peer { ("AUTH".to_owned(), "CLIENT".to_owned()) } else { (auth, client) };

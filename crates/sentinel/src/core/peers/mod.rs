@@ -81,15 +81,10 @@ impl Sentinel {
         let text = hello.to_string();
         let publish = g.settings.command("PUBLISH").to_owned();
         for p in g.peers.values_mut() {
-            self.send(
-                &mut p.link,
-                &[b"PUBLISH", HELLO_CHANNEL.as_bytes(), text.as_bytes()],
-                Awaiting::Published,
-            );
+            self.send(&mut p.link, &["PUBLISH", HELLO_CHANNEL, &text], Awaiting::Published);
         }
         for n in g.nodes.values_mut() {
-            let args: [&[u8]; 3] = [publish.as_bytes(), HELLO_CHANNEL.as_bytes(), text.as_bytes()];
-            self.send(&mut n.cmd, &args, Awaiting::Published);
+            self.send(&mut n.cmd, &[&publish, HELLO_CHANNEL, &text], Awaiting::Published);
         }
     }
 
@@ -174,11 +169,5 @@ impl Sentinel {
         self.close_link(&link);
         self.event(g, Level::Notice, "+sentinel-address-switch", Subject::Group, &more);
         self.disk.mark();
-    }
-
-    /// Returns the sentinel that opened a session, from the name that it gave the connection.
-    pub(crate) fn peer_of_session(&self, g: &Group, name: &str) -> Option<PeerIx> {
-        let short = name.strip_prefix("sentinel-")?.get(..8)?;
-        g.peers.values().find(|p| p.run_id.to_string().starts_with(short)).map(|p| p.ix)
     }
 }

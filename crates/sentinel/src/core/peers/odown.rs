@@ -7,12 +7,13 @@
 //! Reports of sentinels that are down for us do not count. Otherwise a sentinel that loses its network would confirm a
 //! failure with what others said before, and replace a working primary as soon as it is connected again.
 
-use crate::core::group::{Group, PeerIx, Vote};
-use crate::core::links::Awaiting;
+use crate::core::group::{Group, PeerIx};
+use crate::core::links::{Addr, Awaiting};
 use crate::core::{Level, Sentinel, SessionId, Subject, timing};
 use std::time::Duration;
-use tanist_resp::{Reply, Value};
-use tanist_types::{Epoch, Mono, RunId};
+use tanist_protocol::{DownReply, DownRequest, Vote, is_connection_of};
+use tanist_resp::Value;
+use tanist_types::{Mono, RunId};
 
 impl Sentinel {
     /// Returns how long a report counts.
@@ -40,51 +41,67 @@ impl Sentinel {
 
     /// Asks one sentinel whether the primary is down, and for its vote if an election of ours is running.
     pub(crate) fn ask_peer(&mut self, g: &mut Group, ix: PeerIx) {
-        let now = self.now.mono;
-        let addr = &g.primary().addr;
-        let ip = addr.shown(false);
-        let port = addr.port().to_string();
-        let (epoch, me) = match g.failover.as_ref().and_then(|f| f.asks_votes()) {
-            Some(epoch) => (epoch, self.me.to_string()),
-            None => (self.epoch, "*".to_owned()),
+        let election = g.failover.as_ref().and_then(|f| f.asks_votes());
+        let request = DownRequest {
+            primary: Some(g.primary().addr.announced(false)),
+            epoch: election.unwrap_or(self.epoch),
+            candidate: election.map(|_| self.me),
         };
-        let epoch = epoch.to_string();
-        let Some(p) = g.peers.get_mut(&ix) else { return };
-        p.asked = Some(now);
-        let args: [&[u8]; 6] = [
-            b"SENTINEL",
-            b"is-master-down-by-addr",
-            ip.as_bytes(),
-            port.as_bytes(),
-            epoch.as_bytes(),
-            me.as_bytes(),
-        ];
-        self.send(&mut p.link, &args, Awaiting::IsDown);
+        if let Some(p) = g.peers.get_mut(&ix) {
+            self.send(&mut p.link, &request.words(), Awaiting::IsDown);
+        }
     }
 
-    /// Handles the reply to `is-master-down-by-addr`: the state of the primary, and a vote.
+    /// Handles the reply to [`Sentinel::ask_peer`]: the state of the primary, and a vote.
     pub(crate) fn down_report_received(&mut self, g: &mut Group, ix: PeerIx, value: &Value) {
-        let Some([down, leader, epoch]) = value.as_items() else { return };
-        let (Some(down), Some(epoch)) = (down.as_int(), epoch.as_int()) else { return };
-        let Some(p) = g.peers.get_mut(&ix) else { return };
-        p.down_reported_at = (down == 1).then_some(self.now.mono);
-        if let Some(leader) = leader.as_str().and_then(|l| l.parse::<RunId>().ok())
-            && let Ok(epoch) = u64::try_from(epoch)
-        {
-            p.vote = Some((Epoch(epoch), leader));
-            let line = format!("{} voted for {leader} {epoch}", p.run_id);
-            self.log(Level::Verbose, line);
+        let (Some(reply), Some(p)) = (DownReply::parse(value), g.peers.get_mut(&ix)) else { return };
+        p.down_reported_at = reply.is_down.then_some(self.now.mono);
+        if let Some(leader) = reply.vote.leader {
+            p.vote = reply.vote;
+            self.log(Level::Verbose, format!("{} voted for {leader} {}", p.run_id, p.vote.epoch));
         }
         self.update_odown(g);
         self.count_votes(g);
     }
 
-    /// Handles another sentinel's request about the primary, which counts as a report that it is down.
-    pub(crate) fn peer_asked(&mut self, g: &mut Group, ix: PeerIx) {
-        if let Some(p) = g.peers.get_mut(&ix) {
-            p.down_reported_at = Some(self.now.mono);
+    /// Handles another sentinel's request, and replies to it. Returns false if no group has that primary.
+    ///
+    /// The request counts as a report for all groups with that primary. The group with the latest vote replies; if the
+    /// sender gets our vote, all of them wait for its failover.
+    pub(crate) fn peer_asked(&mut self, session: SessionId, request: &DownRequest) -> bool {
+        let DownRequest { primary: Some(primary), epoch, candidate } = request else { return false };
+        let groups = self.groups_at(&Addr::new(&primary.host, primary.port));
+        let Some((first, others)) = groups.split_first() else { return false };
+        let name = self.sessions.all.get(&session).map(|s| s.name.clone()).unwrap_or_default();
+        let is_sender = |id| candidate.map_or_else(|| is_connection_of(&name, id), |sender| sender == id);
+        self.with_group(*first, |s, g| {
+            s.record_report(g, is_sender);
+            let down = g.primary().detector.down() && !s.in_tilt();
+            match candidate {
+                Some(id) => s.vote_asked(g, session, *epoch, *id, down),
+                None => s.reply_down(session, down),
+            }
+        });
+        let (vote, asked_at) = (self.groups[first].vote, self.groups[first].vote_asked_at);
+        let is_granted =
+            candidate.is_some_and(|id| id != self.me && vote == Vote { epoch: *epoch, leader: Some(id) });
+        for id in others {
+            self.with_group(*id, |s, g| {
+                s.record_report(g, is_sender);
+                g.vote_asked_at = g.vote_asked_at.max(asked_at);
+                if is_granted {
+                    s.defer_election(g);
+                }
+            });
         }
-        self.update_odown(g);
+        true
+    }
+
+    fn record_report(&mut self, g: &mut Group, is_sender: impl Fn(RunId) -> bool) {
+        if let Some(p) = g.peers.values_mut().find(|p| is_sender(p.run_id)) {
+            p.down_reported_at = Some(self.now.mono);
+            self.update_odown(g);
+        }
     }
 
     /// Removes expired reports.
@@ -117,24 +134,5 @@ impl Sentinel {
                 g.election_at = None;
             }
         }
-    }
-
-    /// Encodes the reply to `is-master-down-by-addr`.
-    pub(crate) fn down_reply(&self, session: SessionId, down: bool, vote: Vote) -> Vec<u8> {
-        let mut bytes = Vec::new();
-        let mut reply = Reply::new(&mut bytes, self.sessions.proto(session));
-        reply.array(3);
-        reply.int(i64::from(down));
-        match vote.leader {
-            Some(leader) => {
-                reply.bulk(&leader.hex());
-                reply.int(i64::try_from(vote.epoch.0).unwrap_or(i64::MAX));
-            }
-            None => {
-                reply.bulk(b"*");
-                reply.int(i64::try_from(vote.epoch.0).unwrap_or(i64::MAX));
-            }
-        }
-        bytes
     }
 }
