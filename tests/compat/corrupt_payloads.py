@@ -11,19 +11,16 @@ again. Checksums are not verified, so that the content can be damaged. Exits wit
 the first failure.
 """
 import argparse
-import os
 import pathlib
 import random
 import re
-import subprocess
 import sys
-import tempfile
 import time
 
 import redis_suite
-from wire import Link, text
+from lab.processes import Machine, Member
+from lab.resp import content, text
 
-ROOM = pathlib.Path(os.environ.get("CARGO_TARGET_DIR", redis_suite.HERE.parent.parent / "target")) / "redis-suite"
 # Limits for a payload of a few hundred bytes: memory that stays in use, and the peak.
 KEPT_KB, TAKEN_KB = 100_000, 300_000
 REPLY_SECONDS = 10
@@ -85,44 +82,26 @@ def collected(suite):
             yield name, unescaped(word)
 
 
-class Server:
+class Server(Member):
     """A server process with a client. Records the memory in use without data."""
 
-    def __init__(self, program, port, folder, file=None):
-        (folder / "redis-server").symlink_to(program)
-        if file is not None:
-            (folder / "dump.rdb").write_bytes(file.read_bytes())
-        self.log, self.port = folder / "log", port
-        settings = {"port": port, "bind": "127.0.0.1", "dir": folder, "save": "", "logfile": self.log,
-                    "enable-debug-command": "yes", "set-max-listpack-entries": 8}
-        words = [word for name, value in settings.items() for word in (f"--{name}", str(value))]
-        self.process = subprocess.Popen([folder / "redis-server", *words], stdout=subprocess.DEVNULL,
-                                        stderr=subprocess.STDOUT)
-        self.link = None
-        for _ in range(200):
-            if self.process.poll() is not None:
-                return
-            try:
-                self.link = Link(port)
-                if self.link.ask("PING") == b"+PONG":
-                    break
-            except OSError:
-                time.sleep(0.05)
-        self.link.sock.settimeout(REPLY_SECONDS)
+    def __init__(self, machine, port, file=None):
+        lines = ['save ""', "enable-debug-command yes", "set-max-listpack-entries 8"]
+        super().__init__(machine, [machine.directory / "redis-server"], *lines, port=port, snapshot=file)
+        self.await_start(may_fail=file is not None)
+        if not self.is_running():
+            return
+        self.link = self.connect(REPLY_SECONDS)
         self.link.ask("DEBUG", "SET-SKIP-CHECKSUM-VALIDATION", "1")
         # Fields that have expired stay until the value has been compared.
         self.link.ask("DEBUG", "SET-ACTIVE-EXPIRE", "0")
-        self.start = self.memory("VmRSS")
+        self.empty_kb = self.memory("VmRSS")
 
     def memory(self, field):
         return int(re.search(field + r":\s+(\d+)", pathlib.Path(f"/proc/{self.process.pid}/status").read_text()).group(1))
 
     def ask(self, *words):
         return self.link.ask(*words)
-
-    def end(self):
-        self.process.kill()
-        self.process.wait()
 
 
 def attempt(server, payload):
@@ -152,7 +131,7 @@ def used(server, kind):
 
 
 def bounded(server):
-    kept, taken = server.memory("VmRSS") - server.start, server.memory("VmHWM") - server.start
+    kept, taken = server.memory("VmRSS") - server.empty_kb, server.memory("VmHWM") - server.empty_kb
     assert kept < KEPT_KB and taken < TAKEN_KB, f"{kept} kB more stay in use, {taken} kB more were used at the peak"
 
 
@@ -174,7 +153,7 @@ def made(server, rng):
         for words in lines:
             server.ask(*words)
         names = ["str", "int", "hll", "list", "set", "ints", "hash", "zset", "times", "stream"]
-        dumps += [server.ask("DUMP", name).split(b"\r\n", 1)[1][:-2] for name in names]
+        dumps += [content(server.ask("DUMP", name)) for name in names]
         server.ask("FLUSHALL")
     return dumps
 
@@ -201,11 +180,10 @@ def main():
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--port", type=int, default=26300)
     o = parser.parse_args()
-    program, suite, rng = pathlib.Path(o.server).resolve(), redis_suite.fetch(ROOM), random.Random(o.seed)
-    with tempfile.TemporaryDirectory() as room:
-        folder = pathlib.Path(room) / "server"
-        folder.mkdir()
-        server = Server(program, o.port, folder)
+    program, suite, rng = pathlib.Path(o.server).resolve(), redis_suite.fetch(redis_suite.SUITE_DIRECTORY), random.Random(o.seed)
+    with Machine() as machine:
+        (machine.directory / "redis-server").symlink_to(program)
+        server = Server(machine, o.port)
         payload, taken, count = b"", 0, 0
         try:
             for _, payload in collected(suite):
@@ -226,28 +204,23 @@ def main():
             bounded(server)
             print(f"generated payloads: {count}, accepted: {taken}")
         except (AssertionError, OSError, EOFError) as error:
-            print(server.log.read_text(errors="replace")[-500:])
+            print(server.log()[-500:])
             status = server.process.poll()
             print("the server", "still runs" if status is None else f"exited with {status}")
             sys.exit(f"{type(error).__name__} {error} at {payload!r}")
-        finally:
-            server.end()
+        server.kill()
         for file in sorted((suite / "tests/assets").glob("*.rdb")):
-            loaded(program, o.port, pathlib.Path(room) / file.name, file)
+            loaded(Server(machine, o.port, file), file)
 
 
-def loaded(program, port, folder, file):
-    """Starts a server with a snapshot of the suite. It must load the data, or report an error and exit."""
-    folder.mkdir()
-    server = Server(program, port, folder, file)
-    try:
-        status = server.process.poll()
-        told = f"{text(server.ask('DBSIZE'))} keys are loaded" if status is None else f"refused with status {status}"
-        print(f"{file.name}: {told}")
-        if status not in (None, 1) or status == 1 and file.name not in REFUSED:
-            sys.exit(server.log.read_text(errors="replace")[-2000:])
-    finally:
-        server.end()
+def loaded(server, file):
+    """Checks a server that has started with a snapshot of the suite. It must load the data, or report an error and exit."""
+    status = server.process.poll()
+    told = f"{text(server.ask('DBSIZE'))} keys are loaded" if status is None else f"refused with status {status}"
+    print(f"{file.name}: {told}")
+    if status not in (None, 1) or status == 1 and file.name not in REFUSED:
+        sys.exit(server.log()[-2000:])
+    server.kill()
 
 
 if __name__ == "__main__":

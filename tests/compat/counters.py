@@ -11,17 +11,14 @@ out: Valkey's Lua engine is a module that calls CONFIG GET, which counts.) After
 INFO must have changed alike, including those of each command and error. KNOWN lists the known differences
 with reasons. Exits with 1 and prints the last steps at the first difference.
 """
-import argparse
 import random
-import select
 import sys
-import tempfile
 import time
 
 import differential
 import tracking
-from settings import Server, encoded
-from wire import Link, text
+from lab.resp import Link, arrived, text
+from settings import compare
 
 CONNECTIONS = 5
 WAITING = {"WAIT", "BLPOP", "BRPOPLPUSH", "BLMOVE"}
@@ -64,10 +61,10 @@ def counts(link):
 class Play:
     """Runs the same commands on both servers and compares the counters after each."""
 
-    def __init__(self, seed, programs, port, folder):
+    def __init__(self, seed, servers):
         self.rng = random.Random(seed)
         self.history, self.apart = [], {}
-        self.servers = [Server(p, port + i, f"{folder}/server{i}") for i, p in enumerate(programs)]
+        self.servers = servers
         for s in self.servers:
             for link in s.links:
                 link.sock.close()
@@ -101,7 +98,7 @@ class Play:
     def run(self, i, *words):
         self.history.append((i, *words))
         for s in self.servers:
-            s.links[i].sock.sendall(encoded(words))
+            s.links[i].send(*words)
         # Commands with a timeout are counted after it.
         least = [int(link == i and {"0.001", "1"} & set(words[1:]) != set() and words[0] in WAITING) for link in range(CONNECTIONS)]
         theirs = self.arrived(self.servers[1], least)
@@ -113,21 +110,7 @@ class Play:
         return theirs[i]
 
     def arrived(self, server, least):
-        end = time.time() + 0.2
-        seen = [[] for _ in server.links]
-        for _ in range(2):
-            server.control.ask("PING")
-        while True:
-            for i, link in enumerate(server.links):
-                while link.buf or select.select([link.sock], [], [], 0)[0]:
-                    try:
-                        seen[i].append(link.reply())
-                    except (EOFError, ConnectionError):
-                        seen[i].append(b"closed")
-                        break
-            if all(len(s) >= n for s, n in zip(seen, least)) or time.time() > end:
-                return seen
-            time.sleep(0.0005)
+        return arrived(server.control, server.links, least, 0.2)
 
     def compare(self, words):
         # Commands without a reply may take a moment.
@@ -228,25 +211,5 @@ class Play:
         ])
 
 
-def main():
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("ours")
-    parser.add_argument("theirs")
-    parser.add_argument("--seed", type=int, default=1)
-    parser.add_argument("--steps", type=int, default=1000)
-    parser.add_argument("--port", type=int, default=26200)
-    o = parser.parse_args()
-    with tempfile.TemporaryDirectory() as folder:
-        play = None
-        try:
-            play = Play(o.seed, [o.ours, o.theirs], o.port, folder)
-            for _ in range(o.steps):
-                play.step()
-        finally:
-            for s in play.servers if play else []:
-                s.end()
-    print(f"{o.steps} steps of seed {o.seed}: all counters agree")
-
-
 if __name__ == "__main__":
-    main()
+    compare(Play, __doc__, 26200, "all counters agree")

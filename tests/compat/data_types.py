@@ -14,9 +14,9 @@ import random
 import sys
 
 from effects import agree, canonical, without_own
+from lab.resp import Link, Stream
 from picks import pick
 from ties import settle
-from wire import Link, Stream
 
 KEYS = ["a", "b", "c", "str", "none"]
 MEMBERS = [str(n) for n in range(12)] + ["", "x", "y", "member", "-1", "007", "a" * 70, "\x00\xff", "9223372036854775807"]

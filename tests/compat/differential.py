@@ -14,9 +14,9 @@ import random
 import sys
 
 from effects import agree, canonical, near
+from lab.resp import Link, Stream, content
 from picks import pick
 from users import Users
-from wire import Link, Stream
 
 KEYS = ["a", "b", "c", "d", "key:5", "", "\x00bin\r\n", "long" * 30]
 NUMBERS = ["0", "1", "-1", "5", "10", "100", "007", "+3", " 7", "9223372036854775807", "-9223372036854775808",
@@ -358,7 +358,7 @@ def events(listener, mark):
     seen = []
     while True:
         message = listener.reply()
-        channel, payload = [m.split(b"\r\n", 1)[1][:-2] for m in message[3:5]]
+        channel, payload = map(content, message[3:5])
         if payload == mark:
             return seen
         if channel != b"__key-mark":

@@ -5,16 +5,14 @@ Picks must be elements of the collection, in the requested number, and distinct 
 requested. If the picks are removed, one server chooses, and the other one removes the same elements.
 """
 
+from lab.resp import content
+
 WHOLE = {"SPOP": ["SMEMBERS"], "SRANDMEMBER": ["SMEMBERS"], "HRANDFIELD": ["HGETALL"], "ZRANDMEMBER": ["ZRANGE", "0", "-1", "WITHSCORES"]}
 
 
 def flat(reply):
     """Returns the strings in a reply, from lists at any level."""
     return [s for part in reply[1:] for s in flat(part)] if isinstance(reply, list) else [reply]
-
-
-def content(reply):
-    return reply.split(b"\r\n", 1)[1][:-2]
 
 
 def pick(words, links, drawer):

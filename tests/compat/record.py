@@ -10,8 +10,7 @@ replaced.
 import re
 import sys
 
-sys.path.insert(0, __file__.rsplit("/", 1)[0])
-from wire import Link
+from lab.resp import Link
 
 
 def word(text):
@@ -23,7 +22,7 @@ def word(text):
 def flat(reply):
     if isinstance(reply, list):
         return reply[0] + b"\r\n" + b"".join(flat(r) for r in reply[1:])
-    return reply if reply.startswith((b"$", b"=")) and reply[1:2] != b"-" else reply + b"\r\n"
+    return reply if reply.startswith((b"$", b"=", b"!")) and reply[1:2] != b"-" else reply + b"\r\n"
 
 
 def shown(data):

@@ -27,7 +27,11 @@ import subprocess
 import sys
 import threading
 
+from lab import TARGET
+from lab.processes import start
+
 HERE = pathlib.Path(__file__).resolve().parent
+SUITE_DIRECTORY = TARGET / "redis-suite"
 DISABLED = HERE / "redis_suite_disabled.txt"
 CHANGES = HERE / "redis_suite_changes.txt"
 KEYRING = "/usr/share/keyrings/debian-archive-keyring.gpg"
@@ -145,14 +149,13 @@ def main():
     if not units:
         sys.exit("no such unit; available:" + ", ".join(UNITS))
     install_missing()
-    home = pathlib.Path(os.environ.get("CARGO_TARGET_DIR", HERE.parent.parent / "target")) / "redis-suite"
-    source = fetch(home)
+    source = fetch(SUITE_DIRECTORY)
     disabled, changes = listed(DISABLED), listed(CHANGES)
 
     def one(numbered):
         number, unit = numbered
         port = args.port + number % args.jobs * PORTS_PER_UNIT
-        folder = home / "run" / unit
+        folder = SUITE_DIRECTORY / "run" / unit
         prepare(source, folder, server)
         change(folder / "tests" / f"{unit}.tcl", changes.get(unit, {}))
         result = run(unit, folder, port, disabled.get(unit, {}), args)
@@ -270,18 +273,18 @@ def run(unit, folder, port, disabled, args):
     command += [word for test in args.only for word in ("--only", test)]
     log = folder / "output"
     result = Result(unit)
-    with open(log, "wb") as out:
-        # A process group, so that leftovers of a broken unit can be killed.
-        suite = subprocess.Popen(command, cwd=folder, stdout=out, stderr=subprocess.STDOUT, start_new_session=True)
-        running.add(suite.pid)
-        try:
-            suite.wait(timeout=UNIT_SECONDS)
-        except subprocess.TimeoutExpired:
-            result.failed.append([f"the unit has not ended after {UNIT_SECONDS} seconds"])
-        finally:
-            end_group(suite.pid)
-            suite.wait()
-            running.discard(suite.pid)
+    log.unlink(missing_ok=True)
+    # A process group, so that leftovers of a broken unit can be killed.
+    suite = start(command, log, cwd=folder, start_new_session=True)
+    running.add(suite.pid)
+    try:
+        suite.wait(timeout=UNIT_SECONDS)
+    except subprocess.TimeoutExpired:
+        result.failed.append([f"the unit has not ended after {UNIT_SECONDS} seconds"])
+    finally:
+        end_group(suite.pid)
+        suite.wait()
+        running.discard(suite.pid)
     text = log.read_text(errors="replace")
     if args.verbose:
         print(text)

@@ -13,8 +13,8 @@ Tanist answers it even if it cannot save.
 """
 import argparse
 import itertools
-import tempfile
 
+from lab.processes import Machine
 from settings import Server
 
 STATES = {
@@ -87,12 +87,8 @@ def main():
     parser.add_argument("server")
     parser.add_argument("--port", type=int, default=26400)
     o = parser.parse_args()
-    with tempfile.TemporaryDirectory() as folder:
-        server = Server(o.server, o.port, f"{folder}/server")
-        try:
-            show(server)
-        finally:
-            server.end()
+    with Machine() as machine:
+        show(Server(machine, o.server, o.port))
 
 
 def show(server):
@@ -140,7 +136,7 @@ def result_of(server, role, state, words):
 def fail_to_save(server):
     """Makes a save fail: a directory is in the way of the file."""
     ask = server.control.ask
-    (server.folder / "dump.rdb" / "in the way").mkdir(parents=True)
+    (server.directory / "dump.rdb" / "in the way").mkdir(parents=True)
     ask("CONFIG", "SET", "save", "3600 1000000")
     ask("BGSAVE")
     while b"rdb_last_bgsave_status:err" not in ask("INFO", "persistence"):

@@ -14,17 +14,13 @@ at the first failure. random_calls.py explains which calls are left out.
 import argparse
 import collections
 import random
-import select
-import signal
-import subprocess
 import sys
-import tempfile
 import threading
 import time
-from pathlib import Path
 
+from lab.processes import Machine, Member
+from lab.resp import Link, readable, value
 from random_calls import SETTINGS, Calls
-from wire import Link
 
 # Maximum growth of memory after the first round, in bytes: some buffers and tables are kept on purpose.
 SPARE = 3 << 20
@@ -40,105 +36,21 @@ class Trouble(Exception):
     """A failure that the test has found."""
 
 
-class Client(Link):
-    """A connection that accepts only valid RESP."""
+class Server(Member):
+    """A server process with a control connection."""
 
-    KINDS = b"+-:$*_,#(=!~%>|"
-
-    def __init__(self, port, silent=None):
-        super().__init__(port)
-        # Position of the first unread byte: replies are long and should be copied only once.
-        self.at = 0
-        self.silent = silent
-        self.sock.settimeout(LOOK if silent else 30)
-
-    def line(self):
-        while (end := self.buf.find(b"\r\n", self.at)) < 0:
-            self.fill()
-        line, self.at = self.buf[self.at:end], end + 2
-        return line
-
-    def take(self, n):
-        while len(self.buf) - self.at < n:
-            self.fill()
-        self.at += n
-        return self.buf[self.at - n:self.at]
-
-    def fill(self):
-        """Waits for more data; calls `silent`, if given, while nothing arrives."""
-        since, self.buf, self.at = time.monotonic(), self.buf[self.at:], 0
-        while True:
-            try:
-                return super().fill()
-            except TimeoutError:
-                if not self.silent:
-                    raise
-                self.silent(time.monotonic() - since)
-
-    def send_all(self, calls):
-        """Sends calls while receiving replies: the server stops reading from clients that do not read."""
-        data = memoryview(b"".join(encoded(words) for words in calls))
-        while data:
-            readable, writable, _ = select.select([self.sock], [self.sock], [], PATIENCE)
-            if readable:
-                super().fill()
-            elif writable:
-                data = data[self.sock.send(data):]
-            else:
-                raise Trouble(f"the server has not read data for {PATIENCE} s")
-
-    def reply(self):
-        line = self.line()
-        if line[:1] not in self.KINDS or not line:
-            raise Trouble(f"invalid start of a reply: {line[:100]!r}")
-        kind, rest = line[:1], line[1:]
-        if kind in b"$=!" and rest != b"-1":
-            body = self.take(int(rest) + 2)
-            if body[-2:] != b"\r\n":
-                raise Trouble(f"a string of {rest} bytes has no end: {body[:100]!r}")
-            return body[:-2]
-        if kind in b"*~%>|" and rest != b"-1":
-            parts = [self.reply() for _ in range(int(rest) * (2 if kind in b"%|" else 1))]
-            if kind == b"|":
-                return self.reply()
-            return dict(zip(parts[::2], parts[1::2])) if kind == b"%" and all(isinstance(p, bytes) for p in parts[::2]) else parts
-        return line if kind in b"-" else line[1:]
-
-
-def encoded(words):
-    words = [w if isinstance(w, bytes) else w.encode("latin1") for w in words]
-    return b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%s\r\n" % (len(w), w) for w in words)
-
-
-def readable(value):
-    if isinstance(value, dict):
-        return {readable(k): readable(v) for k, v in value.items()}
-    return [readable(v) for v in value] if isinstance(value, list) else value.decode("latin1")
-
-
-class Server:
-    """A server process, its log, and a control connection."""
-
-    def __init__(self, binary, port, folder, *args):
-        self.port, self.log = port, Path(folder) / "log"
-        self.process = subprocess.Popen(
-            [binary, "--port", str(port), "--bind", "127.0.0.1", "--save", "", "--dir", folder, "--enable-debug-command", "local", *args],
-            stdout=self.log.open("w"), stderr=subprocess.STDOUT)
+    def __init__(self, machine, program, port, line):
+        super().__init__(machine, [program], 'save ""', "enable-debug-command local", line, port=port)
         self.link, self.lock = None, threading.Lock()
-        for _ in range(200):
-            self.check()
-            time.sleep(0.05)
-            if "Ready to accept connections" in self.log.read_text():
-                return
-        raise Trouble(f"the server does not respond: {self.log.read_text()[-2000:]}")
+        self.await_start()
 
     def ask(self, *words):
         """Sends a command on the control connection, which is opened again if a client has killed it."""
         for _ in range(20):
             try:
                 with self.lock:
-                    self.link = self.link or Client(self.port)
-                    return self.link.ask(*words)
+                    self.link = self.link or self.connect(timeout=30)
+                    return self.link.call(*words)
             except (EOFError, ConnectionError):
                 self.link = None
                 self.check()
@@ -151,9 +63,9 @@ class Server:
         raise Trouble(f"INFO has no {field}")
 
     def check(self):
-        if self.process.poll() is not None:
-            raise Trouble(f"the server has ended ({self.process.poll()}): {self.log.read_text()[-3000:]}")
-        text = self.log.read_text(errors="replace")
+        if not self.is_running():
+            raise Trouble(f"the server has ended ({self.process.poll()}): {self.log()[-3000:]}")
+        text = self.log()
         if "panicked" in text or "Sanitizer" in text:
             at = max(text.find("panicked"), text.find("Sanitizer"))
             raise Trouble(f"the log has a panic: {text[max(0, at - 300):at + 1500]}")
@@ -165,9 +77,12 @@ class Worker:
     def __init__(self, number, server, calls, seed, payloads):
         self.server, self.calls, self.payloads = server, calls, payloads
         self.rng = random.Random(seed * 1000 + number)
-        self.client = Client(server.port, self.silent)
+        self.client = self.connect()
         self.sent = collections.deque(maxlen=200000)
         self.count, self.lost, self.trouble, self.batch_now = 0, 0, None, []
+
+    def connect(self):
+        return Link(self.server.port, LOOK, on_timeout=self.silent)
 
     def run(self, until):
         try:
@@ -188,26 +103,26 @@ class Worker:
         self.count += len(calls)
         try:
             self.batch_now = calls
-            self.client.send_all(head + calls + tail)
+            self.client.send_all(head + calls + tail, PATIENCE)
             self.read(mark.encode())
         except (EOFError, ConnectionError):
             # QUIT, CLIENT KILL or a limit may close the connection. The server must accept the next one.
             self.server.check()
             self.lost += 1
-            self.client = Client(self.server.port, self.silent)
+            self.client = self.connect()
 
     def answers(self):
         """Checks that PING is answered, on a new connection if another client has killed this one."""
         try:
-            reply = self.client.ask("PING")
+            reply = self.client.call("PING")
         except (EOFError, ConnectionError):
-            self.client = Client(self.server.port, self.silent)
-            reply = self.client.ask("PING")
+            self.client = self.connect()
+            reply = self.client.call("PING")
         if reply != b"PONG":
             raise Trouble(f"unexpected reply to PING: {reply!r}")
 
     def read(self, mark):
-        while (reply := self.client.reply()) != mark:
+        while (reply := value(self.client.reply())) != mark:
             if isinstance(reply, bytes) and reply[-10:-8] in DUMPED and self.rng.random() < 0.3:
                 self.payloads.append(reply)
 
@@ -275,53 +190,43 @@ def cleaned(server):
     return least
 
 
-def run(o, folder):
-    folders = [Path(folder) / name for name in ("primary", "replica")]
-    for place in folders:
-        place.mkdir()
-    primary = Server(o.server, o.port, str(folders[0]), "--repl-diskless-sync-delay", "0")
-    servers = [primary]
-    try:
-        replica = Server(o.server, o.port + 1, str(folders[1]), "--replicaof", "127.0.0.1", str(o.port))
-        servers.append(replica)
-        while primary.ask("WAIT", "1", "5000") != b"1":
-            primary.check()
-        asker = Client(o.port)
-        asker.ask("HELLO", "3")
-        calls = Calls(readable(asker.ask("COMMAND", "DOCS")), readable(asker.ask("COMMAND", "INFO")))
-        settings = readable(asker.ask("CONFIG", "GET", "*"))
-        payloads = collections.deque(maxlen=500)
-        workers = [Worker(n, primary, calls, o.seed, payloads) for n in range(o.clients)]
-        first = None
-        for number in range(ROUNDS):
-            began = time.monotonic()
-            threads = [threading.Thread(target=w.run, args=[began + o.seconds / ROUNDS], daemon=True) for w in workers]
-            for t in threads:
-                t.start()
-            for t in threads:
-                t.join()
-            for server in servers:
-                server.check()
-            for w in workers:
-                if w.trouble:
-                    raise w.trouble
-                w.answers()
-            for name in SETTINGS:
-                if name in settings:
-                    primary.ask("CONFIG", "SET", name, settings[name])
-            same_data(primary, replica, workers)
-            for w in workers:
-                w.sent.clear()
-            used = cleaned(primary)
-            first = first or used
-            if used > first + SPARE:
-                raise Trouble(f"{used} bytes in use without data after round {number + 1}, but {first} after the first")
-            print(f"round {number + 1}: {sum(w.count for w in workers)} calls, {sum(w.lost for w in workers)} connections closed, "
-                  f"digests agree, {used} bytes in use when empty", flush=True)
-    finally:
-        for server in servers:
-            server.process.kill()
-            server.process.wait()
+def run(o, machine):
+    primary = Server(machine, o.server, o.port, "repl-diskless-sync-delay 0")
+    replica = Server(machine, o.server, o.port + 1, f"replicaof 127.0.0.1 {o.port}")
+    while primary.ask("WAIT", "1", "5000") != b"1":
+        primary.check()
+    asker = primary.connect(timeout=30)
+    asker.call("HELLO", "3")
+    calls = Calls(readable(asker.call("COMMAND", "DOCS")), readable(asker.call("COMMAND", "INFO")))
+    settings = readable(asker.call("CONFIG", "GET", "*"))
+    payloads = collections.deque(maxlen=500)
+    workers = [Worker(n, primary, calls, o.seed, payloads) for n in range(o.clients)]
+    first = None
+    for number in range(ROUNDS):
+        began = time.monotonic()
+        threads = [threading.Thread(target=w.run, args=[began + o.seconds / ROUNDS], daemon=True) for w in workers]
+        for t in threads:
+            t.start()
+        for t in threads:
+            t.join()
+        for server in (primary, replica):
+            server.check()
+        for w in workers:
+            if w.trouble:
+                raise w.trouble
+            w.answers()
+        for name in SETTINGS:
+            if name in settings:
+                primary.ask("CONFIG", "SET", name, settings[name])
+        same_data(primary, replica, workers)
+        for w in workers:
+            w.sent.clear()
+        used = cleaned(primary)
+        first = first or used
+        if used > first + SPARE:
+            raise Trouble(f"{used} bytes in use without data after round {number + 1}, but {first} after the first")
+        print(f"round {number + 1}: {sum(w.count for w in workers)} calls, {sum(w.lost for w in workers)} connections closed, "
+              f"digests agree, {used} bytes in use when empty", flush=True)
 
 
 def main():
@@ -332,12 +237,10 @@ def main():
     parser.add_argument("--clients", type=int, default=8)
     parser.add_argument("--port", type=int, default=21900, help="first of two consecutive ports")
     o = parser.parse_args()
-    # End the servers too when this process is terminated.
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit("ended"))
-    with tempfile.TemporaryDirectory(prefix="tanist-robustness-") as folder:
+    with Machine() as machine:
         try:
-            run(o, folder)
-        except Trouble as trouble:
+            run(o, machine)
+        except (Trouble, AssertionError) as trouble:
             sys.exit(f"seed {o.seed}: {trouble}")
 
 

@@ -11,18 +11,13 @@ on all connections must be the same. KNOWN lists the known differences, directiv
 that are not set, both with reasons. Exits with 1 and prints all steps up to the first difference.
 """
 import argparse
-import os
 import random
-import select
-import signal
-import subprocess
 import sys
-import tempfile
 import time
-from pathlib import Path
 
 from directives import LEFT_OUT, both_know, values
-from wire import Link, text
+from lab.processes import Machine, Member
+from lab.resp import Link, encoded, text
 
 CONNECTIONS = 3
 # INFO fields that depend on settings.
@@ -35,43 +30,20 @@ FIELDS = ["maxclients", "maxmemory", "maxmemory_human", "maxmemory_policy", "hz"
 KNOWN = []
 
 
-class Server:
-    """A server process in its own directory, with its connections and a control connection."""
+class Server(Member):
+    """A server process with its connections and a control connection."""
 
-    def __init__(self, program, port, folder):
-        self.program, self.port, self.folder = program, port, Path(folder)
-        self.folder.mkdir()
-        self.file = self.folder / "server.conf"
-        self.file.write_text(f"port {port}\nbind 127.0.0.1\ndir {folder}\nsave \"\"\nlogfile log\nenable-debug-command yes\n"
-                             "enable-protected-configs yes\n# a comment\nrepl-diskless-sync-delay 0\n")
-        self.password = ""
-        self.start()
+    def __init__(self, machine, program, port):
+        lines = ["dir .", 'save ""', "logfile log", "enable-debug-command yes", "enable-protected-configs yes", "# a comment"]
+        super().__init__(machine, [program], *lines, "repl-diskless-sync-delay 0", port=port)
 
     def start(self):
-        self.process = subprocess.Popen([self.program, str(self.file)], stdout=subprocess.DEVNULL, stderr=subprocess.STDOUT)
-        for _ in range(400):
-            if self.process.poll() is not None:
-                break
-            try:
-                self.control = self.connect()
-                if self.control.ask("PING") == b"+PONG":
-                    break
-            except (ConnectionError, EOFError):
-                pass
-            time.sleep(0.025)
-        else:
-            sys.exit(f"{self.program} does not respond: {(self.folder / 'log').read_text()[-2000:]}")
-        if self.process.poll() is not None:
-            sys.exit(f"{self.program} has exited: {(self.folder / 'log').read_text()[-3000:]}")
+        super().start()
+        self.await_start()
+        self.control = self.connect()
         self.links = [self.connect() for _ in range(CONNECTIONS)]
         self.listener = self.connect()
         self.listener.ask("PSUBSCRIBE", "__key*")
-
-    def connect(self):
-        link = Link(self.port)
-        if self.password:
-            link.ask("AUTH", self.password)
-        return link
 
     def again(self):
         """Stops the server and starts it with its configuration file."""
@@ -86,14 +58,14 @@ class Server:
         """Reopens closed connections."""
         self.password = text(self.control_again().ask("CONFIG", "GET", "requirepass")[2])
         for i, link in enumerate(self.links):
-            if is_closed(link):
+            if link.is_closed():
                 self.links[i] = self.connect()
-        if is_closed(self.listener):
+        if self.listener.is_closed():
             self.listener = self.connect()
             self.listener.ask("PSUBSCRIBE", "__key*")
 
     def control_again(self):
-        if is_closed(self.control):
+        if self.control.is_closed():
             self.control = self.connect()
         return self.control
 
@@ -108,28 +80,14 @@ class Server:
                 return messages
             messages.append(words[2:])
 
-    def end(self):
-        self.process.kill()
-        self.process.wait()
-
-
-def is_closed(link):
-    """Returns whether the server has closed the connection; no data may be in transit."""
-    if select.select([link.sock], [], [], 0)[0]:
-        try:
-            link.fill()
-        except (EOFError, ConnectionError):
-            return True
-    return False
-
 
 class Play:
     """Runs the same steps on both servers."""
 
-    def __init__(self, seed, programs, port, folder):
+    def __init__(self, seed, servers):
         self.rng = random.Random(seed)
         self.history = []
-        self.servers = [Server(p, port + i, Path(folder) / f"server{i}") for i, p in enumerate(programs)]
+        self.servers = servers
         links = [s.control for s in self.servers]
         self.names, self.others = both_know(*links)
         self.names = [n for n in self.names if n not in LEFT_OUT and not n.startswith(("tls-", "rdma-"))]
@@ -490,11 +448,6 @@ class Play:
                     *[["OBJECT", "ENCODING", k] for k in ("h1", "s1", "z1", "h2", "s3", "z3")], ["DEL", "h2", "s3", "z3", "s2"]])
 
 
-def encoded(words):
-    words = [w.encode("latin1") for w in words]
-    return b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%s\r\n" % (len(w), w) for w in words)
-
-
 def sorted_pairs(reply):
     return sorted(zip(reply[1::2], reply[2::2])) if isinstance(reply, list) else reply
 
@@ -509,26 +462,21 @@ def entries(reply, kind):
     return [[int(e[1][1:]) - first, steady(e) and e[3], e[4], e[6]] for e in reply[1:]]
 
 
-def main():
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+def compare(play_type, description, port, result):
+    """Starts the two servers of the command line and runs random steps on them. Prints `result` if none fails."""
+    parser = argparse.ArgumentParser(description=description, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("ours")
     parser.add_argument("theirs")
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--steps", type=int, default=1000)
-    parser.add_argument("--port", type=int, default=26100)
+    parser.add_argument("--port", type=int, default=port)
     o = parser.parse_args()
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(2))
-    with tempfile.TemporaryDirectory(dir=os.environ.get("TMPDIR")) as folder:
-        play = None
-        try:
-            play = Play(o.seed, [o.ours, o.theirs], o.port, folder)
-            for _ in range(o.steps):
-                play.step()
-        finally:
-            for s in play.servers if play else []:
-                s.end()
-    print(f"{o.steps} steps of seed {o.seed}: settings and their effects agree")
+    with Machine() as machine:
+        play = play_type(o.seed, [Server(machine, o.ours, o.port), Server(machine, o.theirs, o.port + 1)])
+        for _ in range(o.steps):
+            play.step()
+    print(f"{o.steps} steps of seed {o.seed}: {result}")
 
 
 if __name__ == "__main__":
-    main()
+    compare(Play, __doc__, 26100, "settings and their effects agree")

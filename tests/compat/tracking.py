@@ -14,11 +14,10 @@ prints all steps up to the first difference.
 """
 import argparse
 import random
-import select
 import sys
 import time
 
-from wire import Link, text
+from lab.resp import Link, arrived, text
 
 CHANNEL = "__redis__:invalidate"
 KEYS = ["a", "ab", "abc", "b", "ba", "", "k\r\n"]
@@ -45,7 +44,6 @@ class Server:
             while any(b"id=%d " % n in self.control.ask("CLIENT", "LIST") for n, who in self.names.items() if who == (i, name - 1)):
                 time.sleep(0.001)
         self.links[i] = Link(self.port)
-        self.links[i].ended = False
         self.names[int(self.links[i].ask("CLIENT", "ID")[1:])] = (i, name)
 
     def number(self, wanted):
@@ -53,23 +51,7 @@ class Server:
 
     def arrived(self, least=None):
         """Returns the data received on all connections; waits for at least `least` messages, if given."""
-        end = time.time() + 1
-        seen = [[] for _ in self.links]
-        # The effects of a command have been sent before the second of two later commands is answered.
-        for _ in range(2):
-            self.control.ask("PING")
-        while True:
-            for i, link in [(i, link) for i, link in enumerate(self.links) if link and not link.ended]:
-                while link.buf or select.select([link.sock], [], [], 0)[0]:
-                    try:
-                        seen[i].append(link.reply())
-                    except (EOFError, ConnectionResetError):
-                        seen[i].append(b"closed")
-                        link.ended = True
-                        break
-            if least is None or all(len(s) >= n for s, n in zip(seen, least)) or time.time() > end:
-                return [[self.named(m) for m in s] for s in seen]
-            time.sleep(0.0005)
+        return [[self.named(m) for m in seen] for seen in arrived(self.control, self.links, least or [], 1)]
 
     def named(self, message):
         """Replaces client ids in a message by names."""

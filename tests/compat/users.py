@@ -1,5 +1,5 @@
 """Random commands for users and their permissions."""
-from wire import text
+from lab.resp import text
 
 
 class Users:

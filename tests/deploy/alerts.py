@@ -5,7 +5,7 @@ Usage: alerts.py PROGRAM [--real-time] [--rules FILE] [CASE...]
 
 PROGRAM is `tanist`. The cases run side by side, each as a job of its own. An alert must be silent before its fault, and a
 healthy group must cause none. Only the `for` times of the rules are shortened; with --real-time they are not, and
-Prometheus scrapes every 15 seconds, which takes about seven minutes. Needs prometheus, promtool, redis-cli, openssl and cc.
+Prometheus scrapes every 15 seconds, which takes about seven minutes. Needs prometheus, promtool, openssl and cc.
 """
 
 import argparse
@@ -19,12 +19,13 @@ import signal
 import socket
 import subprocess
 import sys
-import tempfile
 import time
 
-from observed import Machine, Member, Prometheus
+from lab import ROOT
+from lab.group import Group
+from lab.processes import Machine
+from lab.prometheus import Prometheus, metrics
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
 # Makes each sync take four seconds while the file "slow" exists in the working directory.
 SLOW_DISK = """
 #include <sys/syscall.h>
@@ -47,53 +48,16 @@ def fires(*alerts):
     return register
 
 
-class Case:
+class Case(Group):
     """The members of one case, and its view of Prometheus."""
 
-    def __init__(self, function, machine, timeout):
+    def __init__(self, function, machine, program, timeout):
+        super().__init__(machine, program, timeout)
         self.name, self.alerts = function.__name__, CASES[function]
-        self.machine, self.timeout = machine, timeout
         # As the Prometheus operator names the job of the chart's PodMonitor.
         self.job = f"{self.name}/shop-tanist"
-        self.members = []
         self.prometheus = None
         self.steps = function(self)
-
-    def node(self, *lines, primary=None, environment=None):
-        lines += (f"replicaof 127.0.0.1 {primary.port}",) if primary else ()
-        common = ['save ""', "repl-diskless-sync-delay 0", "io-threads 1"]
-        node = Member(self.machine, "server", *common, *lines, environment=environment)
-        self.members.append(node)
-        self.wait("the start of a node", lambda: node.call("PING") == "PONG")
-        if primary:
-            self.wait("a replica in sync", lambda: "master_link_status:up" in node.call("INFO", "replication"))
-        return node
-
-    def sentinel(self, primary, quorum=1):
-        """All cases use the same name for their groups, as the releases of a chart do."""
-        monitor = f"sentinel monitor mymaster 127.0.0.1 {primary.port} {quorum}"
-        sentinel = Member(self.machine, "sentinel", monitor, "sentinel down-after-milliseconds mymaster 3000")
-        self.members.append(sentinel)
-        return sentinel
-
-    def group(self, nodes, sentinels, *lines, quorum_commit=False):
-        """Starts a group, and waits until its sentinels have found all members. Returns its nodes and sentinels."""
-        primary = self.node(*lines)
-        if quorum_commit:
-            primary.call("CONFIG", "SET", "quorum-commit", "yes")
-        replicas = [self.node(*lines, primary=primary) for _ in range(nodes - 1)]
-        if quorum_commit:
-            self.wait("all members", lambda: f"tanist_quorum_members:{nodes}" in primary.call("INFO", "replication"))
-        watching = [self.sentinel(primary, sentinels // 2 + 1) for _ in range(sentinels)]
-        found = f"slaves={nodes - 1},sentinels={sentinels}"
-        self.wait("the sentinels", lambda: all(found in sentinel.call("INFO", "sentinel") for sentinel in watching))
-        return [primary, *replicas], watching
-
-    def wait(self, what, condition):
-        deadline = time.monotonic() + self.timeout
-        while not condition():
-            assert time.monotonic() < deadline, f"timed out waiting for {what}"
-            time.sleep(0.5)
 
     def series(self, metric, labels="", condition=""):
         return self.prometheus.query(f'{metric}{{job="{self.job}",{labels}}} {condition}')
@@ -122,12 +86,12 @@ class Case:
 
 @fires()
 def healthy(case):
-    nodes, sentinels = case.group(3, 3, "appendonly yes", "maxmemory 1gb", quorum_commit=True)
+    nodes, sentinels = case.start(3, 3, "appendonly yes", "maxmemory 1gb", quorum_commit=True)
     nodes[0].call("SET", "key", "value", "EX", "1000")
     nodes[0].call("NO-SUCH-COMMAND")
     yield
     for member in (nodes[0], nodes[1], sentinels[0]):
-        lint = subprocess.run(["promtool", "check", "metrics"], input=member.metrics(), capture_output=True, text=True, check=False)
+        lint = subprocess.run(["promtool", "check", "metrics"], input=metrics(member), capture_output=True, text=True, check=False)
         # The names and types of redis_exporter do not all follow the conventions.
         inherited = re.compile(r'redis_\w+ (.*"_total" suffix|.*abbreviated units|use base unit)')
         problems = [line for line in lint.stderr.splitlines() if not inherited.match(line)]
@@ -136,7 +100,7 @@ def healthy(case):
 
 @fires("NodeDown", "NoReplica", "NoMajority", "WritesRefused", "MemberMissing")
 def two_of_three_members_die(case):
-    nodes, _ = case.group(3, 1, quorum_commit=True)
+    nodes, _ = case.start(3, 1, quorum_commit=True)
     yield
     for node in nodes[1:]:
         node.kill()
@@ -154,7 +118,7 @@ def node_dies_in_a_job_of_any_name(case):
 
 @fires("NoPrimary", "ReplicaDisconnected")
 def first_of_two_hosts_dies(case):
-    nodes, sentinels = case.group(2, 2)
+    nodes, sentinels = case.start(2, 2)
     yield
     sentinels[0].kill()
     nodes[0].kill()
@@ -162,7 +126,7 @@ def first_of_two_hosts_dies(case):
 
 @fires("NoPrimary")
 def group_waits_for_an_operator_after_an_outage(case):
-    nodes, _ = case.group(3, 1, "appendonly yes", quorum_commit=True)
+    nodes, _ = case.start(3, 1, "appendonly yes", quorum_commit=True)
     yield
     for node in nodes:
         node.process.send_signal(signal.SIGSTOP)
@@ -177,7 +141,7 @@ def group_waits_for_an_operator_after_an_outage(case):
 
 @fires("NoFailoverPossible", "MemberMissing")
 def pod_of_a_sentinel_disappears(case):
-    _, sentinels = case.group(1, 2)
+    _, sentinels = case.start(1, 2)
     case.members.remove(sentinels[1])
     yield
     sentinels[1].kill()
@@ -185,7 +149,7 @@ def pod_of_a_sentinel_disappears(case):
 
 @fires("SentinelsDisagree")
 def sentinel_monitors_another_primary(case):
-    _, sentinels = case.group(1, 2)
+    _, sentinels = case.start(1, 2)
     other = case.node()
     yield
     sentinels[1].call("SENTINEL", "REMOVE", "mymaster")
@@ -194,7 +158,7 @@ def sentinel_monitors_another_primary(case):
 
 @fires("FrequentFailovers")
 def primary_changes_three_times(case):
-    _, [sentinel] = case.group(2, 1)
+    _, [sentinel] = case.start(2, 1)
     yield
     for epoch in range(3):
         case.wait("a switchover", lambda: sentinel.call("SENTINEL", "FAILOVER", "mymaster") == "OK")
@@ -203,7 +167,7 @@ def primary_changes_three_times(case):
 
 @fires("SentinelTilt")
 def sentinel_is_suspended_three_times(case):
-    _, [sentinel] = case.group(1, 1)
+    _, [sentinel] = case.start(1, 1)
     sentinel.call("SENTINEL", "DEBUG", "TILT-TRIGGER", 500)
     yield
     while not re.search(r"sentinel_total_tilt:[3-9]", sentinel.call("INFO", "sentinel")):
@@ -315,7 +279,6 @@ def main():
     parser.add_argument("--real-time", action="store_true")
     parser.add_argument("--rules", type=pathlib.Path, default=ROOT / "deploy/prometheus/alerts.yml")
     options = parser.parse_intermixed_args()
-    signal.signal(signal.SIGTERM, signal.default_int_handler)
     rules = options.rules.read_text()
     runbook = (ROOT / "docs/operate/monitoring.md").read_text()
     for alert in re.findall(r"alert: (\w+)", rules):
@@ -323,12 +286,11 @@ def main():
         assert f"\n### {alert}\n" in runbook and f"#{alert.lower()}\n" in rules, f"{alert} has no runbook"
     with (
         # In memory, so that a busy disk causes no alerts of its own.
-        tempfile.TemporaryDirectory(dir="/dev/shm") as directory,
-        Machine(pathlib.Path(directory), options.program.resolve()) as machine,
+        Machine("/dev/shm") as machine,
         concurrent.futures.ThreadPoolExecutor(len(CASES)) as pool,
     ):
         chosen = [function for function in CASES if function.__name__ in options.cases or not options.cases]
-        cases = [Case(function, machine, 480 if options.real_time else 90) for function in chosen]
+        cases = [Case(function, machine, options.program, 480 if options.real_time else 90) for function in chosen]
         list(pool.map(lambda case: next(case.steps), cases))
         path = machine.directory / "rules.yml"
         path.write_text(rules if options.real_time else re.sub(r"for: \d+[sm]", "for: 2s", rules))

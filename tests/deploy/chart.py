@@ -13,9 +13,10 @@ import shutil
 import subprocess
 import sys
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
+from lab import ROOT, TARGET
+
 CHART = ROOT / "deploy/helm/tanist"
-VENV = pathlib.Path(os.environ.get("CARGO_TARGET_DIR", ROOT / "target")).resolve() / "chart-venv"
+VENV = TARGET / "chart-venv"
 HELM = os.environ.get("HELM", "helm")
 REQUIREMENTS = pathlib.Path(__file__).with_name("requirements.txt")
 # The oldest version that Chart.yaml accepts, and a recent one.

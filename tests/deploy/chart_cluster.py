@@ -15,10 +15,11 @@ import sys
 import tarfile
 import tempfile
 
-import clients
 import image
 import kubernetes
-from hosts import ROOT, TARGET, Page, isolate
+from hosts import Page, isolate
+from lab import ROOT, TARGET, watch
+from lab.processes import wait
 
 NAME = "registry.example/tanist:0.1.0"
 CHART = ROOT / "deploy/helm/tanist"
@@ -62,16 +63,16 @@ class Release:
         """All members agree, no others are known, and the primary, found through its service, has all earlier writes."""
 
         def agree():
-            group = clients.status(self.program, SENTINELS, self.password)
+            group = watch.status(self.program, SENTINELS, self.password)
             return (len(group["nodes"]), len(group["sentinels"])) == (members, members)
 
         # A sentinel that was told to forget needs a moment to find the others again.
-        kubernetes.wait(f"group of {members}", agree, timeout=30)
+        wait(f"a group of {members}", agree, timeout=30)
         self.count += 1
         assert self.redis("INCR", "count") == str(self.count), "the data is not that of before"
 
     def writing(self, what):
-        return clients.writing(self.program, SENTINELS, self.password, what)
+        return watch.writing(self.program, SENTINELS, self.password, what)
 
     def primary(self):
         """Returns the pod of the primary, and that of a replica."""

@@ -15,8 +15,9 @@ import sys
 import tempfile
 
 import image
-from hosts import ROOT, TARGET, Page, isolate
-from kubernetes import wait
+from hosts import Page, isolate
+from lab import ROOT, TARGET
+from lab.processes import start, wait
 
 COMPOSE = "docker compose -f deploy/docker/compose.yaml"
 
@@ -32,10 +33,9 @@ def engine(directory):
     """Runs a Docker engine whose socket and files are in the directory."""
     os.environ["DOCKER_HOST"] = f"unix://{directory}/socket"
     options = ["--host", os.environ["DOCKER_HOST"], "--data-root", directory / "docker", "--iptables=false"]
-    with open(directory / "log", "w") as log:
-        daemon = subprocess.Popen(["dockerd", *options], stdout=log, stderr=log)
+    daemon = start(["dockerd", *options], directory / "log")
     try:
-        wait("engine", lambda: daemon.poll() is not None or run("docker ps", check=False))
+        wait("the engine", lambda: daemon.poll() is not None or run("docker ps", check=False))
         assert daemon.poll() is None, (directory / "log").read_text()
         yield
     finally:
@@ -49,12 +49,12 @@ def operate(up):
     run(up)
     assert run("printf 'SET first 1\\nWAIT 2 10000\\n' | redis-cli").split() == ["OK", "2"]
     run(f"{COMPOSE} kill node-1")
-    wait("new primary", lambda: run("redis-cli SET second 2", check=False) == "OK")
+    wait("a new primary", lambda: run("redis-cli SET second 2", check=False) == "OK")
     run(up)
     assert run(f"{COMPOSE} exec -T node-1 redis-cli GET second") == "2"
     run(f"{COMPOSE} down")
     run(up)
-    wait("data", lambda: run("redis-cli MGET first second", check=False).split() == ["1", "2"], timeout=30)
+    wait("the data", lambda: run("redis-cli MGET first second", check=False).split() == ["1", "2"], timeout=30)
 
 
 def main():

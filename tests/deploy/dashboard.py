@@ -1,20 +1,20 @@
 #!/usr/bin/env python3
 """Runs the queries of the Grafana dashboard on a Prometheus that observes a small group.
 
-Usage: dashboard.py PROGRAM    # PROGRAM is `tanist`; needs prometheus and redis-cli
+Usage: dashboard.py PROGRAM    # PROGRAM is `tanist`; needs prometheus
 
 Every query must return data, except those of things that did not happen (see QUIET).
 """
 
 import json
-import pathlib
 import sys
-import tempfile
 import time
 
-from observed import Machine, Member, Prometheus
+from lab import ROOT
+from lab.group import Group
+from lab.processes import Machine
+from lab.prometheus import Prometheus
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
 DASHBOARD = ROOT / "deploy/grafana/tanist.json"
 VARIABLES = {"$instance": ".*", "$__rate_interval": "10s"}
 # Queries that may be empty here, and why.
@@ -30,13 +30,10 @@ def has_data(prometheus, expression):
 
 
 def main():
-    program = pathlib.Path(sys.argv[1]).resolve()
     panels = json.loads(DASHBOARD.read_text())["panels"]
     expressions = [(panel["title"], target["expr"]) for panel in panels for target in panel.get("targets", [])]
-    with tempfile.TemporaryDirectory() as directory, Machine(pathlib.Path(directory), program) as machine:
-        primary = Member(machine, "server")
-        nodes = [primary, Member(machine, "server", f"replicaof 127.0.0.1 {primary.port}")]
-        sentinel = Member(machine, "sentinel", f"sentinel monitor mymaster 127.0.0.1 {primary.port} 1")
+    with Machine() as machine:
+        nodes, [sentinel] = Group(machine, sys.argv[1]).start(2, 1)
         prometheus = Prometheus(machine, {"tanist": [*nodes, sentinel]})
         empty, deadline, switched = expressions, time.monotonic() + TIMEOUT, False
         while empty and time.monotonic() < deadline:

@@ -5,8 +5,8 @@ import os
 import subprocess
 import time
 
-from clients import status, writing
 from hosts import TIMEOUT, Page
+from lab.watch import status, writing
 
 PASSWORD = "secret"
 FILES = ("node.crt", "node.key", "ca.crt")

@@ -16,14 +16,14 @@ import sys
 import tempfile
 import time
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
-TARGET = pathlib.Path(os.environ.get("CARGO_TARGET_DIR", ROOT / "target")).resolve()
+from lab import ROOT, TARGET
+from lab.processes import UNSHARE, start, wait
+
 # What the documented commands need in addition to a minimal system, and what the test needs.
 PACKAGES = "systemd,redis-tools,python3"
 # Packages that a host can install later, without a network.
 LATER = "valkey-server valkey-sentinel"
 INSIDE = "TANIST_TEST_NAMESPACES"
-UNSHARE = ["unshare", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"]
 # Time limit of each command, in seconds.
 TIMEOUT = 120
 # Where the control groups of the machine are mounted for the test.
@@ -120,17 +120,17 @@ class Host:
         self.group = CGROUPS / f"{directory.name}-{self.name}"
         self.group.mkdir()
         enter = ["ip", "netns", "exec", self.name, "bash", "-eu", "-c", BOOT, "-"]
-        self.log = open(directory / f"{self.name}-console", "w")
-        console = {"stdin": subprocess.DEVNULL, "stdout": self.log, "stderr": self.log}
-        self.boot = subprocess.Popen([*enter, self.root, self.group, self.name], **console)
+        self.boot = start([*enter, self.root, self.group, self.name], directory / f"{self.name}-console")
 
     def await_start(self):
         """Waits until the services of the system run."""
-        deadline = time.monotonic() + TIMEOUT
         children = pathlib.Path(f"/proc/{self.boot.pid}/task/{self.boot.pid}/children")
-        while not any(pathlib.Path("/proc", pid, "root", "run/systemd/private").exists() for pid in children.read_text().split()):
-            assert self.boot.poll() is None and time.monotonic() < deadline, f"{self.name} does not start"
-            time.sleep(0.02)
+
+        def has_started():
+            assert self.boot.poll() is None, f"{self.name} does not start"
+            return any(pathlib.Path("/proc", pid, "root/run/systemd/private").exists() for pid in children.read_text().split())
+
+        wait(f"the start of {self.name}", has_started, TIMEOUT, interval=0.02)
         self.init = children.read_text().strip()
         # The kernel's modules are missing, so the state is "degraded".
         self.run("systemctl is-system-running --wait || true")

@@ -10,7 +10,8 @@ import re
 import subprocess
 import tarfile
 
-from hosts import ROOT, overlay
+from hosts import overlay
+from lab import ROOT
 
 DOCKERFILE = ROOT / "deploy/docker/Dockerfile"
 

@@ -13,6 +13,7 @@ import subprocess
 import time
 
 from hosts import ip
+from lab.processes import start, wait
 
 # conda-forge has these in kubernetes-server, kubernetes-node, kubernetes-client, kubernetes-helm, etcd and coredns.
 PROGRAMS = [
@@ -35,22 +36,12 @@ def missing():
     return lacks + [str(PLUGINS / name) for name in ("ptp", "host-local", "loopback") if not (PLUGINS / name).exists()]
 
 
-def wait(what, condition, timeout=TIMEOUT):
-    """Waits until the condition returns a true value, and returns that."""
-    deadline = time.monotonic() + timeout
-    while not (result := condition()):
-        assert time.monotonic() < deadline, f"no {what} after {timeout} seconds"
-        time.sleep(0.1)
-    return result
-
-
 class Cluster:
     """`with Cluster(directory) as cluster`"""
 
     def __init__(self, directory):
         self.directory = directory
         self.group = f"tanist-{os.getpid()}-{directory.name}"
-        self.processes = []
         self.kubeconfig = directory / "kubeconfig"
 
     def __enter__(self):
@@ -86,10 +77,8 @@ class Cluster:
 
     def run(self, name, *arguments, **environment):
         """Starts a program of the cluster. Its output is in a file."""
-        log = open(self.directory / f"{name}.log", "w")
         command = [name, *(f"--{key}={value}" for key, value in arguments)]
-        process = subprocess.Popen(command, stdout=log, stderr=log, env={**os.environ, **environment}, cwd=self.directory)
-        self.processes.append(process)
+        start(command, self.directory / f"{name}.log", env={**os.environ, **environment}, cwd=self.directory)
 
     def write(self, name, text):
         path = self.directory / name
@@ -132,7 +121,7 @@ class Cluster:
             ("kubelet-preferred-address-types", "InternalIP"),
         )
         config = ("kubeconfig", self.kubeconfig)
-        wait("API server", lambda: self.kubectl("get", "--raw", "/readyz", check=False) == "ok")
+        wait("the API server", lambda: self.kubectl("get", "--raw", "/readyz", check=False) == "ok")
         self.run(
             "kube-controller-manager", config, ("service-account-private-key-file", key), ("leader-elect", "false"),
             ("cluster-cidr", PODS), ("use-service-account-credentials", "false"),
@@ -140,7 +129,7 @@ class Cluster:
         self.run("kube-scheduler", config, ("leader-elect", "false"))
         self.name_server()
         self.node(config)
-        wait("node", lambda: "True" in self.kubectl(
+        wait("the node", lambda: "True" in self.kubectl(
             "get", "nodes", "-o", "jsonpath={.items[*].status.conditions[?(@.type=='Ready')].status}", check=False))
 
     def name_server(self):

@@ -14,7 +14,8 @@ import subprocess
 import sys
 import tempfile
 
-from hosts import ROOT, Hosts, Page, isolate
+from hosts import Hosts, Page, isolate
+from lab import ROOT
 
 UNITS = "usr/lib/systemd/system"
 # Shell functions for all scripts.

@@ -4,7 +4,8 @@ import ast
 import functools
 import re
 
-from pages import ROOT, Mistake
+from lab import ROOT
+from pages import Mistake
 from sandbox import retry
 
 # Languages that the test can run. A block in any other one needs a `then` that checks the file $BLOCK.

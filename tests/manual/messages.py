@@ -4,7 +4,8 @@ import dataclasses
 import re
 import shlex
 
-from pages import ROOT, Mistake
+from lab import ROOT
+from pages import Mistake
 from sandbox import retry
 from sources import is_instance
 

@@ -1,10 +1,10 @@
 """Finds the code blocks of the manual, and the comments that say how to test them. CONTRIBUTING.md describes both."""
 
 import dataclasses
-import pathlib
 import re
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
+from lab import ROOT
+
 NOTES = ("given", "until", "then", "output", "shorten", "by", "skip")
 OUTPUTS = ("varies", "error")
 FENCE = re.compile(r"(\s*)(`{3,}|~{3,})\s*(\S*)")

@@ -20,10 +20,10 @@ import messages
 import pages
 import sandbox
 import sources
+from lab import ROOT, TARGET
 from names import CALLS, Names
-from pages import ROOT, Mistake
+from pages import Mistake
 
-TARGET = pathlib.Path(os.environ.get("CARGO_TARGET_DIR", ROOT / "target")).resolve()
 # Most sandboxes wait for timeouts, so more of them run than there are cores.
 JOBS = 8
 # Files whose sentences name commands, besides the pages of the manual.

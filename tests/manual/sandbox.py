@@ -15,10 +15,11 @@ import sys
 import tempfile
 import time
 
-from pages import ROOT, Mistake
+from lab import ROOT
+from lab.processes import UNSHARE
+from pages import Mistake
 
 HERE = pathlib.Path(__file__).resolve().parent
-UNSHARE = ["unshare", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"]
 # Time limit of each command and of each wait, in seconds.
 TIMEOUT = 240
 RETRY_TIMEOUT = 60

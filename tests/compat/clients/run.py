@@ -13,15 +13,16 @@ Needs python3 with venv, node with npm, and cargo; for --tls also openssl.
 import argparse
 import os
 import shutil
-import socket
 import subprocess
 import sys
-import tempfile
-import time
 from pathlib import Path
 
+from lab import TARGET
+from lab.group import Group
+from lab.processes import Machine, Member
+
 HERE = Path(__file__).resolve().parent
-ROOM = Path(os.environ.get("CARGO_TARGET_DIR", HERE.parents[2] / "target")) / "compat-clients"
+ROOM = TARGET / "compat-clients"
 REDIS_RS = ROOM / "redis-rs/debug/redis-rs-client"
 LIMIT = 120
 
@@ -43,7 +44,7 @@ def install():
 
 
 def certificate(folder):
-    """Creates an authority and a certificate for this host. Returns the server's arguments for them."""
+    """Creates an authority and a certificate for this host. Returns the server's directives for them."""
     authority, authority_key, cert, key = [Path(folder) / name for name in ("ca.crt", "ca.key", "tls.crt", "tls.key")]
     host = ["-addext", "subjectAltName=IP:127.0.0.1,DNS:localhost", "-addext", "basicConstraints=CA:FALSE"]
     for name, file, file_key, more in [
@@ -53,24 +54,7 @@ def certificate(folder):
         command = ["openssl", "req", "-x509", "-nodes", "-newkey", "rsa:2048", "-subj", f"/CN={name}", *more]
         subprocess.run([*command, "-keyout", file_key, "-out", file], check=True, stderr=subprocess.DEVNULL)
     os.environ["TLS_CA"] = str(authority)
-    return ["--tls-auth-clients", "no", "--tls-cert-file", cert, "--tls-key-file", key, "--tls-ca-cert-file", authority]
-
-
-def start(server, port, folder, more):
-    """Starts a server and waits until it responds."""
-    args = [server, "--port", str(port), "--bind", "127.0.0.1", "--save", "", "--dir", folder, *more]
-    process = subprocess.Popen(args, stdout=open(Path(folder) / "log", "w"), stderr=subprocess.STDOUT)
-    for _ in range(200):
-        try:
-            with socket.create_connection(("127.0.0.1", port), timeout=1) as s:
-                s.sendall(b"PING\r\n")
-                if s.recv(16).startswith(b"+PONG"):
-                    return process
-        except OSError:
-            pass
-        time.sleep(0.05)
-    process.kill()
-    sys.exit(f"the server does not respond; see the log in {folder}")
+    return ["tls-auth-clients no", f"tls-cert-file {cert}", f"tls-key-file {key}", f"tls-ca-cert-file {authority}"]
 
 
 def programs():
@@ -104,18 +88,12 @@ def report(name, good, text):
     return good
 
 
-def with_sentinels(tanist, port):
+def with_sentinels(tanist):
     """Starts a group with a primary, a replica and three sentinels, and a client that only gets the
     sentinels' addresses."""
-    with tempfile.TemporaryDirectory(prefix="tanist-clients-") as folder:
-        up = ["up", "--detach", "--nodes", "2", "--dir", folder, "--port", port, "--sentinel-port", port + 10, "--name", "group"]
-        good, text = result([tanist, *up])
-        try:
-            if good:
-                good, text = result([REDIS_RS, "sentinel", port + 10, "group"])
-        finally:
-            result([tanist, "down", "--dir", folder])
-    return good, text
+    with Machine() as machine:
+        _, sentinels = Group(machine, tanist).start(2, 3)
+        return result([REDIS_RS, "sentinel", sentinels[0].port, "mymaster"])
 
 
 def main():
@@ -134,20 +112,19 @@ def main():
     for name, command, rest in programs():
         if args.only not in name or args.tls and not name.startswith(("redis-py", "ioredis", "redis-rs")):
             continue
-        with tempfile.TemporaryDirectory(prefix="tanist-clients-") as folder:
-            port, more = args.port, []
+        with Machine() as machine:
+            port, lines = args.port, ['save ""']
             if args.tls:
                 port += 20
-                more = ["--tls-port", str(port), *certificate(folder)]
-            server = start(args.server, args.port, folder, more)
+                lines += [f"tls-port {port}", *certificate(machine.directory)]
+            server = Member(machine, [args.server], *lines, port=args.port)
+            server.await_start()
             good, text = result([*command, port, *rest])
-            if server.poll() is not None:
-                good, text = False, text + f"\nthe server ended with {server.returncode}"
-            server.kill()
-            server.wait()
+            if not server.is_running():
+                good, text = False, text + f"\nthe server ended with {server.process.returncode}"
         failed += not report(name, good, text)
     if args.tanist and args.only in "redis-rs, sentinels":
-        failed += not report("redis-rs, sentinels", *with_sentinels(args.tanist, args.port + 1))
+        failed += not report("redis-rs, sentinels", *with_sentinels(args.tanist))
     sys.exit(1 if failed else 0)
 
 

@@ -1,4 +1,4 @@
-"""What clients and operators see of a group while a test changes it. `program` is `tanist`."""
+"""Checks the health of a group, and that it loses no write while a test changes it. `program` is `tanist`."""
 
 import contextlib
 import json
