@@ -81,11 +81,13 @@ class Play:
 
     def connect(self, i):
         self.history.append((i, "connect"))
-        for s in self.servers:
-            if s.links[i]:
+        if self.servers[0].links[i]:
+            for s in self.servers:
                 s.links[i].sock.close()
-                while b"id=%d " % s.ids[i] in s.control.ask("CLIENT", "LIST"):
-                    time.sleep(0.001)
+            # A list, so that both servers count the same number of calls.
+            while any([b"id=%d " % s.ids[i] in s.control.ask("CLIENT", "LIST") for s in self.servers]):
+                time.sleep(0.001)
+        for s in self.servers:
             s.links[i] = Link(s.port)
             s.ids[i] = int(s.links[i].ask("CLIENT", "ID")[1:])
 

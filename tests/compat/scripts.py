@@ -147,6 +147,9 @@ def main():
         nonlocal wrong, count
         count += 1
         ours, theirs = [link.ask(*words) for link in links]
+        if isinstance(theirs, bytes):
+            # Tanist's error does not name the server.
+            theirs = theirs.replace(b"-ERR This Valkey command", b"-ERR This command")
         if ours != theirs and not any(test(words[1]) for test, _ in KNOWN if len(words) > 1):
             wrong += 1
             print(f"{words}\n  ours:   {str(ours)[:600]}\n  theirs: {str(theirs)[:600]}")

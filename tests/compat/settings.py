@@ -27,7 +27,12 @@ FIELDS = ["maxclients", "maxmemory", "maxmemory_human", "maxmemory_policy", "hz"
           "unexpected_error_replies", "acl_access_denied_auth", "evicted_clients"]
 
 # Known differences: (test on words and replies, reason).
-KNOWN = []
+KNOWN = [
+    (lambda words, ours, theirs: repr(ours) == repr(theirs).replace("This Valkey command", "This command"),
+     "the error for a command that a script may not call does not name the server"),
+    (lambda words, ours, theirs: repr(ours).replace("panic-on-replicas, salvage", "panic-on-replicas") == repr(theirs),
+     "propagation-error-behavior has one more value"),
+]
 
 
 class Server(Member):
