@@ -58,6 +58,7 @@ def install(group):
     join = block.splitlines()[1]
     expect("rejects the password", group.run(second, join, status=2))
     expect("waits for it", group.run(second, f"REDISCLI_AUTH=mistyped {join}"))
+    refused(group, second, f"{join} --existing", "no group was found")
     # The primary's host has run alone, and joins after a replica.
     alone = "(unset REDISCLI_AUTH; redis-cli CONFIG SET maxmemory-samples 7)"
     expect(f"this host has the primary of {group.name}", group.run(first, block.replace(join, f"{alone}\n{join}")))

@@ -1,13 +1,17 @@
 //! `tanist join`: makes the node and the sentinel of this host members of a group.
 //!
-//! Everything is checked before the first change: `survey` asks the hosts, `plan` finds the group and its primary, and
-//! `settings` compares the nodes. Then `service` starts the sentinel, and `node` and `sentinel` configure the two processes
-//! with commands. Those save the changes in their configuration files themselves. Each step can be repeated.
+//! Everything is checked before the first change: `survey` asks the hosts, `plan` finds the group and its primary, `past`
+//! protects the data of this host, and `settings` compares the nodes. Then `service` starts the sentinel, and `node` and
+//! `sentinel` configure the two processes with commands. Those save the changes in their configuration files themselves. Each
+//! step can be repeated.
 
 mod login;
 mod node;
+mod past;
 mod plan;
 mod probe;
+#[cfg(test)]
+mod scene;
 mod sentinel;
 mod sentinel_file;
 mod service;
@@ -21,7 +25,7 @@ use clap::Args;
 
 use self::login::{Login, Logins};
 use self::node::LocalNode;
-use self::plan::Plan;
+use self::plan::{Origin, Plan};
 use self::sentinel::LocalSentinel;
 use self::service::Service;
 use self::settings::Settings;
@@ -30,6 +34,7 @@ use crate::client::TlsOptions;
 use crate::container::Group;
 use crate::host;
 use crate::output::{print_result, print_stderr};
+use crate::suggest::Access;
 use crate::topology::{Endpoint, Topology, VALID_NAME, is_valid_name};
 
 /// Make the node and the sentinel of this host members of a group
@@ -49,6 +54,9 @@ pub struct Join {
     /// Name of the group [default: TANIST_GROUP, that of the running group, or mymaster]
     #[arg(long)]
     name: Option<String>,
+    /// Fail instead of beginning a new group; use it on a host that was reinstalled
+    #[arg(long)]
+    existing: bool,
     /// Replace the data of this host's node with that of the group
     #[arg(long)]
     discard_data: bool,
@@ -80,6 +88,7 @@ impl Join {
         group.use_tls()?;
         let (plan, mut node, sentinel, mut settings, mut survey) =
             self.check(&group, &mut logins).context("nothing was changed")?;
+        plan.founding_warning().into_iter().for_each(warn);
         let mut sentinel = sentinel.start(&plan, &logins)?;
         node.configure(&plan, &mut settings)?;
         if !plan.follows() && !self.own_settings {
@@ -114,7 +123,14 @@ impl Join {
         let mut survey = Survey::of(&group.topology.nodes, &this, &service, logins)?;
         // A primary that accepts writes must not seem to be behind its replicas.
         node.read_state()?;
-        let plan = Plan::new(group, &this, &node.state, &mut survey, &logins.node, &self.tls)?;
+        let access = Access { tls: self.tls.clone(), ..Access::default() };
+        let plan = Plan::new(group, &this, &node.state, &mut survey, &logins.node, &access)?;
+        if self.existing && plan.origin != Origin::Existing {
+            bail!(
+                "no group was found on these hosts. Start the services of the hosts that have its data, wait until one has the \
+                 primary, and try again"
+            );
+        }
         if plan.follows() {
             node.require_no_other_group(&plan, &survey)?;
             node.check_data(&plan, &survey, self.discard_data)?;

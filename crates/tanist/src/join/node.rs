@@ -10,6 +10,7 @@ use rustix::fs::Access;
 use tanist_protocol::{Address, NodeStatus, Request};
 
 use super::login::{self, Login, Logins};
+use super::past::Past;
 use super::plan::Plan;
 use super::settings::Settings;
 use super::survey::{self, NodeState, Presence, Survey};
@@ -32,16 +33,6 @@ pub(super) struct LocalNode {
     pub(super) state: NodeState,
     login: Login,
     past: Past,
-}
-
-/// What the node must get rid of before it follows the primary.
-#[derive(PartialEq, Eq)]
-enum Past {
-    Nothing,
-    /// It has left this group or comes from another one. It must not vote with what it has stored about that time.
-    Identity,
-    /// Its identity and, at once, its data: the primary has not joined yet, and that host would take the data for the group's.
-    Data,
 }
 
 /// Fails unless the process is Tanist's and can save its configuration.
@@ -72,12 +63,6 @@ fn save(node: &mut Client) -> Result<()> {
     }
     node.request(&["CONFIG", "REWRITE"]).context("the node cannot save its configuration")?;
     Ok(())
-}
-
-/// Whether the node at this address is the primary of the group or one of its replicas.
-fn is_in_group(at: &Endpoint, plan: &Plan, survey: &Survey) -> bool {
-    host::is_same_member(at, &plan.primary)
-        || survey.node(at).is_some_and(|node| node.state.is_replica_of(&plan.primary))
 }
 
 impl LocalNode {
@@ -112,10 +97,7 @@ impl LocalNode {
     /// Fails if the node is part of another running group. That group would follow it to the data and the epoch of this one.
     pub(super) fn require_no_other_group(&self, plan: &Plan, survey: &Survey) -> Result<()> {
         let own = &self.state;
-        let shares_log = survey.node(&plan.primary).is_some_and(|primary| {
-            [&primary.state.end, &primary.state.previous_end].iter().any(|end| end.id == own.end.id)
-        });
-        if shares_log {
+        if survey.node(&plan.primary).is_some_and(|primary| own.shares_log_with(&primary.state)) {
             return Ok(());
         }
         let remedy = "Run `tanist leave` on this host, start tanist-server again, and repeat this command";
@@ -124,7 +106,7 @@ impl LocalNode {
             |at| own.is_linked || own.has_data && matches!(survey::connect(at), Ok(Presence::Found(_)));
         let mut monitored = survey.own_groups.iter().filter_map(sentinels::endpoint);
         match &own.follows {
-            Some(at) if !is_in_group(at, plan, survey) && is_live(at) => bail!(
+            Some(at) if !plan.is_in_group(at, survey) && is_live(at) => bail!(
                 "the node on this host is a replica of {at}, which runs and is not in the group of {}. {remedy}. If no \
                  sentinel monitors {at}, send `TANIST RESTORE FROM {} 0` to the node \
                  instead, which detaches it",
@@ -142,25 +124,7 @@ impl LocalNode {
 
     /// Fails if the node has data that is not the group's and may not be discarded; a replica loses its own.
     pub(super) fn check_data(&mut self, plan: &Plan, survey: &Survey, may_discard: bool) -> Result<()> {
-        let is_member = |at: &Endpoint| host::is_same_member(at, &plan.primary) || survey.node(at).is_some();
-        let NodeState { follows, detached_from, has_data, has_replicas, .. } = &self.state;
-        if follows.as_ref().is_some_and(is_member) {
-            return Ok(());
-        }
-        // An empty group at the same addresses is probably a new one.
-        let returns = survey.node(&plan.primary).is_none_or(|primary| primary.state.has_data)
-            && detached_from.as_ref().is_some_and(|host| is_member(&Endpoint::new(host, plan.primary.port)));
-        if *has_data && !returns && !may_discard {
-            bail!(
-                "the node on this host has data, which it would replace with that of the group. Use --discard-data if it is \
-                 not needed"
-            );
-        }
-        if *has_data && plan.awaits_primary && follows.is_none() && detached_from.is_none() && !has_replicas {
-            self.past = Past::Data;
-        } else if may_discard || detached_from.is_some() {
-            self.past = Past::Identity;
-        }
+        self.past = Past::of(&self.state, plan, survey, may_discard)?;
         Ok(())
     }
 
@@ -209,9 +173,6 @@ impl LocalNode {
             None => {}
         }
         settings.apply(node)?;
-        if setting(node, "bind")?.split(' ').all(host::is_loopback) {
-            node.request(&["CONFIG", "SET", "bind", "* -::*"])?;
-        }
         if plan.this.host.parse::<IpAddr>().is_err() {
             node.request(&["CONFIG", "SET", "replica-announce-ip", &plan.this.host])?;
         }
@@ -227,6 +188,10 @@ impl LocalNode {
             node.request(&["REPLICAOF", host, &port.to_string()]).context("REPLICAOF")?;
         } else if !plan.follows() && (self.state.follows.is_some() || self.state.detached_from.is_some()) {
             node.request(&["REPLICAOF", "NO", "ONE"]).context("REPLICAOF")?;
+        }
+        // This comes after the role, or former replicas could copy an empty primary at this address.
+        if setting(node, "bind")?.split(' ').all(host::is_loopback) {
+            node.request(&["CONFIG", "SET", "bind", "* -::*"])?;
         }
         save(node)
     }
@@ -281,7 +246,7 @@ impl LocalNode {
             let is_up = info.text("master_link_status") == "up";
             let followed =
                 Endpoint::new(info.text("master_host"), info.text("master_port").parse().unwrap_or(0));
-            if is_up && !is_in_group(&followed, plan, survey) {
+            if is_up && !plan.is_in_group(&followed, survey) {
                 bail!(
                     "a sentinel has made the node a replica of {followed} instead of {}. After a failover, repeat this \
                      command. If that primary belongs to another group, remove this host from that group first",

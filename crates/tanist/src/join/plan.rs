@@ -1,4 +1,4 @@
-//! Decides which group this host joins and which node is its primary. A new group begins only if the hosts have none.
+//! Decides which group this host joins and which node is its primary. A new group begins only if the hosts show none.
 
 use std::collections::BTreeSet;
 
@@ -6,7 +6,7 @@ use anyhow::{Result, bail};
 
 use super::login::Login;
 use super::survey::{NodeState, Survey, is_unconfirmed};
-use crate::client::{Fields, Lookup, TlsOptions};
+use crate::client::{Fields, Lookup};
 use crate::container::Group;
 use crate::host::{self, is_same_member};
 use crate::sentinels;
@@ -22,22 +22,33 @@ pub(super) struct Plan {
     pub(super) primary: Endpoint,
     /// Whether the primary has replied, if it is on another host.
     pub(super) is_primary_up: bool,
-    /// Whether the group is new, and the host of its primary has not joined yet.
-    pub(super) awaits_primary: bool,
+    pub(super) origin: Origin,
     /// Number of hosts.
     pub(super) hosts: usize,
     /// Whether members are known by host names.
     pub(super) uses_names: bool,
 }
 
+/// Where the group comes from.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Origin {
+    /// Its primary runs, or has run.
+    Existing,
+    /// It is new, and the host of its primary has not joined yet.
+    Awaited,
+    /// It begins with the node of this host. The nodes of the `silent` hosts may be stopped members of an earlier group.
+    Founded { silent: Vec<String> },
+}
+
 impl Plan {
+    /// `access` has the options for suggested commands.
     pub(super) fn new(
         group: &Group,
         this: &Endpoint,
         own: &NodeState,
         survey: &mut Survey,
         login: &Login,
-        tls: &TlsOptions,
+        access: &Access,
     ) -> Result<Plan> {
         let listed = &group.topology.nodes;
         let nodes = |survey: &Survey| -> Vec<(Endpoint, NodeState)> {
@@ -70,6 +81,7 @@ impl Plan {
         let named = views.iter().max_by_key(rank).and_then(sentinels::endpoint);
         let is_named = named.is_some();
         let mut primary = named.map_or_else(|| primary_without_sentinels(listed, &nodes(survey)), Ok)?;
+        let mut origin = Origin::Existing;
         if is_this(&primary) {
             primary = this.clone();
             let members = survey.sentinels.iter_mut().filter(|sentinel| sentinel.group(&name).is_some());
@@ -86,8 +98,7 @@ impl Plan {
             let access = other.map(|sentinel| Access {
                 sentinel: sentinel.address.to_string(),
                 name: Some(name.clone()),
-                tls: tls.clone(),
-                passwords: Vec::new(),
+                ..access.clone()
             });
             let mut others = nodes(survey);
             let own = others.pop().map(|(_, state)| state).unwrap_or_default();
@@ -95,8 +106,25 @@ impl Plan {
             if !is_member {
                 require_replies(&survey.unknown)?;
             }
+            // A node without a password has not joined, even if the sentinel beside it has.
+            let has_joined = own.has_replicas || is_member && !own.is_open;
+            // If a replica has data, the node here has its writes.
+            if !has_joined && !others.iter().any(|(_, state)| state.has_data && state.follows.is_some()) {
+                let replying = others.iter().filter(|(_, state)| state.follows.is_some()).count();
+                let of_this =
+                    views.iter().filter(|view| sentinels::endpoint(view).is_some_and(|at| is_this(&at)));
+                require_known_replicas(&name, of_this, replying)?;
+                let silent = listed.iter().filter(|at| *at != this && survey.node(at).is_none());
+                origin = Origin::Founded { silent: silent.map(|at| at.host.clone()).collect() };
+            }
         } else {
             survey.include(&primary, login)?;
+            if is_named && survey.node(&primary).is_some_and(|node| node.state.is_replica_of(this)) {
+                bail!(
+                    "a sentinel names {primary} as the primary of {name}, but that node is a replica of this host's. Try again \
+                     when the sentinels agree"
+                );
+            }
             if !is_named && survey.node(&primary).is_none_or(|node| !node.state.has_replicas) {
                 require_replies(&survey.unknown)?;
             }
@@ -110,7 +138,9 @@ impl Plan {
                 "{primary} waits for the primary {at}, which is not in the list. Run this command on that node's host first"
             );
         }
-        let awaits_primary = !is_primary_up && unconfirmed(&primary, &nodes(survey), &views);
+        if primary != *this && !is_primary_up && unconfirmed(&primary, &nodes(survey), &views) {
+            origin = Origin::Awaited;
+        }
         if survey.node(&primary).is_some_and(|node| node.state.is_open) {
             bail!(
                 "the primary {primary} has no password, and its clients could not use a node that has one. Set requirepass and \
@@ -122,7 +152,7 @@ impl Plan {
             name,
             this: this.clone(),
             is_primary_up,
-            awaits_primary,
+            origin,
             hosts: listed.len().max(known.unwrap_or(0)),
             uses_names: listed.iter().any(is_name) || is_name(&primary),
             primary,
@@ -132,6 +162,28 @@ impl Plan {
     /// Whether the node of this host is a replica.
     pub(super) fn follows(&self) -> bool {
         self.primary != self.this
+    }
+
+    /// Whether the node at this address is the primary of the group, or replies as one of its replicas.
+    pub(super) fn is_in_group(&self, at: &Endpoint, survey: &Survey) -> bool {
+        is_same_member(at, &self.primary)
+            || survey.node(at).is_some_and(|node| node.state.is_replica_of(&self.primary))
+    }
+
+    /// Returns the warning for a new group that may replace a stopped one.
+    pub(super) fn founding_warning(&self) -> Option<String> {
+        let Origin::Founded { silent } = &self.origin else { return None };
+        (!silent.is_empty()).then(|| {
+            format!(
+                "this host begins a NEW group {}, because no node replies on {}. That is correct for a first installation. If \
+                 those hosts have the data of an earlier group, do not start their services yet: they could replace that data \
+                 with this node's. First stop tanist-sentinel and tanist-server on this host and on any other that has joined \
+                 since. Then start the hosts with the data, wait until one has the primary, start tanist-server here, and \
+                 repeat this command with --existing --discard-data",
+                self.name,
+                silent.join(", ")
+            )
+        })
     }
 }
 
@@ -167,6 +219,22 @@ fn require_replies(unknown: &[(Endpoint, String)]) -> Result<()> {
         "{member} {why}, so it may belong to a running group, which would get a second primary. Check the address, the firewall \
          and that host, and try again. Only if the group is new and that host does not exist yet, leave it out; it can join later"
     )
+}
+
+/// Fails if a sentinel lists more replicas of this host's node than reply. They are stopped, and would copy the new node.
+fn require_known_replicas<'a>(
+    name: &str,
+    mut views: impl Iterator<Item = &'a Fields>,
+    replying: usize,
+) -> Result<()> {
+    if views.any(|view| view.number("num-slaves") > replying) {
+        bail!(
+            "this host had the primary of {name}, and replicas that may have its data do not reply. They would replace that \
+             data with this node's. Start them, wait for the failover, and try again. If they are gone for good, send \
+             `SENTINEL RESET {name}` to each sentinel first"
+        );
+    }
+    Ok(())
 }
 
 /// Returns the name of the group: the given one, that under which sentinels monitor the listed nodes, or the default.
@@ -263,121 +331,5 @@ fn require_fit_primary(
 }
 
 #[cfg(test)]
-mod tests {
-    use super::super::survey::Position;
-    use super::*;
-
-    fn at(host: u8) -> Endpoint {
-        Endpoint::new(&format!("10.0.0.{host}"), 6379)
-    }
-
-    fn node(host: u8, follows: Option<u8>, has_data: bool) -> (Endpoint, NodeState) {
-        (at(host), NodeState { follows: follows.map(at), has_data, ..NodeState::default() })
-    }
-
-    #[test]
-    fn node_that_was_promoted_manually_is_not_replaced_by_an_empty_one() {
-        let (address, mut survivor) = node(2, None, true);
-        survivor.end.offset += 1;
-        let refusal =
-            require_fit_primary("g", &NodeState::default(), &[(address, survivor)], None).unwrap_err();
-        assert!(refusal.to_string().contains("10.0.0.2:6379 is a primary with writes"), "{refusal}");
-    }
-
-    #[test]
-    fn replica_with_the_most_writes_is_recommended() {
-        let nodes =
-            [with_log(2, Some(1), "a", 100), with_log(3, Some(1), "a", 200), with_log(4, Some(1), "a", 50)];
-        let refusal = require_fit_primary("g", &NodeState::default(), &nodes, None).unwrap_err();
-        assert!(refusal.to_string().contains("to 10.0.0.3:6379"), "{refusal}");
-    }
-
-    #[test]
-    fn running_group_keeps_its_name() {
-        let choice = |given, groups: &[(&str, u8)]| {
-            let group = |(name, host): &(&str, u8)| -> Fields {
-                [("name", *name), ("ip", &at(*host).host), ("port", "6379")]
-                    .map(|(k, v)| (k.into(), v.into()))
-                    .into()
-            };
-            let groups: Vec<Fields> = groups.iter().map(group).collect();
-            name(given, &[at(1), at(2)], &[node(2, Some(7), true)], &groups).unwrap_or_else(|e| e.to_string())
-        };
-        assert_eq!(choice(None, &[]), "mymaster");
-        assert_eq!(choice(None, &[("shop", 2), ("mymaster", 9)]), "shop");
-        assert_eq!(choice(None, &[("shop", 7)]), "shop", "the primary is not in the list");
-        assert_eq!(choice(Some("new"), &[("shop", 9)]), "new");
-        assert!(choice(Some("new"), &[("shop", 2)]).contains("already form the group shop"));
-        assert!(choice(None, &[("shop", 9)]).contains("--name"));
-    }
-
-    #[test]
-    fn nodes_without_sentinels_keep_their_primary() {
-        let primary = |nodes: &[_]| primary_without_sentinels(&[at(1), at(2), at(3)], nodes).ok();
-        assert_eq!(primary(&[node(3, None, false)]), Some(at(1)));
-        assert_eq!(primary(&[node(1, None, false), node(2, None, true)]), Some(at(2)));
-        assert_eq!(primary(&[node(1, None, true), node(2, None, true)]), Some(at(1)));
-        assert_eq!(primary(&[node(1, None, false), node(2, Some(3), true)]), Some(at(3)));
-        assert_eq!(primary(&[node(1, None, false), node(2, None, true), node(3, None, true)]), None);
-    }
-
-    fn with_log(host: u8, follows: Option<u8>, id: &str, offset: usize) -> (Endpoint, NodeState) {
-        (at(host), NodeState { end: Position { id: id.into(), offset }, ..node(host, follows, true).1 })
-    }
-
-    #[test]
-    fn node_without_the_writes_of_the_replicas_does_not_replace_the_primary() {
-        let nodes = [with_log(2, Some(1), "a", 100)];
-        let access = Access { sentinel: "10.0.0.2:26379".into(), ..Access::default() };
-        let error = require_fit_primary("g", &NodeState::default(), &nodes, Some(&access)).unwrap_err();
-        assert!(error.to_string().contains("`tanist failover --sentinel 10.0.0.2:26379`"), "{error}");
-        let is_fit = |id, offset, (previous, end): (&str, usize)| {
-            let previous_end = Position { id: previous.into(), offset: end };
-            let own = NodeState { previous_end, ..with_log(1, None, id, offset).1 };
-            require_fit_primary("g", &own, &nodes, None).is_ok()
-        };
-        assert!(is_fit("a", 100, ("", 0)) && is_fit("b", 500, ("a", 100)));
-        assert!(!is_fit("b", 500, ("", 0)), "it has other keys");
-        assert!(!is_fit("a", 99, ("", 0)) && !is_fit("b", 500, ("a", 99)), "it has an old snapshot");
-        assert!(require_fit_primary("g", &NodeState::default(), &[node(2, Some(1), false)], None).is_ok());
-    }
-
-    /// Plans for a listed host. The ports are closed, and all hosts of the list are loopback addresses.
-    fn plan(own: &NodeState, this: usize, mut survey: Survey) -> Result<Plan> {
-        let group = Group::read(&|name| (name == "TANIST_NODES").then(|| "127.0.0.1:1 127.0.0.2:1".into()))?;
-        let (this, login) = (&group.topology.nodes[this], Login { user: None, password: String::new() });
-        Plan::new(&group, this, own, &mut survey, &login, &TlsOptions::default())
-    }
-
-    fn unreachable(host: &str) -> Vec<(Endpoint, String)> {
-        vec![(Endpoint::new(host, 1), "cannot be reached".into())]
-    }
-
-    #[test]
-    fn no_group_begins_while_a_host_cannot_be_reached() {
-        let new = NodeState::default();
-        assert!(!plan(&new, 0, Survey::default()).unwrap().follows());
-        for (this, other) in [(0, "127.0.0.2"), (1, "127.0.0.1")] {
-            let error =
-                plan(&new, this, Survey { unknown: unreachable(other), ..Survey::default() }).unwrap_err();
-            assert!(error.to_string().contains("second primary"), "{error}");
-        }
-        let primary = NodeState { has_replicas: true, ..new };
-        assert!(plan(&primary, 0, Survey { unknown: unreachable("127.0.0.2"), ..Survey::default() }).is_ok());
-    }
-
-    #[test]
-    fn unlisted_primary_that_never_ran_is_replaced() {
-        let primary = |has_data, replicas: &str| {
-            let view = [("name", DEFAULT_NAME), ("ip", "10.0.0.11"), ("port", "1"), ("num-slaves", replicas)];
-            let groups = vec![view.map(|(k, v)| (k.into(), v.into())).into()];
-            let own =
-                NodeState { follows: Some(Endpoint::new("10.0.0.11", 1)), has_data, ..NodeState::default() };
-            // The survey has this result already, so nothing connects to the address.
-            let survey = Survey { groups, unknown: unreachable("10.0.0.11"), ..Survey::default() };
-            plan(&own, 0, survey).unwrap().primary.host
-        };
-        assert_eq!(primary(false, "0"), "127.0.0.1");
-        assert_eq!([primary(true, "0"), primary(false, "2")], ["10.0.0.11"; 2], "it has run and is down");
-    }
-}
+#[path = "plan_tests.rs"]
+mod tests;

@@ -1,7 +1,7 @@
 //! Asks the nodes and sentinels of the other hosts what they are. Nothing is changed.
 //!
-//! A host that refuses the connection has not joined yet. One that cannot be reached or does not reply may belong to a
-//! group, which must not get a second primary. Any other failure stops the command.
+//! A host that refuses the connection has not joined yet, or its services are stopped. One that cannot be reached or does not
+//! reply may belong to a running group, which must not get a second primary. Any other failure stops the command.
 
 use std::collections::BTreeSet;
 use std::io::{self, ErrorKind};
@@ -28,6 +28,8 @@ pub(super) struct NodeState {
     pub(super) follows: Option<Endpoint>,
     /// Whether its link to that primary is up.
     pub(super) is_linked: bool,
+    /// Whether it is receiving a full resync.
+    pub(super) is_syncing: bool,
     /// After `tanist leave`: the host that had the primary of its former group.
     pub(super) detached_from: Option<String>,
     pub(super) has_data: bool,
@@ -51,7 +53,7 @@ pub(super) struct Position {
 /// The result of a connection attempt.
 pub(super) enum Presence<T> {
     Found(T),
-    /// The host runs, and the member has not joined.
+    /// The host runs, and the member has not joined or is stopped.
     Refused,
     /// The member may run. The text continues a sentence about it.
     Unknown(String),
@@ -83,6 +85,8 @@ pub(super) struct Survey {
     pub(super) own_groups: Vec<Fields>,
     /// Members that cannot be reached or do not reply, each with the rest of a sentence about it.
     pub(super) unknown: Vec<(Endpoint, String)>,
+    /// Members whose hosts refuse the connection.
+    pub(super) refused: Vec<Endpoint>,
 }
 
 /// Connects without logging in.
@@ -170,6 +174,7 @@ impl NodeState {
         let is_detached = info.text("tanist_role") == "replica" && primary.port == 0;
         Ok(NodeState {
             is_linked: info.text("master_link_status") == "up",
+            is_syncing: info.text("master_sync_in_progress") == "1",
             detached_from: is_detached.then(|| primary.host.clone()),
             follows: (info.text("role") == "slave" && primary.port != 0).then_some(primary),
             has_data: is_loading || node.info("keyspace")?.keys().any(|name| name.starts_with("db")),
@@ -188,6 +193,11 @@ impl NodeState {
 
     pub(super) fn is_replica_of(&self, primary: &Endpoint) -> bool {
         self.follows.as_ref().is_some_and(|at| host::is_same_member(at, primary))
+    }
+
+    /// Whether its log is a part or a branch of the other node's log, at most one promotion ago.
+    pub(super) fn shares_log_with(&self, other: &NodeState) -> bool {
+        [&other.end, &other.previous_end].iter().any(|end| end.id == self.end.id)
     }
 
     /// Whether its log contains the whole log of the other node.
@@ -249,7 +259,7 @@ impl Survey {
     fn found<T>(&mut self, address: &Endpoint, presence: Presence<T>) -> Option<T> {
         match presence {
             Presence::Found(member) => return Some(member),
-            Presence::Refused => {}
+            Presence::Refused => self.refused.push(address.clone()),
             Presence::Unknown(why) => self.unknown.push((address.clone(), why)),
         }
         None
@@ -316,7 +326,8 @@ impl Survey {
 
     /// Adds a node of the group, if the list of hosts lacks it.
     pub(super) fn include(&mut self, address: &Endpoint, login: &Login) -> Result<()> {
-        if self.node(address).is_none() && !self.is_unknown(address) {
+        let has_refused = self.refused.iter().any(|at| host::is_same_member(at, address));
+        if self.node(address).is_none() && !self.is_unknown(address) && !has_refused {
             self.add_node(address, ask_node(address, login)?);
         }
         Ok(())
