@@ -297,7 +297,7 @@ _tanist() {
             return 0
             ;;
         tanist__subcmd__failover)
-            opts="-h --sentinel --name --tls --cacert --cert --key --any-host --to --timeout --help"
+            opts="-h --sentinel --name --tls --cacert --cert --key --any-host --user --sentinel-user --to --allow-lost-writes --timeout --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -320,6 +320,14 @@ _tanist() {
                     return 0
                     ;;
                 --key)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --user)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --sentinel-user)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
@@ -369,7 +377,7 @@ _tanist() {
             return 0
             ;;
         tanist__subcmd__join)
-            opts="-h --name --discard-data --own-settings --sentinel-port --user --sentinel-user --tls --cacert --cert --key --any-host --help"
+            opts="-h --name --existing --discard-data --own-settings --sentinel-port --user --sentinel-user --tls --cacert --cert --key --any-host --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -411,7 +419,7 @@ _tanist() {
             return 0
             ;;
         tanist__subcmd__leave)
-            opts="-h --sentinel --name --port --timeout --tls --cacert --cert --key --any-host --help"
+            opts="-h --sentinel --name --port --timeout --user --sentinel-user --tls --cacert --cert --key --any-host --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -430,6 +438,14 @@ _tanist() {
                     return 0
                     ;;
                 --timeout)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --user)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --sentinel-user)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
@@ -579,7 +595,7 @@ _tanist() {
             return 0
             ;;
         tanist__subcmd__status)
-            opts="-h --dir --sentinel --name --tls --cacert --cert --key --any-host --json --wait --agree --help"
+            opts="-h --dir --sentinel --name --tls --cacert --cert --key --any-host --user --sentinel-user --json --wait --agree --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -609,6 +625,14 @@ _tanist() {
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
+                --user)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --sentinel-user)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
                 --wait)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
@@ -621,7 +645,7 @@ _tanist() {
             return 0
             ;;
         tanist__subcmd__step__subcmd__down)
-            opts="-h --port --name --timeout --tls --cacert --cert --key --any-host --help"
+            opts="-h --port --name --allow-lost-writes --timeout --user --sentinel-user --tls --cacert --cert --key --any-host --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -636,6 +660,14 @@ _tanist() {
                     return 0
                     ;;
                 --timeout)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --user)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --sentinel-user)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;

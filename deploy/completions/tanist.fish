@@ -62,11 +62,12 @@ complete -c tanist -n "__fish_tanist_using_subcommand up" -l detach -d 'Return w
 complete -c tanist -n "__fish_tanist_using_subcommand up" -s h -l help -d 'Print help'
 complete -c tanist -n "__fish_tanist_using_subcommand join" -l name -d 'Name of the group [default: TANIST_GROUP, that of the running group, or mymaster]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand join" -l sentinel-port -d 'Port of the sentinels [default: that in /etc/tanist/sentinel.conf, or that of the running group]' -r
-complete -c tanist -n "__fish_tanist_using_subcommand join" -l user -d 'Log in to the nodes as this user, which needs all permissions [default: default]' -r
-complete -c tanist -n "__fish_tanist_using_subcommand join" -l sentinel-user -d 'Log in to the sentinels as this user, which needs all permissions [default: default]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand join" -l user -d 'Log in to the nodes as this user, which needs all permissions [default: TANIST_USER, or default]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand join" -l sentinel-user -d 'Log in to the sentinels as this user, which needs all permissions [default: TANIST_SENTINEL_USER, or default]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand join" -l cacert -d 'Certificates of the authorities that issued those of the servers [default: the authorities of this system]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand join" -l cert -d 'Certificate to show to the servers (tls-auth-clients)' -r
 complete -c tanist -n "__fish_tanist_using_subcommand join" -l key -d 'Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted' -r
+complete -c tanist -n "__fish_tanist_using_subcommand join" -l existing -d 'Fail instead of beginning a new group; use it on a host that was reinstalled'
 complete -c tanist -n "__fish_tanist_using_subcommand join" -l discard-data -d 'Replace the data of this host\'s node with that of the group'
 complete -c tanist -n "__fish_tanist_using_subcommand join" -l own-settings -d 'Do not copy the users and settings of the group\'s nodes'
 complete -c tanist -n "__fish_tanist_using_subcommand join" -l tls -d 'Connect with TLS; a temporary group then uses it, too'
@@ -76,6 +77,8 @@ complete -c tanist -n "__fish_tanist_using_subcommand leave" -l sentinel -d 'A s
 complete -c tanist -n "__fish_tanist_using_subcommand leave" -l name -d 'Name of the group, if the sentinel has several' -r
 complete -c tanist -n "__fish_tanist_using_subcommand leave" -l port -d 'Port of the node that leaves [default: that in TANIST_TOPOLOGY, or 6379]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand leave" -l timeout -d 'How long to wait for each step, in seconds' -r
+complete -c tanist -n "__fish_tanist_using_subcommand leave" -l user -d 'Log in to the nodes as this user, which needs all permissions [default: TANIST_USER, or default]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand leave" -l sentinel-user -d 'Log in to the sentinels as this user, which needs all permissions [default: TANIST_SENTINEL_USER, or default]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand leave" -l cacert -d 'Certificates of the authorities that issued those of the servers [default: the authorities of this system]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand leave" -l cert -d 'Certificate to show to the servers (tls-auth-clients)' -r
 complete -c tanist -n "__fish_tanist_using_subcommand leave" -l key -d 'Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted' -r
@@ -88,6 +91,8 @@ complete -c tanist -n "__fish_tanist_using_subcommand status" -l name -d 'Name o
 complete -c tanist -n "__fish_tanist_using_subcommand status" -l cacert -d 'Certificates of the authorities that issued those of the servers [default: the authorities of this system]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand status" -l cert -d 'Certificate to show to the servers (tls-auth-clients)' -r
 complete -c tanist -n "__fish_tanist_using_subcommand status" -l key -d 'Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted' -r
+complete -c tanist -n "__fish_tanist_using_subcommand status" -l user -d 'Log in to the nodes as this user, which needs all permissions [default: TANIST_USER, or default]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand status" -l sentinel-user -d 'Log in to the sentinels as this user, which needs all permissions [default: TANIST_SENTINEL_USER, or default]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand status" -l wait -d 'Wait up to this many seconds until the group is healthy' -r
 complete -c tanist -n "__fish_tanist_using_subcommand status" -l tls -d 'Connect with TLS; a temporary group then uses it, too'
 complete -c tanist -n "__fish_tanist_using_subcommand status" -l any-host -d 'Accept certificates of the authorities for any host'
@@ -109,10 +114,13 @@ complete -c tanist -n "__fish_tanist_using_subcommand failover" -l name -d 'Name
 complete -c tanist -n "__fish_tanist_using_subcommand failover" -l cacert -d 'Certificates of the authorities that issued those of the servers [default: the authorities of this system]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand failover" -l cert -d 'Certificate to show to the servers (tls-auth-clients)' -r
 complete -c tanist -n "__fish_tanist_using_subcommand failover" -l key -d 'Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted' -r
+complete -c tanist -n "__fish_tanist_using_subcommand failover" -l user -d 'Log in to the nodes as this user, which needs all permissions [default: TANIST_USER, or default]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand failover" -l sentinel-user -d 'Log in to the sentinels as this user, which needs all permissions [default: TANIST_SENTINEL_USER, or default]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand failover" -l to -d 'The replica that becomes the primary [default: the best one]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand failover" -l timeout -d 'How long to wait for the new primary, in seconds' -r
 complete -c tanist -n "__fish_tanist_using_subcommand failover" -l tls -d 'Connect with TLS; a temporary group then uses it, too'
 complete -c tanist -n "__fish_tanist_using_subcommand failover" -l any-host -d 'Accept certificates of the authorities for any host'
+complete -c tanist -n "__fish_tanist_using_subcommand failover" -l allow-lost-writes -d 'Switch over even if the group has only sentinels of Redis or Valkey that lose writes in a switchover'
 complete -c tanist -n "__fish_tanist_using_subcommand failover" -s h -l help -d 'Print help'
 complete -c tanist -n "__fish_tanist_using_subcommand watch" -l sentinel -d 'A sentinel of the group. Passwords are read from REDISCLI_AUTH, or from TANIST_PASSWORD for the nodes and TANIST_SENTINEL_PASSWORD for the sentinels' -r
 complete -c tanist -n "__fish_tanist_using_subcommand watch" -l name -d 'Name of the group, if the sentinel has several' -r
@@ -199,9 +207,12 @@ complete -c tanist -n "__fish_tanist_using_subcommand health" -s h -l help -d 'P
 complete -c tanist -n "__fish_tanist_using_subcommand step-down" -l port -d 'Port of the node [default: that in TANIST_TOPOLOGY, or 6379]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand step-down" -l name -d 'Name of the group [default: TANIST_GROUP, or the group of the node]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand step-down" -l timeout -d 'Give up after this many seconds' -r
+complete -c tanist -n "__fish_tanist_using_subcommand step-down" -l user -d 'Log in to the nodes as this user, which needs all permissions [default: TANIST_USER, or default]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand step-down" -l sentinel-user -d 'Log in to the sentinels as this user, which needs all permissions [default: TANIST_SENTINEL_USER, or default]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand step-down" -l cacert -d 'Certificates of the authorities that issued those of the servers [default: the authorities of this system]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand step-down" -l cert -d 'Certificate to show to the servers (tls-auth-clients)' -r
 complete -c tanist -n "__fish_tanist_using_subcommand step-down" -l key -d 'Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted' -r
+complete -c tanist -n "__fish_tanist_using_subcommand step-down" -l allow-lost-writes -d 'Switch over even if the group has only sentinels of Redis or Valkey that lose writes in a switchover'
 complete -c tanist -n "__fish_tanist_using_subcommand step-down" -l tls -d 'Connect with TLS; a temporary group then uses it, too'
 complete -c tanist -n "__fish_tanist_using_subcommand step-down" -l any-host -d 'Accept certificates of the authorities for any host'
 complete -c tanist -n "__fish_tanist_using_subcommand step-down" -s h -l help -d 'Print help (see more with \'--help\')'

@@ -53,11 +53,12 @@ _arguments "${_arguments_options[@]}" : \
 _arguments "${_arguments_options[@]}" : \
 '--name=[Name of the group \[default\: TANIST_GROUP, that of the running group, or mymaster\]]:NAME:_default' \
 '--sentinel-port=[Port of the sentinels \[default\: that in /etc/tanist/sentinel.conf, or that of the running group\]]:PORT:_default' \
-'--user=[Log in to the nodes as this user, which needs all permissions \[default\: default\]]:USER:_default' \
-'--sentinel-user=[Log in to the sentinels as this user, which needs all permissions \[default\: default\]]:USER:_default' \
+'--user=[Log in to the nodes as this user, which needs all permissions \[default\: TANIST_USER, or default\]]:USER:_default' \
+'--sentinel-user=[Log in to the sentinels as this user, which needs all permissions \[default\: TANIST_SENTINEL_USER, or default\]]:USER:_default' \
 '--cacert=[Certificates of the authorities that issued those of the servers \[default\: the authorities of this system\]]:FILE:_default' \
 '--cert=[Certificate to show to the servers (tls-auth-clients)]:FILE:_default' \
 '--key=[Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted]:FILE:_default' \
+'--existing[Fail instead of beginning a new group; use it on a host that was reinstalled]' \
 '--discard-data[Replace the data of this host'\''s node with that of the group]' \
 '--own-settings[Do not copy the users and settings of the group'\''s nodes]' \
 '--tls[Connect with TLS; a temporary group then uses it, too]' \
@@ -73,6 +74,8 @@ _arguments "${_arguments_options[@]}" : \
 '--name=[Name of the group, if the sentinel has several]:NAME:_default' \
 '()--port=[Port of the node that leaves \[default\: that in TANIST_TOPOLOGY, or 6379\]]:PORT:_default' \
 '--timeout=[How long to wait for each step, in seconds]:TIMEOUT:_default' \
+'--user=[Log in to the nodes as this user, which needs all permissions \[default\: TANIST_USER, or default\]]:USER:_default' \
+'--sentinel-user=[Log in to the sentinels as this user, which needs all permissions \[default\: TANIST_SENTINEL_USER, or default\]]:USER:_default' \
 '--cacert=[Certificates of the authorities that issued those of the servers \[default\: the authorities of this system\]]:FILE:_default' \
 '--cert=[Certificate to show to the servers (tls-auth-clients)]:FILE:_default' \
 '--key=[Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted]:FILE:_default' \
@@ -91,6 +94,8 @@ _arguments "${_arguments_options[@]}" : \
 '--cacert=[Certificates of the authorities that issued those of the servers \[default\: the authorities of this system\]]:FILE:_default' \
 '--cert=[Certificate to show to the servers (tls-auth-clients)]:FILE:_default' \
 '--key=[Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted]:FILE:_default' \
+'--user=[Log in to the nodes as this user, which needs all permissions \[default\: TANIST_USER, or default\]]:USER:_default' \
+'--sentinel-user=[Log in to the sentinels as this user, which needs all permissions \[default\: TANIST_SENTINEL_USER, or default\]]:USER:_default' \
 '--wait=[Wait up to this many seconds until the group is healthy]:S:_default' \
 '--tls[Connect with TLS; a temporary group then uses it, too]' \
 '--any-host[Accept certificates of the authorities for any host]' \
@@ -122,10 +127,13 @@ _arguments "${_arguments_options[@]}" : \
 '--cacert=[Certificates of the authorities that issued those of the servers \[default\: the authorities of this system\]]:FILE:_default' \
 '--cert=[Certificate to show to the servers (tls-auth-clients)]:FILE:_default' \
 '--key=[Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted]:FILE:_default' \
+'--user=[Log in to the nodes as this user, which needs all permissions \[default\: TANIST_USER, or default\]]:USER:_default' \
+'--sentinel-user=[Log in to the sentinels as this user, which needs all permissions \[default\: TANIST_SENTINEL_USER, or default\]]:USER:_default' \
 '--to=[The replica that becomes the primary \[default\: the best one\]]:HOST[:PORT]:_default' \
 '--timeout=[How long to wait for the new primary, in seconds]:TIMEOUT:_default' \
 '--tls[Connect with TLS; a temporary group then uses it, too]' \
 '--any-host[Accept certificates of the authorities for any host]' \
+'(--to)--allow-lost-writes[Switch over even if the group has only sentinels of Redis or Valkey that lose writes in a switchover]' \
 '-h[Print help]' \
 '--help[Print help]' \
 && ret=0
@@ -263,9 +271,12 @@ _arguments "${_arguments_options[@]}" : \
 '--port=[Port of the node \[default\: that in TANIST_TOPOLOGY, or 6379\]]:PORT:_default' \
 '--name=[Name of the group \[default\: TANIST_GROUP, or the group of the node\]]:NAME:_default' \
 '--timeout=[Give up after this many seconds]:TIMEOUT:_default' \
+'--user=[Log in to the nodes as this user, which needs all permissions \[default\: TANIST_USER, or default\]]:USER:_default' \
+'--sentinel-user=[Log in to the sentinels as this user, which needs all permissions \[default\: TANIST_SENTINEL_USER, or default\]]:USER:_default' \
 '--cacert=[Certificates of the authorities that issued those of the servers \[default\: the authorities of this system\]]:FILE:_default' \
 '--cert=[Certificate to show to the servers (tls-auth-clients)]:FILE:_default' \
 '--key=[Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted]:FILE:_default' \
+'--allow-lost-writes[Switch over even if the group has only sentinels of Redis or Valkey that lose writes in a switchover]' \
 '--tls[Connect with TLS; a temporary group then uses it, too]' \
 '--any-host[Accept certificates of the authorities for any host]' \
 '-h[Print help (see more with '\''--help'\'')]' \

@@ -97,6 +97,7 @@ SENTINEL = """
     printf '%s\\n' "sentinel monitor mymaster 127.0.0.1 6379 1" {} >sentinel.conf
     tanist-sentinel sentinel.conf --daemonize yes --logfile sentinel.log
 """
+JOIN = "env TANIST_PASSWORD=secret tanist join 10.0.0.1"
 HEALTHY = "tanist status --wait 60"
 AGREES = "tanist status --agree --wait 60"
 ACCEPTED = "eventually grep 'accepts us again' sentinel.log"
@@ -326,6 +327,25 @@ CASES = [
         "tanist status --sentinel 127.0.0.1:26380 --name mymaster",
         ["tanist leave 127.0.0.1:6382 --sentinel 127.0.0.1:26380 --name mymaster"],
         "tanist status --sentinel 127.0.0.1:26379 --wait 60; prints members:3 redis-cli INFO replication",
+    ),
+    Remedy(
+        # A new node at the address of a primary whose replica has stopped.
+        "node"
+        + SENTINEL.format('"sentinel known-replica mymaster 10.0.0.2 6380"').replace("127.0.0.1", "10.0.0.1"),
+        JOIN,
+        ["SENTINEL RESET mymaster"],
+        f"prints 'has the primary' {JOIN}",
+        client="redis-cli -p 26379",
+    ),
+    Remedy(
+        # Both replicas lose their disks.
+        """group --quorum-commit; redis-cli SET key value; tanist down
+        rm -r cluster/node-[23]/{appendonlydir,*.state}; rm -f cluster/node-[23]/*.rdb
+        tanist up --detach >>up.log 2>&1 &""",
+        "tanist status --sentinel 127.0.0.1",
+        ["SENTINEL FAILOVER mymaster ACCEPT-LOSS"],
+        f"{HEALTHY}; prints value redis-cli -p 6381 GET key",
+        client="eventually redis-cli -p 26379",
     ),
     Remedy(
         "group --nodes 2 --quorum-commit",

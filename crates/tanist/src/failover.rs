@@ -5,6 +5,7 @@ use std::time::Duration;
 use anyhow::{Result, bail};
 use clap::Args;
 
+use crate::account::Users;
 use crate::host;
 use crate::output::print_result;
 use crate::remote::{Group, Target};
@@ -16,9 +17,14 @@ use crate::topology::Endpoint;
 pub struct Failover {
     #[command(flatten)]
     target: Target,
+    #[command(flatten)]
+    users: Users,
     /// The replica that becomes the primary [default: the best one]
     #[arg(long, value_name = "HOST[:PORT]")]
     to: Option<String>,
+    /// Switch over even if the group has only sentinels of Redis or Valkey that lose writes in a switchover
+    #[arg(long, conflicts_with = "to")]
+    allow_lost_writes: bool,
     /// How long to wait for the new primary, in seconds
     #[arg(long, default_value_t = 30)]
     timeout: u64,
@@ -27,14 +33,14 @@ pub struct Failover {
 impl Failover {
     /// Runs the switchover.
     pub fn execute(&self) -> Result<()> {
-        let mut group = self.target.group()?;
+        let mut group = self.target.group_as(&self.users)?;
         let to = self.to.as_deref().map(|to| find_node(&mut group, to)).transpose()?;
         if let Some(to) = &to
             && *to == group.primary()?
         {
             return Ok(print_result(format_args!("{to} is the primary of {} already", group.name))?);
         }
-        let request = to.as_ref().map_or(Request::Plain, Request::To);
+        let request = to.as_ref().map_or(Request::any(self.allow_lost_writes), Request::To);
         let (primary, time) = group.switch_over(Duration::from_secs(self.timeout), request)?;
         let text = format!("{primary} is the primary of {} after {} ms", group.name, time.as_millis());
         Ok(print_result(text)?)

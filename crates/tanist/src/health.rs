@@ -5,10 +5,11 @@ use std::io::ErrorKind;
 use anyhow::Result;
 use clap::Args;
 
+use crate::account::Account;
 use crate::client::{Client, TlsOptions};
 use crate::container::Group;
-use crate::host;
-use crate::topology::{Endpoint, Kind};
+use crate::local_node;
+use crate::topology::Kind;
 
 /// Check whether the node or sentinel on this host answers
 ///
@@ -32,8 +33,8 @@ impl Health {
         self.tls.apply()?;
         let group = Group::for_client();
         let of_group = || group.as_ref().map_or(Kind::Node.default_port(), |group| group.port(Kind::Node));
-        let node = Endpoint::new("127.0.0.1", self.port.unwrap_or_else(of_group));
-        let login = |password| node.login(password).map_err(|e| host::explain_refusal(e, node.port));
+        let address = local_node::addresses(self.port.unwrap_or_else(of_group))[0];
+        let login = |password| local_node::log_in(address, &Account::with_password(password));
         if !self.ready {
             // Any reply will do: LOADING, MASTERDOWN, BUSY and NOAUTH also come from a running process.
             return match login(None)?.call(&["PING"]) {

@@ -4,12 +4,9 @@ use std::io;
 use std::net::{IpAddr, Ipv6Addr, ToSocketAddrs, UdpSocket};
 use std::process::Command;
 
-use anyhow::{Context, Error, Result, bail};
+use anyhow::{Context, Result, bail};
 
 use crate::topology::Endpoint;
-
-/// Commands reach the node of their own host at the loopback address.
-pub(crate) const BIND_HINT: &str = "If the process runs, its `bind` must include 127.0.0.1";
 
 /// Returns the addresses of a host name; empty if it has none.
 pub(crate) fn addresses(host: &str) -> Vec<IpAddr> {
@@ -48,17 +45,6 @@ pub(crate) fn is_same(a: &str, b: &str) -> bool {
 /// Whether both are the address of one member, possibly once by name.
 pub(crate) fn is_same_member(a: &Endpoint, b: &Endpoint) -> bool {
     a.port == b.port && is_same(&a.host, &b.host)
-}
-
-/// Adds the possible causes to the error of a connection that the node on this host has refused.
-pub(crate) fn explain_refusal(error: impl Into<Error>, port: u16) -> Error {
-    let error = error.into();
-    match error.downcast_ref::<io::Error>().map(io::Error::kind) {
-        Some(io::ErrorKind::ConnectionRefused) => {
-            error.context(format!("nothing listens on 127.0.0.1:{port}. {BIND_HINT}"))
-        }
-        _ => error,
-    }
 }
 
 /// Runs `systemctl`.

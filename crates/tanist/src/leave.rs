@@ -11,15 +11,16 @@ use anyhow::{Context, Result, bail};
 use clap::Args;
 use tanist_protocol::Address;
 
+use crate::account::Users;
 use crate::client::{Client, Fields, Lookup, TlsOptions, Value, fields, text};
 use crate::diagnosis::{QuorumMember, has_disk_fault};
 use crate::output::{print_progress, print_result, print_stderr};
-use crate::remote::{Group, Target, connect};
-use crate::sentinels::{self, PASSWORD_HINT};
+use crate::remote::{Group, Target, connect, resolve, with_sentinel_port};
+use crate::sentinels::{self, PASSWORD_HINT, USER_HINT};
 use crate::suggest::Access;
 use crate::switchover::Request;
 use crate::topology::{Endpoint, Kind};
-use crate::{container, host};
+use crate::{container, host, local_node};
 
 /// Pause between two attempts.
 const RETRY: Duration = Duration::from_millis(100);
@@ -35,7 +36,7 @@ pub struct Leave {
     #[arg(value_name = "HOST[:PORT]")]
     gone: Vec<String>,
     /// A sentinel of the group; without HOST, the one that leaves. Passwords are read as for 'tanist status'
-    #[arg(long, value_name = "HOST:PORT", default_value = "127.0.0.1:26379")]
+    #[arg(long, value_name = "HOST:PORT", default_value = "127.0.0.1:26379", value_parser = with_sentinel_port)]
     sentinel: String,
     /// Name of the group, if the sentinel has several
     #[arg(long)]
@@ -46,6 +47,8 @@ pub struct Leave {
     /// How long to wait for each step, in seconds
     #[arg(long, default_value_t = 60)]
     timeout: u64,
+    #[command(flatten)]
+    users: Users,
     #[command(flatten)]
     tls: TlsOptions,
 }
@@ -77,7 +80,8 @@ struct Departure {
 impl Leave {
     /// Returns when no member counts the host any more.
     pub fn execute(&self) -> Result<()> {
-        let mut group = Target::new(&self.sentinel, self.name.clone(), self.tls.clone()).group()?;
+        let mut group =
+            Target::new(&self.sentinel, self.name.clone(), self.tls.clone()).group_as(&self.users)?;
         let (mut remaining, departure) =
             if self.gone.is_empty() { self.stop_this_host(&mut group)? } else { self.find_gone(&mut group)? };
         let all = departure.addresses.iter().map(Endpoint::to_string).collect::<Vec<_>>().join(" ");
@@ -100,8 +104,8 @@ impl Leave {
 
     /// Checks that the host can leave, and then stops its members.
     fn stop_this_host(&self, group: &mut Group) -> Result<(Vec<Remaining>, Departure)> {
-        let own = Endpoint::parse(&self.sentinel, Kind::Sentinel.default_port())?;
-        if !host::is_local(&own.host) {
+        let own = resolve(&self.sentinel)?;
+        if !host::is_local(&own.ip().to_string()) {
             bail!(
                 "{own} is not on this host. Run `{}` on the host that leaves, or name a host that is gone",
                 group.access.suggest_local("leave")
@@ -109,10 +113,11 @@ impl Leave {
         }
         let port =
             self.port.map_or_else(|| container::Group::for_client().map(|g| g.port(Kind::Node)), Ok)?;
-        let mut sentinel = Local::find(&own, group.sentinel_password.as_deref())?;
+        let mut sentinel = Local::new(group.sentinel_account.connect(&self.sentinel)?, own.port())?;
         require_permission(&mut sentinel.client, &self.sentinel)?;
-        let node = Local::find(&Endpoint::new("127.0.0.1", port), group.password.as_deref());
-        let mut node = node.map_err(|e| host::explain_refusal(e, port)).with_context(|| {
+        let node =
+            local_node::find(port, &group.node_account).and_then(|(_, client)| Local::new(client, port));
+        let mut node = node.with_context(|| {
             let leave = group.access.suggest_local("leave HOST");
             format!(
                 "if the node cannot run any more, stop the sentinel and run `{leave}` on a host that stays"
@@ -309,14 +314,13 @@ impl Leave {
 }
 
 impl Local {
-    fn find(address: &Endpoint, password: Option<&str>) -> Result<Local> {
-        let mut client = connect(&address.to_string(), password)?;
-        let info = client.info("server").with_context(|| address.to_string())?;
+    fn new(mut client: Client, port: u16) -> Result<Local> {
+        let info = client.info("server").with_context(|| format!("the process on port {port}"))?;
         let service = info.text("process_id").parse().ok().and_then(host::service_of);
         // Sentinels list each other by the id in their files.
         let own_id = client.request(&["SENTINEL", "MYID"]).ok().as_ref().and_then(text);
         let run_id = own_id.unwrap_or_else(|| info.text("run_id").to_owned());
-        Ok(Local { client, port: address.port, run_id, service })
+        Ok(Local { client, port, run_id, service })
     }
 
     /// Whether a sentinel's description is that of this process.
@@ -414,9 +418,7 @@ fn connect_all(group: &Group, addresses: Vec<String>) -> Result<Vec<Remaining>> 
             ));
             continue;
         };
-        client
-            .authenticate(group.sentinel_password.as_deref())
-            .with_context(|| format!("sentinel {address}"))?;
+        group.sentinel_account.log_in(&mut client).with_context(|| format!("sentinel {address}"))?;
         require_permission(&mut client, &address)?;
         all.push(Remaining { address, client });
     }
@@ -430,7 +432,9 @@ fn connect_all(group: &Group, addresses: Vec<String>) -> Result<Vec<Remaining>> 
 fn require_permission(sentinel: &mut Client, address: &str) -> Result<()> {
     // No group has a comma in its name.
     match sentinel.request(&["SENTINEL", "RESET", ","]) {
-        Err(e) if e.kind() == ErrorKind::PermissionDenied => bail!("sentinel {address}: {e} {PASSWORD_HINT}"),
+        Err(e) if e.kind() == ErrorKind::PermissionDenied => {
+            bail!("sentinel {address}: {e} {PASSWORD_HINT}{USER_HINT}")
+        }
         result => result.map(drop).with_context(|| format!("sentinel {address}")),
     }
 }
@@ -438,7 +442,7 @@ fn require_permission(sentinel: &mut Client, address: &str) -> Result<()> {
 /// Returns the members of quorum commit; none if the group does not use it.
 fn quorum_members(group: &mut Group) -> Result<Vec<QuorumMember>> {
     let primary = group.primary()?.to_string();
-    let info = connect(&primary, group.password.as_deref())?.info("replication");
+    let info = group.node_account.connect(&primary)?.info("replication");
     Ok(QuorumMember::all(&info.with_context(|| format!("the primary {primary}"))?))
 }
 
@@ -448,11 +452,11 @@ fn require_replicas(group: &mut Group, node: &mut Client, is_primary: bool) -> R
         return Ok(());
     }
     let primary = group.primary()?;
-    let info = connect(&primary.to_string(), group.password.as_deref())?.info("replication")?;
+    let info = group.node_account.connect(&primary.to_string())?.info("replication")?;
     let left = info.values().filter(|line| line.contains(",state=online,offset=")).count().saturating_sub(1);
     // Any replica can replace a primary that leaves.
     for address in if is_primary { group.listed("REPLICAS")? } else { vec![primary] } {
-        let Ok(mut client) = connect(&address.to_string(), group.password.as_deref()) else { continue };
+        let Ok(mut client) = group.node_account.connect(&address.to_string()) else { continue };
         let config = fields(&client.call(&["CONFIG", "GET", "min-replicas-*"])?);
         let needed = config.number("min-replicas-to-write");
         if needed > left && config.number("min-replicas-max-lag") > 0 {
@@ -481,7 +485,7 @@ fn require_majority(group: &Group, members: &[QuorumMember], leaving: &[String])
         );
     }
     let is_faulty = |address: &String| {
-        let info = connect(address, group.password.as_deref()).and_then(|mut node| Ok(node.info("default")?));
+        let info = group.node_account.connect(address).and_then(|mut node| Ok(node.info("default")?));
         info.is_ok_and(|info| has_disk_fault(&info))
     };
     let addresses = connected().filter_map(|member| member.address.as_ref().map(Endpoint::to_string));
@@ -500,7 +504,7 @@ fn require_majority(group: &Group, members: &[QuorumMember], leaving: &[String])
 
 /// Removes a member of quorum commit. Returns why that is not complete yet, if so.
 fn forget_member(group: &Group, primary: &Endpoint, id: &str) -> Result<Option<String>> {
-    let mut client = connect(&primary.to_string(), group.password.as_deref())?;
+    let mut client = group.node_account.connect(&primary.to_string())?;
     let info = client.info("replication")?;
     if info.text("role") != "master" {
         return Ok(Some(format!("{primary} is not the primary")));

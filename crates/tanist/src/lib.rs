@@ -4,6 +4,7 @@
 
 #![forbid(unsafe_code)]
 
+mod account;
 pub mod check;
 pub mod cli;
 pub mod client;
@@ -18,6 +19,7 @@ mod host;
 pub mod join;
 pub mod leave;
 pub mod links;
+mod local_node;
 mod output;
 pub mod proxy;
 pub mod remote;

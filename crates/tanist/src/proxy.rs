@@ -20,6 +20,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
+use crate::account::Account;
 use crate::client::{self, Fields, Lookup, TlsOptions};
 use crate::container::Group;
 use crate::host;
@@ -124,7 +125,8 @@ impl Follower {
             io::ErrorKind::PermissionDenied => anyhow!("{e} {PASSWORD_HINT}"),
             _ => e.into(),
         };
-        sentinels::log_in(&mut client, self.group.sentinel_password.as_deref()).map_err(explain)?;
+        sentinels::log_in(&mut client, &Account::with_password(self.group.sentinel_password.as_deref()))
+            .map_err(explain)?;
         let name = match sentinels::groups(&mut client) {
             // The user may have only the permission to ask for the address.
             Err(e) if e.to_string().starts_with("NOPERM") => {

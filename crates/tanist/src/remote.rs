@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::io::{self, ErrorKind};
-use std::net::{SocketAddr, ToSocketAddrs};
+use std::net::{Ipv6Addr, SocketAddr, ToSocketAddrs};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, anyhow};
@@ -11,10 +11,11 @@ use clap::Args;
 use tanist_metrics::QuorumStatus;
 use tanist_metrics::status::{GroupStatus, NodeStatus, SentinelStatus};
 
+use crate::account::{Account, Users};
 use crate::client::{Client, Fields, Lookup, TlsOptions, fields, items, text};
 use crate::container;
 use crate::diagnosis::{Findings, Members};
-use crate::sentinels::{self, PASSWORD_HINT};
+use crate::sentinels::{self, PASSWORD_HINT, USER_HINT};
 use crate::suggest::Access;
 use crate::switchover::{Request, Switchover};
 use crate::topology::{Endpoint, Kind};
@@ -43,7 +44,12 @@ impl Target {
 
     /// Connects to the sentinel and chooses the group.
     pub fn group(&self) -> Result<Group> {
-        Group::find(&self.sentinel, self.name.as_deref(), &self.tls)
+        Group::find(&self.sentinel, self.name.as_deref(), &self.tls, None)
+    }
+
+    /// Like [`Target::group`], for a command that can log in as named users.
+    pub(crate) fn group_as(&self, users: &Users) -> Result<Group> {
+        Group::find(&self.sentinel, self.name.as_deref(), &self.tls, Some(users))
     }
 }
 
@@ -65,7 +71,12 @@ pub struct Remote {
 impl Remote {
     /// Connects to this sentinel and chooses the group.
     pub fn group(&self, sentinel: &str) -> Result<Group> {
-        Group::find(sentinel, self.name.as_deref(), &self.tls)
+        Group::find(sentinel, self.name.as_deref(), &self.tls, None)
+    }
+
+    /// Like [`Remote::group`], for a command that can log in as named users.
+    pub(crate) fn group_as(&self, sentinel: &str, users: &Users) -> Result<Group> {
+        Group::find(sentinel, self.name.as_deref(), &self.tls, Some(users))
     }
 }
 
@@ -74,18 +85,23 @@ pub struct Group {
     sentinel: Client,
     /// The options with which it was found.
     pub(crate) access: Access,
-    /// Password of the data nodes.
-    pub(crate) password: Option<String>,
-    /// Password of the sentinels.
-    pub(crate) sentinel_password: Option<String>,
+    pub(crate) node_account: Account,
+    /// Empty if the sentinel has rejected it.
+    pub(crate) sentinel_account: Account,
     /// Its name on the sentinels.
     pub name: String,
 }
 
 /// Adds the default port of sentinels to an address that has none.
-fn with_sentinel_port(address: &str) -> Result<String, Infallible> {
-    let has_port = address.contains(':') && !address.ends_with(']');
-    Ok(if has_port { address.to_owned() } else { format!("{address}:{}", Kind::Sentinel.default_port()) })
+pub(crate) fn with_sentinel_port(address: &str) -> Result<String, Infallible> {
+    let port = Kind::Sentinel.default_port();
+    let is_ipv6 = |text: &str| text.parse::<Ipv6Addr>().is_ok();
+    Ok(match address.rsplit_once(':') {
+        // Sentinels list IPv6 addresses without brackets, so `::1:5000` has a port.
+        Some((host, _)) if is_ipv6(address) && !is_ipv6(host) => format!("[{address}]:{port}"),
+        Some(_) if !address.ends_with(']') => address.to_owned(),
+        _ => format!("{address}:{port}"),
+    })
 }
 
 pub(crate) fn resolve(address: &str) -> Result<SocketAddr> {
@@ -106,34 +122,38 @@ pub(crate) fn connect(address: &str, password: Option<&str>) -> Result<Client> {
 }
 
 impl Group {
-    /// Connects to the sentinel and chooses the group.
-    fn find(sentinel: &str, name: Option<&str>, tls: &TlsOptions) -> Result<Group> {
+    /// Connects to the sentinel and chooses the group. `users` is `None` for a command that only logs in as `default`.
+    fn find(sentinel: &str, name: Option<&str>, tls: &TlsOptions, users: Option<&Users>) -> Result<Group> {
         tls.apply()?;
         let access = Access {
             sentinel: sentinel.to_owned(),
             name: name.map(str::to_owned),
+            users: users.cloned().unwrap_or_default(),
             tls: tls.clone(),
             passwords: Vec::new(),
         };
         let variables = container::Group::for_client()?;
         variables.use_tls()?;
+        let [node_account, sentinel_account] = [Kind::Node, Kind::Sentinel].map(|kind| match users {
+            Some(users) => users.account(kind, &variables),
+            None => Account::of_default(kind, &variables),
+        });
+        let user_hint = if users.is_some() { USER_HINT } else { "" };
         let mut client = connect(sentinel, None)?;
         let refusal = |e: io::Error| match e.kind() {
             ErrorKind::PermissionDenied => {
-                anyhow!("{sentinel} is no sentinel, or refuses: {e} {PASSWORD_HINT}")
+                anyhow!("{sentinel} is no sentinel, or refuses: {e} {PASSWORD_HINT}{user_hint}")
             }
             ErrorKind::Other => anyhow!("{sentinel} is no sentinel, or refuses: {e}"),
             _ => anyhow!(e).context(format!("cannot connect to {sentinel}")),
         };
-        let is_accepted =
-            sentinels::log_in(&mut client, variables.sentinel_password.as_deref()).map_err(refusal)?;
+        let is_accepted = sentinels::log_in(&mut client, &sentinel_account).map_err(refusal)?;
         let groups = sentinels::groups(&mut client).map_err(refusal)?;
         let name =
             sentinels::choose(&groups, name, |group| Some(group.text("name")) == variables.given_name())
                 .map_err(|e| anyhow!("{sentinel} {e}"))?;
-        let (password, sentinel_password) =
-            (variables.password, variables.sentinel_password.filter(|_| is_accepted));
-        Ok(Group { sentinel: client, access, password, sentinel_password, name })
+        let sentinel_account = if is_accepted { sentinel_account } else { Account::default() };
+        Ok(Group { sentinel: client, access, node_account, sentinel_account, name })
     }
 
     /// Returns the sentinel's description of the primary.
@@ -161,9 +181,10 @@ impl Group {
             name: &self.name,
             access: &self.access,
             nodes: nodes.map(|node| node.address.clone()).collect(),
+            silent_nodes: status.nodes.iter().filter(|node| !node.is_up).count(),
             sentinels: status.sentinels.iter().map(|sentinel| sentinel.address.clone()).collect(),
-            password: self.password.as_deref(),
-            sentinel_password: self.sentinel_password.as_deref(),
+            node_account: &self.node_account,
+            sentinel_account: &self.sentinel_account,
         };
         if status.trouble.is_empty() {
             return members.diagnose();
@@ -175,7 +196,7 @@ impl Group {
             |node: &NodeStatus| ["NOAUTH", "WRONGPASS"].iter().any(|word| node.note.contains(word));
         let remedy = match all.find(|(_, is_up)| !is_up) {
             _ if status.nodes.iter().any(is_denied) => {
-                "Set REDISCLI_AUTH to the password of the nodes".to_owned()
+                "Set REDISCLI_AUTH to the password of the nodes; for a named user, add --user".to_owned()
             }
             Some((address, _)) => {
                 let leave = self.access.suggest(&format!("leave {address}"));
@@ -186,7 +207,7 @@ impl Group {
                     .to_owned()
             }
         };
-        members.diagnose_nodes(format!("{}. {remedy}", status.trouble), status.primary.as_deref())
+        members.diagnose_nodes(status.trouble.clone(), Some(&remedy), status.primary.as_deref())
     }
 
     /// Returns the addresses of all sentinels, beginning with the one that is asked.
@@ -203,8 +224,8 @@ impl Group {
     /// Returns the state of all members, as the sentinel and the members themselves report it.
     pub fn status(&mut self) -> Result<GroupStatus> {
         let primary = fields(&self.sentinel.call(&["SENTINEL", "MASTER", &self.name])?);
-        let password = self.password.clone();
-        let node = |address: &str, role| node(address, role, password.as_deref());
+        let account = self.node_account.clone();
+        let node = |address: &str, role| node(address, role, &account);
         let named = address(&primary).context("the sentinel names no primary")?;
         let mut nodes = vec![node(&named, "primary")];
         for replica in items(&self.sentinel.call(&["SENTINEL", "REPLICAS", &self.name])?) {
@@ -243,7 +264,7 @@ impl Group {
 
     fn ask(&self, address: &str) -> SentinelStatus {
         let named = connect(address, None).and_then(|mut client| {
-            sentinels::log_in(&mut client, self.sentinel_password.as_deref())?;
+            sentinels::log_in(&mut client, &self.sentinel_account)?;
             let reply = client.call(&["SENTINEL", "GET-MASTER-ADDR-BY-NAME", &self.name])?;
             match items(&reply) {
                 [host, port] => Ok(text(host).zip(text(port))),
@@ -273,10 +294,10 @@ impl Group {
         let old = primary(&mut self.sentinel)?;
         let is_wanted = |new: &String| match request {
             Request::To(target) => *new == target.to_string(),
-            Request::Plain => Some(new) != old.as_ref(),
+            Request::Plain | Request::Lossy => Some(new) != old.as_ref(),
         };
         let mut new = None;
-        let mut switchover = Switchover::new(request, self.sentinel_password.as_deref());
+        let mut switchover = Switchover::new(request, &self.sentinel_account);
         let start = Instant::now();
         while start.elapsed() < limit {
             let is_done = |sentinel: &mut Client| {
@@ -303,9 +324,9 @@ fn address(member: &BTreeMap<String, String>) -> Option<String> {
 }
 
 /// Asks a node for its state. Also returns its `INFO replication`.
-fn node(address: &str, role: &str, password: Option<&str>) -> (NodeStatus, BTreeMap<String, String>) {
+fn node(address: &str, role: &str, account: &Account) -> (NodeStatus, BTreeMap<String, String>) {
     let (address, role) = (address.to_owned(), role.to_owned());
-    let info = match connect(&address, password).and_then(|mut client| Ok(client.info("replication")?)) {
+    let info = match account.connect(&address).and_then(|mut client| Ok(client.info("replication")?)) {
         Ok(info) => info,
         Err(e) => {
             let note = format!("{e:#}");
@@ -359,5 +380,7 @@ mod tests {
         let given =
             ["10.0.0.1", "[::1]", "a:1", "[::1]:1"].map(|address| with_sentinel_port(address).unwrap());
         assert_eq!(given, ["10.0.0.1:26379", "[::1]:26379", "a:1", "[::1]:1"]);
+        let given = ["fd00::1", "::1:5000"].map(|address| with_sentinel_port(address).unwrap());
+        assert_eq!(given, ["[fd00::1]:26379", "::1:5000"]);
     }
 }

@@ -4,6 +4,7 @@ use std::io::{self, ErrorKind};
 
 use anyhow::{Result, bail};
 
+use crate::account::Account;
 use crate::client::{Client, Fields, Lookup, fields, items};
 use crate::topology::Endpoint;
 
@@ -11,10 +12,13 @@ use crate::topology::Endpoint;
 pub(crate) const PASSWORD_HINT: &str =
     "Set TANIST_SENTINEL_PASSWORD, or REDISCLI_AUTH if the nodes have the same password";
 
-/// Logs in with the password. If the sentinel rejects it but lists its groups without one, the connection is used as it is.
+/// Continues [`PASSWORD_HINT`] in a command that can log in as a named user.
+pub(crate) const USER_HINT: &str = "; for a named user, add --sentinel-user";
+
+/// Logs in. If the sentinel rejects the password but lists its groups without one, the connection is used as it is.
 /// Returns whether the password was accepted.
-pub(crate) fn log_in(sentinel: &mut Client, password: Option<&str>) -> io::Result<bool> {
-    match sentinel.authenticate(password) {
+pub(crate) fn log_in(sentinel: &mut Client, account: &Account) -> io::Result<bool> {
+    match account.log_in(sentinel) {
         Err(e) if e.kind() == ErrorKind::PermissionDenied => groups(sentinel).map(|_| false).map_err(|_| e),
         result => result.map(|()| true),
     }

@@ -12,6 +12,7 @@ use clap::Args;
 use serde_json::{Value, json};
 use tanist_metrics::QuorumStatus;
 
+use crate::account::{Account, Users};
 use crate::client::{Lookup, TlsOptions};
 use crate::cluster::{Layout, NodeView, SentinelView, View, Watcher};
 use crate::diagnosis::{Findings, Members};
@@ -38,6 +39,8 @@ pub struct Status {
     dir: PathBuf,
     #[command(flatten)]
     remote: Remote,
+    #[command(flatten)]
+    users: Users,
     /// Print the status as JSON
     #[arg(long)]
     json: bool,
@@ -64,6 +67,9 @@ struct Report {
 impl Status {
     /// Prints the status. Returns whether the group is healthy.
     pub fn execute(&self) -> Result<bool> {
+        if self.remote.sentinel.is_none() && self.users.arguments().next().is_some() {
+            bail!("--user and --sentinel-user need --sentinel");
+        }
         let deadline = Instant::now() + Duration::from_secs(self.wait);
         loop {
             let report = match &self.remote.sentinel {
@@ -122,13 +128,14 @@ impl Status {
             name: &layout.name,
             access: &access,
             nodes: nodes.iter().map(ToString::to_string).collect(),
+            silent_nodes: view.nodes.len() - nodes.len(),
             sentinels: view.sentinels.iter().map(|sentinel| sentinel.addr.to_string()).collect(),
-            password: layout.password(Kind::Node),
-            sentinel_password: layout.password(Kind::Sentinel),
+            node_account: &Account::with_password(layout.password(Kind::Node)),
+            sentinel_account: &Account::with_password(layout.password(Kind::Sentinel)),
         };
         let mut findings = match view.agreement() {
             Ok(_) => members.diagnose(),
-            Err(why) => members.diagnose_nodes(why, primary.map(|node| node.to_string()).as_deref()),
+            Err(why) => members.diagnose_nodes(why, None, primary.map(|node| node.to_string()).as_deref()),
         };
         let up = command("up --detach --dir NEW --port PORT --sentinel-port PORT", Path::new(""));
         let instead = format!("Start a larger group with `{up}`");
@@ -148,7 +155,7 @@ impl Status {
     }
 
     fn of_group(&self, sentinel: &str) -> Result<Report> {
-        let mut group = self.remote.group(sentinel)?;
+        let mut group = self.remote.group_as(sentinel, &self.users)?;
         let status = group.status()?;
         let has_one_sentinel = status.sentinels.len() == 1 && group.describe()?.number("quorum") == 1;
         let (agrees, findings, table) =
@@ -177,6 +184,7 @@ fn access(layout: &Layout) -> Access {
     Access {
         sentinel: layout.sentinels().next().map(|sentinel| sentinel.addr().to_string()).unwrap_or_default(),
         name: None,
+        users: Users::default(),
         tls: TlsOptions::trusting(layout.authority().as_deref()),
         passwords: needed.map(|(_, variable)| variable).collect(),
     }

@@ -1,17 +1,19 @@
 //! `tanist step-down`: moves the primary to another host before this one stops.
 
 use std::io::ErrorKind;
+use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
 use clap::Args;
 
+use crate::account::{Account, Users};
 use crate::client::{Client, Fields, Lookup, TlsOptions};
 use crate::container::Group;
 use crate::output::print_progress;
 use crate::switchover::{Request, Switchover};
-use crate::topology::{DEFAULT_NAME, Endpoint, Kind};
-use crate::{host, sentinels};
+use crate::topology::{DEFAULT_NAME, Kind};
+use crate::{local_node, sentinels};
 
 /// Pause between attempts.
 const RETRY: Duration = Duration::from_millis(100);
@@ -28,9 +30,14 @@ pub struct StepDown {
     /// Name of the group [default: TANIST_GROUP, or the group of the node]
     #[arg(long)]
     name: Option<String>,
+    /// Switch over even if the group has only sentinels of Redis or Valkey that lose writes in a switchover
+    #[arg(long)]
+    allow_lost_writes: bool,
     /// Give up after this many seconds
     #[arg(long, default_value_t = 20)]
     timeout: u64,
+    #[command(flatten)]
+    users: Users,
     #[command(flatten)]
     tls: TlsOptions,
 }
@@ -42,18 +49,18 @@ impl StepDown {
         let group = Group::for_client()?;
         group.use_tls()?;
         let port = self.port.unwrap_or_else(|| group.port(Kind::Node));
-        let address = Endpoint::new("127.0.0.1", port);
-        let mut client =
-            address.login(group.password.as_deref()).map_err(|e| host::explain_refusal(e, port))?;
+        let [account, sentinel_account] =
+            [Kind::Node, Kind::Sentinel].map(|kind| self.users.account(kind, &group));
+        let (address, mut client) = local_node::find(port, &account)?;
         if !has_replicas(&mut client)? {
             print_progress("nothing to do: this node is not a primary with replicas");
             return Ok(());
         }
         let deadline = Instant::now() + Duration::from_secs(self.timeout);
         let run_id = client.info("server")?.text("run_id").to_owned();
-        let mut node = Node { address, password: group.password.as_deref(), client: Some(client) };
+        let mut node = Node { address, account: &account, client: Some(client) };
         let given = self.name.as_deref().or(group.given_name());
-        let mut switchover = Switchover::new(Request::Plain, group.sentinel_password.as_deref());
+        let mut switchover = Switchover::new(Request::any(self.allow_lost_writes), &sentinel_account);
         // A sentinel may be stopping too, so the next one is asked after each failure.
         for address in group.topology.sentinels.iter().cycle() {
             // Without the role, a request could replace the next primary.
@@ -61,7 +68,8 @@ impl StepDown {
                 if is_replica {
                     return Ok(true);
                 }
-                let result = address.login(group.sentinel_password.as_deref()).and_then(|mut sentinel| {
+                let result = address.login(None).and_then(|mut sentinel| {
+                    sentinel_account.log_in(&mut sentinel)?;
                     let name = group_of(&mut sentinel, given, &run_id)?;
                     let is_done = |_: &mut Client| Ok(node.is_replica().unwrap_or(false));
                     switchover.attempt((&address.to_string(), &mut sentinel), &name, deadline, is_done)
@@ -87,8 +95,8 @@ impl StepDown {
 
 /// The node on this host.
 struct Node<'a> {
-    address: Endpoint,
-    password: Option<&'a str>,
+    address: SocketAddr,
+    account: &'a Account,
     /// `None` after an error. A demoted node closes its connections, and a late reply would be taken for the next one.
     client: Option<Client>,
 }
@@ -97,7 +105,8 @@ impl Node<'_> {
     /// Returns `true` if the node follows another one, `false` if it is the primary, and an error if that is not known.
     fn is_replica(&mut self) -> Result<bool> {
         let mut read = || -> Result<Fields> {
-            let mut client = self.client.take().map_or_else(|| self.address.login(self.password), Ok)?;
+            let mut client =
+                self.client.take().map_or_else(|| local_node::log_in(self.address, self.account), Ok)?;
             let info = client.info("replication")?;
             self.client = Some(client);
             Ok(info)
@@ -142,7 +151,7 @@ mod tests {
     #[test]
     fn only_a_reported_role_counts_as_demoted() {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-        let address = Endpoint::new("127.0.0.1", listener.local_addr().unwrap().port());
+        let address = listener.local_addr().unwrap();
         // Each connection ends after one reply.
         let replies = [
             "",
@@ -157,7 +166,7 @@ mod tests {
                 stream.write_all(reply.as_bytes()).unwrap();
             }
         });
-        let mut node = Node { address, password: None, client: None };
+        let mut node = Node { address, account: &Account::default(), client: None };
         let roles = [(); 7].map(|()| node.is_replica().ok());
         assert_eq!(roles, [None, None, None, None, Some(false), None, Some(true)]);
     }

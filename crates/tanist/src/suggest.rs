@@ -7,6 +7,7 @@ use std::path::Path;
 
 use tanist_config::Directive;
 
+use crate::account::Users;
 use crate::client::TlsOptions;
 
 /// The default directory of a group.
@@ -32,6 +33,7 @@ pub(crate) struct Access {
     pub(crate) sentinel: String,
     /// The name of the group, unless the sentinel needs none.
     pub(crate) name: Option<String>,
+    pub(crate) users: Users,
     pub(crate) tls: TlsOptions,
     /// Variables for passwords that the user has not set yet.
     pub(crate) passwords: Vec<&'static str>,
@@ -46,7 +48,10 @@ impl Access {
     /// Like [`Access::suggest`], for a command that uses the sentinel of the host on which it runs.
     pub(crate) fn suggest_local(&self, words: &str) -> String {
         let name = self.name.iter().flat_map(|name| ["--name", name]);
-        let options = name.chain(self.tls.arguments()).map(|word| for_shell(word.as_ref()));
+        let options = name
+            .chain(self.users.arguments())
+            .chain(self.tls.arguments())
+            .map(|word| for_shell(word.as_ref()));
         let passwords = self.passwords.iter().map(|variable| format!("{variable}=PASSWORD"));
         let line = passwords.chain([for_shell(&program()), words.to_owned()]).chain(options);
         line.collect::<Vec<_>>().join(" ")

@@ -1,7 +1,8 @@
 //! Planned switchovers: a sentinel replaces the primary without losing a write.
 //!
 //! Redis and Valkey promote a replica while the primary still accepts writes, unless the request has Valkey's option
-//! `COORDINATED`. So only a sentinel that is known to be Tanist's gets the request without it.
+//! `COORDINATED`. So only a sentinel that is known to be Tanist's gets the request without it, unless the operator accepts the
+//! loss.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -10,9 +11,11 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, bail};
 
+use crate::account::Account;
 use crate::client::{Client, Fields, Lookup, Value, fields};
 use crate::diagnosis::is_disk_full;
 use crate::host;
+use crate::output::print_stderr;
 use crate::remote::connect;
 use crate::sentinels::{self, PASSWORD_HINT};
 use crate::topology::Endpoint;
@@ -27,8 +30,17 @@ const ATTEMPT: Duration = Duration::from_secs(5);
 pub(crate) enum Request<'a> {
     /// The sentinel chooses it.
     Plain,
+    /// The sentinel chooses it, and may lose writes if no sentinel of the group can avoid that.
+    Lossy,
     /// This one.
     To(&'a Endpoint),
+}
+
+impl Request<'_> {
+    /// Returns the request in which the sentinel chooses the replica.
+    pub(crate) fn any(allows_lost_writes: bool) -> Request<'static> {
+        if allows_lost_writes { Request::Lossy } else { Request::Plain }
+    }
 }
 
 /// How well a sentinel can lead a switchover; the best comes first.
@@ -63,8 +75,11 @@ struct Candidate {
 /// The attempts to replace the primary of a group.
 pub(crate) struct Switchover<'a> {
     request: Request<'a>,
-    /// Password of the sentinels.
-    password: Option<&'a str>,
+    /// For the sentinels.
+    account: &'a Account,
+    /// The sentinel that has accepted a request that may lose writes. The former primary keeps its role for about ten seconds
+    /// after that, and a second request would replace the new primary.
+    lossy_leader: Option<String>,
     /// The number of attempts of each sentinel that did not end in time, and its latest fitness.
     aborted: BTreeMap<String, (usize, Fitness)>,
 }
@@ -76,8 +91,8 @@ pub(crate) fn request(sentinel: &mut Client, group: &str, coordinated: bool) -> 
 }
 
 impl<'a> Switchover<'a> {
-    pub(crate) fn new(request: Request<'a>, password: Option<&'a str>) -> Switchover<'a> {
-        Switchover { request, password, aborted: BTreeMap::new() }
+    pub(crate) fn new(request: Request<'a>, account: &'a Account) -> Switchover<'a> {
+        Switchover { request, account, lossy_leader: None, aborted: BTreeMap::new() }
     }
 
     /// Asks the sentinel `first` at `address`, or a better one that it lists, to replace the primary. Then waits until
@@ -89,30 +104,59 @@ impl<'a> Switchover<'a> {
         deadline: Instant,
         mut is_done: impl FnMut(&mut Client) -> Result<bool>,
     ) -> Result<bool> {
-        let mut refusals = Vec::new();
+        let leader = match self.lossy_leader.clone() {
+            Some(leader) => (leader, Fitness::Other),
+            None => match self.start((address, first), group, &mut is_done)? {
+                Some(leader) => (leader.address, leader.fitness),
+                None => return Ok(true),
+            },
+        };
+        let deadline = deadline.min(Instant::now() + ATTEMPT);
+        while !is_done(first)? {
+            if Instant::now() >= deadline {
+                let count = self.aborts(&leader.0) + 1;
+                self.aborted.insert(leader.0, (count, leader.1));
+                return Ok(false);
+            }
+            sleep(POLL);
+        }
+        Ok(true)
+    }
+
+    /// Returns the sentinel that has accepted the request; `None` if an earlier attempt has succeeded.
+    fn start(
+        &mut self,
+        (address, first): (&str, &mut Client),
+        group: &str,
+        is_done: &mut impl FnMut(&mut Client) -> Result<bool>,
+    ) -> Result<Option<Candidate>> {
+        let (mut refusals, mut lossy) = (Vec::new(), None);
         for mut candidate in self.candidates(address, first, group)? {
-            // An earlier attempt may have succeeded since.
             if is_done(first)? {
-                return Ok(true);
+                return Ok(None);
             }
             let sentinel = candidate.client.as_mut().unwrap_or(&mut *first);
-            if let Some(why) = self.send(sentinel, group, candidate.fitness)? {
-                refusals.push(format!("the sentinel {} {why}", candidate.address));
-                continue;
-            }
-            let deadline = deadline.min(Instant::now() + ATTEMPT);
-            while !is_done(first)? {
-                if Instant::now() >= deadline {
-                    let count = self.aborts(&candidate.address) + 1;
-                    self.aborted.insert(candidate.address, (count, candidate.fitness));
-                    return Ok(false);
-                }
-                sleep(POLL);
-            }
-            return Ok(true);
+            let is_foreign = candidate.fitness == Fitness::Other;
+            let Some(why) = self.send(sentinel, group, is_foreign)? else { return Ok(Some(candidate)) };
+            refusals.push(format!("the sentinel {} {why}", candidate.address));
+            lossy = lossy.or(is_foreign.then_some(candidate));
         }
+        if let Some(mut candidate) = lossy.filter(|_| matches!(self.request, Request::Lossy))
+            && self.send(candidate.client.as_mut().unwrap_or(first), group, false)?.is_none()
+        {
+            let address = &candidate.address;
+            print_stderr(format_args!(
+                "warning: the sentinel {address} leads the switchover, which can lose writes"
+            ));
+            self.lossy_leader = Some(address.clone());
+            return Ok(Some(candidate));
+        }
+        let needed = "The group needs a working sentinel of Tanist, or one of Valkey 9";
         let remedy = match self.request {
-            Request::Plain => "The group needs a working sentinel of Tanist, or one of Valkey 9",
+            Request::Plain => &format!(
+                "{needed}. To accept the loss of writes instead, run failover or step-down with --allow-lost-writes"
+            ),
+            Request::Lossy => needed,
             Request::To(_) => "Use a current version of Tanist on one sentinel, or leave out --to",
         };
         bail!("nothing was changed: {}. {remedy}", refusals.join("; "))
@@ -152,7 +196,7 @@ impl<'a> Switchover<'a> {
     /// Connects to another sentinel. Returns `None` if that fails, or if it names another primary, which it must not replace.
     fn candidate(&self, address: String, group: &str, primary: &Fields) -> Option<Candidate> {
         let mut client = connect(&address, None).ok()?;
-        sentinels::log_in(&mut client, self.password).ok()?;
+        sentinels::log_in(&mut client, self.account).ok()?;
         let fitness = Fitness::of(&mut client).ok()?;
         let named = fields(&client.request(&["SENTINEL", "MASTER", group]).ok()?);
         let agrees = !named.text("runid").is_empty() && named.text("runid") == primary.text("runid")
@@ -161,12 +205,12 @@ impl<'a> Switchover<'a> {
     }
 
     /// Sends the request. Returns why this sentinel does not act on it, if another one may.
-    fn send(&self, sentinel: &mut Client, group: &str, fitness: Fitness) -> Result<Option<String>> {
+    fn send(&self, sentinel: &mut Client, group: &str, coordinated: bool) -> Result<Option<String>> {
         let reply = match self.request {
             Request::To(to) => {
                 sentinel.call(&["SENTINEL", "FAILOVER", group, "TO", &to.host, &to.port.to_string()])?
             }
-            Request::Plain => request(sentinel, group, fitness == Fitness::Other)?,
+            Request::Plain | Request::Lossy => request(sentinel, group, coordinated)?,
         };
         // With `INPROG`, another request has started the switchover.
         let Some(error) = reply.as_error().filter(|error| !error.starts_with(b"INPROG")) else {
@@ -175,7 +219,7 @@ impl<'a> Switchover<'a> {
         let error = String::from_utf8_lossy(error);
         Ok(Some(match self.request {
             Request::To(_) if is_syntax_error(&error) => "cannot switch to a given replica".to_owned(),
-            Request::Plain if is_syntax_error(&error) => "would lose writes in a switchover".to_owned(),
+            _ if is_syntax_error(&error) => "would lose writes in a switchover".to_owned(),
             _ if error.starts_with("NOAUTH") || error.starts_with("NOPERM") => {
                 bail!("the sentinel needs its password ({error}). {PASSWORD_HINT}")
             }

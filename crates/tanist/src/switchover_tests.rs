@@ -20,6 +20,10 @@ fn member(port: u16) -> String {
 /// Makes attempts through the first of several sentinels with these `INFO` texts, which never change the primary. Returns the
 /// requests that they have accepted, each after the number of the sentinel, and the last message.
 fn attempts(infos: &[&'static str], count: usize) -> (Vec<String>, String) {
+    attempts_with(Request::Plain, infos, count)
+}
+
+fn attempts_with(request: Request<'_>, infos: &[&'static str], count: usize) -> (Vec<String>, String) {
     let listeners: Vec<_> = infos.iter().map(|_| TcpListener::bind("127.0.0.1:0").unwrap()).collect();
     let addresses: Vec<_> = listeners.iter().map(|listener| listener.local_addr().unwrap()).collect();
     let others: String = addresses[1..].iter().map(|address| member(address.port())).collect();
@@ -51,7 +55,8 @@ fn attempts(infos: &[&'static str], count: usize) -> (Vec<String>, String) {
         });
     }
     let mut first = Client::connect(addresses[0], Duration::from_secs(60)).unwrap();
-    let mut switchover = Switchover::new(Request::Plain, None);
+    let account = Account::default();
+    let mut switchover = Switchover::new(request, &account);
     let result = (0..count).try_for_each(|_| {
         switchover.attempt(("first", &mut first), "g", Instant::now(), |_| Ok(false)).map(drop)
     });
@@ -65,6 +70,14 @@ fn only_requests_that_lose_no_write_are_sent() {
     assert_eq!(attempts(&[REDIS, VALKEY], 1).0, ["1 g COORDINATED"]);
     let (accepted, message) = attempts(&[REDIS, REDIS], 1);
     assert!(accepted.is_empty() && message.contains("first would lose writes"), "{accepted:?} {message}");
+}
+
+#[test]
+fn request_that_loses_writes_is_the_last_choice_and_is_sent_once() {
+    assert!(attempts(&[REDIS, REDIS], 1).1.ends_with("--allow-lost-writes"));
+    assert_eq!(attempts_with(Request::Lossy, &[REDIS, REDIS], 3).0, ["0 g"]);
+    assert_eq!(attempts_with(Request::Lossy, &[REDIS, VALKEY], 1).0, ["1 g COORDINATED"]);
+    assert_eq!(attempts_with(Request::Lossy, &[REDIS, TANIST], 1).0, ["1 g"]);
 }
 
 #[test]

@@ -201,6 +201,39 @@ fn members_that_leave_stop_counting() {
 }
 
 #[test]
+fn named_users_maintain_a_group_whose_default_user_is_off() {
+    let group = Group::start("users", 3, "");
+    let admin = "ACL SETUSER admin on nopass ~* &* +@all";
+    for i in 0..3 {
+        let (node, sentinel) = (group.node(i), group.sentinel(i));
+        for (member, words) in [
+            (&node, admin),
+            (&sentinel, admin),
+            (&node, "CONFIG SET masteruser admin masterauth any"),
+            (&sentinel, "SENTINEL CONFIG SET sentinel-user admin sentinel-pass any"),
+        ] {
+            assert_eq!(call(member, words), "OK", "{words}");
+        }
+    }
+    (0..3).for_each(|i| {
+        assert_eq!(call(&group.sentinel(i), "SENTINEL SET shop auth-user admin auth-pass any"), "OK")
+    });
+    (0..6).for_each(|i| assert_eq!(call(&group.node(i), "ACL SETUSER default off"), "OK"));
+    let (users, sentinel) =
+        ("--user admin --sentinel-user admin", format!("--sentinel {}", group.sentinel(0)));
+    group.expect(&format!("status {sentinel}"), 2, "add --sentinel-user");
+    group.expect(&format!("status {sentinel} --sentinel-user admin"), 1, "add --user");
+    let healthy = || group.expect(&format!("status {sentinel} {users} --wait 60"), 0, "all members agree");
+    healthy();
+    group.expect(&format!("step-down --port {} {users}", group.port), 0, "another node is the primary");
+    healthy();
+    group.expect(&format!("failover {sentinel} {users} --to {}", group.node(0)), 0, "is the primary");
+    healthy();
+    let leave = format!("leave --port {} --sentinel {} {users}", group.port + 2, group.sentinel(2));
+    group.expect(&leave, 0, &format!("join HOST... {users}`"));
+}
+
+#[test]
 fn proxy_chooses_the_only_group_and_reports_a_wrong_name() {
     let group = Group::start("proxy", 3, "");
     let primary = format!("the primary is {}", group.node(0));

@@ -12,6 +12,7 @@ use std::net::IpAddr;
 use anyhow::{Context, Result};
 use tanist_protocol::{NodeStatus, info};
 
+use crate::account::Account;
 use crate::client::{Client, Fields, Lookup, fields, items, text};
 use crate::remote::{connect, resolve};
 use crate::sentinels;
@@ -35,9 +36,11 @@ pub(crate) struct Members<'a> {
     pub(crate) access: &'a Access,
     /// The nodes that reply. If the members agree, the primary comes first.
     pub(crate) nodes: Vec<String>,
+    /// The number of nodes that do not reply.
+    pub(crate) silent_nodes: usize,
     pub(crate) sentinels: Vec<String>,
-    pub(crate) password: Option<&'a str>,
-    pub(crate) sentinel_password: Option<&'a str>,
+    pub(crate) node_account: &'a Account,
+    pub(crate) sentinel_account: &'a Account,
 }
 
 /// A node that counts for quorum commit.
@@ -126,16 +129,28 @@ impl Members<'_> {
         }
     }
 
-    /// Checks the nodes of a group whose members do not agree. `disagreement` becomes the first finding. `primary` is the
-    /// node that the sentinels name.
-    pub(crate) fn diagnose_nodes(&self, disagreement: String, primary: Option<&str>) -> Findings {
+    /// Checks the nodes of a group whose members do not agree. `disagreement` becomes the first finding, with `remedy` unless
+    /// that cannot help. `primary` is the node that the sentinels name.
+    pub(crate) fn diagnose_nodes(
+        &self,
+        disagreement: String,
+        remedy: Option<&str>,
+        primary: Option<&str>,
+    ) -> Findings {
         let mut nodes: Vec<Node> = self.nodes.iter().filter_map(|address| self.node(address).ok()).collect();
         test_logins(&mut nodes);
-        let mut missing = vec![disagreement];
-        missing.extend(rules::of_nodes(&nodes.iter().collect::<Vec<_>>()));
+        let all: Vec<&Node> = nodes.iter().collect();
+        let silent = self.silent_nodes + self.nodes.len() - nodes.len();
+        if let Some(lost) = rules::lost_majority(self.name, &all, silent) {
+            let missing = [vec![disagreement, lost], rules::of_nodes(&all)].concat();
+            return Findings { missing, ..Findings::default() };
+        }
+        let mut missing =
+            vec![remedy.map_or(disagreement.clone(), |remedy| format!("{disagreement}. {remedy}"))];
+        missing.extend(rules::of_nodes(&all));
         let is_primary = |node: &&Node| Some(&*node.address) == primary && node.info.text("role") == "master";
         if let Some(primary) = nodes.iter().find(is_primary)
-            && let Ok(mut client) = connect(&primary.address, self.password)
+            && let Ok(mut client) = self.node_account.connect(&primary.address)
         {
             missing.extend(rules::writes(primary, try_write(&mut client).as_deref(), self.access));
         }
@@ -153,7 +168,7 @@ impl Members<'_> {
         Ok(Facts {
             name: self.name.to_owned(),
             access: self.access.clone(),
-            refusal: try_write(&mut connect(&primary.address, self.password)?),
+            refusal: try_write(&mut self.node_account.connect(&primary.address)?),
             primary,
             replicas: nodes.collect(),
             sentinels: self.sentinels.iter().map(sentinel).collect::<Result<_>>()?,
@@ -161,7 +176,7 @@ impl Members<'_> {
     }
 
     fn node(&self, address: &str) -> Result<Node> {
-        let mut client = connect(address, self.password)?;
+        let mut client = self.node_account.connect(address)?;
         let mut info = client.info("replication")?;
         info.append(&mut client.info("persistence")?);
         info.append(&mut client.info("server")?);
@@ -187,7 +202,7 @@ impl Members<'_> {
 
     fn sentinel(&self, address: &str) -> Result<Sentinel> {
         let mut client = connect(address, None)?;
-        sentinels::log_in(&mut client, self.sentinel_password)?;
+        sentinels::log_in(&mut client, self.sentinel_account)?;
         let votes = text(&client.call(&["SENTINEL", "CKQUORUM", self.name])?).unwrap_or_default();
         let primary = fields(&client.request(&["SENTINEL", "MASTER", self.name])?);
         let mut groups = sentinels::groups(&mut client)?;

@@ -19,10 +19,17 @@ const MIN_FREE_SPACE: u64 = 64 * 1024;
 /// Returns all findings, the most urgent one first.
 pub(super) fn missing(facts: &Facts) -> Vec<String> {
     let mut all = Vec::new();
-    all.extend(writes(&facts.primary, facts.refusal.as_deref(), &facts.access));
-    all.extend(of_nodes(&nodes(facts).collect::<Vec<_>>()));
-    all.extend(successor(facts));
-    all.extend(quorum_commit(facts));
+    let nodes: Vec<&Node> = nodes(facts).collect();
+    // The remedies for the consequences of a lost majority all need a majority.
+    if let Some(lost) = lost_majority(&facts.name, &nodes, 0) {
+        all.push(lost);
+        all.extend(of_nodes(&nodes));
+    } else {
+        all.extend(writes(&facts.primary, facts.refusal.as_deref(), &facts.access));
+        all.extend(of_nodes(&nodes));
+        all.extend(successor(facts));
+        all.extend(quorum_commit(facts));
+    }
     all.extend(facts.sentinels.iter().filter_map(sentinel_disk));
     // The sentinels usually have the same problem.
     all.extend(facts.sentinels.iter().find_map(|sentinel| former_name(facts, sentinel)));
@@ -180,6 +187,30 @@ fn successor(facts: &Facts) -> Option<String> {
         primary.status.as_ref().is_some_and(|s| s.majority == Some(true) && !s.quorum_commit);
     (needs_majority && left <= all / 2).then(|| {
         format!("after the next failure, {left} of {all} nodes would be no majority for `pick-policy majority`. {add_host}")
+    })
+}
+
+/// Checks that a majority of the members of quorum commit still exists: a node that has lost its disk returns with another id.
+/// Each of the `silent` nodes, which do not reply, may be a member.
+pub(super) fn lost_majority(name: &str, nodes: &[&Node], silent: usize) -> Option<String> {
+    let statuses = || nodes.iter().filter_map(|node| Some((node, node.status.as_ref()?)));
+    let (best, newest) = statuses().max_by_key(|(_, status)| (status.key, status.members.is_some()))?;
+    let members = newest.members.as_ref()?;
+    let present = statuses().filter(|(_, status)| members.contains(&status.node_id)).count();
+    let unknown = silent + nodes.len() - statuses().count();
+    // A primary may have members that the sentinels have not found yet.
+    let has_majority = best.info.text("tanist_quorum_reached") == "1";
+    let has_new_node = present < statuses().count();
+    (has_new_node && !has_majority && present + unknown <= members.len() / 2).then(|| {
+        format!(
+            "the majority of quorum commit is lost: at most {} of its {} members still have their files, so no write is \
+             acknowledged and the members cannot be changed. If you cannot bring back the files of the others, send \
+             `SENTINEL FAILOVER {name} ACCEPT-LOSS` to a sentinel. The group then continues with the best remaining node, such \
+             as {}, without the writes that only the others had",
+            present + unknown,
+            members.len(),
+            best.address
+        )
     })
 }
 

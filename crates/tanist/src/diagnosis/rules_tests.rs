@@ -50,7 +50,7 @@ fn group(hosts: &[u8]) -> Facts {
             sentinel: "s:1".into(),
             name: Some("shop".into()),
             tls: TlsOptions::trusting(Some(Path::new("ca.crt"))),
-            passwords: Vec::new(),
+            ..Access::default()
         },
         primary: node(&hosts[0]),
         refusal: None,
@@ -71,6 +71,36 @@ fn rename(facts: &mut Facts) {
     let nodes = facts.replicas.iter_mut().chain([&mut facts.primary]);
     nodes.for_each(|node| status(node).group = "old".into());
     facts.sentinels.iter_mut().for_each(|sentinel| set(&mut sentinel.info, "tanist_version", "1"));
+}
+
+#[test]
+fn lost_majority_has_only_the_remedy_that_works() {
+    // Each node has the id of its letter, and the first one lists the members a, b and c.
+    let group_of = |ids: &str| {
+        let id = |letter: char| letter.to_string().repeat(40).parse().unwrap();
+        let mut facts = group(&[1, 2, 3]);
+        facts.replicas.truncate(ids.len() - 1);
+        let nodes = [&mut facts.primary].into_iter().chain(&mut facts.replicas);
+        for (i, (node, letter)) in nodes.zip(ids.chars()).enumerate() {
+            let status = status(node);
+            (status.node_id, status.members) =
+                (id(letter), (i == 0).then(|| "abc".chars().map(id).collect()));
+        }
+        facts
+    };
+    for (ids, silent, is_lost) in [("ade", 0, true), ("abe", 0, false), ("ad", 1, false), ("a", 0, false)] {
+        let facts = group_of(ids);
+        assert_eq!(
+            lost_majority("shop", &nodes(&facts).collect::<Vec<_>>(), silent).is_some(),
+            is_lost,
+            "{ids}"
+        );
+    }
+    let mut facts = group_of("ade");
+    members(&mut facts, &["primary", "lost", "lost"]);
+    set(&mut facts.primary.info, "tanist_quorum_reached", "0");
+    let found = missing(&facts);
+    assert!(found.len() == 1 && found[0].contains("`SENTINEL FAILOVER shop ACCEPT-LOSS`"), "{found:?}");
 }
 
 #[test]

@@ -213,7 +213,7 @@ impl Drill {
     fn on_group(&self, sentinel: &str, bar: &ProgressBar, stop: &Arc<AtomicBool>) -> Result<(Run, String)> {
         let mut group = self.remote.group(sentinel)?;
         let run = replace_primary(&mut group, &self.options(stop), &mut |phase| show(bar, phase))?;
-        let mut primary = remote::connect(&run.to, group.password.as_deref())?;
+        let mut primary = remote::connect(&run.to, group.node_account.password.as_deref())?;
         Ok((run, view::version(&primary.info("server")?)))
     }
 

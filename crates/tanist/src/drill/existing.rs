@@ -59,12 +59,12 @@ impl Clients {
         rate: Option<f64>,
     ) -> Result<Clients> {
         let sentinels = group.sentinel_addresses()?;
-        let password = group.sentinel_password.as_deref();
+        let password = group.sentinel_account.password.as_deref();
         let finder = Arc::new(Finder::new(sentinels.clone(), &group.name, password));
         let events = Arc::new(EventLog::default());
         let listeners = Listeners::subscribe(sentinels.iter().copied(), password, &events, Some(&finder));
         let tag = format!("{:08x}", unique());
-        let password = group.password.clone();
+        let password = group.node_account.password.clone();
         let plan = Plan { tag, writers, confirming, pipeline, rate, password, start_time: Instant::now() };
         let writers = Writers::start(&plan, std::slice::from_ref(&finder));
         let clients = Clients { plan, writers, finder, listeners, events, sentinels: sentinels.len() };

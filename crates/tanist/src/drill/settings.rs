@@ -96,11 +96,11 @@ impl Settings {
     /// Reads the settings of a group that `tanist` did not start. Its members are named by their addresses.
     pub(crate) fn of_group(group: &Group, status: &GroupStatus) -> Settings {
         let node = |address: &String| {
-            let client = remote::connect(address, group.password.as_deref()).ok();
+            let client = remote::connect(address, group.node_account.password.as_deref()).ok();
             (address.clone(), client.and_then(|mut client| read_node(&mut client, &[]).ok()))
         };
         let sentinel = |address: &String| {
-            let client = remote::connect(address, group.sentinel_password.as_deref()).ok();
+            let client = remote::connect(address, group.sentinel_account.password.as_deref()).ok();
             (address.clone(), client.and_then(|mut client| read_sentinel(&mut client, &group.name, &[]).ok()))
         };
         Settings {

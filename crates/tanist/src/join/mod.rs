@@ -30,12 +30,13 @@ use self::sentinel::LocalSentinel;
 use self::service::Service;
 use self::settings::Settings;
 use self::survey::Survey;
+use crate::account::Users;
 use crate::client::TlsOptions;
 use crate::container::Group;
 use crate::host;
 use crate::output::{print_result, print_stderr};
 use crate::suggest::Access;
-use crate::topology::{Endpoint, Topology, VALID_NAME, is_valid_name};
+use crate::topology::{Endpoint, Kind, Topology, VALID_NAME, is_valid_name};
 
 /// Make the node and the sentinel of this host members of a group
 ///
@@ -66,12 +67,8 @@ pub struct Join {
     /// Port of the sentinels [default: that in /etc/tanist/sentinel.conf, or that of the running group]
     #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1..))]
     sentinel_port: Option<u16>,
-    /// Log in to the nodes as this user, which needs all permissions [default: default]
-    #[arg(long)]
-    user: Option<String>,
-    /// Log in to the sentinels as this user, which needs all permissions [default: default]
-    #[arg(long, value_name = "USER")]
-    sentinel_user: Option<String>,
+    #[command(flatten)]
+    users: Users,
     #[command(flatten)]
     tls: TlsOptions,
 }
@@ -123,7 +120,7 @@ impl Join {
         let mut survey = Survey::of(&group.topology.nodes, &this, &service, logins)?;
         // A primary that accepts writes must not seem to be behind its replicas.
         node.read_state()?;
-        let access = Access { tls: self.tls.clone(), ..Access::default() };
+        let access = Access { users: self.users.clone(), tls: self.tls.clone(), ..Access::default() };
         let plan = Plan::new(group, &this, &node.state, &mut survey, &logins.node, &access)?;
         if self.existing && plan.origin != Origin::Existing {
             bail!(
@@ -163,13 +160,13 @@ impl Join {
         let Some(node) = group.password.clone().or(of_cli.clone()) else {
             bail!("the nodes of a group need a password: set TANIST_PASSWORD to the same one on every host");
         };
-        let login = |user: &Option<String>, password: &String| Login {
-            user: user.clone().filter(|user| user != "default"),
+        let login = |kind, password: &String| Login {
+            user: self.users.account(kind, &group).user,
             password: password.clone(),
         };
         let logins = Logins {
-            node: login(&self.user, &node),
-            sentinel: login(&self.sentinel_user, group.sentinel_password.as_ref().unwrap_or(&node)),
+            node: login(Kind::Node, &node),
+            sentinel: login(Kind::Sentinel, group.sentinel_password.as_ref().unwrap_or(&node)),
             is_separate: group.sentinel_password.is_some(),
             former: of_cli.filter(|former| *former != node),
         };

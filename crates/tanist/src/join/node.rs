@@ -1,5 +1,6 @@
 //! Checks and configures the node of this host.
 
+use std::io::ErrorKind;
 use std::net::IpAddr;
 use std::path::Path;
 use std::thread::sleep;
@@ -19,7 +20,7 @@ use crate::client::{self, Client, Fields, Lookup, fields};
 use crate::diagnosis::QuorumMember;
 use crate::output::print_result;
 use crate::topology::Endpoint;
-use crate::{host, sentinels};
+use crate::{host, local_node, sentinels};
 
 /// Time limit of a reply; some wait for the disk.
 pub(super) const REPLY_TIMEOUT: Duration = Duration::from_secs(30);
@@ -68,13 +69,21 @@ fn save(node: &mut Client) -> Result<()> {
 impl LocalNode {
     pub(super) fn find(this: &Endpoint, logins: &Logins) -> Result<LocalNode> {
         let explain = |e| survey::explain(e, "the node on this host", "REDISCLI_AUTH");
-        let Presence::Found(mut client) =
-            survey::connect(&Endpoint::new("127.0.0.1", this.port)).map_err(explain)?
-        else {
-            bail!(
-                "the node on this host does not reply; start it with 'systemctl start tanist-server'. {}",
-                host::BIND_HINT
-            );
+        let (all, own) = (local_node::addresses(this.port), host::addresses(&this.host));
+        let address = all
+            .iter()
+            .find(|at| own.contains(&at.ip()))
+            .or(all.iter().find(|at| at.ip().is_loopback()))
+            .with_context(|| {
+                format!("the node on this host listens on {}; add {} to its `bind`", all[0], this.host)
+            })?;
+        // The certificate of this host need not name that address.
+        tanist_runtime::tls::note_host_name(address.ip(), &this.host);
+        let mut client = match local_node::connect(*address) {
+            Err(e) if e.kind() == ErrorKind::ConnectionRefused => {
+                bail!("the node on this host does not reply; start it with 'systemctl start tanist-server'")
+            }
+            client => client.map_err(|e| explain(e.into()))?,
         };
         client.set_timeout(Some(REPLY_TIMEOUT))?;
         let is_open = client.call(&["PING"]).map_err(|e| explain(e.into()))?.as_error().is_none();
