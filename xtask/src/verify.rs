@@ -9,7 +9,7 @@ use anyhow::{Context, Result, bail};
 use crate::shell::{cargo, output, root, step};
 
 /// Core crates: they make decisions and do no I/O.
-const CORES: [&str; 13] = [
+const CORES: [&str; 14] = [
     "text",
     "types",
     "acl",
@@ -22,6 +22,7 @@ const CORES: [&str; 13] = [
     "aof",
     "replication",
     "scripting",
+    "commands",
     "node",
 ];
 
@@ -30,18 +31,8 @@ const IMPURE: [&str; 6] = ["tokio", "mio", "getrandom", "socket2", "rustix", "tr
 
 /// Components of the data node, as folders or files of its sources. They get what they need as arguments; only the
 /// dispatch and what follows each step see the whole `Node`.
-const COMPONENTS: [&str; 10] = [
-    "clients",
-    "log",
-    "memory",
-    "replication",
-    "scripting",
-    "shutdown.rs",
-    "snapshot",
-    "stats",
-    "table",
-    "values",
-];
+const COMPONENTS: [&str; 9] =
+    ["clients", "log", "memory", "replication", "scripting", "shutdown.rs", "snapshot", "stats", "table"];
 
 /// Runs all checks and stops at the first failure. Clippy takes long and can be skipped.
 pub(crate) fn verify(lints: bool) -> Result<()> {

@@ -1,7 +1,7 @@
 //! What follows every input: all entry points of the node end here.
 
 use crate::clients::session::SessionId;
-use crate::dispatch::Stopped;
+use crate::input::Stopped;
 use crate::log::gate::Revealed;
 use crate::node::Node;
 use crate::output::Outputs;

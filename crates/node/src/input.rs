@@ -229,3 +229,12 @@ pub enum Forked {
     /// The forked process.
     Child,
 }
+
+/// A stopwatch that always returns the same time.
+pub(crate) struct Stopped(pub(crate) Mono);
+
+impl Stopwatch for Stopped {
+    fn read(&self) -> Mono {
+        self.0
+    }
+}

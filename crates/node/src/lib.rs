@@ -7,29 +7,30 @@
 //!
 //! Modules:
 //! - `node`: the state; `epilogue`: what follows every input.
-//! - `dispatch`, `command`, `table/`: the declarative list of commands; lookup, checks, queueing, execution.
-//! - `commands/`: the command handlers, one file per group or family. `context`: what a handler can access. Every
-//!   change of data goes through it, which updates the log and watched keys and sends notifications.
+//! - `dispatch`: checks, queues and runs commands. `table/`: finds them by name.
+//! - `commands/`: the commands that need the node, each beside its table entry; the data commands are in
+//!   `tanist-commands`. `context`: what a handler can access. `environment`: what data commands can access of the node.
+//! - `config_changes`, `migration`: the state of `CONFIG SET` and `MIGRATE` while they wait.
 //! - `clients/`: sessions, users, blocked clients, pub/sub, client-side caching.
 //! - `log/`: the one log of all changes. `replication/`: its readers on other nodes, and the role of this one.
 //! - `memory/`: expiry and eviction. `snapshot/`: saving and loading. `stats/`: statistics.
-//! - `scripting/`: runs, suspends and debugs scripts. `values/`: encodings of values.
+//! - `scripting/`: runs, suspends and debugs scripts.
 
 #![forbid(unsafe_code)]
 
 mod clients;
-mod command;
 mod commands;
+mod config_changes;
 mod context;
 mod dispatch;
+mod environment;
 mod epilogue;
-mod error;
 mod host;
 mod input;
-mod keys;
 mod log;
 
 mod memory;
+mod migration;
 mod node;
 mod output;
 mod replication;
@@ -39,12 +40,14 @@ mod shutdown;
 mod snapshot;
 mod stats;
 mod table;
-mod values;
 
 #[cfg(test)]
 mod tests;
 
+use tanist_commands::{command, error, keys, values};
+
 pub use clients::session::{SessionId, SessionKind};
+pub use commands::all::check_renames;
 pub use error::Error;
 pub use host::{Allocator, CertificateInfo, CpuTimes, HostInfo};
 pub use input::{BatchResult, DebugLink, Forked, Identity, Input, Next, Peer, Stopwatch};
@@ -58,7 +61,6 @@ pub use shutdown::ShutdownRequest;
 pub use snapshot::{
     Census, DatabaseCensus, Distribution, LoadError, SnapshotPoint, Statistics, TypeStatistics,
 };
-pub use table::check_renames;
 pub use tanist_aof::{BaseFormat, FileEntry, Manifest};
 pub use tanist_keyspace::Garbage;
 pub use tanist_replication::{

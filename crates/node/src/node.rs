@@ -3,14 +3,15 @@
 
 use crate::clients::Clients;
 use crate::clients::session::{Session, SessionId, SessionKind};
-use crate::commands::config_changes::ConfigChanges;
-use crate::commands::generic::Migrations;
-use crate::dispatch::Stopped;
+use crate::config_changes::ConfigChanges;
+use crate::context::Handler;
 use crate::host::HostInfo;
+use crate::input::Stopped;
 use crate::input::{Identity, Input, Peer, Stopwatch};
 use crate::log::Log;
 use crate::memory::Memory;
-use crate::memory::usage::Usage;
+use crate::memory::expiry::is_paused_for_expiry;
+use crate::migration::Migrations;
 use crate::output::{LogLevel, Output, Outputs};
 use crate::replication::{Repl, is_question};
 use crate::scripting::Scripting;
@@ -20,6 +21,7 @@ use crate::stats::Stats;
 use crate::stats::observe::Thresholds;
 use crate::table::CommandTable;
 use std::time::Duration;
+use tanist_commands::usage::Usage;
 use tanist_config::ServerConfig;
 use tanist_keyspace::Keyspace;
 use tanist_replication::LinkId;
@@ -47,6 +49,8 @@ pub struct Node {
     pub(crate) host: HostInfo,
     pub(crate) rng: Rng,
     pub(crate) table: CommandTable,
+    /// By index in the command table; `None` for a container.
+    pub(crate) handlers: Box<[Option<Handler>]>,
     pub(crate) data: Keyspace,
     pub(crate) clients: Clients,
     pub(crate) log: Log,
@@ -84,10 +88,15 @@ pub(crate) struct DebugSwitches {
 const CRON: Duration = Duration::from_millis(100);
 
 impl Node {
-    /// Creates an empty primary.
-    #[must_use]
-    pub fn new(config: ServerConfig, identity: Identity, seeds: Seeds, now: Now) -> Node {
-        let table = CommandTable::new(&config.lists.renames);
+    /// Creates an empty primary with these commands; [`Node::new`] passes all of them.
+    pub(crate) fn with_commands(
+        table: CommandTable,
+        handlers: Box<[Option<Handler>]>,
+        config: ServerConfig,
+        identity: Identity,
+        seeds: Seeds,
+        now: Now,
+    ) -> Node {
         let mut rng = Rng::from_seed(seeds.rng);
         let (repl, log) = Repl::new(&config, identity.run_id, identity.node_id, now.mono, &mut rng);
         let mut node = Node {
@@ -103,6 +112,7 @@ impl Node {
             memory: Memory::default(),
             stats: Stats::new(table.len(), Thresholds::of(&config)),
             table,
+            handlers,
             scripting: Scripting::default(),
             saving: Saving::new(now),
             loading: None,
@@ -365,10 +375,7 @@ impl Node {
     }
 
     pub(crate) fn is_paused_for_expiry(&self) -> bool {
-        self.clients.pause.is_some()
-            || self.is_log_frozen()
-            || self.migration.running.is_some()
-            || self.saving.reloading.is_some()
+        is_paused_for_expiry(&self.clients, &self.repl, &self.shutdown, &self.migration, &self.saving)
     }
 }
 

@@ -8,7 +8,7 @@
 
 use super::Clients;
 use super::session::{Session, SessionId, SessionKind};
-use crate::commands::client::Running;
+use crate::clients::describe::Running;
 use crate::output::{LogLevel, Output, Outputs};
 use crate::stats::Stats;
 use std::collections::BTreeMap;
@@ -100,7 +100,7 @@ impl Clients {
         outs: &mut Outputs,
     ) {
         let Some(s) = self.sessions.get(id) else { return };
-        let line = crate::commands::client::line(s, now, Running::default());
+        let line = crate::clients::describe::line(s, now, Running::default());
         outs.log(
             LogLevel::Warning,
             format!("A client is disconnected because its input exceeds client-query-buffer-limit: {line}"),
@@ -219,7 +219,7 @@ pub(crate) fn close_for_large_replies(
 }
 
 fn note_overflow(session: &Session, now: Mono, stats: &mut Stats, outs: &mut Outputs) {
-    let line = crate::commands::client::line(session, now, Running::default());
+    let line = crate::clients::describe::line(session, now, Running::default());
     outs.log(
         LogLevel::Warning,
         // Operators' alerts search the log for these words.

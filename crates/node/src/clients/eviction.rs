@@ -6,7 +6,7 @@
 
 use super::Clients;
 use super::session::{Session, SessionId, SessionKind};
-use crate::commands::client::Running;
+use crate::clients::describe::Running;
 use crate::output::{LogLevel, Output, Outputs};
 use crate::stats::Stats;
 use tanist_config::{PercentOrBytes, ServerConfig};
@@ -157,7 +157,7 @@ impl Clients {
             let Some(s) = self.sessions.get_mut(id) else { continue };
             s.close_after_reply = true;
             s.counted = Counted::default();
-            let line = crate::commands::client::line(s, now, Running::default());
+            let line = crate::clients::describe::line(s, now, Running::default());
             self.memory.sum -= size;
             stats.evicted_clients += 1;
             outs.log(

@@ -1,6 +1,6 @@
 //! Connected clients: their sessions and everything that is kept for them.
 //!
-//! - `session`: the state of one connection; `acl`: users and permissions.
+//! - `session`: the state of one connection; `describe`: its line in `CLIENT LIST`; `acl`: users and permissions.
 //! - `buffers`, `eviction`: limits on the memory of connections.
 //! - `recent_changes`: keys whose changes may still be lost.
 //! - `waiting`: clients whose command waits; `blocking`: those that wait for keys; `watch`: transactions and watched keys.
@@ -10,6 +10,7 @@
 pub(crate) mod acl;
 pub(crate) mod blocking;
 pub(crate) mod buffers;
+pub(crate) mod describe;
 pub(crate) mod eviction;
 mod http;
 mod notify;

@@ -2,6 +2,8 @@
 //! `notify-keyspace-events`.
 
 use super::Clients;
+use super::session::Session;
+use super::tracking::ChangedBy;
 use crate::output::Outputs;
 use tanist_types::DbIndex;
 
@@ -13,7 +15,7 @@ impl Clients {
     }
 
     /// Returns the messages of one event: channel and payload.
-    pub(crate) fn event_messages(
+    fn event_messages(
         &self,
         event: &str,
         db: DbIndex,
@@ -36,6 +38,32 @@ impl Clients {
             for (channel, payload) in self.event_messages(event, db, key) {
                 self.publish(&channel, &payload, outs);
             }
+        }
+    }
+
+    /// Sends an event to the running session if it is subscribed.
+    pub(crate) fn own_event(&mut self, session: &Session, class: u8, event: &str, db: DbIndex, key: &[u8]) {
+        if self.notifies(class) && session.is_subscribed() {
+            for (channel, payload) in self.event_messages(event, db, key) {
+                self.own_messages(session, &channel, &payload);
+            }
+        }
+    }
+
+    /// Notifies all sessions except the running one that an expired key was removed.
+    pub(crate) fn key_expired(&mut self, db: DbIndex, key: &[u8], outs: &mut Outputs) {
+        self.invalidate(key, ChangedBy::NoClient, outs);
+        self.mark_watchers_expired(db, key);
+        self.publish_event(b'x', "expired", db, key, outs);
+    }
+
+    /// [`Clients::key_expired`] for fields of a hash; `is_emptied`: they were its last ones.
+    pub(crate) fn fields_expired(&mut self, db: DbIndex, key: &[u8], is_emptied: bool, outs: &mut Outputs) {
+        self.invalidate(key, ChangedBy::NoClient, outs);
+        self.mark_watchers(db, key);
+        self.publish_event(b'h', "hexpired", db, key, outs);
+        if is_emptied {
+            self.publish_event(b'g', "del", db, key, outs);
         }
     }
 }

@@ -63,6 +63,23 @@ impl Pubsub {
 }
 
 impl Clients {
+    /// Queues the message for the running session, if it is subscribed: [`Clients::publish`] does not see
+    /// that session. The message follows the reply of its command or transaction. Returns the number of messages.
+    pub(crate) fn own_messages(&mut self, session: &Session, channel: &[u8], payload: &[u8]) -> usize {
+        let mut count = 0;
+        if session.channels.contains(channel) {
+            self.after_reply.extend(message(session.proto, "message", channel, payload));
+            count += 1;
+        }
+        for pattern in &session.patterns {
+            if tanist_text::glob::matches(pattern, channel) {
+                self.after_reply.extend(pattern_message(session.proto, pattern, channel, payload));
+                count += 1;
+            }
+        }
+        count
+    }
+
     /// Sends a message to all subscribers except the running session. Returns how many there were.
     pub(crate) fn publish(&self, channel: &[u8], payload: &[u8], outs: &mut Outputs) -> usize {
         let mut receivers = 0;

@@ -46,6 +46,12 @@ impl RecentChanges {
         }
     }
 
+    /// Whether changes are recorded.
+    #[inline]
+    pub(crate) fn is_recorded(&self) -> bool {
+        self.0.is_some()
+    }
+
     /// Records a change of a key in any database.
     #[inline]
     pub(crate) fn add(&mut self, key: &[u8]) {

@@ -325,6 +325,22 @@ impl Session {
     }
 }
 
+/// Removes the reply, which begins at `start`, if `CLIENT REPLY` suppresses it.
+pub(crate) fn apply_reply_mode(session: &mut Session, out: &mut Vec<u8>, start: usize) {
+    match session.reply_mode {
+        ReplyMode::On => {}
+        ReplyMode::Off => out.truncate(start),
+        ReplyMode::SkipNext => {
+            out.truncate(start);
+            session.reply_mode = ReplyMode::Skip;
+        }
+        ReplyMode::Skip => {
+            out.truncate(start);
+            session.reply_mode = ReplyMode::On;
+        }
+    }
+}
+
 /// All sessions. The running session is taken out, so that a command handler can borrow it together with the
 /// node.
 #[derive(Debug, Default)]

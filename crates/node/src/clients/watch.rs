@@ -105,6 +105,16 @@ impl Watchers {
 }
 
 impl Clients {
+    /// Whether the change of some key concerns [`Clients::mark_watchers`] or [`Clients::invalidate`]. If not, data
+    /// commands call neither.
+    #[inline]
+    pub(crate) fn observes_keys(&self) -> bool {
+        self.recent_changes.is_recorded()
+            || self.blocking.has_waiters()
+            || !self.watchers.is_empty()
+            || self.tracking.is_watching()
+    }
+
     /// Records a change of a key, and schedules the clients that are blocked on it.
     #[inline]
     pub(crate) fn signal(&mut self, db: DbIndex, key: &[u8]) {

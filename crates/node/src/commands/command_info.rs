@@ -1,117 +1,103 @@
 //! `COMMAND`: describes the command table to clients and proxies.
 
 use super::reply_help;
-use crate::command::{Action, Command, Flags, Group, KeyAccess, KeyBegin, KeyFind, KeySpec};
-use crate::context::Ctx;
+use crate::command::{Command, Flags, KeyAccess, KeyBegin, KeyFind, KeySpec, Subcommands};
+use crate::context::{Ctx, TableEntry};
 use crate::error::{Error, Outcome};
 use crate::keys::{self, FoundKey};
+use crate::table::{CommandIndex, CommandTable};
+use tanist_commands::entry::*;
 use tanist_resp::{Args, Reply};
-use tanist_text::acl::CATEGORIES;
 use tanist_text::glob;
 
-/// The ACL categories of a command: from its flags, its group, and its own list.
-pub(crate) fn categories(command: &Command) -> Vec<&'static str> {
-    let f = command.flags;
-    let implied = [
-        ("write", f.has(Flags::WRITE)),
-        // The keys that a script reads are unknown.
-        ("read", f.has(Flags::READONLY) && command.group != Group::Scripting),
-        ("admin", f.has(Flags::ADMIN)),
-        ("pubsub", f.has(Flags::PUBSUB)),
-        ("fast", f.has(Flags::FAST)),
-        ("slow", !f.has(Flags::FAST)),
-        ("blocking", f.has(Flags::BLOCKING)),
-        ("dangerous", f.has(Flags::ADMIN)),
-    ];
-    let of_group = match command.group {
-        // Containers have no group category.
-        _ if matches!(command.action, Action::Container(_)) => "",
-        Group::String => "string",
-        Group::List => "list",
-        Group::Set => "set",
-        Group::Hash => "hash",
-        Group::SortedSet => "sortedset",
-        Group::Stream => "stream",
-        Group::Bitmap => "bitmap",
-        Group::Hyperloglog => "hyperloglog",
-        Group::Geo => "geo",
-        Group::Transactions => "transaction",
-        Group::Connection => "connection",
-        Group::Scripting => "scripting",
-        Group::Generic | Group::Pubsub | Group::Server | Group::Cluster => "",
-    };
-    let has =
-        |name: &&str| implied.contains(&(*name, true)) || command.acl.contains(name) || *name == of_group;
-    CATEGORIES.into_iter().filter(has).collect()
-}
-
-pub(crate) fn in_category(command: &Command, category: &str) -> bool {
-    categories(command).contains(&category)
-}
+pub(super) const COMMANDS: &[TableEntry] = &[
+    TableEntry::new("command", -1, Family::Server, command, &[ANY_STATE, NO_DATA])
+        .with_subcommands()
+        .since("2.8.13")
+        .about("Describes all commands.", "O(N) for N commands")
+        .acl(&["connection"])
+        .tips(UNORDERED),
+    TableEntry::new("command|count", 2, Family::Server, count, &[ANY_STATE, NO_DATA])
+        .since("2.8.13")
+        .about("Counts the commands.", "O(1)")
+        .acl(&["connection"]),
+    TableEntry::new("command|getkeys", -3, Family::Server, getkeys, &[ANY_STATE, NO_DATA])
+        .since("2.8.13")
+        .about("Returns the keys in a command line.", "O(N) for N arguments")
+        .acl(&["connection"])
+        .args(&[Arg::string("command"), Arg::string("arg").optional().multiple()]),
+    TableEntry::new("command|getkeysandflags", -3, Family::Server, getkeysandflags, &[ANY_STATE, NO_DATA])
+        .since("7.0.0")
+        .about("Returns the keys in a command line and how each is accessed.", "O(N) for N arguments")
+        .acl(&["connection"])
+        .args(&[Arg::string("command"), Arg::string("arg").optional().multiple()]),
+    TableEntry::help("command|help", Family::Server, help).since("5.0.0").acl(&["connection"]),
+    TableEntry::new("command|info", -2, Family::Server, info, &[ANY_STATE, NO_DATA])
+        .since("2.8.13")
+        .about("Describes the given commands.", "O(N) for N commands in the command")
+        .acl(&["connection"])
+        .tips(UNORDERED)
+        .args(&[Arg::string("command-name").optional().multiple()])
+        .history(&[("7.0.0", "Returns all commands if no name is given.")]),
+    TableEntry::new("command|list", -2, Family::Server, list, &[ANY_STATE, NO_DATA])
+        .since("7.0.0")
+        .about("Lists the names of the commands.", "O(N) for N commands")
+        .acl(&["connection"])
+        .tips(UNORDERED)
+        .args(&[Arg::one_of(
+            "filterby",
+            &[
+                Arg::string("module-name").after("MODULE"),
+                Arg::string("category").after("ACLCAT"),
+                Arg::new("pattern", "pattern").after("PATTERN"),
+            ],
+        )
+        .option("FILTERBY")]),
+];
 
 /// `COMMAND`: describes all commands.
-pub(crate) fn command(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
-    let all: Vec<&Command> = ctx.node.table.top_level().map(|(_, c)| c).collect();
-    let mut reply = ctx.reply();
-    reply.array(all.len());
-    for command in all {
-        reply_command_info(&mut reply, command);
-    }
+fn command(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
+    let (table, mut reply) = (&ctx.node.table, Reply::new(ctx.out, ctx.session.proto));
+    reply.array(table.top_level().count());
+    table.top_level().for_each(|(index, _)| reply_command_info(&mut reply, table, index));
     Ok(())
 }
 
 /// `COMMAND COUNT`
-pub(crate) fn count(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
+fn count(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
     let count = ctx.node.table.top_level().count();
     ctx.reply().int(count as i64);
     Ok(())
 }
 
 /// `COMMAND INFO [command ...]`
-pub(crate) fn info(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+fn info(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     if args.len() == 2 {
         return command(ctx, args);
     }
-    let found: Vec<Option<&Command>> = args.iter().skip(2).map(|name| by_full_name(ctx, name)).collect();
-    let mut reply = ctx.reply();
-    reply.array(found.len());
-    for command in found {
-        match command {
-            Some(command) => reply_command_info(&mut reply, command),
+    let (table, mut reply) = (&ctx.node.table, Reply::new(ctx.out, ctx.session.proto));
+    reply.array(args.len() - 2);
+    for name in args.iter().skip(2) {
+        match table.find_full(name) {
+            Some(index) => reply_command_info(&mut reply, table, index),
             None => reply.null(),
         }
     }
     Ok(())
 }
 
-/// Finds a command by `name` or `container|name`.
-pub(crate) fn by_full_name(ctx: &Ctx<'_>, name: &[u8]) -> Option<&'static Command> {
-    let table = &ctx.node.table;
-    let mut parts = name.splitn(2, |&b| b == b'|');
-    let top = table.find(parts.next()?)?;
-    let index = match parts.next() {
-        Some(sub) => table.find_sub(top, sub)?,
-        None => top,
-    };
-    Some(table.get(index))
-}
-
 /// Writes the ten fields of `COMMAND INFO`.
-fn reply_command_info(reply: &mut Reply<'_>, command: &Command) {
+fn reply_command_info(reply: &mut Reply<'_>, table: &CommandTable, index: CommandIndex) {
+    let command = table.get(index);
     reply.array(10);
     reply.bulk_str(command.full_name);
     reply.int(i64::from(command.arity));
-    let flags: Vec<&str> = Flags::NAMED
-        .iter()
-        .filter(|(flag, name)| command.flags.has(*flag) && !name.is_empty())
-        .map(|(_, name)| *name)
-        .collect();
-    reply_names(reply, &flags, "");
+    reply_names(reply, &command.flags.names(), "");
     let (first, last, step) = keys::legacy_range(command);
     reply.int(first);
     reply.int(last);
     reply.int(step);
-    reply_names(reply, &categories(command), "@");
+    reply_names(reply, &command.categories(), "@");
     reply.set(command.tips.len());
     for tip in command.tips {
         reply.bulk_str(tip);
@@ -120,35 +106,14 @@ fn reply_command_info(reply: &mut Reply<'_>, command: &Command) {
     for spec in command.keys {
         describe_keys(reply, spec);
     }
-    let subs = subcommands(command);
-    reply.array(subs.len());
-    for sub in subs {
-        reply_command_info(reply, sub);
-    }
-}
-
-/// The subcommands of a container; empty for other commands.
-pub(crate) fn subcommands(command: &Command) -> &'static [Command] {
-    match command.action {
-        Action::Run(_) => &[],
-        Action::Container(subs) | Action::RunOrContainer(_, subs) => subs,
-    }
+    reply.array(table.subs(index).count());
+    table.subs(index).for_each(|sub| reply_command_info(reply, table, sub));
 }
 
 fn reply_names(reply: &mut Reply<'_>, words: &[&str], prefix: &str) {
     reply.set(words.len());
     for word in words {
         reply.simple(&format!("{prefix}{word}"));
-    }
-}
-
-fn access_name(access: KeyAccess) -> &'static str {
-    match access {
-        KeyAccess::Read => "RO",
-        KeyAccess::ReadWrite => "RW",
-        KeyAccess::Overwrite => "OW",
-        KeyAccess::Remove => "RM",
-        KeyAccess::Channel => "not_key",
     }
 }
 
@@ -159,8 +124,7 @@ fn describe_keys(reply: &mut Reply<'_>, spec: &KeySpec) {
         reply.bulk_str(spec.notes);
     }
     reply.bulk(b"flags");
-    let flags: Vec<&str> =
-        std::iter::once(access_name(spec.access)).chain(spec.flags.iter().copied()).collect();
+    let flags: Vec<&str> = std::iter::once(spec.access.name()).chain(spec.flags.iter().copied()).collect();
     reply_names(reply, &flags, "");
     reply.bulk(b"begin_search");
     describe_begin(reply, spec.begin);
@@ -202,11 +166,8 @@ fn describe_find(reply: &mut Reply<'_>, find: KeyFind) {
                 &[("lastkey", last as i64), ("keystep", step as i64), ("limit", limit as i64)],
             );
         }
-        KeyFind::Count { count, first, step } => {
-            reply_numbers(
-                reply,
-                &[("keynumidx", count as i64), ("firstkey", first as i64), ("keystep", step as i64)],
-            );
+        KeyFind::Count { step } => {
+            reply_numbers(reply, &[("keynumidx", 0), ("firstkey", 1), ("keystep", step as i64)]);
         }
         KeyFind::Unknown => reply.map(0),
     }
@@ -228,7 +189,7 @@ fn reply_numbers(reply: &mut Reply<'_>, pairs: &[(&str, i64)]) {
 }
 
 /// `COMMAND LIST [FILTERBY (MODULE name | ACLCAT category | PATTERN pattern)]`
-pub(crate) fn list(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+fn list(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let names: Vec<&str> = match (args.len(), args.get(2), args.get(3), args.get(4)) {
         (2, ..) => ctx.node.table.all().map(|(_, c)| c.full_name).collect(),
         (5, Some(word), Some(by), Some(what)) if word.eq_ignore_ascii_case(b"filterby") => {
@@ -250,7 +211,7 @@ fn filtered(ctx: &Ctx<'_>, by: &[u8], what: &[u8]) -> Result<Vec<&'static str>, 
         b"module" => Vec::new(),
         b"aclcat" => {
             let category = String::from_utf8_lossy(what).to_ascii_lowercase();
-            all.filter(|c| in_category(c, &category)).map(|c| c.full_name).collect()
+            all.filter(|c| c.in_category(&category)).map(|c| c.full_name).collect()
         }
         b"pattern" => {
             let matches = |c: &&Command| glob::matches_with(what, c.full_name.as_bytes(), true);
@@ -261,7 +222,7 @@ fn filtered(ctx: &Ctx<'_>, by: &[u8], what: &[u8]) -> Result<Vec<&'static str>, 
 }
 
 /// `COMMAND GETKEYS command [argument ...]`
-pub(crate) fn getkeys(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+fn getkeys(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let found = keys_of(ctx, args.skip(2))?;
     let mut reply = ctx.reply();
     reply.array(found.len());
@@ -272,15 +233,14 @@ pub(crate) fn getkeys(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 }
 
 /// `COMMAND GETKEYSANDFLAGS command [argument ...]`
-pub(crate) fn getkeysandflags(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+fn getkeysandflags(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let found = keys_of(ctx, args.skip(2))?;
     let mut reply = ctx.reply();
     reply.array(found.len());
     for key in found {
         reply.array(2);
         reply.bulk(args.at(key.index + 2));
-        let flags: Vec<&str> =
-            std::iter::once(access_name(key.access)).chain(key.flags.iter().copied()).collect();
+        let flags: Vec<&str> = std::iter::once(key.access.name()).chain(key.flags.iter().copied()).collect();
         reply_names(&mut reply, &flags, "");
     }
     Ok(())
@@ -290,7 +250,7 @@ fn keys_of(ctx: &Ctx<'_>, args: Args<'_, '_>) -> Result<Vec<FoundKey>, Error> {
     let table = &ctx.node.table;
     let invalid = Error::fixed("ERR Invalid command specified");
     let mut index = table.find(args.at(0)).ok_or(invalid.clone())?;
-    if let Action::Container(_) = table.get(index).action
+    if table.get(index).subcommands == Subcommands::Required
         && let Some(sub) = args.get(1)
     {
         index = table.find_sub(index, sub).ok_or(invalid)?;
@@ -311,7 +271,7 @@ fn keys_of(ctx: &Ctx<'_>, args: Args<'_, '_>) -> Result<Vec<FoundKey>, Error> {
 }
 
 /// `COMMAND HELP`
-pub(crate) fn help(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
+fn help(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
     reply_help(
         ctx,
         "COMMAND",

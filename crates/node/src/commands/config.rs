@@ -2,14 +2,15 @@
 //!
 //! Most changes take effect at once, and the shell is notified. The others wait in [`super::config_changes`].
 
-use super::config_changes::Change;
 use super::reply_help;
 use crate::clients::session::{SessionId, Waiting};
-use crate::context::Ctx;
+use crate::config_changes::Change;
+use crate::context::{Ctx, TableEntry};
 use crate::error::{Error, Outcome};
 use crate::node::Node;
 use crate::output::{LogLevel, Output, Outputs};
 use crate::stats::observe::Thresholds;
+use tanist_commands::entry::*;
 use tanist_config::ServerConfig;
 use tanist_keyspace::EncodingPolicy;
 use tanist_keyspace::collections::Limit;
@@ -17,8 +18,35 @@ use tanist_resp::Args;
 use tanist_text::lossless;
 use tanist_types::Now;
 
+pub(super) const COMMANDS: &[TableEntry] = &[
+    TableEntry::container("config", Family::Server, "Reads and changes the configuration.").since("2.0.0"),
+    TableEntry::new("config|get", -3, Family::Server, get, &[OPERATOR, NO_DATA])
+        .since("2.0.0")
+        .about("Returns the values of configuration directives.", "O(N) for N directives in the command")
+        .args(&[Arg::string("parameter").multiple()])
+        .history(&[("7.0.0", "Takes several patterns.")]),
+    TableEntry::help("config|help", Family::Server, help).since("5.0.0"),
+    TableEntry::new("config|resetstat", 2, Family::Server, resetstat, &[OPERATOR, NO_DATA])
+        .since("2.0.0")
+        .about("Resets the statistics.", "O(1)")
+        .tips(ALL_NODES),
+    TableEntry::new("config|rewrite", 2, Family::Server, rewrite, &[OPERATOR, NO_DATA])
+        .since("2.8.0")
+        .about("Writes the current configuration to the configuration file.", "O(1)")
+        .tips(ALL_NODES),
+    TableEntry::new("config|set", -4, Family::Server, set, &[OPERATOR, NO_DATA])
+        .since("2.0.0")
+        .about(
+            "Changes configuration directives; if one value is invalid, nothing changes.",
+            "O(N) for N directives in the command",
+        )
+        .tips(ALL_NODES)
+        .args(&[Arg::block("data", &[Arg::string("parameter"), Arg::string("value")]).multiple()])
+        .history(&[("7.0.0", "Takes several directives.")]),
+];
+
 /// `CONFIG GET pattern [pattern ...]`
-pub(crate) fn get(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+fn get(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let patterns: Vec<String> =
         args.iter().skip(2).map(|a| String::from_utf8_lossy(a).into_owned()).collect();
     let patterns: Vec<&str> = patterns.iter().map(String::as_str).collect();
@@ -33,7 +61,7 @@ pub(crate) fn get(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 }
 
 /// `CONFIG SET directive value [directive value ...]`
-pub(crate) fn set(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+fn set(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     if !args.len().is_multiple_of(2) {
         return Err(Error::SYNTAX);
     }
@@ -66,7 +94,7 @@ pub(crate) fn set(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 }
 
 /// `CONFIG RESETSTAT`
-pub(crate) fn resetstat(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
+fn resetstat(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
     ctx.node.stats.reset();
     ctx.node.memory.eviction.reset(ctx.now.mono);
     ctx.node.memory.expiry.reset();
@@ -77,7 +105,7 @@ pub(crate) fn resetstat(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
 }
 
 /// `CONFIG REWRITE`
-pub(crate) fn rewrite(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
+fn rewrite(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
     rewrite_file(ctx, false)
 }
 
@@ -172,7 +200,7 @@ impl Node {
 }
 
 /// `CONFIG HELP`
-pub(crate) fn help(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
+fn help(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
     reply_help(
         ctx,
         "CONFIG",

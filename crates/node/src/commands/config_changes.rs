@@ -5,71 +5,20 @@
 //! - A change that weakens what a reply promises waits until the replies to earlier commands have left. Commands for
 //!   data wait with it. After [`DRAIN_TIME`] it takes effect anyway, and those replies are never sent.
 
-use crate::clients::session::SessionId;
+use crate::config_changes::{Change, Stage};
 use crate::error::Error;
 use crate::node::Node;
 use crate::output::{Output, Outputs};
-use std::collections::VecDeque;
 use std::time::Duration;
 use tanist_config::choice::AppendFsync;
 use tanist_config::{CheckedSet, ServerConfig, SetError};
-use tanist_types::{LogPos, Mono, Now};
+use tanist_types::Now;
 
 /// How long a change waits for the replies to earlier commands.
 const DRAIN_TIME: Duration = Duration::from_secs(1);
 
 /// Directives that the shell must apply first, because that can fail.
 const EXTERNAL: [&str; 5] = ["bind", "dir", "oom-score-adj", "oom-score-adj-values", "port"];
-
-/// The arguments of one `CONFIG SET`.
-#[derive(Debug)]
-pub(super) struct Change {
-    pub(super) session: SessionId,
-    /// The client is on this host.
-    pub(super) is_local: bool,
-    /// Names and values, alternating.
-    pub(super) words: Vec<String>,
-}
-
-/// The changes that wait.
-#[derive(Debug, Default)]
-pub(crate) struct ConfigChanges {
-    queue: VecDeque<Change>,
-    /// Of the first one.
-    stage: Stage,
-    /// The `dir` of the first one, which the shell has made absolute.
-    dir: Option<String>,
-}
-
-#[derive(Debug, Default)]
-enum Stage {
-    #[default]
-    New,
-    /// The shell has got [`Output::Reconfigure`].
-    AtShell,
-    /// The shell could not apply it.
-    Refused(Error),
-    /// The shell has nothing more to do.
-    Accepted,
-    /// It waits until the log is committed up to `end` and no output is held.
-    Draining { end: LogPos, until: Mono },
-}
-
-impl ConfigChanges {
-    pub(super) fn push(&mut self, change: Change) {
-        self.queue.push_back(change);
-    }
-
-    #[inline]
-    pub(crate) fn is_empty(&self) -> bool {
-        self.queue.is_empty()
-    }
-
-    /// Until when commands for data wait at most, if they do.
-    pub(crate) fn drains_until(&self) -> Option<Mono> {
-        if let Stage::Draining { until, .. } = self.stage { Some(until) } else { None }
-    }
-}
 
 impl Node {
     /// Returns the current configuration with a change.

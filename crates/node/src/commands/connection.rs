@@ -3,13 +3,55 @@
 use super::parse_int;
 use crate::clients::acl::{Context, DEFAULT};
 use crate::clients::session::ReplyMode;
-use crate::context::Ctx;
+use crate::context::{Ctx, TableEntry};
 use crate::error::{Error, Outcome};
+use tanist_commands::entry::*;
 use tanist_resp::{Args, Proto};
 use tanist_types::DbIndex;
 
+pub(super) const COMMANDS: &[TableEntry] = &[
+    TableEntry::new("auth", -2, Family::Connection, auth, &[BEFORE_LOGIN])
+        .about("Logs in as a user.", "O(N) for a user with N passwords")
+        .args(&[Arg::string("username").optional().since("6.0.0"), Arg::string("password")])
+        .history(&[("6.0.0", "Takes a user name.")]),
+    TableEntry::new("echo", 2, Family::Connection, echo, &[ANY_STATE, FAST, NO_DATA])
+        .about("Returns its argument.", "O(1)")
+        .args(&[Arg::string("message")]),
+    TableEntry::new("hello", -1, Family::Connection, hello, &[BEFORE_LOGIN])
+        .since("6.0.0")
+        .about(
+            "Selects the protocol version and returns information on the server; can also \
+             authenticate and name the connection.",
+            "O(1)",
+        )
+        .args(&[Arg::block(
+            "arguments",
+            &[Arg::integer("protover"), AUTH, Arg::string("clientname").option("SETNAME")],
+        )
+        .optional()])
+        .history(&[
+            ("8.1.0", "Returns `availability_zone` if configured."),
+            ("6.2.0", "The version is optional."),
+        ]),
+    TableEntry::new("ping", -1, Family::Connection, ping, &[FAST, NO_DATA])
+        .about("Returns PONG, or the argument if there is one.", "O(1)")
+        .tips(ALL_SHARDS)
+        .args(&[Arg::string("message").optional()]),
+    TableEntry::new("quit", -1, Family::Connection, quit, &[BEFORE_LOGIN])
+        .about("Disconnects this client after the reply.", "O(1)"),
+    TableEntry::new("reset", 1, Family::Connection, reset, &[BEFORE_LOGIN])
+        .since("6.2.0")
+        .about("Resets the state of the connection.", "O(1)"),
+    TableEntry::new("select", 2, Family::Connection, select, &[ANY_STATE, FAST, ALLOW_BUSY, NO_DATA])
+        .about("Selects the database of the connection.", "O(1)")
+        .args(&[Arg::integer("index")]),
+];
+
+const BEFORE_LOGIN: Flags = Flags::of(&[CONTROL, FAST, NO_AUTH, ALLOW_BUSY, NO_DATA]);
+const AUTH: Arg = Arg::block("auth", &[Arg::string("username"), Arg::string("password")]).option("AUTH");
+
 /// `PING [message]`
-pub(crate) fn ping(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+fn ping(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     if args.len() > 2 {
         return Err(ctx.arity_error());
     }
@@ -28,13 +70,13 @@ pub(crate) fn ping(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 }
 
 /// `ECHO message`
-pub(crate) fn echo(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+fn echo(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     ctx.reply().bulk(args.at(1));
     Ok(())
 }
 
 /// `SELECT index`
-pub(crate) fn select(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+fn select(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     ctx.session.db = selected(args, ctx.node.data.databases())?;
     ctx.reply().ok();
     Ok(())
@@ -51,14 +93,14 @@ pub(crate) fn selected(args: Args<'_, '_>, databases: u16) -> Result<DbIndex, Er
 }
 
 /// `QUIT`
-pub(crate) fn quit(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
+fn quit(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
     ctx.reply().ok();
     ctx.session.close_after_reply = true;
     Ok(())
 }
 
 /// `RESET`
-pub(crate) fn reset(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
+fn reset(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
     super::transactions::discard_transaction(ctx);
     stop_messages(ctx);
     let user = ctx.node.clients.users.default().clone();
@@ -87,7 +129,7 @@ pub(crate) fn stop_messages(ctx: &mut Ctx<'_>) {
 }
 
 /// `AUTH [username] password`
-pub(crate) fn auth(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+fn auth(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     match (args.len(), args.get(1), args.get(2)) {
         (2, Some(password), _) => {
             if ctx.node.clients.users.default().no_password {
@@ -120,7 +162,7 @@ fn log_in(ctx: &mut Ctx<'_>, args: Args<'_, '_>, name: &[u8], password: &[u8]) -
 }
 
 /// `HELLO [protover [AUTH username password] [SETNAME clientname]]`
-pub(crate) fn hello(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+fn hello(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let mut proto = ctx.session.proto;
     if let Some(version) = args.get(1) {
         proto = match parse_int(version) {

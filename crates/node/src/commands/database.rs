@@ -2,20 +2,59 @@
 
 use crate::clients::session::{ReplyMode, SessionId, Waiting};
 use crate::commands::parse_int;
-use crate::context::Ctx;
+use crate::context::{Ctx, TableEntry};
 use crate::error::{Error, Outcome};
+use tanist_commands::entry::*;
 use tanist_resp::Args;
 use tanist_types::{DbIndex, UnixMs};
 
+pub(super) const COMMANDS: &[TableEntry] = &[
+    TableEntry::new("dbsize", 1, Family::Server, dbsize, &[READONLY, FAST])
+        .about("Counts the keys of the database.", "O(1)")
+        .acl(&["keyspace"])
+        .tips(&["request_policy:all_shards", "response_policy:agg_sum"]),
+    TableEntry::new("flushall", -1, Family::Server, flushall, &[WRITE])
+        .about(
+            "Deletes all keys of all databases.",
+            "O(D + W) for D databases and W keys that clients watch or wait for; the background \
+             thread frees the data",
+        )
+        .acl(&["keyspace", "dangerous"])
+        .tips(ALL_SHARDS)
+        .args(&[FLUSH_TYPE])
+        .history(&[("4.0.0", "Takes `ASYNC`."), ("6.2.0", "Takes `SYNC`.")]),
+    TableEntry::new("flushdb", -1, Family::Server, flushdb, &[WRITE])
+        .about(
+            "Deletes all keys of the database.",
+            "O(W) for W keys that clients watch or wait for; the background thread frees the data",
+        )
+        .acl(&["keyspace", "dangerous"])
+        .tips(ALL_SHARDS)
+        .args(&[FLUSH_TYPE])
+        .history(&[("4.0.0", "Takes `ASYNC`."), ("6.2.0", "Takes `SYNC`.")]),
+    TableEntry::new("swapdb", 3, Family::Server, swapdb, &[WRITE, FAST])
+        .since("4.0.0")
+        .about(
+            "Exchanges the contents of two databases.",
+            "O(W) for W keys that clients watch or wait for; no data is moved",
+        )
+        .acl(&["keyspace", "dangerous"])
+        .args(&[Arg::integer("index1"), Arg::integer("index2")]),
+];
+
+const FLUSH_TYPE: Arg =
+    Arg::one_of("flush-type", &[Arg::word("ASYNC").since("4.0.0"), Arg::word("SYNC").since("6.2.0")])
+        .optional();
+
 /// `DBSIZE`
-pub(crate) fn dbsize(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
+fn dbsize(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
     let len = ctx.db().len();
     ctx.reply().int(len as i64);
     Ok(())
 }
 
 /// `FLUSHDB [ASYNC | SYNC]`
-pub(crate) fn flushdb(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+fn flushdb(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     check_flush_type(args)?;
     let db = ctx.db_index();
     let keys = ctx.db().len() as u64;
@@ -31,7 +70,7 @@ pub(crate) fn flushdb(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 
 /// `FLUSHALL [ASYNC | SYNC]`. If save points are configured, the reply waits until an empty snapshot is
 /// saved, except in a transaction or script and with `CLIENT REPLY` off.
-pub(crate) fn flushall(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+fn flushall(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     check_flush_type(args)?;
     ctx.node.save_after_flush(ctx.now, ctx.outs);
     let keys = ctx.node.data.total_keys() as u64;
@@ -78,7 +117,7 @@ fn is_flush_type(word: &[u8]) -> bool {
 }
 
 /// `SWAPDB index1 index2`
-pub(crate) fn swapdb(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+fn swapdb(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let index = |i: usize, which: &str| {
         let n = parse_int(args.at(i)).ok().and_then(|n| i32::try_from(n).ok());
         n.ok_or_else(|| Error::new(format!("ERR invalid {which} DB index")))

@@ -5,18 +5,31 @@ mod reload;
 mod switches;
 
 use super::{parse_int, reply_help};
-use crate::context::Ctx;
+use crate::context::{Ctx, TableEntry};
 use crate::error::{Error, Outcome};
 use crate::node::Node;
 use crate::output::{LogLevel, Output};
 use crate::values::digest::Digest;
 use std::time::Duration;
+use tanist_commands::entry::*;
 use tanist_keyspace::{Entry, StrValue};
 use tanist_resp::{Args, Proto, Reply};
 use tanist_types::DbIndex;
 
+pub(super) const COMMANDS: &[TableEntry] =
+    &[TableEntry::new("debug", -2, Family::Server, debug, &[OPERATOR, PROTECTED, INTERNAL])
+        .reveals_no_data_with(WITHOUT_DATA)
+        .about("Commands for debugging and tests.", "Varies with the subcommand")];
+
+/// The subcommands whose replies reveal no data.
+#[rustfmt::skip]
+const WITHOUT_DATA: &[&str] = &[
+    "config-rewrite-force-all", "error", "help", "log", "pause-cron", "protocol", "quicklist-packed-threshold",
+    "replybuffer", "set-active-expire", "set-disable-deny-scripts", "set-skip-checksum-validation", "sleep",
+];
+
 /// `DEBUG subcommand [argument ...]`
-pub(crate) fn debug(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+fn debug(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let name = args.at(1).to_ascii_lowercase();
     match (name.as_slice(), args.len()) {
         (b"help", 2) => help(ctx),
@@ -198,8 +211,13 @@ fn populate(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
         if size > 0 {
             value.resize(size, 0);
         }
-        ctx.db_mut().set(&key, hash, StrValue::Bytes(&value), tanist_keyspace::Expiry::Clear);
-        ctx.changed(&key);
+        ctx.node.data.db_mut(ctx.session.db).set(
+            &key,
+            hash,
+            StrValue::Bytes(&value),
+            tanist_keyspace::Expiry::Clear,
+        );
+        ctx.with_data(|data| data.changed(&key));
     }
     ctx.no_effect();
     ctx.reply().ok();

@@ -1,60 +1,67 @@
 //! `COMMAND DOCS`: summary, arguments and history of commands. `redis-cli` uses it for `help` and hints.
 
-use super::command_info::{by_full_name, subcommands};
-use crate::command::{Arg, Command};
-use crate::context::Ctx;
+use crate::command::Command;
+use crate::context::{Ctx, TableEntry};
 use crate::error::Outcome;
-use crate::table::history;
+use crate::table::{CommandIndex, CommandTable};
+use tanist_commands::entry::*;
 use tanist_resp::{Args, Reply};
 
+pub(super) const COMMANDS: &[TableEntry] =
+    &[TableEntry::new("command|docs", -2, Family::Server, docs, &[ANY_STATE, NO_DATA])
+        .since("7.0.0")
+        .about("Returns the documentation of commands.", "O(N) for N commands in the command")
+        .acl(&["connection"])
+        .tips(UNORDERED)
+        .args(&[Arg::string("command-name").optional().multiple()])];
+
 /// `COMMAND DOCS [command ...]`
-pub(crate) fn docs(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
-    let commands: Vec<&Command> = if args.len() == 2 {
-        ctx.node.table.top_level().map(|(_, c)| c).collect()
+fn docs(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+    let (table, mut reply) = (&ctx.node.table, Reply::new(ctx.out, ctx.session.proto));
+    let commands: Vec<CommandIndex> = if args.len() == 2 {
+        table.top_level().map(|(index, _)| index).collect()
     } else {
-        args.iter().skip(2).filter_map(|name| by_full_name(ctx, name)).collect()
+        args.iter().skip(2).filter_map(|name| table.find_full(name)).collect()
     };
-    let mut reply = ctx.reply();
     reply.map(commands.len());
-    for command in commands {
-        reply_command_docs(&mut reply, command);
-    }
+    commands.into_iter().for_each(|index| reply_command_docs(&mut reply, table, index));
     Ok(())
 }
 
-fn reply_command_docs(reply: &mut Reply<'_>, command: &Command) {
+fn reply_command_docs(reply: &mut Reply<'_>, table: &CommandTable, index: CommandIndex) {
+    let command = table.get(index);
     reply.bulk_str(command.full_name);
     let mark = reply.deferred();
     let mut fields = 3;
     reply_field(reply, "summary", command.summary);
     reply_field(reply, "since", command.since);
-    reply_field(reply, "group", command.group.name());
+    reply_field(reply, "group", command.family.name());
     if !command.complexity.is_empty() {
         fields += 1;
         reply_field(reply, "complexity", command.complexity);
     }
-    fields += reply_history(reply, command.full_name);
+    fields += reply_history(reply, command);
     if !command.args.is_empty() {
         fields += 1;
         reply.bulk(b"arguments");
         reply_arguments(reply, command.args);
     }
-    let subs = subcommands(command);
+    let subs = table.subs(index).collect::<Vec<_>>();
     if !subs.is_empty() {
         fields += 1;
         reply.bulk(b"subcommands");
         reply.map(subs.len());
         for sub in subs {
-            reply_command_docs(reply, sub);
+            reply_command_docs(reply, table, sub);
         }
     }
     reply.finish_map(mark, fields);
 }
 
 /// Writes the history and deprecation fields. Returns how many were written.
-fn reply_history(reply: &mut Reply<'_>, full_name: &str) -> usize {
+fn reply_history(reply: &mut Reply<'_>, command: &Command) -> usize {
     let mut fields = 0;
-    let events = history::history(full_name);
+    let events = command.history;
     if !events.is_empty() {
         fields += 1;
         reply.bulk(b"history");
@@ -65,8 +72,8 @@ fn reply_history(reply: &mut Reply<'_>, full_name: &str) -> usize {
             reply.bulk_str(what);
         }
     }
-    let replaced = history::replaced(full_name);
-    if replaced.is_some() || history::is_internal(full_name) {
+    let replaced = command.replaced;
+    if replaced.is_some() || command.flags.has(Flags::INTERNAL) {
         fields += 1;
         reply.bulk(b"doc_flags");
         reply.set(1);
@@ -95,11 +102,12 @@ fn reply_arguments(reply: &mut Reply<'_>, args: &[Arg]) {
 fn reply_argument(reply: &mut Reply<'_>, arg: &Arg) {
     let mark = reply.deferred();
     let mut fields = 2;
-    reply_field(reply, "name", arg.name);
+    let name = arg.name.to_lowercase();
+    reply_field(reply, "name", &name);
     reply_field(reply, "type", arg.kind);
     if arg.parts.is_empty() {
         fields += 1;
-        reply_field(reply, "display_text", arg.display_text.unwrap_or(arg.name));
+        reply_field(reply, "display_text", arg.display_text.unwrap_or(&name));
     }
     if let Some(spec) = arg.key_spec {
         fields += 1;

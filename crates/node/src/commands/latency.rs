@@ -1,15 +1,53 @@
 //! `LATENCY`: latency spikes by event, and latency histograms of commands.
 
 use super::reply_help;
-use crate::context::Ctx;
+use crate::context::{Ctx, TableEntry};
 use crate::error::{Error, Outcome};
 use crate::stats::latency::{Event, Spike};
 use std::fmt::Write;
+use tanist_commands::entry::*;
 use tanist_resp::{Args, Reply};
+
+pub(super) const COMMANDS: &[TableEntry] = &[
+    TableEntry::container("latency", Family::Server, "Reports latency spikes and distributions.")
+        .since("2.8.13"),
+    TableEntry::new("latency|doctor", 2, Family::Server, doctor, &[OPERATOR, NO_DATA])
+        .since("2.8.13")
+        .about("Analyses the latency spikes.", "O(1)")
+        .tips(REPORT_OF_NODES),
+    TableEntry::new("latency|graph", 3, Family::Server, graph, &[OPERATOR, NO_DATA])
+        .since("2.8.13")
+        .about("Draws the latency spikes of an event.", "O(1)")
+        .tips(REPORT_OF_NODES)
+        .args(&[Arg::string("event")]),
+    TableEntry::help("latency|help", Family::Server, help).since("2.8.13"),
+    TableEntry::new("latency|histogram", -2, Family::Server, histogram, &[OPERATOR, NO_DATA])
+        .since("7.0.0")
+        .about("Returns the latency distribution of commands.", "O(N) for N commands in the command")
+        .tips(REPORT_OF_NODES)
+        .args(&[Arg::string("command").optional().multiple()]),
+    TableEntry::new("latency|history", 3, Family::Server, history, &[OPERATOR, NO_DATA])
+        .since("2.8.13")
+        .about("Returns the latency spikes of an event.", "O(1)")
+        .tips(REPORT_OF_NODES)
+        .args(&[Arg::string("event")]),
+    TableEntry::new("latency|latest", 2, Family::Server, latest, &[OPERATOR, NO_DATA])
+        .since("2.8.13")
+        .about("Returns the latest and the highest spike of each event.", "O(1)")
+        .tips(REPORT_OF_NODES),
+    TableEntry::new("latency|reset", -2, Family::Server, reset, &[OPERATOR, NO_DATA])
+        .since("2.8.13")
+        .about("Clears the latency spikes of events.", "O(1)")
+        .tips(&["request_policy:all_nodes", "response_policy:agg_sum"])
+        .args(&[Arg::string("event").optional().multiple()]),
+];
+
+const REPORT_OF_NODES: &[&str] =
+    &["nondeterministic_output", "request_policy:all_nodes", "response_policy:special"];
 
 /// `LATENCY LATEST`. Per event: name, time and milliseconds of the latest spike, maximum, sum and number of
 /// spikes.
-pub(crate) fn latest(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
+fn latest(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
     let mut reply = Reply::new(ctx.out, ctx.session.proto);
     let events = &ctx.node.stats.latency.events;
     reply.array(events.len());
@@ -27,7 +65,7 @@ pub(crate) fn latest(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
 }
 
 /// `LATENCY HISTORY event`
-pub(crate) fn history(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+fn history(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let mut reply = Reply::new(ctx.out, ctx.session.proto);
     let empty = Event::default();
     let name = String::from_utf8_lossy(args.at(2));
@@ -42,7 +80,7 @@ pub(crate) fn history(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 }
 
 /// `LATENCY RESET [event ...]`. Returns the number of cleared events.
-pub(crate) fn reset(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+fn reset(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let events = &mut ctx.node.stats.latency.events;
     let before = events.len();
     if args.len() == 2 {
@@ -57,7 +95,7 @@ pub(crate) fn reset(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 }
 
 /// `LATENCY HISTOGRAM [command ...]`. A container includes its subcommands.
-pub(crate) fn histogram(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+fn histogram(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let node = &*ctx.node;
     let requested: Vec<String> =
         args.iter().skip(2).map(|a| String::from_utf8_lossy(a).to_ascii_lowercase()).collect();
@@ -89,7 +127,7 @@ pub(crate) fn histogram(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 }
 
 /// `LATENCY DOCTOR`
-pub(crate) fn doctor(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
+fn doctor(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
     let text = diagnosis(ctx);
     ctx.reply().verbatim(*b"txt", text.as_bytes());
     Ok(())
@@ -126,7 +164,7 @@ fn advice(event: &str) -> &'static str {
 }
 
 /// `LATENCY GRAPH event`: bars of the latest spikes, newest on the right.
-pub(crate) fn graph(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+fn graph(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let name = String::from_utf8_lossy(args.at(2)).into_owned();
     let Some(event) = ctx.node.stats.latency.events.get(&*name) else {
         return Err(Error::new(format!("ERR No samples available for event '{name}'")));
@@ -161,7 +199,7 @@ fn bars(name: &str, event: &Event, now: i64) -> String {
 }
 
 /// `LATENCY HELP`
-pub(crate) fn help(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
+fn help(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
     reply_help(
         ctx,
         "LATENCY",

@@ -2,14 +2,41 @@
 
 use super::info::{MemoryStats, ratio, total_keys};
 use super::{parse_int, reply_help};
-use crate::context::Ctx;
+use crate::context::{Ctx, TableEntry};
 use crate::error::{Error, Outcome};
 use std::borrow::Cow;
+use tanist_commands::entry::*;
 use tanist_resp::Args;
 use tanist_types::DbIndex;
 
+pub(super) const COMMANDS: &[TableEntry] = &[
+    TableEntry::container("memory", Family::Server, "Reports memory use.").since("4.0.0"),
+    TableEntry::new("memory|doctor", 2, Family::Server, doctor, &[NO_DATA])
+        .since("4.0.0")
+        .about("Analyses the memory use.", "O(1)")
+        .tips(REPORT_OF_SHARDS),
+    TableEntry::help("memory|help", Family::Server, help).since("4.0.0"),
+    TableEntry::new("memory|malloc-stats", 2, Family::Server, malloc_stats, &[LOADING, NO_DATA])
+        .since("4.0.0")
+        .about("Returns a report from the memory allocator.", "Depends on the allocator")
+        .tips(REPORT_OF_SHARDS),
+    TableEntry::new("memory|purge", 2, Family::Server, purge, &[LOADING, NO_DATA])
+        .since("4.0.0")
+        .about("Does nothing: the allocator returns unused memory by itself.", "Depends on the allocator")
+        .tips(ALL_SHARDS),
+    TableEntry::new("memory|stats", 2, Family::Server, stats, &[NO_DATA])
+        .since("4.0.0")
+        .about("Returns memory statistics.", "O(1)")
+        .tips(REPORT_OF_SHARDS),
+    TableEntry::new("memory|usage", -3, Family::Server, usage, &[READONLY])
+        .keys(&[KeySpec::INSPECT.at(2)])
+        .since("4.0.0")
+        .about("Estimates the memory use of a key in bytes.", "O(N) for N sampled elements")
+        .args(&[KEY, Arg::integer("count").option("SAMPLES")]),
+];
+
 /// `MEMORY USAGE key [SAMPLES count]`. The count is checked but not needed.
-pub(crate) fn usage(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+fn usage(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let mut i = 3;
     while i < args.len() {
         let count = args.get(i + 1).filter(|_| args.at(i).eq_ignore_ascii_case(b"samples"));
@@ -19,7 +46,7 @@ pub(crate) fn usage(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
         i += 2;
     }
     let key = args.at(2);
-    ctx.remove_hidden_key(ctx.db_index(), key);
+    ctx.with_data(|data| data.remove_hidden_key(data.caller.db, key));
     let hash = ctx.node.data.hash(key);
     let now = ctx.expiry_now();
     let found = ctx.db().find_live(key, hash, now).map(|e| e.memory_usage());
@@ -39,7 +66,7 @@ enum Figure {
 }
 
 /// `MEMORY STATS`
-pub(crate) fn stats(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
+fn stats(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
     let figures = figures(ctx);
     let mut reply = ctx.reply();
     reply.map(figures.len());
@@ -115,7 +142,7 @@ fn figures(ctx: &Ctx<'_>) -> Vec<(Cow<'static, str>, Figure)> {
 }
 
 /// `MEMORY DOCTOR`: lists unusual values.
-pub(crate) fn doctor(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
+fn doctor(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
     let text = diagnosis(ctx);
     ctx.reply().verbatim(*b"txt", text.as_bytes());
     Ok(())
@@ -145,13 +172,13 @@ fn diagnosis(ctx: &Ctx<'_>) -> String {
 }
 
 /// `MEMORY PURGE`: no effect; the allocator returns unused memory within seconds by itself.
-pub(crate) fn purge(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
+fn purge(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
     ctx.reply().ok();
     Ok(())
 }
 
 /// `MEMORY MALLOC-STATS`
-pub(crate) fn malloc_stats(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
+fn malloc_stats(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
     let a = &ctx.node.host.allocator;
     let text = format!(
         "{}: allocated {}, active {}, resident {}, muzzy {}\n",
@@ -162,7 +189,7 @@ pub(crate) fn malloc_stats(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
 }
 
 /// `MEMORY HELP`
-pub(crate) fn help(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
+fn help(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
     reply_help(
         ctx,
         "MEMORY",

@@ -1,8 +1,7 @@
-//! The implementations of the commands.
+//! The commands that need the whole node. Each file begins with the table entries of its handlers; `all` collects them.
 
 pub(crate) mod acl;
-pub(crate) mod bitmap;
-mod blocking;
+pub(crate) mod all;
 pub(crate) mod client;
 pub(crate) mod cluster;
 pub(crate) mod command_info;
@@ -12,43 +11,23 @@ pub(crate) mod connection;
 pub(crate) mod database;
 pub(crate) mod debug;
 pub(crate) mod docs;
-mod element_scan;
-pub(crate) mod generic;
-pub(crate) mod geo;
-pub(crate) mod hash;
-pub(crate) mod hyperloglog;
 pub(crate) mod info;
 pub(crate) mod latency;
-pub(crate) mod list;
 pub(crate) mod memory;
+mod migrate;
+mod monitor;
 pub(crate) mod persistence;
 pub(crate) mod pubsub;
 pub(crate) mod replication;
 pub(crate) mod script;
 pub(crate) mod server;
-pub(crate) mod set;
 pub(crate) mod shutdown;
 pub(crate) mod slowlog;
-pub(crate) mod sorted_set;
-pub(crate) mod stream;
-pub(crate) mod string;
 pub(crate) mod transactions;
 
-pub(crate) use element_scan::reply_scan;
-
 use crate::context::Ctx;
-use crate::error::{Error, Outcome};
-
-/// Parses a decimal integer like Redis: no spaces, plus sign or leading zeros.
-pub(crate) fn parse_int(text: &[u8]) -> Result<i64, Error> {
-    tanist_resp::number::parse_i64(text).ok_or(Error::NOT_AN_INTEGER)
-}
-
-/// Text of an argument for an error message; cut at a NUL byte, as in Redis.
-pub(crate) fn quoted(word: &[u8]) -> std::borrow::Cow<'_, str> {
-    let end = memchr::memchr(0, word).unwrap_or(word.len());
-    String::from_utf8_lossy(&word[..end])
-}
+use crate::error::Outcome;
+use tanist_commands::{parse_int, quoted};
 
 /// Appends `bytes` quoted and escaped, as `MONITOR` shows arguments.
 pub(crate) fn quote_into(out: &mut Vec<u8>, bytes: &[u8]) {
@@ -70,14 +49,5 @@ pub(crate) fn quote_into(out: &mut Vec<u8>, bytes: &[u8]) {
 
 /// Replies to `HELP` with pairs of syntax and description.
 pub(crate) fn reply_help(ctx: &mut Ctx<'_>, container: &str, subcommands: &[(&str, &str)]) -> Outcome {
-    let mut reply = ctx.reply();
-    reply.array(subcommands.len() * 2 + 3);
-    reply.simple(&format!("{container} <subcommand> [<arg> [value] [opt] ...]. Subcommands are:"));
-    for (form, about) in subcommands {
-        reply.simple(form);
-        reply.simple(&format!("    {about}"));
-    }
-    reply.simple("HELP");
-    reply.simple("    List the subcommands.");
-    Ok(())
+    tanist_commands::reply_help(ctx.reply(), container, subcommands)
 }

@@ -1,15 +1,37 @@
 //! `SAVE`, `BGSAVE`, `LASTSAVE`, `BGREWRITEAOF`. Snapshots do not fork and do not block other clients.
 
 use crate::clients::session::Waiting;
-use crate::context::Ctx;
+use crate::context::{Ctx, TableEntry};
 use crate::error::{Error, Outcome};
 use crate::snapshot::SaveKind;
+use tanist_commands::entry::*;
 use tanist_resp::Args;
+
+pub(super) const COMMANDS: &[TableEntry] = &[
+    TableEntry::new("bgrewriteaof", 1, Family::Server, bgrewriteaof, &[SAVES])
+        .about("Not supported: there is no append-only file.", "O(1)"),
+    TableEntry::new("bgsave", -1, Family::Server, bgsave, &[SAVES])
+        .about("Saves a snapshot in the background.", "O(1)")
+        .args(&[Arg::one_of(
+            "operation",
+            &[Arg::word("SCHEDULE").since("3.2.2"), Arg::word("CANCEL").since("8.1.0")],
+        )
+        .optional()])
+        .history(&[("3.2.2", "Takes `SCHEDULE`."), ("8.1.0", "Takes `CANCEL`.")]),
+    TableEntry::new("lastsave", 1, Family::Server, lastsave, &[ANY_STATE, FAST, NO_DATA])
+        .about("Returns when the last snapshot was saved, as a Unix time.", "O(1)")
+        .acl(&["admin", "dangerous"])
+        .tips(NONDETERMINISTIC),
+    TableEntry::new("save", 1, Family::Server, save, &[SAVES, NO_MULTI])
+        .about("Saves a snapshot and replies when it is written.", "O(N) for N keys in all databases"),
+];
+
+const SAVES: Flags = Flags::of(&[ADMIN, NOSCRIPT, NO_ASYNC_LOADING, NO_DATA]);
 
 const IN_PROGRESS: Error = Error::fixed("ERR Background save already in progress");
 
 /// `SAVE`: blocks only this client.
-pub(crate) fn save(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
+fn save(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
     if ctx.node.snapshot_running() {
         return Err(IN_PROGRESS);
     }
@@ -22,7 +44,7 @@ pub(crate) fn save(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
 }
 
 /// `BGSAVE [SCHEDULE | CANCEL]`
-pub(crate) fn bgsave(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+fn bgsave(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let word = args.get(1).map(<[u8]>::to_ascii_lowercase);
     let schedule = match word.as_deref() {
         None => false,
@@ -69,7 +91,7 @@ fn cancel(ctx: &mut Ctx<'_>) -> Outcome {
 }
 
 /// `BGREWRITEAOF`: rewrites the append-only file.
-pub(crate) fn bgrewriteaof(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
+fn bgrewriteaof(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
     if ctx.node.log.rewrites.running_since().is_some() {
         return Err(Error::fixed("ERR Background append only file rewriting already in progress"));
     }
@@ -87,7 +109,7 @@ pub(crate) fn bgrewriteaof(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
 }
 
 /// `LASTSAVE`
-pub(crate) fn lastsave(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
+fn lastsave(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
     let at = ctx.node.saving.last_save.secs();
     ctx.reply().int(at);
     Ok(())

@@ -1,79 +1,165 @@
 //! Publish and subscribe commands.
 
-use crate::clients::pubsub::{message, pattern_message};
+use crate::clients::pubsub::message;
 use crate::clients::session::{ReplyMode, SessionKind};
-use crate::context::Ctx;
+use crate::context::{Ctx, TableEntry};
 use crate::error::Outcome;
 use crate::output::Output;
+use tanist_commands::entry::*;
 use tanist_protocol::HELLO_CHANNEL;
 use tanist_resp::Args;
 
+pub(super) const COMMANDS: &[TableEntry] = &[
+    TableEntry::new("subscribe", -2, Family::Pubsub, subscribe, &[SUBSCRIBES])
+        .about("Subscribes to channels.", "O(N) for N channels")
+        .args(&[Arg::string("channel").multiple()]),
+    TableEntry::new("unsubscribe", -1, Family::Pubsub, unsubscribe, &[SUBSCRIBES])
+        .about(
+            "Unsubscribes from the given channels, or from all.",
+            "O(N * S) for N channels with S subscribers each",
+        )
+        .args(&[Arg::string("channel").optional().multiple()]),
+    TableEntry::new("psubscribe", -2, Family::Pubsub, psubscribe, &[SUBSCRIBES])
+        .about("Subscribes to the channels that match patterns.", "O(N) for N patterns")
+        .args(&[Arg::new("pattern", "pattern").multiple()]),
+    TableEntry::new("punsubscribe", -1, Family::Pubsub, punsubscribe, &[SUBSCRIBES])
+        .about(
+            "Unsubscribes from the given patterns, or from all.",
+            "O(N * S) for N patterns with S subscribers each",
+        )
+        .args(&[Arg::new("pattern", "pattern").optional().multiple()]),
+    TableEntry::new("publish", 3, Family::Pubsub, publish, &[PUBLISHES])
+        .about(
+            "Publishes a message to a channel.",
+            "O(R + P) for R receivers and P distinct patterns with subscribers",
+        )
+        .args(&[Arg::string("channel"), Arg::string("message")]),
+    TableEntry::new("ssubscribe", -2, Family::Pubsub, ssubscribe, &[SUBSCRIBES])
+        .keys(&[KeySpec::CHANNEL.until(-1)])
+        .since("7.0.0")
+        .about("Subscribes to shard channels.", "O(N) for N shard channels")
+        .args(&[Arg::string("shardchannel").multiple()]),
+    TableEntry::new("sunsubscribe", -1, Family::Pubsub, sunsubscribe, &[SUBSCRIBES])
+        .keys(&[KeySpec::CHANNEL.until(-1)])
+        .since("7.0.0")
+        .about(
+            "Unsubscribes from the given shard channels, or from all.",
+            "O(N * S) for N shard channels with S subscribers each",
+        )
+        .args(&[Arg::string("shardchannel").optional().multiple()]),
+    TableEntry::new("spublish", 3, Family::Pubsub, spublish, &[PUBLISHES])
+        .keys(&[KeySpec::CHANNEL])
+        .since("7.0.0")
+        .about("Sends a message to the subscribers of a shard channel.", "O(R) for R receivers")
+        .args(&[Arg::string("shardchannel"), Arg::string("message")]),
+    TableEntry::container("pubsub", Family::Pubsub, "Reports channels and their subscribers.").since("2.8.0"),
+    TableEntry::new("pubsub|channels", -2, Family::Pubsub, channels, &[REPORTS])
+        .since("2.8.0")
+        .about(
+            "Lists the channels that have subscribers.",
+            "O(N) comparisons with the pattern for N channels with subscribers",
+        )
+        .args(&[Arg::new("pattern", "pattern").optional()]),
+    TableEntry::help("pubsub|help", Family::Pubsub, help).since("6.2.0"),
+    TableEntry::new("pubsub|numpat", 2, Family::Pubsub, numpat, &[REPORTS])
+        .since("2.8.0")
+        .about("Counts the patterns that have subscribers.", "O(1)"),
+    TableEntry::new("pubsub|numsub", -2, Family::Pubsub, numsub, &[REPORTS])
+        .since("2.8.0")
+        .about("Counts the subscribers of channels.", "O(N) for N channels in the command")
+        .args(&[Arg::string("channel").optional().multiple()]),
+    TableEntry::new("pubsub|shardchannels", -2, Family::Pubsub, shardchannels, &[REPORTS])
+        .since("7.0.0")
+        .about(
+            "Lists the shard channels that have subscribers.",
+            "O(N) comparisons with the pattern for N shard channels with subscribers",
+        )
+        .args(&[Arg::new("pattern", "pattern").optional()]),
+    TableEntry::new("pubsub|shardnumsub", -2, Family::Pubsub, shardnumsub, &[REPORTS])
+        .since("7.0.0")
+        .about("Counts the subscribers of shard channels.", "O(N) for N shard channels in the command")
+        .args(&[Arg::string("shardchannel").optional().multiple()]),
+];
+
+const REPORTS: Flags = Flags::of(&[PUBSUB, ANY_STATE, NO_DATA]);
+const PUBLISHES: Flags = Flags::of(&[PUBSUB, ANY_STATE, FAST, MAY_REPLICATE, NO_DATA]);
+const SUBSCRIBES: Flags = Flags::of(&[PUBSUB, CONTROL, NO_DATA]);
+
 /// Type of subscription.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Family {
+enum Subscription {
     Channel,
     Pattern,
     Shard,
 }
 
 /// `SUBSCRIBE channel [channel ...]`
-pub(crate) fn subscribe(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
-    subscribe_to(ctx, args, Family::Channel, "subscribe")
+fn subscribe(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+    subscribe_to(ctx, args, Subscription::Channel, "subscribe")
 }
 
 /// `PSUBSCRIBE pattern [pattern ...]`
-pub(crate) fn psubscribe(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
-    subscribe_to(ctx, args, Family::Pattern, "psubscribe")
+fn psubscribe(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+    subscribe_to(ctx, args, Subscription::Pattern, "psubscribe")
 }
 
 /// `SSUBSCRIBE shardchannel [shardchannel ...]`
-pub(crate) fn ssubscribe(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
-    subscribe_to(ctx, args, Family::Shard, "ssubscribe")
+fn ssubscribe(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+    subscribe_to(ctx, args, Subscription::Shard, "ssubscribe")
 }
 
 /// `UNSUBSCRIBE [channel ...]`
-pub(crate) fn unsubscribe(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
-    unsubscribe_from(ctx, args, Family::Channel, "unsubscribe")
+fn unsubscribe(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+    unsubscribe_from(ctx, args, Subscription::Channel, "unsubscribe")
 }
 
 /// `PUNSUBSCRIBE [pattern ...]`
-pub(crate) fn punsubscribe(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
-    unsubscribe_from(ctx, args, Family::Pattern, "punsubscribe")
+fn punsubscribe(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+    unsubscribe_from(ctx, args, Subscription::Pattern, "punsubscribe")
 }
 
 /// `SUNSUBSCRIBE [shardchannel ...]`
-pub(crate) fn sunsubscribe(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
-    unsubscribe_from(ctx, args, Family::Shard, "sunsubscribe")
+fn sunsubscribe(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+    unsubscribe_from(ctx, args, Subscription::Shard, "sunsubscribe")
 }
 
-fn subscribe_to(ctx: &mut Ctx<'_>, args: Args<'_, '_>, family: Family, kind: &str) -> Outcome {
+fn subscribe_to(ctx: &mut Ctx<'_>, args: Args<'_, '_>, subscription: Subscription, kind: &str) -> Outcome {
     for name in args.iter().skip(1) {
         let id = ctx.session.id;
         let (session, pubsub) = (&mut *ctx.session, &mut ctx.node.clients.pubsub);
-        match family {
-            Family::Channel if session.channels.insert(name.into()) => pubsub.subscribe(id, name),
-            Family::Pattern if session.patterns.insert(name.into()) => pubsub.pattern_subscribe(id, name),
-            Family::Shard if session.shard_channels.insert(name.into()) => pubsub.shard_subscribe(id, name),
+        match subscription {
+            Subscription::Channel if session.channels.insert(name.into()) => pubsub.subscribe(id, name),
+            Subscription::Pattern if session.patterns.insert(name.into()) => {
+                pubsub.pattern_subscribe(id, name)
+            }
+            Subscription::Shard if session.shard_channels.insert(name.into()) => {
+                pubsub.shard_subscribe(id, name)
+            }
             _ => {}
         }
-        confirm(ctx, family, kind, Some(name));
+        confirm(ctx, subscription, kind, Some(name));
     }
     ctx.session.kind = SessionKind::Pubsub;
     Ok(())
 }
 
-fn unsubscribe_from(ctx: &mut Ctx<'_>, args: Args<'_, '_>, family: Family, kind: &str) -> Outcome {
+fn unsubscribe_from(
+    ctx: &mut Ctx<'_>,
+    args: Args<'_, '_>,
+    subscription: Subscription,
+    kind: &str,
+) -> Outcome {
     let names: Vec<Box<[u8]>> = if args.len() > 1 {
         args.iter().skip(1).map(Into::into).collect()
     } else {
-        subscriptions(ctx, family)
+        subscriptions(ctx, subscription)
     };
     for name in &names {
-        remove_subscription(ctx, family, name);
-        confirm(ctx, family, kind, Some(name));
+        remove_subscription(ctx, subscription, name);
+        confirm(ctx, subscription, kind, Some(name));
     }
     if names.is_empty() {
-        confirm(ctx, family, kind, None);
+        confirm(ctx, subscription, kind, None);
     }
     if !ctx.session.is_subscribed() {
         ctx.session.kind = SessionKind::Normal;
@@ -81,30 +167,30 @@ fn unsubscribe_from(ctx: &mut Ctx<'_>, args: Args<'_, '_>, family: Family, kind:
     Ok(())
 }
 
-fn subscriptions(ctx: &Ctx<'_>, family: Family) -> Vec<Box<[u8]>> {
-    let set = match family {
-        Family::Channel => &ctx.session.channels,
-        Family::Pattern => &ctx.session.patterns,
-        Family::Shard => &ctx.session.shard_channels,
+fn subscriptions(ctx: &Ctx<'_>, subscription: Subscription) -> Vec<Box<[u8]>> {
+    let set = match subscription {
+        Subscription::Channel => &ctx.session.channels,
+        Subscription::Pattern => &ctx.session.patterns,
+        Subscription::Shard => &ctx.session.shard_channels,
     };
     set.iter().cloned().collect()
 }
 
-fn remove_subscription(ctx: &mut Ctx<'_>, family: Family, name: &[u8]) {
+fn remove_subscription(ctx: &mut Ctx<'_>, subscription: Subscription, name: &[u8]) {
     let id = ctx.session.id;
     let (session, pubsub) = (&mut *ctx.session, &mut ctx.node.clients.pubsub);
-    match family {
-        Family::Channel if session.channels.remove(name) => pubsub.unsubscribe(id, name),
-        Family::Pattern if session.patterns.remove(name) => pubsub.pattern_unsubscribe(id, name),
-        Family::Shard if session.shard_channels.remove(name) => pubsub.shard_unsubscribe(id, name),
+    match subscription {
+        Subscription::Channel if session.channels.remove(name) => pubsub.unsubscribe(id, name),
+        Subscription::Pattern if session.patterns.remove(name) => pubsub.pattern_unsubscribe(id, name),
+        Subscription::Shard if session.shard_channels.remove(name) => pubsub.shard_unsubscribe(id, name),
         _ => {}
     }
 }
 
-fn confirm(ctx: &mut Ctx<'_>, family: Family, kind: &str, name: Option<&[u8]>) {
-    let count = match family {
-        Family::Shard => ctx.session.shard_channels.len(),
-        Family::Channel | Family::Pattern => ctx.session.subscriptions(),
+fn confirm(ctx: &mut Ctx<'_>, subscription: Subscription, kind: &str, name: Option<&[u8]>) {
+    let count = match subscription {
+        Subscription::Shard => ctx.session.shard_channels.len(),
+        Subscription::Channel | Subscription::Pattern => ctx.session.subscriptions(),
     };
     let start = ctx.out.len();
     let mut reply = ctx.reply();
@@ -123,9 +209,9 @@ fn confirm(ctx: &mut Ctx<'_>, family: Family, kind: &str, name: Option<&[u8]>) {
 
 /// Removes all subscriptions of the session without confirmations (`RESET`).
 pub(crate) fn unsubscribe_all(ctx: &mut Ctx<'_>) {
-    for family in [Family::Channel, Family::Pattern, Family::Shard] {
-        for name in subscriptions(ctx, family) {
-            remove_subscription(ctx, family, &name);
+    for subscription in [Subscription::Channel, Subscription::Pattern, Subscription::Shard] {
+        for name in subscriptions(ctx, subscription) {
+            remove_subscription(ctx, subscription, &name);
         }
     }
     ctx.session.kind = SessionKind::Normal;
@@ -138,7 +224,7 @@ fn ignore_replayed(ctx: &mut Ctx<'_>) -> Outcome {
 }
 
 /// `PUBLISH channel message`
-pub(crate) fn publish(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+fn publish(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     if ctx.node.log.is_replaying {
         return ignore_replayed(ctx);
     }
@@ -146,7 +232,7 @@ pub(crate) fn publish(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     if channel == HELLO_CHANNEL.as_bytes() {
         ctx.node.handle_hello(ctx.session, payload, ctx.now, ctx.outs);
     }
-    let mut receivers = own_messages(ctx, channel, payload);
+    let mut receivers = ctx.node.clients.own_messages(ctx.session, channel, payload);
     receivers += ctx.node.clients.publish(channel, payload, ctx.outs);
     relay(ctx, args);
     ctx.reply().int(receivers as i64);
@@ -154,7 +240,7 @@ pub(crate) fn publish(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 }
 
 /// `SPUBLISH shardchannel message`
-pub(crate) fn spublish(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+fn spublish(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     if ctx.node.log.is_replaying {
         return ignore_replayed(ctx);
     }
@@ -186,36 +272,14 @@ fn relay(ctx: &mut Ctx<'_>, args: Args<'_, '_>) {
     }
 }
 
-/// Queues the message for the publishing session itself, if it is subscribed: [`Clients::publish`] does not see
-/// that session. The message follows the reply of its command or transaction. Returns the number of messages.
-pub(crate) fn own_messages(ctx: &mut Ctx<'_>, channel: &[u8], payload: &[u8]) -> usize {
-    let mut count = 0;
-    if ctx.session.channels.contains(channel) {
-        ctx.node.clients.after_reply.extend(message(ctx.session.proto, "message", channel, payload));
-        count += 1;
-    }
-    for pattern in &ctx.session.patterns {
-        if tanist_text::glob::matches(pattern, channel) {
-            ctx.node.clients.after_reply.extend(pattern_message(
-                ctx.session.proto,
-                pattern,
-                channel,
-                payload,
-            ));
-            count += 1;
-        }
-    }
-    count
-}
-
 /// `PUBSUB CHANNELS [pattern]`
-pub(crate) fn channels(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+fn channels(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let names = ctx.node.clients.pubsub.channels.keys().cloned().collect();
     list(ctx, args, names)
 }
 
 /// `PUBSUB SHARDCHANNELS [pattern]`
-pub(crate) fn shardchannels(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+fn shardchannels(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let names = ctx.node.clients.pubsub.shard_channels.keys().cloned().collect();
     list(ctx, args, names)
 }
@@ -235,14 +299,14 @@ fn list(ctx: &mut Ctx<'_>, args: Args<'_, '_>, mut names: Vec<Box<[u8]>>) -> Out
 }
 
 /// `PUBSUB NUMSUB [channel ...]`
-pub(crate) fn numsub(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+fn numsub(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let counts =
         args.iter().skip(2).map(|c| ctx.node.clients.pubsub.channels.get(c).map_or(0, Vec::len)).collect();
     reply_counts(ctx, args, counts)
 }
 
 /// `PUBSUB SHARDNUMSUB [shardchannel ...]`
-pub(crate) fn shardnumsub(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+fn shardnumsub(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let counts = args
         .iter()
         .skip(2)
@@ -262,14 +326,14 @@ fn reply_counts(ctx: &mut Ctx<'_>, args: Args<'_, '_>, counts: Vec<usize>) -> Ou
 }
 
 /// `PUBSUB NUMPAT`
-pub(crate) fn numpat(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
+fn numpat(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
     let count = ctx.node.clients.pubsub.patterns.len() as i64;
     ctx.reply().int(count);
     Ok(())
 }
 
 /// `PUBSUB HELP`
-pub(crate) fn help(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
+fn help(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
     super::reply_help(
         ctx,
         "PUBSUB",

@@ -1,14 +1,51 @@
-//! `TIME`, `MONITOR`, `LOLWUT`, `MODULE`.
+//! `TIME`, `LOLWUT`, `MODULE`.
 
 use super::{parse_int, reply_help};
-use crate::clients::session::SessionId;
-use crate::context::Ctx;
+use crate::context::{Ctx, TableEntry};
 use crate::error::{Error, Outcome};
 use crate::output::LogLevel;
+use tanist_commands::entry::*;
 use tanist_resp::Args;
 
+pub(super) const COMMANDS: &[TableEntry] = &[
+    TableEntry::new("lolwut", -1, Family::Server, lolwut, &[READONLY, FAST])
+        .since("5.0.0")
+        .about("Draws computer art and shows the version.", "O(1)")
+        .args(&[Arg::integer("version").option("VERSION")]),
+    TableEntry::container("module", Family::Server, "Manages modules; none can be loaded.").since("4.0.0"),
+    TableEntry::help("module|help", Family::Server, module_help).since("5.0.0"),
+    TableEntry::new("module|list", 2, Family::Server, module_list, &[ADMIN, NOSCRIPT, NO_DATA])
+        .since("4.0.0")
+        .about("Lists the loaded modules.", "O(N) for N modules")
+        .tips(UNORDERED),
+    TableEntry::new("module|load", -3, Family::Server, module_load, &[LOADS_MODULES])
+        .since("4.0.0")
+        .about("Not supported: modules cannot be loaded.", "O(1)")
+        .args(&[Arg::string("path"), Arg::string("arg").optional().multiple()]),
+    TableEntry::new("module|loadex", -3, Family::Server, module_load, &[LOADS_MODULES])
+        .since("7.0.0")
+        .about("Not supported: modules cannot be loaded.", "O(1)")
+        .args(&[
+            Arg::string("path"),
+            Arg::block("configs", &[Arg::string("name"), Arg::string("value")])
+                .option("CONFIG")
+                .multiple_token(),
+            Arg::string("args").option("ARGS").multiple(),
+        ]),
+    TableEntry::new("module|unload", 3, Family::Server, module_unload, &[LOADS_MODULES])
+        .since("4.0.0")
+        .about("Not supported: modules cannot be loaded.", "O(1)")
+        .args(&[Arg::string("name")]),
+    TableEntry::new("time", 1, Family::Server, time, &[ANY_STATE, FAST, NO_DATA])
+        .since("2.6.0")
+        .about("Returns the Unix time in seconds and microseconds.", "O(1)")
+        .tips(NONDETERMINISTIC),
+];
+
+const LOADS_MODULES: Flags = Flags::of(&[ADMIN, NOSCRIPT, NO_ASYNC_LOADING, PROTECTED, NO_DATA]);
+
 /// `TIME`
-pub(crate) fn time(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
+fn time(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
     let us = ctx.now.wall_us;
     let mut reply = ctx.reply();
     reply.array(2);
@@ -17,22 +54,8 @@ pub(crate) fn time(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
     Ok(())
 }
 
-/// `MONITOR`
-pub(crate) fn monitor(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
-    if ctx.in_transaction {
-        return Err(Error::not_in_multi(ctx.command.full_name));
-    }
-    let id: SessionId = ctx.session.id;
-    if !ctx.session.monitor {
-        ctx.session.monitor = true;
-        ctx.node.clients.monitors.push(id);
-    }
-    ctx.reply().ok();
-    Ok(())
-}
-
 /// `LOLWUT [VERSION version] [columns rows seed]`: draws a random maze and shows the version.
-pub(crate) fn lolwut(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+fn lolwut(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let rest = match args.get(1) {
         Some(word) if word.eq_ignore_ascii_case(b"version") => {
             parse_int(args.get(2).ok_or(Error::SYNTAX)?)?;
@@ -64,25 +87,25 @@ pub(crate) fn lolwut(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 }
 
 /// `MODULE LIST`: always empty.
-pub(crate) fn module_list(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
+fn module_list(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
     ctx.reply().array(0);
     Ok(())
 }
 
 /// `MODULE LOAD path [arg ...]`, `MODULE LOADEX path ...`
-pub(crate) fn module_load(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+fn module_load(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let path = String::from_utf8_lossy(args.at(2)).into_owned();
     ctx.log(LogLevel::Warning, format!("Module {path} is not loaded: modules are not supported"));
     Err(Error::fixed("ERR Error loading the extension. Please check the server logs."))
 }
 
 /// `MODULE UNLOAD name`
-pub(crate) fn module_unload(_ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
+fn module_unload(_ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
     Err(Error::fixed("ERR Error unloading module: no such module with that name"))
 }
 
 /// `MODULE HELP`
-pub(crate) fn module_help(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
+fn module_help(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
     reply_help(
         ctx,
         "MODULE",

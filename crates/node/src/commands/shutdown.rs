@@ -1,13 +1,37 @@
 //! `SHUTDOWN [NOSAVE | SAVE] [NOW] [FORCE] [SAFE] [FAILOVER]`, `SHUTDOWN ABORT`.
 
 use crate::clients::session::Waiting;
-use crate::context::Ctx;
+use crate::context::{Ctx, TableEntry};
 use crate::error::{Error, Outcome};
 use crate::shutdown::ShutdownRequest;
+use tanist_commands::entry::*;
 use tanist_resp::Args;
 
+pub(super) const COMMANDS: &[TableEntry] =
+    &[TableEntry::new("shutdown", -1, Family::Server, shutdown, &[OPERATOR, NO_MULTI, ALLOW_BUSY, NO_DATA])
+        .about(
+            "Saves a snapshot if save points are configured, then stops the server.",
+            "O(N) for N keys, if a snapshot is written",
+        )
+        .args(&[Arg::one_of("abort-selector", &[SAVE_OPTIONS, Arg::word("ABORT").since("7.0.0")]).optional()])
+        .history(&[
+            ("7.0.0", "Takes `NOW`, `FORCE` and `ABORT`."),
+            ("9.0.0", "Takes `SAFE` and `FAILOVER`."),
+        ])];
+
+const SAVE_OPTIONS: Arg = Arg::block(
+    "save-selector-block",
+    &[
+        Arg::one_of("save-selector", &[Arg::word("NOSAVE"), Arg::word("SAVE")]).optional(),
+        Arg::flag("NOW").since("7.0.0"),
+        Arg::flag("FORCE").since("7.0.0"),
+        Arg::flag("SAFE").since("9.0.0"),
+        Arg::flag("FAILOVER").since("9.0.0"),
+    ],
+);
+
 /// Stops the server. The client gets a reply only if that fails.
-pub(crate) fn shutdown(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+fn shutdown(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let mut request = ShutdownRequest::default();
     let (mut failover, mut abort) = (false, false);
     for word in args.iter().skip(1) {

@@ -1,13 +1,58 @@
 //! `SLOWLOG` and `COMMANDLOG`: logs of slow commands, large requests and large replies.
 
 use super::{parse_int, reply_help};
-use crate::context::Ctx;
+use crate::context::{Ctx, TableEntry};
 use crate::error::{Error, Outcome};
 use crate::stats::command_log::LogKind;
+use tanist_commands::entry::*;
 use tanist_resp::Args;
 
+pub(super) const COMMANDS: &[TableEntry] = &[
+    TableEntry::container(
+        "commandlog",
+        Family::Server,
+        "Manages the logs of slow commands, large requests and large replies.",
+    )
+    .since("8.1.0"),
+    TableEntry::new("commandlog|get", 4, Family::Server, commandlog_get, &[ADMIN, ANY_STATE])
+        .since("8.1.0")
+        .about("Returns the latest entries of a command log.", "O(N) for N entries in the reply")
+        .tips(&["request_policy:all_nodes", "nondeterministic_output"])
+        .args(&[Arg::integer("count"), LOG_TYPE]),
+    TableEntry::help("commandlog|help", Family::Server, commandlog_help).since("8.1.0"),
+    TableEntry::new("commandlog|len", 3, Family::Server, commandlog_len, &[ADMIN, ANY_STATE, NO_DATA])
+        .since("8.1.0")
+        .about("Counts the entries of a command log.", "O(1)")
+        .tips(&["request_policy:all_nodes", "response_policy:agg_sum", "nondeterministic_output"])
+        .args(&[LOG_TYPE]),
+    TableEntry::new("commandlog|reset", 3, Family::Server, commandlog_reset, &[ADMIN, ANY_STATE, NO_DATA])
+        .since("8.1.0")
+        .about("Clears a command log.", "O(N) for N entries")
+        .tips(ALL_NODES)
+        .args(&[LOG_TYPE]),
+    TableEntry::container("slowlog", Family::Server, "Manages the slow log.").since("2.2.12"),
+    TableEntry::new("slowlog|get", -2, Family::Server, slowlog_get, &[ADMIN, ANY_STATE])
+        .since("2.2.12")
+        .about("Returns the latest entries of the slow log.", "O(N) for N entries in the reply")
+        .tips(&["request_policy:all_nodes", "nondeterministic_output"])
+        .args(&[Arg::integer("count").optional()])
+        .history(&[("4.0.0", "Shows the client's address and name.")]),
+    TableEntry::help("slowlog|help", Family::Server, slowlog_help).since("6.2.0"),
+    TableEntry::new("slowlog|len", 2, Family::Server, slowlog_len, &[ADMIN, ANY_STATE, NO_DATA])
+        .since("2.2.12")
+        .about("Counts the entries of the slow log.", "O(1)")
+        .tips(&["request_policy:all_nodes", "response_policy:agg_sum", "nondeterministic_output"]),
+    TableEntry::new("slowlog|reset", 2, Family::Server, slowlog_reset, &[ADMIN, ANY_STATE, NO_DATA])
+        .since("2.2.12")
+        .about("Clears the slow log.", "O(N) for N entries")
+        .tips(ALL_NODES),
+];
+
+const LOG_TYPE: Arg =
+    Arg::one_of("type", &[Arg::word("SLOW"), Arg::word("LARGE-REQUEST"), Arg::word("LARGE-REPLY")]);
+
 /// `SLOWLOG GET [count]`
-pub(crate) fn slowlog_get(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+fn slowlog_get(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     match args.get(2) {
         _ if args.len() > 3 => Err(Error::new(format!(
             "ERR unknown subcommand or wrong number of arguments for '{}'. Try SLOWLOG HELP.",
@@ -19,28 +64,28 @@ pub(crate) fn slowlog_get(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 }
 
 /// `SLOWLOG LEN`
-pub(crate) fn slowlog_len(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
+fn slowlog_len(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
     len(ctx, LogKind::Slow)
 }
 
 /// `SLOWLOG RESET`
-pub(crate) fn slowlog_reset(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
+fn slowlog_reset(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
     reset(ctx, LogKind::Slow)
 }
 
 /// `COMMANDLOG GET count type`
-pub(crate) fn commandlog_get(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+fn commandlog_get(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let log = parse_log_kind(args.at(3))?;
     get(ctx, log, args.at(2))
 }
 
 /// `COMMANDLOG LEN type`
-pub(crate) fn commandlog_len(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+fn commandlog_len(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     len(ctx, parse_log_kind(args.at(2))?)
 }
 
 /// `COMMANDLOG RESET type`
-pub(crate) fn commandlog_reset(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+fn commandlog_reset(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     reset(ctx, parse_log_kind(args.at(2))?)
 }
 
@@ -90,7 +135,7 @@ fn reset(ctx: &mut Ctx<'_>, log: LogKind) -> Outcome {
 }
 
 /// `SLOWLOG HELP`
-pub(crate) fn slowlog_help(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
+fn slowlog_help(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
     reply_help(
         ctx,
         "SLOWLOG",
@@ -107,7 +152,7 @@ pub(crate) fn slowlog_help(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
 }
 
 /// `COMMANDLOG HELP`
-pub(crate) fn commandlog_help(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
+fn commandlog_help(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
     reply_help(
         ctx,
         "COMMANDLOG",

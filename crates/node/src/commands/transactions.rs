@@ -2,14 +2,40 @@
 
 use crate::clients::session::Session;
 use crate::clients::watch::{Multi, WatchedKey};
-use crate::context::Ctx;
+use crate::context::{Ctx, TableEntry};
 use crate::dispatch::QueueRun;
 use crate::error::{Error, Outcome};
 use crate::node::Node;
+use tanist_commands::entry::*;
 use tanist_resp::Args;
 
+pub(super) const COMMANDS: &[TableEntry] = &[
+    TableEntry::new("multi", 1, Family::Transactions, multi, &[ALWAYS, NO_MULTI])
+        .about("Starts a transaction: the next commands are queued.", "O(1)"),
+    TableEntry::new("exec", 1, Family::Transactions, exec, &[CONTROL, SKIP_SLOWLOG, NO_DATA]).about(
+        "Runs the queued commands, unless a watched key has changed.",
+        "The sum for the queued commands",
+    ),
+    TableEntry::new("discard", 1, Family::Transactions, discard, &[ALWAYS])
+        .since("2.0.0")
+        .about("Discards the queued commands and ends the transaction.", "O(N) for N queued commands"),
+    TableEntry::new("watch", -2, Family::Transactions, watch, &[ALWAYS, NO_MULTI])
+        .keys(&[KeySpec::INSPECT.until(-1)])
+        .since("2.2.0")
+        .about(
+            "Watches keys: EXEC runs nothing if one of them changes.",
+            "O(1) per key, plus a comparison with the keys that the client already watches",
+        )
+        .args(&[KEY.multiple()]),
+    TableEntry::new("unwatch", 1, Family::Transactions, unwatch, &[ALWAYS])
+        .since("2.2.0")
+        .about("Stops watching all keys.", "O(1)"),
+];
+
+const ALWAYS: Flags = Flags::of(&[CONTROL, FAST, ALLOW_BUSY, NO_DATA]);
+
 /// `MULTI`
-pub(crate) fn multi(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
+fn multi(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
     if ctx.session.multi.is_some() {
         return Err(Error::NESTED_MULTI);
     }
@@ -19,7 +45,7 @@ pub(crate) fn multi(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
 }
 
 /// `DISCARD`
-pub(crate) fn discard(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
+fn discard(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
     if ctx.session.multi.is_none() {
         return Err(Error::DISCARD_WITHOUT_MULTI);
     }
@@ -29,14 +55,14 @@ pub(crate) fn discard(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
 }
 
 /// `EXEC`
-pub(crate) fn exec(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
+fn exec(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
     let Some(multi) = ctx.session.multi.take() else {
         return Err(Error::EXEC_WITHOUT_MULTI);
     };
     let changed = ctx.session.watched_key_changed || has_expired_watch(ctx);
-    if changed && ctx.removes_hidden() {
+    if changed {
         let watched: Vec<_> = ctx.session.watched.iter().map(|w| (w.db, w.key.clone())).collect();
-        watched.iter().for_each(|(db, key)| ctx.remove_hidden_key(*db, key));
+        ctx.with_data(|data| watched.iter().for_each(|(db, key)| data.remove_hidden_key(*db, key)));
     }
     unwatch_all(ctx);
     if multi.aborted {
@@ -54,7 +80,7 @@ pub(crate) fn exec(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
 }
 
 /// `WATCH key [key ...]`
-pub(crate) fn watch(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+fn watch(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     if ctx.session.multi.is_some() {
         return Err(Error::WATCH_IN_MULTI);
     }
@@ -81,7 +107,7 @@ fn watch_key(ctx: &mut Ctx<'_>, args: Args<'_, '_>, i: usize) {
 }
 
 /// `UNWATCH`
-pub(crate) fn unwatch(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
+fn unwatch(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
     unwatch_all(ctx);
     ctx.reply().ok();
     Ok(())

@@ -2,16 +2,17 @@
 //!
 //! An entry that fails is not appended to this node's log, and so is never acknowledged (rule E1).
 
-use super::{Prepared, Run, Stopped, WINDOW};
+use super::{Prepared, Run, WINDOW};
 use crate::command::Command;
-use crate::commands::parse_int;
 use crate::error::Error;
+use crate::input::Stopped;
 use crate::log::apply::{Applier, ApplyError, BATCH, Kind, LIMITS, Transaction};
 use crate::log::failure::Failure;
 use crate::node::Node;
 use crate::output::{LogLevel, Outputs};
 use crate::table::CommandIndex;
 use std::ops::Range;
+use tanist_commands::parse_int;
 use tanist_replication::{Marker, MembersEntry, Roster};
 use tanist_resp::{Args, Batch};
 use tanist_types::Now;

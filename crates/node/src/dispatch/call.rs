@@ -3,8 +3,8 @@
 
 use super::{QueueRun, Run};
 use crate::clients::session::{ReplyMode, Session, Waiting};
-use crate::command::{Action, Command, Flags, Group};
-use crate::context::Ctx;
+use crate::command::{Command, Family, Flags};
+use crate::context::{Ctx, Handler};
 use crate::node::Node;
 use crate::table::CommandIndex;
 use std::time::Duration;
@@ -25,7 +25,7 @@ impl Node {
         first_hash: Option<KeyHash>,
         in_transaction: bool,
     ) {
-        let (Action::Run(handler) | Action::RunOrContainer(handler, _)) = command.action else { return };
+        let Some(handler) = self.handlers[index.slot()] else { return };
         let monitored = !self.clients.monitors.is_empty()
             && !run.is_retry
             && !command.flags.has(Flags::SKIP_MONITOR.and(Flags::ADMIN));
@@ -40,16 +40,15 @@ impl Node {
         let start = run.out.len();
         let db = session.db;
         session.uses_data |= command.flags.has(Flags::READONLY.and(Flags::WRITE));
-        let outer_changes = (self.log.dirty, self.log.rewritten);
-        (self.log.dirty, self.log.rewritten) = (0, false);
         let stalled_before = self.stats.stalled;
         let is_resumed = session.waiting == Some(Waiting::Suspended);
-        let mut ctx = Ctx { first_hash, in_transaction, ..run.ctx(self, session, command) };
-        if command.group == Group::Hash && ctx.removes_hidden() {
-            ctx.remove_hidden_fields_of_command(args);
-        }
-        let outcome = handler(&mut ctx, args);
-        ctx.publish_new_keys();
+        // A context in each branch, because that of a data command is then never built in memory.
+        let (outcome, changes) = match handler {
+            Handler::Data(f) => {
+                Ctx { in_transaction, ..run.ctx(self, session, command) }.run_data(f, args, first_hash)
+            }
+            Handler::Node(f) => Ctx { in_transaction, ..run.ctx(self, session, command) }.run(f, args),
+        };
         self.follow_up(run.outs);
         if monitored_after {
             self.feed_monitors(run.now, session, command, args, (run.out, run.outs), in_transaction);
@@ -70,21 +69,20 @@ impl Node {
                 run.outs,
             );
         }
-        if command.group == Group::Stream {
+        if command.family == Family::Stream {
             self.note_stream_changes(command, args);
         }
-        self.stats.dirty_since_save += self.log.dirty;
-        self.log.changes += self.log.dirty;
-        if self.log.dirty > 0 && !self.log.rewritten && self.log.records_changes(&self.repl) {
+        self.stats.dirty_since_save += changes.count;
+        self.log.changes += changes.count;
+        if changes.count > 0 && !changes.is_rewritten && self.log.records_changes(&self.repl) {
             self.log.effects.add_verbatim(db, args);
         }
-        if self.log.dirty > 0 && !session.is_primary() && self.is_replica() {
+        if changes.count > 0 && !session.is_primary() && self.is_replica() {
             self.memory.local_expiries.note_write(&self.data, db, command, args);
             if !self.log.is_replaying {
                 self.repl.note_unlogged_change();
             }
         }
-        (self.log.dirty, self.log.rewritten) = outer_changes;
         let blocks = self.clients.blocking.blocks(session);
         // A blocked command is logged when it ends, with the arguments that the client sent.
         let earlier =

@@ -2,7 +2,7 @@
 //! any; of `EXEC`, those of all queued commands together.
 
 use crate::clients::session::Session;
-use crate::command::{Command, Flags, Group};
+use crate::command::{Command, Family, Flags};
 use crate::node::Node;
 use tanist_resp::Args;
 use tanist_scripting::{Flags as ScriptFlags, sha1};
@@ -24,7 +24,7 @@ const ALLOWING: Flags = Flags::STALE.and(Flags::LOADING);
 impl CallTraits {
     /// Returns the traits of a command itself.
     pub(crate) fn of(command: &Command) -> CallTraits {
-        let no_script_flags = command.group == Group::Scripting && command.flags.has(Flags::MAY_REPLICATE);
+        let no_script_flags = command.family == Family::Scripting && command.flags.has(Flags::MAY_REPLICATE);
         CallTraits { flags: command.flags, no_script_flags, may_read: false }
     }
 
@@ -113,7 +113,7 @@ impl Node {
     /// [`Node::call_traits`] for a call other than `EXEC`.
     #[inline]
     pub(super) fn single_call_traits(&self, command: &Command, args: Args<'_, '_>) -> CallTraits {
-        if command.group == Group::Scripting
+        if command.family == Family::Scripting
             && let Some(declared_flags) = self.declared_flags(command, args)
         {
             return CallTraits::of_script(command, declared_flags);

@@ -2,7 +2,7 @@
 
 use super::{CallTraits, Run};
 use crate::clients::session::Session;
-use crate::command::{Command, Flags, Group};
+use crate::command::{Command, Family, Flags};
 use crate::error::Error;
 use crate::keys;
 use crate::node::Node;
@@ -214,7 +214,7 @@ impl Node {
     #[inline]
     fn is_plain_call(&self, session: &Session, command: &Command) -> bool {
         command.flags.has(Flags::READONLY.and(Flags::WRITE))
-            && command.group != Group::Scripting
+            && command.family != Family::Scripting
             && self.repl.has_quorum()
             && !session.is_subscribed()
     }
@@ -251,7 +251,7 @@ impl Node {
     /// The end of the last change of the keys that a command refers to; the maximum if it may read others.
     fn last_change(&self, command: &Command, args: Args<'_, '_>) -> LogPos {
         // Functions are data too, but have no key. Administrative commands may show any part of the log.
-        if command.group == Group::Scripting || command.flags.has(Flags::ADMIN) {
+        if command.family == Family::Scripting || command.flags.has(Flags::ADMIN) {
             return ANY_CHANGE;
         }
         if let Some(last) = self.clients.recent_changes.last_if_committed() {

@@ -1,6 +1,6 @@
 //! Finds the command or subcommand of a request.
 
-use crate::command::{Action, Command};
+use crate::command::{Command, Subcommands};
 use crate::error::Error;
 use crate::node::Node;
 use crate::table::CommandIndex;
@@ -18,9 +18,7 @@ impl Node {
             return Err(unknown_command(args));
         };
         let mut command = self.table.get(index);
-        if let Action::Container(_) | Action::RunOrContainer(..) = command.action
-            && args.len() > 1
-        {
+        if command.subcommands != Subcommands::None && args.len() > 1 {
             index = self
                 .table
                 .find_sub(index, args.at(1))

@@ -90,7 +90,7 @@ impl Ctx<'_> {
         let mut slice = Slice { now: self.now, watch: self.watch, paused, running, evicted: Vec::new() };
         let outcome = memory.evict_slice(&mut remover, &mut slice);
         for (db, key) in slice.evicted {
-            self.own_event(b'e', "evicted", db, &key);
+            self.node.clients.own_event(self.session, b'e', "evicted", db, &key);
         }
         outcome == EvictOutcome::None
     }

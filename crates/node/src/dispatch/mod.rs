@@ -3,8 +3,7 @@
 //! A batch is processed in windows ([`window`]). Each command is looked up ([`lookup`]) and checked
 //! ([`gates`]) by what it may do ([`call_traits`]); then it runs ([`call`]) or is queued in a transaction
 //! ([`queue`]). Commands from replicas are handled separately ([`replica`]). Between commands, expired keys are
-//! removed and keys are evicted ([`memory`]), and blocked clients are served ([`blocked`]). With quorum commit, commands
-//! remove the expired data that they omit ([`hidden`]).
+//! removed and keys are evicted ([`memory`]), and blocked clients are served ([`blocked`]).
 //!
 //! Work on files that affects several components is directed here too: [`saves`], [`loads`] and [`check`] for snapshots,
 //! [`log_file`] for the append-only file, [`shutdown`] for the end of the process. [`apply`] runs the commands of a
@@ -16,7 +15,6 @@ mod call;
 mod call_traits;
 mod check;
 mod gates;
-mod hidden;
 mod loads;
 mod log_file;
 mod lookup;
@@ -33,7 +31,7 @@ mod suspended;
 mod window;
 
 use crate::clients::buffers::{close_for_large_replies, reply_limit};
-use crate::clients::session::{ReplyMode, Session, SessionId, SessionKind, Waiting};
+use crate::clients::session::{ReplyMode, Session, SessionId, SessionKind, Waiting, apply_reply_mode};
 use crate::command::{Command, Flags};
 use crate::context::Ctx;
 use crate::error::Error;
@@ -352,7 +350,7 @@ impl<'a> Run<'a> {
         (self.out.len(), self.outs.len()) != self.began
     }
 
-    /// Returns the context for a command outside of a transaction whose first key is not hashed yet.
+    /// Returns the context for a command outside of a transaction.
     #[inline]
     fn ctx<'c>(
         &'c mut self,
@@ -368,33 +366,7 @@ impl<'a> Run<'a> {
             watch: self.watch,
             now: self.now,
             command,
-            first_hash: None,
             in_transaction: false,
-        }
-    }
-}
-
-/// A stopwatch that always returns the same time.
-pub(crate) struct Stopped(pub(crate) tanist_types::Mono);
-
-impl Stopwatch for Stopped {
-    fn read(&self) -> tanist_types::Mono {
-        self.0
-    }
-}
-
-/// Removes the reply, which begins at `start`, if `CLIENT REPLY` suppresses it.
-pub(crate) fn apply_reply_mode(session: &mut Session, out: &mut Vec<u8>, start: usize) {
-    match session.reply_mode {
-        ReplyMode::On => {}
-        ReplyMode::Off => out.truncate(start),
-        ReplyMode::SkipNext => {
-            out.truncate(start);
-            session.reply_mode = ReplyMode::Skip;
-        }
-        ReplyMode::Skip => {
-            out.truncate(start);
-            session.reply_mode = ReplyMode::On;
         }
     }
 }

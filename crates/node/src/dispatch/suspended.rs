@@ -75,7 +75,6 @@ impl Node {
             watch: run.watch,
             now: Now { mono: run.now.mono, wall_us: began.wall_us },
             command: suspended.command,
-            first_hash: None,
             in_transaction: suspended.in_transaction,
         };
         let failed = match suspended.script.slice(&mut ctx, true) {

@@ -4,9 +4,9 @@
 
 use crate::clients::session::Session;
 use crate::command::OrderPrefetch;
-use crate::commands::sorted_set::parse_double;
 use crate::node::Node;
 use crate::table::CommandIndex;
+use tanist_commands::parse_double;
 use tanist_keyspace::collections::{Prefetch, ScoreProbe};
 use tanist_keyspace::{Db, KeyHash};
 use tanist_resp::{Args, Batch};

@@ -5,9 +5,13 @@
 //! expired keys is higher than `active-expire-effort` tolerates.
 
 use super::{Memory, Remover};
-use crate::clients::tracking::ChangedBy;
+use crate::clients::Clients;
 use crate::log::Log;
+use crate::migration::Migrations;
 use crate::replication::Repl;
+use crate::shutdown::Shutdowns;
+use crate::snapshot::Saving;
+use tanist_commands::expiry::expiry_verb;
 use tanist_config::ServerConfig;
 use tanist_keyspace::KeyHash;
 use tanist_types::{DbIndex, UnixMs};
@@ -50,9 +54,19 @@ pub(crate) fn is_importing(config: &ServerConfig, repl: &Repl) -> bool {
     config.import_mode && !repl.is_replica()
 }
 
-/// Command with which the removal of an expired key is logged.
-pub(crate) fn expiry_verb(config: &ServerConfig) -> &'static [u8] {
-    if config.lazyfree_lazy_expire { b"UNLINK" } else { b"DEL" }
+/// Whether writes are paused, and with them the removal of expired keys.
+pub(crate) fn is_paused_for_expiry(
+    clients: &Clients,
+    repl: &Repl,
+    shutdown: &Shutdowns,
+    migration: &Migrations,
+    saving: &Saving,
+) -> bool {
+    clients.pause.is_some()
+        || repl.holds_writes()
+        || shutdown.holds_writes()
+        || migration.running.is_some()
+        || saving.reloading.is_some()
 }
 
 impl Remover<'_> {
@@ -64,11 +78,9 @@ impl Remover<'_> {
     /// Removes an expired key; the removal is added to the effects of the running command.
     pub(crate) fn expire(&mut self, db: DbIndex, key: &[u8], hash: KeyHash) {
         self.data.db_mut(db).remove(key, hash);
-        self.stats.expired_keys += 1;
+        self.stats.keys.expired_keys += 1;
         self.log.add_effect(self.repl, db, &[expiry_verb(self.config), key]);
-        self.clients.invalidate(key, ChangedBy::NoClient, self.outs);
-        self.clients.mark_watchers_expired(db, key);
-        self.clients.publish_event(b'x', "expired", db, key, self.outs);
+        self.clients.key_expired(db, key, self.outs);
     }
 }
 

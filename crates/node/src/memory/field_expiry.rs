@@ -5,10 +5,9 @@
 //! and skipped if its key was deleted or replaced meanwhile.
 
 use super::Remover;
-use crate::clients::tracking::ChangedBy;
 use std::collections::VecDeque;
-use tanist_keyspace::collections::{Hash, IGNORE_EXPIRY};
-use tanist_keyspace::{Edit, Keyspace, Missing, ValueRef};
+use tanist_commands::expiry::{fields_effect, remove_fields};
+use tanist_keyspace::{Keyspace, ValueRef};
 use tanist_types::{DbIndex, UnixMs};
 
 /// Maximum number of fields examined per slice, over all databases.
@@ -94,39 +93,14 @@ impl FieldCycle {
                 self.pending.push_back(PendingHash { key: hash.key.clone(), ..hash });
             }
         }
-        if !self.expired.is_empty() {
-            remover.expire_fields(hash.db, &hash.key, &self.expired);
+        if !self.expired.is_empty()
+            && let Some(is_emptied) = remove_fields(remover.data, hash.db, &hash.key, &self.expired)
+        {
+            remover.stats.keys.expired_fields += self.expired.len() as u64;
+            remover.clients.fields_expired(hash.db, &hash.key, is_emptied, remover.outs);
+            remover.log.add_effect(remover.repl, hash.db, &fields_effect(&hash.key, &self.expired));
             remover.log.commit_effects();
         }
         (examined, self.expired.len())
-    }
-}
-
-impl Remover<'_> {
-    /// Removes expired fields; the removal is added to the effects of the running command. Returns whether the hash was
-    /// removed with its last field.
-    pub(crate) fn expire_fields(&mut self, db: DbIndex, key: &[u8], expired: &[Vec<u8>]) -> bool {
-        let key_hash = self.data.hash(key);
-        let edit = self.data.db_mut(db).edit(
-            key,
-            key_hash,
-            Missing::Leave,
-            |_| true,
-            |hash: &mut Hash, _| {
-                expired.iter().for_each(|field| _ = hash.remove(field, IGNORE_EXPIRY));
-            },
-        );
-        let Edit::Done(edited) = edit else { return false };
-        self.stats.expired_fields += expired.len() as u64;
-        self.clients.invalidate(key, ChangedBy::NoClient, self.outs);
-        self.clients.mark_watchers(db, key);
-        self.clients.publish_event(b'h', "hexpired", db, key, self.outs);
-        if edited.emptied {
-            self.clients.publish_event(b'g', "del", db, key, self.outs);
-        }
-        let mut words: Vec<&[u8]> = vec![b"HDEL", key];
-        words.extend(expired.iter().map(Vec::as_slice));
-        self.log.add_effect(self.repl, db, &words);
-        edited.emptied
     }
 }

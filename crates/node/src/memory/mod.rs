@@ -2,7 +2,7 @@
 //!
 //! - `expiry`, `field_expiry`: remove expired keys and hash fields in the background; `local_expiry`: those that
 //!   clients have written to a replica.
-//! - `limit`: `maxmemory`; `eviction`: chooses and removes keys; `usage`: how often or recently a key was used.
+//! - `limit`: `maxmemory`; `eviction`: chooses and removes keys; `usage`: what snapshots store of accesses.
 
 pub(crate) mod eviction;
 pub(crate) mod expiry;
@@ -21,10 +21,10 @@ use eviction::Eviction;
 use expiry::ExpireCycle;
 use field_expiry::FieldCycle;
 use local_expiry::LocalExpiries;
+use tanist_commands::usage::Usage;
 use tanist_config::ServerConfig;
 use tanist_keyspace::Keyspace;
 use tanist_types::Rng;
-use usage::Usage;
 
 /// The state of expiry and eviction.
 #[derive(Default)]

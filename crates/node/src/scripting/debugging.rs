@@ -5,8 +5,8 @@
 //! connection.
 
 use crate::clients::session::DebugMode;
+use crate::clients::session::apply_reply_mode;
 use crate::context::Ctx;
-use crate::dispatch::apply_reply_mode;
 use crate::error::{Error, Outcome};
 use crate::input::{DebugLink, Forked, Stopwatch};
 use crate::output::LogLevel;

@@ -1,10 +1,10 @@
 //! Loads a snapshot into a new keyspace, while the old data remains in use.
 
 use super::Census;
-use crate::memory::usage::Usage;
 use crate::values::{Builder, Malformed};
 use std::fmt;
 use std::time::Duration;
+use tanist_commands::usage::Usage;
 use tanist_config::ServerConfig;
 use tanist_keyspace::{Access, DuplicateKey, Keyspace, NewKeys, NewValue, StrValue};
 use tanist_rdb::{Item, Limits, RdbError, RdbVersion, Reader, Str};
@@ -216,7 +216,7 @@ impl Loader {
             checksum: config.rdbchecksum && checksum,
         };
         let mut loader = Loader { is_lfu: usage.is_lfu(), ..Loader::new(data, limits, expires, now) };
-        loader.reader.set_newer_versions(super::newer_versions(config));
+        loader.reader.set_newer_versions(crate::values::newer_versions(config));
         loader
     }
 

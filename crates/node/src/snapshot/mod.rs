@@ -19,10 +19,6 @@ pub(crate) use producer::{Format, PIECE_THRESHOLD, Producer, RdbFormat, Snapshot
 pub(crate) use rdb::empty_snapshot;
 pub use statistics::{Distribution, Statistics, TypeStatistics};
 
-use tanist_config::ServerConfig;
-use tanist_config::choice::RdbVersionCheck;
-use tanist_rdb::NewerVersions;
-
 /// Where a snapshot lies in the node's log.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum SnapshotPoint {
@@ -34,12 +30,4 @@ pub enum SnapshotPoint {
     SameLength,
     /// It has entries that are not known to be in the log.
     Unrelated,
-}
-
-/// Returns what `rdb-version-check` sets for snapshots and payloads.
-pub(crate) fn newer_versions(config: &ServerConfig) -> NewerVersions {
-    match config.rdb_version_check {
-        RdbVersionCheck::Strict => NewerVersions::Refused,
-        RdbVersionCheck::Relaxed => NewerVersions::Read,
-    }
 }

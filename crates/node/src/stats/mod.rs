@@ -79,11 +79,7 @@ pub(crate) struct Stats {
     pub(crate) net_out: u64,
     pub(crate) net_repl_in: u64,
     pub(crate) net_repl_out: u64,
-    pub(crate) hits: u64,
-    pub(crate) misses: u64,
-    pub(crate) expired_keys: u64,
-    /// Hash fields that were removed or overwritten because they had expired.
-    pub(crate) expired_fields: u64,
+    pub(crate) keys: tanist_commands::KeyStats,
     pub(crate) evicted_keys: u64,
     pub(crate) evicted_clients: u64,
     pub(crate) dirty_since_save: u64,

@@ -1,32 +1,11 @@
 //! Command table: finds commands by name.
 
-mod admin;
-mod bitmap;
-mod client;
-mod cluster;
-mod connection;
-mod database;
-mod exempt;
-mod generic;
-mod geo;
-mod hash;
-pub(crate) mod history;
-mod hyperloglog;
-mod list;
 mod name;
-mod observe;
-mod pubsub;
-mod scripting;
-mod set;
-mod sorted_set;
-mod stream;
-mod string;
-mod transactions;
 
 use name::{Name, first_word, slot_of};
 
-use crate::command::{Action, Command, OrderPrefetch};
-use tanist_config::{Rename, ServerConfig};
+use crate::command::{Command, OrderPrefetch};
+use tanist_config::Rename;
 use tanist_resp::Args;
 
 /// Index of a command in the table and in its statistics.
@@ -39,34 +18,10 @@ impl CommandIndex {
     }
 }
 
-/// All commands, by group.
-const GROUPS: &[&[Command]] = &[
-    generic::COMMANDS,
-    string::COMMANDS,
-    bitmap::COMMANDS,
-    hyperloglog::COMMANDS,
-    list::COMMANDS,
-    sorted_set::COMMANDS,
-    geo::COMMANDS,
-    set::COMMANDS,
-    hash::COMMANDS,
-    stream::COMMANDS,
-    transactions::COMMANDS,
-    pubsub::COMMANDS,
-    scripting::COMMANDS,
-    connection::COMMANDS,
-    database::COMMANDS,
-    crate::commands::replication::COMMANDS,
-    client::COMMANDS,
-    cluster::COMMANDS,
-    admin::COMMANDS,
-    observe::COMMANDS,
-];
-
-/// Applies the `rename-command` lines in order. Returns the names in table order (a removed command has an
+/// Applies the `rename-command` lines in order. Returns the top-level names in table order (a removed command has an
 /// empty name) and the first invalid line's error. A name freed by an earlier line can be reused.
-fn names(renames: &[Rename]) -> (Vec<String>, Result<(), String>) {
-    let mut names: Vec<String> = GROUPS.iter().copied().flatten().map(|c| c.name.to_owned()).collect();
+fn names(commands: &[&Command], renames: &[Rename]) -> (Vec<String>, Result<(), String>) {
+    let mut names: Vec<String> = commands.iter().filter(|c| !c.is_sub()).map(|c| c.name.to_owned()).collect();
     let mut result = Ok(());
     for line in renames {
         let called = |name: &str| names.iter().position(|n| !n.is_empty() && n.eq_ignore_ascii_case(name));
@@ -87,8 +42,8 @@ fn names(renames: &[Rename]) -> (Vec<String>, Result<(), String>) {
 ///
 /// # Errors
 /// If a command does not exist or the new name is taken; the text quotes the line.
-pub fn check_renames(config: &ServerConfig) -> Result<(), String> {
-    names(&config.lists.renames).1
+pub(crate) fn check_renames(commands: &[&Command], renames: &[Rename]) -> Result<(), String> {
+    names(commands, renames).1
 }
 
 /// The commands of this node, with `rename-command` applied.
@@ -110,8 +65,6 @@ struct Row {
     order_prefetch: OrderPrefetch,
     /// Not O(1), so its time is measured per call.
     timed: bool,
-    /// Its reply reveals no data.
-    is_exempt: bool,
 }
 
 /// Marks an unused slot.
@@ -120,17 +73,17 @@ const EMPTY: u16 = u16::MAX;
 const SLOTS: usize = 2048;
 
 impl CommandTable {
-    /// Creates the table. Lines that [`check_renames`] rejects are ignored.
-    pub(crate) fn new(renames: &[Rename]) -> CommandTable {
+    /// Creates the table. Subcommands must follow their container. Lines that [`check_renames`] rejects are ignored.
+    pub(crate) fn new(commands: &[&'static Command], renames: &[Rename]) -> CommandTable {
         let mut table = CommandTable { rows: Vec::new(), slots: Box::new([EMPTY; SLOTS]) };
-        for (command, name) in GROUPS.iter().copied().flatten().zip(names(renames).0) {
-            let index = table.add(command, &name, None);
-            if !name.is_empty() {
-                table.add_name(index, name.as_bytes());
-            }
-            if let Action::Container(subs) | Action::RunOrContainer(_, subs) = command.action {
-                for sub in subs {
-                    table.add(sub, sub.name, Some(index));
+        let (mut names, mut container) = (names(commands, renames).0.into_iter(), None);
+        for command in commands {
+            if command.is_sub() {
+                table.add(command, command.name, container);
+            } else if let Some(name) = names.next() {
+                let index = *container.insert(table.add(command, &name, None));
+                if !name.is_empty() {
+                    table.add_name(index, name.as_bytes());
                 }
             }
         }
@@ -139,10 +92,7 @@ impl CommandTable {
 
     /// Whether the reply to a call may reveal data.
     pub(crate) fn reveals_data(&self, index: CommandIndex, args: Args<'_, '_>) -> bool {
-        let row = &self.rows[index.slot()];
-        let is_exempt_debug =
-            || row.command.full_name == "debug" && args.get(1).is_some_and(exempt::is_exempt_debug);
-        !row.is_exempt && !is_exempt_debug()
+        self.get(index).reveals_data(args)
     }
 
     fn add(&mut self, command: &'static Command, name: &str, parent: Option<CommandIndex>) -> CommandIndex {
@@ -157,7 +107,6 @@ impl CommandTable {
             element,
             order_prefetch: places,
             timed,
-            is_exempt: exempt::is_exempt(command),
         });
         index
     }
@@ -202,6 +151,13 @@ impl CommandTable {
         let subs = self.rows[first..].iter().take_while(|row| row.parent == Some(container));
         let at = subs.into_iter().position(|row| row.name.is(name))?;
         Some(CommandIndex((first + at) as u16))
+    }
+
+    /// Finds a command by `name` or `container|name`.
+    pub(crate) fn find_full(&self, name: &[u8]) -> Option<CommandIndex> {
+        let mut parts = name.splitn(2, |&b| b == b'|');
+        let top = self.find(parts.next()?)?;
+        parts.next().map_or(Some(top), |sub| self.find_sub(top, sub))
     }
 
     /// Finds a command by its full original name (`get`, `config|set`), ignoring renames.
@@ -275,144 +231,5 @@ impl CommandTable {
     /// All commands, including subcommands.
     pub(crate) fn all(&self) -> impl Iterator<Item = (CommandIndex, &'static Command)> + '_ {
         self.rows.iter().enumerate().map(|(i, row)| (CommandIndex(i as u16), row.command))
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::command::{Flags, KeyAccess, KeyBegin, KeyFind, KeySpec};
-    use crate::commands::command_info::categories;
-    use crate::keys::legacy_range;
-
-    #[test]
-    fn lookup_ignores_case_and_needs_the_full_name() {
-        let table = CommandTable::new(&[]);
-        let get = table.find(b"GeT").expect("GET exists");
-        assert_eq!(table.get(get).name, "get");
-        assert_eq!(table.find(b"get "), None);
-        assert_eq!(table.find(b""), None);
-        let client = table.find(b"client").expect("CLIENT exists");
-        let id = table.find_sub(client, b"ID").expect("CLIENT ID exists");
-        assert_eq!(table.get(id).full_name, "client|id");
-        assert_eq!(table.find(b"client|id"), None);
-    }
-
-    #[test]
-    fn renamed_command_is_found_by_new_name_only() {
-        let table = CommandTable::new(&renames("GET fetch\nset \"\"\nDEL get\n"));
-        let name = |called: &[u8]| table.find(called).map(|index| table.get(index).name);
-        assert_eq!(
-            (name(b"FETCH"), name(b"get"), name(b"set"), name(b"del")),
-            (Some("get"), Some("del"), None, None)
-        );
-    }
-
-    fn renames(lines: &str) -> Vec<Rename> {
-        let text = lines.lines().map(|line| format!("rename-command {line}\n")).collect::<String>();
-        let loaded = tanist_config::Loaded::read(text.as_bytes(), &mut |_| Ok(Vec::new())).expect("readable");
-        loaded.config.lists.renames
-    }
-
-    #[test]
-    fn invalid_rename_is_rejected_with_its_line() {
-        let refused = |lines: &str| names(&renames(lines)).1;
-        assert_eq!(refused("GET get\nconfig x\nPING CONFIG"), Ok(()));
-        for (lines, line, why) in [
-            ("GET fetch\nget other", 2, "There is no command with the first name"),
-            ("NOPE x", 1, "There is no command with the first name"),
-            ("GET \"\"\n\"\" x", 2, "There is no command with the first name"),
-            ("config|get x", 1, "There is no command with the first name"),
-            ("PING x\nGET Set\nNOPE x", 2, "Another command has the new name"),
-        ] {
-            let text = refused(lines).expect_err(lines);
-            assert!(text.contains(&format!("at line {line}\n")) && text.ends_with(why), "{lines}: {text}");
-        }
-    }
-
-    #[test]
-    fn every_command_has_summary_and_complexity() {
-        for (_, c) in CommandTable::new(&[]).all() {
-            assert!(
-                !c.summary.is_empty() && !c.complexity.is_empty(),
-                "{} has no summary or complexity",
-                c.full_name
-            );
-            assert_eq!(c.name, c.name.to_lowercase());
-        }
-    }
-
-    /// Formats a command like a line of `commands-valkey-9.1.txt`.
-    fn fact(c: &Command) -> String {
-        let flags: Vec<&str> = Flags::NAMED
-            .iter()
-            .filter(|(f, name)| c.flags.has(*f) && !name.is_empty())
-            .map(|(_, name)| *name)
-            .collect();
-        let (first, last, step) = legacy_range(c);
-        let mut acl = categories(c);
-        acl.sort_unstable();
-        let name = c.full_name.replace('|', "/");
-        let group = c.group.name();
-        let keys: Vec<String> = c.keys.iter().map(key_fact).collect();
-        [
-            name,
-            c.arity.to_string(),
-            flags.join(","),
-            format!("{first} {last} {step}"),
-            acl.join(","),
-            c.tips.join(","),
-            keys.join(" "),
-            group.to_owned(),
-            c.since.to_owned(),
-        ]
-        .join("|")
-    }
-
-    fn key_fact(spec: &KeySpec) -> String {
-        let access = match spec.access {
-            KeyAccess::Read => "RO",
-            KeyAccess::ReadWrite => "RW",
-            KeyAccess::Overwrite => "OW",
-            KeyAccess::Remove => "RM",
-            KeyAccess::Channel => "not_key",
-        };
-        let flags: Vec<&str> = std::iter::once(access).chain(spec.flags.iter().copied()).collect();
-        let begin = match spec.begin {
-            KeyBegin::Index(i) => format!("index:{i}"),
-            KeyBegin::Keyword(word, from) => format!("keyword:{word}:{from}"),
-            KeyBegin::Unknown => "unknown".to_owned(),
-        };
-        let find = match spec.find {
-            KeyFind::Range { last, step, limit } => format!("range:{last}:{step}:{limit}"),
-            KeyFind::Count { count, first, step } => format!("count:{count}:{first}:{step}"),
-            KeyFind::Unknown => "unknown".to_owned(),
-        };
-        format!("{}@{begin}@{find}", flags.join("+"))
-    }
-
-    /// Clients and proxies depend on these values, so they must equal Valkey's.
-    #[test]
-    fn table_equals_valkey_9_1() {
-        let known: std::collections::BTreeMap<&str, &str> = include_str!("commands-valkey-9.1.txt")
-            .lines()
-            .filter(|line| !line.starts_with('#'))
-            .map(|line| (line.split('|').next().unwrap_or_default(), line))
-            .collect();
-        let mut wrong = Vec::new();
-        let table = CommandTable::new(&[]);
-        let names: std::collections::BTreeSet<String> =
-            table.all().map(|(_, c)| c.full_name.replace('|', "/")).collect();
-        // Most `CLUSTER` subcommands are missing: cluster mode is not supported.
-        let missing = known.keys().filter(|name| !names.contains(**name) && !name.starts_with("cluster/"));
-        wrong.extend(missing.map(|name| format!("{name} is missing")));
-        for (_, command) in table.all() {
-            let actual = fact(command);
-            let expected = known.get(actual.split('|').next().unwrap_or_default());
-            if expected.is_some_and(|line| *line != actual) {
-                wrong.push(format!("{actual}\n    should be\n{}", expected.unwrap_or(&"")));
-            }
-        }
-        assert!(wrong.is_empty(), "{}", wrong.join("\n"));
     }
 }

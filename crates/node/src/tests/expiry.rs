@@ -20,7 +20,7 @@ fn key_expires_exactly_at_its_ttl() {
     assert_eq!(w.run(c, "GET k"), "(nil)");
     assert_eq!(w.recorded(), ["UNLINK k"]);
     assert_eq!(w.run(c, "DBSIZE"), ":0");
-    assert_eq!(w.node.stats.expired_keys, 1);
+    assert_eq!(w.node.stats.keys.expired_keys, 1);
 }
 
 #[test]
@@ -97,10 +97,10 @@ fn active_expiry_removes_all_expired_keys_in_slices() {
     let first = w.recorded().len();
     assert!(first > 0 && first <= 401, "one slice is bounded: {first}");
     let mut ticks = 0;
-    while w.node.stats.expired_keys < 1001 {
+    while w.node.stats.keys.expired_keys < 1001 {
         w.advance_ms(100);
         ticks += 1;
-        assert!(ticks < 500, "only {} have been removed", w.node.stats.expired_keys);
+        assert!(ticks < 500, "only {} have been removed", w.node.stats.keys.expired_keys);
     }
     assert_eq!(w.run(c, "DBSIZE"), ":0");
     w.run(c, "SELECT 0");

@@ -113,10 +113,10 @@ fn expired_fields_are_removed_and_logged() {
     w.record();
     w.advance_ms(11);
     let mut ticks = 0;
-    while w.node.stats.expired_fields < 2_000 {
+    while w.node.stats.keys.expired_fields < 2_000 {
         w.advance_ms(1);
         ticks += 1;
-        assert!(ticks < 500, "only {} have been removed", w.node.stats.expired_fields);
+        assert!(ticks < 500, "only {} have been removed", w.node.stats.keys.expired_fields);
     }
     assert_eq!(w.run(c, "DBSIZE"), ":1");
     assert_eq!(w.run(c, "HGETALL h0"), "[stays v]");
@@ -305,6 +305,6 @@ fn hsetex_in_the_past_counts_fields_as_expired() {
     let c = w.connect();
     w.run(c, "HSET h a 0");
     w.run(c, "HSETEX h PXAT 1 FIELDS 3 a 1 b 2 c 3");
-    assert_eq!(w.node.stats.expired_fields, 3);
+    assert_eq!(w.node.stats.keys.expired_fields, 3);
     assert_eq!(w.run(c, "EXISTS h"), ":0");
 }

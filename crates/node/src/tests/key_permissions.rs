@@ -7,7 +7,7 @@
 //! them.
 
 use super::World;
-use crate::command::{Action, Arg, Command, Flags, KeyAccess};
+use crate::command::{Arg, Command, Flags, KeyAccess};
 use crate::{Input, Output, SessionId, keys};
 use std::collections::BTreeMap;
 use tanist_resp::{Args, encode_command};
@@ -68,9 +68,9 @@ const KINDS: [&[&str]; 10] = [
     &["PFADD KEY SECRET"],
 ];
 
-/// Returns the kinds of values that the commands of a group accept.
+/// Returns the kinds of values that the commands of a family accept.
 fn accepted_kinds(command: &Command) -> &'static [usize] {
-    match command.group.name() {
+    match command.family.name() {
         "string" | "bitmap" => &[0, 1],
         "list" => &[2],
         "set" => &[3, 4],
@@ -370,7 +370,7 @@ fn run(case: &Case, found: &Found, change_others: bool) -> Effects {
             create(&mut w, admin, key, *kind, &secret(key));
         }
     }
-    if case.command.group.name() == "scripting" {
+    if case.command.family.name() == "scripting" {
         SCRIPTS.iter().for_each(|script| drop(send(&mut w, admin, &[b"SCRIPT", b"LOAD", script.as_bytes()])));
         send(&mut w, admin, &[b"FUNCTION", b"LOAD", FUNCTIONS.as_bytes()]);
     }
@@ -482,8 +482,8 @@ fn check(case: &Case) -> Result<bool, String> {
 #[test]
 fn commands_access_only_keys_checked_by_acl() {
     let (payload, mut failures, mut never_succeeded) = (payload(), Vec::new(), Vec::new());
-    for (_, command) in crate::table::CommandTable::new(&[]).all() {
-        if command.keys.is_empty() || matches!(command.action, Action::Container(_)) {
+    for (_, command) in crate::table::CommandTable::new(&crate::commands::all::commands(), &[]).all() {
+        if command.keys.is_empty() {
             continue;
         }
         let mut succeeded = 0;

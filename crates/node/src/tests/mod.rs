@@ -7,6 +7,7 @@ mod blocking;
 mod buffers;
 mod client;
 mod command_info;
+mod command_table;
 mod config;
 mod connection;
 mod data_as_commands;

@@ -201,7 +201,8 @@ fn hits_misses_and_changes_match_valkey() {
     let mut w = World::new();
     let c = w.connect();
     let mut counted = |line: &str| {
-        let counters = |w: &World| (w.node.stats.hits, w.node.stats.misses, w.node.stats.dirty_since_save);
+        let counters =
+            |w: &World| (w.node.stats.keys.hits, w.node.stats.keys.misses, w.node.stats.dirty_since_save);
         let before = counters(&w);
         // The last command blocks.
         w.replies(c, line);

@@ -14,7 +14,8 @@ fn replica_uses_sync_if_psync_is_unknown() {
         new: String::new(),
         source_line: Default::default(),
     });
-    c.members[0].world.node.table = CommandTable::new(&config.lists.renames);
+    c.members[0].world.node.table =
+        CommandTable::new(&crate::commands::all::commands(), &config.lists.renames);
     c.fill(0, "a", 10);
     c.follow(1, 0);
     c.fill(0, "b", 10);

@@ -2,10 +2,10 @@
 
 use super::{Context, Denied, Selector, User};
 use crate::command::{Command, Flags, KeyAccess};
-use crate::commands::parse_int;
 use crate::keys::{self, FoundKey};
 use crate::table::{CommandIndex, CommandTable};
 use tanist_acl::{Denial, Reason};
+use tanist_commands::parse_int;
 use tanist_resp::Args;
 use tanist_types::DbIndex;
 

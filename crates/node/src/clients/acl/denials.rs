@@ -1,8 +1,8 @@
 //! Logs denied commands (`ACL LOG`) and counts them for `INFO`.
 
 use crate::clients::Clients;
+use crate::clients::describe::{Running, line};
 use crate::clients::session::Session;
-use crate::commands::client::{Running, line};
 use crate::stats::Stats;
 use tanist_acl::{Denial, Reason};
 use tanist_config::ServerConfig;

@@ -14,7 +14,6 @@ pub(crate) use tanist_acl::{Context, DEFAULT, Denials, Denied, RuleError, User, 
 
 use tanist_acl::{AclContext, Selector};
 
-use crate::commands::command_info::in_category;
 use crate::table::{CommandIndex, CommandTable};
 use tanist_config::ServerConfig;
 use tanist_config::choice::AclPubsubDefault;
@@ -34,7 +33,7 @@ impl tanist_acl::Commands for CommandTable {
     }
 
     fn in_category(&self, category: &str) -> Vec<usize> {
-        self.all().filter(|(_, c)| in_category(c, category)).map(|(index, _)| index.slot()).collect()
+        self.all().filter(|(_, c)| c.in_category(category)).map(|(index, _)| index.slot()).collect()
     }
 }
 

@@ -2,10 +2,10 @@
 //!
 //! **Blocking.** The handler first tries to do its work like the non-blocking command. If there is nothing to
 //! do, it calls `Ctx::block` with the keys and the type of value it waits for, and returns `Ok(())` without
-//! a reply. It must parse the timeout with `Ctx::seconds` or `Ctx::milliseconds` *before* the try,
+//! a reply. It must parse the timeout with `blocking::seconds` or `milliseconds` *before* the try,
 //! because an invalid timeout is always an error. Inside `EXEC` and scripts nothing blocks: there
 //! `Ctx::block` replies with a null array. A command that needs another reply there (`BLMOVE`: null) checks
-//! `ctx.in_transaction` itself.
+//! `ctx.caller.in_transaction` itself.
 //!
 //! **Serving.** Every change of a key on which clients are blocked marks the key as ready, whether it comes
 //! from `Ctx::changed`, expiry, eviction, `FLUSHALL`, `SWAPDB` or a loaded snapshot. When the command,
@@ -30,47 +30,15 @@ mod queues;
 mod serve;
 
 pub(crate) use serve::Turn;
+pub(crate) use tanist_commands::blocking::{Wait, WaitedType};
 
 use crate::clients::session::{Session, SessionId, Waiting};
 use hashbrown::HashMap;
 use queues::{EntryId, QueueId, Queues};
 use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
-use tanist_keyspace::ValueRef;
 use tanist_resp::{Args, OwnedArgs};
 use tanist_types::{DbIndex, Mono};
-
-/// Type of value that a client waits for.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum WaitedType {
-    List,
-    SortedSet,
-    Stream,
-}
-
-impl WaitedType {
-    /// Returns the type of `value` if clients can wait for it.
-    pub(crate) fn of(value: ValueRef<'_>) -> Option<WaitedType> {
-        match value {
-            ValueRef::List(_) => Some(WaitedType::List),
-            ValueRef::SortedSet(_) => Some(WaitedType::SortedSet),
-            ValueRef::Stream(_) => Some(WaitedType::Stream),
-            _ => None,
-        }
-    }
-}
-
-/// Conditions of a wait; see `Ctx::block`.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) struct Wait {
-    /// Type of value that one of the keys must have.
-    pub(crate) value_type: WaitedType,
-    /// Deadline after which the reply is a null array, from `Ctx::seconds` or `Ctx::milliseconds`; `None`
-    /// for no timeout.
-    pub(crate) until: Option<Mono>,
-    /// Also run the command again if one of the keys was deleted or has another type.
-    pub(crate) wake_on_delete: bool,
-}
 
 /// A session blocked on keys.
 #[derive(Debug)]
@@ -104,6 +72,12 @@ impl Blocking {
         (self.queues.len(), self.queues.len_wake_on_delete())
     }
 
+    /// Whether any session is blocked on keys.
+    #[inline]
+    pub(crate) fn has_waiters(&self) -> bool {
+        !self.waiters.is_empty()
+    }
+
     /// Whether a session is blocked on keys.
     pub(crate) fn is_waiting(&self, id: SessionId) -> bool {
         self.waiters.contains_key(&id)
@@ -122,7 +96,7 @@ impl Blocking {
     /// Marks a changed or deleted key as ready.
     #[inline]
     pub(crate) fn signal(&mut self, db: DbIndex, key: &[u8]) {
-        if !self.waiters.is_empty()
+        if self.has_waiters()
             && let Some(queue) = self.queues.find(db, key)
         {
             self.make_ready(queue);

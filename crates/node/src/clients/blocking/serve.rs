@@ -3,8 +3,8 @@
 use super::queues::{EntryId, QueueId};
 use super::{Blocking, Cost, WaitedType, Waiter};
 use crate::clients::Clients;
+use crate::clients::session::apply_reply_mode;
 use crate::clients::session::{ReplyMode, Session, SessionId};
-use crate::dispatch::apply_reply_mode;
 use crate::output::{Output, Outputs};
 use tanist_resp::OwnedArgs;
 use tanist_types::{DbIndex, Mono};

@@ -4,13 +4,25 @@
 
 use crate::clients::acl::{RuleError, User, Users, surroundings};
 use crate::clients::session::{SessionId, Waiting};
-use crate::context::Ctx;
+use crate::context::{Ctx, TableEntry};
 use crate::error::{Error, Outcome};
 use crate::node::Node;
 use crate::output::{LogLevel, Output, Outputs};
 use std::collections::BTreeSet;
+use tanist_commands::entry::*;
 use tanist_config::{ServerConfig, UserLine};
 use tanist_resp::Args;
+
+pub(crate) const COMMANDS: &[TableEntry] = &[
+    TableEntry::new("acl|load", 2, Family::Server, load, &[OPERATOR, NO_DATA]).since("6.0.0").about(
+        "Reloads the users from the ACL file; if one line is invalid, nothing changes.",
+        "O(N) for N users",
+    ),
+    TableEntry::new("acl|save", 2, Family::Server, save, &[OPERATOR, NO_DATA])
+        .since("6.0.0")
+        .about("Writes the users to the ACL file.", "O(N) for N users")
+        .tips(ALL_NODES),
+];
 
 const NO_FILE: Error = Error::fixed(
     "ERR This instance is not configured to use an ACL file. You may want to specify users via the ACL SETUSER \
@@ -21,7 +33,7 @@ const SAVE_FAILED: &str =
     "-ERR There was an error trying to save the ACLs. Please check the server logs for more information\r\n";
 
 /// `ACL LOAD`
-pub(crate) fn load(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
+fn load(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
     if ctx.node.config.aclfile.is_empty() {
         return Err(NO_FILE);
     }
@@ -34,7 +46,7 @@ pub(crate) fn load(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
 }
 
 /// `ACL SAVE`. A transaction cannot wait for the write, so there a failure is only logged.
-pub(crate) fn save(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
+fn save(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
     if ctx.node.config.aclfile.is_empty() {
         return Err(NO_FILE);
     }

@@ -1,32 +1,48 @@
 //! `ACL`: users, their permissions, and the log of denials.
 
-mod file;
-mod log;
-mod users;
+pub(super) mod file;
+pub(super) mod log;
+pub(super) mod users;
 
-pub(crate) use file::{load, save};
-pub(crate) use log::log;
-pub(crate) use users::{deluser, getuser, list, setuser, users};
-
-use super::command_info::in_category;
 use super::{quoted, reply_help};
 use crate::clients::acl::sentence;
 use crate::commands::parse_int;
-use crate::context::Ctx;
+use crate::context::{Ctx, TableEntry};
 use crate::error::{Error, Outcome};
 use tanist_acl::random_password;
+use tanist_commands::entry::*;
 use tanist_resp::Args;
 use tanist_text::acl::CATEGORIES;
 
+pub(super) const COMMANDS: &[TableEntry] = &[
+    TableEntry::container("acl", Family::Server, "Manages users and their permissions.").since("6.0.0"),
+    TableEntry::new("acl|cat", -2, Family::Server, cat, &[CONTROL, NO_DATA])
+        .since("6.0.0")
+        .about("Lists the ACL categories, or the commands in one.", "O(1), the lists being fixed")
+        .args(&[Arg::string("category").optional()]),
+    TableEntry::new("acl|dryrun", -4, Family::Server, dryrun, &[OPERATOR, NO_DATA])
+        .since("7.0.0")
+        .about("Checks whether a user may run a command, without running it.", "O(N) for N rules of the user")
+        .args(&[Arg::string("username"), Arg::string("command"), Arg::string("arg").optional().multiple()]),
+    TableEntry::new("acl|genpass", -2, Family::Server, genpass, &[CONTROL, NO_DATA])
+        .since("6.0.0")
+        .about("Generates a random password.", "O(1)")
+        .args(&[Arg::integer("bits").optional()]),
+    TableEntry::help("acl|help", Family::Server, help).since("6.0.0"),
+    TableEntry::new("acl|whoami", 2, Family::Server, whoami, &[CONTROL, NO_DATA])
+        .since("6.0.0")
+        .about("Returns the user of this connection.", "O(1)"),
+];
+
 /// `ACL WHOAMI`
-pub(crate) fn whoami(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
+fn whoami(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
     let user = ctx.session.user.clone();
     ctx.reply().bulk(&user.name);
     Ok(())
 }
 
 /// `ACL CAT [category]`
-pub(crate) fn cat(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+fn cat(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     if args.len() > 3 {
         return Err(usage(args));
     }
@@ -43,7 +59,7 @@ pub(crate) fn cat(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
         return Err(Error::new(format!("ERR Unknown category '{}'", quoted(args.at(2)))));
     }
     let commands: Vec<&str> =
-        ctx.node.table.all().filter(|(_, c)| in_category(c, &category)).map(|(_, c)| c.full_name).collect();
+        ctx.node.table.all().filter(|(_, c)| c.in_category(&category)).map(|(_, c)| c.full_name).collect();
     let mut reply = ctx.reply();
     reply.array(commands.len());
     for name in commands {
@@ -53,7 +69,7 @@ pub(crate) fn cat(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 }
 
 /// `ACL GENPASS [bits]`: hexadecimal digits from the node's random generator.
-pub(crate) fn genpass(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+fn genpass(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let bits = match args.get(2) {
         _ if args.len() > 3 => return Err(usage(args)),
         None => 256,
@@ -65,7 +81,7 @@ pub(crate) fn genpass(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 }
 
 /// `ACL DRYRUN username command [argument ...]`
-pub(crate) fn dryrun(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+fn dryrun(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let Some(user) = ctx.node.clients.users.get(args.at(2)).cloned() else {
         return Err(Error::new(format!("ERR User '{}' not found", quoted(args.at(2)))));
     };
@@ -97,7 +113,7 @@ fn usage(args: Args<'_, '_>) -> Error {
 }
 
 /// `ACL HELP`
-pub(crate) fn help(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
+fn help(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
     reply_help(
         ctx,
         "ACL",

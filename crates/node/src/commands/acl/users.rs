@@ -2,15 +2,49 @@
 
 use crate::clients::acl::{DEFAULT, User, surroundings};
 use crate::clients::session::{Session, SessionId};
-use crate::context::Ctx;
+use crate::context::{Ctx, TableEntry};
 use crate::error::{Error, Outcome};
 use crate::node::Node;
 use crate::output::{Output, Outputs};
 use std::sync::Arc;
+use tanist_commands::entry::*;
 use tanist_resp::{Args, Reply};
 
+pub(crate) const COMMANDS: &[TableEntry] = &[
+    TableEntry::new("acl|deluser", -3, Family::Server, deluser, &[OPERATOR, NO_DATA])
+        .since("6.0.0")
+        .about("Deletes users and closes their connections.", "O(N) for N connections")
+        .tips(ALL_NODES)
+        .args(&[Arg::string("username").multiple()]),
+    TableEntry::new("acl|getuser", 3, Family::Server, getuser, &[OPERATOR, NO_DATA])
+        .since("6.0.0")
+        .about("Returns the rules of a user.", "O(N) for N rules of the user")
+        .args(&[Arg::string("username")])
+        .history(&[
+            ("6.2.0", "Shows channel patterns."),
+            ("7.0.0", "Shows selectors, and patterns as rules."),
+            ("9.1.0", "Shows database permissions."),
+        ]),
+    TableEntry::new("acl|list", 2, Family::Server, list, &[OPERATOR, NO_DATA])
+        .since("6.0.0")
+        .about("Lists the users and their rules.", "O(N) for N users"),
+    TableEntry::new("acl|setuser", -3, Family::Server, setuser, &[OPERATOR, NO_DATA])
+        .since("6.0.0")
+        .about("Creates a user or changes its rules.", "O(N) for N rules in the command")
+        .tips(ALL_NODES)
+        .args(&[Arg::string("username"), Arg::string("rule").optional().multiple()])
+        .history(&[
+            ("6.2.0", "Takes channel patterns."),
+            ("7.0.0", "Takes selectors and key permissions."),
+            ("9.1.0", "Takes database permissions."),
+        ]),
+    TableEntry::new("acl|users", 2, Family::Server, users, &[OPERATOR, NO_DATA])
+        .since("6.0.0")
+        .about("Lists the names of the users.", "O(N) for N users"),
+];
+
 /// `ACL USERS`
-pub(crate) fn users(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
+fn users(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
     let mut reply = Reply::new(ctx.out, ctx.session.proto);
     reply.array(ctx.node.clients.users.iter().len());
     ctx.node.clients.users.iter().for_each(|user| reply.bulk(&user.name));
@@ -18,7 +52,7 @@ pub(crate) fn users(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
 }
 
 /// `ACL LIST`; passwords are shown as their SHA-256 digests.
-pub(crate) fn list(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
+fn list(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
     let mut reply = Reply::new(ctx.out, ctx.session.proto);
     reply.array(ctx.node.clients.users.iter().len());
     ctx.node.clients.users.iter().for_each(|user| reply.bulk(&user.line()));
@@ -26,7 +60,7 @@ pub(crate) fn list(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
 }
 
 /// `ACL GETUSER name`
-pub(crate) fn getuser(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+fn getuser(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let Some(user) = ctx.node.clients.users.get(args.at(2)).cloned() else {
         ctx.reply().null();
         return Ok(());
@@ -36,7 +70,7 @@ pub(crate) fn getuser(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 }
 
 /// `ACL SETUSER name [rule ...]`: if one rule is invalid, nothing changes.
-pub(crate) fn setuser(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+fn setuser(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let rules: Vec<&[u8]> = args.skip(3).iter().collect();
     let surroundings = surroundings(&ctx.node.table, &ctx.node.config);
     let user = ctx.node.clients.users.edited(args.at(2), &rules, surroundings).map_err(Error::new)?;
@@ -47,7 +81,7 @@ pub(crate) fn setuser(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 }
 
 /// `ACL DELUSER name [name ...]`
-pub(crate) fn deluser(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+fn deluser(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let names = args.skip(2);
     if names.iter().any(|name| name == DEFAULT) {
         return Err(Error::new("ERR The 'default' user cannot be removed"));

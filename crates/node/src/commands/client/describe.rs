@@ -1,22 +1,86 @@
-//! `CLIENT LIST` and `CLIENT INFO`. Tools parse the line by field name.
+//! `CLIENT LIST` and `CLIENT INFO`.
 
 use super::filter::Filters;
-use super::tracking::redirection;
-use crate::clients::session::{Session, SessionId, SessionKind};
-use crate::clients::tracking::Mode;
-use crate::context::Ctx;
+use crate::clients::describe::{Running, line};
+use crate::clients::session::{Session, SessionId};
+use crate::context::{Ctx, TableEntry};
 use crate::error::Outcome;
-use std::fmt::Write;
-use tanist_resp::{Args, Proto};
-use tanist_types::Mono;
+use tanist_commands::entry::*;
+use tanist_resp::Args;
+
+pub(super) const COMMANDS: &[TableEntry] = &[
+    TableEntry::new("client|info", 2, Family::Connection, info, &[CONTROL, NO_DATA])
+        .since("6.2.0")
+        .about("Describes this connection.", "O(1)")
+        .tips(NONDETERMINISTIC),
+    TableEntry::new("client|list", -2, Family::Connection, list, &[OPERATOR, NO_DATA])
+        .since("2.4.0")
+        .about("Lists the connections.", "O(N) for N connections")
+        .tips(NONDETERMINISTIC)
+        .args(&[
+            Arg::one_of(
+                "client-type",
+                &[Arg::word("NORMAL"), Arg::word("MASTER"), Arg::word("REPLICA"), Arg::word("PUBSUB")],
+            )
+            .option("TYPE")
+            .since("5.0.0"),
+            Arg::integer("client-id").option("ID").multiple().since("6.2.0"),
+            Arg::string("username").option("USER").since("8.1.0"),
+            Arg::string("addr").display_text("ip:port").option("ADDR").since("8.1.0"),
+            Arg::string("laddr").display_text("ip:port").option("LADDR").since("8.1.0"),
+            Arg::one_of("skipme", &[Arg::word("YES"), Arg::word("NO")]).option("SKIPME").since("8.1.0"),
+            Arg::integer("maxage").option("MAXAGE").since("8.1.0"),
+            Arg::string("name").option("NAME").since("9.0.0"),
+            Arg::integer("idle").option("IDLE").since("9.0.0"),
+            Arg::string("flags").option("FLAGS").since("9.0.0"),
+            Arg::string("lib-name").option("LIB-NAME").since("9.0.0"),
+            Arg::string("lib-ver").option("LIB-VER").since("9.0.0"),
+            Arg::integer("db").option("DB").since("9.0.0"),
+            Arg::string("capa").option("CAPA").since("9.0.0"),
+            Arg::string("ip").option("IP").since("9.0.0"),
+            Arg::one_of(
+                "not-client-type",
+                &[Arg::word("NORMAL"), Arg::word("MASTER"), Arg::word("REPLICA"), Arg::word("PUBSUB")],
+            )
+            .option("NOT-TYPE")
+            .since("9.0.0"),
+            Arg::integer("not-client-id").option("NOT-ID").multiple().since("9.0.0"),
+            Arg::string("not-username").option("NOT-USER").since("9.0.0"),
+            Arg::string("not-addr").display_text("ip:port").option("NOT-ADDR").since("9.0.0"),
+            Arg::string("not-laddr").display_text("ip:port").option("NOT-LADDR").since("9.0.0"),
+            Arg::string("not-name").option("NOT-NAME").since("9.0.0"),
+            Arg::string("not-flags").option("NOT-FLAGS").since("9.0.0"),
+            Arg::string("not-lib-name").option("NOT-LIB-NAME").since("9.0.0"),
+            Arg::string("not-lib-ver").option("NOT-LIB-VER").since("9.0.0"),
+            Arg::integer("not-db").option("NOT-DB").since("9.0.0"),
+            Arg::string("not-capa").option("NOT-CAPA").since("9.0.0"),
+            Arg::string("not-ip").option("NOT-IP").since("9.0.0"),
+        ])
+        .history(&[
+            ("2.8.12", "Shows `id`, which is never reused."),
+            ("5.0.0", "Filters by `TYPE`."),
+            ("6.0.0", "Shows `user`."),
+            ("6.2.0", "Shows `argv-mem`, `tot-mem`, `laddr` and `redir`; filters by `ID`."),
+            ("7.0.0", "Shows `resp`, `multi-mem`, `rbs` and `rbp`."),
+            ("7.0.3", "Shows `ssub`."),
+            ("8.0.0", "Accepts `TYPE primary`; `master` still works."),
+            ("8.1.0", "Filters by USER, ADDR, LADDR and MAXAGE; takes SKIPME."),
+            (
+                "9.0.0",
+                "Filters by NAME, IDLE, FLAGS, LIB-NAME, LIB-VER, DB, CAPA and IP; NOT- before ID, TYPE, \
+             ADDR, LADDR, USER, FLAGS, NAME, LIB-NAME, LIB-VER, DB, CAPA and IP.",
+            ),
+        ]),
+];
 
 /// `CLIENT LIST [filter ...]`
-pub(crate) fn list(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+fn list(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let filters = Filters::parse(ctx, args.skip(2), false)?;
     let mut text = String::new();
     for id in matching(ctx, &filters) {
         if let Some(session) = session(ctx, id) {
-            text.push_str(&line(session, ctx.now.mono, Running::of(ctx, id, args)));
+            let running = if id == ctx.session.id { Running::of(args, ctx.out) } else { Running::default() };
+            text.push_str(&line(session, ctx.now.mono, running));
             text.push('\n');
         }
     }
@@ -25,40 +89,11 @@ pub(crate) fn list(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 }
 
 /// `CLIENT INFO`
-pub(crate) fn info(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
-    let mut text = line(ctx.session, ctx.now.mono, Running::of(ctx, ctx.session.id, args));
+fn info(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+    let mut text = line(ctx.session, ctx.now.mono, Running::of(args, ctx.out));
     text.push('\n');
     ctx.reply().verbatim(*b"txt", text.as_bytes());
     Ok(())
-}
-
-/// Values that only the running session has, because it uses its thread's buffers.
-#[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Running {
-    /// Bytes of the command's arguments (`argv-mem`).
-    argv: usize,
-    /// Reply bytes of the batch so far (`obl`) and the capacity of their buffer (`rbs`).
-    replies: usize,
-    buffer: usize,
-}
-
-impl Running {
-    /// For a session whose command, with these arguments, is rejected.
-    pub(crate) fn refused(args: Args<'_, '_>) -> Running {
-        Running { argv: args.iter().map(<[u8]>::len).sum(), ..Running::default() }
-    }
-
-    /// Zeros if `id` is not the running session.
-    fn of(ctx: &Ctx<'_>, id: SessionId, args: Args<'_, '_>) -> Running {
-        match id == ctx.session.id {
-            true => Running {
-                argv: args.iter().map(<[u8]>::len).sum(),
-                replies: ctx.out.len(),
-                buffer: ctx.out.capacity(),
-            },
-            false => Running::default(),
-        }
-    }
 }
 
 /// The connections that match the filters, oldest first. Closing ones are left out.
@@ -85,79 +120,4 @@ pub(super) fn session<'c>(ctx: &'c Ctx<'_>, id: SessionId) -> Option<&'c Session
         return Some(ctx.session);
     }
     ctx.node.clients.sessions.get(id).or_else(|| ctx.node.primary_session().filter(|s| s.id == id))
-}
-
-/// The flag letters of a session.
-pub(super) fn flags(s: &Session) -> String {
-    let tracking = s.tracking.as_deref();
-    let marks = [
-        (s.monitor, 'O'),
-        (s.kind == SessionKind::Replica, 'S'),
-        (s.is_primary(), 'M'),
-        (s.is_subscribed(), 'P'),
-        (s.multi.is_some(), 'x'),
-        (s.is_blocked(), 'b'),
-        (tracking.is_some(), 't'),
-        (tracking.is_some_and(|t| t.broken), 'R'),
-        (tracking.is_some_and(|t| matches!(t.mode, Mode::Prefixes(_))), 'B'),
-        (s.watched_key_changed, 'd'),
-        (s.close_after_reply, 'c'),
-        (s.peer.unix, 'U'),
-        (s.readonly, 'r'),
-        (s.no_evict, 'e'),
-        (s.no_touch, 'T'),
-        (s.import_source, 'I'),
-    ];
-    let text: String = marks.iter().filter(|(on, _)| *on).map(|(_, letter)| *letter).collect();
-    if text.is_empty() { "N".to_owned() } else { text }
-}
-
-/// Describes a session in one line, without the line break.
-///
-/// Pending output is a single buffer, shown as a list of one (`oll`, `omem`). Read and reply buffers belong
-/// to the threads, so `qbuf-free` is only what this session keeps between batches, and `rbs`, `rbp` and `obl`
-/// are zero for all but the running session.
-pub(crate) fn line(s: &Session, now: Mono, running: Running) -> String {
-    let mut out = String::with_capacity(400);
-    let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
-    let redirect = redirection(s.tracking.as_deref());
-    let queued = s.multi.as_ref().map_or(-1, |m| m.queue.len() as i64);
-    let multi_mem = s.queued_memory();
-    let Running { argv, replies, buffer } = running;
-    let memory = s.memory() + argv + buffer;
-    let events = if s.unsent > 0 { "rw" } else { "r" };
-    let command = s.last_command.map_or("NULL", |c| c.full_name);
-    let protocol = if s.proto == Proto::Resp3 { 3 } else { 2 };
-    let _ = write!(
-        out,
-        "id={} addr={} laddr={} fd={} name={} age={} idle={} flags={} capa={} db={} sub={} psub={} ssub={} \
-         multi={queued} watch={} qbuf={} qbuf-free={} argv-mem={argv} multi-mem={multi_mem} rbs={buffer} rbp={replies} obl={replies} oll={} \
-         omem={} tot-mem={memory} events={events} cmd={command} user={} redir={redirect} resp={protocol} lib-name={} lib-ver={} \
-         tot-net-in={} tot-net-out={} tot-cmds={}",
-        s.id.0,
-        s.peer.addr,
-        s.peer.laddr,
-        s.peer.fd,
-        text(&s.name),
-        now.since(s.created).as_secs(),
-        now.since(s.last_active).as_secs(),
-        flags(s),
-        if s.redirects { "r" } else { "" },
-        s.db.0,
-        s.channels.len(),
-        s.patterns.len(),
-        s.shard_channels.len(),
-        s.watched.len(),
-        s.query_buffer,
-        s.spare,
-        usize::from(s.pending_output() > 0),
-        s.pending_output(),
-        if s.is_primary() { "(superuser)".to_owned() } else { text(&s.user.name) },
-        text(&s.lib_name),
-        text(&s.lib_version),
-        s.bytes_in,
-        s.bytes_out,
-        s.commands,
-    );
-    out
 }

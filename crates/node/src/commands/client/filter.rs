@@ -1,7 +1,7 @@
 //! Filters of `CLIENT LIST` and `CLIENT KILL`. A session must match all of them; `NOT-` negates one. If a
 //! filter is repeated, the last value counts, except `ID`, which collects all ids.
 
-use super::describe::flags;
+use crate::clients::describe::flags;
 use crate::clients::session::{Session, SessionKind};
 use crate::commands::parse_int;
 use crate::context::Ctx;

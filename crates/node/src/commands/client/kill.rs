@@ -4,13 +4,105 @@ use super::describe::{all, matching, session};
 use super::filter::Filters;
 use crate::clients::session::SessionId;
 use crate::commands::parse_int;
-use crate::context::Ctx;
+use crate::context::{Ctx, TableEntry};
 use crate::error::{Error, Outcome};
 use crate::output::Output;
+use tanist_commands::entry::*;
 use tanist_resp::Args;
 
+pub(super) const COMMANDS: &[TableEntry] = &[
+    TableEntry::new("client|kill", -3, Family::Connection, kill, &[OPERATOR, NO_DATA])
+        .since("2.4.0")
+        .about("Closes connections, selected by address or by filters.", "O(N) for N connections")
+        .args(&[Arg::one_of(
+            "filter",
+            &[
+                Arg::string("old-format").display_text("ip:port").deprecated("2.8.12"),
+                Arg::one_of("new-format", FILTERS).multiple(),
+            ],
+        )])
+        .history(&[
+            ("2.8.12", "Takes filters."),
+            ("2.8.12", "Filters by `ID`."),
+            ("3.2.0", "Accepts `TYPE master`."),
+            ("5.0.0", "Accepts `TYPE replica`; `slave` still works."),
+            ("6.2.0", "Filters by `LADDR`."),
+            ("8.0.0", "Filters by `MAXAGE`."),
+            ("8.0.0", "Accepts `TYPE primary`; `master` still works."),
+            ("8.1.0", "`ID` takes several ids."),
+            (
+                "9.0.0",
+                "Filters by NAME, IDLE, FLAGS, LIB-NAME, LIB-VER, DB, CAPA and IP; NOT- before ID, TYPE, \
+             ADDR, LADDR, USER, FLAGS, NAME, LIB-NAME, LIB-VER, DB, CAPA and IP.",
+            ),
+        ]),
+    TableEntry::new("client|unblock", -3, Family::Connection, unblock, &[OPERATOR, NO_DATA])
+        .since("5.0.0")
+        .about("Unblocks a client that waits in a blocking command.", "O(log N) for N connections")
+        .args(&[
+            Arg::integer("client-id"),
+            Arg::one_of("unblock-type", &[Arg::word("TIMEOUT"), Arg::word("ERROR")]).optional(),
+        ]),
+];
+
+const TYPE: Arg = Arg::one_of(
+    "client-type",
+    &[
+        Arg::word("NORMAL"),
+        Arg::word("MASTER").since("3.2.0"),
+        Arg::word("PRIMARY").since("8.0.0"),
+        Arg::word("SLAVE"),
+        Arg::word("REPLICA").since("5.0.0"),
+        Arg::word("PUBSUB"),
+    ],
+)
+.option("TYPE")
+.since("2.8.12");
+const NOT_TYPE: Arg = Arg::one_of(
+    "not-client-type",
+    &[
+        Arg::word("NORMAL"),
+        Arg::word("MASTER"),
+        Arg::word("PRIMARY"),
+        Arg::word("SLAVE"),
+        Arg::word("REPLICA"),
+        Arg::word("PUBSUB"),
+    ],
+)
+.option("NOT-TYPE")
+.since("9.0.0");
+const FILTERS: &[Arg] = &[
+    Arg::integer("client-id").option("ID").multiple().since("2.8.12"),
+    TYPE,
+    Arg::string("username").option("USER"),
+    Arg::string("addr").display_text("ip:port").option("ADDR"),
+    Arg::string("laddr").display_text("ip:port").option("LADDR").since("6.2.0"),
+    Arg::one_of("skipme", &[Arg::word("YES"), Arg::word("NO")]).option("SKIPME"),
+    Arg::integer("maxage").option("MAXAGE").since("8.0.0"),
+    Arg::string("name").option("NAME").since("9.0.0"),
+    Arg::integer("idle").option("IDLE").since("9.0.0"),
+    Arg::string("flags").option("FLAGS").since("9.0.0"),
+    Arg::string("lib-name").option("LIB-NAME").since("9.0.0"),
+    Arg::string("lib-ver").option("LIB-VER").since("9.0.0"),
+    Arg::integer("db").option("DB").since("9.0.0"),
+    Arg::string("capa").option("CAPA").since("9.0.0"),
+    Arg::string("ip").option("IP").since("9.0.0"),
+    NOT_TYPE,
+    Arg::integer("not-client-id").option("NOT-ID").multiple().since("9.0.0"),
+    Arg::string("not-username").option("NOT-USER").since("9.0.0"),
+    Arg::string("not-addr").display_text("ip:port").option("NOT-ADDR").since("9.0.0"),
+    Arg::string("not-laddr").display_text("ip:port").option("NOT-LADDR").since("9.0.0"),
+    Arg::string("not-name").option("NOT-NAME").since("9.0.0"),
+    Arg::string("not-flags").option("NOT-FLAGS").since("9.0.0"),
+    Arg::string("not-lib-name").option("NOT-LIB-NAME").since("9.0.0"),
+    Arg::string("not-lib-ver").option("NOT-LIB-VER").since("9.0.0"),
+    Arg::integer("not-db").option("NOT-DB").since("9.0.0"),
+    Arg::string("not-capa").option("NOT-CAPA").since("9.0.0"),
+    Arg::string("not-ip").option("NOT-IP").since("9.0.0"),
+];
+
 /// `CLIENT KILL addr` or `CLIENT KILL filter [value] ...`
-pub(crate) fn kill(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+fn kill(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     if args.len() == 3 {
         return kill_address(ctx, args.at(2));
     }
@@ -48,7 +140,7 @@ fn close(ctx: &mut Ctx<'_>, id: SessionId) {
 }
 
 /// `CLIENT UNBLOCK id [TIMEOUT | ERROR]`. Only works on clients in a blocking command with a timeout.
-pub(crate) fn unblock(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+fn unblock(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let id = parse_int(args.at(2))?;
     let as_error = match args.get(3) {
         None => false,

@@ -6,27 +6,75 @@ mod kill;
 mod pause;
 mod tracking;
 
-pub(crate) use describe::{Running, info, line, list};
-pub(crate) use kill::{kill, unblock};
-pub(crate) use pause::{pause, unpause};
-pub(crate) use tracking::{caching, getredir, stop as stop_tracking, tracking, trackinginfo};
+pub(super) use tracking::stop as stop_tracking;
 
 use super::connection::check_name;
 use super::reply_help;
 use crate::clients::session::ReplyMode;
-use crate::context::Ctx;
+use crate::context::{Ctx, TableEntry};
 use crate::error::{Error, Outcome};
+use tanist_commands::entry::*;
 use tanist_resp::Args;
 
+pub(super) const FILES: &[&[TableEntry]] =
+    &[describe::COMMANDS, kill::COMMANDS, COMMANDS, pause::COMMANDS, tracking::COMMANDS];
+
+pub(super) const COMMANDS: &[TableEntry] = &[
+    TableEntry::container("client", Family::Connection, "Manages client connections.").since("2.4.0"),
+    TableEntry::new("client|capa", -3, Family::Connection, capa, &[SETTING])
+        .since("8.0.0")
+        .about("Declares what the client supports.", "O(1)")
+        .args(&[Arg::string("capability").multiple()]),
+    TableEntry::new("client|getname", 2, Family::Connection, getname, &[SETTING])
+        .since("2.6.9")
+        .about("Returns the name that this connection has set.", "O(1)"),
+    TableEntry::help("client|help", Family::Connection, help).since("5.0.0"),
+    TableEntry::new("client|id", 2, Family::Connection, id, &[SETTING])
+        .since("5.0.0")
+        .about("Returns the id of the connection.", "O(1)"),
+    TableEntry::new("client|import-source", 3, Family::Connection, import_source, &[CONTROL, NO_DATA])
+        .since("8.1.0")
+        .about("Marks this connection as the source of an import.", "O(1)")
+        .args(&[ENABLED]),
+    TableEntry::new("client|no-evict", 3, Family::Connection, no_evict, &[SETTING, ADMIN])
+        .since("7.0.0")
+        .about("Exempts this connection from client eviction.", "O(1)")
+        .args(&[ENABLED]),
+    TableEntry::new("client|no-touch", 3, Family::Connection, no_touch, &[SETTING])
+        .since("7.2.0")
+        .about("Stops this connection's commands from updating the access time of keys.", "O(1)")
+        .args(&[ENABLED]),
+    TableEntry::new("client|reply", 3, Family::Connection, reply, &[SETTING, NO_MULTI])
+        .since("3.2.0")
+        .about("Turns the replies to this connection on or off.", "O(1)")
+        .args(&[Arg::one_of("action", &[Arg::word("ON"), Arg::word("OFF"), Arg::word("SKIP")])]),
+    TableEntry::new("client|setinfo", 4, Family::Connection, setinfo, &[SETTING])
+        .since("7.2.0")
+        .about("Sets the name or version of the client library.", "O(1)")
+        .tips(ALL_NODES)
+        .args(&[Arg::one_of(
+            "attr",
+            &[Arg::string("libname").after("LIB-NAME"), Arg::string("libver").after("LIB-VER")],
+        )]),
+    TableEntry::new("client|setname", 3, Family::Connection, setname, &[SETTING])
+        .since("2.6.9")
+        .about("Sets the name of the connection.", "O(1)")
+        .tips(ALL_NODES)
+        .args(&[Arg::string("connection-name")]),
+];
+
+const SETTING: Flags = Flags::of(&[CONTROL, ALLOW_BUSY, NO_DATA]);
+const ENABLED: Arg = Arg::one_of("enabled", &[Arg::word("ON"), Arg::word("OFF")]);
+
 /// `CLIENT ID`
-pub(crate) fn id(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
+fn id(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
     let id = ctx.session.id.0 as i64;
     ctx.reply().int(id);
     Ok(())
 }
 
 /// `CLIENT GETNAME`
-pub(crate) fn getname(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
+fn getname(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
     let name = ctx.session.name.clone();
     match name.is_empty() {
         true => ctx.reply().null(),
@@ -36,7 +84,7 @@ pub(crate) fn getname(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
 }
 
 /// `CLIENT SETNAME name`
-pub(crate) fn setname(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+fn setname(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     check_name(args.at(2))?;
     ctx.session.name = args.at(2).into();
     ctx.reply().ok();
@@ -44,7 +92,7 @@ pub(crate) fn setname(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 }
 
 /// `CLIENT SETINFO (lib-name | lib-ver) value`
-pub(crate) fn setinfo(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+fn setinfo(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let option = String::from_utf8_lossy(args.at(2)).to_ascii_lowercase();
     let slot = match option.as_str() {
         "lib-name" => &mut ctx.session.lib_name,
@@ -64,7 +112,7 @@ pub(crate) fn setinfo(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 }
 
 /// `CLIENT REPLY (ON | OFF | SKIP)`
-pub(crate) fn reply(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+fn reply(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let mode = args.at(2);
     if mode.eq_ignore_ascii_case(b"on") {
         ctx.session.reply_mode = ReplyMode::On;
@@ -82,21 +130,21 @@ pub(crate) fn reply(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 }
 
 /// `CLIENT NO-EVICT (ON | OFF)`
-pub(crate) fn no_evict(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+fn no_evict(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     ctx.session.no_evict = on_or_off(args.at(2))?;
     ctx.reply().ok();
     Ok(())
 }
 
 /// `CLIENT NO-TOUCH (ON | OFF)`
-pub(crate) fn no_touch(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+fn no_touch(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     ctx.session.no_touch = on_or_off(args.at(2))?;
     ctx.reply().ok();
     Ok(())
 }
 
 /// `CLIENT IMPORT-SOURCE (ON | OFF)`
-pub(crate) fn import_source(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+fn import_source(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     if !ctx.node.config.import_mode && !args.at(2).eq_ignore_ascii_case(b"off") {
         return Err(Error::fixed("ERR Server is not in import mode"));
     }
@@ -116,14 +164,14 @@ fn on_or_off(word: &[u8]) -> Result<bool, Error> {
 }
 
 /// `CLIENT CAPA capability [capability ...]`. Ignores unknown ones, so that later clients work.
-pub(crate) fn capa(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+fn capa(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     ctx.session.redirects |= args.iter().skip(2).any(|c| c.eq_ignore_ascii_case(b"redirect"));
     ctx.reply().ok();
     Ok(())
 }
 
 /// `CLIENT HELP`
-pub(crate) fn help(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
+fn help(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
     reply_help(
         ctx,
         "CLIENT",

@@ -1,12 +1,42 @@
 //! Client-side caching: `CLIENT TRACKING`, `CACHING`, `TRACKINGINFO`, `GETREDIR`.
 
+use crate::clients::describe::redirection;
 use crate::clients::session::SessionId;
 use crate::clients::tracking::{Mode, Tracking};
 use crate::commands::{parse_int, quoted};
-use crate::context::Ctx;
+use crate::context::{Ctx, TableEntry};
 use crate::error::{Error, Outcome};
 use std::collections::BTreeSet;
+use tanist_commands::entry::*;
 use tanist_resp::Args;
+
+pub(super) const COMMANDS: &[TableEntry] = &[
+    TableEntry::new("client|caching", 3, Family::Connection, caching, &[CONTROL, ALLOW_BUSY, NO_DATA])
+        .since("6.0.0")
+        .about("Turns tracking on or off for the keys of the next command.", "O(1)")
+        .args(&[Arg::one_of("mode", &[Arg::word("YES"), Arg::word("NO")])]),
+    TableEntry::new("client|getredir", 2, Family::Connection, getredir, &[CONTROL, ALLOW_BUSY, NO_DATA])
+        .since("6.0.0")
+        .about("Returns the id of the client that gets this connection's invalidation messages.", "O(1)"),
+    TableEntry::new("client|tracking", -3, Family::Connection, tracking, &[CONTROL, NO_DATA])
+        .since("6.0.0")
+        .about(
+            "Turns invalidation messages for client-side caching on or off.",
+            "O(1), plus the comparison of the prefixes with each other in broadcast mode",
+        )
+        .args(&[
+            Arg::one_of("status", &[Arg::word("ON"), Arg::word("OFF")]),
+            Arg::integer("client-id").option("REDIRECT"),
+            Arg::string("prefix").option("PREFIX").multiple_token(),
+            Arg::flag("BCAST"),
+            Arg::flag("OPTIN"),
+            Arg::flag("OPTOUT"),
+            Arg::flag("NOLOOP"),
+        ]),
+    TableEntry::new("client|trackinginfo", 2, Family::Connection, trackinginfo, &[CONTROL, NO_DATA])
+        .since("6.2.0")
+        .about("Returns the tracking settings of this connection.", "O(1)"),
+];
 
 /// The options of `CLIENT TRACKING`.
 #[derive(Default)]
@@ -111,7 +141,7 @@ fn overlapping(prefix: &[u8], which: &str, other: &[u8]) -> Error {
 }
 
 /// `CLIENT TRACKING (ON | OFF) [REDIRECT id] [PREFIX prefix ...] [BCAST] [OPTIN] [OPTOUT] [NOLOOP]`
-pub(crate) fn tracking(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+fn tracking(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let options = Options::parse(ctx, args.skip(3))?;
     if args.at(2).eq_ignore_ascii_case(b"off") {
         stop(ctx);
@@ -163,7 +193,7 @@ fn start(ctx: &mut Ctx<'_>, options: &Options<'_>) {
 }
 
 /// `CLIENT CACHING (YES | NO)`: for the next command or transaction.
-pub(crate) fn caching(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+fn caching(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let Some(tracking) = &mut ctx.session.tracking else {
         return Err(Error::new(
             "ERR CLIENT CACHING can be called only when the client is in tracking mode with OPTIN or OPTOUT mode \
@@ -190,20 +220,15 @@ pub(crate) fn caching(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     Ok(())
 }
 
-/// Value of `redir` and `CLIENT GETREDIR`: -1 if tracking is off, 0 if messages go to this client.
-pub(super) fn redirection(tracking: Option<&Tracking>) -> i64 {
-    tracking.map_or(-1, |t| t.redirect.map_or(0, |id| id.0 as i64))
-}
-
 /// `CLIENT GETREDIR`
-pub(crate) fn getredir(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
+fn getredir(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
     let redirect = redirection(ctx.session.tracking.as_deref());
     ctx.reply().int(redirect);
     Ok(())
 }
 
 /// `CLIENT TRACKINGINFO`
-pub(crate) fn trackinginfo(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
+fn trackinginfo(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
     let tracking = ctx.session.tracking.clone();
     let mut flags = vec![if tracking.is_some() { "on" } else { "off" }];
     if let Some(t) = &tracking {

@@ -15,13 +15,22 @@ pub(crate) use memory::{MemoryStats, ratio, total_keys};
 pub(crate) use replication::backlog_memory;
 
 use crate::clients::session::Session;
-use crate::context::Ctx;
+use crate::context::{Ctx, TableEntry};
 use crate::error::Outcome;
 use crate::node::Node;
 use std::fmt::Write;
+use tanist_commands::entry::*;
 use tanist_resp::Args;
 use tanist_text::line::OneLine;
 use tanist_types::Now;
+
+pub(super) const COMMANDS: &[TableEntry] =
+    &[TableEntry::new("info", -1, Family::Server, info, &[ANY_STATE, NO_DATA])
+        .about("Returns the state and statistics of the server.", "O(1)")
+        .acl(&["dangerous"])
+        .tips(REPORT_OF_SHARDS)
+        .args(&[Arg::string("section").optional().multiple()])
+        .history(&[("7.0.0", "Takes several sections.")])];
 
 /// What the sections read.
 struct Source<'a> {
@@ -105,7 +114,7 @@ impl Fields {
 }
 
 /// `INFO [section ...]`
-pub(crate) fn info(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+fn info(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let requested: Vec<String> =
         args.iter().skip(1).map(|a| String::from_utf8_lossy(a).to_ascii_lowercase()).collect();
     let from = Source { node: ctx.node, now: ctx.now, session: Some(ctx.session) };

@@ -24,8 +24,8 @@ pub(super) fn stats(from: &Source<'_>, f: &mut Fields) {
     f.put("sync_full", s.sync_full);
     f.put("sync_partial_ok", s.sync_partial_ok);
     f.put("sync_partial_err", s.sync_partial_err);
-    f.put("expired_keys", s.expired_keys);
-    f.put("expired_fields", s.expired_fields);
+    f.put("expired_keys", s.keys.expired_keys);
+    f.put("expired_fields", s.keys.expired_fields);
     f.put("expired_stale_perc", format!("{:.2}", node.memory.expiry.stale_percent));
     f.put("expired_keys_with_volatile_items_stale_perc", "0.00");
     f.put("expired_time_cap_reached_count", node.memory.expiry.cut_short);
@@ -36,8 +36,8 @@ pub(super) fn stats(from: &Source<'_>, f: &mut Fields) {
     let (total, current) = node.memory.eviction.exceeded_millis(from.now.mono);
     f.put("total_eviction_exceeded_time", total);
     f.put("current_eviction_exceeded_time", current);
-    f.put("keyspace_hits", s.hits);
-    f.put("keyspace_misses", s.misses);
+    f.put("keyspace_hits", s.keys.hits);
+    f.put("keyspace_misses", s.keys.misses);
     f.put("pubsub_channels", node.clients.pubsub.channels.len());
     f.put("pubsub_patterns", node.clients.pubsub.patterns.len());
     f.put("pubsubshard_channels", node.clients.pubsub.shard_channels.len());

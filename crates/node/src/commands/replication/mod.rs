@@ -8,158 +8,115 @@ mod replicaof;
 mod tanist;
 pub(crate) mod wait;
 
-use crate::command::{Arg, Command, Flags, Group};
-use crate::context::Ctx;
+use crate::context::{Ctx, TableEntry};
 use crate::error::{Error, Outcome};
 use crate::output::LogLevel;
 use crate::replication::Membership;
+use tanist_commands::entry::*;
 use tanist_replication::{
     Address, LinkId, PsyncReply, PsyncRequest, Replconf, Role, SyncRequest, parse_psync,
 };
 use tanist_resp::Args;
 
-const ADMIN: Flags = Flags::ADMIN.and(Flags::NOSCRIPT);
-const OPERATE: Flags = ADMIN.and(Flags::STALE).and(Flags::NO_ASYNC_LOADING);
-const FETCH: Flags = ADMIN.and(Flags::NO_ASYNC_LOADING).and(Flags::NO_MULTI);
-const TANIST: Flags = ADMIN.and(Flags::STALE).and(Flags::LOADING).and(Flags::NO_MULTI).and(Flags::ALLOW_BUSY);
-
-const PRIMARY: &[Arg] = &[
-    Arg::block("host-port", &[Arg::new("host", "string"), Arg::new("port", "integer")]),
-    Arg::block("no-one", &[Arg::word("no", "NO"), Arg::word("one", "ONE")]),
-];
-
-/// Entries of the command table.
-pub(crate) const COMMANDS: &[Command] = &[
-    Command::new("psync", -3, Group::Server, psync)
-        .flags(FETCH)
+pub(super) const COMMANDS: &[TableEntry] = &[
+    TableEntry::new("psync", -3, Family::Server, psync, &[FETCH])
         .since("2.8.0")
         .about(
             "Starts replication from a log position, or with a full resync. Sent by replicas.",
             "O(1) to begin",
         )
-        .args(&[Arg::new("replicationid", "string"), Arg::new("offset", "integer")]),
-    Command::new("sync", 1, Group::Server, sync)
-        .flags(FETCH)
-        .since("1.0.0")
+        .args(&[Arg::string("replicationid"), Arg::integer("offset")]),
+    TableEntry::new("sync", 1, Family::Server, sync, &[FETCH])
         .about("Starts replication with a full resync. Sent by replicas.", "O(1) to begin"),
-    Command::new("replconf", -1, Group::Server, replconf)
-        .flags(ADMIN.and(Flags::LOADING).and(Flags::STALE).and(Flags::ALLOW_BUSY))
+    TableEntry::new("replconf", -1, Family::Server, replconf, &[OPERATOR, ALLOW_BUSY, NO_DATA, INTERNAL])
         .since("3.0.0")
         .about("Exchanges settings and acknowledgements between replicas and primaries.", "O(1)"),
-    Command::new("replicaof", 3, Group::Server, replicaof::replicaof)
-        .flags(OPERATE)
+    TableEntry::new("replicaof", 3, Family::Server, replicaof::replicaof, &[OPERATE])
         .since("5.0.0")
         .about("Makes this node a replica of another one, or a primary.", "O(1)")
-        .args(&[Arg::one_of("args", PRIMARY)]),
-    Command::new("slaveof", 3, Group::Server, replicaof::replicaof)
-        .flags(OPERATE)
-        .since("1.0.0")
+        .args(&[PRIMARY]),
+    TableEntry::new("slaveof", 3, Family::Server, replicaof::replicaof, &[OPERATE])
         .about("The older name of REPLICAOF.", "O(1)")
-        .args(&[Arg::one_of("args", PRIMARY)]),
-    Command::new("role", 1, Group::Server, role)
-        .flags(Flags::NOSCRIPT.and(Flags::LOADING).and(Flags::STALE).and(Flags::FAST))
+        .args(&[PRIMARY])
+        .replaced("5.0.0", "`REPLICAOF`"),
+    TableEntry::new("role", 1, Family::Server, role, &[CONTROL, FAST, NO_DATA])
         .since("2.8.12")
-        .acl(&["dangerous", "admin"])
-        .about("Returns the node's role, and its replicas or its primary.", "O(1)"),
-    Command::new("wait", 3, Group::Generic, wait::wait)
-        .flags(Flags::BLOCKING)
+        .about("Returns the node's role, and its replicas or its primary.", "O(1)")
+        .acl(&["dangerous", "admin"]),
+    TableEntry::new("wait", 3, Family::Generic, wait::wait, &[BLOCKING, NO_DATA])
         .since("3.0.0")
-        .acl(&["connection"])
-        .tips(&["request_policy:all_shards", "response_policy:agg_min"])
         .about("Waits until this number of replicas has acknowledged the connection's writes.", "O(1)")
-        .args(&[Arg::new("numreplicas", "integer"), Arg::new("timeout", "integer")]),
-    Command::new("waitaof", 4, Group::Generic, wait::waitaof)
-        .flags(Flags::BLOCKING)
-        .since("7.2.0")
         .acl(&["connection"])
         .tips(&["request_policy:all_shards", "response_policy:agg_min"])
+        .args(&[Arg::integer("numreplicas"), Arg::integer("timeout")]),
+    TableEntry::new("waitaof", 4, Family::Generic, wait::waitaof, &[BLOCKING, NO_DATA])
+        .since("7.2.0")
         .about("Waits until the connection's writes are durable on this number of nodes.", "O(1)")
-        .args(&[
-            Arg::new("numlocal", "integer"),
-            Arg::new("numreplicas", "integer"),
-            Arg::new("timeout", "integer"),
-        ]),
-    Command::new("failover", -1, Group::Server, failover::failover)
-        .flags(ADMIN.and(Flags::STALE))
+        .acl(&["connection"])
+        .tips(&["request_policy:all_shards", "response_policy:agg_min"])
+        .args(&[Arg::integer("numlocal"), Arg::integer("numreplicas"), Arg::integer("timeout")]),
+    TableEntry::new("failover", -1, Family::Server, failover::failover, &[ADMIN, NOSCRIPT, STALE, NO_DATA])
         .since("6.2.0")
         .about("Transfers the primary's role to a replica that has all writes.", "O(1)")
         .args(&[
-            Arg::block(
-                "target",
-                &[
-                    Arg::new("host", "string"),
-                    Arg::new("port", "integer"),
-                    Arg::word("force", "FORCE").optional(),
-                ],
-            )
-            .after("TO")
-            .optional(),
-            Arg::word("abort", "ABORT").optional(),
-            Arg::new("milliseconds", "integer").after("TIMEOUT").optional(),
+            Arg::block("target", &[Arg::string("host"), Arg::integer("port"), Arg::flag("FORCE")])
+                .option("TO"),
+            Arg::flag("ABORT"),
+            Arg::integer("milliseconds").option("TIMEOUT"),
         ]),
-    Command::container(
-        "tanist",
-        Group::Server,
-        &[
-            Command::sub("help", "tanist|help", 2, Group::Server, tanist::help)
-                .flags(Flags::LOADING.and(Flags::STALE))
-                .since("7.2.0")
-                .about("Lists the subcommands.", "O(1)"),
-            Command::sub("status", "tanist|status", 2, Group::Server, tanist::from_sentinel)
-                .flags(TANIST)
-                .since("7.2.0")
-                .about("Returns the node's state in elections.", "O(1)"),
-            Command::sub("probe", "tanist|probe", 3, Group::Server, tanist::execute)
-                .flags(TANIST.and(Flags::NO_AUTH))
-                .since("7.2.0")
-                .about("Returns whether the process has this run id.", "O(1)"),
-            Command::sub("policy", "tanist|policy", 4, Group::Server, tanist::from_sentinel)
-                .flags(TANIST)
-                .since("7.2.0")
-                .about("Sets the rule by which the sentinels choose a primary.", "O(1)"),
-            Command::sub("fence", "tanist|fence", 6, Group::Server, tanist::from_sentinel)
-                .flags(TANIST)
-                .since("7.2.0")
-                .about("Promises an epoch to the leader of an election.", "O(N) with the number of clients"),
-            Command::sub("promote", "tanist|promote", -9, Group::Server, tanist::from_sentinel)
-                .flags(TANIST)
-                .since("7.2.0")
-                .about("Promotes this node to the primary of an epoch.", "O(N) with the number of clients"),
-            Command::sub("follow", "tanist|follow", 7, Group::Server, tanist::from_sentinel)
-                .flags(TANIST)
-                .since("7.2.0")
-                .about("Makes this node follow the primary of an epoch.", "O(N) with the number of clients"),
-            Command::sub("forget", "tanist|forget", 3, Group::Server, tanist::execute)
-                .flags(TANIST)
-                .since("7.2.0")
-                .about("Removes a node from those that quorum commit counts.", "O(1)"),
-            Command::sub("restore", "tanist|restore", -2, Group::Server, tanist::execute)
-                .flags(OPERATE.and(Flags::NO_MULTI))
-                .since("7.2.0")
-                .about(
-                    "Replaces the data of the group by that of this node, or this node's by that of a restored one.",
-                    "O(N) with the number of clients",
-                )
-                .args(&[Arg::block("primary", &[Arg::new("host", "string"), Arg::new("port", "integer")])
-                    .after("FROM")
-                    .optional()]),
-            Command::sub("prepare", "tanist|prepare", -6, Group::Server, tanist::from_sentinel)
-                .flags(TANIST)
-                .since("7.2.0")
-                .about("Stores a promise in advance, for a switchover.", "O(1)"),
-            Command::sub("pause", "tanist|pause", -4, Group::Server, tanist::from_sentinel)
-                .flags(TANIST)
-                .since("7.2.0")
-                .about("Holds writes for a switchover.", "O(1)"),
-            Command::sub("resume", "tanist|resume", 3, Group::Server, tanist::from_sentinel)
-                .flags(TANIST)
-                .since("7.2.0")
-                .about("Resumes held writes.", "O(N) with the number of held clients"),
-        ],
-    )
-    .since("7.2.0")
-    .about("Commands that sentinels send to nodes.", "Varies with the subcommand"),
+    TableEntry::container("tanist", Family::Server, "Commands that sentinels send to nodes.").since("7.2.0"),
+    TableEntry::help("tanist|help", Family::Server, tanist::help).since("7.2.0"),
+    TableEntry::new("tanist|status", 2, Family::Server, tanist::from_sentinel, &[TANIST])
+        .since("7.2.0")
+        .about("Returns the node's state in elections.", "O(1)"),
+    TableEntry::new("tanist|probe", 3, Family::Server, tanist::execute, &[TANIST, NO_AUTH])
+        .since("7.2.0")
+        .about("Returns whether the process has this run id.", "O(1)"),
+    TableEntry::new("tanist|policy", 4, Family::Server, tanist::from_sentinel, &[TANIST])
+        .since("7.2.0")
+        .about("Sets the rule by which the sentinels choose a primary.", "O(1)"),
+    TableEntry::new("tanist|fence", 6, Family::Server, tanist::from_sentinel, &[TANIST])
+        .since("7.2.0")
+        .about("Promises an epoch to the leader of an election.", PER_CLIENT),
+    TableEntry::new("tanist|promote", -9, Family::Server, tanist::from_sentinel, &[TANIST])
+        .since("7.2.0")
+        .about("Promotes this node to the primary of an epoch.", PER_CLIENT),
+    TableEntry::new("tanist|follow", 7, Family::Server, tanist::from_sentinel, &[TANIST])
+        .since("7.2.0")
+        .about("Makes this node follow the primary of an epoch.", PER_CLIENT),
+    TableEntry::new("tanist|forget", 3, Family::Server, tanist::execute, &[TANIST])
+        .since("7.2.0")
+        .about("Removes a node from those that quorum commit counts.", "O(1)"),
+    TableEntry::new("tanist|restore", -2, Family::Server, tanist::execute, &[OPERATE, NO_MULTI])
+        .since("7.2.0")
+        .about(
+            "Replaces the data of the group by that of this node, or this node's by that of a \
+             restored one.",
+            PER_CLIENT,
+        )
+        .args(&[Arg::block("primary", &[Arg::string("host"), Arg::integer("port")]).option("FROM")]),
+    TableEntry::new("tanist|prepare", -6, Family::Server, tanist::from_sentinel, &[TANIST])
+        .since("7.2.0")
+        .about("Stores a promise in advance, for a switchover.", "O(1)"),
+    TableEntry::new("tanist|pause", -4, Family::Server, tanist::from_sentinel, &[TANIST])
+        .since("7.2.0")
+        .about("Holds writes for a switchover.", "O(1)"),
+    TableEntry::new("tanist|resume", 3, Family::Server, tanist::from_sentinel, &[TANIST])
+        .since("7.2.0")
+        .about("Resumes held writes.", "O(N) with the number of held clients"),
 ];
+
+const FETCH: Flags = Flags::of(&[ADMIN, NOSCRIPT, NO_ASYNC_LOADING, NO_MULTI, NO_DATA]);
+const OPERATE: Flags = Flags::of(&[ADMIN, NOSCRIPT, STALE, NO_ASYNC_LOADING, NO_DATA]);
+const TANIST: Flags = Flags::of(&[OPERATOR, NO_MULTI, ALLOW_BUSY, NO_DATA]);
+const PRIMARY: Arg = Arg::one_of(
+    "args",
+    &[
+        Arg::block("host-port", &[Arg::string("host"), Arg::integer("port")]),
+        Arg::block("no-one", &[Arg::word("NO"), Arg::word("ONE")]),
+    ],
+);
+const PER_CLIENT: &str = "O(N) with the number of clients";
 
 /// `PSYNC replicationid offset [FAILOVER]`
 fn psync(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {

@@ -1,22 +1,55 @@
 //! `SCRIPT`: manages the script cache.
 
-use super::{flush_mode, kill, wrong_subcommand};
+use super::{FLUSH_TYPE, flush_mode, kill, wrong_subcommand};
 use crate::clients::session::DebugMode;
 use crate::commands::reply_help;
-use crate::context::Ctx;
+use crate::context::{Ctx, TableEntry};
 use crate::error::{Error, Outcome};
+use tanist_commands::entry::*;
 use tanist_resp::Args;
 use tanist_scripting::{Purpose, sha1};
 
+pub(super) const COMMANDS: &[TableEntry] = &[
+    TableEntry::container("script", Family::Scripting, "Manages scripts."),
+    TableEntry::new("script|debug", -3, Family::Scripting, debug, &[NOSCRIPT, NO_DATA])
+        .since("3.2.0")
+        .about("Sets the debug mode for this connection's scripts.", "O(1)")
+        .args(&[
+            Arg::one_of("mode", &[Arg::word("YES"), Arg::word("SYNC"), Arg::word("NO")]),
+            Arg::string("engine").optional().since("9.1.0"),
+        ]),
+    TableEntry::new("script|exists", -3, Family::Scripting, exists, &[NOSCRIPT, STALE, NO_DATA])
+        .about("Checks which scripts are cached.", "O(N) for N scripts in the command")
+        .tips(&["request_policy:all_shards", "response_policy:agg_logical_and"])
+        .args(&[Arg::string("sha1").multiple()]),
+    TableEntry::new("script|flush", -2, Family::Scripting, flush, &[NOSCRIPT, STALE, NO_DATA])
+        .about("Removes all scripts from the cache.", "O(N) for N scripts in the cache")
+        .tips(ALL_NODES)
+        .args(&[FLUSH_TYPE.since("6.2.0")])
+        .history(&[("6.2.0", "Takes `ASYNC` and `SYNC`.")]),
+    TableEntry::help("script|help", Family::Scripting, help).since("5.0.0"),
+    TableEntry::new("script|kill", 2, Family::Scripting, kill_script, &[NOSCRIPT, ALLOW_BUSY, NO_DATA])
+        .about("Stops the running script, unless it has written.", "O(1)")
+        .tips(&["request_policy:all_shards", "response_policy:one_succeeded"]),
+    TableEntry::new("script|load", 3, Family::Scripting, load, &[NOSCRIPT, STALE, NO_DATA])
+        .about("Caches a script.", "O(B) for a script of B bytes")
+        .tips(ALL_NODES)
+        .args(&[Arg::string("script")]),
+    TableEntry::new("script|show", 3, Family::Scripting, show, &[NOSCRIPT, STALE, NO_DATA])
+        .since("8.0.0")
+        .about("Returns the text of a cached script.", "O(1)")
+        .args(&[Arg::string("sha1")]),
+];
+
 /// `SCRIPT LOAD script`
-pub(crate) fn load(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+fn load(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let found = ctx.node.scripting.scripts.load(args.at(2), false).map_err(Error::new)?;
     ctx.reply().bulk(&sha1::hex(&found.sha));
     Ok(())
 }
 
 /// `SCRIPT EXISTS sha1 [sha1 ...]`
-pub(crate) fn exists(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+fn exists(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     ctx.reply().array(args.len() - 2);
     for name in args.iter().skip(2) {
         let exists = body(ctx, name).is_some();
@@ -26,7 +59,7 @@ pub(crate) fn exists(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 }
 
 /// `SCRIPT SHOW sha1`
-pub(crate) fn show(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+fn show(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let body = body(ctx, args.at(2)).ok_or(Error::NO_SCRIPT)?.to_vec();
     ctx.reply().bulk(&body);
     Ok(())
@@ -37,7 +70,7 @@ fn body<'c>(ctx: &'c Ctx<'_>, name: &[u8]) -> Option<&'c [u8]> {
 }
 
 /// `SCRIPT FLUSH [SYNC | ASYNC]`
-pub(crate) fn flush(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+fn flush(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     flush_mode(args.get(2), args.len() > 3, "ERR SCRIPT FLUSH only support SYNC|ASYNC option")?;
     ctx.node.scripting.scripts.flush();
     ctx.reply().ok();
@@ -45,12 +78,12 @@ pub(crate) fn flush(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 }
 
 /// `SCRIPT KILL`
-pub(crate) fn kill_script(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
+fn kill_script(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
     kill(ctx, Purpose::Scripts)
 }
 
 /// `SCRIPT DEBUG YES | SYNC | NO [engine]`
-pub(crate) fn debug(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+fn debug(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     if args.len() > 4 {
         return Err(wrong_subcommand("SCRIPT", args.at(1)));
     }
@@ -77,7 +110,7 @@ pub(crate) fn debug(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 }
 
 /// `SCRIPT HELP`
-pub(crate) fn help(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
+fn help(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
     reply_help(
         ctx,
         "SCRIPT",

@@ -2,46 +2,89 @@
 
 use crate::clients::session::DebugMode;
 use crate::commands::parse_int;
-use crate::context::Ctx;
+use crate::context::{Ctx, TableEntry};
 use crate::error::{Error, Outcome};
 use crate::scripting::{Rules, Script, debug, run};
+use tanist_commands::entry::*;
 use tanist_resp::Args;
-use tanist_scripting::{Debugger, Engine, Flags, FunctionRef, Purpose, ScriptResponse, sha1};
+use tanist_scripting::{Debugger, Engine, Flags as ScriptFlags, FunctionRef, Purpose, ScriptResponse, sha1};
+
+pub(super) const COMMANDS: &[TableEntry] = &[
+    TableEntry::new("eval", -3, Family::Scripting, eval, &[RUNS_CODE, MAY_REPLICATE])
+        .keys(&[KeySpec::READ_UPDATE
+            .at(2)
+            .counted()
+            .notes("The code may read and change each key that it is given")])
+        .about("Runs a Lua script.", SCRIPT_COMPLEXITY)
+        .args(&[Arg::string("script"), NUMKEYS, SCRIPT_KEYS, SCRIPT_ARGS]),
+    TableEntry::new("eval_ro", -3, Family::Scripting, eval_ro, &[RUNS_CODE, READONLY])
+        .keys(&[KeySpec::READ.at(2).counted().notes("The code may read each key that it is given")])
+        .since("7.0.0")
+        .about("Runs a read-only Lua script.", SCRIPT_COMPLEXITY)
+        .args(&[Arg::string("script"), NUMKEYS, SCRIPT_KEYS, SCRIPT_ARGS]),
+    TableEntry::new("evalsha", -3, Family::Scripting, evalsha, &[RUNS_CODE, MAY_REPLICATE])
+        .keys(&[KeySpec::READ_UPDATE.at(2).counted()])
+        .about("Runs a cached Lua script, given by its SHA-1 digest.", SCRIPT_COMPLEXITY)
+        .args(&[Arg::string("sha1"), NUMKEYS, SCRIPT_KEYS, SCRIPT_ARGS]),
+    TableEntry::new("evalsha_ro", -3, Family::Scripting, evalsha_ro, &[RUNS_CODE, READONLY])
+        .keys(&[KeySpec::READ.at(2).counted()])
+        .since("7.0.0")
+        .about("Runs a cached read-only Lua script.", SCRIPT_COMPLEXITY)
+        .args(&[Arg::string("sha1"), NUMKEYS, SCRIPT_KEYS, SCRIPT_ARGS]),
+    TableEntry::new("fcall", -3, Family::Scripting, fcall, &[RUNS_CODE, MAY_REPLICATE])
+        .keys(&[KeySpec::READ_UPDATE
+            .at(2)
+            .counted()
+            .notes("The code may read and change each key that it is given")])
+        .since("7.0.0")
+        .about("Calls a function.", SCRIPT_COMPLEXITY)
+        .args(&[Arg::string("function"), NUMKEYS, SCRIPT_KEYS, SCRIPT_ARGS]),
+    TableEntry::new("fcall_ro", -3, Family::Scripting, fcall_ro, &[RUNS_CODE, READONLY])
+        .keys(&[KeySpec::READ.at(2).counted().notes("The code may read each key that it is given")])
+        .since("7.0.0")
+        .about("Calls a read-only function.", SCRIPT_COMPLEXITY)
+        .args(&[Arg::string("function"), NUMKEYS, SCRIPT_KEYS, SCRIPT_ARGS]),
+];
+
+const RUNS_CODE: Flags = Flags::of(&[NOSCRIPT, STALE, SKIP_MONITOR, NO_MANDATORY_KEYS, MOVABLE_KEYS]);
+const SCRIPT_KEYS: Arg = KEY.optional().multiple();
+const SCRIPT_ARGS: Arg = Arg::string("arg").optional().multiple();
+const SCRIPT_COMPLEXITY: &str = "That of the Lua code and the commands that it calls";
 
 /// The compiled script or function to run.
 struct Target {
     purpose: Purpose,
     function: FunctionRef,
-    flags: Option<Flags>,
+    flags: Option<ScriptFlags>,
 }
 
 /// `EVAL script numkeys [key ...] [arg ...]`
-pub(crate) fn eval(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+fn eval(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     by_text(ctx, args, false)
 }
 
 /// `EVAL_RO script numkeys [key ...] [arg ...]`
-pub(crate) fn eval_ro(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+fn eval_ro(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     by_text(ctx, args, true)
 }
 
 /// `EVALSHA sha1 numkeys [key ...] [arg ...]`
-pub(crate) fn evalsha(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+fn evalsha(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     by_sha(ctx, args, false)
 }
 
 /// `EVALSHA_RO sha1 numkeys [key ...] [arg ...]`
-pub(crate) fn evalsha_ro(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+fn evalsha_ro(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     by_sha(ctx, args, true)
 }
 
 /// `FCALL function numkeys [key ...] [arg ...]`
-pub(crate) fn fcall(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+fn fcall(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     by_name(ctx, args, false)
 }
 
 /// `FCALL_RO function numkeys [key ...] [arg ...]`
-pub(crate) fn fcall_ro(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+fn fcall_ro(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     by_name(ctx, args, true)
 }
 
@@ -116,16 +159,16 @@ fn show_monitors(ctx: &mut Ctx<'_>, args: Args<'_, '_>) {
 ///
 /// # Errors
 /// If it has no flags and the data is stale, or if it may write where that is not allowed.
-fn rules(ctx: &mut Ctx<'_>, flags: Option<Flags>, read_only: bool) -> Result<Rules, Error> {
+fn rules(ctx: &mut Ctx<'_>, flags: Option<ScriptFlags>, read_only: bool) -> Result<Rules, Error> {
     let from_primary = ctx.session.is_primary();
     if flags.is_none() && ctx.node.is_stale() && !from_primary {
         return Err(Error::MASTER_DOWN);
     }
-    let writes = flags.is_some_and(|flags| !flags.has(Flags::NO_WRITES));
+    let writes = flags.is_some_and(|flags| !flags.has(ScriptFlags::NO_WRITES));
     if writes && read_only {
         return Err(Error::new("ERR Can not execute a script with write flag using *_ro command."));
     }
-    let needs_memory_check = !writes && !flags.is_some_and(|flags| flags.has(Flags::ALLOW_OOM));
+    let needs_memory_check = !writes && !flags.is_some_and(|flags| flags.has(ScriptFlags::ALLOW_OOM));
     let out_of_memory = needs_memory_check && !from_primary && ctx.lacks_memory();
     Ok(Rules {
         read_only: read_only || flags.is_some() && !writes,

@@ -1,14 +1,48 @@
 //! `FUNCTION`: manages function libraries.
 
-use super::{flush_mode, kill};
+use super::{FLUSH_TYPE, flush_mode, kill};
 use crate::commands::{quoted, reply_help};
-use crate::context::Ctx;
+use crate::context::{Ctx, TableEntry};
 use crate::error::{Error, Outcome};
+use tanist_commands::entry::*;
 use tanist_resp::{Args, Reply};
 use tanist_scripting::{Library, Purpose};
 
+pub(super) const COMMANDS: &[TableEntry] = &[
+    TableEntry::container("function", Family::Scripting, "Manages functions.").since("7.0.0"),
+    TableEntry::new("function|delete", 3, Family::Scripting, delete, &[WRITE, NOSCRIPT])
+        .since("7.0.0")
+        .about("Removes a library with all functions that it has registered.", "O(1)")
+        .tips(ALL_SHARDS)
+        .args(&[Arg::string("library-name")]),
+    TableEntry::new("function|flush", -2, Family::Scripting, flush, &[WRITE, NOSCRIPT])
+        .since("7.0.0")
+        .about("Deletes all libraries.", "O(N) for N functions removed")
+        .tips(ALL_SHARDS)
+        .args(&[FLUSH_TYPE]),
+    TableEntry::help("function|help", Family::Scripting, help).since("7.0.0"),
+    TableEntry::new("function|kill", 2, Family::Scripting, kill_function, &[NOSCRIPT, ALLOW_BUSY, NO_DATA])
+        .since("7.0.0")
+        .about("Stops the running function, unless it has written.", "O(1)")
+        .tips(&["request_policy:all_shards", "response_policy:one_succeeded"]),
+    TableEntry::new("function|list", -2, Family::Scripting, list, &[NOSCRIPT])
+        .since("7.0.0")
+        .about("Lists the libraries and their functions.", "O(N) for N functions")
+        .tips(UNORDERED)
+        .args(&[Arg::string("library-name-pattern").option("LIBRARYNAME"), Arg::flag("WITHCODE")]),
+    TableEntry::new("function|load", -3, Family::Scripting, load, &[WRITE, DENYOOM, NOSCRIPT])
+        .since("7.0.0")
+        .about("Loads a library.", "O(1), not counting compilation")
+        .tips(ALL_SHARDS)
+        .args(&[Arg::flag("REPLACE"), Arg::string("function-code")]),
+    TableEntry::new("function|stats", 2, Family::Scripting, stats, &[NOSCRIPT, ALLOW_BUSY, NO_DATA])
+        .since("7.0.0")
+        .about("Returns the running function and the number of functions.", "O(1)")
+        .tips(REPORT_OF_SHARDS),
+];
+
 /// `FUNCTION LOAD [REPLACE] code`
-pub(crate) fn load(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+fn load(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let mut replace = false;
     for word in args.iter().skip(2).take(args.len() - 3) {
         if !word.eq_ignore_ascii_case(b"replace") {
@@ -25,7 +59,7 @@ pub(crate) fn load(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 }
 
 /// `FUNCTION DELETE library`
-pub(crate) fn delete(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+fn delete(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     if !ctx.node.scripting.libraries.remove(args.at(2)) {
         return Err(Error::new("ERR Library not found"));
     }
@@ -35,7 +69,7 @@ pub(crate) fn delete(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 }
 
 /// `FUNCTION FLUSH [SYNC | ASYNC]`
-pub(crate) fn flush(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+fn flush(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     if args.len() > 3 {
         return Err(super::wrong_subcommand("FUNCTION", args.at(1)));
     }
@@ -47,7 +81,7 @@ pub(crate) fn flush(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 }
 
 /// `FUNCTION LIST [LIBRARYNAME pattern] [WITHCODE]`
-pub(crate) fn list(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+fn list(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let (mut pattern, mut with_code, mut i) = (None, false, 2);
     while let Some(word) = args.get(i) {
         if !with_code && word.eq_ignore_ascii_case(b"withcode") {
@@ -101,7 +135,7 @@ fn reply_library(reply: &mut Reply<'_>, library: &Library, with_code: bool) {
 }
 
 /// `FUNCTION STATS`
-pub(crate) fn stats(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
+fn stats(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
     let suspended = ctx.node.scripting.suspended_script();
     if let Some(script) = suspended.filter(|s| s.script.purpose == Purpose::Scripts) {
         return Err(script.busy_error());
@@ -135,12 +169,12 @@ pub(crate) fn stats(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
 }
 
 /// `FUNCTION KILL`
-pub(crate) fn kill_function(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
+fn kill_function(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
     kill(ctx, Purpose::Functions)
 }
 
 /// `FUNCTION HELP`
-pub(crate) fn help(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
+fn help(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
     reply_help(
         ctx,
         "FUNCTION",

@@ -5,11 +5,17 @@ pub(crate) mod eval;
 pub(crate) mod function;
 pub(crate) mod payload;
 
-use crate::context::Ctx;
+use crate::context::{Ctx, TableEntry};
 use crate::error::Error;
 use crate::node::Node;
 use crate::output::Outputs;
+use tanist_commands::entry::*;
 use tanist_scripting::Policy;
+
+pub(super) const FILES: &[&[TableEntry]] =
+    &[cache::COMMANDS, eval::COMMANDS, function::COMMANDS, payload::COMMANDS];
+
+const FLUSH_TYPE: Arg = Arg::one_of("flush-type", &[Arg::word("ASYNC"), Arg::word("SYNC")]).optional();
 
 impl Node {
     /// The code of all function libraries.

@@ -1,12 +1,28 @@
 //! `FUNCTION DUMP` and `FUNCTION RESTORE`: serialized libraries.
 
-use crate::context::Ctx;
+use crate::context::{Ctx, TableEntry};
 use crate::error::{Error, Outcome};
+use tanist_commands::entry::*;
 use tanist_resp::Args;
 use tanist_scripting::Policy;
 
+pub(super) const COMMANDS: &[TableEntry] = &[
+    TableEntry::new("function|dump", 2, Family::Scripting, dump, &[NOSCRIPT])
+        .since("7.0.0")
+        .about("Returns all libraries, serialized for FUNCTION RESTORE.", "O(N) for N functions"),
+    TableEntry::new("function|restore", -3, Family::Scripting, restore, &[WRITE, DENYOOM, NOSCRIPT])
+        .since("7.0.0")
+        .about("Loads the libraries serialized by FUNCTION DUMP.", "O(N) for N functions")
+        .tips(ALL_SHARDS)
+        .args(&[
+            Arg::string("serialized-value"),
+            Arg::one_of("policy", &[Arg::word("FLUSH"), Arg::word("APPEND"), Arg::word("REPLACE")])
+                .optional(),
+        ]),
+];
+
 /// `FUNCTION DUMP`
-pub(crate) fn dump(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
+fn dump(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
     let mut payload = Vec::new();
     let codes: Vec<&[u8]> = ctx.node.scripting.libraries.iter().map(|library| &*library.code).collect();
     tanist_rdb::dump_functions(&codes, ctx.node.config.rdbcompression, &mut payload);
@@ -15,7 +31,7 @@ pub(crate) fn dump(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
 }
 
 /// `FUNCTION RESTORE payload [FLUSH | APPEND | REPLACE]`
-pub(crate) fn restore(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+fn restore(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     if args.len() > 4 {
         return Err(super::wrong_subcommand("FUNCTION", args.at(1)));
     }
@@ -29,7 +45,7 @@ pub(crate) fn restore(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
             ));
         }
     };
-    let codes = tanist_rdb::restore_functions(args.at(2), ctx.max_string_len())
+    let codes = tanist_rdb::restore_functions(args.at(2), ctx.with_data(|data| data.max_string_len()))
         .map_err(|_| Error::new("ERR DUMP payload version or checksum are wrong"))?;
     let restored = ctx.node.scripting.libraries.restore(&codes, policy);
     ctx.node.log_library_output(ctx.outs);

@@ -22,7 +22,7 @@ mod start;
 mod sync;
 
 use crate::clients::session::{Session, SessionId};
-use crate::dispatch::Stopped;
+use crate::input::Stopped;
 use crate::log::file::Stage;
 use crate::node::Node;
 use crate::output::{LogLevel, Outputs};

@@ -195,7 +195,7 @@ fn random_commands_include_every_write_command() {
         let start = name.replace('|', " ").to_uppercase() + " ";
         TEMPLATES.split('|').any(|template| template.starts_with(&start))
     };
-    let table = CommandTable::new(&[]);
+    let table = CommandTable::new(&crate::commands::all::commands(), &[]);
     let writes = table.all().filter(|(_, command)| command.flags.has(Flags::WRITE));
     let missing: Vec<&str> =
         writes.map(|(_, c)| c.full_name).filter(|name| !is_used(name) && !OTHERS.contains(name)).collect();
@@ -271,7 +271,7 @@ fn renamed_command_is_applied_under_its_original_name() {
     let mut w = World::new();
     let rename =
         tanist_config::Rename { old: "del".into(), new: "drop".into(), source_line: Default::default() };
-    w.node.table = CommandTable::new(&[rename]);
+    w.node.table = CommandTable::new(&crate::commands::all::commands(), &[rename]);
     let copy = load(w, &encode(&["MSET a 1 b 1 c 1", "DEL a", "DROP b"]));
     assert_eq!(copy.node.data.total_keys(), 1);
 }

@@ -1,0 +1,185 @@
+//! `BITCOUNT` and `BITPOS`.
+
+use crate::entry::*;
+use crate::string::str_of;
+use crate::{Ctx, Error, Outcome, TableEntry, parse_int};
+use std::ops::Range;
+use tanist_resp::Args;
+
+pub(super) const COMMANDS: &[TableEntry] = &[
+    TableEntry::new("bitcount", -2, Family::Bitmap, bitcount, &[READONLY])
+        .keys(&[KeySpec::READ])
+        .since("2.6.0")
+        .about("Counts the set bits of a string.", "O(N)")
+        .args(&[KEY, RANGE])
+        .history(&[("7.0.0", "Takes `BYTE` or `BIT`."), ("8.0.0", "`end` is optional.")]),
+    TableEntry::new("bitpos", -3, Family::Bitmap, bitpos, &[READONLY])
+        .keys(&[KeySpec::READ])
+        .since("2.8.7")
+        .about("Returns the position of a string's first bit that is 1, or 0.", "O(N)")
+        .args(&[KEY, Arg::integer("bit"), RANGE])
+        .history(&[("7.0.0", "Takes `BYTE` or `BIT`.")]),
+];
+
+const RANGE: Arg = Arg::block("range", &[Arg::integer("start"), END_AND_UNIT]).optional();
+const END_AND_UNIT: Arg = Arg::block(
+    "end-unit-block",
+    &[
+        Arg::integer("end"),
+        Arg::one_of("unit", &[Arg::word("BYTE"), Arg::word("BIT")]).optional().since("7.0.0"),
+    ],
+)
+.optional();
+
+/// Range argument of a command; negative indexes count from the end.
+#[derive(Clone, Copy)]
+struct RangeArgs {
+    start: i64,
+    end: Option<i64>,
+    /// `start` and `end` count bits, not bytes.
+    bits: bool,
+}
+
+impl RangeArgs {
+    /// Parses `[start [end [BYTE | BIT]]]` from argument `at`.
+    fn parse(args: Args<'_, '_>, at: usize) -> Result<Option<RangeArgs>, Error> {
+        let Some(start) = args.get(at) else { return Ok(None) };
+        if args.len() > at + 3 {
+            return Err(Error::SYNTAX);
+        }
+        let start = parse_int(start)?;
+        let bits = match args.get(at + 2) {
+            None => false,
+            Some(word) if word.eq_ignore_ascii_case(b"BIT") => true,
+            Some(word) if word.eq_ignore_ascii_case(b"BYTE") => false,
+            Some(_) => return Err(Error::SYNTAX),
+        };
+        let end = args.get(at + 1).map(parse_int).transpose()?;
+        Ok(Some(RangeArgs { start, end, bits }))
+    }
+
+    /// Returns the range in bits for a string of `len` bytes.
+    fn bits(self, len: usize) -> Range<usize> {
+        let unit = if self.bits { 1 } else { 8 };
+        let total = len as i64 * (8 / unit);
+        let end = self.end.unwrap_or(total - 1);
+        let resolve = |n: i64| if n < 0 { n.saturating_add(total).max(0) } else { n };
+        let (start, end) = (resolve(self.start), resolve(end).min(total - 1));
+        if start > end { 0..0 } else { (start * unit) as usize..((end + 1) * unit) as usize }
+    }
+}
+
+/// Counts the set bits in a range.
+fn count(text: &[u8], bits: Range<usize>) -> u64 {
+    if bits.is_empty() {
+        return 0;
+    }
+    let (first, last) = (bits.start / 8, (bits.end - 1) / 8);
+    let mut sum: u64 = 0;
+    let (words, rest) = text[first..=last].as_chunks::<8>();
+    sum += words.iter().map(|word| u64::from(u64::from_ne_bytes(*word).count_ones())).sum::<u64>();
+    sum += rest.iter().map(|byte| u64::from(byte.count_ones())).sum::<u64>();
+    // Subtract the bits of the first and last byte that are outside the range.
+    let before = text[first] & !(0xffu8 >> (bits.start % 8));
+    let used = bits.end - last * 8;
+    let after = if used == 8 { 0 } else { text[last] & (0xff >> used) };
+    sum - u64::from(before.count_ones()) - u64::from(after.count_ones())
+}
+
+/// Finds the first bit in a range that equals `on`.
+fn find(text: &[u8], bits: Range<usize>, on: bool) -> Option<usize> {
+    let no_match = if on { 0 } else { 0xff };
+    let mut at = bits.start;
+    while at < bits.end {
+        let byte = text[at / 8];
+        if at.is_multiple_of(8) && byte == no_match {
+            // Fast path: skip whole bytes without a match.
+            let rest = &text[at / 8..bits.end.div_ceil(8)];
+            let same = rest.iter().position(|byte| *byte != no_match).unwrap_or(rest.len());
+            at += 8 * same;
+            continue;
+        }
+        if (byte >> (7 - at % 8) & 1 == 1) == on {
+            return Some(at);
+        }
+        at += 1;
+    }
+    None
+}
+
+/// `BITCOUNT key [start [end [BYTE | BIT]]]`
+fn bitcount(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+    let range = RangeArgs::parse(args, 2)?;
+    let hash = ctx.hash(args, 1);
+    ctx.read(args.at(1), hash, |found, reply| {
+        let mut digits = itoa::Buffer::new();
+        let text = found.map(str_of).transpose()?;
+        let text = text.map_or(&[][..], |text| text.as_bytes(&mut digits));
+        let bits = match range {
+            // Two negative indexes in the wrong order count nothing, as in Redis, even if both are clamped to
+            // 0. `BITPOS` searches there.
+            Some(RangeArgs { start: start @ ..0, end: Some(end @ ..0), .. }) if start > end => 0..0,
+            Some(range) => range.bits(text.len()),
+            None => 0..text.len() * 8,
+        };
+        reply.int(count(text, bits) as i64);
+        Ok(())
+    })
+}
+
+/// `BITPOS key bit [start [end [BYTE | BIT]]]`
+fn bitpos(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+    let on = match parse_int(args.at(2))? {
+        0 => false,
+        1 => true,
+        _ => return Err(Error::fixed("ERR The bit argument must be 1 or 0.")),
+    };
+    let range = RangeArgs::parse(args, 3)?;
+    let hash = ctx.hash(args, 1);
+    ctx.read(args.at(1), hash, |found, reply| {
+        let Some(entry) = found else {
+            // A missing key counts as an endless string of zeros.
+            reply.int(if on { -1 } else { 0 });
+            return Ok(());
+        };
+        let mut digits = itoa::Buffer::new();
+        let text = str_of(entry)?.as_bytes(&mut digits);
+        let bits = range.map_or(0..text.len() * 8, |range| range.bits(text.len()));
+        let open = range.is_none_or(|range| range.end.is_none());
+        let position = match find(text, bits.clone(), on) {
+            Some(position) => position as i64,
+            // Without an explicit end, the string is followed by zeros.
+            None if !on && open && !bits.is_empty() => (text.len() * 8) as i64,
+            None => -1,
+        };
+        reply.int(position);
+        Ok(())
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn bit(text: &[u8], at: usize) -> bool {
+        text[at / 8] >> (7 - at % 8) & 1 == 1
+    }
+
+    #[test]
+    fn count_and_find_equal_a_bitwise_scan() {
+        let text: Vec<u8> = (0..40u32).map(|n| (n.wrapping_mul(2_654_435_761) >> 13) as u8).collect();
+        let texts = [text, vec![0; 30], vec![0xff; 30], vec![0, 0, 0, 1, 0xff, 0xff, 0xfe]];
+        for text in &texts {
+            for start in 0..text.len() * 8 {
+                for end in (start..=text.len() * 8).step_by(7) {
+                    let expected = (start..end).filter(|at| bit(text, *at)).count() as u64;
+                    assert_eq!(count(text, start..end), expected, "{start}..{end}");
+                    for on in [false, true] {
+                        let expected = (start..end).find(|at| bit(text, *at) == on);
+                        assert_eq!(find(text, start..end, on), expected, "{start}..{end} {on}");
+                    }
+                }
+            }
+        }
+    }
+}

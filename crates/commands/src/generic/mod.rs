@@ -1,0 +1,25 @@
+//! Commands for keys of any type.
+
+mod del;
+mod dump;
+mod expire;
+mod keys;
+mod object;
+mod rename;
+mod sort;
+
+pub(crate) use keys::parse_cursor;
+
+use crate::TableEntry;
+
+pub(crate) const FILES: &[&[TableEntry]] = &[
+    del::COMMANDS,
+    dump::COMMANDS,
+    expire::COMMANDS,
+    keys::COMMANDS,
+    object::COMMANDS,
+    rename::COMMANDS,
+    sort::COMMANDS,
+];
+
+const SUM_OF_SHARDS: &[&str] = &["request_policy:multi_shard", "response_policy:agg_sum"];

@@ -1,0 +1,53 @@
+//! Sorts the elements of `SORT`, as numbers or text, by themselves or by the values of `BY`.
+
+use super::options::Options;
+use crate::sorted_set::parse_double;
+use crate::{Ctx, Error, Outcome};
+use std::cmp::Ordering;
+
+/// The sort key, if it exists, and the element.
+type Keyed = (Option<Box<[u8]>>, Box<[u8]>);
+
+/// Sorts `elements` as the options specify. Text sorts are stable.
+pub(super) fn sort(ctx: &mut Ctx<'_>, elements: &mut Vec<Box<[u8]>>, o: &Options<'_>) -> Outcome {
+    let direction = |order: Ordering| if o.descending { order.reverse() } else { order };
+    if o.alpha && o.by.is_none() {
+        elements.sort_by(|a, b| direction(a.cmp(b)));
+        return Ok(());
+    }
+    let unsorted = std::mem::take(elements);
+    if o.alpha {
+        // Elements without a sort key come first.
+        let mut keyed: Vec<Keyed> =
+            unsorted.into_iter().map(|element| (sort_key(ctx, &element, o), element)).collect();
+        keyed.sort_by(|a, b| direction(a.0.cmp(&b.0)));
+        elements.extend(keyed.into_iter().map(|(_, element)| element));
+        return Ok(());
+    }
+    let mut keyed = Vec::with_capacity(unsorted.len());
+    for element in unsorted {
+        keyed.push((number(ctx, &element, o)?, element));
+    }
+    keyed.sort_by(|a, b| direction(a.0.total_cmp(&b.0).then_with(|| a.1.cmp(&b.1))));
+    elements.extend(keyed.into_iter().map(|(_, element)| element));
+    Ok(())
+}
+
+/// Returns the sort key of an element.
+fn sort_key(ctx: &mut Ctx<'_>, element: &[u8], o: &Options<'_>) -> Option<Box<[u8]>> {
+    match o.by {
+        Some(pattern) => pattern.look_up(ctx, element),
+        None => Some(element.into()),
+    }
+}
+
+/// Returns the numeric sort key; zero if it is missing. As in Valkey 9, an empty string or leading blanks are
+/// an error.
+fn number(ctx: &mut Ctx<'_>, element: &[u8], o: &Options<'_>) -> Result<f64, Error> {
+    const NO_NUMBER: Error = Error::fixed("ERR One or more scores can't be converted into double");
+    match sort_key(ctx, element, o) {
+        None => Ok(0.0),
+        // Adding zero turns -0.0 into 0.0, so that both are equal in `total_cmp`.
+        Some(text) => parse_double(&text).map(|number| number + 0.0).ok_or(NO_NUMBER),
+    }
+}

@@ -1,0 +1,88 @@
+//! The commands that read and change data, and the types that describe all commands.
+//!
+//! A handler gets a [`Ctx`]: the data, the reply, the effects and the time. It cannot access sessions, roles or files;
+//! commands that need those are in `tanist-node`.
+//!
+//! - `generic`, `string`, `list`, ...: one directory per family. Each file begins with the table entries of its handlers.
+//! - [`entry`]: builds table entries; [`command`]: what they describe; [`keys`]: finds the keys among the arguments.
+//! - `context`: what a handler can access; [`blocking`]: timeouts and waits; [`usage`]: access times and frequencies.
+//! - [`values`]: encodes values for `DUMP`, snapshots and digests.
+
+#![forbid(unsafe_code)]
+
+pub mod blocking;
+pub mod command;
+mod context;
+pub mod entry;
+pub mod error;
+pub mod expiry;
+pub mod keys;
+pub mod usage;
+pub mod values;
+
+mod bitmap;
+mod element_scan;
+mod generic;
+mod geo;
+mod hash;
+mod hyperloglog;
+mod list;
+mod set;
+mod sorted_set;
+mod stream;
+mod string;
+
+pub use context::{Caller, Changes, Ctx, Environment, KeyStats};
+pub use sorted_set::parse_double;
+
+use element_scan::reply_scan;
+use error::{Error, Outcome};
+use tanist_resp::{Args, Reply};
+
+/// Runs a data command whose name, arity and preconditions have been checked.
+pub type Handler = fn(&mut Ctx<'_>, Args<'_, '_>) -> Outcome;
+
+/// The table entry of a data command.
+pub type TableEntry = entry::EntryOf<Handler>;
+
+/// The table entries of all data commands, by family and by file.
+pub static FAMILIES: [&[&[TableEntry]]; 10] = [
+    generic::FILES,
+    string::FILES,
+    bitmap::FILES,
+    &[hyperloglog::COMMANDS],
+    list::FILES,
+    sorted_set::FILES,
+    geo::FILES,
+    set::FILES,
+    hash::FILES,
+    stream::FILES,
+];
+
+/// Parses a decimal integer like Redis: no spaces, plus sign or leading zeros.
+///
+/// # Errors
+/// If the text is no such integer, or needs more than 64 bits.
+#[inline]
+pub fn parse_int(text: &[u8]) -> Result<i64, Error> {
+    tanist_resp::number::parse_i64(text).ok_or(Error::NOT_AN_INTEGER)
+}
+
+/// Text of an argument for an error message; cut at a NUL byte, as in Redis.
+pub fn quoted(word: &[u8]) -> std::borrow::Cow<'_, str> {
+    let end = memchr::memchr(0, word).unwrap_or(word.len());
+    String::from_utf8_lossy(&word[..end])
+}
+
+/// Replies to `HELP` with pairs of syntax and description.
+pub fn reply_help(mut reply: Reply<'_>, container: &str, subcommands: &[(&str, &str)]) -> Outcome {
+    reply.array(subcommands.len() * 2 + 3);
+    reply.simple(&format!("{container} <subcommand> [<arg> [value] [opt] ...]. Subcommands are:"));
+    for (form, about) in subcommands {
+        reply.simple(form);
+        reply.simple(&format!("    {about}"));
+    }
+    reply.simple("HELP");
+    reply.simple("    List the subcommands.");
+    Ok(())
+}

@@ -1,0 +1,81 @@
+//! List commands.
+
+mod blocking;
+mod edit;
+mod pop;
+mod position;
+mod push;
+mod range;
+mod transfer;
+
+use crate::entry::*;
+use crate::{Ctx, Error, TableEntry};
+use tanist_keyspace::collections::{End, Value};
+use tanist_resp::Reply;
+
+pub(crate) const FILES: &[&[TableEntry]] = &[
+    blocking::COMMANDS,
+    edit::COMMANDS,
+    pop::COMMANDS,
+    position::COMMANDS,
+    push::COMMANDS,
+    range::COMMANDS,
+    transfer::COMMANDS,
+];
+
+const END: Arg = Arg::one_of("where", &[Arg::word("LEFT"), Arg::word("RIGHT")]);
+
+#[inline]
+pub(crate) fn reply_element(reply: &mut Reply<'_>, element: Value<'_>) {
+    match element {
+        Value::Int(n) => reply.bulk_int(n),
+        Value::Str(bytes) => reply.bulk(bytes),
+    }
+}
+
+/// Parses `LEFT` or `RIGHT`.
+fn parse_end(word: &[u8]) -> Result<End, Error> {
+    if word.eq_ignore_ascii_case(b"LEFT") {
+        Ok(End::Front)
+    } else if word.eq_ignore_ascii_case(b"RIGHT") {
+        Ok(End::Back)
+    } else {
+        Err(Error::SYNTAX)
+    }
+}
+
+/// Inverse of [`parse_end`].
+fn end_name(end: End) -> &'static [u8] {
+    match end {
+        End::Front => b"LEFT",
+        End::Back => b"RIGHT",
+    }
+}
+
+/// Name of the command that is logged for a pop.
+fn pop_command(end: End) -> &'static [u8] {
+    match end {
+        End::Front => b"LPOP",
+        End::Back => b"RPOP",
+    }
+}
+
+/// Marks `key` as changed by a pop and publishes the keyspace events.
+fn report_pop(ctx: &mut Ctx<'_>, key: &[u8], end: End, emptied: bool) {
+    ctx.changed(key);
+    ctx.event(b'l', if end == End::Front { "lpop" } else { "rpop" }, key);
+    report_emptied(ctx, key, emptied);
+}
+
+/// Marks `key` as changed by a push of `count` elements and publishes the keyspace event.
+fn report_push(ctx: &mut Ctx<'_>, key: &[u8], end: End, count: usize) {
+    ctx.changed_by(key, count);
+    ctx.event(b'l', if end == End::Front { "lpush" } else { "rpush" }, key);
+}
+
+/// Publishes the `del` event if the list became empty and was deleted.
+fn report_emptied(ctx: &mut Ctx<'_>, key: &[u8], emptied: bool) {
+    if emptied {
+        ctx.event(b'g', "del", key);
+    }
+}

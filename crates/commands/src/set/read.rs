@@ -1,0 +1,102 @@
+//! Commands that read a set.
+
+use super::reply_value;
+use crate::entry::*;
+use crate::{Ctx, Error, Outcome, TableEntry, reply_scan};
+use tanist_keyspace::collections::Set;
+use tanist_keyspace::{Collection, Entry, ValueRef};
+use tanist_resp::Args;
+
+pub(super) const COMMANDS: &[TableEntry] = &[
+    TableEntry::new("scard", 2, Family::Set, scard, &[READONLY, FAST])
+        .keys(&[KeySpec::INSPECT])
+        .about("Counts the members of a set.", "O(1)")
+        .args(&[KEY]),
+    TableEntry::new("sismember", 3, Family::Set, sismember, &[READONLY, FAST])
+        .keys(&[KeySpec::INSPECT])
+        .prefetch(2)
+        .about("Checks whether a set has a member.", "O(1)")
+        .args(&[KEY, MEMBER]),
+    TableEntry::new("smismember", -3, Family::Set, smismember, &[READONLY, FAST])
+        .keys(&[KeySpec::READ])
+        .prefetch(2)
+        .since("6.2.0")
+        .about("Checks whether a set has each of several members.", "O(N) for N members in the command")
+        .args(&[KEY, MEMBER.multiple()]),
+    TableEntry::new("smembers", 2, Family::Set, smembers, &[READONLY])
+        .keys(&[KeySpec::READ])
+        .about("Lists every member of a set, in no particular order.", "O(N) for a set of N members")
+        .tips(UNORDERED)
+        .args(&[KEY]),
+    TableEntry::new("sscan", -3, Family::Set, sscan, &[READONLY])
+        .keys(&[KeySpec::READ])
+        .since("2.8.0")
+        .about(
+            "Lists a set's members, a page at a time.",
+            "O(1) per call with a fixed COUNT; visiting all N members takes O(N)",
+        )
+        .tips(NONDETERMINISTIC)
+        .args(&[KEY, Arg::integer("cursor"), MATCH, COUNT]),
+];
+
+/// Returns the set of an entry.
+///
+/// # Errors
+/// If the value has another type.
+pub(super) fn set_of(entry: Entry<'_>) -> Result<&Set, Error> {
+    match entry.value() {
+        ValueRef::Set(set) => Ok(set),
+        _ => Err(Error::WRONG_TYPE),
+    }
+}
+
+/// `SCARD key`
+fn scard(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+    let hash = ctx.hash(args, 1);
+    ctx.view(args.at(1), hash, |set: Option<&Set>, reply| reply.int(set.map_or(0, Set::len) as i64))
+}
+
+/// `SISMEMBER key member`
+fn sismember(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+    let hash = ctx.hash(args, 1);
+    ctx.view(args.at(1), hash, |set: Option<&Set>, reply| {
+        reply.int(set.is_some_and(|set| set.contains(args.at(2))).into());
+    })
+}
+
+/// `SMISMEMBER key member [member ...]`
+fn smismember(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+    let hash = ctx.hash(args, 1);
+    ctx.view(args.at(1), hash, |set: Option<&Set>, reply| {
+        reply.array(args.len() - 2);
+        for member in args.skip(2).iter() {
+            reply.int(set.is_some_and(|set| set.contains(member)).into());
+        }
+    })
+}
+
+/// `SMEMBERS key`
+fn smembers(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+    let hash = ctx.hash(args, 1);
+    ctx.view(args.at(1), hash, |set: Option<&Set>, reply| {
+        reply.set(set.map_or(0, Set::len));
+        if let Some(set) = set {
+            set.for_each(&mut |member| reply_value(reply, member));
+        }
+    })
+}
+
+/// `SSCAN key cursor [MATCH pattern] [COUNT count]`
+fn sscan(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+    reply_scan(ctx, args, false, |set: &Set, scan, reply| {
+        let (mut replies, mut digits) = (0, itoa::Buffer::new());
+        let next = set.scan(scan.cursor.0, scan.count, &mut |member| {
+            let member = member.as_bytes(&mut digits);
+            if scan.matches(member) {
+                reply.bulk(member);
+                replies += 1;
+            }
+        });
+        (replies, next)
+    })
+}

@@ -1,0 +1,141 @@
+//! Arguments of `XREAD` and `XREADGROUP`.
+
+use super::id::parse_strict;
+use crate::blocking::{self, Wait, WaitedType};
+use crate::{Ctx, Error, Outcome, parse_int};
+use std::ops::Range;
+use tanist_keyspace::collections::{Stream, StreamId};
+use tanist_resp::Args;
+use tanist_types::Mono;
+
+pub(super) struct Request {
+    /// Maximum number of entries per stream; zero means all.
+    pub(super) count: u64,
+    /// `NOACK`: entries do not become pending.
+    pub(super) no_ack: bool,
+    /// Argument index of the group; the consumer follows.
+    pub(super) group: Option<usize>,
+    /// Argument indexes of the keys; as many ids follow.
+    pub(super) keys: Range<usize>,
+    /// `BLOCK`: whether to wait for entries, and until when.
+    block: Option<Option<Mono>>,
+}
+
+impl Request {
+    /// Parses the arguments of `XREADGROUP` if `grouped`, else of `XREAD`.
+    pub(super) fn parse(ctx: &Ctx<'_>, args: Args<'_, '_>, grouped: bool) -> Result<Request, Error> {
+        let mut r = Request { count: 0, no_ack: false, group: None, keys: 0..0, block: None };
+        let mut i = 1;
+        while let Some(word) = args.get(i) {
+            let is = |name: &[u8]| word.eq_ignore_ascii_case(name);
+            let more = args.len() - i - 1;
+            match () {
+                () if is(b"BLOCK") && more > 0 => {
+                    r.block = Some(blocking::milliseconds(args.at(i + 1), ctx.now)?);
+                    i += 1;
+                }
+                () if is(b"COUNT") && more > 0 => {
+                    r.count = u64::try_from(parse_int(args.at(i + 1))?).unwrap_or(0);
+                    i += 1;
+                }
+                () if is(b"STREAMS") && more > 0 => {
+                    check_balanced(more, grouped)?;
+                    r.keys = read_streams(args);
+                    break;
+                }
+                () if is(b"GROUP") && more > 1 => {
+                    r.group = Some(i + 1);
+                    check_grouped("GROUP", grouped)?;
+                    i += 2;
+                }
+                () if is(b"NOACK") => {
+                    r.no_ack = true;
+                    check_grouped("NOACK", grouped)?;
+                }
+                () => return Err(Error::SYNTAX),
+            }
+            i += 1;
+        }
+        if r.keys.is_empty() {
+            return Err(Error::SYNTAX);
+        }
+        if grouped && r.group.is_none() {
+            return Err(Error::fixed("ERR Missing GROUP option for XREADGROUP"));
+        }
+        Ok(r)
+    }
+
+    /// Called if there are no entries: blocks the client or replies with null. `after` are the ids that
+    /// replace `$`.
+    pub(super) fn wait(&self, ctx: &mut Ctx<'_>, args: Args<'_, '_>, after: &[StreamId]) {
+        let Some(until) = self.block else {
+            ctx.reply().null_array();
+            return;
+        };
+        let texts: Vec<super::IdText> = after.iter().map(|id| super::IdText::new(*id)).collect();
+        let mut words: Vec<&[u8]> = args.iter().collect();
+        for (word, text) in words[self.keys.end..].iter_mut().zip(&texts) {
+            if *word == b"$" {
+                *word = text.as_bytes();
+            }
+        }
+        let wait = Wait { value_type: WaitedType::Stream, until, wake_on_delete: self.group.is_some() };
+        ctx.block(Args::from_slices(&words), self.keys.clone().map(|at| args.at(at)), wait);
+    }
+}
+
+/// Checks that there are as many ids as keys; `count` is the total.
+fn check_balanced(count: usize, grouped: bool) -> Outcome {
+    if count.is_multiple_of(2) {
+        return Ok(());
+    }
+    Err(Error::fixed(if grouped {
+        "ERR Unbalanced 'xreadgroup' list of streams: for each stream key an ID or '>' must be specified."
+    } else {
+        "ERR Unbalanced 'xread' list of streams: for each stream key an ID or '$' must be specified."
+    }))
+}
+
+fn check_grouped(option: &str, grouped: bool) -> Outcome {
+    if grouped {
+        return Ok(());
+    }
+    Err(Error::new(format!(
+        "ERR The {option} option is only supported by XREADGROUP. You called XREAD instead."
+    )))
+}
+
+/// Returns the id after which `XREAD` returns the entries of a stream.
+pub(super) fn position(ctx: &mut Ctx<'_>, key: &[u8], text: &[u8]) -> Result<StreamId, Error> {
+    let hash = ctx.data.hash(key);
+    let stream = ctx.lookup_typed::<Stream>(key, hash)?;
+    match text {
+        b"$" => Ok(stream.map_or(StreamId::MIN, |stream| stream.meta().last)),
+        // `+` returns the last entry itself, if it still exists.
+        b"+" => Ok(stream.and_then(|stream| stream.meta().last.previous()).unwrap_or(StreamId::MIN)),
+        b">" => Err(Error::fixed(
+            "ERR The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option.",
+        )),
+        _ => parse_strict(text, 0),
+    }
+}
+
+/// Returns the keys of `XREAD` and `XREADGROUP`: the first half of the arguments after `STREAMS`. A group or
+/// consumer may be named `STREAMS` too.
+pub(super) fn read_streams(args: Args<'_, '_>) -> Range<usize> {
+    let mut i = 1;
+    while let Some(word) = args.get(i) {
+        let is = |name: &[u8]| word.eq_ignore_ascii_case(name);
+        i += if is(b"GROUP") {
+            3
+        } else if is(b"BLOCK") || is(b"COUNT") {
+            2
+        } else if is(b"STREAMS") {
+            let rest = args.len() - i - 1;
+            return i + 1..i + 1 + rest / 2;
+        } else {
+            1
+        };
+    }
+    0..0
+}

@@ -1,0 +1,169 @@
+//! Options of `SET`, `GETEX` and `MSETEX`: condition, `GET` and expiry.
+
+use crate::{Ctx, Error, parse_int};
+use tanist_keyspace::Expiry;
+use tanist_resp::Args;
+use tanist_types::UnixMs;
+
+/// The command, which determines the allowed options.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Syntax {
+    Set,
+    GetEx,
+    MSetEx,
+}
+
+/// Condition of a write.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Condition<'b> {
+    /// `NX`: the key does not exist.
+    Absent,
+    /// `XX`: the key exists.
+    Present,
+    /// `IFEQ`: the current value equals this string.
+    Equals(&'b [u8]),
+}
+
+/// What happens to the expiry.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Lifetime<'b> {
+    /// No option was given.
+    Default,
+    /// `KEEPTTL`.
+    Keep,
+    /// `PERSIST`.
+    Persist,
+    /// `EX`, `PX`, `EXAT` or `PXAT` and its argument.
+    Until(Unit, &'b [u8]),
+}
+
+/// Unit of a time argument; `Unix` units are absolute.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Unit {
+    Secs,
+    Millis,
+    UnixSecs,
+    UnixMillis,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Options<'b> {
+    pub(super) condition: Option<Condition<'b>>,
+    pub(super) get: bool,
+    pub(super) lifetime: Lifetime<'b>,
+}
+
+impl<'b> Options<'b> {
+    /// Parses the options of `syntax` from argument `from`.
+    ///
+    /// # Errors
+    /// A syntax error for unknown, incomplete or incompatible options. Repeating an option is allowed.
+    pub(super) fn parse(args: Args<'_, 'b>, from: usize, syntax: Syntax) -> Result<Options<'b>, Error> {
+        let mut o = Options { condition: None, get: false, lifetime: Lifetime::Default };
+        let mut i = from;
+        while let Some(word) = args.get(i) {
+            let next = args.get(i + 1);
+            i += if o.flag(word, syntax) || o.keyword(word, syntax) {
+                1
+            } else if next.is_some_and(|n| o.valued(word, n, syntax)) {
+                2
+            } else {
+                return Err(Error::SYNTAX);
+            };
+        }
+        Ok(o)
+    }
+
+    /// Parses a condition or `GET`. Returns false if it is neither or not allowed.
+    fn flag(&mut self, word: &[u8], syntax: Syntax) -> bool {
+        let condition = |new: Condition<'b>, old: Option<Condition<'b>>| {
+            (syntax != Syntax::GetEx && old.is_none_or(|c| c == new)).then_some(Some(new))
+        };
+        let parsed = if word.eq_ignore_ascii_case(b"NX") {
+            condition(Condition::Absent, self.condition)
+        } else if word.eq_ignore_ascii_case(b"XX") {
+            condition(Condition::Present, self.condition)
+        } else if word.eq_ignore_ascii_case(b"GET") && syntax == Syntax::Set {
+            self.get = true;
+            return true;
+        } else {
+            None
+        };
+        if let Some(parsed) = parsed {
+            self.condition = parsed;
+        }
+        parsed.is_some()
+    }
+
+    /// Parses `KEEPTTL` or `PERSIST`.
+    fn keyword(&mut self, word: &[u8], syntax: Syntax) -> bool {
+        let lifetime = match syntax {
+            Syntax::Set | Syntax::MSetEx if word.eq_ignore_ascii_case(b"KEEPTTL") => Lifetime::Keep,
+            Syntax::GetEx if word.eq_ignore_ascii_case(b"PERSIST") => Lifetime::Persist,
+            _ => return false,
+        };
+        let fits = self.lifetime == Lifetime::Default || self.lifetime == lifetime;
+        self.lifetime = lifetime;
+        fits
+    }
+
+    /// Parses an option with an argument.
+    fn valued(&mut self, word: &[u8], value: &'b [u8], syntax: Syntax) -> bool {
+        if word.eq_ignore_ascii_case(b"IFEQ") {
+            let fits = syntax == Syntax::Set && self.condition.is_none();
+            self.condition = Some(Condition::Equals(value));
+            return fits;
+        }
+        let unit = if word.eq_ignore_ascii_case(b"EX") {
+            Unit::Secs
+        } else if word.eq_ignore_ascii_case(b"PX") {
+            Unit::Millis
+        } else if word.eq_ignore_ascii_case(b"EXAT") {
+            Unit::UnixSecs
+        } else if word.eq_ignore_ascii_case(b"PXAT") {
+            Unit::UnixMillis
+        } else {
+            return false;
+        };
+        let fits = match self.lifetime {
+            Lifetime::Default => true,
+            Lifetime::Until(before, _) => before == unit,
+            Lifetime::Keep | Lifetime::Persist => false,
+        };
+        self.lifetime = Lifetime::Until(unit, value);
+        fits
+    }
+
+    /// Returns the expiry time, if one was given.
+    ///
+    /// # Errors
+    /// If it is not an integer, not positive, or too large for 64-bit milliseconds.
+    pub(super) fn until(&self, ctx: &Ctx<'_>) -> Result<Option<UnixMs>, Error> {
+        match self.lifetime {
+            Lifetime::Until(unit, text) => parse_time(ctx, unit, text).map(Some),
+            _ => Ok(None),
+        }
+    }
+
+    /// Returns how the write changes the expiry; `until` is the result of [`Options::until`].
+    pub(super) fn expiry(&self, until: Option<UnixMs>) -> Expiry {
+        match (until, self.lifetime) {
+            (Some(at), _) => Expiry::At(at),
+            (None, Lifetime::Keep) => Expiry::Keep,
+            _ => Expiry::Clear,
+        }
+    }
+}
+
+/// Converts a time argument to a Unix time.
+///
+/// # Errors
+/// See [`Options::until`].
+pub(super) fn parse_time(ctx: &Ctx<'_>, unit: Unit, text: &[u8]) -> Result<UnixMs, Error> {
+    let n = parse_int(text)?;
+    let invalid = || Error::invalid_expire(ctx.command.full_name);
+    let scale = if matches!(unit, Unit::Secs | Unit::UnixSecs) { 1000 } else { 1 };
+    let base = if matches!(unit, Unit::Secs | Unit::Millis) { ctx.wall().0 } else { 0 };
+    let at = (n > 0).then(|| n.checked_mul(scale)?.checked_add(base)).flatten();
+    at.map(UnixMs).ok_or_else(invalid)
+}

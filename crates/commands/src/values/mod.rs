@@ -1,0 +1,196 @@
+//! Type names, snapshot encoding and digests of values. There is one file per data type; this one dispatches
+//! by type.
+
+pub mod commands;
+pub mod digest;
+mod hash;
+mod list;
+pub mod pieces;
+mod set;
+mod sorted_set;
+mod stream;
+mod ziplist;
+
+use crate::values::digest::Digest;
+use std::fmt;
+use tanist_config::ServerConfig;
+use tanist_config::choice::RdbVersionCheck;
+use tanist_keyspace::collections::{Hash, List, Listpack, Set, SortedSet, Stream, Value};
+use tanist_keyspace::{EncodingPolicy, Object, StrRef, ValueRef};
+use tanist_rdb::{Encoder, NewerVersions, Part, RdbVersion, Str, TypeCode};
+
+/// Returns the name of a value's type for `TYPE`.
+pub fn type_name(value: ValueRef<'_>) -> &'static str {
+    match value {
+        ValueRef::Str(_) => "string",
+        ValueRef::List(_) => "list",
+        ValueRef::Set(_) => "set",
+        ValueRef::Hash(_) => "hash",
+        ValueRef::SortedSet(_) => "zset",
+        ValueRef::Stream(_) => "stream",
+    }
+}
+
+/// Returns the type code of a value in a snapshot of this version.
+#[inline]
+pub fn kind(value: ValueRef<'_>, version: RdbVersion) -> TypeCode {
+    match value {
+        ValueRef::Str(_) => TypeCode::STRING,
+        ValueRef::List(list) => list::kind(list),
+        ValueRef::Set(set) => set::kind(set, version),
+        ValueRef::Hash(hash) => hash::kind(hash, version),
+        ValueRef::SortedSet(set) => sorted_set::kind(set),
+        ValueRef::Stream(stream) => stream::kind(stream, version),
+    }
+}
+
+/// Encodes a value with the type code returned by [`kind`].
+pub fn encode(value: ValueRef<'_>, kind: TypeCode, to: &mut Encoder<'_>) {
+    match value {
+        ValueRef::Str(text) => to.string(rdb_str(text)),
+        ValueRef::List(list) => list::encode(list, to),
+        ValueRef::Set(set) => set::encode(set, kind, to),
+        ValueRef::Hash(hash) => hash::encode(hash, kind, to),
+        ValueRef::SortedSet(set) => sorted_set::encode(set, to),
+        ValueRef::Stream(stream) => stream::encode(stream, kind, to),
+    }
+}
+
+/// Appends the `DUMP` payload of a value, compressed if `compress` is set (`rdbcompression`).
+pub fn dump(value: ValueRef<'_>, compress: bool, out: &mut Vec<u8>) {
+    // The payload contains the minimum version that can read it.
+    let kind = kind(value, RdbVersion::VALKEY80);
+    tanist_rdb::dump(kind, compress, out, |to| encode(value, kind, to));
+}
+
+/// Returns what `rdb-version-check` sets for snapshots and payloads.
+pub fn newer_versions(config: &ServerConfig) -> NewerVersions {
+    match config.rdb_version_check {
+        RdbVersionCheck::Strict => NewerVersions::Refused,
+        RdbVersionCheck::Relaxed => NewerVersions::Read,
+    }
+}
+
+/// Converts a string for the snapshot encoder.
+#[inline]
+pub fn rdb_str(value: StrRef<'_>) -> Str<'_> {
+    match value {
+        StrRef::Bytes(bytes) => Str::Bytes(bytes),
+        StrRef::Int(n) => Str::Int(n),
+    }
+}
+
+/// Converts an element for the snapshot encoder.
+fn str_of(value: Value<'_>) -> Str<'_> {
+    match value {
+        Value::Str(bytes) => Str::Bytes(bytes),
+        Value::Int(n) => Str::Int(n),
+    }
+}
+
+/// Adds a value and its type to a digest, like Redis.
+pub fn add_to_digest(digest: &mut Digest, value: ValueRef<'_>) {
+    let number: u32 = match value {
+        ValueRef::Str(_) => 0,
+        ValueRef::List(_) => 1,
+        ValueRef::Set(_) => 2,
+        ValueRef::SortedSet(_) => 3,
+        ValueRef::Hash(_) => 4,
+        ValueRef::Stream(_) => 6,
+    };
+    digest.mix(&number.to_be_bytes());
+    match value {
+        ValueRef::Str(text) => digest.mix(text.as_bytes(&mut itoa::Buffer::new())),
+        ValueRef::List(list) => list::add_to_digest(digest, list),
+        ValueRef::Set(set) => set::add_to_digest(digest, set),
+        ValueRef::SortedSet(set) => sorted_set::add_to_digest(digest, set),
+        ValueRef::Hash(hash) => hash::add_to_digest(digest, hash),
+        ValueRef::Stream(stream) => stream::add_to_digest(digest, stream),
+    }
+}
+
+/// Why a decoded value is invalid.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Malformed(pub &'static str);
+
+impl fmt::Display for Malformed {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.0)
+    }
+}
+
+/// Builds a collection from its decoded parts.
+#[derive(Debug)]
+pub struct Builder {
+    kind: TypeCode,
+    object: Object,
+    /// Used instead of `object` for streams.
+    stream: Option<Box<stream::StreamBuilder>>,
+}
+
+impl Builder {
+    /// Creates a builder for type code `kind`; `None` if it is not a collection.
+    pub fn new(kind: TypeCode) -> Option<Builder> {
+        let object = match kind {
+            TypeCode::LIST
+            | TypeCode::LIST_ZIPLIST
+            | TypeCode::LIST_QUICKLIST
+            | TypeCode::LIST_QUICKLIST_2 => Object::List(List::default()),
+            TypeCode::SET | TypeCode::SET_INTSET | TypeCode::SET_LISTPACK => Object::Set(Set::default()),
+            TypeCode::HASH
+            | TypeCode::HASH_ZIPMAP
+            | TypeCode::HASH_ZIPLIST
+            | TypeCode::HASH_LISTPACK
+            | TypeCode::HASH_EXPIRING
+            | TypeCode::HASH_METADATA
+            | TypeCode::HASH_LISTPACK_EX => Object::Hash(Hash::default()),
+            TypeCode::ZSET | TypeCode::ZSET_2 | TypeCode::ZSET_ZIPLIST | TypeCode::ZSET_LISTPACK => {
+                Object::SortedSet(SortedSet::default())
+            }
+            TypeCode::STREAM_LISTPACKS | TypeCode::STREAM_LISTPACKS_2 | TypeCode::STREAM_LISTPACKS_3 => {
+                Object::Stream(Stream::default())
+            }
+            _ => return None,
+        };
+        let stream = matches!(object, Object::Stream(_)).then(Box::default);
+        Some(Builder { kind, object, stream })
+    }
+
+    /// Adds the next part. Untrusted bytes are fully validated.
+    pub fn push(&mut self, part: Part<'_>, policy: &EncodingPolicy) -> Result<(), Malformed> {
+        if let Some(stream) = &mut self.stream {
+            return stream.push(part);
+        }
+        match &mut self.object {
+            Object::List(list) => list::push(list, self.kind, part, policy),
+            Object::Set(set) => set::push(set, self.kind, part, policy),
+            Object::Hash(hash) => hash::push(hash, self.kind, part, policy),
+            Object::SortedSet(set) => sorted_set::push(set, self.kind, part, policy),
+            Object::Stream(_) => Err(UNEXPECTED),
+        }
+    }
+
+    /// Returns the collection; `None` if it is empty, since old servers could save keys with empty
+    /// collections.
+    pub fn finish(self) -> Result<Option<Object>, Malformed> {
+        if let Some(stream) = self.stream {
+            return Ok(Some(Object::Stream(stream.finish()?)));
+        }
+        let empty = match &self.object {
+            Object::List(list) => tanist_keyspace::Collection::is_empty(list),
+            Object::Set(set) => tanist_keyspace::Collection::is_empty(set),
+            Object::Hash(hash) => tanist_keyspace::Collection::is_empty(hash),
+            Object::SortedSet(set) => tanist_keyspace::Collection::is_empty(set),
+            Object::Stream(_) => false,
+        };
+        Ok((!empty).then_some(self.object))
+    }
+}
+
+/// Parses an untrusted listpack.
+fn pack(bytes: &[u8]) -> Result<Listpack, Malformed> {
+    Listpack::from_bytes(bytes).map_err(|_| Malformed("invalid listpack"))
+}
+
+/// The part does not belong to a value of this type.
+const UNEXPECTED: Malformed = Malformed("unexpected content for this type");
