@@ -151,7 +151,7 @@ impl Ctx<'_> {
     /// Logs `args` instead of the received command.
     pub(crate) fn effect(&mut self, args: &[&[u8]]) {
         self.no_effect();
-        self.node.log.add_effect(&self.node.repl, self.session.db, args);
+        self.node.log.add_effect(self.session.db, args);
     }
 
     /// Keeps the command out of the log although it changed something: the change is local to this node.

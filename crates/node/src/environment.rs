@@ -102,7 +102,7 @@ impl Environment for NodeEnvironment<'_> {
     }
 
     fn add_effect(&mut self, db: DbIndex, args: &[&[u8]]) {
-        self.log.add_effect(self.repl, db, args);
+        self.log.add_effect(db, args);
     }
 
     fn commit_effects(&mut self) {

@@ -1,8 +1,8 @@
 //! What follows every input: all entry points of the node end here.
 
 use crate::clients::session::SessionId;
+use crate::commit::{Copies, Positions};
 use crate::input::Stopped;
-use crate::log::gate::Revealed;
 use crate::node::Node;
 use crate::output::Outputs;
 use tanist_types::Now;
@@ -22,40 +22,70 @@ impl Node {
         }
         self.save_emptied(now, outs);
         self.clients.broadcast_changes(outs);
-        // The effects of a suspended script are not in the log yet.
-        if !self.scripting.is_suspended() {
-            self.clients.recent_changes.logged(self.log.end());
-        }
+        self.note_logged_changes();
         let is_frozen = self.is_log_frozen();
-        self.log.confirm_reads(&mut self.repl, is_frozen, now);
+        self.commit.leases.renew(&mut self.log, is_frozen, now.mono);
+        if self.commit.awaits_entry() {
+            self.confirm_reads();
+        }
         self.send_log(now, outs);
         self.output_removed_values(outs);
         self.clients.count_sent(outs, before, &mut self.stats);
         self.follow_up(outs);
-        let revealed = self.revealed();
-        if !self.log.gate.is_open(revealed) {
-            self.pass_gate(revealed, before, now, outs);
+        let at = self.positions();
+        if !self.commit.is_open(at) {
+            self.pass_gate(at, before, now, outs);
         }
         if !self.config_changes.is_empty() {
             self.continue_config_changes(now, outs);
         }
+        debug_assert_eq!(self.check(), Ok(()));
     }
 
-    /// What output for clients may reveal, if some of it must wait.
+    /// Returns the positions that decide whether output may leave. Only that of a primary waits.
     #[inline]
-    pub(crate) fn revealed(&self) -> Option<Revealed> {
-        let revealed = self.log.revealed(&self.config, &self.repl)?;
-        Some(revealed.with_unlogged(self.scripting.has_unlogged_effects()))
+    pub(crate) fn positions(&self) -> Positions {
+        let written = self.log.written(&self.config);
+        let waits = written.is_some() || self.log.syncs_always(&self.config) || self.log.has_members();
+        let rule =
+            || self.copies().rule(written, self.log.file.is_stalled(), self.scripting.has_unlogged_effects());
+        Positions { end: self.log.end(), rule: (waits && !self.is_replica()).then(rule) }
+    }
+
+    #[inline]
+    pub(crate) fn copies(&self) -> Copies<'_> {
+        self.repl.copies(&self.log)
+    }
+
+    /// Records which keys the new entries have changed, if reads depend on that.
+    #[inline]
+    fn note_logged_changes(&mut self) {
+        let changed = &mut self.clients.changed_keys;
+        if !self.repl.commits_by_quorum(&self.log) {
+            self.commit.recent_changes.stop(changed);
+        } else if !self.scripting.is_suspended() {
+            // Otherwise the effects of the script are not in the log yet.
+            self.commit.recent_changes.logged(changed, self.log.end());
+        }
+    }
+
+    /// Q1: lets the held replies wait for the last of the entries that are about to be sent. If there is none, a request
+    /// for acknowledgements is appended, unless one is on its way.
+    fn confirm_reads(&mut self) {
+        let flushed = self.repl.replicas.flushed;
+        let is_request = self.log.end() == flushed;
+        if is_request && self.commit.may_request_confirmation(self.copies().received()) {
+            self.request_acks();
+        }
+        if self.log.end() != flushed {
+            self.commit.confirm_with(self.log.end(), is_request);
+        }
     }
 
     /// Holds and releases output. What is held counts for the limits of its session.
-    fn pass_gate(&mut self, revealed: Option<Revealed>, before: usize, now: Now, outs: &mut Outputs) {
-        if let Some(revealed) = revealed {
-            self.clients.recent_changes.committed(revealed.up_to);
-            self.repl.note_committed(revealed.up_to);
-        }
-        self.log.gate_outputs(revealed, &mut self.clients.sessions, before, now, outs);
-        while let Some(id) = self.log.gate.next_resized() {
+    fn pass_gate(&mut self, at: Positions, before: usize, now: Now, outs: &mut Outputs) {
+        self.commit.gate_outputs(at, &mut self.clients.sessions, before, now.mono, outs);
+        while let Some(id) = self.commit.next_resized() {
             self.clients.count_client(id, now.mono, &mut self.stats, outs);
             self.clients.enforce_output_limit(id, &self.config, now.mono, &mut self.stats, outs);
         }
@@ -65,27 +95,17 @@ impl Node {
     /// were added after the end of a step.
     pub(crate) fn send_in_order(&mut self, id: SessionId, first: usize, now: Now, outs: &mut Outputs) {
         self.clients.count_sent(outs, first, &mut self.stats);
+        let at = self.positions();
         let Some(session) = self.clients.sessions.get_mut(id) else { return };
         for output in outs.split_off(first) {
-            self.log.pass_in_order(session, output, now, outs);
+            self.commit.pass_in_order(at, session, output, now.mono, outs);
         }
     }
 
-    /// Does what components have asked for, after each command and input.
+    /// Runs the delayed commands again, if a component has asked for that. Called after each command and input.
     #[inline]
     pub(crate) fn follow_up(&mut self, outs: &mut Outputs) {
-        if outs.has_followups() {
-            self.follow_up_now(outs);
-        }
-    }
-
-    #[cold]
-    fn follow_up_now(&mut self, outs: &mut Outputs) {
-        let followups = outs.take_followups();
-        if followups.refresh_gates {
-            self.refresh_gates();
-        }
-        if followups.release_paused {
+        if outs.take_release() {
             self.clients.release_paused(outs);
         }
     }

@@ -20,6 +20,7 @@
 
 mod clients;
 mod commands;
+mod commit;
 mod config_changes;
 mod context;
 mod dispatch;
@@ -27,6 +28,7 @@ mod environment;
 mod epilogue;
 mod host;
 mod input;
+mod invariants;
 mod log;
 
 mod memory;

@@ -3,6 +3,7 @@
 
 use crate::clients::Clients;
 use crate::clients::session::{Session, SessionId, SessionKind};
+use crate::commit::Commit;
 use crate::config_changes::ConfigChanges;
 use crate::context::Handler;
 use crate::host::HostInfo;
@@ -54,6 +55,7 @@ pub struct Node {
     pub(crate) data: Keyspace,
     pub(crate) clients: Clients,
     pub(crate) log: Log,
+    pub(crate) commit: Commit,
     pub(crate) repl: Repl,
     pub(crate) memory: Memory,
     pub(crate) stats: Stats,
@@ -64,10 +66,6 @@ pub struct Node {
     pub(crate) migration: Migrations,
     pub(crate) shutdown: Shutdowns,
     pub(crate) debug: DebugSwitches,
-    /// A check other than authentication may reject or delay commands (see `gates`).
-    pub(crate) gated: bool,
-    /// Quorum commit is the only reason for `gated`.
-    pub(crate) only_quorum_gates: bool,
     next_cron: Mono,
 }
 
@@ -108,6 +106,7 @@ impl Node {
             data: Keyspace::new(seeds.hash, config.databases.min(u32::from(u16::MAX)) as u16),
             clients: Clients::new(&config),
             log,
+            commit: Commit::default(),
             repl,
             memory: Memory::default(),
             stats: Stats::new(table.len(), Thresholds::of(&config)),
@@ -124,8 +123,6 @@ impl Node {
                 skip_checksums: false,
                 cron_paused: false,
             },
-            gated: false,
-            only_quorum_gates: false,
             next_cron: now.mono + CRON,
             config,
         };
@@ -133,7 +130,7 @@ impl Node {
         node.stats.track_times(node.config.latency_tracking);
         node.data.record_created(node.clients.notifies(b'n'));
         node.refresh_stamp(now);
-        node.refresh_gates();
+        node.commit.leases.configure(&node.config);
         node.clients.memory.configure(&node.config);
         node
     }
@@ -277,7 +274,7 @@ impl Node {
 
     /// The session that applies the primary's log; `self.clients.sessions` does not contain it.
     pub(crate) fn primary_session(&self) -> Option<&Session> {
-        self.repl.upstream.as_ref()?.session()
+        self.repl.role.upstream()?.session()
     }
 
     /// Removes a closed session and all its state.
@@ -289,7 +286,7 @@ impl Node {
             self.repl.take_waiter(id);
             self.clients.blocking.forget(id);
             self.clients.buffers.forget(id);
-            self.log.gate.forget(&session, &self.clients.sessions);
+            self.commit.forget(&session, &self.clients.sessions);
             self.clients.memory.uncount(&session);
             self.clients.stop_tracking(id, session.tracking.take());
             self.scripting.keep_session(session);
@@ -323,8 +320,8 @@ impl Node {
         match self.clients.note_buffers(id, sizes, now.mono) {
             None => {}
             Some(SessionKind::Replica) => {
-                self.repl.replicas.note_unsent(LinkId(id.0), sizes.2 as u64);
-                self.repl.drop_slow_replicas(&self.log, &mut self.stats, now, outs);
+                self.repl.replicas.links.note_unsent(LinkId(id.0), sizes.2 as u64);
+                self.repl.replicas.drop_slow_replicas(&self.log, &mut self.stats, now, outs);
             }
             Some(SessionKind::Normal | SessionKind::Pubsub) => {
                 self.clients.count_client(id, now.mono, &mut self.stats, outs);
@@ -364,14 +361,13 @@ impl Node {
     /// Ends `CLIENT PAUSE`.
     pub(crate) fn unpause(&mut self, outs: &mut Outputs) {
         self.clients.pause = None;
-        self.refresh_gates();
         self.clients.release_paused(outs);
     }
 
     /// Whether the log is frozen, `PING` included: in a switchover both logs must end at the same position,
     /// and in a shutdown no replica may get ahead of the final save, or it needs a full resync.
     pub(crate) fn is_log_frozen(&self) -> bool {
-        self.repl.holds_writes() || self.shutdown.holds_writes()
+        self.repl.role.holds_writes() || self.shutdown.holds_writes()
     }
 
     pub(crate) fn is_paused_for_expiry(&self) -> bool {

@@ -258,16 +258,8 @@ pub enum Appender {
 #[derive(Debug, Default)]
 pub struct Outputs {
     items: Vec<Output>,
-    followups: Followups,
-}
-
-/// What the rest of the node must do before the next command runs, because a component has changed its state.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub(crate) struct Followups {
-    /// The state that decides which commands may run has changed.
-    pub(crate) refresh_gates: bool,
-    /// Delayed commands may run now.
-    pub(crate) release_paused: bool,
+    /// Delayed commands may run now, because a component has changed its state.
+    releases_paused: bool,
 }
 
 impl Outputs {
@@ -294,24 +286,15 @@ impl Outputs {
         }
     }
 
-    /// Has the node check again which commands may run.
-    pub(crate) fn refresh_gates(&mut self) {
-        self.followups.refresh_gates = true;
-    }
-
-    /// Has the node check again which commands may run, and run the delayed ones.
+    /// Has the node run the delayed commands again.
     pub(crate) fn release_paused(&mut self) {
-        self.followups = Followups { refresh_gates: true, release_paused: true };
+        self.releases_paused = true;
     }
 
-    /// Whether [`Outputs::take_followups`] returns anything.
+    /// Returns whether that was requested since the last call.
     #[inline]
-    pub(crate) fn has_followups(&self) -> bool {
-        self.followups != Followups::default()
-    }
-
-    pub(crate) fn take_followups(&mut self) -> Followups {
-        std::mem::take(&mut self.followups)
+    pub(crate) fn take_release(&mut self) -> bool {
+        std::mem::take(&mut self.releases_paused)
     }
 
     pub(crate) fn len(&self) -> usize {

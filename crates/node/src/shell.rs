@@ -73,7 +73,7 @@ impl Node {
     /// small data sets take as many steps as large ones. Called after [`Node::restore_state`].
     pub fn set_scale(&mut self, divisor: usize) {
         self.saving.scale = divisor;
-        self.repl.scale = divisor;
-        self.repl.replicas.set_scale(divisor);
+        self.repl.replicas.scale = divisor;
+        self.repl.replicas.links.set_scale(divisor);
     }
 }

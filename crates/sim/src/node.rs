@@ -166,6 +166,7 @@ impl NodeProcess {
         self.handle_input(input, ctx);
         self.perform(ctx);
         ctx.watch.check_node(ctx.me, &self.node.node_status());
+        ctx.watch.fail_on_error(self.node.check().map_err(|rule| format!("W30: in {}, {rule}", ctx.me)));
         if !self.is_loading {
             self.record_data(ctx);
             self.check_files(ctx);

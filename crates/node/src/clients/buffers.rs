@@ -122,7 +122,7 @@ impl Clients {
         let mut size = s.pending_output() as u64;
         if !self.is_authenticated(id) {
             limit.hard = UNAUTHENTICATED_LIMIT;
-            size -= s.held.bytes().min(SOCKET_BUFFER) as u64;
+            size -= s.held.bytes.min(SOCKET_BUFFER) as u64;
         }
         if limit.soft == 0 || size < limit.soft {
             self.buffers.above_soft.remove(&id);

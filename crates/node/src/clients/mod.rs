@@ -2,7 +2,7 @@
 //!
 //! - `session`: the state of one connection; `describe`: its line in `CLIENT LIST`; `acl`: users and permissions.
 //! - `buffers`, `eviction`: limits on the memory of connections.
-//! - `recent_changes`: keys whose changes may still be lost.
+//! - `changed_keys`: keys whose changes are not in the log yet; `held`: output that waits for a commit.
 //! - `waiting`: clients whose command waits; `blocking`: those that wait for keys; `watch`: transactions and watched keys.
 //! - `pubsub`, `notify`: channels and keyspace events; `tracking`: client-side caching.
 //! - `http`: refuses web browsers.
@@ -10,12 +10,13 @@
 pub(crate) mod acl;
 pub(crate) mod blocking;
 pub(crate) mod buffers;
+pub(crate) mod changed_keys;
 pub(crate) mod describe;
 pub(crate) mod eviction;
+pub(crate) mod held;
 mod http;
 mod notify;
 pub(crate) mod pubsub;
-pub(crate) mod recent_changes;
 pub(crate) mod session;
 pub(crate) mod tracking;
 mod waiting;
@@ -24,9 +25,9 @@ pub(crate) mod watch;
 use acl::{Denials, Users};
 use blocking::Blocking;
 use buffers::Buffers;
+use changed_keys::ChangedKeys;
 use eviction::ClientMemory;
 use pubsub::Pubsub;
-use recent_changes::RecentChanges;
 use session::{SessionId, Sessions};
 use tanist_config::{NotifyFlags, ServerConfig};
 use tanist_types::Mono;
@@ -41,7 +42,7 @@ pub(crate) struct Clients {
     /// Classes of keyspace events that are published (`notify-keyspace-events`).
     pub(crate) events: NotifyFlags,
     pub(crate) watchers: Watchers,
-    pub(crate) recent_changes: RecentChanges,
+    pub(crate) changed_keys: ChangedKeys,
     pub(crate) tracking: tracking::Table,
     pub(crate) blocking: Blocking,
     pub(crate) monitors: Vec<SessionId>,
@@ -75,7 +76,7 @@ impl Clients {
             pubsub: Pubsub::default(),
             events: config.notify_keyspace_events,
             watchers: Watchers::default(),
-            recent_changes: RecentChanges::default(),
+            changed_keys: ChangedKeys::default(),
             tracking: tracking::Table::default(),
             blocking: Blocking::default(),
             monitors: Vec::new(),

@@ -2,11 +2,11 @@
 
 use crate::clients::acl::User;
 use crate::clients::eviction::Counted;
+use crate::clients::held::HeldOutput;
 use crate::clients::tracking::{Mode, Tracking};
 use crate::clients::watch::{Multi, WatchedKey};
 use crate::command::Command;
 use crate::input::Peer;
-use crate::log::held::HeldOutput;
 use hashbrown::HashMap;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -262,7 +262,7 @@ impl Session {
 
     /// Bytes of output that the socket has not got yet.
     pub(crate) fn pending_output(&self) -> usize {
-        self.unsent + self.held.bytes()
+        self.unsent + self.held.bytes
     }
 
     /// Estimated memory in bytes, including the shell's buffers.

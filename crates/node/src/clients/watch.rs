@@ -1,6 +1,7 @@
 //! `MULTI`, `EXEC`, `DISCARD`, `WATCH`: queued commands and watched keys.
 
 use super::Clients;
+use super::changed_keys::ChangedKeys;
 use crate::clients::session::{Session, SessionId};
 use crate::command::Command;
 use crate::table::CommandIndex;
@@ -109,7 +110,7 @@ impl Clients {
     /// commands call neither.
     #[inline]
     pub(crate) fn observes_keys(&self) -> bool {
-        self.recent_changes.is_recorded()
+        matches!(self.changed_keys, ChangedKeys::Slots(_))
             || self.blocking.has_waiters()
             || !self.watchers.is_empty()
             || self.tracking.is_watching()
@@ -118,13 +119,13 @@ impl Clients {
     /// Records a change of a key, and schedules the clients that are blocked on it.
     #[inline]
     pub(crate) fn signal(&mut self, db: DbIndex, key: &[u8]) {
-        self.recent_changes.add(key);
+        self.changed_keys.add(key);
         self.blocking.signal(db, key);
     }
 
     /// [`Clients::signal`] for all keys of a database, or of all.
     pub(crate) fn signal_all(&mut self, db: Option<DbIndex>) {
-        self.recent_changes.add_all();
+        self.changed_keys.add_all();
         self.blocking.signal_all(db);
     }
 

@@ -144,17 +144,16 @@ impl Node {
         self.stats.command_logs.trim(&self.config);
         self.configure_collections();
         self.repl.configure(&self.config, &mut self.log, now);
+        self.commit.leases.configure(&self.config);
         if ends_quorum && self.repl.commits_by_quorum(&self.log) {
             self.set_members(None, outs);
         }
-        self.repl.needs_followup = true;
         self.clients.memory.configure(&self.config);
         self.repl.follow_paths(&self.config);
         self.configure_file(now, outs);
         self.clients.trim_table(0, self.config.tracking_table_max_keys, outs);
         self.clients.buffers.recheck_all = true;
         self.memory.eviction.more = self.config.maxmemory > 0;
-        self.refresh_gates();
         outs.push(Output::Configured(config));
     }
 

@@ -46,13 +46,13 @@ impl Node {
         let syncs = |config: &ServerConfig| config.appendonly && config.appendfsync == AppendFsync::Always;
         let is_weaker =
             self.config.quorum_commit && !config.quorum_commit || syncs(&self.config) && !syncs(config);
-        is_weaker && self.log.has_open_promises(&self.config, &self.repl)
+        is_weaker && self.commit.has_open_promises(self.positions())
     }
 
     /// Puts a change into force.
     pub(super) fn apply_change(&mut self, checked: CheckedSet, now: Now, outs: &mut Outputs) {
         if self.ends_open_promises(&checked.config) {
-            self.log.close_held_sessions();
+            self.commit.close_held_sessions();
         }
         self.configure(Box::new(checked.config), now, outs);
         if checked.directives.iter().any(|d| d.name == "quorum-commit") {
@@ -102,7 +102,7 @@ impl Node {
         let must_wait = match self.config_changes.stage {
             Stage::AtShell => true,
             Stage::Draining { end, until } => {
-                now.mono < until && !self.log.has_released(end, &self.config, &self.repl)
+                now.mono < until && !self.commit.has_released(end, self.positions())
             }
             _ => false,
         };
@@ -129,7 +129,6 @@ impl Node {
         }
         if !matches!(stage, Stage::Draining { .. }) && self.ends_open_promises(&checked.config) {
             self.config_changes.stage = Stage::Draining { end: self.log.end(), until: now.mono + DRAIN_TIME };
-            outs.refresh_gates();
             return None;
         }
         if let Some(dir) = self.config_changes.dir.take() {

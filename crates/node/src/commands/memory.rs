@@ -101,7 +101,7 @@ fn figures(ctx: &Ctx<'_>) -> Vec<(Cow<'static, str>, Figure)> {
         ("total.allocated", int(m.used)),
         ("startup.allocated", int(m.startup)),
         ("replication.backlog", int(super::info::backlog_memory(node))),
-        ("replicas.repl.buffer", int(node.repl.replicas.held())),
+        ("replicas.repl.buffer", int(node.repl.replicas.links.held())),
         ("clients.slaves", int(m.replicas)),
         ("clients.normal", int(m.clients)),
         ("cluster.links", int(0)),

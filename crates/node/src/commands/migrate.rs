@@ -143,7 +143,6 @@ fn migrate(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
         error: None,
         login_rejected: false,
     });
-    ctx.node.refresh_gates();
     match (ctx.in_transaction, ctx.session.in_script) {
         (false, _) => ctx.session.waiting = Some(Waiting::Busy),
         (true, false) => suspend_transaction(ctx),
@@ -321,12 +320,12 @@ impl Node {
         if words.len() > 1 {
             self.stats.dirty_since_save += words.len() as u64 - 1;
             if migration.in_transaction {
-                if self.log.records_changes(&self.repl) {
+                if self.log.records_changes() {
                     self.scripting.add_suspended_effect(&self.log, migration.db, &words);
                 }
                 return;
             }
-            self.log.add_effect(&self.repl, migration.db, &words);
+            self.log.add_effect(migration.db, &words);
             self.log.commit_effects();
         }
     }

@@ -265,7 +265,7 @@ fn spublish(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 
 /// Logs the message for subscribers on replicas. It changes no data.
 fn relay(ctx: &mut Ctx<'_>, args: Args<'_, '_>) {
-    if ctx.node.log.records_changes(&ctx.node.repl) && !ctx.node.is_log_frozen() {
+    if ctx.node.log.records_changes() && !ctx.node.is_log_frozen() {
         ctx.node.log.rewritten = true;
         // Messages belong to no database, but Redis logs a `SELECT` of the sender's.
         ctx.node.log.effects.add(ctx.session.db, &[args.at(0), args.at(1), args.at(2)]);

@@ -53,7 +53,7 @@ fn shutdown(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
         }
         let node = &mut *ctx.node;
         node.shutdown.abort(&mut node.clients, ctx.outs)?;
-        node.repl.reopen();
+        node.repl.election.reopen();
         ctx.reply().ok();
         return Ok(());
     }

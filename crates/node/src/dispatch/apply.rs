@@ -83,7 +83,7 @@ impl Node {
                     *applied = range.end..range.end;
                     if self.log.begin_history(marker, range.len(), run.outs) {
                         // R1: replicas accept the new epoch when they reconnect, before they acknowledge anything of it.
-                        self.repl.close_replicas(run.outs);
+                        self.repl.replicas.close_all(run.outs);
                     }
                 }
             }
@@ -205,7 +205,7 @@ impl Node {
             return Err(ApplyError::new(failure));
         }
         if !self.log.is_replaying {
-            self.repl.note_unlogged_change();
+            self.repl.election.note_unlogged_change();
         }
         let source = if self.log.is_replaying { "append-only file" } else { "primary's log" };
         outs.log(

@@ -47,9 +47,12 @@ impl Node {
             Handler::Data(f) => {
                 Ctx { in_transaction, ..run.ctx(self, session, command) }.run_data(f, args, first_hash)
             }
-            Handler::Node(f) => Ctx { in_transaction, ..run.ctx(self, session, command) }.run(f, args),
+            Handler::Node(f) => {
+                let result = Ctx { in_transaction, ..run.ctx(self, session, command) }.run(f, args);
+                self.after_node_command(run, command);
+                result
+            }
         };
-        self.follow_up(run.outs);
         if monitored_after {
             self.feed_monitors(run.now, session, command, args, (run.out, run.outs), in_transaction);
         }
@@ -74,13 +77,13 @@ impl Node {
         }
         self.stats.dirty_since_save += changes.count;
         self.log.changes += changes.count;
-        if changes.count > 0 && !changes.is_rewritten && self.log.records_changes(&self.repl) {
+        if changes.count > 0 && !changes.is_rewritten && self.log.records_changes() {
             self.log.effects.add_verbatim(db, args);
         }
         if changes.count > 0 && !session.is_primary() && self.is_replica() {
             self.memory.local_expiries.note_write(&self.data, db, command, args);
             if !self.log.is_replaying {
-                self.repl.note_unlogged_change();
+                self.repl.election.note_unlogged_change();
             }
         }
         let blocks = self.clients.blocking.blocks(session);
@@ -127,10 +130,20 @@ impl Node {
         stats.time += cost;
     }
 
+    /// Follows a command that may have changed more than data.
+    fn after_node_command(&mut self, run: &mut Run<'_>, command: &Command) {
+        run.conditions = None;
+        self.follow_up(run.outs);
+        // Acknowledgements are frequent, and report themselves what they have changed.
+        if command.flags.has(Flags::ADMIN) && command.name != "replconf" {
+            self.repl.unsettle();
+        }
+    }
+
     /// Changes of consumer groups do not count as changes of their key for `WATCH`, but they do for quorum commit.
     fn note_stream_changes(&mut self, command: &Command, args: Args<'_, '_>) {
         if command.flags.has(Flags::WRITE) && self.repl.commits_by_quorum(&self.log) {
-            let changes = &mut self.clients.recent_changes;
+            let changes = &mut self.clients.changed_keys;
             // A command whose keys cannot be found has failed.
             let _ = crate::keys::visit(command, args, &mut |key| changes.add(args.at(key.index)));
         }

@@ -21,7 +21,6 @@ impl Node {
     /// the append-only file. The shell calls this before it accepts connections.
     pub fn await_file(&mut self) {
         self.log.awaits_file = true;
-        self.refresh_gates();
     }
 
     /// Creates a loader with this node's settings. It skips expired keys if `expires` is set.
@@ -39,7 +38,6 @@ impl Node {
         let mut loader = self.loader(expires, now.wall());
         loader.progress.total = size;
         self.loading = Some(loader);
-        self.refresh_gates();
     }
 
     /// Reads more bytes of the snapshot file.
@@ -71,7 +69,6 @@ impl Node {
         self.stats.load_expired_keys = expired;
         let saved = SavedLog { end: log, lineage, stream_db, checksum };
         self.repl.adopt_saved_log(&mut self.log, saved, &self.config, &mut self.rng);
-        outs.refresh_gates();
         Ok(keys)
     }
 
@@ -94,7 +91,6 @@ impl Node {
     pub fn load_files_begin(&mut self, total: u64, now: Now, outs: &mut Outputs) {
         outs.push(Output::Discard(self.data.flush_all()));
         self.log.begin_load(total, self.saving.reloading.is_none(), now);
-        outs.refresh_gates();
     }
 
     /// Loads the next bytes of the current file.
@@ -172,7 +168,7 @@ impl Node {
         let keys = self.data.total_keys() as u64;
         self.note_loaded(keys, now);
         if load.is_start() {
-            self.repl.loaded_file = LoadedFile::Log;
+            self.repl.copy.loaded_file = LoadedFile::Log;
             self.repl.restore.log_size = load.progress.total.unwrap_or_default();
             self.repl.adopt_loaded_log(&mut self.log, &self.config, &mut self.rng);
         } else {
@@ -180,7 +176,6 @@ impl Node {
             self.clients.invalidate_all(outs);
         }
         outs.push_garbage(self.data.take_garbage());
-        outs.refresh_gates();
         keys
     }
 
@@ -189,7 +184,6 @@ impl Node {
         self.log.commit_effects();
         self.log.write_file(&self.config, &self.saving, now, outs);
         self.saving.reloading = Some(reload);
-        outs.refresh_gates();
         outs.push(Output::File(FileTask::Load));
     }
 
@@ -215,7 +209,6 @@ impl Node {
     /// `DEBUG RELOAD`: saves if `save` is set, then replaces the data by the file's.
     pub(crate) fn reload_begin(&mut self, now: Now, reload: Reload, save: bool, outs: &mut Outputs) {
         self.saving.reloading = Some(reload);
-        outs.refresh_gates();
         if save {
             self.save_begin(now, SaveKind::Reload, outs);
         } else {

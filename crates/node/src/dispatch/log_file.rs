@@ -75,7 +75,7 @@ impl Node {
 
     /// Whether the data is being loaded or replaced.
     pub(crate) fn receives_data(&self) -> bool {
-        self.is_loading() || self.repl.upstream.as_ref().is_some_and(|up| up.sync().is_some())
+        self.is_loading() || self.repl.role.upstream().is_some_and(|up| up.sync().is_some())
     }
 
     /// `BGREWRITEAOF`: begins a rewrite, or schedules it if another snapshot is running. Returns whether it has begun.
@@ -115,7 +115,7 @@ impl Node {
         self.log.file_confirmed(number, now, outs);
         self.repl.release_waiters(&self.log, &mut self.clients, now, outs);
         self.repl.acknowledge_file(&self.log, now, outs);
-        if self.log.lineage.members().is_some() {
+        if self.log.has_members() {
             self.after_replication(now, outs);
         }
         self.shutdown_step(now, outs);

@@ -1,11 +1,11 @@
 //! Command processing: lookup, checks, queueing, execution, replication and statistics.
 //!
 //! A batch is processed in windows ([`window`]). Each command is looked up ([`lookup`]) and checked
-//! ([`gates`]) by what it may do ([`call_traits`]); then it runs ([`call`]) or is queued in a transaction
+//! ([`checks`]) by what it may do ([`call_traits`]); then it runs ([`call`]) or is queued in a transaction
 //! ([`queue`]). Commands from replicas are handled separately ([`replica`]). Between commands, expired keys are
 //! removed and keys are evicted ([`memory`]), and blocked clients are served ([`blocked`]).
 //!
-//! Work on files that affects several components is directed here too: [`saves`], [`loads`] and [`check`] for snapshots,
+//! Work on files that affects several components is directed here too: [`saves`], [`loads`] and [`file_check`] for snapshots,
 //! [`log_file`] for the append-only file, [`shutdown`] for the end of the process. [`apply`] runs the commands of a
 //! log, [`script`] those of scripts, and [`suspended`] continues scripts after a pause.
 
@@ -13,8 +13,8 @@ mod apply;
 mod blocked;
 mod call;
 mod call_traits;
-mod check;
-mod gates;
+mod checks;
+mod file_check;
 mod loads;
 mod log_file;
 mod lookup;
@@ -24,6 +24,7 @@ mod permissions;
 mod queue;
 mod replica;
 mod replication;
+mod role;
 mod saves;
 mod script;
 mod shutdown;
@@ -33,12 +34,13 @@ mod window;
 use crate::clients::buffers::{close_for_large_replies, reply_limit};
 use crate::clients::session::{ReplyMode, Session, SessionId, SessionKind, Waiting, apply_reply_mode};
 use crate::command::{Command, Flags};
+use crate::commit::BatchReply;
 use crate::context::Ctx;
 use crate::error::Error;
 use crate::input::{BatchResult, Next, Stopwatch};
 use crate::node::Node;
 use crate::output::{Output, Outputs};
-use gates::Gate;
+use checks::{Conditions, Verdict};
 use queue::is_queued;
 use std::time::Duration;
 use tanist_resp::{Args, Batch, Reply};
@@ -46,6 +48,7 @@ use tanist_types::Now;
 
 pub(crate) use call_traits::CallTraits;
 pub(crate) use queue::QueueRun;
+pub(crate) use role::NewRole;
 pub(crate) use window::{Prepared, WINDOW};
 
 impl Node {
@@ -90,6 +93,7 @@ impl Node {
             // Clients blocked on keys may need to see this session like any other.
             self.clients.sessions.put_back(session);
             self.serve_ready(run.now, watch, run.outs);
+            run.conditions = None;
             session = match self.clients.sessions.take(id) {
                 Some(session) => session,
                 None => return BatchResult { done: batch.len(), next: Next::Close },
@@ -112,22 +116,11 @@ impl Node {
         let has_written = session.last_write != last_write && self.log.changes != changes;
         self.clients.sessions.put_back(session);
         self.clients.count_client(id, now.mono, &mut self.stats, outs);
-        let revealed = self.revealed();
-        if !self.log.gate.is_open(revealed) {
-            let clients = &mut self.clients;
-            self.log.gate.close_void(&mut clients.sessions, sent, outs);
-            result = self.log.hold_reply(
-                revealed,
-                &self.repl,
-                clients,
-                id,
-                out,
-                begin,
-                result,
-                has_written,
-                now,
-                watch,
-            );
+        let at = self.positions();
+        if !self.commit.is_open(at) {
+            self.commit.close_void(&mut self.clients.sessions, sent, outs);
+            let reply = BatchReply { session: id, out, begin, next: result.next, has_written };
+            result.next = self.commit.hold_reply(at, reply, &mut self.clients, now.mono, watch);
         }
         self.end_step(now, sent, outs);
         if waits_for_replies {
@@ -211,28 +204,28 @@ impl Node {
         let resolved = self.resolve(args, prepared.index);
         session.last_command = resolved.as_ref().ok().map(|&(_, command)| command);
         match resolved {
-            Ok((index, command)) => match self.check(run, session, args, index, command) {
-                Gate::Hold => {
+            Ok((index, command)) => match self.admit(run, session, args, index, command) {
+                Verdict::Hold => {
                     session.waiting = Some(Waiting::Paused);
                     return false;
                 }
-                Gate::Refuse(error) => {
+                Verdict::Refuse(error) => {
                     self.stats.commands[index.slot()].rejected += 1;
                     let error = self.abort_exec(session, command, error);
                     self.refuse(run.out, session, &error);
                 }
-                Gate::Close => session.close_after_reply = true,
-                Gate::Pass if session.multi.is_some() && is_queued(command) => {
+                Verdict::Close => session.close_after_reply = true,
+                Verdict::Pass if session.multi.is_some() && is_queued(command) => {
                     self.queue(run, session, index, command, args);
                 }
-                Gate::Pass
+                Verdict::Pass
                     if (command.flags.has(Flags::ADMIN) || session.multi.is_some())
                         && self.waits_for_replies(run, session, command) =>
                 {
                     run.waits_for_replies = true;
                     return false;
                 }
-                Gate::Pass => {
+                Verdict::Pass => {
                     self.call(run, session, args, index, command, prepared.hash, false);
                     if !self.log.effects.is_empty() {
                         self.log.commit_effects();
@@ -268,13 +261,13 @@ impl Node {
     ) -> bool {
         run.is_retry = true;
         match self.resolve(args, self.table.find(args.at(0))) {
-            Ok((index, command)) => match self.check(run, session, args, index, command) {
-                Gate::Hold | Gate::Close => return false,
-                Gate::Refuse(error) => {
+            Ok((index, command)) => match self.admit(run, session, args, index, command) {
+                Verdict::Hold | Verdict::Close => return false,
+                Verdict::Refuse(error) => {
                     self.stats.commands[index.slot()].rejected += 1;
                     self.refuse(run.out, session, &error);
                 }
-                Gate::Pass => {
+                Verdict::Pass => {
                     self.call(run, session, args, index, command, None, false);
                     if !self.log.effects.is_empty() {
                         self.log.commit_effects();
@@ -314,6 +307,8 @@ pub(crate) struct Run<'a> {
     watch: &'a dyn Stopwatch,
     /// The lengths of `out` and `outs` at the beginning.
     began: (usize, usize),
+    /// The state of the node for the checks of commands, unless a command may have changed it.
+    conditions: Option<Conditions>,
     /// The batch has stopped before a command that runs when the session's earlier replies have left.
     waits_for_replies: bool,
     /// The command of a blocked client runs again; `MONITOR` has already shown it.
@@ -338,6 +333,7 @@ impl<'a> Run<'a> {
             outs,
             watch,
             began,
+            conditions: None,
             waits_for_replies: false,
             is_retry: false,
             timed: Duration::ZERO,

@@ -20,7 +20,7 @@ impl Node {
             || self.data.snapshot_active()
             || self.scripting.is_suspended()
             || self.log.is_replaying
-            || self.repl.stalls.has_partial_entry()
+            || self.repl.copy.stalls.has_partial_entry()
     }
 
     /// The metadata of a snapshot that is taken now.
@@ -85,7 +85,7 @@ impl Node {
     /// Runs one slice of a save.
     pub(crate) fn save_slice(&mut self, now: Now, outs: &mut Outputs, watch: &dyn Stopwatch) {
         if self.saving.produce(&self.config, &mut self.data, &self.stats, now, outs, watch) {
-            self.saving.write_chunk(&mut self.repl, outs);
+            self.saving.write_chunk(|new| self.repl.has_recorded(new.checksum, &mut new.state), outs);
         }
     }
 

@@ -51,8 +51,8 @@ impl Node {
     /// Whether a switchover from this node can begin or is not complete yet.
     fn expects_switchover(&self) -> bool {
         match self.repl.disk.has_failed() {
-            true => self.repl.can_leave_failed_disk(&self.log, &self.clients),
-            false => self.repl.can_hand_over(&self.log, &self.clients),
+            true => self.repl.can_leave_failed_disk(&self.log, &self.commit, &self.clients),
+            false => self.repl.can_hand_over(&self.log, &self.commit, &self.clients),
         }
     }
 
@@ -73,7 +73,6 @@ impl Node {
             LogLevel::Warning,
             "The data cannot be saved: waiting for a switchover before shutting down.",
         );
-        outs.refresh_gates();
         outs.release_paused();
         self.after_replication(now, outs);
         true
@@ -87,10 +86,9 @@ impl Node {
             ending.is_copy = is_copy;
         }
         let has_time = self.shutdown.running.as_ref().is_some_and(|ending| ending.deadline() > now.mono);
-        if has_time && !self.repl.have_all(&self.log) {
+        if has_time && !self.repl.replicas.have_all(&self.log) {
             outs.log(LogLevel::Notice, "The shutdown waits until the replicas have caught up.");
         }
-        outs.refresh_gates();
         if !self.receives_data() {
             // As long as a replica receives writes, something is not on its disk.
             self.disconnect_from_primary("this node is shutting down", now, outs);
@@ -133,7 +131,7 @@ impl Node {
 
     /// Whether elections need the votes of a majority: with quorum commit or `pick-policy majority`.
     fn is_counted_by_majority(&self) -> bool {
-        self.log.lineage.members().is_some() || self.repl.election.durable().majority
+        self.log.has_members() || self.repl.election.durable().majority
     }
 
     /// Continues the shutdown as far as possible. Called after acknowledgements, deadlines and saves.
@@ -144,16 +142,16 @@ impl Node {
             if !self.is_replica() {
                 outs.log(LogLevel::Warning, "No other member was promoted: shutting down as the primary.");
             }
-            self.repl.needs_followup = true;
+            self.repl.unsettle();
             self.stop_writes(now, outs);
         }
         let has_record = self.is_counted_by_majority() || self.file_end_to_record().is_some();
         // E2: data with a part of an entry is not saved. The files stay as they are.
-        let is_partial = self.repl.stalls.has_partial_entry();
+        let is_partial = self.repl.copy.stalls.has_partial_entry();
         let (receives_data, can_save) = (self.receives_data() || is_partial, !self.snapshot_running());
         let Some(ending) = &mut self.shutdown.running else { return };
-        if ending.end_wait_for_replicas(now.mono, || self.repl.have_all(&self.log)) {
-            self.repl.log_lagging_replicas(&self.log, now, outs);
+        if ending.end_wait_for_replicas(now.mono, || self.repl.replicas.have_all(&self.log)) {
+            self.repl.replicas.log_lagging_replicas(&self.log, now, outs);
             self.log.sync_file(&self.config, &self.saving, now, outs);
         }
         if ending.awaits_file()

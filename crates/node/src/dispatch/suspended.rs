@@ -20,7 +20,7 @@ impl Node {
         let closed = suspended.closed_session.take();
         let is_closed = closed.is_some();
         let Some(mut session) = closed.or_else(|| self.clients.sessions.take(suspended.session)) else {
-            self.scripting.suspend(suspended, outs);
+            self.scripting.suspend(suspended);
             return;
         };
         self.log.effects = std::mem::take(&mut suspended.effects);
@@ -31,7 +31,7 @@ impl Node {
             suspended.awaits_target = self.awaits_target();
             suspended.effects = std::mem::take(&mut self.log.effects);
             self.put_away(session, is_closed, &mut suspended);
-            self.scripting.suspend(suspended, outs);
+            self.scripting.suspend(suspended);
             return;
         }
         let Suspended { queue, discard_reply, held, .. } = *suspended;
@@ -120,7 +120,7 @@ impl Node {
             outs.push(Output::Resume(id));
         }
         outs.release_paused();
-        if let Some(up) = &mut self.repl.upstream {
+        if let Some(up) = self.repl.role.upstream_mut() {
             up.set_held(HeldBy::Suspended, false, now, outs);
         }
         self.flush_after_suspension(now, outs);

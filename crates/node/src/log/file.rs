@@ -270,9 +270,7 @@ impl Log {
 
     /// Whether writes cannot be acknowledged before a rewrite has ended. Members of quorum commit may have other disks.
     pub(crate) fn awaits_rewrite(&self, config: &ServerConfig) -> bool {
-        self.file.gap.is_some()
-            && config.appendfsync == AppendFsync::Always
-            && self.lineage.members().is_none()
+        self.file.gap.is_some() && config.appendfsync == AppendFsync::Always && !self.has_members()
     }
 
     /// Why writes are refused.
@@ -354,7 +352,7 @@ impl Log {
         if by == Appender::Syncer && self.file.stage == Stage::Complete || end.0 - requested.0 >= SYNC_BYTES {
             self.confirm_file(config, saving, now, outs);
         }
-        self.note_slow_disk(now.mono, outs);
+        self.note_slow_disk(now.mono);
     }
 
     /// Requests a confirmation of everything written so far, durable as `appendfsync` says.
@@ -388,17 +386,16 @@ impl Log {
         if is_due && is_behind && file.accepts_tasks() {
             self.confirm_file(config, saving, now, outs);
         }
-        self.note_slow_disk(now.mono, outs);
+        self.note_slow_disk(now.mono);
     }
 
     /// Makes writes wait while the disk is too slow: what a crash can lose and what the log keeps must stay small.
-    fn note_slow_disk(&mut self, now: Mono, outs: &mut Outputs) {
+    fn note_slow_disk(&mut self, now: Mono) {
         let file = &mut self.file;
         let late = file.requests.front().is_some_and(|request| now.since(request.at) >= MAX_DELAY);
         if (late || file.unconfirmed() >= MAX_UNCONFIRMED) && !file.is_slow && file.failure.is_none() {
             file.delays += 1;
             file.is_slow = true;
-            outs.refresh_gates();
         }
     }
 

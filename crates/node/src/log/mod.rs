@@ -5,23 +5,18 @@
 //!   `failure`: decides whether that log continues after an error.
 //! - `file`: writes the append-only file; `rewrite`: replaces its beginning by a snapshot; `load`: loads it;
 //!   `location`: where it is; `written`: which of its entries replies wait for, if not for a sync.
-//! - `gate`: output for clients that waits until entries are durable; `held`: its queues.
 
 pub(crate) mod apply;
 pub(crate) mod effects;
 pub(crate) mod failure;
 pub(crate) mod file;
-pub(crate) mod gate;
-pub(crate) mod held;
 pub(crate) mod load;
 pub(crate) mod location;
 pub(crate) mod rewrite;
 pub(crate) mod written;
 
-use crate::replication::Repl;
 use effects::Effects;
 use file::LogFile;
-use gate::ReplyGate;
 use load::FileLoad;
 use rewrite::Rewrites;
 use tanist_replication::{AckRequest, Backlog, Lineage, LogEnd};
@@ -51,14 +46,15 @@ pub(crate) struct Log {
     pub(crate) is_replaying: bool,
     /// The node is starting and [`crate::Node::open_file`] has not been called yet.
     pub(crate) awaits_file: bool,
-    pub(crate) gate: ReplyGate,
+    /// Entries come from this node's commands, because it is the primary. Otherwise they come from another log.
+    pub(crate) takes_effects: bool,
     /// Entries recorded for tests.
     #[cfg(test)]
     pub(crate) recorded: Option<Vec<u8>>,
 }
 
 impl Log {
-    pub(crate) fn new(backlog: Backlog, lineage: Lineage) -> Log {
+    pub(crate) fn new(backlog: Backlog, lineage: Lineage, takes_effects: bool) -> Log {
         Log {
             backlog,
             lineage,
@@ -72,7 +68,7 @@ impl Log {
             load: None,
             is_replaying: false,
             awaits_file: false,
-            gate: ReplyGate::default(),
+            takes_effects,
             #[cfg(test)]
             recorded: None,
         }
@@ -89,9 +85,21 @@ impl Log {
         self.lineage.key(self.end())
     }
 
+    /// Whether the group uses quorum commit at the end of the log.
+    #[inline]
+    pub(crate) fn has_members(&self) -> bool {
+        self.lineage.members().is_some()
+    }
+
+    /// Keeps a backlog for as long as another node sends the entries.
+    pub(crate) fn keep_for_primary(&mut self, now: Mono) {
+        self.backlog.activate();
+        self.backlog.note_replicas(true, now);
+    }
+
     /// When the backlog is freed because it has no replicas. The append-only file and quorum commit need it without them.
     pub(crate) fn backlog_deadline(&self) -> Option<Mono> {
-        self.backlog.deadline().filter(|_| !self.file.is_on() && self.lineage.members().is_none())
+        self.backlog.deadline().filter(|_| !self.file.is_on() && !self.has_members())
     }
 
     /// The log position of a snapshot that begins now.
@@ -123,12 +131,12 @@ impl Log {
 
     /// Returns whether this node's own changes become entries: only on a primary, and not before anything reads them.
     #[inline]
-    pub(crate) fn records_changes(&self, repl: &Repl) -> bool {
+    pub(crate) fn records_changes(&self) -> bool {
         #[cfg(test)]
         if self.recorded.is_some() {
             return true;
         }
-        self.backlog.active() && !repl.is_replica() && !self.is_replaying
+        self.backlog.active() && self.takes_effects && !self.is_replaying
     }
 
     /// Whether writes of clients must wait for the append-only file.
@@ -137,8 +145,8 @@ impl Log {
     }
 
     /// Adds an effect to the entry that is being built.
-    pub(crate) fn add_effect(&mut self, repl: &Repl, db: DbIndex, args: &[&[u8]]) {
-        if self.records_changes(repl) {
+    pub(crate) fn add_effect(&mut self, db: DbIndex, args: &[&[u8]]) {
+        if self.records_changes() {
             self.effects.add(db, args);
         }
     }

@@ -147,7 +147,6 @@ impl Log {
     /// Continues or begins the append-only file after the start. See [`crate::Node::open_file`].
     pub(crate) fn open_file(&mut self, config: &ServerConfig, found: FoundFiles, outs: &mut Outputs) {
         self.awaits_file = false;
-        outs.refresh_gates();
         outs.push(Output::File(FileTask::Enter(Location::of(config))));
         self.file.place = Place::at(Location::of(config));
         (self.file.manifest, self.file.names) = (found.manifest, found.names);
@@ -186,7 +185,7 @@ impl Log {
     /// failed so often that it would not be tried again for minutes.
     pub(super) fn insist_on_first_rewrite(&mut self, config: &ServerConfig, now: Now, outs: &mut Outputs) {
         let is_given_up = self.file.stage == Stage::Planned && now.mono < self.rewrites.paused_until;
-        let is_promised = config.appendfsync == AppendFsync::Always && self.lineage.members().is_none();
+        let is_promised = config.appendfsync == AppendFsync::Always && !self.has_members();
         if is_given_up && is_promised && self.file.gap.is_none() {
             self.file.gap = Some(Gap::NoBase(LogPos::ZERO));
             self.rewrites.paused_until = now.mono + GAP_PAUSE;
@@ -361,7 +360,6 @@ impl Log {
                 self.list_files(outs);
                 let listed = self.file.request(self.selected, false, now.mono, outs);
                 self.rewrites.before = Some(Before { manifest, base_size, size: size_before, file, listed });
-                outs.refresh_gates();
             }
             number
         });

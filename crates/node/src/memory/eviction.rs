@@ -286,10 +286,10 @@ impl Remover<'_> {
         self.data.db_mut(db).remove(key, hash);
         self.stats.evicted_keys += 1;
         if self.repl.is_replica() {
-            self.repl.note_unlogged_change();
+            self.repl.election.note_unlogged_change();
         }
         let verb: &[u8] = if self.config.lazyfree_lazy_eviction { b"UNLINK" } else { b"DEL" };
-        self.log.add_effect(self.repl, db, &[verb, key]);
+        self.log.add_effect(db, &[verb, key]);
         // Each eviction is a separate log entry, not part of a transaction.
         self.log.commit_effects();
         self.clients.invalidate(key, ChangedBy::NoClient, self.outs);

@@ -99,7 +99,7 @@ impl MemoryUsers<'_> {
             tracking: self.clients.tracking.memory() as u64,
             scripts: (scripts.1 + libraries.1) as u64,
             backlog,
-            surplus: log - backlog + self.repl.replicas.held(),
+            surplus: log - backlog + self.repl.replicas.links.held(),
             ..Parts::default()
         }
     }

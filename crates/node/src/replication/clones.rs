@@ -3,7 +3,7 @@
 //! Rule (`docs/internals/invariants.md`): B4.
 
 use super::Repl;
-use super::quorum::SILENCE;
+use crate::commit::SILENCE;
 use crate::log::Log;
 use tanist_replication::{LastKnown, LinkId, Member, ReplicaLink, Roster};
 use tanist_types::{Epoch, LogPos, NodeId, Now, Sighting};
@@ -11,7 +11,7 @@ use tanist_types::{Epoch, LogPos, NodeId, Now, Sighting};
 impl Repl {
     /// Whether the replica that requests the log has the id of a member, but cannot be that member.
     pub(crate) fn is_clone(&self, link: LinkId, log: &Log, now: Now) -> bool {
-        let Some(link) = self.replicas.get(link).filter(|_| self.commits_by_quorum(log)) else {
+        let Some(link) = self.replicas.links.get(link).filter(|_| self.commits_by_quorum(log)) else {
             return false;
         };
         let Some(new) = link.info.epochs.and_then(|(_, accepted)| process_of(link, accepted)) else {
@@ -26,7 +26,7 @@ impl Repl {
         let own = self.election.durable();
         new.node == own.node
             || own.roster.get(new.node).is_some_and(|known| known.process.rules_out(&new))
-            || self.replicas.attached().any(is_twin)
+            || self.replicas.links.attached().any(is_twin)
     }
 
     /// Appends the roster to the log if it has changed.
@@ -37,7 +37,7 @@ impl Repl {
             let known = before.get(member.id);
             let processes = known.map(|known| known.process).into_iter().chain(self.process(member.id));
             let process = processes.max_by_key(|process| process.boot.0)?;
-            let address = self.address_of(member.id).or_else(|| known?.address.clone());
+            let address = self.copies(log).address_of(member.id).or_else(|| known?.address.clone());
             Some(LastKnown { process, address })
         };
         let roster = Roster(members.nodes().iter().filter_map(last_known).collect());
@@ -55,7 +55,7 @@ impl Repl {
         if node == own.node {
             return Some(Sighting { node, boot: own.boot, run: self.election.run(), epoch });
         }
-        let links = self.replicas.online().filter(|(_, link)| link.acked().received > LogPos::ZERO);
+        let links = self.replicas.links.online().filter(|(_, link)| link.acked().received > LogPos::ZERO);
         links.filter_map(|(_, link)| process_of(link, epoch)).filter(|process| process.node == node).last()
     }
 }

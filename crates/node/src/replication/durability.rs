@@ -3,6 +3,7 @@
 //! Rules (`docs/internals/invariants.md`): B3, T1.
 
 use super::{LoadedFile, Repl};
+use crate::commit::Copies;
 use crate::log::Log;
 use tanist_config::ServerConfig;
 use tanist_config::choice::AppendFsync;
@@ -10,13 +11,28 @@ use tanist_replication::{LogEnd, Sender};
 use tanist_types::{LogPos, Now};
 
 impl Repl {
+    /// Returns the copies of the log, from which follows what is committed.
+    #[inline]
+    pub(crate) fn copies<'a>(&'a self, log: &'a Log) -> Copies<'a> {
+        let confirmed = log.file.confirmed().filter(|_| self.settings.syncs_always);
+        let synced = log.lineage.members().and_then(|_| self.counted_on_disk(log));
+        Copies {
+            lineage: &log.lineage,
+            end: log.end(),
+            counted: synced.or(confirmed).unwrap_or(log.end()),
+            syncs: confirmed.is_some(),
+            own: self.election.durable(),
+            replicas: &self.replicas.links,
+        }
+    }
+
     /// The end of the log that counts, if only synced entries do. After a full resync none does until the new base file
     /// is complete, and on a member that has promoted itself none does until its epoch is durable (T1).
     pub(crate) fn counted_on_disk(&self, log: &Log) -> Option<LogPos> {
-        if self.election.leads_unstored_epoch() && log.lineage.members().is_some() {
+        if self.election.leads_unstored_epoch() && log.has_members() {
             return Some(LogPos::ZERO);
         }
-        let is_limited = self.counts_synced || self.election.relies_on_disk();
+        let is_limited = self.copy.counts_synced || self.election.relies_on_disk();
         // The state file vouches for the files in its own directory.
         let is_elsewhere = log.file.place.has_moved() && self.election.relies_on_disk();
         is_limited.then(|| log.file.durable().filter(|_| !is_elsewhere).unwrap_or_default())
@@ -28,7 +44,7 @@ impl Repl {
         let syncs_all = config.appendonly
             && config.appendfsync == AppendFsync::Always
             && !config.no_appendfsync_on_rewrite;
-        self.counts_synced = syncs_all && (self.counts_synced || log.file.durable().is_some());
+        self.copy.counts_synced = syncs_all && (self.copy.counts_synced || log.file.durable().is_some());
         if log.file.place.has_moved() {
             return self.election.stop_relying_on_disk();
         }
@@ -36,8 +52,8 @@ impl Repl {
         if self.is_replica() && !self.is_fresh_replica() {
             return;
         }
-        let is_respected = self.upstream.as_ref().is_none_or(|up| up.sender() == Sender::Primary);
-        if !self.counts_synced || !is_respected || log.lineage.members().is_none() {
+        let is_respected = self.role.upstream().is_none_or(|up| up.sender() == Sender::Primary);
+        if !self.copy.counts_synced || !is_respected || !log.has_members() {
             self.election.stop_relying_on_disk();
         } else if let Some(pos) = log.file.durable()
             && let Some(segment) = log.lineage.segment_before(pos)
@@ -50,7 +66,7 @@ impl Repl {
     /// the whole log of a process that was shut down.
     pub(super) fn return_vote(&mut self, log: &Log) -> bool {
         let is_complete = self.election.return_vote(&log.lineage, log.end());
-        self.election.return_vote_of_disk((self.loaded_file == LoadedFile::Log).then(|| log.key()));
+        self.election.return_vote_of_disk((self.copy.loaded_file == LoadedFile::Log).then(|| log.key()));
         is_complete
     }
 }

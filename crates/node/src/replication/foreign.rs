@@ -26,7 +26,7 @@ pub(crate) enum Source {
 impl Repl {
     /// Once this node has the log of the chosen primary, it belongs to that group.
     pub(crate) fn restrict_source(&mut self) {
-        let Some(up) = self.upstream.as_mut().filter(|up| !up.restore && up.link.is_streaming()) else {
+        let Some(up) = self.role.upstream_mut().filter(|up| !up.restore && up.link.is_streaming()) else {
             return;
         };
         if up.source == Source::Any {
@@ -47,7 +47,7 @@ impl Repl {
 
     /// The nodes by which the sender of the log must be recognised. Empty if any sender is accepted.
     pub(super) fn expected_nodes(&self, log: &Log) -> Vec<NodeId> {
-        let Some(up) = &self.upstream else { return Vec::new() };
+        let Some(up) = self.role.upstream() else { return Vec::new() };
         let known: Vec<NodeId> = match (self.fellow_members(log), self.election.durable().followed) {
             (Some(members), _) => members.nodes().iter().map(|member| member.id).collect(),
             (None, Some(primary)) => vec![primary],
@@ -62,14 +62,14 @@ impl Repl {
 
     /// Sets whose log is accepted at the address of the primary.
     pub(crate) fn accept_source(&mut self, source: Source) {
-        if let Some(up) = &mut self.upstream {
+        if let Some(up) = self.role.upstream_mut() {
             up.source = source;
         }
     }
 
     /// Whether the replica that requests the log belongs to another group.
     pub(crate) fn is_foreign_replica(&self, link: LinkId, log: &Log) -> bool {
-        let expected = self.replicas.get(link).map_or(&[][..], |link| &link.info.group_of);
+        let expected = self.replicas.links.get(link).map_or(&[][..], |link| &link.info.group_of);
         let is_ours = |id: &NodeId| {
             *id == self.election.durable().node
                 || self.is_former_member(*id)
@@ -80,6 +80,6 @@ impl Repl {
 
     /// Whether a foreign node has answered at the address of the primary.
     pub(super) fn has_foreign_primary(&self) -> bool {
-        self.upstream.as_ref().is_some_and(|up| up.is_foreign)
+        self.role.upstream().is_some_and(|up| up.is_foreign)
     }
 }

@@ -5,6 +5,7 @@
 
 use super::Repl;
 use crate::clients::Clients;
+use crate::commit::Commit;
 use crate::log::Log;
 use tanist_config::ServerConfig;
 use tanist_protocol::STATE_CHANNEL;
@@ -28,31 +29,31 @@ impl Handover {
 impl Repl {
     /// Whether this node is a primary that requests a switchover.
     pub(super) fn requests_handover(&self, log: &Log) -> bool {
-        self.handover.is_stopping && self.commits_by_quorum(log)
-            || self.handover.is_stand_in && !self.is_replica()
+        let handover = self.role.primary().map(|primary| primary.handover);
+        handover.is_some_and(|reason| reason.is_stopping && log.has_members() || reason.is_stand_in)
     }
 
     /// Whether sentinels can begin or complete a switchover from this node. It is complete when the node follows its
     /// successor.
-    pub(crate) fn can_hand_over(&self, log: &Log, clients: &Clients) -> bool {
+    pub(crate) fn can_hand_over(&self, log: &Log, commit: &Commit, clients: &Clients) -> bool {
         // Members disconnect when they are fenced.
-        let has_begun = self.hold.is_some() || self.is_replica();
+        let has_begun = self.role.hold().is_some() || self.is_replica();
         self.needs_confirmation(log)
-            && self.upstream.is_none()
-            && (has_begun || self.has_quorum())
+            && self.role.upstream().is_none()
+            && (has_begun || commit.quorum.is_reached())
             && clients.pubsub.channels.contains_key(STATE_CHANNEL.as_bytes())
     }
 
     /// The same for a node whose disk has failed. Its switchover is complete when its successor has accepted its log.
-    pub(crate) fn can_leave_failed_disk(&self, log: &Log, clients: &Clients) -> bool {
+    pub(crate) fn can_leave_failed_disk(&self, log: &Log, commit: &Commit, clients: &Clients) -> bool {
         if self.is_replica() {
             return !self.is_fresh_replica()
                 && clients.pubsub.channels.contains_key(STATE_CHANNEL.as_bytes());
         }
-        let has_successor = self.hold.is_some() || self.replicas.online().next().is_some();
+        let has_successor = self.role.hold().is_some() || self.replicas.links.online().next().is_some();
         self.disk.refuses_writes
             && has_successor
             && clients.pubsub.channels.contains_key(STATE_CHANNEL.as_bytes())
-            || self.can_hand_over(log, clients)
+            || self.can_hand_over(log, commit, clients)
     }
 }

@@ -7,7 +7,7 @@
 use super::Repl;
 use crate::clients::session::SessionId;
 use tanist_protocol::Hello;
-use tanist_replication::{KnownSentinel, Role};
+use tanist_replication::KnownSentinel;
 use tanist_types::Now;
 
 impl Repl {
@@ -16,20 +16,19 @@ impl Repl {
         self.note_named_primary(hello.run_id, hello.primary.clone(), session, now.mono);
         let (address, group) = (hello.addr.clone(), hello.group.clone());
         self.note_sentinel(KnownSentinel { id: hello.run_id, address, group }, now);
-        if matches!(self.election.role(), Role::Primary(_)) {
+        if !self.is_replica() {
             self.election.note_own_address(&hello.primary);
         }
-        self.needs_followup |= self.election.needs_write();
     }
 
     /// Records a hello message of a sentinel of this group. Returns whether another primary was elected since the last
     /// one.
     pub(crate) fn note_election(&mut self, new: Hello) -> bool {
-        let known = self.last_hello.as_ref().filter(|known| known.group == new.group);
+        let known = self.last_seen.hello.as_ref().filter(|known| known.group == new.group);
         let elected =
             known.is_some_and(|known| new.config_epoch > known.config_epoch && new.primary != known.primary);
         if known.is_none_or(|known| new.config_epoch >= known.config_epoch) {
-            self.last_hello = Some(new);
+            self.last_seen.hello = Some(new);
         }
         elected
     }

@@ -4,6 +4,7 @@
 //! Rules (`docs/internals/invariants.md`): B5, B7, M3, T6.
 
 use super::Repl;
+use crate::commit::Commit;
 use crate::error::Error;
 use crate::log::Log;
 use tanist_replication::{Members, Origin};
@@ -25,6 +26,53 @@ pub(crate) enum Membership {
 }
 
 impl Repl {
+    /// Whether this node must not serve data or count in elections yet: its configuration has `quorum-commit yes`, but it
+    /// knows no members. It may have lost its files.
+    pub(crate) fn awaits_group(&self, log: &Log) -> bool {
+        let stored = || self.election.durable().lineage.members();
+        self.settings.wants_quorum && !self.copy.may_found && log.lineage.members().or_else(stored).is_none()
+    }
+
+    /// Whether the group uses quorum commit, also if this node has lost the log with its members.
+    pub(crate) fn expects_members(&self, log: &Log) -> bool {
+        let may_have_lost = self.is_replica() && !self.is_fresh_replica();
+        let had_members = self.election.durable().lineage.members().is_some();
+        log.has_members()
+            || may_have_lost && (had_members || self.awaits_group(log) && self.may_lack_members(log))
+    }
+
+    /// Whether this node is the primary of a group that uses quorum commit.
+    pub(crate) fn commits_by_quorum(&self, log: &Log) -> bool {
+        log.has_members() && !self.is_replica()
+    }
+
+    /// Whether other members must confirm that this node is still the primary before it replies to a read (Q1).
+    pub(crate) fn needs_confirmation(&self, log: &Log) -> bool {
+        log.lineage.members().is_some_and(|members| members.majority() > 1)
+    }
+
+    /// Whether this node is the primary, or was until it was fenced, and has lost its majority. Replicas in a full resync
+    /// may restore it, and a failover would interrupt them.
+    pub(super) fn is_isolated(&self, log: &Log, commit: &Commit) -> bool {
+        self.needs_confirmation(log)
+            && !commit.quorum.is_reached()
+            && self.election.ex_primary().is_some()
+            && self.replicas.links.attached().all(|(_, link)| link.is_online())
+    }
+
+    /// Records that the log has other members now. A member must not become the primary by itself after a restart.
+    pub(crate) fn note_members(&mut self, log: &Log) {
+        match log.lineage.members() {
+            // The state file has a newer list than the beginning of the append-only file.
+            Some(_) if log.is_replaying => {}
+            Some(members) => {
+                self.election.set_majority(members.majority() > 1);
+                self.election.note_members(members);
+            }
+            None => self.election.note_no_members(),
+        }
+    }
+
     /// The lists of members in the log and in the state file. A primary and its streaming replicas have the current
     /// one in their logs.
     pub(super) fn known_members<'a>(&'a self, log: &'a Log) -> impl Iterator<Item = &'a Members> + Clone {
@@ -63,24 +111,19 @@ impl Repl {
 
     /// M3: whether this replica needs a full resync before it may acknowledge anything, and so become a member.
     pub(crate) fn must_replace_data(&self, log: &Log) -> bool {
-        self.election.has_unlogged_changes() && log.lineage.members().is_some()
-    }
-
-    /// M3: records that the data has changed without an entry in the log.
-    #[cold]
-    pub(crate) fn note_unlogged_change(&mut self) {
-        self.needs_followup |= !self.election.has_unlogged_changes();
-        self.election.note_unlogged_change();
+        self.election.has_unlogged_changes() && log.has_members()
     }
 
     /// Whether the absence of members from the log does not show that the group has none.
     pub(super) fn may_lack_members(&self, log: &Log) -> bool {
-        self.outdated || !self.ever_followed || self.loaded_file == super::LoadedFile::Log && log.end().0 == 0
+        self.copy.is_outdated
+            || !self.copy.is_inherited
+            || self.copy.loaded_file == super::LoadedFile::Log && log.end().0 == 0
     }
 
     /// B7: whether this node would found a second group beside one whose members take it for their primary.
     pub(crate) fn is_sought(&self, log: &Log) -> bool {
-        self.election.origin() == Origin::Sought && log.lineage.members().is_none()
+        self.election.origin() == Origin::Sought && !log.has_members()
     }
 
     /// The error for commands that need data while this node knows no members.
@@ -105,7 +148,11 @@ impl Repl {
     pub(crate) fn drop_ended_members(&self, log: &mut Log) {
         let stored = self.election.durable();
         let continues = stored.lineage.segments().iter().any(|s| s.id == log.lineage.current().id);
-        if continues && stored.end > log.end() && stored.lineage.members().is_none() && !self.wants_quorum {
+        if continues
+            && stored.end > log.end()
+            && stored.lineage.members().is_none()
+            && !self.settings.wants_quorum
+        {
             log.lineage.set_members(None);
         }
     }
@@ -113,9 +160,9 @@ impl Repl {
     /// B5: a node without a state file is a new one, so it does not lead the members in its data files. That also holds
     /// for a list of one: the group may have grown since the files were written.
     pub(crate) fn check_loaded_members(&mut self, log: &Log) {
-        if log.lineage.members().is_some() && !self.is_replica() {
+        if log.has_members() && !self.is_replica() {
             self.election.await_members();
-            self.outdated = true;
+            self.copy.is_outdated = true;
         }
     }
 }

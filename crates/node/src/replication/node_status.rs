@@ -2,6 +2,7 @@
 //! each step.
 
 use super::Repl;
+use crate::commit::Commit;
 use crate::log::Log;
 use tanist_config::ServerConfig;
 use tanist_protocol::{LinkState, NodeRole};
@@ -70,10 +71,12 @@ impl Repl {
             promised: durable.promised,
             accepted: durable.accepted,
             key,
-            voting: self.election.voting(key) && !self.awaits_group(log) && !self.stalls.has_partial_entry(),
+            voting: self.election.voting(key)
+                && !self.awaits_group(log)
+                && !self.copy.stalls.has_partial_entry(),
             history: log.lineage.current().id,
             link: self.link_status(),
-            primary: self.upstream.as_ref().map(|up| &up.address),
+            primary: self.role.upstream().map(|up| &up.address),
             ex_primary: self.election.ex_primary(),
             members: log.lineage.members().map_or(0, |members| members.nodes().len()),
             is_member: log.lineage.members().is_some_and(|members| members.contains(durable.node)),
@@ -82,20 +85,26 @@ impl Repl {
         }
     }
 
-    pub(crate) fn quorum_status<'a>(&self, log: &'a Log) -> QuorumStatus<'a> {
+    pub(crate) fn quorum_status<'a>(&self, log: &'a Log, commit: &Commit) -> QuorumStatus<'a> {
         QuorumStatus {
             node: self.election.durable().node,
             lineage: &log.lineage,
             end: log.end(),
             counted: self.counted_on_disk(log),
-            committed: (self.commits_by_quorum(log) && !log.awaits_file).then(|| self.committed(log)),
-            leased_until: self.leases.valid_until(),
+            committed: (self.commits_by_quorum(log) && !log.awaits_file)
+                .then(|| self.copies(log).committed()),
+            leased_until: commit.leases.granted.valid_until(),
             granted_until: self.election.granted_until(),
         }
     }
 
     /// Returns the reply to `TANIST STATUS`.
-    pub(crate) fn status_reply(&self, log: &Log, config: &ServerConfig) -> tanist_protocol::NodeStatus {
+    pub(crate) fn status_reply(
+        &self,
+        log: &Log,
+        commit: &Commit,
+        config: &ServerConfig,
+    ) -> tanist_protocol::NodeStatus {
         let s = self.status(log);
         let key = s.key;
         let durable = self.election.durable();
@@ -118,7 +127,7 @@ impl Repl {
             majority: Some(durable.majority),
             members: log.lineage.members().map(|members| members.nodes().iter().map(|m| m.id).collect()),
             quorum_commit: self.expects_members(log),
-            is_isolated: self.is_isolated(log),
+            is_isolated: self.is_isolated(log, commit),
             processes: durable.roster.0.iter().map(|known| known.process).collect(),
             requests_handover: self.requests_handover(log),
             has_foreign_primary: self.has_foreign_primary(),
@@ -132,7 +141,7 @@ impl Repl {
 
     /// The priority as sent to sentinels. Those of Redis know no votes, but do not promote a node with priority 0.
     pub(super) fn priority(&self, config: &ServerConfig) -> u32 {
-        if self.stalls.has_partial_entry() { 0 } else { config.replica_priority }
+        if self.copy.stalls.has_partial_entry() { 0 } else { config.replica_priority }
     }
 
     /// The role as sent to sentinels.
@@ -140,16 +149,14 @@ impl Repl {
         match self.election.role() {
             Role::Primary(_) => NodeRole::Primary,
             Role::Idle => NodeRole::Idle,
-            Role::Replica if self.upstream.as_ref().is_some_and(|up| up.link.is_syncing()) => {
-                NodeRole::Loading
-            }
+            Role::Replica if self.role.upstream().is_some_and(|up| up.link.is_syncing()) => NodeRole::Loading,
             Role::Replica => NodeRole::Replica,
         }
     }
 
     /// State of the link to the primary as sent to sentinels.
     pub(super) fn link_status(&self) -> LinkState {
-        match &self.upstream {
+        match self.role.upstream() {
             None => LinkState::None,
             Some(up) if up.link.is_streaming() => LinkState::Up,
             Some(_) => LinkState::Down,

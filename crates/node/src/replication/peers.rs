@@ -16,10 +16,20 @@ const REPLICA_ABSENCE: Duration = Duration::from_secs(3600);
 /// When each peer was last seen.
 #[derive(Debug, Default)]
 pub(crate) struct LastSeen {
+    /// When the node started. Peers from the state file count as seen then.
+    started: Mono,
+    /// The last hello message of a sentinel.
+    pub(super) hello: Option<tanist_protocol::Hello>,
     sentinels: BTreeMap<RunId, Mono>,
     replicas: BTreeMap<(String, u16), Mono>,
     /// A Tanist sentinel has sent a request to this process.
     pub(super) has_tanist_sentinel: bool,
+}
+
+impl LastSeen {
+    pub(super) fn since(started: Mono) -> LastSeen {
+        LastSeen { started, ..LastSeen::default() }
+    }
 }
 
 impl Repl {
@@ -34,11 +44,11 @@ impl Repl {
 
     /// Records a request of a Tanist sentinel.
     pub(crate) fn note_tanist_sentinel(&mut self) {
-        self.needs_followup |= !std::mem::replace(&mut self.last_seen.has_tanist_sentinel, true);
+        self.last_seen.has_tanist_sentinel = true;
     }
 
     fn forget_silent_sentinels(&mut self, now: Now) {
-        let started = self.started;
+        let started = self.last_seen.started;
         let last_seen = &self.last_seen.sentinels;
         let silence = |id: &RunId| now.mono.since(last_seen.get(id).copied().unwrap_or(started));
         let known = self.election.durable().peers.sentinels();
@@ -50,14 +60,14 @@ impl Repl {
 
     /// Records the address of a replica that keeps all data.
     pub(super) fn note_replica_address(&mut self, link: LinkId, now: Now) {
-        let Some(link) = self.replicas.get(link) else { return };
+        let Some(link) = self.replicas.links.get(link) else { return };
         let (host, port) = link.address();
         let address = Address { host: host.to_owned(), port };
         // Without a port no question can be sent to it later.
         if port == 0 {
             return;
         }
-        let started = self.started;
+        let started = self.last_seen.started;
         let last_seen = &mut self.last_seen.replicas;
         last_seen.insert((address.host.clone(), port), Mono::NEVER);
         let gone = |a: &Address| {

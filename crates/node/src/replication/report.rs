@@ -2,11 +2,12 @@
 
 use super::Repl;
 use crate::clients::Clients;
+use crate::commit::Commit;
 use crate::log::Log;
 use crate::output::Outputs;
 use std::fmt::Write;
 use tanist_config::ServerConfig;
-use tanist_protocol::{DiskCondition, LinkState, NodeRole, STATE_CHANNEL, StateChange, StatePush};
+use tanist_protocol::{Address, DiskCondition, LinkState, NodeRole, STATE_CHANNEL, StateChange, StatePush};
 use tanist_text::line::{ListValue, OneLine};
 use tanist_types::Now;
 
@@ -26,7 +27,7 @@ pub(super) struct LastReport {
 
 impl Repl {
     /// Writes the lines of `INFO replication`, without the heading.
-    pub(crate) fn info(&self, log: &Log, config: &ServerConfig, now: Now, out: &mut String) {
+    pub(crate) fn info(&self, log: &Log, commit: &Commit, config: &ServerConfig, now: Now, out: &mut String) {
         let mut line = |name: &str, value: &dyn std::fmt::Display| {
             // Writing into a string cannot fail.
             let _ = write!(out, "{name}:{}\r\n", OneLine(value));
@@ -37,13 +38,13 @@ impl Repl {
         } else {
             line("role", &"master");
         }
-        line("connected_slaves", &self.replicas.attached().count());
+        line("connected_slaves", &self.replicas.links.attached().count());
         if config.min_replicas_to_write > 0 && config.min_replicas_max_lag > 0 {
             let lag = super::secs(config.min_replicas_max_lag);
-            let good = tanist_replication::good_replicas(lag, now.mono, self.replicas.acks());
+            let good = tanist_replication::good_replicas(lag, now.mono, self.replicas.links.acks());
             line("min_slaves_good_slaves", &good);
         }
-        for (i, replica) in self.replicas.lines(now.mono).enumerate() {
+        for (i, replica) in self.replicas.links.lines(now.mono).enumerate() {
             let value = format!(
                 "ip={},port={},state={},offset={},lag={},type=replica",
                 ListValue(&replica.ip),
@@ -55,7 +56,7 @@ impl Repl {
             line(&format!("slave{i}"), &value);
         }
         line("replicas_waiting_psync", &0);
-        line("master_failover_state", &self.failover_state());
+        line("master_failover_state", &self.role.failover_state());
         line("master_replid", &log.lineage.current().id);
         match log.lineage.previous() {
             Some((id, end)) => {
@@ -77,23 +78,23 @@ impl Repl {
         line("tanist_role", &self.reported_role().word());
         line("tanist_epoch", &self.election.epoch());
         line("tanist_promised_epoch", &self.election.durable().promised.epoch);
-        let retry_at = self.upstream.as_ref().map_or(now.mono, |up| up.not_before.max(now.mono));
-        self.stalls.info(retry_at.since(now.mono), &mut line);
+        let retry_at = self.role.upstream().map_or(now.mono, |up| up.not_before.max(now.mono));
+        self.copy.stalls.info(retry_at.since(now.mono), &mut line);
         self.disk.info(&mut line);
         if let Some(members) = log.lineage.members() {
-            let is_primary = !self.is_replica();
+            let (is_primary, copies) = (!self.is_replica(), self.copies(log));
             line("tanist_quorum_members", &members.nodes().len());
             if is_primary {
-                line("tanist_quorum_reached", &u8::from(self.has_quorum()));
-                line("tanist_committed_offset", &self.reported_committed(log));
-                line("tanist_writes_wait_for", &log.unusual_wait(self, now));
+                line("tanist_quorum_reached", &u8::from(commit.quorum.is_reached()));
+                line("tanist_committed_offset", &commit.quorum.reported_committed(copies));
+                line("tanist_writes_wait_for", &commit.unusual_wait(copies.received(), now.mono));
             }
             for (i, member) in members.nodes().iter().enumerate() {
-                let address = self.last_address(member).map_or("?".into(), |at| ListValue(at).to_string());
+                let address = copies.last_address(member).map_or("?".into(), |at| ListValue(at).to_string());
                 let state = match member.id {
                     _ if !is_primary => "",
                     id if id == self.election.durable().node => ",state=primary",
-                    id if self.is_present(id, now) => ",state=online",
+                    id if copies.is_present(id, now.mono) => ",state=online",
                     _ => ",state=lost",
                 };
                 line(&format!("tanist_member{i}"), &format!("id={},address={address}{state}", member.id));
@@ -108,7 +109,7 @@ impl Repl {
         now: Now,
         line: &mut dyn FnMut(&str, &dyn std::fmt::Display),
     ) {
-        let up = self.upstream.as_ref();
+        let up = self.role.upstream();
         let streaming = up.is_some_and(|up| up.link.is_streaming());
         let syncing = up.is_some_and(|up| up.link.is_syncing());
         line("role", &"slave");
@@ -145,12 +146,18 @@ impl Repl {
     }
 
     /// Publishes to sentinels what has changed since the last report.
-    pub(crate) fn publish_state(&mut self, log: &Log, clients: &Clients, outs: &mut Outputs) {
+    pub(crate) fn publish_state(
+        &mut self,
+        log: &Log,
+        commit: &Commit,
+        clients: &Clients,
+        outs: &mut Outputs,
+    ) {
         let link = Some((self.link_status(), self.has_foreign_primary()));
-        let links = self.replicas.online();
+        let links = self.replicas.links.online();
         let online = links.fold((0, 0u64), |(n, sum), (id, _)| (n + 1, sum.wrapping_add(id.0)));
         let role = Some(self.reported_role());
-        let (is_isolated, requests_handover) = (self.is_isolated(log), self.requests_handover(log));
+        let (is_isolated, requests_handover) = (self.is_isolated(log, commit), self.requests_handover(log));
         let disk = self.disk.condition();
         let disk = (disk != DiskCondition::Working).then_some((disk, self.disk.refuses_writes));
         let report = LastReport { link, role, online, is_isolated, requests_handover, disk };
@@ -181,17 +188,14 @@ impl Repl {
     }
 
     fn publish_caught_up(&mut self, log: &Log, clients: &Clients, outs: &mut Outputs) {
-        let end = log.end();
-        let Some(hold) = &self.hold else { return };
-        let Some(target) = hold.target.as_ref().filter(|_| !hold.reported) else { return };
-        let caught_up = self
-            .replicas
-            .online()
-            .any(|(_, l)| l.address() == (target.host.as_str(), target.port) && l.acked().received >= end);
-        if caught_up {
-            if let Some(hold) = &mut self.hold {
-                hold.reported = true;
-            }
+        let Some(hold) = self.role.primary_mut().and_then(|primary| primary.hold.as_mut()) else { return };
+        let has_caught_up = |target: &mut Address| {
+            let mut links = self.replicas.links.online();
+            links.any(|(_, l)| {
+                l.address() == (target.host.as_str(), target.port) && l.acked().received >= log.end()
+            })
+        };
+        if hold.target.take_if(has_caught_up).is_some() {
             self.publish_change(StateChange::CaughtUp, log, clients, outs);
         }
     }
@@ -204,7 +208,7 @@ impl Repl {
             epoch: self.election.epoch(),
             offset: log.end(),
             link: self.link_status(),
-            primary: self.upstream.as_ref().map(|up| &up.address),
+            primary: self.role.upstream().map(|up| &up.address),
             change,
         };
         clients.publish(STATE_CHANNEL.as_bytes(), push.to_string().as_bytes(), outs);

@@ -64,12 +64,12 @@ pub(crate) enum Files {
 impl Repl {
     /// Finds out what the loaded files are, and returns the vote if they have everything. Called once, at the start.
     pub(crate) fn check_files(&mut self, log: &Log, config: &ServerConfig) {
-        let is_new = !self.is_replica() && log.lineage.members().is_some() && config.replicaof.is_none();
+        let is_new = !self.is_replica() && log.has_members() && config.replicaof.is_none();
         // A new node may have the address of a primary whose state file was lost, and older data than that had.
-        self.outdated |= !self.is_replica() && (self.wants_quorum || log.lineage.members().is_some());
-        self.outdated |= self.awaits_group(log);
+        self.copy.is_outdated |= !self.is_replica() && (self.settings.wants_quorum || log.has_members());
+        self.copy.is_outdated |= self.awaits_group(log);
         let was_primary = self.election.durable().role == DurableRole::Primary;
-        let closed_at = self.election.take_file_end().filter(|_| self.loaded_file == LoadedFile::Log);
+        let closed_at = self.election.take_file_end().filter(|_| self.copy.loaded_file == LoadedFile::Log);
         let is_replaced = self.check_snapshot_file();
         let is_complete = self.return_vote(log);
         self.election.check_loaded_changes(log.key());
@@ -120,7 +120,7 @@ impl Repl {
     /// dropped: the operator has changed them since, and they must not replace the data of the group.
     pub(crate) fn take_restore_request(&mut self, outs: &mut Outputs) -> bool {
         let Some(Restoration::Requested(source)) = self.election.durable().restoration else { return false };
-        let loaded = match self.loaded_file {
+        let loaded = match self.copy.loaded_file {
             LoadedFile::None => None,
             LoadedFile::Snapshot(checksum) => Some(RestoreSource::Snapshot(checksum)),
             LoadedFile::Log => Some(RestoreSource::Log(self.restore.log_size)),
@@ -177,7 +177,7 @@ impl Repl {
         // With quorum commit, sentinels elect only among members.
         let takes_any =
             self.restore.former_members.is_empty() || self.election.durable().peers.sentinels().is_empty();
-        let is_copied = self.replicas.online().map(|(_, link)| &link.info).any(|info| {
+        let is_copied = self.replicas.links.online().map(|(_, link)| &link.info).any(|info| {
             info.keeps_data()
                 && (takes_any || info.id.as_ref().is_some_and(|id| self.is_former_member(id.node)))
         });

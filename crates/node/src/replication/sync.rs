@@ -13,7 +13,6 @@ use crate::log::Log;
 use crate::output::{LogLevel, Output, Outputs};
 use crate::snapshot::{Loaded, Loader};
 use tanist_config::choice::DisklessLoad;
-use tanist_keyspace::Keyspace;
 use tanist_replication::{AttachKind, Lineage, LinkFault, PrimaryState};
 use tanist_types::{Epoch, LogPos, Mono, Now, ReplId};
 
@@ -299,11 +298,11 @@ impl Repl {
         let in_file = plan == LoadPlan::FromFile;
         let loader = Box::new(if in_file { loader.checking_only() } else { loader });
         let file = in_file.then(|| SyncFile {
-            number: self.next_file(),
+            number: self.numbers.next_file(),
             stage: Stage::Receive { writing: 0, complete: false },
             waiting: Vec::new(),
             written: 0,
-            read_size: READ_SIZE / self.scale as u64,
+            read_size: READ_SIZE / self.replicas.scale as u64,
         });
         up.sync = Some(FullSync { loader, id, pos, size: None, received: 0, last_byte: now.mono, old, file });
         Ok(())
@@ -318,45 +317,36 @@ impl Repl {
         }
         file.stage = Stage::Drop;
         sync.old = OldData::FlushPending;
-        self.needs_followup = true;
         self.attach(up, log, up.primary_state, AttachKind::FlushFirst)
     }
 
     /// Returns whether the temporary file `number` is that of the snapshot being received.
     pub(crate) fn is_sync_file(&self, number: u64) -> bool {
-        let sync = self.upstream.as_ref().and_then(Upstream::sync);
+        let sync = self.role.upstream().and_then(Upstream::sync);
         sync.and_then(|sync| sync.file.as_ref()).is_some_and(|file| file.number == number)
     }
 
     /// Returns whether old data is to be deleted as soon as the suspended script has ended.
     pub(crate) fn waits_for_script(&self) -> bool {
-        let sync = self.upstream.as_ref().and_then(Upstream::sync);
+        let sync = self.role.upstream().and_then(Upstream::sync);
         sync.is_some_and(|sync| sync.old == OldData::InUse)
     }
 
     /// Returns whether there is no data until the snapshot being received is complete.
     pub(crate) fn is_flushed_for_load(&self) -> bool {
-        self.upstream.as_ref().and_then(Upstream::sync).is_some_and(FullSync::is_flushed)
+        self.role.upstream().and_then(Upstream::sync).is_some_and(FullSync::is_flushed)
     }
 
     /// Called before the link ends. If the old data is deleted and the new data incomplete, no data is served until a
     /// resync is complete or this node is promoted.
     pub(crate) fn note_interrupted_load(&mut self) {
-        self.outdated |= self.is_flushed_for_load();
+        self.copy.is_outdated |= self.is_flushed_for_load();
     }
 
     /// Returns whether only a write of the state file delays the deletion of the old data.
     pub(crate) fn waits_to_flush(&self) -> bool {
-        let sync = self.upstream.as_ref().and_then(Upstream::sync);
+        let sync = self.role.upstream().and_then(Upstream::sync);
         sync.is_some_and(|sync| sync.old == OldData::FlushPending && sync.file.is_some())
-    }
-
-    /// Aborts the snapshot for replicas before the data is replaced; their links are closed already.
-    pub(crate) fn abort_snapshot(&mut self, data: &mut Keyspace, outs: &mut Outputs) {
-        self.replicas.end_snapshot_if_unread();
-        if self.producing.take().is_some() {
-            outs.push(Output::Discard(data.snapshot_abort()));
-        }
     }
 }
 

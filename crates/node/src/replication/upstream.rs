@@ -302,7 +302,7 @@ impl Upstream {
 impl Repl {
     /// The link to the primary, if `attempt` is its current connection.
     pub(crate) fn connected_upstream(&mut self, attempt: u64) -> Option<&mut Upstream> {
-        self.upstream.as_mut().filter(|up| up.attempt == Some(attempt))
+        self.role.upstream_mut().filter(|up| up.attempt == Some(attempt))
     }
 
     /// Handles an established connection to the primary.
@@ -342,8 +342,9 @@ impl Repl {
         };
         let id = log.lineage.current().id;
         let pos = log.end();
-        let needs_snapshot = self.ask_full || self.stalls.is_stalled() || self.must_replace_data(log);
-        let request = if needs_snapshot || pos == LogPos::ZERO && !self.ever_followed {
+        let needs_snapshot =
+            self.copy.needs_full_resync || self.copy.stalls.is_stalled() || self.must_replace_data(log);
+        let request = if needs_snapshot || pos == LogPos::ZERO && !self.copy.is_inherited {
             PsyncRequest::Full
         } else {
             PsyncRequest::From { id, pos }
@@ -373,13 +374,13 @@ impl Repl {
         outs: &mut Outputs,
     ) -> Option<LinkFault> {
         let tls = self.link_uses_tls(config);
-        let up = self.upstream.as_mut().filter(|up| up.not_before <= now.mono)?;
+        let up = self.role.upstream_mut().filter(|up| up.not_before <= now.mono)?;
         match up.link.tick(now.mono)? {
             LinkAction::Connect => {
-                self.attempts += 1;
-                up.attempt = Some(self.attempts);
+                self.numbers.attempts += 1;
+                up.attempt = Some(self.numbers.attempts);
                 let Address { host, port } = up.address.clone();
-                outs.push(Output::PrimaryConnect { attempt: self.attempts, host, port, tls });
+                outs.push(Output::PrimaryConnect { attempt: self.numbers.attempts, host, port, tls });
             }
             LinkAction::Send(bytes) => {
                 if let Some(attempt) = up.attempt {
@@ -394,7 +395,7 @@ impl Repl {
     /// Handles that a connection to the primary failed or was closed.
     pub(crate) fn connection_closed(&mut self, why: &str, now: Now, outs: &mut Outputs) {
         self.note_interrupted_load();
-        let Some(up) = &mut self.upstream else { return };
+        let Some(up) = self.role.upstream_mut() else { return };
         let was_up = up.link.is_streaming();
         up.reset(outs);
         up.link.closed(now.mono);
@@ -414,7 +415,7 @@ impl Repl {
         outs: &mut Outputs,
     ) -> Option<String> {
         self.note_interrupted_load();
-        let up = self.upstream.as_mut()?;
+        let up = self.role.upstream_mut()?;
         let stored = self.election.durable();
         let remedy = match stored.restoration {
             Some(Restoration::Began(_)) if fault == LinkFault::Fenced(stored.promised.epoch) => format!(
@@ -429,9 +430,9 @@ impl Repl {
         match fault {
             // The next snapshot may be as unusable here as the entry.
             LinkFault::Unsupported(_) | LinkFault::Snapshot(_) | LinkFault::Storage(_)
-                if self.stalls.is_stalled() =>
+                if self.copy.stalls.is_stalled() =>
             {
-                up.not_before = self.stalls.backoff.fail(now.mono);
+                up.not_before = self.copy.stalls.backoff.fail(now.mono);
             }
             LinkFault::Storage(_) => up.not_before = up.unstored.fail(now.mono),
             _ => {}
@@ -450,7 +451,7 @@ impl Repl {
 
     /// Ends the pause after a snapshot that could not be stored, because the disk works again.
     pub(crate) fn end_storage_pause(&mut self) {
-        if let Some(up) = self.upstream.as_mut().filter(|_| !self.stalls.is_stalled()) {
+        if let Some(up) = self.role.upstream_mut().filter(|_| !self.copy.stalls.is_stalled()) {
             up.not_before = Mono::ZERO;
         }
     }
@@ -488,13 +489,13 @@ impl Repl {
     /// Acknowledges entries that are durable in the append-only file. A client of the primary may wait for them.
     pub(crate) fn acknowledge_file(&mut self, log: &Log, now: Now, outs: &mut Outputs) {
         let is_awaited = |up: &Upstream| now.mono < up.prompt_acks_until;
-        let is_awaited = self.upstream.as_ref().is_some_and(is_awaited);
+        let is_awaited = self.role.upstream().is_some_and(is_awaited);
         self.acknowledge(log, is_awaited, now, outs);
     }
 
     /// Sends the acknowledgement that is due by now at the latest, if any.
     pub(crate) fn acknowledge_if_due(&mut self, log: &Log, now: Now, outs: &mut Outputs) {
-        if self.upstream.as_ref().is_some_and(|up| up.next_ack <= now.mono) {
+        if self.role.upstream().is_some_and(|up| up.next_ack <= now.mono) {
             self.acknowledge(log, true, now, outs);
         }
     }
@@ -508,23 +509,19 @@ impl Repl {
         let epoch = self.election.epoch();
         // A node that copies its data back does not count as a replica.
         let is_closed = self.election.durable().closed;
-        let Some(up) = self.upstream.as_mut().filter(|up| !up.restore && !is_closed) else { return };
+        let Some(up) = self.role.upstream_mut().filter(|up| !up.restore && !is_closed) else { return };
         if !(always || up.ack_now) {
             if up.primary_state.is_none() || up.acked == Some((end, fsynced)) {
                 return;
             }
             let due = up.acked_at + ACK_PACE;
-            if now.mono < due && now.mono >= up.prompt_acks_until && log.lineage.members().is_none() {
+            if now.mono < due && now.mono >= up.prompt_acks_until && !log.has_members() {
                 up.next_ack = up.next_ack.min(due);
                 return;
             }
         }
         let lease = match up.applier.lease_request.take() {
-            Some(AckRequest::Lease(ms)) => {
-                let is_granted = self.election.grant_lease(ms, now.mono);
-                self.needs_followup |= !is_granted;
-                is_granted.then_some(ms)
-            }
+            Some(AckRequest::Lease(ms)) => self.election.grant_lease(ms, now.mono).then_some(ms),
             Some(AckRequest::EndLeases) => {
                 self.election.end_leases();
                 None
@@ -550,7 +547,7 @@ impl Repl {
     /// Closes the link to the primary and discards received bytes that are not applied.
     pub(crate) fn drop_upstream(&mut self, outs: &mut Outputs) {
         self.note_interrupted_load();
-        if let Some(mut up) = self.upstream.take() {
+        if let Some(mut up) = self.role.take_upstream() {
             up.end_sync(outs);
             if let Some(attempt) = up.connection() {
                 outs.push(Output::PrimaryClose { attempt });

@@ -115,7 +115,7 @@ impl Script {
 
     /// Returns whether effects of the script are logged now. With quorum commit they always are (M3).
     fn replicates(&self, log: &Log) -> bool {
-        self.engine.repl() & REPL_REPLICA != 0 || log.lineage.members().is_some()
+        self.engine.repl() & REPL_REPLICA != 0 || log.has_members()
     }
 
     /// Runs the command that the script requests.
@@ -134,7 +134,7 @@ impl Script {
         if let Some(saved_effects) = saved_effects
             && !std::mem::replace(&mut ctx.node.log.effects, saved_effects).is_empty()
         {
-            ctx.node.repl.note_unlogged_change();
+            ctx.node.repl.election.note_unlogged_change();
         }
         let session = &mut *ctx.session;
         session.in_script = false;

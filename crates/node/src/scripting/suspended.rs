@@ -91,7 +91,7 @@ fn suspend_session(ctx: &mut Ctx<'_>, work: SuspendedWork, awaits_target: bool) 
         discard_reply: !matches!(ctx.session.reply_mode, ReplyMode::On | ReplyMode::SkipNext),
         held: Vec::new(),
     });
-    ctx.node.scripting.suspend(suspended, ctx.outs);
+    ctx.node.scripting.suspend(suspended);
 }
 
 /// Returns the name of a script in messages.
@@ -190,11 +190,9 @@ impl Scripting {
         self.suspended.take_if(|suspended| !suspended.awaits_target)
     }
 
-    /// Suspends work, also after a slice that did not end it. What its commands asked for during the slice may have
-    /// opened the gates, as no work was suspended then.
-    pub(crate) fn suspend(&mut self, suspended: Box<Suspended>, outs: &mut Outputs) {
+    /// Suspends work, also after a slice that did not end it.
+    pub(crate) fn suspend(&mut self, suspended: Box<Suspended>) {
         self.suspended = Some(suspended);
-        outs.refresh_gates();
     }
 
     /// Keeps the session of a closed connection if its script or transaction is suspended: that continues without a
@@ -215,7 +213,7 @@ impl Scripting {
         outs: &mut Outputs,
     ) -> bool {
         let Some(suspended) = &mut self.suspended else { return false };
-        let Some(up) = repl.upstream.as_mut().filter(|up| up.connection() == Some(attempt)) else {
+        let Some(up) = repl.role.upstream_mut().filter(|up| up.connection() == Some(attempt)) else {
             return true;
         };
         // Data of earlier connections is discarded.

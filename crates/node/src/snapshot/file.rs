@@ -9,7 +9,6 @@ use crate::clients::session::SessionId;
 use crate::input::Stopwatch;
 use crate::memory::usage::StoredUse;
 use crate::output::{LogLevel, Output, Outputs};
-use crate::replication::Repl;
 use crate::stats::Stats;
 use std::time::Duration;
 use tanist_config::ServerConfig;
@@ -112,10 +111,12 @@ struct Running {
     announced: Option<Announced>,
 }
 
+/// A complete snapshot whose file must not replace the old one yet.
 #[derive(Clone, Copy, Debug)]
-struct Announced {
-    checksum: Option<u64>,
-    state: Option<PersistId>,
+pub(crate) struct Announced {
+    pub(crate) checksum: Option<u64>,
+    /// The state of the state file that has the checksum.
+    pub(crate) state: Option<PersistId>,
 }
 
 impl Running {
@@ -295,14 +296,16 @@ impl Saving {
 
     /// Passes the chunk to the shell. The last one waits until the state file has the checksum of the complete snapshot, so
     /// that the new file can replace the old one. Otherwise a restarted node would take it for a restored backup.
-    pub(crate) fn write_chunk(&mut self, repl: &mut Repl, outs: &mut Outputs) {
+    /// `is_recorded` gets the checksum, and returns whether the state file has it.
+    pub(crate) fn write_chunk(
+        &mut self,
+        is_recorded: impl FnOnce(&mut Announced) -> bool,
+        outs: &mut Outputs,
+    ) {
         let Some(run) = &mut self.running else { return };
         if run.produced && run.kind != SaveKind::Rewrite {
-            let announced = *run.announced.get_or_insert_with(|| {
-                let checksum = super::loader::checksum(&run.chunk);
-                Announced { checksum, state: repl.announce_snapshot(checksum) }
-            });
-            if announced.state.is_some_and(|state| !repl.is_state_written(state)) {
+            let new = || Announced { checksum: super::loader::checksum(&run.chunk), state: None };
+            if !is_recorded(run.announced.get_or_insert_with(new)) {
                 return;
             }
         }
@@ -333,7 +336,6 @@ impl Saving {
         let run = self.running.take()?;
         if run.kind != SaveKind::Rewrite {
             self.last_ok = true;
-            outs.refresh_gates();
             self.note_saved(now);
             self.last_duration = Some(now.mono.since(run.began));
             self.saves += 1;
@@ -360,7 +362,6 @@ impl Saving {
             outs.log(LogLevel::Warning, format!("The AOF rewrite failed: {why}"));
         } else {
             self.last_ok = false;
-            outs.refresh_gates();
             self.last_duration = Some(now.mono.since(run.began));
             outs.log(LogLevel::Warning, format!("Saving the snapshot failed: {why}"));
         }
@@ -376,14 +377,12 @@ impl Saving {
         let ok = self.last_ok;
         let kind = self.fail(data, "cancelled", now, outs);
         self.last_ok = ok;
-        outs.refresh_gates();
         kind
     }
 
     /// Ends `DEBUG RELOAD` with this reply.
     pub(crate) fn end_reload(&mut self, clients: &mut Clients, reply: &[u8], outs: &mut Outputs) {
         let reload = self.reloading.take();
-        outs.refresh_gates();
         if let Some(reload) = reload {
             clients.release(reload.session, reply, outs);
         }

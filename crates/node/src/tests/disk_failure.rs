@@ -86,7 +86,7 @@ fn former_primary_follows_at_once_and_acknowledges_when_its_disk_works() {
     let has_acknowledged = |c: &mut Cluster| {
         c.advance_ms(1_000);
         let world = &c.members[1].world;
-        world.node.repl.have_all(&world.node.log)
+        world.node.repl.replicas.have_all(&world.node.log)
     };
     assert!(!has_acknowledged(&mut c));
     c.members[0].broken_disk = false;
@@ -202,7 +202,7 @@ fn replica_keeps_a_bounded_log_for_a_file_that_fails() {
     let world = &mut c.members[1].world;
     world.node.config.repl_backlog_size = 16 << 10;
     world.node.repl.configure(&world.node.config, &mut world.node.log, world.now);
-    world.node.repl.scale = 4096;
+    world.node.repl.replicas.scale = 4096;
     world.node.log.file.pretend_complete();
     world.node.step(world.now, Input::FileFailed("no space".into()), &mut world.outs);
     let needs_log = |c: &mut Cluster, writes| {

@@ -159,7 +159,7 @@ fn slow_disk_stops_reading_from_the_primary() {
             break;
         }
     }
-    let sync = c.members[1].world.node.repl.upstream.as_ref().and_then(|up| up.sync());
+    let sync = c.members[1].world.node.repl.role.upstream().and_then(|up| up.sync());
     assert!(
         sync.expect("the sync is still running").received < 2 << 20,
         "the whole snapshot is buffered in memory"

@@ -255,7 +255,7 @@ fn held_output_counts_for_the_limits() {
         (0..4).for_each(|_| s.send(writer, &[&publish]));
         assert_eq!(s.take(listener), [CLOSED], "{limit}");
         let node = &s.w.node;
-        assert!(node.log.has_released(tanist_types::LogPos::ZERO, &node.config, &node.repl), "it is freed");
+        assert!(node.commit.has_released(tanist_types::LogPos::ZERO, node.positions()), "it is freed");
     }
 }
 

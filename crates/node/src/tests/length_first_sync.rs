@@ -45,7 +45,7 @@ impl LengthFirstSync {
         for result in results {
             self.w.node.step(self.w.now, result, &mut self.w.outs);
         }
-        self.held = self.held.max(self.w.node.repl.replicas.held());
+        self.held = self.held.max(self.w.node.repl.replicas.links.held());
         self.w.advance_ms(0);
     }
 

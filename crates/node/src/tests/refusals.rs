@@ -74,10 +74,10 @@ impl Tester {
     fn new() -> Tester {
         let save = vec![SavePoint { seconds: 3600, changes: 1_000_000 }];
         let mut world = World::with(ServerConfig { save, ..ServerConfig::default() });
-        world.node.saving.last_ok = false;
         let (own, other) = (world.connect(), world.connect());
         let mut tester = Tester { world, own, other };
         assert_eq!(tester.run(&["FUNCTION".into(), "LOAD".into(), library()]), "ok");
+        tester.world.node.saving.last_ok = false;
         tester
     }
 

@@ -96,7 +96,7 @@ fn commands_on_a_replica_link_get_no_reply() {
         // Its acknowledgements still count.
         let end = w.node.log.end();
         w.raw(link, &command(&format!("REPLCONF ACK {end}")));
-        assert!(w.node.repl.have_all(&w.node.log), "{stray}");
+        assert!(w.node.repl.replicas.have_all(&w.node.log), "{stray}");
         w.node.step(w.now, Input::Closed(link), &mut w.outs);
     }
 }

@@ -618,7 +618,7 @@ fn swapdb_load_serves_old_data_until_complete() {
         let reader = replica.connect();
         let (old, size) = (replica.run(reader, "GET old"), replica.run(reader, "DBSIZE"));
         assert!((old == "1" && size == ":1") || (old == "(nil)" && size == ":200"), "{old} {size}");
-        seen_during_sync |= replica.node.repl.upstream.as_ref().is_some_and(|up| up.sync().is_some());
+        seen_during_sync |= replica.node.repl.role.upstream().is_some_and(|up| up.sync().is_some());
         if size == ":200" {
             break;
         }

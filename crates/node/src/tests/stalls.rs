@@ -252,7 +252,7 @@ fn file_continues_after_errors_that_its_data_causes_unless_the_directive_says_pa
 #[test]
 fn stream_of_redis_continues_after_errors_that_its_data_causes() {
     let mut c = pair();
-    c.members[1].world.node.repl.upstream.as_mut().expect("a link").primary_state = None;
+    c.members[1].world.node.repl.role.upstream_mut().expect("a link").primary_state = None;
     receive(&mut c, &[&SETUP[..], &DATA_ERRORS, &["SET after 1"]].concat());
     assert_eq!([c.run(1, "GET after"), state(&mut c)], ["1", "ok"]);
 }

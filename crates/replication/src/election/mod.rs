@@ -232,6 +232,19 @@ impl ElectionState {
         self.role
     }
 
+    /// Returns whether this node is the primary.
+    #[must_use]
+    pub fn is_primary(&self) -> bool {
+        matches!(self.role, Role::Primary(_))
+    }
+
+    /// The number of the newest persistent state. Each change raises it.
+    #[inline]
+    #[must_use]
+    pub fn newest(&self) -> PersistId {
+        self.newest
+    }
+
     /// The epoch in which this node is the primary or follows one.
     #[must_use]
     pub fn epoch(&self) -> Epoch {

@@ -34,7 +34,6 @@ fn pause(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
         until: running.map_or(until, |p| p.until.max(until)),
         all: all || running.is_some_and(|p| p.all),
     });
-    ctx.node.refresh_gates();
     ctx.reply().ok();
     Ok(())
 }

@@ -112,9 +112,9 @@ pub(super) fn memory(from: &Source<'_>, f: &mut Fields) {
     f.put("mem_fragmentation_bytes", host.rss as i64 - m.used as i64);
     f.put("mem_not_counted_for_evict", m.not_counted);
     f.put("mem_replication_backlog", super::replication::backlog_memory(node));
-    let buffers = super::replication::backlog_memory(node) + node.repl.replicas.held();
+    let buffers = super::replication::backlog_memory(node) + node.repl.replicas.links.held();
     f.put("mem_total_replication_buffers", buffers);
-    f.put("mem_replicas_repl_buffer", node.repl.replicas.held());
+    f.put("mem_replicas_repl_buffer", node.repl.replicas.links.held());
     f.put("mem_clients_slaves", m.replicas);
     f.put("mem_clients_normal", m.clients);
     f.zeros(&["mem_cluster_links", "mem_cluster_slot_import", "mem_cluster_slot_export", "mem_aof_buffer"]);

@@ -15,7 +15,7 @@ pub(super) fn persistence(from: &Source<'_>, f: &mut Fields) {
         None => (0, 0, None),
     };
     let flushed = node.repl.is_flushed_for_load();
-    let sync = node.repl.upstream.as_ref().and_then(|up| up.sync());
+    let sync = node.repl.role.upstream().and_then(|up| up.sync());
     f.flag("loading", node.is_loading() || flushed);
     f.flag("async_loading", sync.is_some_and(|sync| sync.is_beside()));
     f.zeros(&["current_cow_peak", "current_cow_size", "current_cow_size_age"]);

@@ -5,7 +5,7 @@ use crate::node::Node;
 
 pub(super) fn replication(from: &Source<'_>, f: &mut Fields) {
     let node = from.node;
-    node.repl.info(&node.log, &node.config, from.now, &mut f.0);
+    node.repl.info(&node.log, &node.commit, &node.config, from.now, &mut f.0);
 }
 
 /// Size of the backlog in bytes.

@@ -3,6 +3,7 @@
 use crate::context::Ctx;
 use crate::error::{Error, Outcome};
 use crate::output::LogLevel;
+use crate::replication::CatchUp;
 use std::time::Duration;
 use tanist_replication::{Address, LinkPhase};
 use tanist_resp::Args;
@@ -10,7 +11,7 @@ use tanist_resp::Args;
 /// `FAILOVER [TO host port [FORCE]] [ABORT] [TIMEOUT milliseconds]`
 pub(super) fn failover(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     if args.len() == 2 && args.at(1).eq_ignore_ascii_case(b"abort") {
-        if !ctx.node.repl.failover_runs() {
+        if !ctx.node.repl.role.failover_runs() {
             return Err(Error::new("ERR No failover in progress."));
         }
         ctx.node.end_failover("aborted by request", ctx.now, ctx.outs);
@@ -21,13 +22,13 @@ pub(super) fn failover(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     if ctx.node.repl.needs_confirmation(&ctx.node.log) {
         return Err(super::MEMBER);
     }
-    if ctx.node.repl.failover_runs() {
+    if ctx.node.repl.role.failover_runs() {
         return Err(Error::new("ERR FAILOVER already in progress."));
     }
     if ctx.node.is_replica() {
         return Err(Error::new("ERR FAILOVER is not valid when server is a replica."));
     }
-    if !ctx.node.repl.replicas.any_attached() {
+    if !ctx.node.repl.replicas.links.any_attached() {
         return Err(Error::new("ERR FAILOVER requires connected replicas."));
     }
     if force && (timeout.is_none() || target.is_none()) {
@@ -40,6 +41,7 @@ pub(super) fn failover(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
             .node
             .repl
             .replicas
+            .links
             .lines(ctx.now.mono)
             .find(|l| (l.ip, l.port) == (&target.host, target.port));
         match online.map(|l| l.phase) {
@@ -50,17 +52,17 @@ pub(super) fn failover(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     }
     let until = timeout.map(|t| ctx.now.mono + t);
     ctx.log(LogLevel::Notice, "FAILOVER requested.");
-    if !ctx.node.repl.have_all(&ctx.node.log) {
+    if !ctx.node.repl.replicas.have_all(&ctx.node.log) {
         ctx.node.request_acks();
     }
-    ctx.node.repl.begin_failover(target, until, force);
-    ctx.outs.refresh_gates();
+    if let Some(primary) = ctx.node.repl.role.primary_mut() {
+        primary.failover = Some(CatchUp { target, until, force });
+    }
     ctx.reply().ok();
     // The effects of a transaction are not in the log yet: the next tick continues.
     if !ctx.in_transaction {
         ctx.node.failover_tick(ctx.now, ctx.outs);
     }
-    ctx.node.repl.needs_followup = true;
     Ok(())
 }
 

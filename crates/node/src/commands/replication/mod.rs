@@ -149,31 +149,30 @@ fn take_over(ctx: &mut Ctx<'_>, request: PsyncRequest) -> Outcome {
         _ => return Err(Error::new("ERR PSYNC FAILOVER replid must match my replid.")),
     }
     ctx.node.check_whole_entries()?;
-    let epoch = ctx.node.repl.election.promote_manually();
-    ctx.node.become_primary(epoch, ctx.now, ctx.outs);
+    ctx.node.promote_manually(ctx.now, ctx.outs);
     Ok(())
 }
 
 fn start_sync(ctx: &mut Ctx<'_>, request: SyncRequest) -> Outcome {
     let link = LinkId(ctx.session.id.0);
-    if ctx.node.repl.replicas.get(link).is_some_and(|l| l.phase().is_some()) {
+    if ctx.node.repl.replicas.links.get(link).is_some_and(|l| l.phase().is_some()) {
         // Redis ignores a second request on the same link.
         return Ok(());
     }
-    let restores = ctx.node.repl.replicas.get(link).is_some_and(|l| l.info.restores);
-    let streaming = ctx.node.repl.upstream.as_ref().is_some_and(|up| up.link.is_streaming());
+    let restores = ctx.node.repl.replicas.links.get(link).is_some_and(|l| l.info.restores);
+    let streaming = ctx.node.repl.role.upstream().is_some_and(|up| up.link.is_streaming());
     // A node without a role has no log to serve, except to another one that lost more of it.
     if ctx.node.is_replica() && !restores && (!streaming || ctx.node.repl.is_resuming()) {
         return Err(Error::fixed(PsyncReply::NO_LINK));
     }
-    if ctx.node.repl.stalls.has_partial_entry() {
+    if ctx.node.repl.copy.stalls.has_partial_entry() {
         return Err(Error::PARTIAL_ENTRY);
     }
     if ctx.node.repl.is_foreign_replica(link, &ctx.node.log) {
         return Err(Error::fixed(PsyncReply::FOREIGN));
     }
     if ctx.node.repl.is_clone(link, &ctx.node.log, ctx.now) {
-        let name = ctx.node.repl.replica_name(link);
+        let name = ctx.node.repl.replicas.replica_name(link);
         ctx.log(
             LogLevel::Warning,
             format!("Replica {name} runs with a copy of a member's files: it needs a new id"),
@@ -195,7 +194,7 @@ fn replconf(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     }
     let link = LinkId(ctx.session.id.0);
     let ip = crate::replication::ip_of(&ctx.session.peer.addr);
-    let info = &mut ctx.node.repl.replicas.link(link, ip, ctx.now.mono).info;
+    let info = &mut ctx.node.repl.replicas.links.link(link, ip, ctx.now.mono).info;
     match info.replconf(args).map_err(|bad| Error::new(bad.0))? {
         Replconf::Stored => {
             if info.group_of.len() > 1 {
@@ -223,6 +222,7 @@ fn role(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
             .node
             .repl
             .replicas
+            .links
             .lines(ctx.now.mono)
             .filter(|l| l.phase == tanist_replication::LinkPhase::Online)
             .map(|l| (l.ip.to_owned(), l.port, l.acked.0))
@@ -240,7 +240,7 @@ fn role(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
         }
         return Ok(());
     }
-    let up = ctx.node.repl.upstream.as_ref();
+    let up = ctx.node.repl.role.upstream();
     let address = up.map(|up| up.address.clone()).unwrap_or(Address { host: String::new(), port: 0 });
     let state = up.map_or("connect", |up| up.link.role_word());
     // Redis reports an offset only while the log is received; `INFO` has it in any state.

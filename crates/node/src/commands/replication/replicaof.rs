@@ -5,6 +5,7 @@
 
 use super::MEMBER;
 use crate::context::Ctx;
+use crate::dispatch::NewRole;
 use crate::error::{Error, Outcome};
 use crate::replication::{Files, Membership, Source};
 use tanist_replication::Address;
@@ -33,7 +34,7 @@ pub(super) fn replicaof(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 fn no_one(ctx: &mut Ctx<'_>, membership: Membership) -> Outcome {
     let node = &mut *ctx.node;
     // The target of the failover may have taken over. A sentinel has considered that; an operator must abort first.
-    if node.repl.failover_runs() && !ctx.session.is_sentinel() {
+    if node.repl.role.failover_runs() && !ctx.session.is_sentinel() {
         return Err(Error::new("ERR REPLICAOF not allowed while failing over."));
     }
     node.check_whole_entries()?;
@@ -47,8 +48,7 @@ fn no_one(ctx: &mut Ctx<'_>, membership: Membership) -> Outcome {
             node.end_failover("this node stays the primary", ctx.now, ctx.outs)
         }
         _ if is_free => {
-            let epoch = node.repl.election.promote_manually();
-            node.become_primary(epoch, ctx.now, ctx.outs);
+            node.promote_manually(ctx.now, ctx.outs);
             node.found_again(ctx.outs);
         }
         _ if membership == Membership::Unknown => return Err(node.repl.no_group_error(&node.log)),
@@ -57,11 +57,10 @@ fn no_one(ctx: &mut Ctx<'_>, membership: Membership) -> Outcome {
         // It keeps its epoch and members, so it commits nothing if they have elected another primary.
         Files::Complete if node.repl.election.may_resume() => {
             let epoch = node.repl.election.resume();
-            node.become_primary(epoch, ctx.now, ctx.outs);
+            node.change_role(NewRole::Primary(epoch), None, ctx.now, ctx.outs);
         }
         _ => return Err(MEMBER),
     }
-    node.repl.needs_followup = true;
     ctx.reply().ok();
     Ok(())
 }
@@ -71,7 +70,7 @@ fn follow(ctx: &mut Ctx<'_>, primary: Address, membership: Membership) -> Outcom
     if node.repl.claims_group() && ctx.session.is_sentinel() {
         return Err(RESTORED);
     }
-    let same = node.is_following(&primary);
+    let same = node.repl.is_following(&primary);
     let is_bound = node.repl.needs_confirmation(&node.log) || membership == Membership::Member && !same;
     if is_bound && !node.repl.is_without_role() {
         return Err(MEMBER);
@@ -81,22 +80,16 @@ fn follow(ctx: &mut Ctx<'_>, primary: Address, membership: Membership) -> Outcom
         _ => node.prepare_for_new_primary(),
     };
     let starts_over = !ctx.session.is_sentinel() && node.repl.is_restored_alone(&node.log);
-    let change = node.repl.election.follow_manually(&primary);
-    node.cancel_search(Some(by), ctx.outs);
-    node.apply_role_change(change, Some(by), ctx.now, ctx.outs);
+    node.repl.election.follow_manually(&primary);
+    let mut reply = "OK";
     if starts_over {
+        node.change_role(NewRole::Replica(primary), Some(by), ctx.now, ctx.outs);
         node.abandon_restore("REPLICAOF names a primary", ctx.outs);
+    } else if node.follow_named(primary, by, ctx.now, ctx.outs) {
+        reply = "OK Already connected to specified master";
     }
-    node.repl.needs_followup = true;
-    if same && !starts_over && node.repl.upstream.is_some() {
-        node.repl.accept_source(source);
-        node.reconnect_now(ctx.now, ctx.outs);
-        ctx.reply().simple("OK Already connected to specified master");
-        return Ok(());
-    }
-    node.follow(primary, ctx.now, ctx.outs);
     node.repl.accept_source(source);
-    ctx.reply().ok();
+    ctx.reply().simple(reply);
     Ok(())
 }
 

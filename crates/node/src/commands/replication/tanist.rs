@@ -2,6 +2,7 @@
 
 use crate::clients::session::Waiting;
 use crate::context::Ctx;
+use crate::dispatch::NewRole;
 use crate::error::{Error, Outcome};
 use crate::replication::Source;
 use std::time::Duration;
@@ -9,7 +10,7 @@ use tanist_protocol::{
     Address, FenceRequest, FollowRequest, PickPolicy, Preparation, PrepareRequest, PromoteRequest, Refusal,
     Request,
 };
-use tanist_replication::{RequestId, RoleChange};
+use tanist_replication::RequestId;
 use tanist_resp::Args;
 use tanist_types::NodeId;
 
@@ -43,9 +44,11 @@ pub(super) fn from_sentinel(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 /// Parses and executes a request.
 pub(super) fn execute(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     match Request::parse(&args.iter().skip(1).collect::<Vec<_>>())? {
-        Request::Status => {
-            ctx.node.repl.status_reply(&ctx.node.log, &ctx.node.config).write(&mut ctx.reply())
-        }
+        Request::Status => ctx
+            .node
+            .repl
+            .status_reply(&ctx.node.log, &ctx.node.commit, &ctx.node.config)
+            .write(&mut ctx.reply()),
         // A restarted node asks whether an address is its own. That requires no password, because the node may not
         // have that of another one.
         Request::Probe(run) => {
@@ -54,7 +57,6 @@ pub(super) fn execute(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
         }
         Request::Policy(_, policy) => {
             ctx.node.repl.election.set_majority(policy == PickPolicy::Majority);
-            ctx.node.repl.needs_followup = true;
             ctx.reply().ok();
         }
         Request::Forget(id) => forget(ctx, id)?,
@@ -81,10 +83,10 @@ fn forget(ctx: &mut Ctx<'_>, id: NodeId) -> Outcome {
     }
     let members = node.log.lineage.members().filter(|members| members.contains(id));
     let Some(members) = members else { return Err(Error::new("ERR this node does not count")) };
-    if node.repl.is_present(id, ctx.now) {
+    if node.copies().is_present(id, ctx.now.mono) {
         return Err(Error::new("ERR this node is connected: stop it first"));
     }
-    if !node.repl.may_change_members(&node.log) {
+    if !node.commit.quorum.may_change_members(node.copies()) {
         return Err(Error::new("ERR the previous change is not committed yet: try again"));
     }
     let members = members.without(id);
@@ -99,16 +101,18 @@ fn fence(ctx: &mut Ctx<'_>, request: &FenceRequest) -> Outcome {
     if !lease.is_zero() {
         return Err(refused(Refusal::Leased(lease + Duration::from_millis(1))));
     }
-    let change = ctx.node.repl.election.fence(request, id).map_err(refused)?;
-    // The leader of the election assigns the role.
-    ctx.node.cancel_search(Some(ctx.session.id), ctx.outs);
-    start_role_change(ctx, change);
+    ctx.node.repl.election.fence(request, id).map_err(refused)?;
+    // A repeated fence changes nothing if this node has been assigned a primary since.
+    if ctx.node.repl.is_without_role() {
+        ctx.node.change_role(NewRole::Fenced, Some(ctx.session.id), ctx.now, ctx.outs);
+    }
+    await_state_file(ctx);
     Ok(())
 }
 
 fn prepare(ctx: &mut Ctx<'_>, request: &PrepareRequest) -> Outcome {
     let done = ctx.node.repl.election.prepare(request).map_err(refused)?;
-    ctx.node.repl.note_prepared(ctx.now.mono + request.time.min(MAX_PAUSE), done);
+    ctx.node.repl.state_file.prepared_until = Some(ctx.now.mono + request.time.min(MAX_PAUSE));
     // Reply at once, without waiting for the disk: the sentinel would consider this node down.
     let reply = match done {
         true => Preparation::Durable,
@@ -130,7 +134,7 @@ fn promote(ctx: &mut Ctx<'_>, request: &PromoteRequest) -> Outcome {
     }
     let (key, id) = (ctx.node.log.key(), RequestId(ctx.session.id.0));
     ctx.node.repl.election.promote(request, key, id).map_err(refused)?;
-    start_role_change(ctx, RoleChange::None);
+    await_state_file(ctx);
     Ok(())
 }
 
@@ -141,23 +145,15 @@ fn follow(ctx: &mut Ctx<'_>, request: FollowRequest) -> Outcome {
     if has_claim && ctx.node.repl.election.durable().promised.leader.is_none() {
         return Err(super::replicaof::RESTORED);
     }
-    let same = ctx.node.is_following(&request.primary);
-    let change = ctx.node.repl.election.follow(&request, id).map_err(refused)?;
-    let own_session = ctx.session.id;
-    ctx.node.cancel_search(Some(own_session), ctx.outs);
-    ctx.node.apply_role_change(change, Some(own_session), ctx.now, ctx.outs);
+    ctx.node.repl.election.follow(&request, id).map_err(refused)?;
+    ctx.node.follow_named(request.primary, ctx.session.id, ctx.now, ctx.outs);
     if has_claim {
         ctx.node.abandon_restore("the sentinels have elected another node since the restore", ctx.outs);
-    }
-    if !same || ctx.node.repl.upstream.is_none() {
-        ctx.node.follow(request.primary, ctx.now, ctx.outs);
-    } else {
-        ctx.node.reconnect_now(ctx.now, ctx.outs);
     }
     if let Some(elected) = request.node {
         ctx.node.repl.accept_source(Source::Elected(elected));
     }
-    start_role_change(ctx, RoleChange::None);
+    await_state_file(ctx);
     Ok(())
 }
 
@@ -165,19 +161,14 @@ fn pause(ctx: &mut Ctx<'_>, time: Duration, target: Option<Address>) -> Outcome 
     if ctx.node.is_replica() {
         return Err(Error::new("ERR this node is not the primary"));
     }
-    ctx.node.hold_writes(ctx.now.mono + time, target, ctx.outs);
-    ctx.node.repl.needs_followup = true;
+    ctx.node.hold_writes(ctx.now.mono + time, target);
     ctx.reply().ok();
     Ok(())
 }
 
-/// Applies the immediate part of a transition. The reply follows when the new state is durable.
-fn start_role_change(ctx: &mut Ctx<'_>, change: RoleChange) {
-    let own_session = ctx.session.id;
+/// Delays the reply until the new state is durable.
+fn await_state_file(ctx: &mut Ctx<'_>) {
     ctx.session.waiting = Some(Waiting::Busy);
-    ctx.node.apply_role_change(change, Some(own_session), ctx.now, ctx.outs);
-    // The follow-up runs after the session is back in the session table, so that it can get its reply.
-    ctx.node.repl.needs_followup = true;
 }
 
 fn refused(refusal: Refusal) -> Error {

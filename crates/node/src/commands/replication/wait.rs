@@ -66,7 +66,9 @@ fn block(ctx: &mut Ctx<'_>, rule: Rule, until: Option<Mono>) {
     }
     ctx.session.waiting = Some(Waiting::Blocked { until });
     let proto = ctx.session.proto;
-    ctx.node.repl.add_waiter(Waiter { session: ctx.session.id, proto, rule, until });
+    if let Some(primary) = ctx.node.repl.role.primary_mut() {
+        primary.waiters.add(Waiter { session: ctx.session.id, proto, rule, until });
+    }
     ctx.node.request_acks();
     if let Rule::Fsynced { local: true, .. } = rule {
         let node = &mut *ctx.node;

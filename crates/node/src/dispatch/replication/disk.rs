@@ -48,7 +48,7 @@ impl Node {
     /// drops the entries that wait for the file. A rewrite then replaces the file when the disk works again.
     pub(super) fn limit_unwritten_log(&mut self, now: Now, outs: &mut Outputs) {
         let Some(from) = self.log.file.failure().and(self.log.file.needs_from()) else { return };
-        let limit = (MAX_UNWRITTEN / self.repl.scale as u64).max(self.config.repl_backlog_size);
+        let limit = (MAX_UNWRITTEN / self.repl.replicas.scale as u64).max(self.config.repl_backlog_size);
         if self.is_replica() && self.log.end().0.saturating_sub(from.0) > limit {
             let text =
                 "Too many entries wait for the append-only file: it is rewritten when the disk works again";

@@ -14,23 +14,23 @@ impl Node {
             return;
         }
         match self.log.lineage.members() {
-            None if self.config.quorum_commit && self.repl.may_found => {
+            None if self.config.quorum_commit && self.repl.copy.may_found => {
                 self.spread_unlogged_changes(now, outs);
-                let members = Members::founded_by(self.repl.own_membership(), None);
+                let members = Members::founded_by(self.copies().own_membership(), None);
                 self.set_members(Some(members), outs);
-                self.repl.begin_quorum(&self.log, now);
+                self.commit.begin_epoch(self.log.end(), now.mono);
             }
             None => return,
             Some(_) => {
-                if let Some(members) = self.repl.next_members(&self.log, now) {
+                if let Some(members) = self.commit.quorum.next_members(self.copies(), now.mono) {
                     self.set_members(Some(members), outs);
                 }
             }
         }
         self.repl.update_roster(&mut self.log);
-        if self.repl.refresh_quorum(&self.log, now) {
+        if self.commit.quorum.refresh(self.repl.copies(&self.log), now.mono) {
             outs.log(LogLevel::Warning, "The majority of the members is lost: commands for data are refused");
-            self.log.close_held_sessions();
+            self.commit.close_held_sessions();
         }
     }
 
@@ -49,31 +49,29 @@ impl Node {
     /// Returns this node's part in quorum commit, for programs that embed the node.
     #[must_use]
     pub fn quorum_status(&self) -> QuorumStatus<'_> {
-        self.repl.quorum_status(&self.log)
+        self.repl.quorum_status(&self.log, &self.commit)
     }
 
     /// Sets `quorum-commit` as in the log: the setting belongs to the group.
     pub(crate) fn adopt_group_setting(&mut self) {
-        self.config.quorum_commit = self.log.lineage.members().is_some();
-        self.repl.wants_quorum = self.config.quorum_commit;
+        self.config.quorum_commit = self.log.has_members();
+        self.repl.settings.wants_quorum = self.config.quorum_commit;
     }
 
     /// Turns `quorum-commit` on if the files of this start list members. Otherwise the configuration decides.
-    pub(super) fn adopt_stored_setting(&mut self) {
+    pub(crate) fn adopt_stored_setting(&mut self) {
         if self.repl.latest_members(&self.log).is_some() {
-            (self.config.quorum_commit, self.repl.wants_quorum) = (true, true);
+            (self.config.quorum_commit, self.repl.settings.wants_quorum) = (true, true);
         }
     }
 
     /// `CONFIG SET quorum-commit yes` starts a new group.
     pub(crate) fn begin_group(&mut self, now: Now, outs: &mut Outputs) {
         if self.repl.awaits_group(&self.log) {
-            self.repl.may_found = true;
+            self.repl.copy.may_found = true;
             if self.repl.is_without_role() {
-                let epoch = self.repl.election.promote_manually();
-                self.become_primary(epoch, now, outs);
+                self.promote_manually(now, outs);
             }
-            self.repl.needs_followup = true;
         }
     }
 
@@ -82,7 +80,7 @@ impl Node {
     pub(crate) fn found_again(&mut self, outs: &mut Outputs) {
         let known = self.log.lineage.members();
         if known.is_some() || self.config.quorum_commit {
-            let members = Members::founded_by(self.repl.own_membership(), known);
+            let members = Members::founded_by(self.copies().own_membership(), known);
             self.set_members(Some(members), outs);
         }
     }
@@ -100,7 +98,7 @@ impl Node {
         self.log.append(&entry);
         self.log.lineage.set_members(members);
         self.repl.note_members(&self.log);
-        self.repl.note_members_changed(&self.log);
-        outs.refresh_gates();
+        self.commit.note_members_changed(self.log.end());
+        self.repl.unsettle();
     }
 }

@@ -1,34 +1,28 @@
 //! Directs replication: what each step of it means for the other components.
 //!
 //! - `members`: the members of a group with quorum commit.
-//! - `role`: changes of role; `start`: the role after a restart; `recovery`: finding it; `failover`: `FAILOVER`.
-//! - `restore`: `TANIST RESTORE`.
 //! - `primary`: inputs from the primary; `sync`: replacing the data by its snapshot; `replicas`: serving replicas.
 //! - `stall`: an entry of the primary that cannot be applied; `disk`: a disk that has failed.
 //!
 //! Invariants: a position is acknowledged only after its entry was applied; a change of the persistent state is passed
-//! to the shell in the same step; a demoted node closes its clients in the same step.
+//! to the shell in the same step.
 
 mod disk;
-mod failover;
 mod members;
 mod primary;
-mod recovery;
 mod replicas;
-mod restore;
-mod role;
 mod stall;
-mod start;
 mod sync;
 
 use crate::clients::session::{Session, SessionId};
+use crate::dispatch::NewRole;
 use crate::input::Stopped;
 use crate::log::file::Stage;
 use crate::node::Node;
 use crate::output::{LogLevel, Outputs};
 use crate::replication::attempt_of;
 use tanist_protocol::Hello;
-use tanist_replication::{FenceGrant, PersistId, RequestId};
+use tanist_replication::{FenceGrant, Granted, PersistId, RequestId};
 use tanist_resp::{Batch, Proto, Reply};
 use tanist_types::{Mono, Now};
 
@@ -43,11 +37,11 @@ impl Node {
     /// Passes new log entries to the replicas and to the append-only file, if there are any.
     #[inline]
     pub(crate) fn send_log(&mut self, now: Now, outs: &mut Outputs) {
-        if self.repl.needs_followup {
-            self.repl.retry_write = Mono::ZERO;
+        if !self.repl.is_settled() {
+            self.repl.state_file.retry_at = Mono::ZERO;
             self.after_replication(now, outs);
-        } else if self.repl.sent_up_to != self.log.end() {
-            self.repl.send_to_all(&mut self.log, &mut self.stats, now, outs);
+        } else if self.repl.replicas.sent_up_to != self.log.end() {
+            self.repl.replicas.send_to_all(&mut self.log, &mut self.stats, now, outs);
         }
         self.log.write_file(&self.config, &self.saving, now, outs);
     }
@@ -55,7 +49,7 @@ impl Node {
     /// Runs after every step of replication: applies grants, sends new log entries, writes the state file and publishes
     /// changes.
     pub(crate) fn after_replication(&mut self, now: Now, outs: &mut Outputs) {
-        self.repl.needs_followup = false;
+        self.repl.settle();
         self.watch_restore(now, outs);
         self.repl.track_restore(now);
         if self.repl.is_fresh_replica() {
@@ -63,10 +57,7 @@ impl Node {
             self.repl.restrict_source();
         }
         self.repl.track_durability(&self.log, &self.config, now);
-        if self.log.file.stage == Stage::Planned
-            && self.log.rewrites.last_ok
-            && self.log.lineage.members().is_some()
-        {
+        if self.log.file.stage == Stage::Planned && self.log.rewrites.last_ok && self.log.has_members() {
             // After a full resync, the majority may wait for the new base file.
             self.rewrite_if_due(now, outs);
         }
@@ -75,13 +66,15 @@ impl Node {
             let granted = self.repl.election.granted_now();
             self.apply_granted(granted, now, outs);
         }
-        if self.repl.sent_up_to != self.log.end() {
-            self.repl.send_to_all(&mut self.log, &mut self.stats, now, outs);
+        if self.repl.replicas.sent_up_to != self.log.end() {
+            self.repl.replicas.send_to_all(&mut self.log, &mut self.stats, now, outs);
         }
         self.repl.write_state_if_due(&self.log, now, outs);
         self.track_disk(now, outs);
-        self.repl.handover.is_stopping = self.shutdown.awaits_switchover();
-        self.repl.publish_state(&self.log, &self.clients, outs);
+        if let Some(primary) = self.repl.role.primary_mut() {
+            primary.handover.is_stopping = self.shutdown.awaits_switchover();
+        }
+        self.repl.publish_state(&self.log, &self.commit, &self.clients, outs);
     }
 
     /// Records the checksum of the current snapshot file.
@@ -93,7 +86,7 @@ impl Node {
     /// Handles the result of writing the state file.
     pub(crate) fn persisted(&mut self, id: u64, result: Result<(), String>, now: Now, outs: &mut Outputs) {
         let id = PersistId(id);
-        self.repl.end_write(id);
+        self.repl.state_file.end_write(id);
         match result {
             Ok(()) => {
                 if self.repl.disk.state_error.take().is_some() {
@@ -119,7 +112,7 @@ impl Node {
                 let failed = self.repl.election.persist_failed(id);
                 // It is retried after a while, with the next change, or at once for a request that has arrived meanwhile.
                 if !self.repl.election.has_waiters() {
-                    self.repl.delay_write(now);
+                    self.repl.state_file.delay_write(now);
                 }
                 for request in failed {
                     match attempt_of(request) {
@@ -131,7 +124,7 @@ impl Node {
                 self.track_disk(now, outs);
                 self.apply_granted(unsaved, now, outs);
                 // New replicas need not wait for a disk that fails.
-                self.repl.replicas.release();
+                self.repl.replicas.links.release();
                 self.save_unannounced(now, outs);
                 self.after_replication(now, outs);
                 return self.shutdown.recorded(outs);
@@ -143,32 +136,63 @@ impl Node {
         }
     }
 
+    /// Sends replies and applies changes whose state is durable.
+    fn apply_granted(&mut self, granted: Vec<Granted>, now: Now, outs: &mut Outputs) {
+        for grant in granted {
+            match grant {
+                Granted::Fence(grant) => self.answer_fence(grant, outs),
+                Granted::Promote { id, epoch, force } => {
+                    self.repl.end_claim();
+                    self.change_role(NewRole::Primary(epoch), None, now, outs);
+                    if let Some(primary) = self.repl.role.primary_mut() {
+                        primary.handover.is_stand_in = self.config.replica_priority == 0;
+                    }
+                    if force {
+                        self.found_again(outs);
+                    }
+                    self.close_clients(Some(SessionId(id.0)), outs);
+                    self.answer(id, b"+OK\r\n", outs);
+                }
+                Granted::Superseded { id, refusal } => {
+                    self.answer(id, format!("-{refusal}\r\n").as_bytes(), outs);
+                }
+                Granted::Follow(id) => self.answer(id, b"+OK\r\n", outs),
+                Granted::Attach(id) => {
+                    if let Some(attempt) = attempt_of(id) {
+                        self.attach_granted(attempt, now, outs);
+                    }
+                }
+            }
+        }
+    }
+
     /// Performs everything that is due.
     pub(crate) fn replication_tick(&mut self, now: Now, outs: &mut Outputs) {
         self.serve_replicas(now, outs);
         self.upstream_tick(now, outs);
         self.search_role(now, outs);
         self.limit_unwritten_log(now, outs);
-        self.repl.drop_slow_replicas(&self.log, &mut self.stats, now, outs);
+        self.repl.replicas.drop_slow_replicas(&self.log, &mut self.stats, now, outs);
         self.repl.release_waiters(&self.log, &mut self.clients, now, outs);
         self.failover_tick(now, outs);
-        if self.repl.hold.as_ref().is_some_and(|h| h.until <= now.mono) {
+        if self.repl.role.hold().is_some_and(|h| h.until <= now.mono) {
             self.resume_writes(outs);
         }
-        if self.repl.primary_awaited.is_some_and(|until| until <= now.mono) {
+        if self.repl.role.awaits_primary().is_some_and(|until| until <= now.mono) {
             self.stop_awaiting_primary(now, outs);
         }
-        if self.repl.prepared_until.is_some_and(|until| until <= now.mono) {
+        if self.repl.state_file.prepared_until.is_some_and(|until| until <= now.mono) {
             self.repl.forget_prepared();
         }
-        self.repl.refresh_min_replicas(now);
+        self.repl.replicas.refresh_min_replicas(now);
         self.after_replication(now, outs);
     }
 
     /// When [`Node::replication_tick`] is due next.
     pub(crate) fn replication_deadline(&self) -> Mono {
-        let next = self.repl.deadline(&self.log, self.pings_replicas(), self.snapshot_running());
-        let upstream = self.repl.upstream.as_ref().filter(|_| self.may_connect());
+        let links = self.repl.replicas.deadline(self.pings_replicas(), self.snapshot_running());
+        let next = self.repl.deadline(&self.log).min(links);
+        let upstream = self.repl.role.upstream().filter(|_| self.may_connect());
         upstream.map_or(next, |up| next.min(up.deadline()))
     }
 
@@ -181,7 +205,7 @@ impl Node {
             return;
         }
         self.repl.note_hello(&hello, session.id, now);
-        if session.is_sentinel() && self.repl.note_election(hello) && self.repl.awaits_take_over() {
+        if session.is_sentinel() && self.repl.note_election(hello) && self.repl.role.awaits_take_over() {
             self.cancel_failover(None, now, outs);
         }
     }
@@ -200,7 +224,9 @@ impl Node {
         let session = SessionId(answer.id.0);
         let proto = self.clients.sessions.get(session).map_or(Proto::Resp2, |s| s.proto);
         let mut bytes = Vec::new();
-        self.repl.status_reply(&self.log, &self.config).write(&mut Reply::new(&mut bytes, proto));
+        self.repl
+            .status_reply(&self.log, &self.commit, &self.config)
+            .write(&mut Reply::new(&mut bytes, proto));
         self.clients.release(session, &bytes, outs);
     }
 

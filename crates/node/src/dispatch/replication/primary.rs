@@ -20,15 +20,6 @@ impl Node {
         self.after_replication(now, outs);
     }
 
-    /// Reconnects now: an operator or a sentinel has just named the primary that this node already follows.
-    pub(crate) fn reconnect_now(&mut self, now: Now, outs: &mut Outputs) {
-        if let Some(up) = &mut self.repl.upstream {
-            up.link.reconnect_now(now.mono);
-        }
-        self.upstream_tick(now, outs);
-        self.primary_found(now, outs);
-    }
-
     /// Whether this node may connect to a primary. While it loads its files, their rest would be applied to the primary's
     /// data. A node that shuts down connects only if it cannot save its data, to find out that its successor has it.
     pub(super) fn may_connect(&self) -> bool {
@@ -37,7 +28,7 @@ impl Node {
     }
 
     /// Performs due actions of the link to the primary.
-    pub(super) fn upstream_tick(&mut self, now: Now, outs: &mut Outputs) {
+    pub(crate) fn upstream_tick(&mut self, now: Now, outs: &mut Outputs) {
         if self.may_connect()
             && let Some(fault) = self.repl.tick_upstream(&self.config, now, outs)
         {
@@ -48,7 +39,7 @@ impl Node {
 
     /// Closes a failed link, so that another connection is tried.
     pub(super) fn upstream_failed(&mut self, fault: LinkFault, now: Now, outs: &mut Outputs) {
-        if self.repl.upstream.is_none() {
+        if self.repl.role.upstream().is_none() {
             return;
         }
         let (text, is_clone) = (fault.to_string(), fault == LinkFault::Cloned);
@@ -77,7 +68,6 @@ impl Node {
     pub(crate) fn reconnect_to_primary(&mut self, now: Now, outs: &mut Outputs) {
         self.disconnect_from_primary("closed by CLIENT KILL", now, outs);
         self.upstream_tick(now, outs);
-        self.repl.needs_followup = true;
     }
 
     /// Handles bytes from the primary.
@@ -85,17 +75,17 @@ impl Node {
         if self.scripting.hold_stream(&mut self.repl, attempt, bytes, now, outs) {
             return;
         }
-        if self.repl.upstream.is_none() {
+        if self.repl.role.upstream().is_none() {
             return;
         }
         let before = outs.len();
         if self.repl.connected_upstream(attempt).is_some()
-            && let Some(mut up) = self.repl.upstream.take()
+            && let Some(mut up) = self.repl.role.take_upstream()
         {
             self.stats.net_repl_in += bytes.len() as u64;
             let mut incoming = up.receive(bytes, now).into_iter();
             let result = incoming.try_for_each(|item| self.handle_incoming(&mut up, item, now, outs));
-            self.repl.upstream = Some(up);
+            self.repl.role.put_upstream(up);
             if let Err(fault) = result {
                 self.upstream_failed(fault, now, outs);
                 self.upstream_tick(now, outs);
@@ -139,7 +129,7 @@ impl Node {
         outs: &mut Outputs,
     ) -> Result<(), LinkFault> {
         match item {
-            Incoming::Continue { .. } if self.repl.stalls.is_stalled() => {
+            Incoming::Continue { .. } if self.repl.copy.stalls.is_stalled() => {
                 return Err(LinkFault::Protocol("+CONTINUE instead of the requested snapshot"));
             }
             Incoming::Continue { id, primary } => {
@@ -205,11 +195,10 @@ impl Node {
             let epoch = self.log.lineage.current().epoch;
             let at = self.log.end();
             self.log.lineage.start_segment(id, epoch, at);
-            self.repl.close_replicas(outs);
+            self.repl.replicas.close_all(outs);
         }
         up.continue_stream(self.clients.sessions.next_id(), self.log.selected_db(), now);
-        self.repl.outdated = false;
+        self.repl.copy.is_outdated = false;
         outs.log(LogLevel::Notice, "PRIMARY <-> REPLICA sync: partial resync accepted");
-        outs.refresh_gates();
     }
 }

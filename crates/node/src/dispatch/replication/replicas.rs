@@ -1,12 +1,13 @@
 //! Inputs and commands of replicas, and what is due for them.
 
 use crate::clients::session::{Session, SessionId};
+use crate::commit::counted;
 use crate::memory::usage::StoredUse;
 use crate::node::Node;
 use crate::output::{LogLevel, Outputs};
-use crate::replication::SnapshotSource;
-use tanist_replication::{Ack, LinkId, SyncDecision, SyncRequest};
-use tanist_types::{Now, ReplId};
+use crate::replication::{Hold, SnapshotSource};
+use tanist_replication::{Ack, Address, LinkId, ReplicaLink, SyncDecision, SyncRequest};
+use tanist_types::{LogPos, Mono, Now, ReplId};
 
 impl Node {
     /// Handles a `PSYNC` or `SYNC`; appends the immediate reply to `out`.
@@ -23,11 +24,11 @@ impl Node {
             let id = ReplId::random(&mut self.rng);
             let end = self.log.end();
             self.log.lineage.rename(id, end);
-            self.repl.sent_up_to = end;
+            self.repl.replicas.sent_up_to = end;
             self.log.selected = None;
         }
         let decision = self.repl.attach_replica(&mut self.log, session, request, now, out);
-        let name = self.repl.replica_name(LinkId(session.id.0));
+        let name = self.repl.replicas.replica_name(LinkId(session.id.0));
         match decision {
             SyncDecision::Fenced => {
                 outs.log(LogLevel::Warning, format!("Refused replica {name}: it has promised a later epoch"));
@@ -52,27 +53,59 @@ impl Node {
 
     /// Handles an acknowledgement.
     pub(crate) fn handle_ack(&mut self, link: LinkId, ack: Ack, now: Now, outs: &mut Outputs) {
-        if self.repl.note_ack(link, ack, &self.log, now, outs) {
-            self.repl.release_waiters(&self.log, &mut self.clients, now, outs);
-            self.shutdown_step(now, outs);
-            self.failover_tick(now, outs);
-            self.repl.send_to_link(link, &self.log, &mut self.stats, now, outs);
+        let before = self.repl.replicas.links.get(link);
+        let was_online = before.is_some_and(ReplicaLink::is_online);
+        // A replica joins the roster, or can become a member, when its first acknowledgement counts.
+        let is_new = before.is_some_and(|link| counted(link.acked(), false) == LogPos::ZERO);
+        if !self.repl.replicas.note_ack(link, ack, &self.log, now, outs) {
+            return;
         }
+        if ack.lease.is_some() {
+            self.commit.leases.note_ack(link, ack, self.repl.copies(&self.log));
+        }
+        let may_change_members = self.log.has_members() && (is_new || !self.commit.quorum.is_settled());
+        if !was_online || self.repl.role.hold().is_some() || may_change_members {
+            self.repl.unsettle();
+        }
+        self.repl.release_waiters(&self.log, &mut self.clients, now, outs);
+        self.shutdown_step(now, outs);
+        self.failover_tick(now, outs);
+        self.repl.replicas.send_to_link(link, &self.log, &mut self.stats, now, outs);
+    }
+
+    /// Holds writes until a time, or until `target` has caught up and a sentinel resumes them (`TANIST PAUSE`).
+    pub(crate) fn hold_writes(&mut self, until: Mono, target: Option<Address>) {
+        // They would delay the election of the new primary.
+        self.commit.leases.end(&mut self.log);
+        if !self.repl.replicas.have_all(&self.log) {
+            self.request_acks();
+        }
+        if let Some(primary) = self.repl.role.primary_mut() {
+            primary.hold = Some(Hold { until, target });
+        }
+    }
+
+    /// Ends `TANIST PAUSE`: held commands run.
+    pub(crate) fn resume_writes(&mut self, outs: &mut Outputs) {
+        if let Some(primary) = self.repl.role.primary_mut() {
+            primary.hold = None;
+        }
+        outs.release_paused();
     }
 
     /// Requests acknowledgements, except while the log is frozen: a switchover and a shutdown wait for replicas to
     /// reach its end.
     pub(crate) fn request_acks(&mut self) {
         if !self.is_log_frozen() {
-            self.repl.request_acks(&mut self.log);
+            self.repl.replicas.request_acks(&mut self.log);
         }
     }
 
     /// Handles that the shell has written the whole pending output of a session.
     pub(crate) fn drained(&mut self, id: SessionId, now: Now, outs: &mut Outputs) {
         let link = LinkId(id.0);
-        if self.repl.note_written(link) {
-            self.repl.send_to_link(link, &self.log, &mut self.stats, now, outs);
+        if self.repl.replicas.note_written(link) {
+            self.repl.replicas.send_to_link(link, &self.log, &mut self.stats, now, outs);
             self.serve_replicas(now, outs);
         }
     }
@@ -85,15 +118,26 @@ impl Node {
     /// Performs due actions for replicas: pings, keepalives, timeouts, snapshots.
     pub(super) fn serve_replicas(&mut self, now: Now, outs: &mut Outputs) {
         let pings = self.pings_replicas();
-        self.repl.tend_links(&mut self.log, pings, now, outs);
-        let is_due = self.repl.replicas.snapshot_due().is_some_and(|at| at <= now.mono);
+        self.repl.replicas.tend_links(&mut self.log, pings, now, outs);
+        let is_due = self.repl.replicas.links.snapshot_due().is_some_and(|at| at <= now.mono);
         if is_due && !self.snapshot_running() {
             let functions = self.library_codes();
             let stored_use = StoredUse::new(&self.config);
             let source = SnapshotSource { data: &mut self.data, functions, stored_use, rng: &mut self.rng };
-            self.repl.begin_snapshot(&mut self.log, source, now, outs);
+            // After the snapshot, a primary's log begins by selecting a database. A replica's log continues in the last
+            // selected one.
+            self.log.selected.take_if(|_| self.log.takes_effects);
+            let served = self.repl.served(&self.log);
+            self.repl.replicas.begin_snapshot(&self.log, served, source, now, outs);
         }
-        self.repl.produce(&mut self.data, &self.log, &mut self.stats, now, outs);
+        self.repl.replicas.produce(
+            &mut self.data,
+            &self.log,
+            &mut self.repl.numbers,
+            &mut self.stats,
+            now,
+            outs,
+        );
         let is_due = self.log.backlog_deadline().is_some_and(|at| at <= now.mono);
         if is_due && !self.is_replica() {
             outs.log(
@@ -115,7 +159,7 @@ impl Node {
         if self.repl.is_sync_file(file) {
             return self.sync_spilled(result, now, outs);
         }
-        if self.repl.note_spilled(file, result, outs) {
+        if self.repl.replicas.note_spilled(file, result, outs) {
             self.serve_replicas(now, outs);
             self.after_replication(now, outs);
         }

@@ -27,14 +27,14 @@ impl Node {
         );
         if error.is_partial {
             // A replica that waits for a snapshot would never get one.
-            self.repl.close_replicas(outs);
+            self.repl.replicas.close_all(outs);
         }
         if tolerance == Tolerance::Panic {
             outs.log(LogLevel::Warning, "Exiting, as propagation-error-behavior requires.");
             outs.push(Output::Exit(1));
         }
         let fault = LinkFault::Unsupported(error.to_string());
-        self.repl.stalls.begin(at, error);
+        self.repl.copy.stalls.begin(at, error);
         fault
     }
 
@@ -44,12 +44,16 @@ impl Node {
     /// If it contains a part of an entry, and no operator has accepted that.
     pub(crate) fn check_whole_entries(&self) -> Result<(), Error> {
         let is_accepted = self.config.propagation_error_behavior == PropagationError::Salvage;
-        if self.repl.stalls.has_partial_entry() && !is_accepted { Err(Error::PARTIAL_ENTRY) } else { Ok(()) }
+        if self.repl.copy.stalls.has_partial_entry() && !is_accepted {
+            Err(Error::PARTIAL_ENTRY)
+        } else {
+            Ok(())
+        }
     }
 
     /// Ends a stall because this node becomes the primary. A part of an entry is in neither the log nor the files, so
     /// replicas need a full resync then, and the append-only file needs a new base.
-    pub(super) fn end_stall_as_primary(&mut self, now: Now, outs: &mut Outputs) {
+    pub(crate) fn end_stall_as_primary(&mut self, now: Now, outs: &mut Outputs) {
         if self.check_whole_entries().is_err() {
             // Commands are refused earlier. This is a restarted primary that has failed to copy its data back.
             outs.log(
@@ -58,7 +62,7 @@ impl Node {
             );
             return outs.push(Output::Exit(1));
         }
-        if self.repl.stalls.has_partial_entry() {
+        if self.repl.copy.stalls.has_partial_entry() {
             outs.log(
                 LogLevel::Warning,
                 "This node becomes the primary with a part of a transaction in its data",
@@ -67,6 +71,6 @@ impl Node {
             self.repl.rename_history(id, &mut self.log, outs);
             self.restart_file(now, outs);
         }
-        self.repl.stalls.end();
+        self.repl.copy.stalls.end();
     }
 }

@@ -43,7 +43,7 @@ impl Node {
         now: Now,
         outs: &mut Outputs,
     ) {
-        let Some(mut up) = self.repl.upstream.take() else { return };
+        let Some(mut up) = self.repl.role.take_upstream() else { return };
         let done = match result {
             Ok(None) => {
                 up.piece_written(now, outs).and_then(|()| self.repl.flush_when_written(&mut up, &self.log))
@@ -54,7 +54,7 @@ impl Node {
             },
             Err(why) => Err(LinkFault::Storage(format!("temporary file: {why}"))),
         };
-        self.repl.upstream = Some(up);
+        self.repl.role.put_upstream(up);
         if let Err(fault) = done {
             self.upstream_failed(fault, now, outs);
             self.upstream_tick(now, outs);
@@ -67,11 +67,11 @@ impl Node {
     /// new data is kept.
     pub(crate) fn flush_before_load(&mut self, now: Now, outs: &mut Outputs) {
         let in_use = self.scripting.suspended.is_some();
-        if !self.repl.upstream.as_mut().is_some_and(|up| up.begin_flush(in_use, outs)) {
+        if !self.repl.role.upstream_mut().is_some_and(|up| up.begin_flush(in_use, outs)) {
             return;
         }
-        self.repl.close_replicas(outs);
-        self.repl.abort_snapshot(&mut self.data, outs);
+        self.repl.replicas.close_all(outs);
+        self.repl.replicas.abort_snapshot(&mut self.data, outs);
         outs.push(Output::Discard(self.data.flush_all()));
         self.clients.mark_all_watchers();
         self.clients.invalidate_all(outs);
@@ -79,8 +79,8 @@ impl Node {
         self.log.lineage = Lineage::new(id, Epoch::ZERO, LogPos::ZERO);
         self.log.backlog.reset(LogPos::ZERO);
         self.log.backlog.activate();
-        self.repl.sent_up_to = LogPos::ZERO;
-        self.repl.ask_full = true;
+        self.repl.replicas.sent_up_to = LogPos::ZERO;
+        self.repl.copy.needs_full_resync = true;
         self.log.selected = None;
         self.restart_file(now, outs);
     }
@@ -94,17 +94,17 @@ impl Node {
 
     /// Replaces the old data by the complete new data, at once.
     fn swap_in_dataset(&mut self, up: &mut Upstream, now: Now, outs: &mut Outputs) -> Result<(), LinkFault> {
-        self.repl.outdated |= up.sync().is_some_and(FullSync::is_flushed);
+        self.repl.copy.is_outdated |= up.sync().is_some_and(FullSync::is_flushed);
         let Dataset { loaded, lineage, pos } = up.take_dataset(now, outs)?;
         self.replace_libraries(&loaded.functions, outs).map_err(LinkFault::Snapshot)?;
-        self.repl.close_replicas(outs);
-        self.repl.abort_snapshot(&mut self.data, outs);
+        self.repl.replicas.close_all(outs);
+        self.repl.replicas.abort_snapshot(&mut self.data, outs);
         outs.push(Output::Discard(self.data.replace(loaded.data)));
         self.clients.mark_all_watchers();
         self.clients.invalidate_all(outs);
         self.log.backlog.reset(pos);
         self.log.backlog.activate();
-        self.repl.sent_up_to = pos;
+        self.repl.replicas.sent_up_to = pos;
         if lineage.members().is_none() && !up.restore {
             self.repl.election.note_no_members();
         }
@@ -112,21 +112,20 @@ impl Node {
         self.log.lineage = lineage;
         // A former replica may lack the members, and then the state file has the later list.
         let stays_bound = up.restore && self.repl.latest_members(&self.log).is_some();
-        if self.log.lineage.members().is_some() || had_members && !stays_bound {
+        if self.log.has_members() || had_members && !stays_bound {
             self.adopt_group_setting();
         }
         self.repl.election.end_unlogged_changes(self.log.key());
         self.memory.local_expiries = LocalExpiries::default();
-        self.repl.ever_followed = true;
-        self.repl.outdated = false;
-        self.repl.ask_full = false;
-        self.repl.stalls.end();
+        self.repl.copy.is_inherited = true;
+        self.repl.copy.is_outdated = false;
+        self.repl.copy.needs_full_resync = false;
+        self.repl.copy.stalls.end();
         self.log.selected = loaded.stream_db;
         self.restart_file(now, outs);
         outs.log(LogLevel::Notice, format!("The full resync is complete ({} keys)", loaded.keys));
         let log =
             up.begin_stream(self.clients.sessions.next_id(), self.log.selected.unwrap_or(DbIndex(0)), now);
-        outs.refresh_gates();
         self.apply_stream(up, &log, now, outs)
     }
 }

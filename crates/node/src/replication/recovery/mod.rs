@@ -5,7 +5,7 @@
 
 mod questions;
 
-use super::{Files, Membership, Repl};
+use super::{Files, Membership, Recovering, Repl, Role};
 use crate::clients::Clients;
 use crate::clients::session::SessionId;
 use crate::error::Error;
@@ -50,6 +50,18 @@ pub(crate) fn is_question(number: u64) -> bool {
     number & QUESTION != 0
 }
 
+impl Search {
+    /// When the search must continue.
+    pub(super) fn deadline(&self) -> Mono {
+        if self.restoring.is_some() { Mono::NEVER } else { self.recovery.deadline() }
+    }
+
+    /// Closes the connections of the open questions.
+    pub(crate) fn close(&self, outs: &mut Outputs) {
+        self.pending.keys().for_each(|&number| outs.push(Output::ExchangeEnd { number, keep: false }));
+    }
+}
+
 impl Repl {
     /// Starts to search for a role; `configured` is the configured primary.
     pub(crate) fn begin_search(
@@ -63,13 +75,14 @@ impl Repl {
         let election = &self.election;
         // There is no timeout if a leader has this node's promise and has probably promoted another node, or if the
         // sentinels guarantee more than a node that resumes by itself can.
-        let is_unlimited = election.durable().majority || !election.may_resume() && !self.declared_primary;
+        let is_unlimited =
+            election.durable().majority || !election.may_resume() && !self.settings.is_declared_primary;
         let timeout = (seconds > 0 && !is_unlimited).then(|| super::secs(seconds));
         let mut recovery = Recovery::new(election.durable(), &log.lineage, timeout, now.mono);
         if let Some(primary) = configured.clone().filter(|_| !self.is_watched()) {
             recovery.prefer_configured(primary);
         }
-        self.search = Some(Box::new(Search {
+        let search = Some(Box::new(Search {
             recovery,
             pending: BTreeMap::new(),
             transports: BTreeMap::new(),
@@ -78,6 +91,7 @@ impl Repl {
             awaited: None,
             hellos: BTreeMap::new(),
         }));
+        self.role = Role::Recovering(Recovering { search, ..Recovering::default() });
     }
 
     /// Returns whether sentinels have monitored this node.
@@ -94,7 +108,7 @@ impl Repl {
         now: Now,
         outs: &mut Outputs,
     ) -> Option<Verdict> {
-        if self.search.as_ref()?.restoring.is_some() {
+        if self.role.search()?.restoring.is_some() {
             return None;
         }
         self.send_questions(config, now, outs);
@@ -102,7 +116,7 @@ impl Repl {
         let assigning = clients.sessions.others().filter(|s| s.is_tanist_sentinel()).count();
         let hellos = self.named_in_hellos(clients, now.mono);
         let resumes = self.may_lead_unelected(log);
-        let search = self.search.as_mut()?;
+        let search = self.role.search_mut()?;
         let observed = Observed { assigning, hellos: &hellos };
         let mut verdict = search.recovery.verdict(own, observed, now.mono);
         if !resumes && matches!(verdict, Verdict::Resume(_) | Verdict::Restore(_)) {
@@ -125,12 +139,12 @@ impl Repl {
     /// Returns a former replica with newer data that cannot be copied back, if this node resumes now.
     pub(crate) fn out_of_reach(&self, log: &Log) -> Option<Address> {
         let own = (log.lineage.current().id, log.backlog.end());
-        self.search.as_ref()?.recovery.out_of_reach(own)
+        self.role.search()?.recovery.out_of_reach(own)
     }
 
     /// Returns the former replicas that have not reported their positions, as text.
     pub(crate) fn silent_replicas(&self) -> Option<String> {
-        let silent: Vec<Address> = self.search.as_ref()?.recovery.silent_replicas().cloned().collect();
+        let silent: Vec<Address> = self.role.search()?.recovery.silent_replicas().cloned().collect();
         (!silent.is_empty()).then(|| list(&silent))
     }
 
@@ -138,7 +152,7 @@ impl Repl {
     pub(crate) fn take_configured_primary(&mut self, now: Now, outs: &mut Outputs) -> Option<Address> {
         // Without sentinels the search gets here only if it is one.
         let is_watched = self.is_watched();
-        let search = self.search.as_mut()?;
+        let search = self.role.search_mut()?;
         let primary = search.configured.take()?;
         if is_watched && search.recovery.is_own_replica(&primary, now.mono) != Some(true) {
             return Some(primary);
@@ -153,7 +167,7 @@ impl Repl {
 
     /// Records that the newer data of a former replica is being copied.
     pub(crate) fn note_restore(&mut self, from: &Address) {
-        if let Some(search) = &mut self.search {
+        if let Some(search) = self.role.search_mut() {
             search.restoring = Some(from.clone());
         }
     }
@@ -166,38 +180,24 @@ impl Repl {
                 .values()
                 .any(|(address, tls)| *tls && search.restoring.as_ref() == Some(address))
         };
-        config.tls_replication || self.search.as_deref().is_some_and(copies_back)
+        config.tls_replication || self.role.search().is_some_and(copies_back)
     }
 
     /// Whether nothing is missing any more of the data that is being copied from a former replica.
     pub(crate) fn is_restore_complete(&self, log: &Log) -> bool {
-        let restoring = self.search.as_ref().is_some_and(|search| search.restoring.is_some());
+        let restoring = self.role.search().is_some_and(|search| search.restoring.is_some());
         restoring
-            && self.upstream.as_ref().is_some_and(|up| {
+            && self.role.upstream().is_some_and(|up| {
                 up.link.is_streaming() && up.primary_state.is_some_and(|primary| log.end() >= primary.end)
             })
     }
 
     /// Handles the end of copying, complete or not: all questions are sent again. Returns the former replica.
     pub(crate) fn end_restore(&mut self, log: &Log, complete: bool, now: Now) -> Option<Address> {
-        let search = self.search.as_mut()?;
+        let search = self.role.search_mut()?;
         let from = search.restoring.take()?;
         search.recovery.restored(&log.lineage, complete, now.mono);
         Some(from)
-    }
-
-    /// Ends the search.
-    pub(crate) fn end_search(&mut self, outs: &mut Outputs) {
-        let Some(search) = self.search.take() else { return };
-        for number in search.pending.into_keys() {
-            outs.push(Output::ExchangeEnd { number, keep: false });
-        }
-    }
-
-    /// When the search must continue.
-    pub(crate) fn search_deadline(&self) -> Mono {
-        let search = self.search.as_ref().filter(|search| search.restoring.is_none());
-        search.map_or(Mono::NEVER, |search| search.recovery.deadline())
     }
 
     /// Records the primary that a sentinel named in a hello message.
@@ -208,7 +208,7 @@ impl Repl {
         session: SessionId,
         now: Mono,
     ) {
-        if let Some(search) = &mut self.search {
+        if let Some(search) = self.role.search_mut() {
             let since = match search.hellos.get(&sentinel) {
                 Some((same, since, _)) if *same == primary => *since,
                 _ => now,
@@ -219,7 +219,7 @@ impl Repl {
 
     /// The primaries named in hello messages of Redis and Valkey sentinels that could not be reached.
     fn named_in_hellos(&self, clients: &Clients, now: Mono) -> Vec<Address> {
-        let Some(search) = &self.search else { return Vec::new() };
+        let Some(search) = self.role.search() else { return Vec::new() };
         let known = &self.election.durable().peers;
         let answered = |id: &RunId| {
             let sentinel = known.sentinels().iter().find(|s| s.id == *id);
@@ -239,7 +239,7 @@ impl Repl {
 
     /// Returns whether this node appears as a primary that is not ready: it was one, and no other is known.
     pub(crate) fn is_resuming(&self) -> bool {
-        self.search.is_some()
+        self.role.search().is_some()
     }
 
     /// The error for commands that need data while this node has no role.
@@ -273,7 +273,7 @@ impl Repl {
 
     fn awaited(&self, log: &Log) -> String {
         let peers = &self.election.durable().peers;
-        let Some(search) = &self.search else { return ASSIGNMENT.to_owned() };
+        let Some(search) = self.role.search() else { return ASSIGNMENT.to_owned() };
         if let Some(from) = &search.restoring {
             return format!("newer data from its former replica {from}");
         }

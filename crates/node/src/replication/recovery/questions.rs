@@ -32,7 +32,7 @@ pub(super) struct PendingQuestion {
 
 impl Repl {
     pub(super) fn send_questions(&mut self, config: &ServerConfig, now: Now, outs: &mut Outputs) {
-        let Some(search) = &mut self.search else { return };
+        let Some(search) = self.role.search_mut() else { return };
         for (peer, Address { host, port }, question) in search.recovery.questions(now.mono) {
             if let Some(number) = search.pending.iter().find(|(_, a)| a.peer == peer).map(|(n, _)| *n) {
                 search.pending.remove(&number);
@@ -64,8 +64,8 @@ impl Repl {
             for command in &commands {
                 encode_command(&mut bytes, command);
             }
-            self.questions += 1;
-            let number = self.questions | QUESTION;
+            self.numbers.questions += 1;
+            let number = self.numbers.questions | QUESTION;
             let (replies, decoder) = (commands.len(), Decoder::new());
             search
                 .pending
@@ -91,7 +91,7 @@ impl Repl {
         outs: &mut Outputs,
     ) -> bool {
         let run = self.election.run();
-        let Some(search) = &mut self.search else { return false };
+        let Some(search) = self.role.search_mut() else { return false };
         let Some(pending) = search.pending.get_mut(&number) else { return false };
         pending.decoder.feed(bytes);
         let answer = loop {
@@ -116,7 +116,7 @@ impl Repl {
 
     /// Handles a peer whose host has refused the connection.
     pub(crate) fn question_refused(&mut self, number: u64, now: Now) {
-        if let Some(search) = &mut self.search
+        if let Some(search) = self.role.search_mut()
             && let Some(pending) = search.pending.remove(&number)
         {
             search.recovery.absent(pending.peer, now.mono);
@@ -125,7 +125,7 @@ impl Repl {
 
     /// Handles a peer that could not be reached or closed the connection.
     pub(crate) fn question_failed(&mut self, number: u64, now: Now) {
-        if let Some(search) = &mut self.search
+        if let Some(search) = self.role.search_mut()
             && let Some(pending) = search.pending.remove(&number)
         {
             search.recovery.failed(pending.peer, now.mono);

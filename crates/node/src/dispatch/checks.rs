@@ -15,7 +15,7 @@ use tanist_types::LogPos;
 const ANY_CHANGE: LogPos = LogPos(u64::MAX);
 
 /// Result of the checks.
-pub(super) enum Gate {
+pub(super) enum Verdict {
     Pass,
     Refuse(Error),
     /// Delay the command and the rest of the session's batch.
@@ -24,36 +24,45 @@ pub(super) enum Gate {
     Close,
 }
 
+/// Which states of the node may reject or delay commands.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Conditions {
+    None,
+    /// Only those of a primary with quorum commit.
+    Quorum,
+    Any,
+}
+
 impl Node {
     /// Runs all checks. If several fail, the error is the same as in Valkey.
-    pub(super) fn check(
+    pub(super) fn admit(
         &mut self,
         run: &mut Run<'_>,
         session: &mut Session,
         args: Args<'_, '_>,
         index: CommandIndex,
         command: &'static Command,
-    ) -> Gate {
+    ) -> Verdict {
         if !session.unrestricted && !command.flags.has(Flags::NO_AUTH) && self.must_authenticate(session) {
-            return Gate::Refuse(Error::NO_AUTH);
+            return Verdict::Refuse(Error::NO_AUTH);
         }
         if !command.accepts(args.len()) {
-            return Gate::Refuse(Error::arity(command.full_name));
+            return Verdict::Refuse(Error::arity(command.full_name));
         }
         if command.flags.has(Flags::PROTECTED)
             && let Some(error) = self.refusal_of_protected(session, command)
         {
-            return Gate::Refuse(error);
+            return Verdict::Refuse(error);
         }
         if session.multi.is_some() && command.flags.has(Flags::NO_MULTI) {
-            return Gate::Refuse(Error::not_in_multi(command.full_name));
+            return Verdict::Refuse(Error::not_in_multi(command.full_name));
         }
         if !session.unrestricted
             && let Err(error) = self.check_permissions(run.now, session, args, index, command)
         {
-            return Gate::Refuse(error);
+            return Verdict::Refuse(error);
         }
-        self.gate(run, session, index, command, args)
+        self.check_state(run, session, index, command, args)
     }
 
     /// Returns the error for a command that must be enabled by a directive.
@@ -84,51 +93,56 @@ impl Node {
 
     /// Checks whether the state of node and session allows the command. The commands of a transaction are
     /// checked when they are queued and together when `EXEC` begins; then each only with [`Node::refusal`].
-    fn gate(
+    fn check_state(
         &mut self,
         run: &mut Run<'_>,
         session: &mut Session,
         index: CommandIndex,
         command: &'static Command,
         args: Args<'_, '_>,
-    ) -> Gate {
-        // Usually the node is not gated, and the command's own flags are enough.
+    ) -> Verdict {
+        let conditions = *run.conditions.get_or_insert_with(|| self.conditions());
+        debug_assert_eq!(
+            conditions,
+            self.conditions(),
+            "a command for data has changed the state of the node"
+        );
+        // Usually there are none, and the command's own flags are enough.
+        let has_conditions = conditions != Conditions::None;
         let limited = self.config.maxmemory > 0;
-        if self.only_quorum_gates && !limited && self.is_plain_call(session, command) {
+        if conditions == Conditions::Quorum && !limited && self.is_plain_call(session, command) {
             self.observe(session, command, CallTraits::of(command), args);
-            return Gate::Pass;
+            return Verdict::Pass;
         }
-        let traits = if self.gated || limited {
+        let traits = if has_conditions || limited {
             self.call_traits(session, command, args)
         } else {
             CallTraits::of(command)
         };
-        if self.gated && session.outlived_role && self.is_replica() && traits.uses_data() {
-            return Gate::Close;
+        if has_conditions && session.outlived_role && self.is_replica() && traits.uses_data() {
+            return Verdict::Close;
         }
-        if self.repl.awaits_primary() && self.waits_for_primary(session, command, traits) {
-            return Gate::Hold;
+        if self.repl.role.awaits_primary().is_some() && self.waits_for_primary(session, command, traits) {
+            return Verdict::Hold;
         }
-        if self.gated
-            && let Some(redirection) = self.redirection(session, traits)
-        {
-            return Gate::Refuse(redirection);
+        if has_conditions && let Some(redirection) = self.redirection(session, traits) {
+            return Verdict::Refuse(redirection);
         }
         // Also commands that do not look up keys may reveal what is not committed.
-        let reveals_log = self.gated
+        let reveals_log = has_conditions
             && !traits.uses_data()
             && self.repl.commits_by_quorum(&self.log)
             && self.reveals_data(session, index, command, args);
-        if self.gated && traits.uses_data() || reveals_log {
+        if has_conditions && traits.uses_data() || reveals_log {
             if self.repl.commits_by_quorum(&self.log) {
-                if !self.repl.has_quorum() {
-                    return Gate::Refuse(Error::NO_QUORUM);
+                if !self.commit.quorum.is_reached() {
+                    return Verdict::Refuse(Error::NO_QUORUM);
                 }
             } else if self.repl.awaits_group(&self.log)
-                && (!self.is_replica() || self.repl.is_without_role() || !self.repl.ever_followed)
+                && (!self.is_replica() || self.repl.is_without_role() || !self.repl.copy.is_inherited)
             {
                 // Also as a new replica: it may have the address of a primary whose files were lost.
-                return Gate::Refuse(self.repl.no_group_error(&self.log));
+                return Verdict::Refuse(self.repl.no_group_error(&self.log));
             }
         }
         // While a script is suspended nothing is evicted, because its effects are not in the log yet.
@@ -137,41 +151,41 @@ impl Node {
             && !self.scripting.is_suspended()
             && run.ctx(self, session, command).lacks_memory()
         {
-            return Gate::Refuse(Error::OOM);
+            return Verdict::Refuse(Error::OOM);
         }
-        if self.gated
+        if has_conditions
             && traits.writes()
             && let Some(error) = self.refusal_of_write(false)
         {
-            return Gate::Refuse(error);
+            return Verdict::Refuse(error);
         }
         if session.proto == Proto::Resp2 && session.is_subscribed() && !allowed_while_subscribed(command) {
-            return Gate::Refuse(Error::new(format!(
+            return Verdict::Refuse(Error::new(format!(
                 "ERR Can't execute '{}': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context",
                 command.full_name
             )));
         }
-        if !self.gated {
-            return Gate::Pass;
+        if !has_conditions {
+            return Verdict::Pass;
         }
         if let Some(error) = self.refusal_of_state(command, traits) {
-            return Gate::Refuse(error);
+            return Verdict::Refuse(error);
         }
         if let Some(busy) = self.scripting.busy()
             && !self.may_interrupt_script(command)
         {
-            return busy.map_or(Gate::Hold, Gate::Refuse);
+            return busy.map_or(Verdict::Hold, Verdict::Refuse);
         }
         if self.must_wait(session, command, traits) || reveals_log && self.holds_reads() {
-            return Gate::Hold;
+            return Verdict::Hold;
         }
         if traits.uses_data() && self.repl.commits_by_quorum(&self.log) {
             self.observe(session, command, traits, args);
         } else if reveals_log {
             session.uses_data = true;
-            self.log.gate.observe(ANY_CHANGE);
+            self.commit.observe(ANY_CHANGE);
         }
-        Gate::Pass
+        Verdict::Pass
     }
 
     /// Whether the reply to a command, or to one in the transaction that it runs, may reveal data.
@@ -199,14 +213,14 @@ impl Node {
         let follows_data = session.uses_data && run.has_output();
         match &session.multi {
             _ if matches!(command.full_name, "psync" | "sync") => {
-                is_behind || follows_data && self.revealed().is_some()
+                is_behind || follows_data && self.positions().rule.is_some()
             }
             Some(multi)
                 if command.full_name != "exec" || !multi.queue.iter().any(|q| is_admin(q.command)) =>
             {
                 false
             }
-            _ => follows_data && self.log.has_open_promises(&self.config, &self.repl),
+            _ => follows_data && self.commit.has_open_promises(self.positions()),
         }
     }
 
@@ -215,7 +229,7 @@ impl Node {
     fn is_plain_call(&self, session: &Session, command: &Command) -> bool {
         command.flags.has(Flags::READONLY.and(Flags::WRITE))
             && command.family != Family::Scripting
-            && self.repl.has_quorum()
+            && self.commit.quorum.is_reached()
             && !session.is_subscribed()
     }
 
@@ -245,7 +259,7 @@ impl Node {
             Some(_) if command.full_name == "exec" => ANY_CHANGE,
             _ => self.last_change(command, args),
         };
-        self.log.gate.observe(change);
+        self.commit.observe(change);
     }
 
     /// The end of the last change of the keys that a command refers to; the maximum if it may read others.
@@ -254,7 +268,7 @@ impl Node {
         if command.family == Family::Scripting || command.flags.has(Flags::ADMIN) {
             return ANY_CHANGE;
         }
-        if let Some(last) = self.clients.recent_changes.last_if_committed() {
+        if let Some(last) = self.commit.recent_changes.last_if_committed() {
             return last;
         }
         let reads_others = command.keys.is_empty()
@@ -264,7 +278,7 @@ impl Node {
             return ANY_CHANGE;
         }
         let mut last = LogPos::ZERO;
-        let changes = &self.clients.recent_changes;
+        let changes = &self.commit.recent_changes;
         keys::visit(command, args, &mut |key| last = last.max(changes.last(args.at(key.index))))
             .map_or(ANY_CHANGE, |()| last)
     }
@@ -272,7 +286,7 @@ impl Node {
     /// Checks role and state of the node for a command from a transaction's queue: earlier commands of the
     /// queue may have changed them.
     pub(super) fn refusal(&self, session: &Session, command: &Command, args: Args<'_, '_>) -> Option<Error> {
-        if !self.gated {
+        if self.conditions() == Conditions::None {
             return None;
         }
         let traits = self.single_call_traits(command, args);
@@ -289,7 +303,7 @@ impl Node {
             let why = self.log.write_failure(&self.config)?;
             Some(Error::new(format!("MISCONF Errors writing to the AOF file: {why}")))
         });
-        let alone = (!self.is_replica() && !self.repl.enough_replicas).then_some(Error::NO_REPLICAS);
+        let alone = (!self.is_replica() && !self.repl.replicas.are_enough).then_some(Error::NO_REPLICAS);
         let reason = if in_script { alone.or(unsaved) } else { unsaved.or(alone) };
         let is_read_only =
             self.is_replica() && (self.config.replica_read_only || self.repl.shares_data(&self.log));
@@ -306,7 +320,7 @@ impl Node {
                 // orchestrator would not start the nodes that it waits for.
                 true if command.full_name == "ping" => None,
                 true => Some(self.repl.no_role_error(&self.log)),
-                false if self.repl.stalls.has_partial_entry() => {
+                false if self.repl.copy.stalls.has_partial_entry() => {
                     (command.full_name != "ping").then_some(Error::PARTIAL_ENTRY)
                 }
                 false => Some(Error::MASTER_DOWN),
@@ -329,7 +343,7 @@ impl Node {
         }
         // During a shutdown or switchover no writes are accepted, so that replicas can catch up. Messages
         // published by sentinels are not writes.
-        let frozen = self.repl.holds_writes() && (!session.is_sentinel() || traits.writes());
+        let frozen = self.repl.role.holds_writes() && (!session.is_sentinel() || traits.writes());
         if (self.shutdown.holds_writes() || frozen) && traits.logs() {
             return true;
         }
@@ -367,15 +381,15 @@ impl Node {
             || traits.logs() && !session.is_sentinel()
             || command.flags.has(Flags::BLOCKING) && !traits.reads()
             || self.is_stale() && !traits.runs_stale();
-        waits && self.repl.is_handing_over()
+        waits && self.repl.role.is_handing_over()
     }
 
     /// Whether the data of this replica is too old to be read, or contains a part of an entry.
     pub(crate) fn is_stale(&self) -> bool {
         self.is_replica()
             && (self.repl.is_resuming()
-                || self.repl.stalls.has_partial_entry()
-                || (self.repl.outdated || !self.config.replica_serve_stale_data)
+                || self.repl.copy.stalls.has_partial_entry()
+                || (self.repl.copy.is_outdated || !self.config.replica_serve_stale_data)
                     && !self.repl.is_fresh_replica())
     }
 
@@ -383,7 +397,7 @@ impl Node {
     /// after `READONLY`.
     pub(crate) fn redirection(&self, session: &Session, traits: CallTraits) -> Option<Error> {
         let primary =
-            self.repl.upstream.as_ref().filter(|_| session.redirects && !self.repl.is_without_role())?;
+            self.repl.role.upstream().filter(|_| session.redirects && !self.repl.is_without_role())?;
         let reads = traits.uses_data() && !session.readonly;
         let address = &primary.address;
         (reads || traits.writes()).then(|| Error::new(format!("REDIRECT {}:{}", address.host, address.port)))
@@ -396,28 +410,26 @@ impl Node {
         !self.saving.last_ok && self.config.stop_writes_on_bgsave_error && !self.config.save.is_empty()
     }
 
-    /// Updates `gated`: whether commands must be checked against the node's state at all.
-    pub(crate) fn refresh_gates(&mut self) {
-        if !self.is_replica() {
-            self.repl.outdated = false;
-        }
-        let has_conditions = self.clients.pause.is_some()
+    /// Returns whether commands must be checked against the node's state at all.
+    #[inline]
+    fn conditions(&self) -> Conditions {
+        let has_any = self.clients.pause.is_some()
             || self.scripting.is_suspended()
             || self.config_changes.drains_until().is_some()
             || self.is_loading()
             || self.log.file.is_stalled()
             || self.log.holds_writes()
-            || self.shutdown.holds_writes()
-            || self.repl.holds_writes()
+            || self.is_log_frozen()
             || self.migration.running.is_some()
             || self.saving.reloading.is_some()
             || self.is_replica()
             || self.cannot_save()
             || self.config.min_replicas_to_write > 0;
-        let has_members = self.log.lineage.members().is_some();
-        self.gated = has_conditions || self.config.quorum_commit || has_members;
-        self.only_quorum_gates = has_members && !has_conditions;
-        self.clients.recent_changes.set_recorded(self.repl.commits_by_quorum(&self.log));
+        match (has_any, self.log.has_members()) {
+            (false, true) => Conditions::Quorum,
+            (false, false) if !self.config.quorum_commit => Conditions::None,
+            _ => Conditions::Any,
+        }
     }
 }
 

@@ -1,5 +1,6 @@
 //! Carries out a restore (rule B6): this node's data replaces that of its group, or this node copies such data.
 
+use super::NewRole;
 use crate::clients::session::SessionId;
 use crate::node::Node;
 use crate::output::{LogLevel, Outputs};
@@ -21,11 +22,6 @@ impl Node {
             );
         }
         self.cancel_failover(by, now, outs);
-        if !self.is_replica() {
-            self.abandon_migration(outs);
-            self.release_clients(by, outs);
-            self.repl.hold = None;
-        }
         let former = self.repl.latest_members(&self.log).cloned();
         let commits_by_quorum = former.is_some() || self.config.quorum_commit;
         self.repl.begin_claim(&self.log, now);
@@ -33,16 +29,18 @@ impl Node {
         // written again, and no replica continues from that position.
         self.restart_file(now, outs);
         let epoch = self.repl.election.restore(self.log.key().epoch, commits_by_quorum);
-        self.become_primary(epoch, now, outs);
+        self.change_role(NewRole::Primary(epoch), by, now, outs);
         self.repl.election.note_restored(self.log.lineage.current().id);
         if commits_by_quorum {
-            self.set_members(Some(Members::founded_by(self.repl.own_membership(), former.as_ref())), outs);
+            self.set_members(
+                Some(Members::founded_by(self.copies().own_membership(), former.as_ref())),
+                outs,
+            );
             self.adopt_group_setting();
         }
         let end = self.log.end();
         self.log.backlog.reset(end);
         self.repl.election.end_unlogged_changes(self.log.key());
-        self.repl.needs_followup = true;
     }
 
     /// Returns the end of the append-only file, if the next start is to restore a shorter one. Damage and its repair
@@ -54,18 +52,15 @@ impl Node {
 
     /// Leaves this node's group as a new node, and copies the data of `primary`.
     pub(crate) fn restore_from(&mut self, primary: Address, by: SessionId, now: Now, outs: &mut Outputs) {
-        let change = self.repl.election.follow_manually(&primary);
-        self.cancel_search(Some(by), outs);
-        self.apply_role_change(change, Some(by), now, outs);
+        self.repl.election.follow_manually(&primary);
+        self.change_role(NewRole::Replica(primary.clone()), Some(by), now, outs);
         self.identity.node_id = self.repl.election.start_over(self.log.key(), &mut self.rng);
         let id = self.identity.node_id;
         outs.log(
             LogLevel::Warning,
             format!("Restoring from {primary}: this node continues as the new node {id}"),
         );
-        self.follow(primary, now, outs);
         self.repl.accept_source(Source::Any);
-        self.repl.needs_followup = true;
     }
 
     /// Gives up restored data that no group has accepted, with the epochs that the restore has skipped, and continues as
@@ -73,7 +68,7 @@ impl Node {
     pub(crate) fn abandon_restore(&mut self, why: &str, outs: &mut Outputs) {
         // Until the full resync ends, its log must not rank above that of the group.
         self.log.lineage.limit_epochs(Epoch::ZERO);
-        self.repl.ask_full = true;
+        self.repl.copy.needs_full_resync = true;
         let id = self.repl.election.start_over(self.log.key(), &mut self.rng);
         self.identity.node_id = id;
         let text = format!("The restored data is given up: {why}. This node continues as the new node {id}");

@@ -1,5 +1,6 @@
 //! The outputs that wait in the reply gate, and what each session has among them. [`super::gate`] decides what waits.
 
+use crate::clients::held::{HeldOutput, HeldState};
 use crate::clients::session::{Session, SessionId, Sessions};
 use crate::output::{Output, Outputs};
 use std::collections::{BTreeSet, VecDeque};
@@ -7,38 +8,6 @@ use tanist_types::{LogPos, Mono};
 
 /// Fewer waiting bytes than this are not checked against the limits of a session.
 const NOTABLE_BYTES: usize = 1024;
-
-/// The waiting output of one session.
-#[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct HeldOutput {
-    outputs: usize,
-    bytes: usize,
-    state: State,
-}
-
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-enum State {
-    #[default]
-    Open,
-    /// Some of it waits for the end of a script, and so does all that follows.
-    Parked,
-    /// It was dropped. The client would take a later reply for that of another command, so it gets none.
-    Dropped,
-}
-
-impl HeldOutput {
-    pub(crate) fn is_empty(&self) -> bool {
-        self.outputs == 0
-    }
-
-    pub(crate) fn bytes(&self) -> usize {
-        self.bytes
-    }
-
-    pub(super) fn is_dropped(&self) -> bool {
-        self.state == State::Dropped
-    }
-}
 
 /// What an output waits for. The positions are as in [`Held::needs`].
 #[derive(Clone, Copy, Debug)]
@@ -131,9 +100,9 @@ impl Queues {
     pub(super) fn hold(&mut self, session: &mut Session, output: Output, condition: Condition, since: Mono) {
         let own = &mut session.held;
         let (queue, needs) = match (own.state, condition) {
-            (State::Dropped, _) => return,
-            (State::Parked, _) | (_, Condition::ScriptEnd) => {
-                own.state = State::Parked;
+            (HeldState::Dropped, _) => return,
+            (HeldState::Parked, _) | (_, Condition::ScriptEnd) => {
+                own.state = HeldState::Parked;
                 (&mut self.parked, None)
             }
             (_, Condition::Commit(needs)) => (&mut self.commits, needs),
@@ -153,7 +122,7 @@ impl Queues {
     pub(super) fn unpark(&mut self, needs: Option<LogPos>, sessions: &mut Sessions) {
         while let Some(held) = self.parked.0.pop_front() {
             if let Some(session) = sessions.get_mut(held.session) {
-                session.held.state = State::Open;
+                session.held.state = HeldState::Open;
             }
             self.commits.0.push_back(Held { needs, ..held });
         }
@@ -198,7 +167,7 @@ impl Queues {
         self.retain(|id| !ids.contains(&id));
         for id in ids {
             if let Some(session) = sessions.get_mut(*id) {
-                session.held = HeldOutput { state: State::Dropped, ..HeldOutput::default() };
+                session.held = HeldOutput { state: HeldState::Dropped, ..HeldOutput::default() };
             }
         }
     }

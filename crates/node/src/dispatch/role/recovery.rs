@@ -1,42 +1,27 @@
 //! Gives a restarted node its role, as the search for one has decided.
 
-use crate::clients::session::SessionId;
+use super::NewRole;
 use crate::node::Node;
 use crate::output::{LogLevel, Outputs};
+use crate::replication::Upstream;
 use tanist_replication::{Address, Members, Reason, Verdict};
 use tanist_types::Now;
 
 impl Node {
     /// Starts to search for a role; `configured` is the configured primary.
     pub(super) fn begin_search(&mut self, configured: Option<Address>, now: Now, outs: &mut Outputs) {
+        self.take_role(outs);
         self.repl.begin_search(configured, &self.log, &self.config, now);
         self.search_role(now, outs);
     }
 
-    /// Ends the search because another node is, or will be, the primary. Clients took this node for the primary: they
-    /// are closed, except `by`, which requested the change.
-    pub(crate) fn cancel_search(&mut self, by: Option<SessionId>, outs: &mut Outputs) {
-        if self.repl.is_resuming() {
-            if self.repl.upstream.as_ref().is_some_and(|up| up.restore) {
-                self.repl.drop_upstream(outs);
-            }
-            self.repl.end_search(outs);
-            self.close_clients(by, outs);
-        }
-    }
-
     /// Continues the search and applies its verdict.
-    pub(super) fn search_role(&mut self, now: Now, outs: &mut Outputs) {
-        if !self.repl.is_without_role() {
-            return self.repl.end_search(outs);
-        }
+    pub(crate) fn search_role(&mut self, now: Now, outs: &mut Outputs) {
         match self.repl.next_verdict(&self.log, &self.clients, &self.config, now, outs) {
             None | Some(Verdict::Wait(_)) => {}
             Some(Verdict::Resume(reason)) => self.resume(reason, now, outs),
             Some(Verdict::Follow(primary, Reason::Configuration)) => {
-                self.cancel_search(None, outs);
-                self.follow_configured(primary, now, outs);
-                self.repl.needs_followup = true;
+                self.follow_configured(primary, now, outs)
             }
             Some(Verdict::Follow(primary, reason)) => {
                 let by = match reason {
@@ -82,46 +67,45 @@ impl Node {
         let members = self.repl.latest_members(&self.log).cloned();
         let election = &mut self.repl.election;
         let epoch = if election.may_resume() { election.resume() } else { election.promote_manually() };
-        self.become_primary(epoch, now, outs);
+        self.change_role(NewRole::Primary(epoch), None, now, outs);
         // The files of a single member may be older than its list, or have its former id.
-        let own = self.repl.own_membership();
+        let own = self.copies().own_membership();
         if members.is_some() && !self.log.lineage.members().is_some_and(|listed| listed.is_only(own.id)) {
             self.set_members(Some(Members::founded_by(own, members.as_ref())), outs);
             self.adopt_group_setting();
         }
-        self.repl.needs_followup = true;
     }
 
     fn follow_found(&mut self, primary: Address, why: &str, now: Now, outs: &mut Outputs) {
         outs.log(LogLevel::Notice, format!("This node follows {primary}: {why}"));
-        self.cancel_search(None, outs);
         self.repl.election.follow_manually(&primary);
-        self.follow(primary, now, outs);
-        self.repl.needs_followup = true;
+        self.change_role(NewRole::Replica(primary), None, now, outs);
     }
 
     /// Follows a former replica until this node has its newer data.
     fn begin_restore(&mut self, from: Address, now: Now, outs: &mut Outputs) {
         outs.log(LogLevel::Notice, format!("Former replica {from} has newer data: copying it back"));
         self.repl.note_restore(&from);
-        self.follow_to_restore(from, now, outs);
+        self.repl.drop_upstream(outs);
+        self.log.keep_for_primary(now.mono);
+        self.repl.role.put_upstream(Box::new(Upstream::to_restore(from, &self.config, now)));
+        self.upstream_tick(now, outs);
     }
 
     /// Ends copying once nothing is missing.
-    pub(super) fn watch_restore(&mut self, now: Now, outs: &mut Outputs) {
+    pub(crate) fn watch_restore(&mut self, now: Now, outs: &mut Outputs) {
         if self.repl.is_restore_complete(&self.log) {
             self.restore_ended(true, now, outs);
         }
     }
 
     /// Handles the end of copying, complete or not.
-    pub(super) fn restore_ended(&mut self, complete: bool, now: Now, outs: &mut Outputs) {
+    pub(crate) fn restore_ended(&mut self, complete: bool, now: Now, outs: &mut Outputs) {
         let Some(from) = self.repl.end_restore(&self.log, complete, now) else { return };
         let what = if complete { "Copied back the data of" } else { "Could not copy back the data of" };
         outs.log(LogLevel::Notice, format!("{what} former replica {from}"));
         self.repl.drop_upstream(outs);
-        outs.refresh_gates();
-        self.repl.needs_followup = true;
+        self.repl.unsettle();
     }
 
     /// Handles bytes from a node or sentinel that was asked about this node's role.

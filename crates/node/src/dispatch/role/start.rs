@@ -1,5 +1,6 @@
 //! The role of a node after a start (rules T4, T5 and B5). `docs/operate/restarts.md` describes it for operators.
 
+use super::NewRole;
 use crate::node::Node;
 use crate::output::{LogLevel, Outputs};
 use crate::replication::{Files, Membership, Repl, Source};
@@ -12,12 +13,11 @@ impl Node {
         self.identity.node_id = durable.node;
         let run = self.identity.run_id;
         (self.repl, self.log) = Repl::restored(durable, run, &self.config, self.started.mono, &mut self.rng);
-        self.refresh_gates();
     }
 
     /// Records that the configuration has `replicaof no one`. Called before [`Node::start_replication`].
     pub fn declare_primary(&mut self) {
-        self.repl.declared_primary = true;
+        self.repl.settings.is_declared_primary = true;
     }
 
     /// Resumes the stored role, or starts to search for one. Called once, after the data is loaded.
@@ -36,10 +36,13 @@ impl Node {
             if self.repl.awaits_group(&self.log) {
                 self.repl.election.await_assignment();
             }
+            if !self.is_replica() && !self.repl.election.is_primary() {
+                self.take_role(outs);
+            }
         }
         let stored = self.repl.election.durable();
         let (role, grouped) = (stored.role.clone(), stored.group.is_some());
-        let declared = self.repl.declared_primary;
+        let declared = self.repl.settings.is_declared_primary;
         let (watched, had_replicas) = (self.repl.is_watched(), !stored.peers.replicas().is_empty());
         let membership = self.repl.membership(&self.log);
         let restored = match self.repl.restore.files {
@@ -53,8 +56,12 @@ impl Node {
         match (role, configured) {
             _ if is_requested => self.restore(None, now, outs),
             // The sentinels' last decision counts more than an older configuration file.
-            (DurableRole::Replica(primary), None) if !declared => self.follow(primary, now, outs),
-            (DurableRole::Replica(primary), Some(_)) if grouped => self.follow(primary, now, outs),
+            (DurableRole::Replica(primary), None) if !declared => {
+                self.change_role(NewRole::Replica(primary), None, now, outs)
+            }
+            (DurableRole::Replica(primary), Some(_)) if grouped => {
+                self.change_role(NewRole::Replica(primary), None, now, outs)
+            }
             (DurableRole::Replica(_), Some(primary)) => self.follow_configured(primary, now, outs),
             // The configured primary may have become a replica of this node.
             (DurableRole::Primary, Some(primary)) if had_replicas && self.is_replica() => {
@@ -70,10 +77,9 @@ impl Node {
                 self.repl.election.forget_primary();
                 self.begin_search(configured, now, outs);
             }
-            _ => {}
+            _ => self.repl.copy.is_outdated = false,
         }
-        outs.refresh_gates();
-        self.repl.refresh_min_replicas(now);
+        self.repl.replicas.refresh_min_replicas(now);
         self.after_replication(now, outs);
     }
 
@@ -81,11 +87,15 @@ impl Node {
         let is_new = self.repl.election.durable().role != DurableRole::Replica(primary.clone());
         let starts_over = is_new && self.repl.is_restored_alone(&self.log);
         let source = is_new.then(|| self.prepare_for_new_primary());
+        // A starting node has served no client as the primary.
+        if !self.is_replica() {
+            self.take_role(outs);
+        }
         self.repl.election.follow_manually(&primary);
         if starts_over {
             self.abandon_restore("the configuration names a primary", outs);
         }
-        self.follow(primary, now, outs);
+        self.change_role(NewRole::Replica(primary), None, now, outs);
         if let Some(source) = source {
             self.repl.accept_source(source);
         }
@@ -128,8 +138,7 @@ impl Node {
         if !watched {
             return self.restore(None, now, outs);
         }
-        let epoch = self.repl.election.promote_manually();
-        self.become_primary(epoch, now, outs);
+        self.promote_manually(now, outs);
         self.found_again(outs);
     }
 }

@@ -1,22 +1,56 @@
-//! Serving replicas: resyncs, snapshots in slices, sending the log, acknowledgements.
+//! The links to replicas: snapshots in slices, sending the log, acknowledgements.
 
-use super::{Credit, MinReplicas, Repl, WINDOW};
-use crate::clients::session::{Session, SessionId, SessionKind};
+use super::{Numbers, secs};
+use crate::clients::session::SessionId;
 use crate::log::Log;
 use crate::memory::usage::StoredUse;
 use crate::output::{LogLevel, Output, Outputs};
 use crate::snapshot::{Format, PIECE_THRESHOLD, Producer, RdbFormat, SnapshotInfo, empty_snapshot};
 use crate::stats::Stats;
+use std::collections::BTreeMap;
+use std::time::Duration;
+use tanist_config::ServerConfig;
 use tanist_keyspace::Keyspace;
 use tanist_rdb::RdbVersion;
 use tanist_replication::{
-    Ack, Fault, LinkId, ReplicaAction, ReplicaLink, Sender, Served, SnapshotFilter, Spill, SyncDecision,
-    SyncRequest,
+    Ack, AckRequest, Fault, LinkId, ReplicaAction, Replicas, ReplicasConfig, Served, SnapshotFilter, Spill,
+    WaitingLimit,
 };
-use tanist_types::{DbIndex, LogPos, Now, Rng};
+use tanist_types::{DbIndex, LogPos, Mono, Now, Rng};
 
+/// Maximum number of bytes in flight to one replica in the shell's buffers. They are copied and written at once, so
+/// this bounds the delay for other clients. On a slow link more is in the socket's buffer.
+const WINDOW: usize = 256 << 10;
 /// Number of snapshot bytes produced per slice.
 const SLICE: usize = 64 << 10;
+
+/// The links to replicas, and what is being sent on them.
+#[derive(Debug)]
+pub(crate) struct Downstream {
+    pub(crate) links: Replicas,
+    /// Bytes in flight for each link: passed to the shell, and not reported as written.
+    pub(super) credits: BTreeMap<LinkId, Credit>,
+    /// The snapshot being produced; its bytes are added to `links`.
+    producing: Option<Producer>,
+    /// The temporary file of a snapshot whose length must be known before it is sent.
+    spill: Option<u64>,
+    /// End of the log when it was last sent to the links.
+    pub(crate) sent_up_to: LogPos,
+    /// The end of the log that the links have been sent or will be sent next. Entries after it are new in this step.
+    pub(crate) flushed: LogPos,
+    /// `min-replicas-to-write` and `min-replicas-max-lag`, and whether they are met.
+    min_replicas: (u32, Duration),
+    pub(crate) are_enough: bool,
+    /// Sizes are divided by it in simulations, so that little data needs several pieces.
+    pub(crate) scale: usize,
+}
+
+#[derive(Clone, Copy, Default, Debug)]
+pub(super) struct Credit {
+    in_flight: usize,
+    /// The shell will report when everything was written.
+    notify: bool,
+}
 
 /// What a snapshot for replicas is made of.
 pub(crate) struct SnapshotSource<'a> {
@@ -27,46 +61,53 @@ pub(crate) struct SnapshotSource<'a> {
     pub(crate) rng: &'a mut Rng,
 }
 
-impl Repl {
-    /// Handles a `PSYNC` or `SYNC`; appends the immediate reply to `out`.
-    pub(crate) fn attach_replica(
-        &mut self,
-        log: &mut Log,
-        session: &mut Session,
-        request: SyncRequest,
-        now: Now,
-        out: &mut Vec<u8>,
-    ) -> SyncDecision {
-        let link = LinkId(session.id.0);
-        self.replicas.link(link, ip_of(&session.peer.addr), now.mono);
-        let served = self.served(log);
-        let decision = self.replicas.psync(link, request, served, now.mono, out);
-        if matches!(decision, SyncDecision::Fenced) {
-            return decision;
+impl Downstream {
+    pub(super) fn new(config: &ServerConfig) -> Downstream {
+        Downstream {
+            links: Replicas::new(replicas_config(config)),
+            credits: BTreeMap::new(),
+            producing: None,
+            spill: None,
+            sent_up_to: LogPos::ZERO,
+            flushed: LogPos::ZERO,
+            min_replicas: (config.min_replicas_to_write, secs(config.min_replicas_max_lag)),
+            are_enough: true,
+            scale: 1,
         }
-        session.kind = SessionKind::Replica;
-        self.credits.insert(link, Credit::default());
-        if self.replicas.get(link).is_some_and(|l| l.info.keeps_data()) {
-            self.election.note_replicas();
-            self.note_replica_address(link, now);
-            self.replicas.hold(link);
-            self.hold_until_saved();
-        }
-        // The link's first bytes must follow the reply in `out`, so they are sent after this batch.
-        self.sent_up_to = LogPos(u64::MAX);
-        self.needs_followup = true;
-        log.backlog.note_replicas(true, now.mono);
+    }
+
+    pub(super) fn configure(&mut self, config: &ServerConfig, now: Now) {
+        self.links.configure(replicas_config(config));
+        self.min_replicas = (config.min_replicas_to_write, secs(config.min_replicas_max_lag));
         self.refresh_min_replicas(now);
-        decision
     }
 
-    fn served<'a>(&self, log: &'a Log) -> Served<'a> {
-        let sender = if self.is_replica() { Sender::Replica } else { Sender::Primary };
-        let node = Some(self.election.durable().node);
-        Served { epoch: self.election.epoch(), sender, node, lineage: &log.lineage, backlog: &log.backlog }
+    /// When the links need a tick. `pings`: this node pings them. `is_saving`: a snapshot is being made.
+    pub(crate) fn deadline(&self, pings: bool, is_saving: bool) -> Mono {
+        if self.producing.is_some() && self.links.snapshot_needs_data() == Some(true) {
+            Mono::ZERO
+        } else if is_saving && self.links.snapshot_due().is_some() {
+            // Only one snapshot of the keyspace can run at a time. Its end triggers a tick.
+            Mono::NEVER
+        } else {
+            self.links.next_deadline(pings)
+        }
     }
 
-    /// Handles an acknowledgement. A replica that sends a wrong one is disconnected.
+    /// Makes the end of this step send to all links, even if the log has no new entries.
+    pub(super) fn send_again(&mut self) {
+        self.sent_up_to = LogPos(u64::MAX);
+    }
+
+    /// Aborts the snapshot for replicas before the data is replaced; their links are closed already.
+    pub(crate) fn abort_snapshot(&mut self, data: &mut Keyspace, outs: &mut Outputs) {
+        self.links.end_snapshot_if_unread();
+        if self.producing.take().is_some() {
+            outs.push(Output::Discard(data.snapshot_abort()));
+        }
+    }
+
+    /// Records an acknowledgement. Disconnects a replica that sends a wrong one, and returns false then.
     pub(crate) fn note_ack(
         &mut self,
         link: LinkId,
@@ -75,22 +116,20 @@ impl Repl {
         now: Now,
         outs: &mut Outputs,
     ) -> bool {
-        let before = self.replicas.get(link);
-        let was_online = before.is_some_and(ReplicaLink::is_online);
-        // From its first acknowledgement that counts on, it is in the roster or can become a member.
-        let is_new =
-            before.map(ReplicaLink::acked).is_some_and(|a| super::quorum::counted(a, false) == LogPos::ZERO);
-        if let Err(fault) = self.replicas.ack(link, ack, &log.backlog, now.mono) {
+        if let Err(fault) = self.links.ack(link, ack, &log.backlog, now.mono) {
             self.drop_replica(link, fault, outs);
             return false;
         }
-        if ack.lease.is_some() {
-            self.note_lease(link, ack, log);
-        }
-        let is_settling = log.lineage.members().is_some() && (is_new || !self.is_quorum_settled());
-        self.needs_followup |= !was_online || self.hold.is_some() || is_settling;
         self.refresh_min_replicas(now);
         true
+    }
+
+    /// Requests an acknowledgement from all replicas as soon as they have applied the log up to here. Otherwise a Redis
+    /// replica sends one per second, a Tanist replica at its own pace.
+    pub(crate) fn request_acks(&self, log: &mut Log) {
+        if self.links.online().next().is_some() {
+            log.append_ack_request(AckRequest::Plain);
+        }
     }
 
     /// Records that the shell has written everything that a link was sent. Returns whether it is a replica's.
@@ -110,14 +149,14 @@ impl Repl {
         }
         self.drop_slow_replicas(log, stats, now, outs);
         if log.backlog.needs_trim() {
-            let slowest = self.replicas.slowest();
+            let slowest = self.links.slowest();
             log.backlog.trim(slowest, log.file.needs_from());
         }
     }
 
     /// Disconnects replicas whose pending data exceeds a limit.
     pub(crate) fn drop_slow_replicas(&mut self, log: &Log, stats: &mut Stats, now: Now, outs: &mut Outputs) {
-        for link in self.replicas.too_slow(log.backlog.end(), now.mono) {
+        for link in self.links.too_slow(log.backlog.end(), now.mono) {
             stats.output_buffer_limit_disconnections += 1;
             self.drop_replica(link, Fault::TooSlow, outs);
         }
@@ -142,12 +181,12 @@ impl Repl {
                 }
                 return;
             }
-            if !self.replicas.has_pending(link, &log.backlog) {
+            if !self.links.has_pending(link, &log.backlog) {
                 return;
             }
             let mut bytes = Vec::new();
             let max = window - credit.in_flight;
-            let result = self.replicas.fill_output(link, &log.backlog, max, now.mono, &mut bytes);
+            let result = self.links.fill_output(link, &log.backlog, max, now.mono, &mut bytes);
             credit.in_flight += bytes.len();
             let is_empty = bytes.is_empty();
             stats.net_repl_out += bytes.len() as u64;
@@ -157,7 +196,7 @@ impl Repl {
             if let Err(fault) = result {
                 return self.drop_replica(link, fault, outs);
             }
-            if !self.enough_replicas {
+            if !self.are_enough {
                 // The replica may just have become online.
                 self.refresh_min_replicas(now);
             }
@@ -169,7 +208,7 @@ impl Repl {
 
     /// Performs due actions for the links of replicas: pings, if they are wanted, keepalives and timeouts.
     pub(crate) fn tend_links(&mut self, log: &mut Log, pings: bool, now: Now, outs: &mut Outputs) {
-        for due in self.replicas.tick(now.mono, pings) {
+        for due in self.links.tick(now.mono, pings) {
             match due {
                 ReplicaAction::Ping => log.append(b"*1\r\n$4\r\nPING\r\n"),
                 ReplicaAction::Keepalive(link) => {
@@ -180,16 +219,17 @@ impl Repl {
         }
     }
 
-    /// Starts a snapshot for the replicas that wait for one. `functions` are the libraries of functions.
+    /// Starts a snapshot for the replicas that wait for one.
     pub(crate) fn begin_snapshot(
         &mut self,
-        log: &mut Log,
+        log: &Log,
+        served: Served<'_>,
         from: SnapshotSource<'_>,
         now: Now,
         outs: &mut Outputs,
     ) {
         let SnapshotSource { data, functions, stored_use, rng } = from;
-        let replicas = &self.replicas;
+        let replicas = &self.links;
         let expiring = data.has_expiring_fields();
         let version = if expiring && replicas.snapshot_reads_valkey_80() {
             RdbVersion::VALKEY80
@@ -198,14 +238,8 @@ impl Repl {
         } else {
             RdbVersion::V10
         };
-        // After the snapshot, a primary's log begins by selecting a database. A replica's log continues in the last
-        // selected one.
-        if !self.is_replica() {
-            log.selected = None;
-        }
         let stream_db = log.selected.unwrap_or(DbIndex(0));
-        let served = self.served(log);
-        let (filter, first_bytes) = self.replicas.begin_snapshot(served, expiring, rng);
+        let (filter, first_bytes) = self.links.begin_snapshot(served, expiring, rng);
         for (link, bytes) in first_bytes {
             outs.push(Output::Send { session: SessionId(link.0), bytes });
         }
@@ -218,8 +252,8 @@ impl Repl {
             functions: if filter == SnapshotFilter::Nothing { Vec::new() } else { functions },
         };
         if filter != SnapshotFilter::All {
-            self.replicas.feed_snapshot(&empty_snapshot(version, &head));
-            self.replicas.complete_snapshot();
+            self.links.feed_snapshot(&empty_snapshot(version, &head));
+            self.links.complete_snapshot();
             return;
         }
         outs.log(LogLevel::Notice, "Starting a snapshot for replicas");
@@ -239,59 +273,59 @@ impl Repl {
         &mut self,
         data: &mut Keyspace,
         log: &Log,
+        numbers: &mut Numbers,
         stats: &mut Stats,
         now: Now,
         outs: &mut Outputs,
     ) {
-        if self.replicas.end_snapshot_if_unread() && self.producing.take().is_some() {
+        if self.links.end_snapshot_if_unread() && self.producing.take().is_some() {
             let garbage = data.snapshot_abort();
             outs.push(Output::Discard(garbage));
         }
-        if self.replicas.snapshot_needs_data() == Some(true)
+        if self.links.snapshot_needs_data() == Some(true)
             && let Some(mut producer) = self.producing.take()
         {
             let mut bytes = Vec::new();
             let done = producer.slice(data, now.wall(), SLICE / self.scale, &mut bytes);
-            self.replicas.feed_snapshot(&bytes);
+            self.links.feed_snapshot(&bytes);
             outs.push_garbage(data.take_garbage());
             if done {
-                self.replicas.complete_snapshot();
+                self.links.complete_snapshot();
             } else {
                 self.producing = Some(producer);
             }
         }
-        let receiving: Vec<LinkId> = self.replicas.receiving().collect();
+        let receiving: Vec<LinkId> = self.links.receiving().collect();
         for link in receiving {
             self.send_to_link(link, log, stats, now, outs);
         }
-        self.spill(outs);
+        self.spill(numbers, outs);
     }
 
     /// Starts the next operation on the temporary file of a snapshot whose length must be known first.
-    fn spill(&mut self, outs: &mut Outputs) {
-        if self.replicas.receiving().next().is_none() {
+    fn spill(&mut self, numbers: &mut Numbers, outs: &mut Outputs) {
+        if self.links.receiving().next().is_none() {
             self.end_spill(outs);
             return;
         }
-        match self.replicas.spill() {
+        match self.links.spill() {
             Some(Spill::Write { first, bytes }) => {
                 if first {
                     self.end_spill(outs);
-                    self.spill = self.next_file();
-                    self.spilling = true;
                 }
-                outs.push(Output::SpillWrite { file: self.spill, bytes });
+                let file = *self.spill.get_or_insert_with(|| numbers.next_file());
+                outs.push(Output::SpillWrite { file, bytes });
             }
             Some(Spill::Read { at, len }) => {
-                outs.push(Output::SpillRead { file: self.spill, at, len });
+                self.spill.into_iter().for_each(|file| outs.push(Output::SpillRead { file, at, len }));
             }
             None => {}
         }
     }
 
     fn end_spill(&mut self, outs: &mut Outputs) {
-        if std::mem::take(&mut self.spilling) {
-            outs.push(Output::SpillEnd { file: self.spill });
+        if let Some(file) = self.spill.take() {
+            outs.push(Output::SpillEnd { file });
         }
     }
 
@@ -303,18 +337,18 @@ impl Repl {
         result: Result<Option<Vec<u8>>, String>,
         outs: &mut Outputs,
     ) -> bool {
-        if file != self.spill || !self.spilling {
+        if self.spill != Some(file) {
             return false;
         }
         match result {
-            Ok(None) => self.replicas.spilled(),
-            Ok(Some(bytes)) => self.replicas.read_back(&bytes),
+            Ok(None) => self.links.spilled(),
+            Ok(Some(bytes)) => self.links.read_back(&bytes),
             Err(why) => {
                 outs.log(
                     LogLevel::Warning,
                     format!("Temporary file of a snapshot for replicas failed: {why}"),
                 );
-                let receiving: Vec<LinkId> = self.replicas.receiving().collect();
+                let receiving: Vec<LinkId> = self.links.receiving().collect();
                 for link in receiving {
                     self.drop_replica(link, Fault::Spill, outs);
                 }
@@ -336,45 +370,22 @@ impl Repl {
         outs.push(Output::Close { session: SessionId(link.0), flush: false });
         // Nothing more is sent to it. Its session is removed when the shell reports that it is closed.
         self.credits.remove(&link);
-        self.replicas.remove(link);
+        self.links.remove(link);
     }
 
     /// The name of a replica in log lines.
     pub(crate) fn replica_name(&self, link: LinkId) -> String {
-        match self.replicas.get(link) {
+        match self.links.get(link) {
             Some(link) => format!("{}:{}", link.address().0, link.address().1),
             None => "?".into(),
         }
-    }
-
-    /// Removes the link of a closed session. Returns whether it was one of a replica.
-    pub(crate) fn forget_replica(
-        &mut self,
-        link: LinkId,
-        log: &mut Log,
-        now: Now,
-        outs: &mut Outputs,
-    ) -> bool {
-        let Some(gone) = self.replicas.remove(link) else { return false };
-        self.credits.remove(&link);
-        self.note_replica_gone(gone.address().0, gone.address().1, now);
-        if gone.phase().is_some() {
-            outs.log(
-                LogLevel::Notice,
-                format!("Replica {}:{} has disconnected.", gone.address().0, gone.address().1),
-            );
-        }
-        let any = self.replicas.any_attached() || self.is_replica();
-        log.backlog.note_replicas(any, now.mono);
-        self.refresh_min_replicas(now);
-        true
     }
 
     /// Logs the replicas that lack part of the log, in the format of Redis.
     pub(crate) fn log_lagging_replicas(&self, log: &Log, now: Now, outs: &mut Outputs) {
         let end = log.end();
         let (mut all, mut in_sync) = (0, 0);
-        for replica in self.replicas.lines(now.mono) {
+        for replica in self.links.lines(now.mono) {
             all += 1;
             let behind = end.0.saturating_sub(replica.acked.0);
             if behind == 0 {
@@ -396,31 +407,46 @@ impl Repl {
     }
 
     /// Closes the links of all replicas. Nothing more is sent to them.
-    pub(crate) fn close_replicas(&mut self, outs: &mut Outputs) {
-        let links: Vec<LinkId> = self.replicas.attached().map(|(id, _)| id).collect();
+    pub(crate) fn close_all(&mut self, outs: &mut Outputs) {
+        let links: Vec<LinkId> = self.links.attached().map(|(id, _)| id).collect();
         for link in links {
             self.credits.remove(&link);
-            self.replicas.remove(link);
+            self.links.remove(link);
             outs.push(Output::Close { session: SessionId(link.0), flush: false });
         }
     }
 
     /// Updates whether `min-replicas-to-write` is met.
     pub(crate) fn refresh_min_replicas(&mut self, now: Now) {
-        let MinReplicas { count, lag } = self.min_replicas;
-        self.enough_replicas =
-            tanist_replication::enough_replicas(count, lag, now.mono, self.replicas.acks());
+        let (count, lag) = self.min_replicas;
+        self.are_enough = tanist_replication::enough_replicas(count, lag, now.mono, self.links.acks());
     }
 
     /// Returns whether every replica has acknowledged the log's end.
     pub(crate) fn have_all(&self, log: &Log) -> bool {
         let end = log.end();
-        self.replicas.acks().all(|a| a.received >= end)
+        self.links.acks().all(|a| a.received >= end)
     }
 }
 
-/// Returns the address without the port.
-pub(crate) fn ip_of(addr: &str) -> &str {
-    let ip = addr.rsplit_once(':').map_or(addr, |(ip, _)| ip);
-    ip.trim_start_matches('[').trim_end_matches(']')
+/// The limits for pending data. They are at least the size of the backlog, which takes no additional memory: lower ones
+/// would disconnect replicas that can still catch up, again after each reconnect.
+fn waiting_limit(config: &ServerConfig) -> WaitingLimit {
+    let limit = config.client_output_buffer_limit.replica;
+    let effective = |bytes: u64| if bytes == 0 { 0 } else { bytes.max(config.repl_backlog_size) };
+    WaitingLimit {
+        hard: effective(limit.hard),
+        soft: effective(limit.soft),
+        soft_time: crate::clients::buffers::soft_time(limit),
+    }
+}
+
+fn replicas_config(config: &ServerConfig) -> ReplicasConfig {
+    ReplicasConfig {
+        timeout: secs(config.repl_timeout),
+        ping_period: secs(config.repl_ping_replica_period),
+        sync_delay: secs(config.repl_diskless_sync_delay),
+        sync_max: config.repl_diskless_sync_max_replicas as usize,
+        limit: waiting_limit(config),
+    }
 }

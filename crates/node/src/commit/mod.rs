@@ -1,0 +1,29 @@
+//! Decides when output may leave for a client.
+//!
+//! The decision depends on a few positions of the log ([`Positions`]), which are derived from the copies that the disk and
+//! the replicas have ([`Copies`]). Nothing here depends on the role or the files of the node.
+//! - `positions`: how far the log is written, durable or committed.
+//! - `gate`: holds and releases output; `held`: its queues; `recent_changes`: which reads need not wait for writes.
+//! - `quorum`: whether the majority of the members is connected, and their next change; `leases`: reads without it.
+
+mod gate;
+mod held;
+mod leases;
+mod positions;
+mod quorum;
+mod recent_changes;
+#[cfg(test)]
+mod tests;
+
+pub(crate) use gate::BatchReply;
+pub(crate) use positions::{Copies, Positions, counted};
+pub(crate) use quorum::SILENCE;
+
+/// The output that waits, and the state of a primary that decides about it.
+#[derive(Debug, Default)]
+pub(crate) struct Commit {
+    gate: gate::ReplyGate,
+    pub(crate) recent_changes: recent_changes::RecentChanges,
+    pub(crate) quorum: quorum::Quorum,
+    pub(crate) leases: leases::ReadLeases,
+}

@@ -1,0 +1,155 @@
+//! Whether a primary has the majority of its members, and their next change (rule M2 in `docs/internals/invariants.md`).
+
+use super::Commit;
+use super::positions::{Copies, counted, node_of};
+use std::time::Duration;
+use tanist_replication::{Address, Leases, Member, Members};
+use tanist_types::{LogPos, Mono, NodeId};
+
+/// A member is lost after this silence. It acknowledges at least once a second.
+pub(crate) const SILENCE: Duration = Duration::from_millis(2_500);
+/// Time that the members have to connect to a new primary, before it refuses commands.
+const CONNECT: Duration = Duration::from_secs(3);
+
+/// The majority of the members, as the primary sees it or has last seen it.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Quorum {
+    /// The majority is connected.
+    is_reached: bool,
+    /// Until then, the members of a new primary may still be connecting.
+    connecting_until: Mono,
+    /// The end of the last entry that changed the members, or of the marker of this primary's epoch.
+    changed_at: LogPos,
+    /// That entry is committed, also if the majority was lost since.
+    is_settled: bool,
+    /// The highest position that this primary has seen committed. Only reports use it.
+    highest_committed: LogPos,
+}
+
+impl Commit {
+    /// Called when this node becomes the primary or founds a group, after the entry for that, which ends at `end`.
+    pub(crate) fn begin_epoch(&mut self, end: LogPos, now: Mono) {
+        self.quorum = Quorum {
+            is_reached: true,
+            connecting_until: now + CONNECT,
+            changed_at: end,
+            is_settled: false,
+            highest_committed: LogPos::ZERO,
+        };
+        self.leases.granted = Leases::default();
+    }
+
+    /// Records that the members were changed by the entry that ends at `end`.
+    pub(crate) fn note_members_changed(&mut self, end: LogPos) {
+        (self.quorum.changed_at, self.quorum.is_settled) = (end, false);
+        self.leases.granted.members_changed();
+    }
+}
+
+impl Quorum {
+    /// Whether the majority is connected, or may be about to connect.
+    #[inline]
+    pub(crate) fn is_reached(&self) -> bool {
+        self.is_reached
+    }
+
+    /// Whether the majority is connected and has the last change of the members.
+    pub(crate) fn is_settled(&self) -> bool {
+        self.is_reached && self.is_settled
+    }
+
+    /// Updates whether the majority is connected. Returns whether it was just lost.
+    pub(crate) fn refresh(&mut self, copies: Copies<'_>, now: Mono) -> bool {
+        let Some(members) = copies.lineage.members() else { return false };
+        self.is_settled = self.may_change_members(copies);
+        let present = members.nodes().iter().filter(|member| copies.is_present(member.id, now)).count();
+        let is_reached = present >= members.majority() || now < self.connecting_until;
+        std::mem::replace(&mut self.is_reached, is_reached) && !is_reached
+    }
+
+    /// Whether the previous change of the members and this epoch's marker are committed.
+    pub(crate) fn may_change_members(&self, copies: Copies<'_>) -> bool {
+        self.is_settled || copies.committed() >= self.changed_at
+    }
+
+    /// Returns the next list of members, if one is due and allowed.
+    pub(crate) fn next_members(&self, copies: Copies<'_>, now: Mono) -> Option<Members> {
+        self.may_change_members(copies).then(|| copies.next_members(now, self.changed_at))?
+    }
+
+    pub(super) fn note_committed(&mut self, up_to: LogPos) {
+        self.highest_committed = self.highest_committed.max(up_to);
+    }
+
+    /// The committed position for operators. [`Copies::committed`] counts only connected members, and so falls when one
+    /// is lost; an entry stays committed nevertheless.
+    pub(crate) fn reported_committed(&self, copies: Copies<'_>) -> LogPos {
+        copies.committed().max(self.highest_committed)
+    }
+}
+
+impl<'a> Copies<'a> {
+    /// M2: returns the next list of members, if one is due. Only one node changes at a time. A new node replaces the lost
+    /// one at its address.
+    fn next_members(&self, now: Mono, changed_at: LogPos) -> Option<Members> {
+        let members = self.lineage.members()?;
+        // The first member did not know its own address yet.
+        let missing = members.nodes().iter().filter(|member| member.address.is_none());
+        if let Some((id, address)) = missing.filter_map(|m| Some((m.id, self.address_of(m.id)?))).next() {
+            return Some(members.located(id, address));
+        }
+        for (_, link) in self.replicas.online() {
+            let Some(id) = node_of(link).filter(|id| !members.contains(*id)) else { continue };
+            if !link.info.keeps_data() || counted(link.acked(), false) < changed_at {
+                continue;
+            }
+            let address = self.address_of(id);
+            let has_address = |m: &&Member| address.is_some() && self.last_address(m) == address.as_ref();
+            let mut at_address = members.nodes().iter().filter(has_address);
+            // A failed host leaves its connection open. Only a later message shows that both nodes are running.
+            let may_be_lost = |m: &Member| self.last_seen(m.id).is_some_and(|at| at <= link.connected_at);
+            let next = match at_address.clone().find(|m| !self.is_present(m.id, now)) {
+                Some(lost) => members.without(lost.id),
+                None if at_address.any(may_be_lost) => None,
+                None => members.with(Member { id, address }),
+            };
+            if next.is_some() {
+                return next;
+            }
+        }
+        None
+    }
+
+    /// Where a member was last seen.
+    pub(crate) fn last_address(&self, member: &'a Member) -> Option<&'a Address> {
+        let known = self.own.roster.get(member.id);
+        known.and_then(|known| known.address.as_ref()).or(member.address.as_ref())
+    }
+
+    /// The current address of this node, or of a connected replica, if it is known.
+    pub(crate) fn address_of(&self, id: NodeId) -> Option<Address> {
+        if id == self.own.node {
+            return self.own.peers.own_address().cloned();
+        }
+        let (_, link) = self.replicas.online().find(|(_, link)| node_of(link) == Some(id))?;
+        let (host, port) = link.address();
+        (port != 0).then(|| Address { host: host.to_owned(), port })
+    }
+
+    /// Whether a node is this primary, or is connected to it and not silent.
+    pub(crate) fn is_present(&self, id: NodeId, now: Mono) -> bool {
+        id == self.own.node || self.last_seen(id).is_some_and(|at| now.since(at) < SILENCE)
+    }
+
+    /// The time of the last message of a connected replica.
+    fn last_seen(&self, id: NodeId) -> Option<Mono> {
+        let links = self.replicas.online().filter(|(_, link)| node_of(link) == Some(id));
+        links.map(|(_, link)| link.acked().last_seen).max()
+    }
+
+    /// This node as a member.
+    pub(crate) fn own_membership(&self) -> Member {
+        let id = self.own.node;
+        Member { id, address: self.address_of(id) }
+    }
+}

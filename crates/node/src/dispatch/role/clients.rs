@@ -1,0 +1,72 @@
+//! The clients of a node that gives up its role: they are closed, redirected, or wait for the next primary.
+
+use crate::clients::session::{Session, SessionId, SessionKind};
+use crate::node::Node;
+use crate::output::{Output, Outputs};
+use crate::replication::Waiters;
+use tanist_replication::LinkId;
+use tanist_types::Now;
+
+impl Node {
+    /// Ends waits of the clients of a former primary and closes them. `WAIT` gets an error first: client libraries
+    /// repeat a command whose connection was closed, and on a new connection `WAIT` confirms nothing.
+    pub(super) fn release_clients(
+        &mut self,
+        mut waiters: Waiters,
+        by: Option<SessionId>,
+        outs: &mut Outputs,
+    ) {
+        self.commit.close_held_sessions();
+        waiters.unblock(&mut self.clients, outs);
+        self.close_clients(by, outs);
+    }
+
+    /// Handles that the new primary is known: clients that follow redirections and have waited for its address get it.
+    pub(super) fn primary_found(&mut self, now: Now, outs: &mut Outputs) {
+        self.repl.role.stop_awaiting_primary();
+        self.redirect_blocked(now, outs);
+        outs.release_paused();
+    }
+
+    /// Closes the clients that waited for a new primary, because none was named in time.
+    pub(crate) fn stop_awaiting_primary(&mut self, now: Now, outs: &mut Outputs) {
+        if self.end_unsent_failover("it does not answer", now, outs) {
+            return;
+        }
+        let all = self.repl.role.is_handing_over();
+        self.repl.role.stop_awaiting_primary();
+        if let Some(waiters) = self.repl.role.waiters_mut() {
+            waiters.unblock(&mut self.clients, outs);
+        }
+        self.close_sessions(|s| all || s.redirects, outs);
+        outs.release_paused();
+    }
+
+    /// Closes normal and pubsub clients, except those of sentinels, those that follow redirections, and `by`.
+    pub(crate) fn close_clients(&mut self, by: Option<SessionId>, outs: &mut Outputs) {
+        self.close_sessions(|s| Some(s.id) != by && !s.redirects, outs);
+    }
+
+    /// Closes the normal and pubsub clients that `matches` selects, except sentinels. Blocked commands get no reply.
+    /// A client that only seems to be a sentinel is closed at its first command for data.
+    fn close_sessions(&mut self, matches: impl Fn(&Session) -> bool, outs: &mut Outputs) {
+        let close: Vec<SessionId> = self
+            .clients
+            .sessions
+            .others()
+            .filter(|s| s.kind != SessionKind::Replica && matches(s))
+            .filter(|s| self.repl.replicas.links.get(LinkId(s.id.0)).is_none())
+            // A closed connection is the sign that `SHUTDOWN` has succeeded.
+            .filter(|s| !self.shutdown.blocks(s.id))
+            .map(|s| s.id)
+            .collect();
+        for session in close {
+            if let Some(spared) = self.clients.sessions.get_mut(session).filter(|s| s.is_only_sentinel()) {
+                spared.outlived_role = true;
+                continue;
+            }
+            self.clients.blocking.forget(session);
+            outs.push(Output::Close { session, flush: true });
+        }
+    }
+}

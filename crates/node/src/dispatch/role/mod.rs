@@ -1,0 +1,189 @@
+//! Changes of this node's role. The election state decides about each one, and [`Node::change_role`] carries it out.
+//!
+//! - `start`: the role after a start; `recovery`: the search for one after a restart.
+//! - `failover`: `FAILOVER`; `restore`: `TANIST RESTORE`; `clients`: the clients of a former role.
+//!
+//! Invariant: a demoted node closes its clients in the same step.
+
+mod clients;
+mod failover;
+mod recovery;
+mod restore;
+mod start;
+
+use crate::clients::session::SessionId;
+use crate::node::Node;
+use crate::output::{LogLevel, Outputs};
+use crate::replication::{Primary, Recovering, Replica, Role, TakeOver, Upstream, Waiters};
+use std::time::Duration;
+use tanist_replication::{Address, Marker};
+use tanist_types::{Epoch, Now, ReplId};
+
+/// Maximum time that clients wait for the address of the new primary.
+const PRIMARY_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// The role that the election state has assigned.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(crate) enum NewRole {
+    /// The primary of this epoch.
+    Primary(Epoch),
+    /// A replica of this primary.
+    Replica(Address),
+    /// A replica of this node, which is asked to take over (`FAILOVER`). Until it has, the clients stay.
+    HandOver(Address),
+    /// None, until the leader of an election assigns one.
+    Fenced,
+}
+
+impl Node {
+    /// Ends the current role and begins another one. `by` is the session that has requested it, which stays open.
+    pub(crate) fn change_role(&mut self, new: NewRole, by: Option<SessionId>, now: Now, outs: &mut Outputs) {
+        let is_promoted = matches!(new, NewRole::Primary(_));
+        if !is_promoted && !matches!(new, NewRole::HandOver(_)) {
+            self.cancel_failover(by, now, outs);
+        }
+
+        // The old role ends. Its waiters stay only while the outcome of a `FAILOVER` is open.
+        let mut waiters = Waiters::default();
+        let mut awaits_primary = Some(now.mono + PRIMARY_TIMEOUT);
+        match self.take_role(outs) {
+            Role::Primary(old) => {
+                if matches!(new, NewRole::HandOver(_)) {
+                    waiters = old.waiters;
+                } else {
+                    self.abandon_migration(outs);
+                    self.release_clients(old.waiters, by, outs);
+                }
+                if !is_promoted {
+                    outs.log(LogLevel::Warning, "Stepping down: this node is no longer the primary");
+                    // Its last entries may never be committed, so no client may read them.
+                    self.repl.copy.is_outdated |= self.repl.shares_data(&self.log);
+                    // Other nodes may continue from its log.
+                    self.log.backlog.activate();
+                }
+            }
+            Role::Replica(old) => {
+                waiters = old.take_over.map(|take_over| take_over.waiters).unwrap_or_default();
+                if new == NewRole::Fenced {
+                    outs.log(LogLevel::Notice, "Disconnected from the primary (fenced)");
+                }
+            }
+            Role::Recovering(old) => {
+                awaits_primary = old.awaits_primary;
+                // During the search, clients took this node for the primary.
+                if old.search.is_some() && !is_promoted {
+                    self.close_clients(by, outs);
+                }
+            }
+        }
+
+        // The new role begins.
+        match new {
+            NewRole::Primary(epoch) => self.lead(epoch, waiters, now, outs),
+            NewRole::Replica(primary) => {
+                let upstream = Some(self.follow(primary, now, outs));
+                self.repl.role = Role::Replica(Replica { upstream, take_over: None, awaits_primary: None });
+                self.redirect_blocked(now, outs);
+            }
+            NewRole::HandOver(target) => {
+                let mut link = self.follow(target, now, outs);
+                link.take_over = true;
+                let take_over = Some(TakeOver { waiters, retried: false });
+                self.repl.role = Role::Replica(Replica { upstream: Some(link), take_over, awaits_primary });
+            }
+            NewRole::Fenced => {
+                self.repl.role = Role::Recovering(Recovering { awaits_primary, ..Default::default() })
+            }
+        }
+        self.upstream_tick(now, outs);
+        self.repl.replicas.refresh_min_replicas(now);
+        outs.release_paused();
+        self.repl.publish_role(&self.log, &self.clients, outs);
+    }
+
+    /// Leaves this node without a role. Closes the connections of the old one, and returns its other state.
+    fn take_role(&mut self, outs: &mut Outputs) -> Role {
+        self.repl.drop_upstream(outs);
+        self.log.takes_effects = false;
+        let old = std::mem::take(&mut self.repl.role);
+        if let Role::Recovering(Recovering { search: Some(search), .. }) = &old {
+            search.close(outs);
+        }
+        old
+    }
+
+    /// T2: starts a new segment of the log with a marker. From now on this node accepts writes and serves replicas.
+    fn lead(&mut self, epoch: Epoch, waiters: Waiters, now: Now, outs: &mut Outputs) {
+        self.repl.role = Role::Primary(Primary { waiters, ..Primary::default() });
+        self.log.takes_effects = true;
+        self.repl.copy.is_outdated = false;
+        self.repl.copy.may_found = true;
+        // R1: replicas accept the new epoch when they reconnect, before they acknowledge anything of it. Those of other
+        // projects also need this to receive the new id.
+        self.repl.replicas.close_all(outs);
+        self.end_stall_as_primary(now, outs);
+
+        let (id, at) = (ReplId::random(&mut self.rng), self.log.end());
+        // The log may be the backup of another group, or that of a node that has lost its state file.
+        self.log.lineage.limit_epochs(epoch);
+        self.log.lineage.start_segment(id, epoch, at);
+        self.log.backlog.activate();
+        let group = self.repl.election.durable().group.clone().unwrap_or_else(|| "-".into());
+        let mut marker = Vec::new();
+        Marker { group, epoch, id }.put(&mut marker);
+        self.log.append(&marker);
+        // A replica that continues from here may not have received the last `SELECT` of the old log.
+        self.log.selected = None;
+        self.log.backlog.note_replicas(self.repl.replicas.links.any_attached(), now.mono);
+
+        self.commit.begin_epoch(self.log.end(), now.mono);
+        // What earlier primaries have appended is committed together with the marker.
+        self.clients.changed_keys.add_all();
+        if self.log.has_members() {
+            self.adopt_group_setting();
+        }
+        self.config.replicaof = None;
+        outs.log(
+            LogLevel::Notice,
+            format!("This node is now the primary (epoch {epoch}, replication id {id})"),
+        );
+    }
+
+    /// Prepares to receive the log of `primary`. Returns the link to it.
+    fn follow(&mut self, primary: Address, now: Now, outs: &mut Outputs) -> Box<Upstream> {
+        self.repl.end_claim();
+        self.log.keep_for_primary(now.mono);
+        outs.log(LogLevel::Notice, format!("Connecting to PRIMARY {primary}"));
+        self.config.replicaof =
+            Some(tanist_config::PrimaryAddr { host: primary.host.clone(), port: primary.port });
+        Box::new(Upstream::new(primary, &self.config, now))
+    }
+
+    /// Makes this node the primary without an election, whatever its log contains.
+    pub(crate) fn promote_manually(&mut self, now: Now, outs: &mut Outputs) {
+        let epoch = self.repl.election.promote_manually();
+        self.change_role(NewRole::Primary(epoch), None, now, outs);
+    }
+
+    /// Follows the primary that a sentinel or an operator has named on the session `by`. If this node follows it
+    /// already, it only reconnects if necessary; then this returns true.
+    pub(crate) fn follow_named(
+        &mut self,
+        primary: Address,
+        by: SessionId,
+        now: Now,
+        outs: &mut Outputs,
+    ) -> bool {
+        if !self.repl.is_following(&primary) {
+            self.change_role(NewRole::Replica(primary), Some(by), now, outs);
+            return false;
+        }
+        self.cancel_failover(Some(by), now, outs);
+        if let Some(up) = self.repl.role.upstream_mut() {
+            up.link.reconnect_now(now.mono);
+        }
+        self.upstream_tick(now, outs);
+        self.primary_found(now, outs);
+        true
+    }
+}

@@ -1,0 +1,94 @@
+//! Where this node's copy of the data comes from, and how far it can be trusted. That outlasts changes of role.
+
+use super::{Repl, Stalls};
+use crate::log::Log;
+use tanist_config::ServerConfig;
+use tanist_types::{DbIndex, LogPos, ReplId, Rng};
+
+/// The state of this node's copy.
+#[derive(Debug, Default)]
+pub(crate) struct LocalCopy {
+    pub(crate) loaded_file: LoadedFile,
+    /// The log was received from a primary, or loaded from a file.
+    pub(crate) is_inherited: bool,
+    /// No client may read it until this node is promoted or a primary has brought it up to date.
+    pub(crate) is_outdated: bool,
+    /// No primary can continue its log, so the next `PSYNC` requests a full resync.
+    pub(crate) needs_full_resync: bool,
+    /// This node may begin quorum commit as a primary: an operator has asked for it, or it has had a role in its group
+    /// before. A node that has lost its files would take itself for a new group.
+    pub(crate) may_found: bool,
+    /// Only its synced entries count for a majority.
+    pub(super) counts_synced: bool,
+    /// Entries of the primary's log that could not be applied.
+    pub(crate) stalls: Stalls,
+}
+
+/// What a loaded snapshot file says about the log.
+#[derive(Debug)]
+pub(crate) struct SavedLog {
+    /// Replication id and position.
+    pub(crate) end: Option<(ReplId, LogPos)>,
+    pub(crate) lineage: Option<String>,
+    /// The database in which the log continues.
+    pub(crate) stream_db: Option<DbIndex>,
+    /// The checksum of the file.
+    pub(crate) checksum: Option<u64>,
+}
+
+/// The data file loaded at the start.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub(crate) enum LoadedFile {
+    /// There is none.
+    #[default]
+    None,
+    /// The snapshot file, and its checksum if it has one.
+    Snapshot(Option<u64>),
+    /// The append-only file. The snapshot file was not read.
+    Log,
+}
+
+impl Repl {
+    /// Takes over the log position of a loaded snapshot file.
+    pub(crate) fn adopt_saved_log(
+        &mut self,
+        log: &mut Log,
+        saved: SavedLog,
+        config: &ServerConfig,
+        rng: &mut Rng,
+    ) {
+        self.copy.loaded_file = LoadedFile::Snapshot(saved.checksum);
+        log.selected = saved.stream_db;
+        let Some((id, pos)) = saved.end else { return };
+        log.continue_from(id, pos, saved.lineage);
+        self.adopt_loaded_log(log, config, rng);
+    }
+
+    /// Continues the log that was loaded from files. A replica continues under the same replication id. A primary
+    /// starts a new one, because its replicas may have received more than the files contain.
+    pub(crate) fn adopt_loaded_log(&mut self, log: &mut Log, config: &ServerConfig, rng: &mut Rng) {
+        let pos = log.end();
+        self.replicas.sent_up_to = pos;
+        self.copy.is_inherited = true;
+        // After a migration from a Redis replica there is no state file, and only the configuration says that this node
+        // is a replica. A node whose log has members does not stay a primary (B5).
+        if !self.is_replica() && config.replicaof.is_none() && !log.has_members() {
+            let epoch = log.lineage.current().epoch;
+            let id = ReplId::random(rng);
+            log.lineage.start_segment(id, epoch, pos);
+        }
+    }
+
+    /// Records the checksum of the current snapshot file. Returns whether the file is a restored backup.
+    pub(super) fn check_snapshot_file(&mut self) -> bool {
+        let file = match self.copy.loaded_file {
+            LoadedFile::None => None,
+            LoadedFile::Snapshot(checksum) => Some(checksum),
+            // The snapshot file may be read at the next start, so what is known about it must stay.
+            LoadedFile::Log => return false,
+        };
+        let restored = self.election.durable().snapshots.is_foreign(file.flatten());
+        self.election.set_snapshot(file);
+        restored
+    }
+}
