@@ -17,6 +17,8 @@ SUGGESTIONS = [
 ]
 # A call of `suggest::command` or `Access::suggest`, which put the name of the program before their argument.
 BUILT = re.compile(r'(?:(?<![\w.])command|\.suggest(?:_local)?)\(\s*(?:&format!\()?"([a-z][^"]+)"[,)]')
+# The crates with such calls.
+TOOLS = ("admin", "lab", "tanist")
 # What stands for a value: `{name}` in the source code, `<name>` in a message.
 PLACEHOLDER = re.compile(r"\{[^}]*\}|<[^>]*>")
 
@@ -28,7 +30,7 @@ def suggestions():
         if name.parts[1] == "sim" or any(part.removesuffix(".rs").endswith("tests") for part in name.parts):
             continue
         code = re.split(r"^#\[cfg\(test\)\]\n(?:pub\S* )?mod \w+ \{", path.read_text(), flags=re.MULTILINE)[0]
-        found = [(call.start(), f"tanist {call[1]}") for call in BUILT.finditer(code) if name.parts[1] == "tanist"]
+        found = [(call.start(), f"tanist {call[1]}") for call in BUILT.finditer(code) if name.parts[1] in TOOLS]
         for token in TOKEN.finditer(code):
             text = token["raw"] or re.sub(r"\\\n\s*", "", token["text"] or "").replace('\\"', '"')
             found += [(token.start(), command) for pattern in SUGGESTIONS for command in pattern.findall(text)]

@@ -9,13 +9,14 @@ use anyhow::{Context, Result, bail};
 use crate::shell::{cargo, output, root, step};
 
 /// Core crates: they make decisions and do no I/O.
-const CORES: [&str; 14] = [
+const CORES: [&str; 15] = [
     "text",
     "types",
     "acl",
     "config",
     "resp",
     "protocol",
+    "topology",
     "collections",
     "keyspace",
     "rdb",

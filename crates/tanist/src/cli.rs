@@ -6,20 +6,20 @@ use std::process::ExitCode;
 use anyhow::{Result, bail};
 use clap::error::{ContextKind, ContextValue};
 use clap::{Args, CommandFactory, Parser, Subcommand};
+use tanist_admin::failover::Failover;
+use tanist_admin::health::Health;
+use tanist_admin::join::Join;
+use tanist_admin::leave::Leave;
+use tanist_admin::output::print_stderr;
+use tanist_admin::proxy::Proxy;
+use tanist_admin::step_down::StepDown;
 
 use crate::check::Check;
-use crate::drill::command::Drill;
+use crate::drill::Drill;
 use crate::durability::Durability;
-use crate::failover::Failover;
-use crate::health::Health;
-use crate::join::Join;
-use crate::leave::Leave;
-use crate::output::print_stderr;
-use crate::proxy::Proxy;
 use crate::restore::Restore;
 use crate::serve::Serve;
 use crate::status::Status;
-use crate::step_down::StepDown;
 use crate::up::{Down, Up};
 use crate::watch::Watch;
 
@@ -108,7 +108,7 @@ fn with_advice(mut error: clap::Error, args: &[OsString]) -> clap::Error {
     if called.is_some_and(|called| called.get_arguments().any(|option| option.get_id() == "directive"))
         && error.kind() == clap::error::ErrorKind::UnknownArgument
         && let Some(ContextValue::String(unexpected)) = error.get(ContextKind::InvalidArg)
-        && let Some(advice) = crate::suggest::for_unexpected(args, unexpected)
+        && let Some(advice) = tanist_admin::suggest::for_unexpected(args, unexpected)
     {
         error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![advice.into()]));
     }
@@ -137,5 +137,14 @@ fn execute(command: &Command) -> Result<bool> {
         Command::Server(program) | Command::Sentinel(program) | Command::Container(program) => {
             bail!("unexpected {:?}", program.args)
         }
+    }
+}
+
+/// Parses a number that must not be zero.
+pub(crate) fn at_least_one(text: &str) -> Result<usize, String> {
+    match text.parse() {
+        Ok(0) => Err("must be at least 1".to_owned()),
+        Ok(n) => Ok(n),
+        Err(e) => Err(format!("{e}")),
     }
 }

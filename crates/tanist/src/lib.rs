@@ -1,37 +1,20 @@
-//! The `tanist` command: starts and stops local groups, shows their status, and runs failover drills.
+//! The command line of `tanist`, and the entry point of containers.
 //!
-//! It is also a library, since the long-running checkers use `cluster`, `client` and `drill` too.
+//! Commands that read configurations or data files are here, because they use the code of the node and the sentinel.
+//! The others call `tanist-admin` and `tanist-lab`. It is also a library, since the long-running checkers start their
+//! members from their own binary.
 
 #![forbid(unsafe_code)]
 
-mod account;
-pub mod check;
+mod check;
 pub mod cli;
-pub mod client;
-pub mod cluster;
+pub mod configuration;
 mod container;
-mod diagnosis;
-pub mod drill;
-pub mod durability;
-pub mod failover;
-pub mod health;
-mod host;
-pub mod join;
-pub mod leave;
-pub mod links;
-mod local_node;
-mod output;
-pub mod proxy;
-pub mod remote;
-pub mod restore;
+mod drill;
+mod durability;
+mod restore;
 pub mod roles;
-mod sentinels;
-pub mod serve;
-pub mod signals;
-pub mod status;
-pub mod step_down;
-pub mod suggest;
-mod switchover;
-pub mod topology;
-pub mod up;
-pub mod watch;
+mod serve;
+mod status;
+mod up;
+mod watch;

@@ -8,14 +8,13 @@ use std::time::{Duration, SystemTime};
 
 use anyhow::{Context, Result};
 use clap::Args;
+use tanist_admin::output::print_result;
+use tanist_admin::remote::Remote;
+use tanist_admin::suggest::DEFAULT_DIR;
+use tanist_lab::clients::events::{Event, EventLog, Listeners};
+use tanist_lab::group::{Layout, View, Watcher};
 use tanist_metrics::status::{GroupStatus, NodeStatus, PAGE, PastFailover, SentinelStatus, Status};
 use tanist_runtime::http::{self, Page};
-
-use crate::cluster::{Layout, View, Watcher};
-use crate::drill::events::{Event, EventLog, Listeners};
-use crate::output::print_result;
-use crate::remote::Remote;
-use crate::suggest::DEFAULT_DIR;
 
 /// How often the members are asked.
 const PERIOD: Duration = Duration::from_millis(500);
@@ -26,7 +25,7 @@ const FAILOVERS: usize = 20;
 ///
 /// The page shows all nodes and sentinels, and the failovers since this command was started. It changes nothing.
 #[derive(Args, Debug)]
-pub struct Serve {
+pub(crate) struct Serve {
     /// Directory of the group
     #[arg(long, default_value = DEFAULT_DIR, conflicts_with = "sentinel")]
     dir: PathBuf,
@@ -39,7 +38,7 @@ pub struct Serve {
 
 impl Serve {
     /// Serves the page until the process is stopped.
-    pub fn execute(&self) -> Result<bool> {
+    pub(crate) fn execute(&self) -> Result<bool> {
         let listener =
             TcpListener::bind(&self.listen).with_context(|| format!("cannot listen on {}", self.listen))?;
         let addr = listener.local_addr()?;

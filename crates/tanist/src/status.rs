@@ -10,16 +10,15 @@ use std::time::{Duration, Instant};
 use anyhow::{Result, bail};
 use clap::Args;
 use serde_json::{Value, json};
+use tanist_admin::account::{Account, Users};
+use tanist_admin::client::{Lookup, TlsOptions};
+use tanist_admin::diagnosis::{Findings, Members};
+use tanist_admin::output::print_result;
+use tanist_admin::remote::{self, Remote};
+use tanist_admin::suggest::{Access, DEFAULT_DIR, command};
+use tanist_lab::group::{Layout, NodeView, SentinelView, View, Watcher};
 use tanist_metrics::QuorumStatus;
-
-use crate::account::{Account, Users};
-use crate::client::{Lookup, TlsOptions};
-use crate::cluster::{Layout, NodeView, SentinelView, View, Watcher};
-use crate::diagnosis::{Findings, Members};
-use crate::output::print_result;
-use crate::remote::{self, Remote};
-use crate::suggest::{Access, DEFAULT_DIR, command};
-use crate::topology::Kind;
+use tanist_topology::Kind;
 
 /// Time limit for the reply of a member in a directory.
 const REPLY_TIMEOUT: Duration = Duration::from_secs(1);
@@ -33,7 +32,7 @@ const PACKAGED_SENTINEL: &str = "/etc/tanist/sentinel.conf";
 /// survive the next failure. Otherwise it is 1, and the last lines say what is missing and which command helps. Without
 /// --wait, agreement is enough for a group with a single sentinel and quorum 1.
 #[derive(Args, Debug)]
-pub struct Status {
+pub(crate) struct Status {
     /// Directory of the group
     #[arg(long, default_value = DEFAULT_DIR, conflicts_with = "sentinel")]
     dir: PathBuf,
@@ -66,7 +65,7 @@ struct Report {
 
 impl Status {
     /// Prints the status. Returns whether the group is healthy.
-    pub fn execute(&self) -> Result<bool> {
+    pub(crate) fn execute(&self) -> Result<bool> {
         if self.remote.sentinel.is_none() && self.users.arguments().next().is_some() {
             bail!("--user and --sentinel-user need --sentinel");
         }
@@ -191,7 +190,7 @@ fn access(layout: &Layout) -> Access {
 }
 
 /// Returns one line that says whether all members agree.
-pub fn verdict(view: &View) -> String {
+pub(crate) fn verdict(view: &View) -> String {
     match view.agreement() {
         Ok(primary) => format!("all members agree: the primary is {primary}"),
         Err(why) if !view.runs() => why,
@@ -200,7 +199,7 @@ pub fn verdict(view: &View) -> String {
 }
 
 /// Returns a table with one line per node and sentinel.
-pub fn table(view: &View) -> String {
+pub(crate) fn table(view: &View) -> String {
     let mut out = String::new();
     let place = Place::of(view);
     let (name, width) = place.column();

@@ -9,20 +9,20 @@ use std::time::{Duration, Instant};
 use anyhow::Result;
 use clap::Args;
 use serde_json::{Value, json};
+use tanist_admin::output::{print_report, print_stderr};
+use tanist_admin::remote::Target;
+use tanist_admin::signals;
+use tanist_lab::clients::remote::{Clients, Findings};
+use tanist_lab::clients::writers::Log;
 
-use crate::drill::command::at_least_one;
-use crate::drill::existing::{Clients, Findings};
-use crate::drill::writers::Log;
-use crate::output::{print_report, print_stderr};
-use crate::remote::Target;
-use crate::signals;
+use crate::cli::at_least_one;
 
 /// Write to a group while you work on it, and report gaps and lost writes
 ///
 /// Ends with Ctrl-C. The group's data is not touched: the writes have keys of their own, which are deleted at the end. The
 /// exit status is 1 if an acknowledged write was lost, or if no write was acknowledged for longer than --max-gap.
 #[derive(Args, Debug)]
-pub struct Watch {
+pub(crate) struct Watch {
     #[command(flatten)]
     target: Target,
     /// End after this many seconds
@@ -54,7 +54,7 @@ struct Report {
 
 impl Watch {
     /// Runs until Ctrl-C or the time limit. Returns whether the group kept all writes without a long gap.
-    pub fn execute(&self) -> Result<bool> {
+    pub(crate) fn execute(&self) -> Result<bool> {
         let stop = signals::stop_flag()?;
         let mut group = self.target.group()?;
         let clients = Clients::start(&mut group, self.writers, 0, 1, Some(f64::from(self.rate)))?;

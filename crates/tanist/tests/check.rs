@@ -5,8 +5,11 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 use std::time::Duration;
 
-use tanist::client::{Client, Value};
-use tanist::cluster::{Cluster, ClusterSpec, Directives, Network, Program, Topology, ports};
+use tanist_admin::client::{Client, Value};
+use tanist_lab::group::{GroupSpec, LocalGroup};
+use tanist_lab::ports;
+use tanist_lab::process::Program;
+use tanist_topology::{Directives, Network, Topology};
 
 fn tanist(args: &[&str]) -> Output {
     Command::new(env!("CARGO_BIN_EXE_tanist")).args(args).output().unwrap()
@@ -64,7 +67,7 @@ fn invalid_files_are_reported() {
 }
 
 #[test]
-fn cluster_and_snapshot_are_described() {
+fn group_and_snapshot_are_described() {
     let dir = directory("check-cluster").join("cluster");
     let arg = dir.to_str().unwrap();
     let port = ports::free_block(3).unwrap();
@@ -202,12 +205,12 @@ fn renamed_commands_are_accepted_with_the_configuration() {
 }
 
 #[test]
-fn append_only_files_of_a_cluster_are_checked() {
+fn append_only_files_of_a_group_are_checked() {
     let dir = directory("check-cluster-aof").join("cluster");
     let port = ports::free_block(2).unwrap();
     let node = ["appendonly yes", "appendfilename a", "appenddirname log"].map(str::to_owned).to_vec();
     let directives = Directives { node, ..Directives::default() };
-    let spec = ClusterSpec {
+    let spec = GroupSpec {
         tls: false,
         network: Network::Direct,
         dir: dir.clone(),
@@ -215,7 +218,7 @@ fn append_only_files_of_a_cluster_are_checked() {
         server: Program::Own,
         sentinel: Program::Own,
     };
-    Cluster::create(&spec).unwrap();
+    LocalGroup::create(&spec).unwrap();
     write_append_only(&dir.join("node-1/log"), "", "*1");
     let check = |options: &[&str]| text(&tanist(&[&["check", dir.to_str().unwrap()], options].concat()));
     let checked = check(&[]);

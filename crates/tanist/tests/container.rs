@@ -5,8 +5,9 @@ mod containers;
 use std::fs;
 use std::net::SocketAddr;
 
+use tanist_admin::client::{Client, fields};
+
 use containers::{Group, PASSWORD, TIMEOUT, check_restarts};
-use tanist::client::{Client, fields};
 
 #[test]
 fn containers_form_a_group_and_survive_restarts_and_a_lost_disk() {

@@ -7,9 +7,10 @@ use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 use std::process::{Child, Command};
 
-use containers::{Group, TIMEOUT, check_restarts};
-use tanist::client;
+use tanist_admin::client;
 use tanist_runtime::tls::ClientFiles;
+
+use containers::{Group, TIMEOUT, check_restarts};
 
 /// Killed when dropped.
 struct Process(Child);

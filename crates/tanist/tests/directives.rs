@@ -9,8 +9,8 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
-use tanist::client::{Client, Value, text};
-use tanist::cluster::ports;
+use tanist_admin::client::{Client, Value, text};
+use tanist_lab::ports;
 use tanist_runtime::stream::blocking::BlockingStream;
 use tanist_runtime::tls::{self, ClientFiles};
 

@@ -4,8 +4,9 @@ use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
-use tanist::client::{Client, Value};
-use tanist::cluster::{Identity, Signal, ports};
+use tanist_admin::client::{Client, Value};
+use tanist_lab::ports;
+use tanist_lab::process::{Identity, Signal};
 
 /// A process that is killed when dropped.
 struct Process(Child);

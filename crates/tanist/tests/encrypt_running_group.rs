@@ -10,8 +10,9 @@ use std::process::{Child, Command, Output};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-use tanist::client::{self, Client, Value, text};
-use tanist::cluster::{Identity, Signal, ports};
+use tanist_admin::client::{self, Client, Value, text};
+use tanist_lab::ports;
+use tanist_lab::process::{Identity, Signal};
 use tanist_runtime::tls::ClientFiles;
 
 const TIMEOUT: Duration = Duration::from_secs(60);
@@ -23,13 +24,13 @@ fn tanist(args: &[&str]) -> Output {
 }
 
 /// A group whose members are killed when this is dropped.
-struct Cluster {
+struct LocalGroup {
     dir: PathBuf,
     members: Vec<Identity>,
     sentinels: Vec<Child>,
 }
 
-impl Drop for Cluster {
+impl Drop for LocalGroup {
     fn drop(&mut self) {
         for member in &self.members {
             member.signal(Signal::KILL);
@@ -82,7 +83,7 @@ fn running_group_changes_to_tls_without_a_lost_write() {
     let members = [&status["nodes"], &status["sentinels"]].map(|members| members.as_array().unwrap());
     let pids = members.into_iter().flatten().map(|member| member["pid"].as_i64().unwrap() as i32);
     let members = pids.map(|pid| Identity::of(pid).unwrap()).collect();
-    let mut cluster = Cluster { dir: dir.clone(), members, sentinels: Vec::new() };
+    let mut group = LocalGroup { dir: dir.clone(), members, sentinels: Vec::new() };
     let [certificate, key, authority] = certificates::create(&dir);
     let files = ["tls-cert-file", &certificate, "tls-key-file", &key, "tls-ca-cert-file", &authority];
 
@@ -110,7 +111,7 @@ fn running_group_changes_to_tls_without_a_lost_write() {
             .unwrap();
 
         for i in 0..3 {
-            let process = cluster.members[2 + usize::from(i)];
+            let process = group.members[2 + usize::from(i)];
             assert!(process.stop(TIMEOUT));
             let file = dir.join(format!("sentinel-{}/sentinel.conf", i + 1));
             let own_port = sentinel_port + i;
@@ -121,7 +122,7 @@ fn running_group_changes_to_tls_without_a_lost_write() {
             let mut command = Command::new(env!("CARGO_BIN_EXE_tanist"));
             command.arg("sentinel").arg(&file).current_dir(file.parent().unwrap());
             command.stdout(std::fs::File::create(file.with_extension("log")).unwrap());
-            cluster.sentinels.push(command.spawn().unwrap());
+            group.sentinels.push(command.spawn().unwrap());
             wait_for("PONG", own_port, &["PING"]);
         }
         (0..3).for_each(|i| wait_for("OK 3", sentinel_port + i, &["SENTINEL", "CKQUORUM", "tanist"]));

@@ -5,9 +5,11 @@ use std::process::{Command, Output};
 use std::time::Duration;
 
 use serde_json::Value;
-use tanist::client::{Client, text};
-use tanist::cluster::{Cluster, Signal, ports};
-use tanist::drill::Fault;
+use tanist_admin::client::{Client, text};
+use tanist_lab::drill::Fault;
+use tanist_lab::group::LocalGroup;
+use tanist_lab::ports;
+use tanist_lab::process::Signal;
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -50,7 +52,7 @@ fn primary_with_quorum_commit_and_a_failed_snapshot_hands_over() {
 }
 
 /// A running group, which is killed and deleted when this is dropped.
-struct Group(Cluster, PathBuf);
+struct Group(LocalGroup, PathBuf);
 
 impl Group {
     fn start() -> Group {
@@ -59,7 +61,7 @@ impl Group {
         let (node, sentinel, path) = (port.to_string(), (port + 3).to_string(), dir.to_str().unwrap());
         let up = tanist(&["up", "--detach", "--dir", path, "--port", &node, "--sentinel-port", &sentinel]);
         assert!(up.status.success(), "{}", printed(&up));
-        Group(Cluster::open(&dir).unwrap(), dir)
+        Group(LocalGroup::open(&dir).unwrap(), dir)
     }
 
     fn call(&self, node: usize, command: &[&str]) -> String {

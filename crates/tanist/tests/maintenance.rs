@@ -7,8 +7,8 @@ use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use serde_json::Value;
-use tanist::client::{self, Client};
-use tanist::cluster::ports;
+use tanist_admin::client::{self, Client};
+use tanist_lab::ports;
 
 /// A group of `tanist up` with as many sentinels as nodes. Stops when dropped.
 struct Group {

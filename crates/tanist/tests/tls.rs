@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 use std::time::Duration;
 
-use tanist::client::{self, Client, Value, text};
-use tanist::cluster::ports;
+use tanist_admin::client::{self, Client, Value, text};
+use tanist_lab::ports;
 use tanist_runtime::stream::blocking::BlockingStream;
 use tanist_runtime::tls::{self, ClientFiles};
 
@@ -22,9 +22,9 @@ fn shown(output: &Output) -> String {
 }
 
 /// Stops the group and deletes its directory when dropped.
-struct ClusterDir(PathBuf);
+struct GroupDir(PathBuf);
 
-impl Drop for ClusterDir {
+impl Drop for GroupDir {
     fn drop(&mut self) {
         tanist(&["down", "--dir", self.0.to_str().unwrap()]);
         if !std::thread::panicking() {
@@ -41,8 +41,8 @@ fn over_tls(port: u16, files: &ClientFiles) -> BlockingStream {
 }
 
 #[test]
-fn cluster_works_over_tls_alone() {
-    let dir = ClusterDir(Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("tls-{}", std::process::id())));
+fn group_works_over_tls_alone() {
+    let dir = GroupDir(Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("tls-{}", std::process::id())));
     let dir_arg = dir.0.to_str().unwrap();
     let port = ports::free_block(7).unwrap();
     let [node, sentinel, metrics] = [port, port + 3, port + 6].map(|port| port.to_string());
@@ -132,7 +132,7 @@ fn cluster_works_over_tls_alone() {
 #[test]
 fn drills_do_not_use_the_certificates_of_earlier_ones() {
     let dir =
-        ClusterDir(Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("tls-drills-{}", std::process::id())));
+        GroupDir(Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("tls-drills-{}", std::process::id())));
     std::fs::create_dir_all(&dir.0).unwrap();
     for options in [&["--tls", "--keep", "--runs", "2"][..], &[]] {
         let mut drill = Command::new(env!("CARGO_BIN_EXE_tanist"));
@@ -145,7 +145,7 @@ fn drills_do_not_use_the_certificates_of_earlier_ones() {
 #[test]
 fn certificate_for_a_host_name_is_accepted_under_that_name() {
     let dir =
-        ClusterDir(Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("tls-name-{}", std::process::id())));
+        GroupDir(Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("tls-name-{}", std::process::id())));
     std::fs::create_dir_all(&dir.0).unwrap();
     let own = rcgen::generate_simple_self_signed(["localhost".to_owned()]).unwrap();
     let file = dir.0.join("both.pem").display().to_string();

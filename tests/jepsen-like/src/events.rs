@@ -6,10 +6,10 @@ use std::fs;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use anyhow::Result;
-use tanist::cluster::Layout;
-use tanist::drill::events::EventLog;
+use tanist_lab::clients::events::EventLog;
+use tanist_lab::group::Layout;
 
-use crate::faults::ClusterFault;
+use crate::faults::GroupFault;
 
 /// Something that a run can be required to contain.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -33,7 +33,7 @@ pub(crate) enum Event {
     /// A disk lost power, and with it a random part of what was not synced.
     PowerLoss,
     /// This fault was injected.
-    Fault(ClusterFault),
+    Fault(GroupFault),
 }
 
 const NAMES: [(&str, Event); 9] = [
@@ -64,13 +64,13 @@ pub(crate) type Counts = BTreeMap<&'static str, u64>;
 impl Event {
     /// The names of all events, which include those of the faults.
     pub(crate) fn names() -> impl Iterator<Item = &'static str> {
-        NAMES.iter().map(|(name, _)| *name).chain(ClusterFault::names())
+        NAMES.iter().map(|(name, _)| *name).chain(GroupFault::names())
     }
 
     pub(crate) fn parse(name: &str) -> Result<Event> {
         match NAMES.iter().find(|(known, _)| *known == name) {
             Some((_, event)) => Ok(*event),
-            None => ClusterFault::parse(name).map(Event::Fault),
+            None => GroupFault::parse(name).map(Event::Fault),
         }
     }
 

@@ -1,18 +1,17 @@
 //! Many runs of the plans, each with its own seed, and a page about all of them.
 
 use std::collections::BTreeMap;
-use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::{Arc, Mutex, PoisonError};
-use std::thread;
 use std::time::Duration;
+use std::{fs, thread};
 
 use anyhow::{Context, Result, ensure};
 use clap::Args;
 use serde_json::{Value, json};
-use tanist::cluster::{Identity, Signal};
-use tanist::signals;
+use tanist_admin::signals;
+use tanist_lab::process::{Identity, Signal};
 
 use crate::plans::{PLANS, Plan, STORAGE};
 use crate::report::{self, Totals};

@@ -5,8 +5,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::{self, JoinHandle, sleep};
 use std::time::{Duration, Instant};
 
-use tanist::client::{Client, Value, text};
-use tanist::drill::finder::{Finder, PrimaryConnector};
+use tanist_admin::client::{Client, Value, text};
+use tanist_lab::clients::finder::{Finder, PrimaryConnector};
 
 use crate::history::{Operation, What};
 

@@ -9,17 +9,21 @@ use anyhow::{Context, Result, ensure};
 use clap::Args;
 use histories::Loss;
 use serde_json::json;
-use tanist::client::Client;
-use tanist::cluster::{ClusterSpec, Directives, Kind, Layout, Network, Topology, ports};
-use tanist::drill::events::{EventLog, Listeners};
-use tanist::drill::finder::Finder;
-use tanist::drill::settings::{ExtraDirectives, Settings};
-use tanist::drill::temporary::{abandon_on_stop, program, temporary_dir};
+use tanist_admin::client::Client;
+use tanist_admin::environment::read_topology;
+use tanist_lab::clients::events::{EventLog, Listeners};
+use tanist_lab::clients::finder::Finder;
+use tanist_lab::drill::settings::{ExtraDirectives, Settings};
+use tanist_lab::group::temporary::{self, abandon_on_stop};
+use tanist_lab::group::{GroupSpec, Layout};
+use tanist_lab::ports;
+use tanist_lab::process::Program;
+use tanist_topology::{Directives, Network, Topology};
 
 use crate::Options;
 use crate::checker::{Findings, check};
 use crate::events::{Counts, Events, describe};
-use crate::faults::{self, ClusterFault, Persistence, Rig, Schedule, connect};
+use crate::faults::{self, GroupFault, Persistence, Rig, Schedule, connect};
 use crate::registers::{Clients, get};
 use crate::report::{Injected, Verdict};
 
@@ -70,25 +74,23 @@ pub(crate) fn run(options: &Options) -> Result<bool> {
     let spec = options.setting.spec("registers", possible.network)?;
     abandon_on_stop(Arc::new(Mutex::new(Some(spec.dir.clone()))))?;
     let (mut throwaway, disks) = possible.start(&spec)?;
-    let cluster = &mut throwaway.cluster;
-    let sentinels = cluster.layout.sentinels().map(|s| s.addr()).collect();
-    let password = cluster.layout.password(Kind::Sentinel);
-    let finder = Arc::new(Finder::new(sentinels, &cluster.layout.name, password));
+    let group = &mut throwaway.group;
+    let finder = Arc::new(Finder::of(&group.layout));
     let log = Arc::new(EventLog::default());
-    let listeners = Listeners::start(&cluster.layout, &log, Some(&finder));
-    let settings = active_settings(&cluster.layout);
-    let events = Events::start(&cluster.layout, &log);
+    let listeners = Listeners::start(&group.layout, &log, Some(&finder));
+    let settings = active_settings(&group.layout);
+    let events = Events::start(&group.layout, &log);
     let start_of_run = Instant::now();
     let clients = Clients::start(&finder, start_of_run, options.registers, options.readers);
 
     let schedule = options.setting.schedule(possible.faults, options.seconds, options.seed);
     let rig = Rig { directives: &spec.topology.directives, disks: &disks, events: &events };
-    let done = schedule.run(cluster, &rig, start_of_run, &mut ());
+    let done = schedule.run(group, &rig, start_of_run, &mut ());
     let history = clients.finish();
     listeners.finish();
     throwaway.keep = done.is_err();
     let faults = done?;
-    let mut client = connect(cluster)?;
+    let mut client = connect(group)?;
     let last = last_values(&mut client, options.registers)?;
     let findings = check(&history, &last);
     let persistence = Persistence::of(&mut client)?;
@@ -133,26 +135,28 @@ fn last_values(client: &mut Client, registers: usize) -> Result<BTreeMap<usize, 
 
 impl Setting {
     /// Describes a group in a temporary directory.
-    pub(crate) fn spec(&self, name: &str, network: Network) -> Result<ClusterSpec> {
+    pub(crate) fn spec(&self, name: &str, network: Network) -> Result<GroupSpec> {
         let mut topology = match &self.topology {
             Some(file) => {
-                let topology = Topology::read(file)?;
+                let topology = read_topology(file)?;
                 let smallest = topology.nodes.len().min(topology.sentinels.len());
                 ensure!(smallest >= 2, "{}: the test needs two nodes and two sentinels", file.display());
                 topology
             }
             None => self.local_topology(name)?,
         };
-        let of_file = std::mem::replace(&mut topology.directives, self.own_directives());
-        topology.directives.extend(of_file);
-        topology.directives.extend(self.given_directives());
-        Ok(ClusterSpec {
-            tls: false,
-            dir: temporary_dir("jepsen"),
-            topology,
+        topology.directives.extend(Directives::of_options(
+            &self.directive,
+            &self.sentinel_directive,
+            self.down_after,
+        ));
+        let [server, sentinel] =
+            [&self.server_bin, &self.sentinel_bin].map(|path| Program::given(path.as_ref()));
+        tanist::configuration::checked(GroupSpec {
             network,
-            server: program(self.server_bin.as_ref()),
-            sentinel: program(self.sentinel_bin.as_ref()),
+            server,
+            sentinel,
+            ..temporary::spec("jepsen", topology)
         })
     }
 
@@ -176,21 +180,7 @@ impl Setting {
         if self.mixed { loss.max(Loss::Last) } else { loss }
     }
 
-    /// Returns the directives of every test.
-    fn own_directives(&self) -> Directives {
-        // The debug command is needed to compare the nodes' data.
-        let node = vec!["save \"\"".to_owned(), "enable-debug-command yes".to_owned()];
-        Directives { node, ..Directives::default() }
-    }
-
-    /// Returns the directives that were given as options.
-    fn given_directives(&self) -> Directives {
-        let down_after = self.down_after.map(|ms| format!("down-after-milliseconds {ms}"));
-        let sentinel = down_after.into_iter().chain(self.sentinel_directive.iter().cloned()).collect();
-        Directives { node: self.directive.clone(), sentinel, ..Directives::default() }
-    }
-
-    pub(crate) fn schedule(&self, faults: Vec<ClusterFault>, seconds: u64, seed: u64) -> Schedule {
+    pub(crate) fn schedule(&self, faults: Vec<GroupFault>, seconds: u64, seed: u64) -> Schedule {
         Schedule {
             faults,
             pairs: self.pairs,

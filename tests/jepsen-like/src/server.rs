@@ -11,7 +11,7 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
-use tanist::client::{Client, Value};
+use tanist_admin::client::{Client, Value};
 
 use crate::disk::Disk;
 

@@ -4,8 +4,8 @@
 //! sentinel themselves. `redis_check_aof` and `redis_check_rdb` are the programs of that name.
 
 mod append_only;
-mod cluster;
 mod edit;
+mod group;
 pub(crate) mod redis_check_aof;
 pub(crate) mod redis_check_rdb;
 mod repair;
@@ -21,11 +21,11 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Error, Result};
 use clap::Args;
+use tanist_admin::output;
 use tanist_config::ServerConfig;
 use tanist_config::file::{ConfigFile, Statement};
 use tanist_runtime::durable;
 
-use crate::output;
 use repair::Repair;
 
 /// Check files or a whole group before a start
@@ -34,7 +34,7 @@ use repair::Repair;
 /// status is 0 if all are good, else 1. If a node's configuration file is among them, its renamed commands are
 /// accepted in an append-only file.
 #[derive(Args, Debug)]
-pub struct Check {
+pub(crate) struct Check {
     /// Files such as redis.conf, sentinel.conf, users.acl, dump.rdb, appendonly.aof.manifest or a state file, or the
     /// directory of an append-only file or a group
     #[arg(required = true)]
@@ -52,7 +52,7 @@ pub struct Check {
 
 impl Check {
     /// Prints the result for each file. Returns whether all are good.
-    pub fn execute(&self) -> Result<bool> {
+    pub(crate) fn execute(&self) -> Result<bool> {
         let repair = match (self.fix, self.yes) {
             _ if self.accept_edit => Repair::AcceptEdit,
             (false, _) => Repair::No,
@@ -107,12 +107,12 @@ fn check(path: &Path, repair: Repair, config: &ServerConfig) -> Result<Vec<Strin
     if path.is_dir() {
         return match append_only::find_manifest(path)? {
             Some(manifest) => append_only::check(&manifest, repair, config),
-            None => cluster::check(path, repair),
+            None => group::check(path, repair),
         };
     }
     if path.file_name().is_some_and(|name| name == "cluster.json") {
         let dir = path.parent().filter(|dir| !dir.as_os_str().is_empty());
-        return cluster::check(dir.unwrap_or(Path::new(".")), repair);
+        return group::check(dir.unwrap_or(Path::new(".")), repair);
     }
     let kind = kind_of(path)?;
     let path = &std::path::absolute(path)?;

@@ -8,6 +8,7 @@ use std::ops::ControlFlow;
 use std::path::Path;
 use std::process::ExitCode;
 
+use tanist_admin::output::{confirm, print_progress as print};
 use tanist_aof::{Fault, Item, Manifest, timestamp};
 use tanist_config::ServerConfig;
 use tanist_runtime::listen::describe;
@@ -16,7 +17,6 @@ use tanist_text::lossless;
 use super::rest::{Cause, Rest};
 use super::scan::{self, Scanned};
 use super::{edit, redis_check_rdb, repair};
-use crate::output::{confirm, print_progress as print};
 
 /// Runs the program. The first argument is its name.
 pub(crate) fn main(args: &[OsString]) -> ExitCode {

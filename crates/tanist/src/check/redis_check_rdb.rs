@@ -7,13 +7,13 @@ use std::os::unix::fs::{FileExt as _, MetadataExt as _};
 use std::path::Path;
 use std::process::ExitCode;
 
+use tanist_admin::output::{print_progress as print, print_stderr};
 use tanist_rdb::{Item, Limits, Reader};
 use tanist_runtime::{Clock, listen};
 use tanist_server::Census;
 use tanist_types::UnixMs;
 
 use super::statistics::Format;
-use crate::output::{print_progress as print, print_stderr};
 
 /// Runs the program. The first argument is its name.
 pub(crate) fn main(args: &[OsString]) -> ExitCode {

@@ -6,12 +6,11 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
 use anyhow::{Context, Result, bail};
+use tanist_admin::output;
 use tanist_aof::{FIRST_LINE, ScanError};
 use tanist_runtime::durable::{Os, run_blocking};
 use tanist_storage::StateFile;
 use tanist_types::Rng;
-
-use crate::output;
 
 /// Whether files are repaired.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

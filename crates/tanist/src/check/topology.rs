@@ -3,9 +3,10 @@
 use std::path::Path;
 
 use anyhow::{Context, Result};
+use tanist_admin::environment::read_topology;
 use tanist_config::file::ConfigFile;
 
-use crate::topology::Topology;
+use crate::configuration::mistakes::check_each;
 
 /// Whether a file has lines that only a topology file can have. `sentinel` also begins those of a sentinel's configuration.
 pub(super) fn is_topology(file: &ConfigFile) -> bool {
@@ -17,12 +18,12 @@ pub(super) fn is_topology(file: &ConfigFile) -> bool {
 
 /// Returns the findings, the most important first.
 pub(super) fn check(path: &Path) -> Result<Vec<String>> {
-    let topology = Topology::read(path)?;
+    let topology = read_topology(path)?;
     let (nodes, sentinels) = (topology.nodes.len(), topology.sentinels.len());
     let counted = |n: usize, noun: &str| format!("{n} {noun}{}", if n == 1 { "" } else { "s" });
     let members = format!("{} and {}", counted(nodes, "node"), counted(sentinels, "sentinel"));
     let mut out = vec![format!("topology of the group \"{}\", {members}, good", topology.name)];
-    topology.directives.check_each(&topology.name, |line, place| {
+    check_each(&topology.directives, &topology.name, |line, place| {
         // Included files are on the members' hosts.
         let warnings = line.check(&mut |_| Ok(Vec::new())).context(place.to_owned())?;
         out.extend(warnings.iter().map(|why| format!("warning: {place}: {why}")));

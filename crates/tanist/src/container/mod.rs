@@ -4,11 +4,7 @@
 //! else is a program and its arguments. If a file or environment variables describe a group (see [`Group`]), nodes and
 //! sentinels join it.
 
-mod group;
 mod start;
-mod tls;
-
-pub(crate) use group::Group;
 
 use std::ffi::OsString;
 use std::os::unix::ffi::{OsStrExt, OsStringExt};
@@ -16,9 +12,10 @@ use std::os::unix::process::CommandExt;
 use std::process::{Command, ExitCode};
 
 use anyhow::{Result, anyhow};
+use tanist_admin::environment::Group;
+use tanist_admin::output::print_stderr;
 use tanist_text::{lossless, words};
 
-use crate::output::print_stderr;
 use crate::roles::{self, Role};
 
 /// Variables with more arguments; the second is that of Valkey's image.

@@ -4,15 +4,13 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use anyhow::{Context, Result};
+use tanist_admin::environment::Group;
 use tanist_config::file::ConfigFile;
-use tanist_config::{CommandLine, Directive, Loaded};
+use tanist_config::{CommandLine, Loaded};
 use tanist_runtime::config_dir::ConfigDir;
 use tanist_runtime::durable;
-use tanist_text::{lossless, words};
-
-use super::Group;
-use super::tls::TlsFiles;
-use crate::topology::{Endpoint, Kind};
+use tanist_text::lossless;
+use tanist_topology::{Configuration, Endpoint, Kind, majority};
 
 /// The configuration of a sentinel that was started without one, in the working directory.
 const SENTINEL_FILE: &str = "sentinel.conf";
@@ -24,53 +22,43 @@ pub(super) fn server_options(group: &Group, args: &[String]) -> Vec<String> {
     let is_port_set = ["port", "tls-port"].iter().any(|name| own.seen.contains_key(name));
     let port = if is_port_set { own.config.main_port() } else { group.port(Kind::Node) };
     let mut set: BTreeSet<&str> = own.seen.keys().copied().collect();
-    let mut options = lines_of_file(group, Kind::Node, port);
-    options.retain(|line| !directive(line).is_some_and(|directive| set.contains(directive)));
-    set.extend(options.iter().filter_map(|line| directive(line)));
+    let mut config = of_file(group, Kind::Node, port);
+    config.omit(&set);
+    set.extend(config.names());
     if group.tls.is_some() && !set.contains("tls-port") {
-        options.extend(["port 0".to_owned(), format!("tls-port {port}")]);
+        config.tls_port(port);
         set.insert("port");
     }
-    let mut default = |name: &str, value: &str| {
-        if !set.contains(name) {
-            options.push(format!("{name} {value}"));
-        }
-    };
+    let mut defaults = Configuration::new(Kind::Node, &group.topology.name);
     if port != own.config.port {
-        default("port", &port.to_string());
+        defaults.port(port);
     }
-    for (name, value) in group.tls.iter().flat_map(TlsFiles::directives) {
-        default(name, &quote(value));
+    if let Some(files) = &group.tls {
+        defaults.tls(files);
     }
     // Only ports that are published can be reached from outside.
-    default("protected-mode", "no");
+    defaults.set("protected-mode", "no");
     if let Some(password) = &group.password {
-        default("requirepass", &quote(password));
-        default("masterauth", &quote(password));
+        defaults.set("requirepass", password).node_password(password);
     }
     if !group.topology.nodes.is_empty() {
         // Name servers can need longer than the default timeout to find a restarted container. Without its sentinels, it
         // must not resume as a second primary.
-        default("primary-resume-timeout", "0");
+        defaults.set("primary-resume-timeout", "0");
     }
     if let Some(host) = &group.host {
-        default("replica-announce-ip", &quote(host));
+        defaults.announce(host, None);
         if let Some(primary) = first_primary(group, &own, &Endpoint::new(host, port)) {
-            default("replicaof", &format!("{} {}", quote(&primary.host), primary.port));
+            defaults.follow(&primary);
         }
     }
-    options.iter().map(|line| format!("--{line}")).collect()
+    [config.options(), defaults.omit(&set).options()].concat()
 }
 
 /// Returns the directives in the description of the group for its member at this port of this host.
-fn lines_of_file(group: &Group, kind: Kind, port: u16) -> Vec<String> {
+fn of_file(group: &Group, kind: Kind, port: u16) -> Configuration {
     let index = group.position(kind, port).unwrap_or(0);
-    group.topology.directives.lines_of(kind, index, &group.topology.name)
-}
-
-/// Returns the main name of the directive in this line.
-fn directive(line: &str) -> Option<&'static str> {
-    Directive::find(line.split_ascii_whitespace().next()?).map(|directive| directive.name)
+    Configuration::new(kind, &group.topology.name).directives(&group.topology.directives, index).clone()
 }
 
 fn load(args: &[String]) -> Result<Loaded> {
@@ -109,22 +97,25 @@ pub(super) fn sentinel_arguments(group: &Group, mut args: Vec<String>) -> Result
     // Later arguments win.
     let [own_port, own_tls_port] = ["port", "tls-port"].map(|name| port_in(&file, &args[2..], name));
     let port = own_port.or(own_tls_port).unwrap_or_else(|| group.port(Kind::Sentinel));
-    let mut options = lines_of_file(group, Kind::Sentinel, port);
+    let mut before = of_file(group, Kind::Sentinel, port);
+    let mut after = Configuration::new(Kind::Sentinel, &group.topology.name);
     if own_port.or(own_tls_port).is_none() && port != Kind::Sentinel.default_port() {
-        options.push(format!("port {port}"));
+        before.port(port);
     }
-    let of_tls = group.tls.iter().flat_map(TlsFiles::directives);
-    options.extend(of_tls.map(|(name, value)| format!("{name} {}", quote(value))));
-    args.splice(2..2, options.iter().map(|line| format!("--{line}")));
-    if group.tls.is_some() && own_tls_port.is_none() {
-        args.extend(["--port 0".to_owned(), format!("--tls-port {port}")]);
+    if let Some(files) = &group.tls {
+        before.tls(files);
+        if own_tls_port.is_none() {
+            after.tls_port(port);
+        }
     }
     if let Some(password) = &group.sentinel_password {
-        args.push(format!("--requirepass {}", quote(password)));
+        after.set("requirepass", password);
     }
     if let Some(password) = group.password.as_ref().filter(|_| has_group) {
-        args.push(format!("--sentinel auth-pass {} {}", quote(&group.topology.name), quote(password)));
+        after.node_password(password);
     }
+    args.splice(2..2, before.options());
+    args.extend(after.options());
     Ok(args)
 }
 
@@ -144,17 +135,12 @@ fn create(group: &Group, file: &Path) -> Result<()> {
 }
 
 fn first_sentinel_file(group: &Group, primary: &Endpoint) -> String {
-    let quorum = group.topology.sentinels.len() / 2 + 1;
-    let mut text = "sentinel resolve-hostnames yes\nsentinel announce-hostnames yes\n".to_owned();
+    let mut config = Configuration::new(Kind::Sentinel, &group.topology.name);
+    config.resolve_names().announce_names();
     if let Some(host) = &group.host {
-        text += &format!("sentinel announce-ip {}\n", quote(host));
+        config.announce(host, None);
     }
-    let (name, host) = (quote(&group.topology.name), quote(&primary.host));
-    text + &format!("sentinel monitor {name} {host} {} {quorum}\n", primary.port)
-}
-
-fn quote(text: &str) -> String {
-    words::quote_if_needed(text.as_bytes())
+    config.monitor(primary, majority(group.topology.sentinels.len())).file()
 }
 
 #[cfg(test)]
@@ -197,18 +183,15 @@ mod tests {
 
     #[test]
     fn restarted_node_keeps_its_role() {
-        let dir = std::env::temp_dir().join(format!("tanist-container-{}", std::process::id()));
-        std::fs::create_dir_all(&dir).unwrap();
+        let dir = tanist_lab::Directory::new("container").unwrap();
         std::fs::write(dir.join("tanist-6379.state"), "").unwrap();
         let options = options("b", &["--dir", dir.to_str().unwrap()]);
-        std::fs::remove_dir_all(dir).unwrap();
         assert!(!options.iter().any(|option| option.starts_with("--replicaof")), "{options:?}");
     }
 
     #[test]
     fn port_is_that_of_the_file_unless_the_user_sets_one() {
-        let dir = std::env::temp_dir().join(format!("tanist-ports-{}", std::process::id()));
-        std::fs::create_dir_all(&dir).unwrap();
+        let dir = tanist_lab::Directory::new("container").unwrap();
         let [topology, own] = ["topology.conf", "own.conf"].map(|name| dir.join(name).display().to_string());
         std::fs::write(&topology, "node a 7000\nsentinel a 7001\nnode-directive maxclients 9\n").unwrap();
         std::fs::write(&own, "port 7002\nslaveof b 1\n").unwrap();
@@ -238,7 +221,6 @@ mod tests {
         assert!(has(&sentinel(&[&missing]), "--port 7001"));
         assert!(!has(&sentinel(&[&missing, "--port", "7003"]), "--port 7001"));
         assert!(!has(&sentinel(&[&own]), "--port 7001"));
-        std::fs::remove_dir_all(dir).unwrap();
     }
 
     #[test]

@@ -1,436 +1,247 @@
-//! Failover drills: clients write, a fault is injected, and a report shows what was lost and whether that was allowed.
+//! `tanist drill`: runs drills on a temporary group or on a running one.
 
-pub mod command;
-pub mod events;
-pub(crate) mod existing;
-pub mod faults;
-pub mod finder;
-mod full_disk;
-pub mod loss;
-mod outage;
-mod own_data;
-pub mod probe;
-mod promise;
-pub(crate) mod refusals;
-pub mod report;
-pub mod settings;
-mod sides;
-pub mod temporary;
-pub(crate) mod text;
-pub mod timeline;
-pub mod verify;
-pub mod writers;
+mod check;
+pub(crate) mod options;
 
-use std::net::SocketAddr;
-use std::sync::Arc;
+use std::io::IsTerminal;
+use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::thread::sleep;
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
-use anyhow::{Context, Error, Result, anyhow, bail};
+use anyhow::{Result, bail};
+use clap::{Args, ValueEnum};
+use indicatif::{ProgressBar, ProgressStyle};
+use tanist_admin::remote::{self, Remote};
+use tanist_admin::{output, signals};
+use tanist_lab::drill::existing::replace_primary;
+use tanist_lab::drill::report::{Report, Run};
+use tanist_lab::drill::{Fault, Options, PHASES, own_data, run, stopped};
+use tanist_lab::group::temporary::{abandon_on_stop, version};
+use tanist_lab::group::{LocalGroup, view};
 
-use crate::cluster::{Cluster, Layout, Signal, View, Watcher};
-use crate::output::print_stderr;
-use events::{Event, EventLog};
-pub use faults::Fault;
-use probe::RoleProbe;
-use report::{Run, SideTallies};
-use settings::{ExtraDirectives, Settings};
-use sides::{Sides, cut_off_writers};
-use timeline::{Timeline, after};
-use verify::Tally;
-use writers::{Log, Plan, Writers};
+use crate::cli::at_least_one;
+use options::GroupOptions;
 
-/// Settings of a drill.
-#[derive(Clone, Debug)]
-pub struct Options {
-    /// The fault of the primary.
-    pub fault: Fault,
-    /// Number of writers.
-    pub writers: usize,
-    /// How many of the writers send `WAIT 1` after each write.
-    pub confirming: usize,
-    /// Writes sent before the replies are read.
-    pub pipeline: usize,
-    /// Maximum number of writes per second and writer.
-    pub rate: Option<f64>,
-    /// Time of writing before the fault.
-    pub warm_up: Duration,
-    /// How long the primary stays down, stopped or cut off; `None`: until the failover is complete.
-    pub down_for: Option<Duration>,
-    /// Time limit of the failover, and then of the recovery.
-    pub patience: Duration,
-    /// The group is temporary: the nodes' data can be compared, and the drill's keys need not be deleted.
-    pub own_cluster: bool,
-    /// Send `SENTINEL FAILOVER <name> COORDINATED`; Valkey's sentinel has failovers with and without it.
-    pub coordinated: bool,
-    /// Additional directives to list in the report.
-    pub extra_directives: ExtraDirectives,
-    /// Set to stop the drill early: the fault is undone, and the drill's keys are deleted.
-    pub stop: Arc<AtomicBool>,
+/// Names of the faults on the command line.
+#[derive(Clone, Copy, Debug, ValueEnum)]
+pub(crate) enum FaultName {
+    /// Kill the primary (SIGKILL); start it again after the failover
+    Crash,
+    /// Stop the primary (SIGSTOP); continue it after the failover
+    Hang,
+    /// Kill the primary, delete its data and start it again at once
+    Reboot,
+    /// Replace the primary with SENTINEL FAILOVER; no write may be lost
+    Planned,
+    /// Separate the primary and the clients on its host from the group; reconnect them later
+    CutOff,
+    /// Kill all nodes at once and start them again
+    Outage,
+    /// Let all writes to the primary's files fail until the failover; no write may be lost
+    FullDisk,
 }
 
-/// If the old primary returns before a failover, it must stay the primary this long before the drill continues.
-pub const STABLE_TIME: Duration = Duration::from_secs(5);
+/// Heading of the options that apply only to a temporary group.
+const TEMPORARY: &str = "Options for the temporary group (without --dir and --sentinel)";
 
-/// Phases of a run, for the progress bar.
-pub const PHASES: [&str; 5] = ["writing", "fault", "failover", "recovery", "verification"];
+/// Limit of the times in options: a year.
+const MAX_SECONDS: u64 = 365 * 24 * 3600;
 
-/// Runs one drill on a group whose members agree on the primary. Calls `phase` with the index in [`PHASES`] when a
-/// phase starts.
-pub fn run(cluster: &mut Cluster, options: &Options, phase: &mut dyn FnMut(usize)) -> Result<Run> {
-    let (drill, writers) = Drill::start(cluster, options)?;
-    phase(0);
-    let mut findings = Findings::new(&drill);
-    if !drill.warm_up(&writers) {
-        let (logs, is_stopped) = (writers.finish(), drill.stopped());
-        drill.abandon(&logs);
-        if is_stopped {
-            return Err(stopped());
-        }
-        bail!(
-            "no write was acknowledged before the fault: {}",
-            refusals::why_no_write(&distinct_errors(&logs))
-        );
-    }
-    phase(1);
-    let injected = options.fault.strike(cluster, drill.victim, options.coordinated);
-    let fault = match injected {
-        Ok(at) => at,
-        Err(e) => {
-            drill.abandon(&writers.finish());
-            return Err(e);
-        }
-    };
-    phase(2);
-    findings.await_failover(&drill, cluster, fault);
-    phase(3);
-    findings.heal(&drill, cluster, fault, &writers);
-    let logs = writers.finish();
-    findings.await_agreement(&drill, cluster, fault);
-    if drill.stopped() {
-        drill.abandon(&logs);
-        return Err(stopped());
-    }
-    phase(4);
-    drill.finish(cluster, fault, findings, &logs)
+/// Make the primary fail and report which writes were lost.
+#[derive(Args, Debug)]
+pub(crate) struct Drill {
+    /// What happens to the primary
+    fault: FaultName,
+    /// Number of runs; with several, the report shows medians
+    #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=1000))]
+    runs: u32,
+    /// Print the report as JSON
+    #[arg(long)]
+    json: bool,
+    /// Use the running group in this directory instead of a temporary one
+    #[arg(long)]
+    dir: Option<PathBuf>,
+    /// With --dir: also cause a fault that deletes the group's own data, such as an outage without append-only files
+    #[arg(long, requires = "dir")]
+    accept_loss: bool,
+    #[command(flatten)]
+    remote: Remote,
+    /// Number of clients that write
+    #[arg(long, default_value_t = 8, value_parser = at_least_one)]
+    writers: usize,
+    /// How many of these clients send WAIT 1 after each write
+    #[arg(long, default_value_t = 2)]
+    confirming: usize,
+    /// Writes that a client sends before it reads the replies
+    #[arg(long, default_value_t = 1, value_parser = at_least_one)]
+    pipeline: usize,
+    /// Maximum writes per second and client [default: no limit]
+    #[arg(long, value_parser = rate, allow_negative_numbers = true)]
+    rate: Option<f64>,
+    /// Time of writing before the fault, in milliseconds
+    #[arg(long, value_name = "MS", default_value_t = 1000, value_parser = clap::value_parser!(u64).range(..=MAX_SECONDS * 1000))]
+    warm_up: u64,
+    /// Time limit for the failover, and then for the recovery, in seconds
+    #[arg(long, value_name = "S", default_value_t = 60, value_parser = clap::value_parser!(u64).range(1..=MAX_SECONDS))]
+    patience: u64,
+    /// How long the primary stays down, stopped or cut off, in milliseconds [default: 0 for reboot and outage, 8000 for
+    /// cut-off, else until the failover is complete]
+    #[arg(long, value_name = "MS")]
+    down_for: Option<u64>,
+    /// Send SENTINEL FAILOVER with COORDINATED, for Valkey; Tanist's failover is always coordinated
+    #[arg(long)]
+    coordinated: bool,
+    #[command(flatten, next_help_heading = TEMPORARY)]
+    group: GroupOptions,
 }
 
-/// The error of a drill that was stopped early.
-pub fn stopped() -> Error {
-    anyhow!(
-        "stopped early. The drill's changes were undone, unless an error above says otherwise; another node may be \
-         the primary now"
-    )
+impl FaultName {
+    /// Returns the fault.
+    pub(crate) fn fault(self) -> Fault {
+        match self {
+            FaultName::Crash => Fault::Crash,
+            FaultName::Hang => Fault::Hang,
+            FaultName::Reboot => Fault::Reboot,
+            FaultName::Planned => Fault::Planned,
+            FaultName::CutOff => Fault::CutOff,
+            FaultName::Outage => Fault::Outage,
+            FaultName::FullDisk => Fault::FullDisk,
+        }
+    }
 }
 
-/// A running drill: its settings and the threads that observe the group.
-struct Drill<'a> {
-    options: &'a Options,
-    layout: Layout,
-    victim: usize,
-    old_primary: SocketAddr,
-    start_time: Instant,
-    tag: String,
-    settings: Settings,
-    log: Arc<EventLog>,
-    sides: Sides,
-    probe: RoleProbe,
-}
-
-/// Results collected during a run.
-struct Findings {
-    new_primary: SocketAddr,
-    times: Timeline,
-    problems: Vec<String>,
-    /// When the old primary was started again or continued, even if that failed.
-    returned: Option<Instant>,
-}
-
-impl<'a> Drill<'a> {
-    fn start(cluster: &Cluster, options: &'a Options) -> Result<(Drill<'a>, Writers)> {
-        let layout = cluster.layout.clone();
-        let view = Watcher::new(Duration::from_secs(1)).poll(&layout);
-        let old_primary = view.agreement().map_err(|why| anyhow!("not ready for a drill: {why}"))?;
-        let victim = layout
-            .members
-            .iter()
-            .position(|m| m.addr() == old_primary)
-            .context("the primary is not a member of this group")?;
-        let settings = Settings::read(&layout, &options.extra_directives);
-        let start_time = Instant::now();
-        let tag = format!("{:08x}", unique());
-        let plan = Plan {
-            tag: tag.clone(),
-            writers: options.writers,
-            confirming: options.confirming,
-            pipeline: options.pipeline,
-            rate: options.rate,
-            password: layout.password.clone(),
-            start_time,
-        };
-        let log = Arc::new(EventLog::default());
-        if options.fault == Fault::CutOff {
-            faults::age_links(&layout);
-        }
-        let sides = Sides::start(cluster, options.fault, victim, &log)?;
-        let writers = Writers::start(&plan, &sides.finders);
-        let replicas: Vec<SocketAddr> =
-            layout.nodes().map(|n| n.addr()).filter(|a| *a != old_primary).collect();
-        let drill = Drill {
-            options,
-            victim,
-            old_primary,
-            start_time,
-            tag,
-            settings,
-            sides,
-            probe: RoleProbe::start(&replicas, layout.password.as_deref()),
-            log,
-            layout,
-        };
-        Ok((drill, writers))
-    }
-
-    /// Lets the clients write before the fault. Returns whether a write was acknowledged and the drill continues.
-    fn warm_up(&self, writers: &Writers) -> bool {
-        let warm_up_end = Instant::now() + self.options.warm_up;
-        let deadline = warm_up_end + Duration::from_secs(5);
-        while Instant::now() < warm_up_end || writers.acked() == 0 {
-            if self.stopped() || Instant::now() > deadline && writers.acked() == 0 {
-                return false;
-            }
-            sleep(Duration::from_millis(10));
-        }
-        true
-    }
-
-    /// Number of sentinels that can replace the primary.
-    fn electing_sentinels(&self) -> usize {
-        let victims_host = self.layout.host(&self.layout.members[self.victim]);
-        let is_cut_off = |host| self.options.fault == Fault::CutOff && host == victims_host;
-        self.layout.sentinels().filter(|s| !is_cut_off(self.layout.host(s))).count()
-    }
-
-    /// Whether this many sentinels have announced the switch.
-    fn switched_on(&self, sentinels: usize, fault: Instant) -> bool {
-        let mut times = Timeline::default();
-        times.read_events(&self.log.since(0), &self.layout.name, fault, sentinels);
-        times.switched_all.is_some()
-    }
-
-    fn stopped(&self) -> bool {
-        self.options.stop.load(Ordering::Relaxed)
-    }
-
-    /// Ends the drill without a report. Deletes its keys unless the group is temporary.
-    fn abandon(self, logs: &[Log]) {
-        self.sides.finish();
-        self.probe.finish();
-        if self.options.own_cluster {
-            return;
-        }
-        let view = Watcher::new(Duration::from_secs(1)).poll(&self.layout);
-        let primary = view.named_primary().unwrap_or(self.old_primary);
-        if let Err(e) = verify::clean_up(primary, self.layout.password.as_deref(), &self.tag, logs) {
-            print_stderr(format_args!(
-                "cannot delete the drill's keys: {e}. Delete drill:{}:* on {primary}",
-                self.tag
-            ));
-        }
-    }
-
-    fn finish(self, cluster: &Cluster, fault: Instant, mut findings: Findings, logs: &[Log]) -> Result<Run> {
-        if let Some((at, _)) = self.probe.seen() {
-            findings.times.role = Some(after(fault, at));
-        }
-        self.probe.finish();
-        self.sides.finish();
-        let sentinels = self.layout.sentinels().count();
-        findings.times.read_events(&self.log.since(0), &self.layout.name, fault, sentinels);
-        let cut_off = cut_off_writers(self.options.fault, logs);
-        findings.times.read_writers(&logs[cut_off..], fault - self.start_time, findings.new_primary);
-        let password = self.layout.password.as_deref();
-        let writers =
-            verify::read_back(findings.new_primary, password, &self.tag, logs).with_context(|| {
-                let before: String = findings.problems.iter().map(|problem| format!("{problem}; ")).collect();
-                format!("{before}cannot check the writes on {}", findings.new_primary)
-            })?;
-        let content = if self.options.own_cluster {
-            kill_sentinels(cluster);
-            let same = verify::same_content(&cluster.layout, Duration::from_secs(20));
-            same.map_err(|e| findings.problems.push(format!("{e:#}"))).ok()
+impl Drill {
+    /// Runs the drill and prints the report. Returns whether every promise was kept.
+    pub(crate) fn execute(&self) -> Result<bool> {
+        self.check()?;
+        let bar = progress(self.runs as usize, "{pos}/{len}");
+        let temporary_dir = Arc::new(Mutex::new(None));
+        let mut stop = Arc::default();
+        if self.is_temporary() {
+            abandon_on_stop(temporary_dir.clone())?;
         } else {
-            verify::clean_up(findings.new_primary, password, &self.tag, logs)?;
-            None
+            // In a group that others use, the fault must be undone first.
+            stop = signals::stop_flag()?;
+        }
+        let mut report = Report {
+            fault: self.fault(),
+            version: String::new(),
+            coordinated: self.coordinated,
+            setting: self.setting(),
+            runs: Vec::new(),
         };
-        let label = |addr| self.layout.at(addr).map_or_else(|| addr.to_string(), |m| m.label());
-        Ok(Run {
-            from: label(self.old_primary),
-            to: label(findings.new_primary),
-            times: findings.times,
-            tally: Tally::of(&writers),
-            sides: (self.options.fault == Fault::CutOff).then(|| SideTallies {
-                cut_off: Tally::of(&writers[..cut_off]),
-                group: Tally::of(&writers[cut_off..]),
-            }),
-            content,
-            settings: self.settings,
-            errors: distinct_errors(logs),
-            problems: findings.problems,
-        })
-    }
-}
-
-impl Findings {
-    fn new(drill: &Drill<'_>) -> Findings {
-        Findings {
-            new_primary: drill.old_primary,
-            times: Timeline::default(),
-            problems: Vec::new(),
-            returned: None,
-        }
-    }
-
-    /// Waits until every sentinel that is not cut off has announced the switch. A primary that returned earlier may also stay the primary;
-    /// then nothing is announced, and all members must agree on it.
-    fn await_failover(&mut self, drill: &Drill<'_>, cluster: &mut Cluster, fault: Instant) {
-        let sentinel_count = drill.electing_sentinels();
-        let mut watcher = Watcher::new(Duration::from_millis(200));
-        let mut events_read = 0;
-        // The time limit begins again when the drill has acted as the operator.
-        let waited = |times: &Timeline| Duration::from_secs_f64(times.loss_accepted.unwrap_or(0.0) / 1e3);
-        while fault.elapsed() < drill.options.patience + waited(&self.times) && !drill.stopped() {
-            if drill.options.down_for.is_some_and(|time| fault.elapsed() >= time) {
-                self.bring_back(drill, cluster, fault);
-            }
-            let mut times = Timeline::default();
-            times.read_events(&drill.log.since(0), &drill.layout.name, fault, sentinel_count);
-            if times.switched_all.is_some() {
-                return;
-            }
-            // Like an operator, request a switchover again if the sentinels aborted it, for example for lack of votes.
-            let new_events = drill.log.since(events_read);
-            events_read += new_events.len();
-            let is_abort = |e: &Event| e.at >= fault && e.channel.starts_with("-failover-abort");
-            if drill.options.fault == Fault::Planned && new_events.iter().any(is_abort) {
-                // It is refused if a failover is already in progress.
-                let _ = drill.options.fault.inject(cluster, drill.victim, drill.options.coordinated);
-            }
-            let is_stable = self.times.loss_accepted.is_some()
-                || self.returned.is_some_and(|at| at.elapsed() > STABLE_TIME);
-            if is_stable && times.switched.is_none() && watcher.poll(&cluster.layout).agreement().is_ok() {
-                return;
-            }
-            sleep(Duration::from_millis(10));
-        }
-        if drill.stopped() {
-            return;
-        }
-        self.problems
-            .push(format!("the failover was not complete after {} s", drill.options.patience.as_secs()));
-    }
-
-    /// Starts or continues the old primary, once.
-    fn bring_back(&mut self, drill: &Drill<'_>, cluster: &mut Cluster, fault: Instant) {
-        if drill.options.fault == Fault::Planned || self.returned.is_some() {
-            return;
-        }
-        let result = drill.options.fault.heal(cluster, drill.victim);
-        let now = Instant::now();
-        self.returned = Some(now);
-        match result {
-            Ok(()) => self.times.returned = Some(after(fault, now)),
-            Err(e) => return self.problems.push(format!("{e:#}")),
-        }
-        if drill.options.fault == Fault::Outage {
-            // Also after Ctrl-C, since the fault is not undone while the group has no primary.
-            let deadline = now + drill.options.patience;
-            let accepted = outage::accept_loss_if_needed(&cluster.layout, &drill.settings, deadline);
-            self.times.loss_accepted = accepted.map(|at| after(fault, at));
-        }
-    }
-
-    /// Brings the old primary back and keeps the writers running until the new primary has taken writes for a while.
-    /// Does not wait until the last node is in sync.
-    fn heal(&mut self, drill: &Drill<'_>, cluster: &mut Cluster, fault: Instant, writers: &Writers) {
-        while drill.options.down_for.is_some_and(|time| fault.elapsed() < time) && !drill.stopped() {
-            sleep(Duration::from_millis(10));
-        }
-        self.bring_back(drill, cluster, fault);
-        let before = writers.acked();
-        let deadline = Instant::now() + drill.options.patience;
-        // Clients on the primary's host write to it until the sentinel there learns of the switch.
-        let all = drill.layout.sentinels().count();
-        while drill.options.fault == Fault::CutOff
-            && drill.switched_on(drill.electing_sentinels(), fault)
-            && !drill.switched_on(all, fault)
-            && Instant::now() < deadline
-            && !drill.stopped()
-        {
-            sleep(Duration::from_millis(20));
-        }
-        while writers.acked() == before && Instant::now() < deadline && !drill.stopped() {
-            sleep(Duration::from_millis(10));
-        }
-        let end = Instant::now() + Duration::from_millis(1500);
-        let mut watcher = Watcher::new(Duration::from_millis(500));
-        while Instant::now() < end && !drill.stopped() {
-            self.check_rejoined(drill, &watcher.poll(&cluster.layout), fault);
-            sleep(Duration::from_millis(20));
-        }
-    }
-
-    /// Records when the old primary is a replica in sync, which may be long before all members agree.
-    fn check_rejoined(&mut self, drill: &Drill<'_>, view: &View, fault: Instant) {
-        let victim = view.node_at(drill.old_primary);
-        if self.times.rejoined.is_none() && victim.is_some_and(|v| v.role == "replica" && v.link == "up") {
-            self.times.rejoined = Some(after(fault, Instant::now()));
-        }
-    }
-
-    /// Waits until all members agree on the primary.
-    fn await_agreement(&mut self, drill: &Drill<'_>, cluster: &Cluster, fault: Instant) {
-        let deadline = Instant::now() + drill.options.patience;
-        let mut watcher = Watcher::new(Duration::from_millis(500));
-        loop {
-            let view = watcher.poll(&cluster.layout);
-            self.check_rejoined(drill, &view, fault);
-            // Even without full agreement, the writes are verified on the node that the sentinels name.
-            if let Ok(primary) = view.named_primary() {
-                self.new_primary = primary;
-            }
-            let why = match view.agreement() {
-                Ok(_) => break,
-                Err(why) => why,
+        for _ in 0..self.runs {
+            let (run, version) = match (&self.dir, &self.remote.sentinel) {
+                (Some(dir), _) => self.on_existing(dir, &bar, &stop)?,
+                (_, Some(sentinel)) => self.on_group(sentinel, &bar, &stop)?,
+                _ => {
+                    bar.set_message("starting a group");
+                    self.group.clone().with_tls(self.remote.tls.tls).drill(
+                        &self.options(&stop),
+                        &temporary_dir,
+                        &mut |phase| show(&bar, phase),
+                    )?
+                }
             };
-            if Instant::now() >= deadline {
-                self.problems.push(format!("the group did not recover: {why}"));
-                break;
-            }
-            sleep(Duration::from_millis(20));
+            report.version = version;
+            report.runs.push(run);
+        }
+        bar.finish_and_clear();
+        output::print_report(self.json, || report.json(), || report.text())?;
+        Ok(report.kept())
+    }
+
+    fn is_temporary(&self) -> bool {
+        self.dir.is_none() && self.remote.sentinel.is_none()
+    }
+
+    fn fault(&self) -> Fault {
+        self.fault.fault()
+    }
+
+    /// `None`: until the failover is complete.
+    fn down_for(&self) -> Option<Duration> {
+        self.down_for.map(Duration::from_millis).or(self.fault().default_downtime())
+    }
+
+    fn setting(&self) -> String {
+        let group = match (&self.dir, &self.remote.sentinel) {
+            (Some(dir), _) => format!("group in {}", dir.display()),
+            (_, Some(sentinel)) => format!("group of the sentinel {sentinel}"),
+            _ => self.group.setting(),
+        };
+        format!("{group}, {} writers, pipeline {}", self.writers, self.pipeline)
+    }
+
+    fn options(&self, stop: &Arc<AtomicBool>) -> Options {
+        Options {
+            fault: self.fault(),
+            writers: self.writers,
+            confirming: self.confirming,
+            pipeline: self.pipeline,
+            rate: self.rate.filter(|r| *r > 0.0),
+            warm_up: Duration::from_millis(self.warm_up),
+            down_for: self.down_for(),
+            patience: Duration::from_secs(self.patience),
+            is_temporary: self.is_temporary(),
+            coordinated: self.coordinated,
+            extra_directives: self.group.extra_directives(),
+            stop: stop.clone(),
         }
     }
-}
 
-/// Kills the sentinels, so that they do not mistake a node for failed while it computes a digest of many keys.
-fn kill_sentinels(cluster: &Cluster) {
-    for process in cluster.layout.sentinels().filter_map(|s| s.process) {
-        process.signal(Signal::KILL);
-        process.wait_gone(Duration::from_secs(5));
+    fn on_existing(&self, dir: &Path, bar: &ProgressBar, stop: &Arc<AtomicBool>) -> Result<(Run, String)> {
+        let mut group = LocalGroup::open(dir)?;
+        group.layout.require_own()?;
+        group.lock()?;
+        if group.layout.nodes().count() < 2 {
+            bail!(
+                "the group in {} has only one node, but a drill needs a replica. Create another group with \
+                 `tanist up --detach --dir NEW --port PORT --sentinel-port PORT`",
+                dir.display()
+            );
+        }
+        let check_stopped = || if stop.load(Ordering::Relaxed) { Err(stopped()) } else { Ok(()) };
+        group.wait_agreement(Duration::from_secs(self.patience), check_stopped)?;
+        own_data::require_majority(&group.layout, self.fault())?;
+        if !self.accept_loss {
+            own_data::require_safe(&group.layout, &self.options(stop))?;
+        }
+        let run = run(&mut group, &self.options(stop), &mut |phase| show(bar, phase))?;
+        Ok((run, version(&group.layout)))
+    }
+
+    fn on_group(&self, sentinel: &str, bar: &ProgressBar, stop: &Arc<AtomicBool>) -> Result<(Run, String)> {
+        let mut group = self.remote.group(sentinel)?;
+        let run = replace_primary(&mut group, &self.options(stop), &mut |phase| show(bar, phase))?;
+        let mut primary = remote::connect(&run.to, group.node_account.password.as_deref())?;
+        Ok((run, view::version(&primary.info("server")?)))
     }
 }
 
-/// Returns a number that differs between drills on this host, from the time and the process id.
-pub fn unique() -> u32 {
-    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    (now.as_nanos() as u32) ^ std::process::id().rotate_left(20)
+/// Returns a progress bar for this many runs. `position` is the template of the text after it.
+pub(crate) fn progress(runs: usize, position: &str) -> ProgressBar {
+    if !std::io::stderr().is_terminal() {
+        return ProgressBar::hidden();
+    }
+    let bar = ProgressBar::new((runs * PHASES.len()) as u64);
+    let style = ProgressStyle::with_template(&format!("{{bar:30}} {position} {{elapsed_precise}} {{msg}}"));
+    bar.set_style(style.unwrap_or_else(|_| ProgressStyle::default_bar()));
+    bar.enable_steady_tick(Duration::from_millis(200));
+    bar
 }
 
-fn distinct_errors(logs: &[Log]) -> Vec<String> {
-    let mut errors: Vec<String> = logs.iter().flat_map(|l| l.errors.iter().cloned()).collect();
-    errors.sort();
-    errors.dedup();
-    errors.truncate(8);
-    errors
+/// Shows the phase of a run.
+fn show(bar: &ProgressBar, phase: usize) {
+    bar.set_message(PHASES[phase]);
+    bar.inc(1);
+}
+
+/// Parses writes per second; 0 stands for no limit.
+pub(crate) fn rate(text: &str) -> Result<f64, String> {
+    let rate = text.parse().ok().filter(|rate: &f64| *rate == 0.0 || *rate >= 0.01);
+    rate.ok_or_else(|| {
+        "expected writes per second, such as 100, and at least 0.01; omit it for no limit".to_owned()
+    })
 }

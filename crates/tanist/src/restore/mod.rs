@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Error, Result, bail};
 use clap::Args;
+use tanist_admin::output::print_result;
 use tanist_config::{CommandLine, ServerConfig};
 use tanist_replication::{PersistentState, Restoration, RestoreSource, decode_state, encode_state};
 use tanist_runtime::durable::{
@@ -21,7 +22,6 @@ use tanist_storage::StateFile;
 use tanist_text::lossless;
 use tanist_types::Rng;
 
-use crate::output::print_result;
 use append_only::AppendOnlyFile;
 
 /// Replace the data of a group by a backup
@@ -30,7 +30,7 @@ use append_only::AppendOnlyFile;
 /// primary with that data, Tanist sentinels elect it, and the other nodes copy it. All later writes are lost. Without
 /// such sentinels, send 'TANIST RESTORE FROM <host> <port>' to the nodes that follow another address.
 #[derive(Args, Debug)]
-pub struct Restore {
+pub(crate) struct Restore {
     /// A snapshot file [default: the node's own files, such as an append-only file that was cut or put back]
     backup: Option<PathBuf>,
     /// The node's configuration file
@@ -43,7 +43,7 @@ pub struct Restore {
 
 impl Restore {
     /// Puts the backup in place, and records the request in the node's state file.
-    pub fn execute(&self) -> Result<()> {
+    pub(crate) fn execute(&self) -> Result<()> {
         let config = self.read_config()?;
         let (dir, port) = (fs::canonicalize(lossless::path(&config.dir))?, config.main_port());
         let own = StateFile::new(&dir, port);

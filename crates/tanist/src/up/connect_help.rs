@@ -2,8 +2,9 @@
 
 use std::net::SocketAddr;
 
-use crate::cluster::{Kind, Layout};
-use crate::suggest::command;
+use tanist_admin::suggest::command;
+use tanist_lab::group::Layout;
+use tanist_topology::Kind;
 
 /// Returns commands and code to connect to the group, ready to be copied.
 pub(super) fn text(layout: &Layout, primary: SocketAddr, detached: bool) -> String {

@@ -11,10 +11,10 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use anyhow::Result;
 use rustix::termios::tcgetwinsize;
+use tanist_admin::output::print_progress;
+use tanist_lab::clients::events::{Event, EventLog, Listeners};
+use tanist_lab::group::{Layout, LocalGroup, Member, View, Watcher};
 
-use crate::cluster::{Cluster, Layout, Member, View, Watcher};
-use crate::drill::events::{Event, EventLog, Listeners};
-use crate::output::print_progress;
 use crate::status::{table, verdict};
 
 /// Enough for a failover with three sentinels and the discovery of its members afterwards.
@@ -22,27 +22,27 @@ const EVENTS_SHOWN: usize = 24;
 const REDRAW: Duration = Duration::from_millis(500);
 
 /// Shows the group until `stop` is set or no member is running.
-pub(super) fn show(cluster: &mut Cluster, stop: &AtomicBool) -> Result<()> {
+pub(super) fn show(group: &mut LocalGroup, stop: &AtomicBool) -> Result<()> {
     let log = Arc::new(EventLog::default());
-    let listeners = Listeners::start(&cluster.layout, &log, None);
+    let listeners = Listeners::start(&group.layout, &log, None);
     let result = if std::io::stdout().is_terminal() {
-        show_on_terminal(cluster, &log, stop)
+        show_on_terminal(group, &log, stop)
     } else {
-        print_changes(cluster, &log, stop);
+        print_changes(group, &log, stop);
         Ok(())
     };
     listeners.finish();
     result
 }
 
-fn show_on_terminal(cluster: &mut Cluster, log: &EventLog, stop: &AtomicBool) -> Result<()> {
+fn show_on_terminal(group: &mut LocalGroup, log: &EventLog, stop: &AtomicBool) -> Result<()> {
     let mut watcher = Watcher::new(Duration::from_millis(200));
     let mut recent = Recent::default();
     let mut drawn = 0;
     let mut out = std::io::stdout();
-    while !stop.load(Ordering::Relaxed) && refresh(cluster) {
-        let view = watcher.poll(&cluster.layout);
-        recent.update(log, &cluster.layout);
+    while !stop.load(Ordering::Relaxed) && refresh(group) {
+        let view = watcher.poll(&group.layout);
+        recent.update(log, &group.layout);
         let size = Size::of(&out);
         let text = render(&view, &recent, size);
         if drawn > 0 {
@@ -112,16 +112,16 @@ impl Size {
 }
 
 /// Prints a line for each event and each change of the verdict.
-fn print_changes(cluster: &mut Cluster, log: &EventLog, stop: &AtomicBool) {
+fn print_changes(group: &mut LocalGroup, log: &EventLog, stop: &AtomicBool) {
     let mut watcher = Watcher::new(Duration::from_millis(200));
     let mut seen = 0;
     let mut last = String::new();
-    while !stop.load(Ordering::Relaxed) && refresh(cluster) {
+    while !stop.load(Ordering::Relaxed) && refresh(group) {
         for event in log.since(seen) {
             seen += 1;
             print_progress(format_event(&event));
         }
-        let view = watcher.poll(&cluster.layout);
+        let view = watcher.poll(&group.layout);
         let now = verdict(&view);
         if now != last {
             print_progress(format_args!("{} {now}", format_time(SystemTime::now())));
@@ -132,10 +132,10 @@ fn print_changes(cluster: &mut Cluster, log: &EventLog, stop: &AtomicBool) {
 }
 
 /// Reloads the layout, which a drill may have changed. Returns `false` if no member is running.
-fn refresh(cluster: &mut Cluster) -> bool {
+fn refresh(group: &mut LocalGroup) -> bool {
     // If it fails, the file is read again the next time.
-    let _ = cluster.refresh();
-    cluster.layout.running().next().is_some()
+    let _ = group.refresh();
+    group.layout.running().next().is_some()
 }
 
 fn wait_or_stop(stop: &AtomicBool, time: Duration) {
@@ -216,7 +216,7 @@ fn format_time(at: SystemTime) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cluster::Kind;
+    use tanist_topology::Kind;
 
     #[test]
     fn drawing_fits_into_the_terminal() {
@@ -249,7 +249,7 @@ mod tests {
                 Member::new(Kind::Node, 2, 7002),
                 Member::new(Kind::Sentinel, 1, 7101),
             ],
-            ..Layout::sample()
+            ..crate::configuration::sample()
         };
         for (payload, expected) in [
             ("master g 127.0.0.1 7001 #quorum 2/2", "node-1 #quorum 2/2"),

@@ -2,6 +2,8 @@
 
 mod connect_help;
 mod live;
+mod relocate;
+pub(crate) mod restart;
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -11,17 +13,20 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Error, Result, bail};
 use clap::Args;
+use tanist_admin::environment::read_topology;
+use tanist_admin::output::{print_progress, print_stderr};
+use tanist_admin::signals;
+use tanist_admin::suggest::DEFAULT_DIR;
+use tanist_lab::group::{GroupSpec, Layout, LocalGroup};
+use tanist_lab::process::{Identity, Program, Signal};
+use tanist_topology::hosts::loopback_addresses;
+use tanist_topology::{Directives, Network, Topology};
 
-use crate::cluster::hosts::loopback_addresses;
-use crate::cluster::{Cluster, ClusterSpec, Directives, Identity, Layout, Network, Signal, Topology};
-use crate::drill::temporary::program;
-use crate::output::{print_progress, print_stderr};
-use crate::signals;
-use crate::suggest::DEFAULT_DIR;
+use crate::configuration;
 
 /// Start a group on this host and show its state; Ctrl-C stops it.
 #[derive(Args, Debug)]
-pub struct Up {
+pub(crate) struct Up {
     /// File that describes the group: its members and their directives. Each of its hosts gets a loopback address
     #[arg(long, value_name = "FILE", conflicts_with_all = ["nodes", "sentinels", "port", "sentinel_port", "name"])]
     topology: Option<PathBuf>,
@@ -74,80 +79,77 @@ const START_TIMEOUT: Duration = Duration::from_secs(60);
 
 impl Up {
     /// Starts the group. In the foreground, returns after it has been stopped.
-    pub fn execute(&self) -> Result<()> {
+    pub(crate) fn execute(&self) -> Result<()> {
         let stop = signals::stop_flag()?;
-        let mut cluster = self.prepare()?;
+        let mut group = self.prepare()?;
         // Until the group is ready, `tanist down` stops this process, which then stops the members that it has
         // started.
         let previous_supervisor =
-            cluster.layout.supervisor.replace(Identity::of(std::process::id() as i32).context("/proc")?);
-        let primary = match self.start_members(&mut cluster, &stop) {
+            group.layout.supervisor.replace(Identity::of(std::process::id() as i32).context("/proc")?);
+        let primary = match self.start_members(&mut group, &stop) {
             Ok(primary) => primary,
             Err(e) => {
                 // Members that were already running continue.
-                return Err(match cluster.stop_started() {
+                return Err(match group.stop_started() {
                     Ok(_) => e,
                     Err(stop_error) => e.context(format!("{stop_error:#}; before that")),
                 });
             }
         };
         if self.detach {
-            cluster.layout.supervisor = previous_supervisor;
-            if let Err(e) = cluster.layout.save() {
+            group.layout.supervisor = previous_supervisor;
+            if let Err(e) = group.layout.save() {
                 // The group is ready, and the file is correct except for this process, which will have ended.
                 print_stderr(format_args!("warning: {e:#}"));
             }
         }
-        cluster.unlock_cluster();
-        print_progress(connect_help::text(&cluster.layout, primary, self.detach).trim_end());
-        if let Some(warning) = connect_help::warning(&cluster.layout) {
+        group.unlock();
+        print_progress(connect_help::text(&group.layout, primary, self.detach).trim_end());
+        if let Some(warning) = connect_help::warning(&group.layout) {
             print_progress(warning);
         }
         if self.detach {
             return Ok(());
         }
-        let result = live::show(&mut cluster, &stop);
+        let result = live::show(&mut group, &stop);
         print_progress("stopping ...");
-        stop_members(&mut cluster, false)?;
-        print_progress(format_args!("stopped; the data is in {}", cluster.layout.dir.display()));
+        stop_members(&mut group, false)?;
+        print_progress(format_args!("stopped; the data is in {}", group.layout.dir.display()));
         result
     }
 
-    fn prepare(&self) -> Result<Cluster> {
-        let topology = self.topology.as_deref().map(Topology::read).transpose()?;
+    fn prepare(&self) -> Result<LocalGroup> {
+        let topology = self.topology.as_deref().map(read_topology).transpose()?;
         if let Some(topology) = &topology {
             explain_hosts(topology)?;
         }
         if !Layout::exists(&self.dir) {
-            return Cluster::create(&self.spec(topology)?);
+            return LocalGroup::create(&self.spec(topology)?);
         }
-        let mut cluster = Cluster::open(&self.dir)?;
+        let mut group = LocalGroup::open(&self.dir)?;
         let mut directives = Directives::default();
         match topology {
             Some(topology) => {
-                self.check_same_members(&cluster.layout, &topology)?;
+                self.check_same_members(&group.layout, &topology)?;
                 directives = topology.directives;
             }
-            None => self.check_same_spec(&cluster.layout)?,
+            None => self.check_same_spec(&group.layout)?,
         }
         directives.extend(self.directives());
-        self.check_same_programs(&cluster.layout)?;
-        if self.tls && !cluster.layout.tls {
+        self.check_same_programs(&group.layout)?;
+        if self.tls && !group.layout.tls {
             bail!("the group in {} was created without --tls; choose another --dir", self.dir.display());
         }
-        cluster.prepare_restart(&directives)?;
-        Ok(cluster)
+        restart::prepare(&mut group, &directives)?;
+        Ok(group)
     }
 
     /// Returns the directives that were given as options.
     fn directives(&self) -> Directives {
-        let mut node = self.directive.clone();
-        if self.quorum_commit {
-            node.push("quorum-commit yes".to_owned());
-        }
-        let down_after = self.down_after.map(|ms| format!("down-after-milliseconds {ms}"));
-        let sentinel = down_after.into_iter().chain(self.sentinel_directive.iter().cloned()).collect();
-        Directives { node, sentinel, ..Directives::default() }
+        let mut directives =
+            Directives::of_options(&self.directive, &self.sentinel_directive, self.down_after);
+        directives.node.extend(self.quorum_commit.then(|| "quorum-commit yes".to_owned()));
+        directives
     }
 
     fn check_same_members(&self, layout: &Layout, topology: &Topology) -> Result<()> {
@@ -188,7 +190,7 @@ impl Up {
     /// The programs cannot change: another program may not be able to read the existing files.
     fn check_same_programs(&self, layout: &Layout) -> Result<()> {
         let options = [(&self.server_bin, &layout.server), (&self.sentinel_bin, &layout.sentinel)];
-        if options.iter().all(|(bin, has)| bin.is_none() || program(bin.as_ref()) == **has) {
+        if options.iter().all(|(bin, has)| bin.is_none() || Program::given(bin.as_ref()) == **has) {
             return Ok(());
         }
         bail!(
@@ -198,10 +200,10 @@ impl Up {
         )
     }
 
-    fn start_members(&self, cluster: &mut Cluster, stop: &AtomicBool) -> Result<SocketAddr> {
+    fn start_members(&self, group: &mut LocalGroup, stop: &AtomicBool) -> Result<SocketAddr> {
         let start = Instant::now();
-        let (all, dir) = (cluster.layout.members.len(), cluster.layout.dir.display());
-        match cluster.layout.running().count() {
+        let (all, dir) = (group.layout.members.len(), group.layout.dir.display());
+        match group.layout.running().count() {
             0 => print_progress(format_args!("starting {all} processes in {dir}")),
             up => print_progress(format_args!(
                 "starting {} of {all} processes in {dir}; the others are running",
@@ -214,11 +216,11 @@ impl Up {
             }
             Ok(())
         };
-        cluster.start(START_TIMEOUT, check_stopped)?;
-        let agreed = cluster.wait_agreement(START_TIMEOUT, check_stopped);
+        group.start(START_TIMEOUT, check_stopped)?;
+        let agreed = group.wait_agreement(START_TIMEOUT, check_stopped);
         let view = match agreed {
             Err(e) if !stop.load(Ordering::Relaxed) => {
-                return Err(e.context(format!("see the logs in {}", cluster.layout.dir.display())));
+                return Err(e.context(format!("see the logs in {}", group.layout.dir.display())));
             }
             other => other?,
         };
@@ -226,7 +228,7 @@ impl Up {
         view.agreement().map_err(Error::msg)
     }
 
-    fn spec(&self, topology: Option<Topology>) -> Result<ClusterSpec> {
+    fn spec(&self, topology: Option<Topology>) -> Result<GroupSpec> {
         let by_options = || {
             let name = self.name.as_deref().unwrap_or("tanist");
             let nodes = (self.nodes.unwrap_or(3), self.port.unwrap_or(6379));
@@ -236,12 +238,12 @@ impl Up {
         // The data of a lasting group survives a crash and a reboot, unless a later line turns this off.
         topology.directives.node.insert(0, "appendonly yes".to_owned());
         topology.directives.extend(self.directives());
-        Ok(ClusterSpec {
+        configuration::checked(GroupSpec {
             dir: self.dir.clone(),
             topology,
             network: Network::Direct,
-            server: program(self.server_bin.as_ref()),
-            sentinel: program(self.sentinel_bin.as_ref()),
+            server: Program::given(self.server_bin.as_ref()),
+            sentinel: Program::given(self.sentinel_bin.as_ref()),
             tls: self.tls,
         })
     }
@@ -259,9 +261,9 @@ fn explain_hosts(topology: &Topology) -> Result<()> {
 }
 
 /// Stops all members: those in `cluster.json` or, if it cannot be read, those that this process started.
-fn stop_members(cluster: &mut Cluster, force: bool) -> Result<()> {
-    let refreshed = cluster.refresh();
-    for label in cluster.stop(force)? {
+fn stop_members(group: &mut LocalGroup, force: bool) -> Result<()> {
+    let refreshed = group.refresh();
+    for label in group.stop(force)? {
         print_progress(format_args!("{label} did not stop in time and was killed"));
     }
     refreshed
@@ -278,7 +280,7 @@ fn stop_supervisor(up: &Identity) -> Result<()> {
 
 /// Stop a group and keep its data.
 #[derive(Args, Debug)]
-pub struct Down {
+pub(crate) struct Down {
     /// Directory of the group
     #[arg(long, default_value = DEFAULT_DIR)]
     dir: PathBuf,
@@ -289,32 +291,32 @@ pub struct Down {
 
 impl Down {
     /// Stops the group, through the `tanist up` that runs it if there is one.
-    pub fn execute(&self) -> Result<()> {
-        let mut cluster = Cluster::open(&self.dir)?;
-        cluster.layout.require_own()?;
+    pub(crate) fn execute(&self) -> Result<()> {
+        let mut group = LocalGroup::open(&self.dir)?;
+        group.layout.require_own()?;
         let start = Instant::now();
         loop {
-            if let Some(up) = cluster.layout.supervisor.filter(Identity::alive) {
+            if let Some(up) = group.layout.supervisor.filter(Identity::alive) {
                 stop_supervisor(&up)?;
-                cluster.refresh()?;
-                if cluster.layout.running().next().is_none() {
+                group.refresh()?;
+                if group.layout.running().next().is_none() {
                     print_progress("stopped");
                     return Ok(());
                 }
             }
-            match cluster.lock_cluster() {
+            match group.lock() {
                 Ok(()) => break,
                 Err(e) if start.elapsed() > START_TIMEOUT => return Err(e),
                 // Another `up` has the lock and soon records its process id, or a short command has it.
                 Err(_) => sleep(Duration::from_millis(50)),
             }
-            cluster.refresh()?;
+            group.refresh()?;
         }
-        if cluster.layout.running().next().is_none() {
-            print_progress(format_args!("no member is running in {}", cluster.layout.dir.display()));
+        if group.layout.running().next().is_none() {
+            print_progress(format_args!("no member is running in {}", group.layout.dir.display()));
             return Ok(());
         }
-        stop_members(&mut cluster, self.force)?;
+        stop_members(&mut group, self.force)?;
         print_progress("stopped");
         Ok(())
     }

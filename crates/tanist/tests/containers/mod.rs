@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::process::{Child, Command, Output, Stdio};
 use std::time::{Duration, Instant};
 
-use tanist::client::{Client, text};
+use tanist_admin::client::{Client, text};
 
 /// Upper bound for each wait; only reached if a test fails.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(60);

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::PathBuf;
 
-use tanist::client;
+use tanist_admin::client;
 
 use super::restore::FLUSHALL;
 use super::{Group, tanist, text};

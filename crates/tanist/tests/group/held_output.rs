@@ -2,8 +2,8 @@
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use tanist::client::{self, Client};
-use tanist::cluster::Signal;
+use tanist_admin::client::{self, Client};
+use tanist_lab::process::Signal;
 
 use super::Group;
 

@@ -10,8 +10,9 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output};
 use std::time::Duration;
 
-use tanist::client::{self, Client};
-use tanist::cluster::{Identity, Signal, ports};
+use tanist_admin::client::{self, Client};
+use tanist_lab::ports;
+use tanist_lab::process::{Identity, Signal};
 
 const PASSWORD: &str = "secret";
 const GROUP: &str = "orders";

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use tanist::client;
+use tanist_admin::client;
 
 use super::{Group, NEW_HOST, PASSWORD};
 

@@ -6,7 +6,7 @@ use std::os::unix::fs::{FileExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 use std::process::Output;
 
-use tanist::client;
+use tanist_admin::client;
 use tanist_replication::{PersistentState, decode_state, encode_state};
 use tanist_types::Rng;
 

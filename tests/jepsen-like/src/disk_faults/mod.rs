@@ -14,9 +14,8 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
 use clap::Args;
-use tanist::client::{Client, Value, text};
-use tanist::cluster::ports;
-use tanist::drill::unique;
+use tanist_admin::client::{Client, Value, text};
+use tanist_lab::{ports, unique};
 
 use self::session::Session;
 use self::small_disk::SmallDisk;

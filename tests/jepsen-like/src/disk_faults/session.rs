@@ -8,7 +8,7 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
-use tanist::client::Client;
+use tanist_admin::client::Client;
 use tanist_types::Rng;
 
 use super::small_disk::SmallDisk;

@@ -6,7 +6,8 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
-use tanist::cluster::{Cluster, Launcher, Layout};
+use tanist_lab::group::{Layout, LocalGroup};
+use tanist_lab::process::Launcher;
 use tanist_types::Rng;
 
 use super::Rig;
@@ -24,15 +25,15 @@ pub(crate) struct Disks(Vec<Arc<Disk>>);
 
 impl Disks {
     /// Puts a disk under each node of a group that has not started yet.
-    pub(super) fn attach(cluster: &mut Cluster) -> Result<Disks> {
-        let layout = &cluster.layout;
+    pub(super) fn attach(group: &mut LocalGroup) -> Result<Disks> {
+        let layout = &group.layout;
         let disk = |node| {
             let dir = layout.member_dir(node);
             let links = layout.dir.join("disks").join(node.label());
             Disk::new(vec![dir.clone(), dir.join("appendonlydir")], links, true, Duration::ZERO)
         };
         let disks = Disks(layout.nodes().map(disk).collect::<Result<_, _>>()?);
-        cluster.launch_with(Box::new(disks.clone()));
+        group.launch_with(Box::new(disks.clone()));
         Ok(disks)
     }
 

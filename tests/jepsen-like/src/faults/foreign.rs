@@ -8,8 +8,10 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
-use tanist::client::{Client, items, text};
-use tanist::cluster::{Cluster, Host, Kind, Program};
+use tanist_admin::client::{Client, items, text};
+use tanist_lab::group::LocalGroup;
+use tanist_lab::process::Program;
+use tanist_topology::{Host, Kind};
 
 use super::RECOVERY_TIMEOUT;
 
@@ -27,8 +29,8 @@ pub(super) struct Deployment {
 
 impl Deployment {
     /// Starts it. Its primary is at the address of a stopped node.
-    pub(super) fn start(cluster: &Cluster, node: usize) -> Result<Deployment> {
-        let layout = &cluster.layout;
+    pub(super) fn start(group: &LocalGroup, node: usize) -> Result<Deployment> {
+        let layout = &group.layout;
         let member = &layout.members[node];
         let (host, ip) = (layout.host(member), member.ip);
         let last_port = layout.addresses().iter().map(SocketAddr::port).max().unwrap_or(0);
@@ -41,9 +43,9 @@ impl Deployment {
         let dir = layout.dir.join("foreign");
         let node = "save \"\"\nprotected-mode no\nrepl-diskless-sync-delay 0";
         let (port, replica) = (member.port, last_port + 1);
-        all.run(cluster, host, &dir.join("node-1"), Kind::Node, &format!("{}{node}\n", head(ip, port)))?;
+        all.run(group, host, &dir.join("node-1"), Kind::Node, &format!("{}{node}\n", head(ip, port)))?;
         let follow = format!("{}{node}\nreplicaof {ip} {port}\n", head(ip, replica));
-        all.run(cluster, host, &dir.join("node-2"), Kind::Node, &follow)?;
+        all.run(group, host, &dir.join("node-2"), Kind::Node, &follow)?;
         let mut client = all.wait_replica()?;
         client.call(&["SET", KEY, "1"])?;
         let monitor = format!(
@@ -51,16 +53,16 @@ impl Deployment {
             head(ip, all.sentinel.port()),
             group = all.group
         );
-        all.run(cluster, host, &dir.join("sentinel-1"), Kind::Sentinel, &monitor)?;
+        all.run(group, host, &dir.join("sentinel-1"), Kind::Sentinel, &monitor)?;
         Ok(all)
     }
 
-    fn run(&mut self, cluster: &Cluster, host: Host, dir: &Path, kind: Kind, text: &str) -> Result<()> {
+    fn run(&mut self, group: &LocalGroup, host: Host, dir: &Path, kind: Kind, text: &str) -> Result<()> {
         fs::create_dir_all(dir)?;
         fs::write(dir.join("conf"), text)?;
         let mut command = Command::new("setpriv");
         command.args(["--pdeathsig", "KILL"]);
-        match cluster.layout.program(kind) {
+        match group.layout.program(kind) {
             Program::Path(path) => command.arg(path),
             Program::Own => {
                 let role = if kind == Kind::Node { "server" } else { "sentinel" };
@@ -69,7 +71,7 @@ impl Deployment {
         };
         let log = File::create(dir.join("log"))?;
         command.arg("conf").current_dir(dir).stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log);
-        let links = cluster.links().context("another deployment needs hosts")?;
+        let links = group.links().context("another deployment needs hosts")?;
         self.processes.push(links.on_host(host, || command.spawn())??);
         Ok(())
     }

@@ -2,10 +2,10 @@
 
 use anyhow::Result;
 use histories::Loss;
-use tanist::client::{Client, items, text};
-use tanist::drill::Fault;
+use tanist_admin::client::{Client, items, text};
+use tanist_lab::drill::Fault;
 
-use super::ClusterFault;
+use super::GroupFault;
 use super::resync::Sequel;
 use super::strike::{Action, Target};
 use crate::report::Injected;
@@ -54,24 +54,24 @@ pub(crate) fn allowed_loss(
     Ok(total_loss(injected, persistence))
 }
 
-impl ClusterFault {
+impl GroupFault {
     /// Returns the acknowledged writes that may be lost: none unless the primary fails without a warning.
     fn loss(self, persistence: Persistence) -> Loss {
         match self {
             // No node with the writes keeps running.
-            ClusterFault::Primary(Fault::Outage)
-            | ClusterFault::Blackout
-            | ClusterFault::PowerOutage
-            | ClusterFault::Resync(Sequel::PromotionAndOutage) => match persistence {
+            GroupFault::Primary(Fault::Outage)
+            | GroupFault::Blackout
+            | GroupFault::PowerOutage
+            | GroupFault::Resync(Sequel::PromotionAndOutage) => match persistence {
                 Persistence::None => Loss::Everything,
                 Persistence::Delayed => Loss::Last,
                 Persistence::Immediate => Loss::Nothing,
             },
-            ClusterFault::FullRestart if persistence == Persistence::None => Loss::Everything,
+            GroupFault::FullRestart if persistence == Persistence::None => Loss::Everything,
             // A new node does not know that it must wait. Clients see it empty until the sentinels replace it.
-            ClusterFault::Member(Target::Primary, Action::Replace) => Loss::Everything,
-            ClusterFault::Primary(Fault::Planned)
-            | ClusterFault::Member(
+            GroupFault::Member(Target::Primary, Action::Replace) => Loss::Everything,
+            GroupFault::Primary(Fault::Planned)
+            | GroupFault::Member(
                 Target::Primary,
                 Action::Restart
                 | Action::FullDisk
@@ -79,23 +79,23 @@ impl ClusterFault {
                 | Action::ReadOnlyDisk
                 | Action::SetClock,
             )
-            | ClusterFault::Resync(_)
-            | ClusterFault::RollingRestart
-            | ClusterFault::FullRestart => Loss::Nothing,
+            | GroupFault::Resync(_)
+            | GroupFault::RollingRestart
+            | GroupFault::FullRestart => Loss::Nothing,
             // The host of a sentinel can be that of the primary.
-            ClusterFault::Primary(_)
-            | ClusterFault::NameServer
-            | ClusterFault::Partition(_)
-            | ClusterFault::Member(Target::Primary, _)
-            | ClusterFault::Member(Target::Sentinel, Action::CutOff) => Loss::Unconfirmed,
-            ClusterFault::Member(Target::Replica | Target::Sentinel | Target::Leader, _) => Loss::Nothing,
+            GroupFault::Primary(_)
+            | GroupFault::NameServer
+            | GroupFault::Partition(_)
+            | GroupFault::Member(Target::Primary, _)
+            | GroupFault::Member(Target::Sentinel, Action::CutOff) => Loss::Unconfirmed,
+            GroupFault::Member(Target::Replica | Target::Sentinel | Target::Leader, _) => Loss::Nothing,
         }
     }
 }
 
 /// Whether the group may have no data at the end: no node that had it was running all the time, and it was on no disk.
 pub(crate) fn may_be_empty(injected: &[Injected], persistence: Persistence) -> bool {
-    use ClusterFault::{FullRestart, Primary};
+    use GroupFault::{FullRestart, Primary};
     let ends_all = |injected: &Injected| {
         matches!(injected.fault, Primary(Fault::Outage) | FullRestart) || injected.fault.is_blackout()
     };
@@ -119,7 +119,7 @@ mod tests {
 
     fn injected(name: &str, begin: u64) -> Injected {
         Injected {
-            fault: ClusterFault::parse(name).unwrap(),
+            fault: GroupFault::parse(name).unwrap(),
             node: String::new(),
             begin: Duration::from_secs(begin),
             end: Duration::from_secs(begin + 1),

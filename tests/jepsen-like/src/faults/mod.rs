@@ -14,11 +14,12 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
-use tanist::client::{Client, items};
-use tanist::cluster::{Cluster, ClusterSpec, Directives, Kind, Layout, Network};
-use tanist::drill::Fault;
-use tanist::drill::temporary::Throwaway;
-use tanist::links::{can_lose_packets, isolate};
+use tanist_admin::client::{Client, items};
+use tanist_lab::drill::Fault;
+use tanist_lab::group::temporary::Throwaway;
+use tanist_lab::group::{GroupSpec, Layout, LocalGroup};
+use tanist_lab::links::{can_lose_packets, isolate};
+use tanist_topology::{Directives, Kind, Network};
 
 pub(crate) use self::disks::Disks;
 pub(crate) use self::loss::{Persistence, allowed_loss, may_be_empty};
@@ -37,7 +38,7 @@ const PAIR_TIME: Duration = Duration::from_secs(3);
 
 /// A fault of a group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum ClusterFault {
+pub(crate) enum GroupFault {
     /// One of `tanist drill`.
     Primary(Fault),
     Member(Target, Action),
@@ -62,75 +63,75 @@ const FAILED_SYNCS: Action = Action::Disk(DiskFault::Syncs(libc::EIO));
 const SLOW_SYNCS: Action = Action::Disk(DiskFault::SlowSyncs(Duration::from_millis(200)));
 const FAILED_RENAMES: Action = Action::Disk(DiskFault::Renames(libc::EIO));
 
-const ALL: &[(&str, ClusterFault)] = &[
-    ("crash", ClusterFault::Primary(Fault::Crash)),
-    ("hang", ClusterFault::Primary(Fault::Hang)),
-    ("reboot", ClusterFault::Primary(Fault::Reboot)),
-    ("planned", ClusterFault::Primary(Fault::Planned)),
-    ("cut-off", ClusterFault::Primary(Fault::CutOff)),
-    ("outage", ClusterFault::Primary(Fault::Outage)),
-    ("restart", ClusterFault::Member(Target::Primary, Action::Restart)),
-    ("old-data", ClusterFault::Member(Target::Primary, Action::OldData)),
-    ("replace", ClusterFault::Member(Target::Primary, Action::Replace)),
-    ("move", ClusterFault::Member(Target::Primary, Action::Move)),
-    ("full-disk", ClusterFault::Member(Target::Primary, Action::FullDisk)),
-    ("replica-crash", ClusterFault::Member(Target::Replica, Action::Crash)),
-    ("replica-hang", ClusterFault::Member(Target::Replica, Action::Hang)),
-    ("replica-cut-off", ClusterFault::Member(Target::Replica, Action::CutOff)),
-    ("replica-restart", ClusterFault::Member(Target::Replica, Action::Restart)),
-    ("replica-old-data", ClusterFault::Member(Target::Replica, Action::OldData)),
-    ("replica-replace", ClusterFault::Member(Target::Replica, Action::Replace)),
-    ("replica-move", ClusterFault::Member(Target::Replica, Action::Move)),
-    ("replica-full-disk", ClusterFault::Member(Target::Replica, Action::FullDisk)),
-    ("sentinel-crash", ClusterFault::Member(Target::Sentinel, Action::Crash)),
-    ("sentinel-hang", ClusterFault::Member(Target::Sentinel, Action::Hang)),
-    ("leader-crash", ClusterFault::Member(Target::Leader, Action::Crash)),
-    ("leader-hang", ClusterFault::Member(Target::Leader, Action::Hang)),
-    ("sentinel-cut-off", ClusterFault::Member(Target::Sentinel, Action::CutOff)),
-    ("sentinel-replace", ClusterFault::Member(Target::Sentinel, Action::Replace)),
-    ("sentinel-full-disk", ClusterFault::Member(Target::Sentinel, Action::FullDisk)),
-    ("clock", ClusterFault::Member(Target::Primary, Action::SetClock)),
-    ("replica-clock", ClusterFault::Member(Target::Replica, Action::SetClock)),
-    ("sentinel-clock", ClusterFault::Member(Target::Sentinel, Action::SetClock)),
-    ("read-only-disk", ClusterFault::Member(Target::Primary, Action::ReadOnlyDisk)),
-    ("replica-read-only-disk", ClusterFault::Member(Target::Replica, Action::ReadOnlyDisk)),
-    ("sentinel-read-only-disk", ClusterFault::Member(Target::Sentinel, Action::ReadOnlyDisk)),
-    ("name-server", ClusterFault::NameServer),
-    ("other-deployment", ClusterFault::Member(Target::Replica, Action::OtherDeployment)),
-    ("rolling-restart", ClusterFault::RollingRestart),
-    ("full-restart", ClusterFault::FullRestart),
-    ("blackout", ClusterFault::Blackout),
-    ("halves", ClusterFault::Partition(Partition::Halves)),
-    ("minority", ClusterFault::Partition(Partition::Minority)),
-    ("one-way", ClusterFault::Partition(Partition::OneWay)),
-    ("partial", ClusterFault::Partition(Partition::Partial)),
-    ("slow-links", ClusterFault::Partition(Partition::Slow)),
-    ("packet-loss", ClusterFault::Partition(Partition::Lossy)),
-    ("failed-writes", ClusterFault::Member(Target::Primary, FAILED_WRITES)),
-    ("no-space", ClusterFault::Member(Target::Primary, NO_SPACE)),
-    ("failed-syncs", ClusterFault::Member(Target::Primary, FAILED_SYNCS)),
-    ("slow-syncs", ClusterFault::Member(Target::Primary, SLOW_SYNCS)),
-    ("failed-renames", ClusterFault::Member(Target::Primary, FAILED_RENAMES)),
-    ("power-cut", ClusterFault::Member(Target::Primary, Action::PowerCut)),
-    ("replica-failed-writes", ClusterFault::Member(Target::Replica, FAILED_WRITES)),
-    ("replica-no-space", ClusterFault::Member(Target::Replica, NO_SPACE)),
-    ("replica-failed-syncs", ClusterFault::Member(Target::Replica, FAILED_SYNCS)),
-    ("replica-slow-syncs", ClusterFault::Member(Target::Replica, SLOW_SYNCS)),
-    ("replica-failed-renames", ClusterFault::Member(Target::Replica, FAILED_RENAMES)),
-    ("replica-power-cut", ClusterFault::Member(Target::Replica, Action::PowerCut)),
-    ("power-outage", ClusterFault::PowerOutage),
-    ("resync", ClusterFault::Resync(Sequel::Nothing)),
-    ("resync-power-cut", ClusterFault::Resync(Sequel::PowerCut)),
-    ("resync-promotion-outage", ClusterFault::Resync(Sequel::PromotionAndOutage)),
+const ALL: &[(&str, GroupFault)] = &[
+    ("crash", GroupFault::Primary(Fault::Crash)),
+    ("hang", GroupFault::Primary(Fault::Hang)),
+    ("reboot", GroupFault::Primary(Fault::Reboot)),
+    ("planned", GroupFault::Primary(Fault::Planned)),
+    ("cut-off", GroupFault::Primary(Fault::CutOff)),
+    ("outage", GroupFault::Primary(Fault::Outage)),
+    ("restart", GroupFault::Member(Target::Primary, Action::Restart)),
+    ("old-data", GroupFault::Member(Target::Primary, Action::OldData)),
+    ("replace", GroupFault::Member(Target::Primary, Action::Replace)),
+    ("move", GroupFault::Member(Target::Primary, Action::Move)),
+    ("full-disk", GroupFault::Member(Target::Primary, Action::FullDisk)),
+    ("replica-crash", GroupFault::Member(Target::Replica, Action::Crash)),
+    ("replica-hang", GroupFault::Member(Target::Replica, Action::Hang)),
+    ("replica-cut-off", GroupFault::Member(Target::Replica, Action::CutOff)),
+    ("replica-restart", GroupFault::Member(Target::Replica, Action::Restart)),
+    ("replica-old-data", GroupFault::Member(Target::Replica, Action::OldData)),
+    ("replica-replace", GroupFault::Member(Target::Replica, Action::Replace)),
+    ("replica-move", GroupFault::Member(Target::Replica, Action::Move)),
+    ("replica-full-disk", GroupFault::Member(Target::Replica, Action::FullDisk)),
+    ("sentinel-crash", GroupFault::Member(Target::Sentinel, Action::Crash)),
+    ("sentinel-hang", GroupFault::Member(Target::Sentinel, Action::Hang)),
+    ("leader-crash", GroupFault::Member(Target::Leader, Action::Crash)),
+    ("leader-hang", GroupFault::Member(Target::Leader, Action::Hang)),
+    ("sentinel-cut-off", GroupFault::Member(Target::Sentinel, Action::CutOff)),
+    ("sentinel-replace", GroupFault::Member(Target::Sentinel, Action::Replace)),
+    ("sentinel-full-disk", GroupFault::Member(Target::Sentinel, Action::FullDisk)),
+    ("clock", GroupFault::Member(Target::Primary, Action::SetClock)),
+    ("replica-clock", GroupFault::Member(Target::Replica, Action::SetClock)),
+    ("sentinel-clock", GroupFault::Member(Target::Sentinel, Action::SetClock)),
+    ("read-only-disk", GroupFault::Member(Target::Primary, Action::ReadOnlyDisk)),
+    ("replica-read-only-disk", GroupFault::Member(Target::Replica, Action::ReadOnlyDisk)),
+    ("sentinel-read-only-disk", GroupFault::Member(Target::Sentinel, Action::ReadOnlyDisk)),
+    ("name-server", GroupFault::NameServer),
+    ("other-deployment", GroupFault::Member(Target::Replica, Action::OtherDeployment)),
+    ("rolling-restart", GroupFault::RollingRestart),
+    ("full-restart", GroupFault::FullRestart),
+    ("blackout", GroupFault::Blackout),
+    ("halves", GroupFault::Partition(Partition::Halves)),
+    ("minority", GroupFault::Partition(Partition::Minority)),
+    ("one-way", GroupFault::Partition(Partition::OneWay)),
+    ("partial", GroupFault::Partition(Partition::Partial)),
+    ("slow-links", GroupFault::Partition(Partition::Slow)),
+    ("packet-loss", GroupFault::Partition(Partition::Lossy)),
+    ("failed-writes", GroupFault::Member(Target::Primary, FAILED_WRITES)),
+    ("no-space", GroupFault::Member(Target::Primary, NO_SPACE)),
+    ("failed-syncs", GroupFault::Member(Target::Primary, FAILED_SYNCS)),
+    ("slow-syncs", GroupFault::Member(Target::Primary, SLOW_SYNCS)),
+    ("failed-renames", GroupFault::Member(Target::Primary, FAILED_RENAMES)),
+    ("power-cut", GroupFault::Member(Target::Primary, Action::PowerCut)),
+    ("replica-failed-writes", GroupFault::Member(Target::Replica, FAILED_WRITES)),
+    ("replica-no-space", GroupFault::Member(Target::Replica, NO_SPACE)),
+    ("replica-failed-syncs", GroupFault::Member(Target::Replica, FAILED_SYNCS)),
+    ("replica-slow-syncs", GroupFault::Member(Target::Replica, SLOW_SYNCS)),
+    ("replica-failed-renames", GroupFault::Member(Target::Replica, FAILED_RENAMES)),
+    ("replica-power-cut", GroupFault::Member(Target::Replica, Action::PowerCut)),
+    ("power-outage", GroupFault::PowerOutage),
+    ("resync", GroupFault::Resync(Sequel::Nothing)),
+    ("resync-power-cut", GroupFault::Resync(Sequel::PowerCut)),
+    ("resync-promotion-outage", GroupFault::Resync(Sequel::PromotionAndOutage)),
 ];
 
-impl ClusterFault {
+impl GroupFault {
     /// The names of all faults.
     pub(crate) fn names() -> impl Iterator<Item = &'static str> {
         ALL.iter().map(|(name, _)| *name)
     }
 
-    pub(crate) fn parse(name: &str) -> Result<ClusterFault> {
+    pub(crate) fn parse(name: &str) -> Result<GroupFault> {
         let found = ALL.iter().find(|(known, _)| *known == name);
         found.map(|(_, fault)| *fault).with_context(|| format!("unknown fault {name:?}"))
     }
@@ -141,14 +142,14 @@ impl ClusterFault {
 
     /// Whether it is meant to cause the event.
     pub(crate) fn can_cause(self, event: Event) -> bool {
-        use ClusterFault::{Member, NameServer, PowerOutage, Primary, Resync};
+        use GroupFault::{Member, NameServer, PowerOutage, Primary, Resync};
         match event {
             Event::Fault(fault) => self == fault,
             Event::Failover | Event::FailoverInPair => matches!(
                 self,
                 Primary(Fault::Crash | Fault::Hang | Fault::Planned | Fault::CutOff)
                     | Member(Target::Primary, Action::Move)
-                    | ClusterFault::Partition(Partition::Minority)
+                    | GroupFault::Partition(Partition::Minority)
                     | NameServer
             ),
             Event::FullResync => match self {
@@ -171,19 +172,19 @@ impl ClusterFault {
 
     /// Whether it kills all members at once.
     pub(crate) fn is_blackout(self) -> bool {
-        use ClusterFault::{Blackout, PowerOutage, Resync};
+        use GroupFault::{Blackout, PowerOutage, Resync};
         matches!(self, Blackout | PowerOutage | Resync(Sequel::PromotionAndOutage))
     }
 
     /// Whether the nodes need [`Disks`].
     fn needs_disks(self) -> bool {
-        use ClusterFault::{Member, PowerOutage, Resync};
+        use GroupFault::{Member, PowerOutage, Resync};
         matches!(self, Member(_, Action::Disk(_) | Action::PowerCut) | PowerOutage | Resync(_))
     }
 
     /// Whether it changes the files of a node itself. [`Disks`] would undo that with the next loss of power.
     fn edits_files(self) -> bool {
-        use ClusterFault::{Member, Primary};
+        use GroupFault::{Member, Primary};
         matches!(
             self,
             Primary(Fault::Reboot)
@@ -192,25 +193,25 @@ impl ClusterFault {
     }
 
     fn needs_links(self) -> bool {
-        use ClusterFault::{Member, Partition, Primary};
+        use GroupFault::{Member, Partition, Primary};
         matches!(self, Primary(Fault::CutOff) | Member(_, Action::CutOff) | Partition(_))
     }
 
     /// Whether it changes the clock of a member.
     pub(crate) fn sets_clock(self) -> bool {
-        matches!(self, ClusterFault::Member(_, Action::SetClock))
+        matches!(self, GroupFault::Member(_, Action::SetClock))
     }
 
     /// Whether members need a clock or a disk of their own.
     fn needs_mounts(self) -> bool {
-        matches!(self, ClusterFault::Member(_, Action::SetClock | Action::ReadOnlyDisk))
+        matches!(self, GroupFault::Member(_, Action::SetClock | Action::ReadOnlyDisk))
     }
 
     /// Returns why it is impossible on this machine, if it is.
     fn obstacle(self, has_hosts: bool) -> Option<&'static str> {
-        let is_lossy = self == ClusterFault::Partition(Partition::Lossy);
-        let is_other = matches!(self, ClusterFault::Member(_, Action::OtherDeployment));
-        let has_names = self == ClusterFault::NameServer;
+        let is_lossy = self == GroupFault::Partition(Partition::Lossy);
+        let is_other = matches!(self, GroupFault::Member(_, Action::OtherDeployment));
+        let has_names = self == GroupFault::NameServer;
         if !has_hosts && (is_lossy || is_other || has_names || self.needs_mounts()) {
             Some("needs network namespaces")
         } else if is_lossy && !can_lose_packets() {
@@ -224,13 +225,13 @@ impl ClusterFault {
 
     /// Whether it can happen at the same time as another one: it leaves enough members for a failover.
     fn can_be_combined(self) -> bool {
-        use ClusterFault::{FullRestart, NameServer, Primary, Resync, RollingRestart};
+        use GroupFault::{FullRestart, NameServer, Primary, Resync, RollingRestart};
         !matches!(self, Primary(Fault::Outage) | NameServer | RollingRestart | FullRestart | Resync(_))
             && !self.is_blackout()
     }
 
     /// Whether it is one of the links, of which only one can be in effect.
-    fn excludes(self, other: ClusterFault) -> bool {
+    fn excludes(self, other: GroupFault) -> bool {
         self.needs_links() && other.needs_links()
     }
 }
@@ -238,7 +239,7 @@ impl ClusterFault {
 /// What this machine allows of a run.
 #[derive(Debug)]
 pub(crate) struct Possible {
-    pub(crate) faults: Vec<ClusterFault>,
+    pub(crate) faults: Vec<GroupFault>,
     /// The other faults, with the reasons.
     pub(crate) skipped: Vec<String>,
     pub(crate) network: Network,
@@ -248,14 +249,14 @@ pub(crate) struct Possible {
 
 impl Possible {
     /// Creates and starts the group.
-    pub(crate) fn start(&self, spec: &ClusterSpec) -> Result<(Throwaway, Disks)> {
+    pub(crate) fn start(&self, spec: &GroupSpec) -> Result<(Throwaway, Disks)> {
         let mut throwaway = Throwaway::create(spec, false)?;
-        throwaway.cluster.layout.wrapper.clone_from(&self.wrapper);
-        if self.faults.contains(&ClusterFault::NameServer) {
-            name_server::start(&throwaway.cluster.layout)?;
+        throwaway.group.layout.wrapper.clone_from(&self.wrapper);
+        if self.faults.contains(&GroupFault::NameServer) {
+            name_server::start(&throwaway.group.layout)?;
         }
         let needs_disks = self.faults.iter().any(|fault| fault.needs_disks());
-        let disks = if needs_disks { Disks::attach(&mut throwaway.cluster)? } else { Disks::default() };
+        let disks = if needs_disks { Disks::attach(&mut throwaway.group)? } else { Disks::default() };
         throwaway.start_members()?;
         Ok((throwaway, disks))
     }
@@ -264,7 +265,7 @@ impl Possible {
 /// Prepares this process for a group with these faults, and reports which of them are impossible. Must be called before
 /// anything else: the program may start again, with each host in a network namespace.
 pub(crate) fn prepare(names: &[String], setting: &Setting) -> Result<Possible> {
-    let faults = names.iter().map(|name| ClusterFault::parse(name)).collect::<Result<Vec<_>>>()?;
+    let faults = names.iter().map(|name| GroupFault::parse(name)).collect::<Result<Vec<_>>>()?;
     if let Some(fault) = faults.iter().find(|fault| fault.edits_files()) {
         ensure!(
             !faults.iter().any(|other| other.can_cause(Event::PowerLoss)),
@@ -295,7 +296,7 @@ pub(crate) fn prepare(names: &[String], setting: &Setting) -> Result<Possible> {
     let wrapper = surroundings::wrapper(&surroundings::Needs {
         mounts: possible.iter().any(|fault| fault.needs_mounts()),
         clock,
-        names: possible.contains(&ClusterFault::NameServer),
+        names: possible.contains(&GroupFault::NameServer),
         mixed: setting.mixed,
     })?;
     Ok(Possible { faults: possible, skipped, network, wrapper })
@@ -341,10 +342,10 @@ pub(crate) fn no_dead_entries(layout: &Layout) -> Result<()> {
 }
 
 /// Connects to the primary once all members agree on it.
-pub(crate) fn connect(cluster: &mut Cluster) -> Result<Client> {
-    let view = cluster.wait_agreement(RECOVERY_TIMEOUT, || Ok(()))?;
+pub(crate) fn connect(group: &mut LocalGroup) -> Result<Client> {
+    let view = group.wait_agreement(RECOVERY_TIMEOUT, || Ok(()))?;
     let addr = view.named_primary().map_err(|why| anyhow::anyhow!(why))?;
-    Ok(Client::login(addr, Duration::from_secs(20), cluster.layout.password.as_deref())?)
+    Ok(Client::login(addr, Duration::from_secs(20), group.layout.password.as_deref())?)
 }
 
 /// Connects to the member at this index.
@@ -354,10 +355,10 @@ pub(crate) fn login(layout: &Layout, member: usize) -> std::io::Result<Client> {
 }
 
 /// Returns the index of the primary once all members agree on it. A busy host can cause a failover at any time.
-fn primary(cluster: &mut Cluster) -> Result<usize> {
-    let view = cluster.wait_agreement(RECOVERY_TIMEOUT, || Ok(()))?;
+fn primary(group: &mut LocalGroup) -> Result<usize> {
+    let view = group.wait_agreement(RECOVERY_TIMEOUT, || Ok(()))?;
     let addr = view.named_primary().map_err(|why| anyhow::anyhow!(why))?;
-    cluster
+    group
         .layout
         .members
         .iter()

@@ -1,16 +1,15 @@
 //! A name server that knows the members of a group, and that can stop replying.
 
 use std::collections::BTreeMap;
-use std::fs;
 use std::net::{Ipv4Addr, UdpSocket};
 use std::path::Path;
 use std::process::Command;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::thread;
+use std::{fs, thread};
 
 use anyhow::{Context, Result, ensure};
-use tanist::cluster::Layout;
-use tanist::links::OBSERVER;
+use tanist_lab::group::Layout;
+use tanist_lab::links::OBSERVER;
 
 /// Where programs find the name server.
 const CONFIGURATION: &str = "/etc/resolv.conf";

@@ -3,8 +3,9 @@
 use std::collections::BTreeSet;
 
 use anyhow::{Context, Result};
-use tanist::cluster::{Cluster, Host};
-use tanist::links::Trouble;
+use tanist_lab::group::LocalGroup;
+use tanist_lab::links::Trouble;
+use tanist_topology::Host;
 use tanist_types::Rng;
 
 /// What happens to the links.
@@ -26,9 +27,9 @@ pub(crate) enum Partition {
 
 impl Partition {
     /// Starts it. `home` is the primary's host.
-    pub(super) fn begin(self, cluster: &Cluster, home: Host, rng: &mut Rng) -> Result<()> {
-        let links = cluster.links().context("the links of this group cannot be cut")?;
-        let layout = &cluster.layout;
+    pub(super) fn begin(self, group: &LocalGroup, home: Host, rng: &mut Rng) -> Result<()> {
+        let links = group.links().context("the links of this group cannot be cut")?;
+        let layout = &group.layout;
         let members: BTreeSet<Host> = layout.members.iter().map(|member| layout.host(member)).collect();
         let mut hosts: Vec<Host> = members.into_iter().collect();
         let mut draw = |hosts: &mut Vec<Host>| hosts.swap_remove(rng.below(hosts.len() as u64) as usize);

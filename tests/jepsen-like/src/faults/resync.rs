@@ -4,9 +4,10 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
-use tanist::client::Client;
-use tanist::cluster::{Cluster, Layout, Signal};
-use tanist::drill::Fault;
+use tanist_admin::client::Client;
+use tanist_lab::drill::Fault;
+use tanist_lab::group::{Layout, LocalGroup};
+use tanist_lab::process::Signal;
 use tanist_types::Rng;
 
 use super::strike::{power_outage, signal, stop};
@@ -35,18 +36,18 @@ pub(crate) enum Sequel {
 
 /// Injects the fault, and starts all members that it has stopped.
 pub(super) fn inject(
-    cluster: &mut Cluster,
+    group: &mut LocalGroup,
     rig: &Rig<'_>,
     (sequel, replica): (Sequel, usize),
     rng: &mut Rng,
 ) -> Result<()> {
-    let primary = primary(cluster)?;
-    let (mut writer, mut operator) = (login(&cluster.layout, primary)?, login(&cluster.layout, replica)?);
+    let primary = primary(group)?;
+    let (mut writer, mut operator) = (login(&group.layout, primary)?, login(&group.layout, replica)?);
     let is_promoted = sequel == Sequel::PromotionAndOutage;
     let delay = KEY_DELAYS[if is_promoted { 2 } else { rng.below(3) as usize }];
-    configure(&cluster.layout, replica, delay, if is_promoted { "1" } else { "100" });
+    configure(&group.layout, replica, delay, if is_promoted { "1" } else { "100" });
 
-    signal(cluster, replica, Signal::STOP)?;
+    signal(group, replica, Signal::STOP)?;
     // It fails if the primary is replaced meanwhile.
     let _ = overflow_backlog(&mut writer);
     if !is_promoted && rng.chance(2, 3) {
@@ -56,28 +57,28 @@ pub(super) fn inject(
         let _ = operator.flush();
     }
     let resyncs = rig.events.count(Event::FullResync);
-    signal(cluster, replica, Signal::CONT)?;
+    signal(group, replica, Signal::CONT)?;
     if sequel != Sequel::PowerCut || rng.chance(3, 4) {
         wait(|| rig.events.count(Event::FullResync) > resyncs);
     }
 
     if is_promoted {
         let failovers = rig.events.failovers();
-        wait(|| Fault::Planned.strike(cluster, replica, false).is_ok());
+        wait(|| Fault::Planned.strike(group, replica, false).is_ok());
         wait(|| rig.events.failovers() > failovers);
         sleep(rng.between(Duration::from_millis(50), Duration::from_millis(300)));
-        power_outage(cluster, rig, rng)?;
+        power_outage(group, rig, rng)?;
     } else {
         sleep(rng.between(Duration::ZERO, Duration::from_millis(600)));
         rig.repair_disk(replica)?;
     }
     if sequel == Sequel::PowerCut {
-        stop(cluster, &[replica], Signal::KILL)?;
+        stop(group, &[replica], Signal::KILL)?;
         rig.lose_power(replica, rng)?;
-        cluster.start_member(replica)?;
+        group.start_member(replica)?;
     }
-    cluster.wait_agreement(RECOVERY_TIMEOUT, || Ok(()))?;
-    configure(&cluster.layout, replica, "0", "100");
+    group.wait_agreement(RECOVERY_TIMEOUT, || Ok(()))?;
+    configure(&group.layout, replica, "0", "100");
     Ok(())
 }
 

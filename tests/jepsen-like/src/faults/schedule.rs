@@ -4,10 +4,10 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
-use tanist::cluster::{Cluster, Layout};
+use tanist_lab::group::{Layout, LocalGroup};
 use tanist_types::Rng;
 
-use super::{ClusterFault, RECOVERY_TIMEOUT, Rig, primary, strike};
+use super::{GroupFault, RECOVERY_TIMEOUT, Rig, primary, strike};
 use crate::events::Event;
 use crate::report::Injected;
 
@@ -18,7 +18,7 @@ const MAX_OVERTIME: Duration = Duration::from_secs(60);
 #[derive(Debug)]
 pub(crate) struct Schedule {
     /// Drawn at random. Without any, only time passes.
-    pub(crate) faults: Vec<ClusterFault>,
+    pub(crate) faults: Vec<GroupFault>,
     /// Inject two at a time if possible.
     pub(crate) pairs: bool,
     pub(crate) duration: Duration,
@@ -33,7 +33,7 @@ pub(crate) trait Observer {
     fn undone(&mut self, _layout: &Layout) {}
 
     /// All members agree on the primary again.
-    fn recovered(&mut self, _cluster: &mut Cluster) {}
+    fn recovered(&mut self, _group: &mut LocalGroup) {}
 }
 
 impl Observer for () {}
@@ -42,7 +42,7 @@ impl Schedule {
     /// Injects the faults, each after the group has recovered from the last.
     pub(crate) fn run(
         &self,
-        cluster: &mut Cluster,
+        group: &mut LocalGroup,
         rig: &Rig<'_>,
         start_of_run: Instant,
         observer: &mut dyn Observer,
@@ -51,19 +51,19 @@ impl Schedule {
         let mut injected = Vec::new();
         sleep(if self.faults.is_empty() { self.duration } else { Duration::from_secs(1) });
         while let Some(preferred) = self.next(start_of_run.elapsed(), &rig.events.missing(&self.expected)) {
-            let primary = primary(cluster).context("between two faults")?;
-            let struck = self.draw(&preferred, &cluster.layout, primary, &mut rng);
+            let primary = primary(group).context("between two faults")?;
+            let struck = self.draw(&preferred, &group.layout, primary, &mut rng);
             let names: Vec<&str> = struck.iter().map(|(fault, _)| fault.name()).collect();
             let labels: Vec<String> =
-                struck.iter().map(|(_, victim)| cluster.layout.members[*victim].label()).collect();
+                struck.iter().map(|(_, victim)| group.layout.members[*victim].label()).collect();
 
             let begin = start_of_run.elapsed();
             let done = match struck[..] {
-                [one] => strike::inject(cluster, rig, one, &mut rng),
-                _ => strike::inject_together(cluster, rig, &struck, &mut rng),
+                [one] => strike::inject(group, rig, one, &mut rng),
+                _ => strike::inject_together(group, rig, &struck, &mut rng),
             };
-            observer.undone(&cluster.layout);
-            let recovered = done.and_then(|()| cluster.wait_agreement(RECOVERY_TIMEOUT, || Ok(())));
+            observer.undone(&group.layout);
+            let recovered = done.and_then(|()| group.wait_agreement(RECOVERY_TIMEOUT, || Ok(())));
             recovered.with_context(|| format!("after the fault {}", names.join(" with ")))?;
             let end = start_of_run.elapsed();
             for ((fault, _), node) in struck.into_iter().zip(labels) {
@@ -71,15 +71,15 @@ impl Schedule {
                 injected.push(Injected { fault, node, begin, end });
             }
             sleep(Duration::from_millis(200 + rng.below(800)));
-            observer.recovered(cluster);
+            observer.recovered(group);
         }
         Ok(injected)
     }
 
     /// Returns the faults to prefer in the next draw, which may be none; `None` at the end of the run.
-    fn next(&self, elapsed: Duration, missing: &[Event]) -> Option<Vec<ClusterFault>> {
-        let is_needed = |fault: &ClusterFault| missing.iter().any(|event| fault.can_cause(*event));
-        let needed: Vec<ClusterFault> = self.faults.iter().copied().filter(is_needed).collect();
+    fn next(&self, elapsed: Duration, missing: &[Event]) -> Option<Vec<GroupFault>> {
+        let is_needed = |fault: &GroupFault| missing.iter().any(|event| fault.can_cause(*event));
+        let needed: Vec<GroupFault> = self.faults.iter().copied().filter(is_needed).collect();
         let can_gain = !needed.is_empty() || missing.iter().any(|event| event.needs_no_fault());
         let end = if can_gain { self.duration + MAX_OVERTIME } else { self.duration };
         let preferred = if elapsed < self.duration / 2 { Vec::new() } else { needed };
@@ -89,18 +89,18 @@ impl Schedule {
     /// Draws one or two faults, each with the member that it hits.
     fn draw(
         &self,
-        preferred: &[ClusterFault],
+        preferred: &[GroupFault],
         layout: &Layout,
         primary: usize,
         rng: &mut Rng,
-    ) -> Vec<(ClusterFault, usize)> {
+    ) -> Vec<(GroupFault, usize)> {
         let mut draw = |is_preferred: bool| {
             let faults = if is_preferred && !preferred.is_empty() { preferred } else { &self.faults };
             let fault = faults[rng.below(faults.len() as u64) as usize];
             (fault, fault.victim(layout, primary, rng))
         };
         let (fault, victim) = draw(true);
-        let fits = |(other, member): &(ClusterFault, usize)| {
+        let fits = |(other, member): &(GroupFault, usize)| {
             *member != victim && other.can_be_combined() && !other.excludes(fault)
         };
         let attempts = if self.pairs && fault.can_be_combined() { 20 } else { 0 };
@@ -120,7 +120,7 @@ mod tests {
 
     #[test]
     fn run_continues_with_the_causes_of_missing_events_until_its_bound() {
-        let fault = |name| ClusterFault::parse(name).unwrap();
+        let fault = |name| GroupFault::parse(name).unwrap();
         let (faults, duration) = (vec![fault("partial"), fault("cut-off")], Duration::from_secs(8));
         let schedule = Schedule { faults, pairs: false, duration, seed: 1, expected: Vec::new() };
         let next = |seconds, missing: &[Event]| schedule.next(Duration::from_secs(seconds), missing);

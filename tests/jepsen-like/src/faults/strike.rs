@@ -9,13 +9,15 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
-use tanist::cluster::{Cluster, Kind, Layout, Member, Signal, config};
-use tanist::drill::Fault;
-use tanist::drill::events::EventLog;
+use tanist_lab::clients::events::EventLog;
+use tanist_lab::drill::Fault;
+use tanist_lab::group::{Layout, LocalGroup, Member, config};
+use tanist_lab::process::Signal;
+use tanist_topology::Kind;
 use tanist_types::Rng;
 
 use super::foreign::Deployment;
-use super::{ClusterFault, PAIR_TIME, RECOVERY_TIMEOUT, Rig, name_server, resync, surroundings};
+use super::{GroupFault, PAIR_TIME, RECOVERY_TIMEOUT, Rig, name_server, resync, surroundings};
 use crate::disk;
 use crate::events::Event;
 use crate::server::copy_dir;
@@ -72,43 +74,42 @@ pub(crate) enum Action {
     OtherDeployment,
 }
 
-impl ClusterFault {
+impl GroupFault {
     /// Draws the member that the fault hits.
     pub(super) fn victim(self, layout: &Layout, primary: usize, rng: &mut Rng) -> usize {
         let kind = match self {
-            ClusterFault::Member(Target::Replica, _) | ClusterFault::Resync(_) => Kind::Node,
-            ClusterFault::Member(Target::Sentinel | Target::Leader, _) => Kind::Sentinel,
+            GroupFault::Member(Target::Replica, _) | GroupFault::Resync(_) => Kind::Node,
+            GroupFault::Member(Target::Sentinel | Target::Leader, _) => Kind::Sentinel,
             _ => return primary,
         };
         let members = layout.members.iter().enumerate();
         let others: Vec<usize> =
             members.filter(|(i, m)| m.kind == kind && *i != primary).map(|(i, _)| i).collect();
-        let leader =
-            matches!(self, ClusterFault::Member(Target::Leader, _)).then(|| leader(layout)).flatten();
+        let leader = matches!(self, GroupFault::Member(Target::Leader, _)).then(|| leader(layout)).flatten();
         leader.unwrap_or_else(|| others[rng.below(others.len() as u64) as usize])
     }
 
-    fn begin(self, cluster: &mut Cluster, rig: &Rig<'_>, victim: usize, rng: &mut Rng) -> Result<()> {
+    fn begin(self, group: &mut LocalGroup, rig: &Rig<'_>, victim: usize, rng: &mut Rng) -> Result<()> {
         match self {
-            ClusterFault::Primary(fault) => fault.strike(cluster, victim, false).map(drop),
-            ClusterFault::Member(_, action) => action.begin(cluster, rig, victim, rng),
-            ClusterFault::Partition(partition) => {
-                let home = cluster.layout.host(&cluster.layout.members[victim]);
-                partition.begin(cluster, home, rng)
+            GroupFault::Primary(fault) => fault.strike(group, victim, false).map(drop),
+            GroupFault::Member(_, action) => action.begin(group, rig, victim, rng),
+            GroupFault::Partition(partition) => {
+                let home = group.layout.host(&group.layout.members[victim]);
+                partition.begin(group, home, rng)
             }
-            ClusterFault::FullRestart => stop(cluster, &all(cluster), Signal::TERM),
-            ClusterFault::Blackout => stop(cluster, &all(cluster), Signal::KILL),
-            ClusterFault::PowerOutage => power_outage(cluster, rig, rng),
-            ClusterFault::Resync(sequel) => resync::inject(cluster, rig, (sequel, victim), rng),
-            ClusterFault::RollingRestart | ClusterFault::NameServer => Ok(()),
+            GroupFault::FullRestart => stop(group, &all(group), Signal::TERM),
+            GroupFault::Blackout => stop(group, &all(group), Signal::KILL),
+            GroupFault::PowerOutage => power_outage(group, rig, rng),
+            GroupFault::Resync(sequel) => resync::inject(group, rig, (sequel, victim), rng),
+            GroupFault::RollingRestart | GroupFault::NameServer => Ok(()),
         }
     }
 
     /// How long it lasts when it is the only one.
     fn duration(self) -> Duration {
         match self {
-            ClusterFault::Partition(_) => PARTITION_TIME,
-            ClusterFault::Member(
+            GroupFault::Partition(_) => PARTITION_TIME,
+            GroupFault::Member(
                 _,
                 Action::Hang | Action::CutOff | Action::FullDisk | Action::ReadOnlyDisk | Action::SetClock,
             ) => DOWNTIME,
@@ -116,38 +117,38 @@ impl ClusterFault {
         }
     }
 
-    fn end(self, cluster: &mut Cluster, rig: &Rig<'_>, victim: usize) -> Result<()> {
+    fn end(self, group: &mut LocalGroup, rig: &Rig<'_>, victim: usize) -> Result<()> {
         match self {
-            ClusterFault::Primary(fault) => fault.heal(cluster, victim),
-            ClusterFault::Member(_, Action::CutOff) | ClusterFault::Partition(_) => {
-                cluster.links().map_or(Ok(()), |links| links.heal())
+            GroupFault::Primary(fault) => fault.heal(group, victim),
+            GroupFault::Member(_, Action::CutOff) | GroupFault::Partition(_) => {
+                group.links().map_or(Ok(()), |links| links.heal())
             }
-            ClusterFault::Member(_, Action::Hang) => signal(cluster, victim, Signal::CONT),
-            ClusterFault::Member(_, Action::FullDisk) => limit_files(cluster, victim, "unlimited"),
-            ClusterFault::Member(_, Action::Disk(_)) => rig.repair_disk(victim),
-            ClusterFault::Member(_, Action::ReadOnlyDisk) => {
-                surroundings::set_writable(&cluster.layout, &cluster.layout.members[victim], true)
+            GroupFault::Member(_, Action::Hang) => signal(group, victim, Signal::CONT),
+            GroupFault::Member(_, Action::FullDisk) => limit_files(group, victim, "unlimited"),
+            GroupFault::Member(_, Action::Disk(_)) => rig.repair_disk(victim),
+            GroupFault::Member(_, Action::ReadOnlyDisk) => {
+                surroundings::set_writable(&group.layout, &group.layout.members[victim], true)
             }
-            ClusterFault::Member(_, Action::SetClock) => {
-                surroundings::set_clock(&cluster.layout, &cluster.layout.members[victim], 0)
+            GroupFault::Member(_, Action::SetClock) => {
+                surroundings::set_clock(&group.layout, &group.layout.members[victim], 0)
             }
-            ClusterFault::Member(_, Action::OtherDeployment) => {
-                let other = Deployment::start(cluster, victim)?;
+            GroupFault::Member(_, Action::OtherDeployment) => {
+                let other = Deployment::start(group, victim)?;
                 sleep(PARTITION_TIME);
                 other.check()?;
                 drop(other);
-                cluster.start_member(victim)
+                group.start_member(victim)
             }
-            ClusterFault::Member(..) => cluster.start_member(victim),
-            ClusterFault::NameServer | ClusterFault::PowerOutage | ClusterFault::Resync(_) => Ok(()),
-            ClusterFault::FullRestart | ClusterFault::Blackout => {
-                all(cluster).into_iter().try_for_each(|member| cluster.start_member(member))
+            GroupFault::Member(..) => group.start_member(victim),
+            GroupFault::NameServer | GroupFault::PowerOutage | GroupFault::Resync(_) => Ok(()),
+            GroupFault::FullRestart | GroupFault::Blackout => {
+                all(group).into_iter().try_for_each(|member| group.start_member(member))
             }
-            ClusterFault::RollingRestart => {
-                for i in 0..cluster.layout.nodes().count() {
-                    stop(cluster, &[i], Signal::TERM)?;
-                    cluster.start_member(i)?;
-                    cluster.wait_agreement(RECOVERY_TIMEOUT, || Ok(()))?;
+            GroupFault::RollingRestart => {
+                for i in 0..group.layout.nodes().count() {
+                    stop(group, &[i], Signal::TERM)?;
+                    group.start_member(i)?;
+                    group.wait_agreement(RECOVERY_TIMEOUT, || Ok(()))?;
                 }
                 Ok(())
             }
@@ -156,49 +157,49 @@ impl ClusterFault {
 }
 
 impl Action {
-    fn begin(self, cluster: &mut Cluster, rig: &Rig<'_>, victim: usize, rng: &mut Rng) -> Result<()> {
+    fn begin(self, group: &mut LocalGroup, rig: &Rig<'_>, victim: usize, rng: &mut Rng) -> Result<()> {
         match self {
-            Action::Crash | Action::OtherDeployment => stop(cluster, &[victim], Signal::KILL),
-            Action::Disk(fault) => rig.break_disk(&cluster.layout, victim, fault, rng),
+            Action::Crash | Action::OtherDeployment => stop(group, &[victim], Signal::KILL),
+            Action::Disk(fault) => rig.break_disk(&group.layout, victim, fault, rng),
             Action::PowerCut => {
-                stop(cluster, &[victim], Signal::KILL)?;
+                stop(group, &[victim], Signal::KILL)?;
                 rig.lose_power(victim, rng)
             }
-            Action::Restart => stop(cluster, &[victim], Signal::TERM),
-            Action::Hang => signal(cluster, victim, Signal::STOP),
+            Action::Restart => stop(group, &[victim], Signal::TERM),
+            Action::Hang => signal(group, victim, Signal::STOP),
             Action::CutOff => {
-                let links = cluster.links().context("the links of this group cannot be cut")?;
-                links.separate(&[cluster.layout.host(&cluster.layout.members[victim])])
+                let links = group.links().context("the links of this group cannot be cut")?;
+                links.separate(&[group.layout.host(&group.layout.members[victim])])
             }
-            Action::FullDisk => limit_files(cluster, victim, "0"),
+            Action::FullDisk => limit_files(group, victim, "0"),
             Action::ReadOnlyDisk => {
-                surroundings::set_writable(&cluster.layout, &cluster.layout.members[victim], false)
+                surroundings::set_writable(&group.layout, &group.layout.members[victim], false)
             }
             Action::SetClock => {
                 let seconds = JUMPS[rng.below(JUMPS.len() as u64) as usize];
-                surroundings::set_clock(&cluster.layout, &cluster.layout.members[victim], seconds)
+                surroundings::set_clock(&group.layout, &group.layout.members[victim], seconds)
             }
             Action::OldData => {
-                let dir = cluster.layout.member_dir(&cluster.layout.members[victim]);
-                let copy = cluster.layout.dir.join("old-data");
+                let dir = group.layout.member_dir(&group.layout.members[victim]);
+                let copy = group.layout.dir.join("old-data");
                 copy_data(&dir, &copy)?;
                 sleep(AGE);
-                stop(cluster, &[victim], Signal::KILL)?;
+                stop(group, &[victim], Signal::KILL)?;
                 remove_files(&dir, is_data)?;
                 copy_dir(&copy, &dir)?;
                 Ok(fs::remove_dir_all(copy)?)
             }
             Action::Replace => {
-                stop(cluster, &[victim], Signal::KILL)?;
-                let (layout, member) = (&cluster.layout, &cluster.layout.members[victim]);
+                stop(group, &[victim], Signal::KILL)?;
+                let (layout, member) = (&group.layout, &group.layout.members[victim]);
                 remove_files(&layout.member_dir(member), |path| !path.ends_with("log"))?;
                 config::write(layout, member, config::first(layout, member, rig.directives).as_bytes())
             }
             Action::Move => {
-                stop(cluster, &[victim], Signal::KILL)?;
-                let ip = match cluster.links() {
+                stop(group, &[victim], Signal::KILL)?;
+                let ip = match group.links() {
                     Some(links) => {
-                        let (layout, member) = (&cluster.layout, &cluster.layout.members[victim]);
+                        let (layout, member) = (&group.layout, &group.layout.members[victim]);
                         let host = layout.host(member);
                         if layout.members.iter().filter(|other| other.ip == member.ip).count() == 1 {
                             links.remove_address(host, member.ip)?;
@@ -206,15 +207,15 @@ impl Action {
                         links.add_address(host)?
                     }
                     None => {
-                        let addresses = cluster.layout.members.iter().map(|member| member.ip.octets()[3]);
+                        let addresses = group.layout.members.iter().map(|member| member.ip.octets()[3]);
                         Ipv4Addr::new(127, 0, 0, addresses.max().unwrap_or(1) + 1)
                     }
                 };
                 let mut file = fs::File::options()
                     .append(true)
-                    .open(cluster.layout.conf(&cluster.layout.members[victim]))?;
+                    .open(group.layout.conf(&group.layout.members[victim]))?;
                 writeln!(file, "bind {ip}\nbind-source-addr {ip}")?;
-                cluster.layout.members[victim].ip = ip;
+                group.layout.members[victim].ip = ip;
                 Ok(())
             }
         }
@@ -235,39 +236,39 @@ fn leader(layout: &Layout) -> Option<usize> {
 
 /// Injects a fault and undoes it.
 pub(super) fn inject(
-    cluster: &mut Cluster,
+    group: &mut LocalGroup,
     rig: &Rig<'_>,
-    (fault, victim): (ClusterFault, usize),
+    (fault, victim): (GroupFault, usize),
     rng: &mut Rng,
 ) -> Result<()> {
     let log = &rig.events.log;
-    if let ClusterFault::Primary(fault) = fault {
-        return strike_primary(cluster, fault, victim, log);
+    if let GroupFault::Primary(fault) = fault {
+        return strike_primary(group, fault, victim, log);
     }
-    if fault == ClusterFault::NameServer {
+    if fault == GroupFault::NameServer {
         name_server::stall(true);
-        let struck = strike_primary(cluster, Fault::Crash, victim, log);
+        let struck = strike_primary(group, Fault::Crash, victim, log);
         name_server::stall(false);
         return struck;
     }
-    fault.begin(cluster, rig, victim, rng)?;
+    fault.begin(group, rig, victim, rng)?;
     sleep(fault.duration());
-    fault.end(cluster, rig, victim)
+    fault.end(group, rig, victim)
 }
 
 /// Injects several faults that last at the same time, and undoes them.
 pub(super) fn inject_together(
-    cluster: &mut Cluster,
+    group: &mut LocalGroup,
     rig: &Rig<'_>,
-    faults: &[(ClusterFault, usize)],
+    faults: &[(GroupFault, usize)],
     rng: &mut Rng,
 ) -> Result<()> {
     let mut failovers_before_last = 0;
     for (fault, victim) in faults {
         failovers_before_last = rig.events.failovers();
-        let begun = fault.begin(cluster, rig, *victim, rng);
+        let begun = fault.begin(group, rig, *victim, rng);
         // The sentinels refuse a switchover if the first fault leaves no replica for it.
-        if *fault != ClusterFault::Primary(Fault::Planned) {
+        if *fault != GroupFault::Primary(Fault::Planned) {
             begun?;
         }
         sleep(Duration::from_millis(rng.below(500)));
@@ -276,18 +277,18 @@ pub(super) fn inject_together(
     if rig.events.failovers() > failovers_before_last {
         rig.events.record(Event::FailoverInPair);
     }
-    faults.iter().rev().try_for_each(|(fault, victim)| fault.end(cluster, rig, *victim))
+    faults.iter().rev().try_for_each(|(fault, victim)| fault.end(group, rig, *victim))
 }
 
 /// Waits for a failover (a rebooted primary may also stay primary), and repairs the fault.
-fn strike_primary(cluster: &mut Cluster, fault: Fault, victim: usize, log: &EventLog) -> Result<()> {
+fn strike_primary(group: &mut LocalGroup, fault: Fault, victim: usize, log: &EventLog) -> Result<()> {
     // With quorum commit, one of two nodes is no majority.
     let needs_both =
-        cluster.layout.nodes().count() == 2 && super::loss::commits_by_quorum(&mut super::connect(cluster)?)?;
+        group.layout.nodes().count() == 2 && super::loss::commits_by_quorum(&mut super::connect(group)?)?;
     let events_before = log.len();
-    fault.inject(cluster, victim, false)?;
+    fault.inject(group, victim, false)?;
     let start = Instant::now();
-    let name = cluster.layout.name.clone();
+    let name = group.layout.name.clone();
     let switched = || log.since(events_before).iter().any(|e| e.switched_to(&name).is_some());
     let may_stay = matches!(fault, Fault::Reboot | Fault::Outage) || needs_both && fault != Fault::Planned;
     let timeout = if may_stay { Duration::from_secs(5) } else { RECOVERY_TIMEOUT };
@@ -302,7 +303,7 @@ fn strike_primary(cluster: &mut Cluster, fault: Fault, victim: usize, log: &Even
         if fault == Fault::Planned && requested.elapsed() > RETRY_AFTER {
             // Retry like an operator: with a slow disk the switchover may be cancelled. An error while one is
             // still running is ignored.
-            let _ = fault.inject(cluster, victim, false);
+            let _ = fault.inject(group, victim, false);
             requested = Instant::now();
         }
         sleep(Duration::from_millis(10));
@@ -311,18 +312,18 @@ fn strike_primary(cluster: &mut Cluster, fault: Fault, victim: usize, log: &Even
         // Clients on the old primary's host continue to write to it.
         sleep(DOWNTIME);
     }
-    fault.heal(cluster, victim)
+    fault.heal(group, victim)
 }
 
 /// Kills all members, lets the disks of the nodes lose power, and starts all again.
-pub(super) fn power_outage(cluster: &mut Cluster, rig: &Rig<'_>, rng: &mut Rng) -> Result<()> {
-    stop(cluster, &all(cluster), Signal::KILL)?;
-    (0..cluster.layout.nodes().count()).try_for_each(|node| rig.lose_power(node, rng))?;
-    all(cluster).into_iter().try_for_each(|member| cluster.start_member(member))
+pub(super) fn power_outage(group: &mut LocalGroup, rig: &Rig<'_>, rng: &mut Rng) -> Result<()> {
+    stop(group, &all(group), Signal::KILL)?;
+    (0..group.layout.nodes().count()).try_for_each(|node| rig.lose_power(node, rng))?;
+    all(group).into_iter().try_for_each(|member| group.start_member(member))
 }
 
-pub(super) fn signal(cluster: &Cluster, member: usize, signal: Signal) -> Result<()> {
-    let member = &cluster.layout.members[member];
+pub(super) fn signal(group: &LocalGroup, member: usize, signal: Signal) -> Result<()> {
+    let member = &group.layout.members[member];
     if !member.process.is_some_and(|process| process.signal(signal)) {
         bail!("{} is not running", member.label());
     }
@@ -330,8 +331,8 @@ pub(super) fn signal(cluster: &Cluster, member: usize, signal: Signal) -> Result
 }
 
 /// Sets the size up to which a member can write its files. Beyond that it gets an error, as [`ignore_file_limit`] was called.
-fn limit_files(cluster: &Cluster, member: usize, size: &str) -> Result<()> {
-    let member = &cluster.layout.members[member];
+fn limit_files(group: &LocalGroup, member: usize, size: &str) -> Result<()> {
+    let member = &group.layout.members[member];
     let pid = member.process.with_context(|| format!("{} is not running", member.label()))?.pid.to_string();
     let limit = format!("--fsize={size}:");
     let status =
@@ -347,20 +348,20 @@ pub(super) fn ignore_file_limit() {
     unsafe { libc::signal(libc::SIGXFSZ, libc::SIG_IGN) };
 }
 
-fn all(cluster: &Cluster) -> Vec<usize> {
-    (0..cluster.layout.members.len()).collect()
+fn all(group: &LocalGroup) -> Vec<usize> {
+    (0..group.layout.members.len()).collect()
 }
 
 /// Ends these members at the same time.
-pub(super) fn stop(cluster: &mut Cluster, members: &[usize], how: Signal) -> Result<()> {
-    members.iter().try_for_each(|member| signal(cluster, *member, how))?;
+pub(super) fn stop(group: &mut LocalGroup, members: &[usize], how: Signal) -> Result<()> {
+    members.iter().try_for_each(|member| signal(group, *member, how))?;
     for member in members {
-        let member = &mut cluster.layout.members[*member];
+        let member = &mut group.layout.members[*member];
         if member.process.take().is_some_and(|process| !process.wait_gone(RECOVERY_TIMEOUT)) {
             bail!("{} does not end", member.label());
         }
     }
-    cluster.reap();
+    group.reap();
     Ok(())
 }
 

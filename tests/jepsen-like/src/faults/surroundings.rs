@@ -7,8 +7,9 @@ use std::thread::sleep;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use anyhow::{Context, Result, bail, ensure};
-use tanist::client::{Client, items, text};
-use tanist::cluster::{Kind, Layout, Member};
+use tanist_admin::client::{Client, items, text};
+use tanist_lab::group::{Layout, Member};
+use tanist_topology::Kind;
 
 /// Commands that a shell runs before it starts a member.
 const BEGIN: &str = "set -e\ndir=$(pwd -P)\n";

@@ -13,7 +13,7 @@ use clap::Args;
 
 use self::table::SYNCED;
 pub(crate) use self::table::{PLANS, STORAGE};
-use crate::faults::ClusterFault;
+use crate::faults::GroupFault;
 
 /// Run named plans: faults that users have reported, and others that belong together
 #[derive(Args, Debug)]
@@ -74,15 +74,15 @@ impl Plan {
         self.events.split(',').filter(move |event| !(with_quorum && is_halved && *event == "failover"))
     }
 
-    fn faults(&self) -> impl Iterator<Item = ClusterFault> {
-        self.faults.split(',').filter_map(|name| ClusterFault::parse(name).ok())
+    fn faults(&self) -> impl Iterator<Item = GroupFault> {
+        self.faults.split(',').filter_map(|name| GroupFault::parse(name).ok())
     }
 
     /// Returns the additional options for quorum commit. If a majority of the nodes can crash together, the group
     /// continues without an operator only with `appendfsync always`.
     fn quorum_options(&self) -> Vec<&'static str> {
         let has = |name| self.faults.split(',').any(|fault| fault == name);
-        let loses_majority = self.faults().any(ClusterFault::is_blackout)
+        let loses_majority = self.faults().any(GroupFault::is_blackout)
             || self.options.contains(&"--pairs") && has("replica-crash");
         [&["--directive", "quorum-commit yes"][..], if loses_majority { SYNCED } else { &[] }].concat()
     }

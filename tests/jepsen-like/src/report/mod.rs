@@ -8,12 +8,12 @@ use std::time::{Duration, Instant};
 
 use histories::{Operation, Outcome};
 use serde_json::{Value, json};
-use tanist::drill::events::EventLog;
+use tanist_lab::clients::events::EventLog;
 
 pub(crate) use self::sampler::Sampler;
 pub(crate) use self::totals::Totals;
 pub(crate) use self::verdict::Verdict;
-use crate::faults::ClusterFault;
+use crate::faults::GroupFault;
 
 /// Maximum number of points of a line.
 const POINTS: u64 = 300;
@@ -25,7 +25,7 @@ const SUMMARY: &str = include_str!("summary.html");
 /// An injected fault.
 #[derive(Clone, Debug)]
 pub(crate) struct Injected {
-    pub(crate) fault: ClusterFault,
+    pub(crate) fault: GroupFault,
     /// The node that it was aimed at.
     pub(crate) node: String,
     /// Since the start of the run.

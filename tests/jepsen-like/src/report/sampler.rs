@@ -6,8 +6,9 @@ use std::thread::{self, JoinHandle, sleep};
 use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
-use tanist::cluster::view::NodeView;
-use tanist::cluster::{Kind, Layout, Watcher};
+use tanist_lab::group::view::NodeView;
+use tanist_lab::group::{Layout, Watcher};
+use tanist_topology::Kind;
 
 /// Time between two requests, and how long to wait for a reply.
 const PERIOD: Duration = Duration::from_millis(50);

@@ -7,14 +7,13 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use tanist::client::{Client, Value};
+use tanist_admin::client::{Client, Value};
 use tanist_types::Rng;
 
 use super::checker::{Findings, check};
-use super::data;
 use super::load::{Load, Sent, write_once};
 use super::writes::History;
-use super::{Policy, Restarts};
+use super::{Policy, Restarts, data};
 use crate::disk::Disk;
 use crate::server::{Server, Setup, copy_dir};
 

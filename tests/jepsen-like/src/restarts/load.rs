@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::{self, JoinHandle, sleep};
 use std::time::{Duration, Instant};
 
-use tanist::client::{Client, Value, items, text};
+use tanist_admin::client::{Client, Value, items, text};
 use tanist_types::Rng;
 
 use super::writes::{Effect, Key, ORDER, Write};

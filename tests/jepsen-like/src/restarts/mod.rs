@@ -9,25 +9,21 @@ mod lives;
 mod load;
 mod writes;
 
-use std::fmt;
-use std::fs;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Mutex, PoisonError};
-use std::thread;
 use std::time::{Duration, Instant};
+use std::{fmt, fs, thread};
 
 use anyhow::{Result, ensure};
 use clap::{Args, ValueEnum};
-use tanist::cluster::ports;
-use tanist::drill::unique;
+use tanist_lab::{ports, unique};
 use tanist_types::Rng;
 
 use self::checker::Findings;
-use self::lives::{Ending, Lives, Restart};
-
 pub(crate) use self::checker::check;
 pub(crate) use self::data::read;
+use self::lives::{Ending, Lives, Restart};
 pub(crate) use self::load::Load;
 pub(crate) use self::writes::History;
 use crate::server::Setup;

@@ -6,8 +6,8 @@ use std::thread::{self, JoinHandle, sleep};
 use std::time::{Duration, Instant};
 
 use histories::{Action, Operation, Outcome, Step, Workload};
-use tanist::client::Client;
-use tanist::drill::finder::{Finder, PrimaryConnector};
+use tanist_admin::client::Client;
+use tanist_lab::clients::finder::{Finder, PrimaryConnector};
 use tanist_types::Rng;
 
 use super::request::{self, ACCOUNTS};

@@ -9,8 +9,8 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use histories::{Action, Loss, Operation, Outcome};
-use tanist::client::{Client, Value, items};
-use tanist::drill::finder::{Finder, PrimaryConnector};
+use tanist_admin::client::{Client, Value, items};
+use tanist_lab::clients::finder::{Finder, PrimaryConnector};
 use tanist_types::Rng;
 
 use super::request::{known, numbers, transaction};

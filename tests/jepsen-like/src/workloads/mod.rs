@@ -7,24 +7,22 @@ mod operator;
 mod replicas;
 mod request;
 
-use std::fs;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
-use std::thread;
 use std::time::{Duration, Instant};
+use std::{fs, thread};
 
 use anyhow::{Context, Result, ensure};
 use clap::Args;
 use clap::builder::PossibleValuesParser;
 use histories::{Loss, Operation, Outcome, Workload};
 use serde_json::{Value, json};
-use tanist::client::{Client, Value as Reply, items};
-use tanist::cluster::{Cluster, Kind};
-use tanist::drill::events::{EventLog, Listeners};
-use tanist::drill::finder::Finder;
-use tanist::drill::temporary::abandon_on_stop;
-use tanist::drill::verify;
+use tanist_admin::client::{Client, Value as Reply, items};
+use tanist_lab::clients::events::{EventLog, Listeners};
+use tanist_lab::clients::finder::Finder;
+use tanist_lab::group::temporary::abandon_on_stop;
+use tanist_lab::group::{LocalGroup, content};
 use tanist_types::Rng;
 
 pub(crate) use self::checked::Check;
@@ -35,7 +33,7 @@ use self::operator::Task;
 use self::replicas::ReplicaCheck;
 use self::request::{ACCOUNTS, BALANCE};
 use crate::events::{Event, Events, describe};
-use crate::faults::{self, ClusterFault, Persistence, RECOVERY_TIMEOUT, Rig, Schedule, connect};
+use crate::faults::{self, GroupFault, Persistence, RECOVERY_TIMEOUT, Rig, Schedule, connect};
 use crate::report::{self, Injected, Sampler, Verdict};
 use crate::run::{self, Setting};
 
@@ -46,7 +44,7 @@ pub(crate) struct Workloads {
     #[arg(long = "workload", value_name = "NAME", value_delimiter = ',', value_parser = PossibleValuesParser::new(Workload::ALL.map(Workload::name)), default_values_t = Workload::ALL.map(|w| w.name().to_owned()))]
     workloads: Vec<String>,
     /// Kinds of faults, drawn at random
-    #[arg(long, value_delimiter = ',', value_parser = PossibleValuesParser::new(ClusterFault::names()), default_value = "crash,hang,reboot,planned")]
+    #[arg(long, value_delimiter = ',', value_parser = PossibleValuesParser::new(GroupFault::names()), default_value = "crash,hang,reboot,planned")]
     faults: Vec<String>,
     /// What an operator does at random times on random nodes
     #[arg(long, value_name = "TASK", value_delimiter = ',')]
@@ -116,20 +114,20 @@ impl Workloads {
         let (mut throwaway, disks) = possible.start(&spec)?;
         // The directory shows why a run has no result.
         throwaway.keep = true;
-        let cluster = &mut throwaway.cluster;
+        let group = &mut throwaway.group;
         let log = Arc::new(EventLog::default());
-        let observer = Listeners::start(&cluster.layout, &log, None);
-        let settings = run::active_settings(&cluster.layout);
-        let events = Events::start(&cluster.layout, &log);
+        let observer = Listeners::start(&group.layout, &log, None);
+        let settings = run::active_settings(&group.layout);
+        let events = Events::start(&group.layout, &log);
         let rig = Rig { directives: &spec.topology.directives, disks: &disks, events: &events };
         let schedule =
             Schedule { expected, ..self.setting.schedule(possible.faults, self.seconds, self.seed) };
-        let recorded = self.record(cluster, &rig, &schedule);
+        let recorded = self.record(group, &rig, &schedule);
         observer.finish();
         let mut recorded = recorded?;
         let missing = events.missing(&schedule.expected).into_iter().map(Event::name).collect();
 
-        let (results, broken) = self.check(cluster, &mut recorded)?;
+        let (results, broken) = self.check(group, &mut recorded)?;
         let findings = || results.iter().map(|result| &result.findings);
         let verdict = Verdict {
             plan: self
@@ -167,10 +165,10 @@ impl Workloads {
     }
 
     /// Runs the clients and the operator while the faults are injected.
-    fn record(&self, cluster: &mut Cluster, rig: &Rig<'_>, schedule: &Schedule) -> Result<Recorded> {
-        let (mut finders, listeners) = finders(cluster)?;
-        let (start, layout) = (Instant::now(), cluster.layout.clone());
-        let mut client = connect(cluster)?;
+    fn record(&self, group: &mut LocalGroup, rig: &Rig<'_>, schedule: &Schedule) -> Result<Recorded> {
+        let (mut finders, listeners) = finders(group)?;
+        let (start, layout) = (Instant::now(), group.layout.clone());
+        let mut client = connect(group)?;
         let configured = Persistence::of(&mut client)?;
         let persistence =
             if self.operator.contains(&Task::SwitchAppendonly) { Persistence::None } else { configured };
@@ -203,7 +201,7 @@ impl Workloads {
             let writers: Vec<_> = (1..).zip(ledgers).map(spawn).collect();
             let nodes = (&layout, configured);
             scope.spawn(move || operator::run(&self.operator, nodes, rig.events, rng(0), stop));
-            let faults = schedule.run(cluster, rig, start, &mut replica_check);
+            let faults = schedule.run(group, rig, start, &mut replica_check);
             stop.store(true, Ordering::Relaxed);
             (faults, writers.into_iter().filter_map(|writer| writer.join().ok()).collect())
         });
@@ -226,9 +224,9 @@ impl Workloads {
     }
 
     /// Reads the final state and checks the histories. Returns them, and the promises that were broken.
-    fn check(&self, cluster: &mut Cluster, recorded: &mut Recorded) -> Result<(Vec<Checked>, Vec<String>)> {
+    fn check(&self, group: &mut LocalGroup, recorded: &mut Recorded) -> Result<(Vec<Checked>, Vec<String>)> {
         let Recorded { start, persistence, ref faults, .. } = *recorded;
-        let mut last = connect(cluster)?;
+        let mut last = connect(group)?;
         let (mut results, mut broken) = (Vec::new(), Vec::new());
         // In a control, writes are lost that the faults of a correct server may lose too.
         let mut loss = Loss::Nothing;
@@ -236,15 +234,14 @@ impl Workloads {
             loss = self.setting.loss(faults::allowed_loss(&mut last, faults, persistence)?);
             broken.extend(recorded.difference.take());
             // Without writes, all nodes must soon have the same data.
-            let equal = verify::same_content(&cluster.layout, RECOVERY_TIMEOUT).map(drop);
-            let errors =
-                [equal, faults::no_dead_entries(&cluster.layout)].into_iter().filter_map(Result::err);
+            let equal = content::same_content(&group.layout, RECOVERY_TIMEOUT).map(drop);
+            let errors = [equal, faults::no_dead_entries(&group.layout)].into_iter().filter_map(Result::err);
             broken.extend(errors.map(|why| format!("{why:#}")));
         }
         for (source, mut history) in recorded.histories.drain(..) {
             for action in source.last() {
                 let read = |client: &mut Client| record(client, action.clone(), self.clients, start);
-                history.push(final_read(cluster, &mut last, read)?);
+                history.push(final_read(group, &mut last, read)?);
             }
             if source.workload == Workload::Bank {
                 let is_empty = history.last().is_some_and(|read| is_empty(&read.action));
@@ -256,7 +253,7 @@ impl Workloads {
             results.push(Checked::new(source.workload.name(), source.workload, history, loss));
         }
         for (ledger, mut history) in recorded.ledgers.drain(..) {
-            history.push(final_read(cluster, &mut last, |client| ledger.read(client, start))?);
+            history.push(final_read(group, &mut last, |client| ledger.read(client, start))?);
             results.push(Checked::new(ledger.name(), Workload::Set, history, ledger.allowed(loss)));
         }
         // With another time, keys expire at another time.
@@ -288,7 +285,7 @@ impl Workloads {
 
 /// Repeats a read until it succeeds. Without the final state, no checker can find a lost write.
 fn final_read(
-    cluster: &mut Cluster,
+    group: &mut LocalGroup,
     client: &mut Client,
     read: impl Fn(&mut Client) -> Operation,
 ) -> Result<Operation> {
@@ -303,24 +300,20 @@ fn final_read(
             "the primary does not serve reads at the end: {operation}"
         );
         thread::sleep(Duration::from_millis(100));
-        *client = connect(cluster)?;
+        *client = connect(group)?;
     }
 }
 
 /// Returns a finder for each place where clients are: on a host of their own and on that of each node, so that a partition
 /// separates some of them from the others. There is only one if the links cannot be cut.
-fn finders(cluster: &Cluster) -> Result<(Vec<Arc<Finder>>, Vec<Listeners>)> {
-    let layout = &cluster.layout;
-    let finder = || {
-        let sentinels = layout.sentinels().map(|s| s.addr()).collect();
-        Finder::new(sentinels, &layout.name, layout.password(Kind::Sentinel))
-    };
-    let finders: Vec<Arc<Finder>> = match cluster.links() {
-        None => vec![Arc::new(finder())],
+fn finders(group: &LocalGroup) -> Result<(Vec<Arc<Finder>>, Vec<Listeners>)> {
+    let layout = &group.layout;
+    let finders: Vec<Arc<Finder>> = match group.links() {
+        None => vec![Arc::new(Finder::of(layout))],
         Some(links) => {
             let hosts =
                 [layout.client_host()].into_iter().chain(layout.nodes().map(|node| layout.host(node)));
-            hosts.map(|host| Ok(Arc::new(finder().at(links.site(host)?)))).collect::<Result<_>>()?
+            hosts.map(|host| Ok(Arc::new(Finder::of(layout).at(links.site(host)?)))).collect::<Result<_>>()?
         }
     };
     let listen = |finder| Listeners::start(layout, &Arc::default(), Some(finder));

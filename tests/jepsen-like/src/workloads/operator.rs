@@ -6,8 +6,8 @@ use std::thread::sleep;
 use std::time::Duration;
 
 use clap::ValueEnum;
-use tanist::client::{Client, Value};
-use tanist::cluster::Layout;
+use tanist_admin::client::{Client, Value};
+use tanist_lab::group::Layout;
 use tanist_types::Rng;
 
 use crate::events::{Event, Events};

@@ -5,8 +5,8 @@
 //! the primary.
 
 use anyhow::{Result, bail};
-use tanist::client::{Client, Value};
-use tanist::cluster::{Cluster, Layout};
+use tanist_admin::client::{Client, Value};
+use tanist_lab::group::{Layout, LocalGroup};
 
 use super::request::numbers;
 use crate::faults::{Observer, RECOVERY_TIMEOUT, login};
@@ -29,10 +29,10 @@ impl Observer for ReplicaCheck<'_> {
         self.sampler.set_addresses(layout);
     }
 
-    fn recovered(&mut self, cluster: &mut Cluster) {
+    fn recovered(&mut self, group: &mut LocalGroup) {
         if self.difference.is_none() {
             // A node that does not reply is compared after the next fault.
-            let differences = (0..ATTEMPTS).map(|_| self.compare(cluster).ok().flatten());
+            let differences = (0..ATTEMPTS).map(|_| self.compare(group).ok().flatten());
             self.difference = differences.collect::<Option<Vec<_>>>().and_then(|mut all| all.pop());
         }
     }
@@ -40,12 +40,12 @@ impl Observer for ReplicaCheck<'_> {
 
 impl ReplicaCheck<'_> {
     /// Describes a list of a replica that is no beginning of the primary's.
-    fn compare(&self, cluster: &mut Cluster) -> Result<Option<String>> {
-        let view = cluster.wait_agreement(RECOVERY_TIMEOUT, || Ok(()))?;
+    fn compare(&self, group: &mut LocalGroup) -> Result<Option<String>> {
+        let view = group.wait_agreement(RECOVERY_TIMEOUT, || Ok(()))?;
         let mut order: Vec<usize> = (0..view.nodes.len()).collect();
         // The primary is read last, when it has all that the replicas had.
         order.sort_by_key(|node| view.nodes[*node].role == "primary");
-        let read = |node: &usize| self.read(&mut login(&cluster.layout, *node)?);
+        let read = |node: &usize| self.read(&mut login(&group.layout, *node)?);
         let mut contents = order.iter().map(read).collect::<Result<Vec<_>>>()?;
         let of_primary = contents.pop().unwrap_or_default();
         for (node, lists) in order.iter().zip(&contents) {

@@ -3,7 +3,7 @@
 use std::io;
 
 use histories::{Action, Outcome, Step};
-use tanist::client::{Client, Value, items, text};
+use tanist_admin::client::{Client, Value, items, text};
 
 /// Number of accounts, and what each has at first.
 pub(super) const ACCOUNTS: u64 = 5;

@@ -1,0 +1,395 @@
+//! A small blocking client with pipelining and timeouts, for the commands, drills, checkers and tests.
+//!
+//! It never reconnects or retries, because a drill records the outcome of every request.
+
+use std::collections::BTreeMap;
+use std::fmt::Debug;
+use std::io::{self, Read, Write};
+use std::net::{SocketAddr, TcpStream, ToSocketAddrs};
+use std::os::fd::{AsFd, BorrowedFd};
+use std::os::unix::net::UnixStream;
+use std::path::Path;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use anyhow::{Result, bail};
+use clap::Args;
+use rustix::net::sockopt::{Timeout, set_socket_timeout};
+use rustls::ClientConfig;
+use tanist_protocol::{NodeStatus, Request, info};
+use tanist_resp::{Decoder, encode_command};
+use tanist_runtime::stream::blocking::BlockingStream;
+use tanist_runtime::tls::{self, ClientFiles};
+use tanist_topology::{Configuration, Endpoint, TlsFiles};
+
+pub use tanist_resp::Value;
+
+/// Options to connect to servers with TLS.
+#[derive(Args, Clone, Debug, Default)]
+pub struct TlsOptions {
+    /// Connect with TLS; a temporary group then uses it, too
+    #[arg(long)]
+    pub tls: bool,
+    /// Certificates of the authorities that issued those of the servers [default: the authorities of this system]
+    #[arg(long, value_name = "FILE", requires = "tls")]
+    cacert: Option<String>,
+    /// Certificate to show to the servers (tls-auth-clients)
+    #[arg(long, value_name = "FILE", requires = "tls", requires = "key")]
+    cert: Option<String>,
+    /// Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted
+    #[arg(long, value_name = "FILE", requires = "cert")]
+    key: Option<String>,
+    /// Accept certificates of the authorities for any host
+    #[arg(long, requires = "tls")]
+    any_host: bool,
+}
+
+impl TlsOptions {
+    /// Returns the options for servers whose certificates this authority has issued; without one, for no TLS.
+    pub fn trusting(authority: Option<&Path>) -> TlsOptions {
+        let cacert = authority.map(|file| file.to_string_lossy().into_owned());
+        TlsOptions { tls: cacert.is_some(), cacert, ..TlsOptions::default() }
+    }
+
+    /// Returns the options as arguments of a command.
+    pub fn arguments(&self) -> Vec<&str> {
+        let mut all = Vec::from_iter(self.tls.then_some("--tls"));
+        for (option, file) in [("--cacert", &self.cacert), ("--cert", &self.cert), ("--key", &self.key)] {
+            all.extend(file.iter().flat_map(|file| [option, file]));
+        }
+        all.extend(self.any_host.then_some("--any-host"));
+        all
+    }
+
+    /// Uses TLS for all later connections, if the options say so.
+    pub fn apply(&self) -> Result<()> {
+        if !self.tls {
+            return Ok(());
+        }
+        use_tls(&ClientFiles {
+            authorities: self.cacert.clone(),
+            identity: self.cert.clone().zip(self.key.clone()),
+            any_host: self.any_host,
+        })
+    }
+}
+
+/// This process connects to the members of one group at a time, which all use TLS or none of them does.
+fn tls_setting() -> MutexGuard<'static, Option<Arc<ClientConfig>>> {
+    static TLS: Mutex<Option<Arc<ClientConfig>>> = Mutex::new(None);
+    TLS.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// Ends the use of TLS, because this process turns to another group.
+pub fn forget_tls() {
+    *tls_setting() = None;
+}
+
+/// Uses TLS for all later connections. Only the first call for a group counts.
+pub fn use_tls(files: &ClientFiles) -> Result<()> {
+    let mut setting = tls_setting();
+    if setting.is_none() {
+        *setting = Some(tls::client(files)?);
+    }
+    Ok(())
+}
+
+/// Returns the files with which a client connects as a member does: the certificate of a server may be for any host.
+pub fn as_member(files: &TlsFiles) -> ClientFiles {
+    let identity = Some((files.certificate.clone(), files.key.clone()));
+    ClientFiles { authorities: Some(files.authority.clone()), identity, any_host: true }
+}
+
+/// Returns how later connections use TLS, if they do.
+pub fn tls() -> Option<Arc<ClientConfig>> {
+    tls_setting().clone()
+}
+
+/// How a server begins its reply to a client that should use TLS. No reply of RESP begins like this.
+const TLS_ALERT: &[u8] = &[0x15, 0x03];
+
+/// The bytes of a connection: TCP with or without TLS, or a Unix socket.
+pub trait Stream: Read + Write + Debug + Send + Sync {
+    /// Returns the socket, to set its options.
+    fn fd(&self) -> BorrowedFd<'_>;
+}
+
+impl Stream for BlockingStream {
+    fn fd(&self) -> BorrowedFd<'_> {
+        self.socket().as_fd()
+    }
+}
+
+impl Stream for UnixStream {
+    fn fd(&self) -> BorrowedFd<'_> {
+        self.as_fd()
+    }
+}
+
+/// One connection to a node or a sentinel.
+#[derive(Debug)]
+pub struct Client {
+    stream: Box<dyn Stream>,
+    has_tls: bool,
+    decoder: Decoder,
+    out: Vec<u8>,
+    chunk: Vec<u8>,
+}
+
+impl Client {
+    /// Connects within `timeout`, which then also applies to each read and write.
+    pub fn connect(addr: SocketAddr, timeout: Duration) -> io::Result<Client> {
+        let stream = TcpStream::connect_timeout(&addr, timeout)?;
+        // A connection to an unused local port can end up connected to itself.
+        if stream.local_addr()? == addr {
+            return Err(io::Error::new(io::ErrorKind::ConnectionRefused, "connected to itself"));
+        }
+        Client::over(stream, timeout)
+    }
+
+    /// Uses an existing connection; `timeout` applies to each read and write.
+    pub fn over(stream: TcpStream, timeout: Duration) -> io::Result<Client> {
+        Client::with_tls(stream, timeout, tls().as_ref())
+    }
+
+    /// Like [`Client::over`], with this configuration of TLS instead of that of the process.
+    pub fn with_tls(
+        stream: TcpStream,
+        timeout: Duration,
+        tls: Option<&Arc<ClientConfig>>,
+    ) -> io::Result<Client> {
+        stream.set_nodelay(true)?;
+        let stream = match tls {
+            Some(config) => BlockingStream::open_tls(stream, config)?,
+            None => BlockingStream::Plain(stream),
+        };
+        Client::new(Box::new(stream), tls.is_some(), timeout)
+    }
+
+    /// Connects to a Unix socket.
+    pub fn unix(path: &Path, timeout: Duration) -> io::Result<Client> {
+        Client::new(Box::new(UnixStream::connect(path)?), false, timeout)
+    }
+
+    fn new(stream: Box<dyn Stream>, has_tls: bool, timeout: Duration) -> io::Result<Client> {
+        let client =
+            Client { stream, has_tls, decoder: Decoder::new(), out: Vec::new(), chunk: vec![0; 64 * 1024] };
+        client.set_timeout(Some(timeout))?;
+        Ok(client)
+    }
+
+    /// Connects, and authenticates if there is a password.
+    pub fn login(addr: SocketAddr, timeout: Duration, password: Option<&str>) -> io::Result<Client> {
+        Client::connect(addr, timeout)?.authenticated(password)
+    }
+
+    /// Authenticates if there is a password. A server that needs none accepts any.
+    pub fn authenticated(mut self, password: Option<&str>) -> io::Result<Client> {
+        self.authenticate(password).map(|()| self)
+    }
+
+    /// Like [`Client::authenticated`], but the connection stays usable after a wrong password.
+    pub(crate) fn authenticate(&mut self, password: Option<&str>) -> io::Result<()> {
+        if let Some(password) = password
+            && let Value::Error(e) = self.call(&["AUTH", password])?
+            && !e.starts_with(b"ERR AUTH <password> called without any password")
+            && !e.starts_with(b"ERR Client sent AUTH, but no password is set")
+        {
+            return Err(reply_error(&e));
+        }
+        Ok(())
+    }
+
+    /// Sets the timeout of each later read and write; `None`: no timeout.
+    pub fn set_timeout(&self, timeout: Option<Duration>) -> io::Result<()> {
+        set_socket_timeout(self.stream.fd(), Timeout::Recv, timeout)?;
+        Ok(set_socket_timeout(self.stream.fd(), Timeout::Send, timeout)?)
+    }
+
+    /// Returns a second handle, with which another thread can close the connection.
+    pub fn handle(&self) -> io::Result<TcpStream> {
+        self.stream.fd().try_clone_to_owned().map(TcpStream::from)
+    }
+
+    /// Returns the connection, for bytes that are no commands or replies.
+    pub fn stream(&mut self) -> &mut dyn Stream {
+        &mut *self.stream
+    }
+
+    /// Queues one command; nothing is sent before [`Client::flush`].
+    pub fn queue(&mut self, args: &[&[u8]]) {
+        encode_command(&mut self.out, args);
+    }
+
+    /// Sends the queued commands.
+    pub fn flush(&mut self) -> io::Result<()> {
+        let result = self.stream.write_all(&self.out).and_then(|()| self.stream.flush());
+        self.out.clear();
+        result
+    }
+
+    /// Returns the next reply or push message.
+    pub fn read(&mut self) -> io::Result<Value> {
+        loop {
+            if let Some(value) = self.decoder.next().map_err(|e| io::Error::other(e.to_string()))? {
+                return Ok(value);
+            }
+            let n = self.stream.read(&mut self.chunk)?;
+            if n == 0 {
+                return Err(io::ErrorKind::UnexpectedEof.into());
+            }
+            if !self.has_tls && self.chunk[..n].starts_with(TLS_ALERT) {
+                return Err(io::Error::new(
+                    io::ErrorKind::InvalidData,
+                    "the server expects TLS on this port",
+                ));
+            }
+            self.decoder.feed(&self.chunk[..n]);
+        }
+    }
+
+    /// Sends one command and returns its reply. An error reply is an `Ok` value.
+    pub fn call<A: AsRef<[u8]>>(&mut self, args: &[A]) -> io::Result<Value> {
+        let args: Vec<&[u8]> = args.iter().map(AsRef::as_ref).collect();
+        self.queue(&args);
+        self.flush()?;
+        self.read()
+    }
+
+    /// Sends one command and returns its reply. An error reply is an `Err`.
+    pub fn request<A: AsRef<[u8]>>(&mut self, args: &[A]) -> io::Result<Value> {
+        match self.call(args)? {
+            Value::Error(e) => Err(reply_error(&e)),
+            reply => Ok(reply),
+        }
+    }
+
+    /// Sends the words of a line as a command. Returns the reply as [`flat`] text, also if it is an error.
+    pub fn call_line(&mut self, line: &str) -> io::Result<String> {
+        self.call(&line.split(' ').collect::<Vec<_>>()).map(|reply| flat(&reply))
+    }
+
+    /// Returns the reply to `TANIST STATUS`; `None` if the server refuses it, as Redis and Valkey do.
+    pub fn status(&mut self) -> io::Result<Option<NodeStatus>> {
+        Ok(NodeStatus::parse(&self.call(&Request::Status.words())?))
+    }
+
+    /// Configures a running member.
+    pub fn configure(&mut self, configuration: &Configuration) -> io::Result<()> {
+        configuration.commands().iter().try_for_each(|command| self.request(command).map(drop))
+    }
+
+    /// Returns the fields of `INFO <section>`.
+    pub fn info(&mut self, section: &str) -> io::Result<BTreeMap<String, String>> {
+        let reply = self.request(&["INFO", section])?;
+        let text = text(&reply).unwrap_or_default();
+        Ok(info::fields(&text).map(|(k, v)| (k.into(), v.into())).collect())
+    }
+}
+
+/// Time limit of [`Login::login`] for the connection and for each reply.
+const REPLY_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Connects to a member that is known by a host name or an address.
+pub trait Login {
+    /// Connects to the first address that accepts.
+    fn login(&self, password: Option<&str>) -> Result<Client> {
+        self.login_within(REPLY_TIMEOUT, password)
+    }
+
+    /// Like [`Login::login`], with this time limit for the connection and for each reply.
+    fn login_within(&self, timeout: Duration, password: Option<&str>) -> Result<Client>;
+}
+
+impl Login for Endpoint {
+    fn login_within(&self, timeout: Duration, password: Option<&str>) -> Result<Client> {
+        let mut failure = None;
+        for address in (self.host.as_str(), self.port).to_socket_addrs()? {
+            tanist_runtime::tls::note_host_name(address.ip(), &self.host);
+            match Client::login(address, timeout, password) {
+                Ok(client) => return Ok(client),
+                Err(error) => failure = Some(error),
+            }
+        }
+        match failure {
+            Some(error) => Err(error.into()),
+            None => bail!("{} has no address", self.host),
+        }
+    }
+}
+
+/// Converts an error reply to an error: [`io::ErrorKind::PermissionDenied`] if authentication or permissions are
+/// missing.
+fn reply_error(error: &[u8]) -> io::Error {
+    let is_denied = [&b"NOAUTH"[..], b"NOPERM", b"WRONGPASS"].iter().any(|word| error.starts_with(word));
+    let kind = if is_denied { io::ErrorKind::PermissionDenied } else { io::ErrorKind::Other };
+    io::Error::new(kind, lossy(&error))
+}
+
+fn lossy(bytes: &impl AsRef<[u8]>) -> String {
+    String::from_utf8_lossy(bytes.as_ref()).into_owned()
+}
+
+/// Returns the text of a string, an error or an integer.
+pub fn text(value: &Value) -> Option<String> {
+    match value {
+        Value::Simple(s) => Some(lossy(s)),
+        Value::Error(s) => Some(lossy(s)),
+        Value::Bulk(s) => Some(lossy(s)),
+        Value::Int(n) => Some(n.to_string()),
+        _ => None,
+    }
+}
+
+/// Returns any reply as text, with spaces between the elements of an array. A missing value is empty.
+pub fn flat(value: &Value) -> String {
+    match value {
+        Value::Null => String::new(),
+        Value::Array(items) => items.iter().map(flat).collect::<Vec<_>>().join(" "),
+        other => text(other).unwrap_or_else(|| format!("{other:?}")),
+    }
+}
+
+/// Returns a reply as text for a message.
+pub fn shown(value: &Value) -> String {
+    match value {
+        Value::Null => "(nil)".to_owned(),
+        other => text(other).unwrap_or_else(|| "(not a string)".to_owned()),
+    }
+}
+
+/// Returns the elements of an array, a set or a push message; empty for other values.
+pub fn items(value: &Value) -> &[Value] {
+    match value {
+        Value::Array(items) | Value::Set(items) | Value::Push(items) => items,
+        _ => &[],
+    }
+}
+
+/// The fields of `INFO`, or of a reply that is a map.
+pub(crate) type Fields = BTreeMap<String, String>;
+
+/// Reads fields that may be missing.
+pub trait Lookup {
+    /// Returns the value; empty if there is none.
+    fn text(&self, name: &str) -> &str;
+
+    /// Returns the value as a count; 0 if it is none.
+    fn number(&self, name: &str) -> usize {
+        self.text(name).parse().unwrap_or(0)
+    }
+}
+
+impl Lookup for Fields {
+    fn text(&self, name: &str) -> &str {
+        self.get(name).map_or("", String::as_str)
+    }
+}
+
+/// Returns the pairs of a map, or of a flat array of fields and values.
+pub fn fields(value: &Value) -> BTreeMap<String, String> {
+    match value {
+        Value::Map(pairs) => pairs.iter().filter_map(|(k, v)| Some((text(k)?, text(v)?))).collect(),
+        other => items(other).chunks_exact(2).filter_map(|kv| Some((text(&kv[0])?, text(&kv[1])?))).collect(),
+    }
+}

@@ -1,0 +1,260 @@
+//! Whether a group is healthy: it accepts writes, and would do so again after the next failure.
+//!
+//! This file collects the facts from all members, without changing anything; `rules` draws the conclusions.
+
+mod differences;
+mod logins;
+mod rules;
+
+use std::io::{self, ErrorKind};
+use std::net::IpAddr;
+
+use anyhow::{Context, Result};
+use tanist_protocol::{NodeStatus, info};
+use tanist_topology::Endpoint;
+
+use crate::account::Account;
+use crate::client::{Client, Fields, Lookup, fields, items, text};
+use crate::remote::{connect, resolve};
+use crate::sentinels;
+use crate::suggest::Access;
+use logins::Login;
+pub(crate) use rules::{has_disk_fault, is_disk_full};
+
+/// The result of a diagnosis. Each sentence names a remedy.
+#[derive(Debug, Default)]
+pub struct Findings {
+    /// What keeps the group from being healthy.
+    pub missing: Vec<String>,
+    /// What may be intended, but could surprise after a failover.
+    pub warnings: Vec<String>,
+}
+
+/// The members of a group.
+pub struct Members<'a> {
+    /// Its name on the sentinels.
+    pub name: &'a str,
+    /// What suggested commands need to reach it.
+    pub access: &'a Access,
+    /// The nodes that reply. If the members agree, the primary comes first.
+    pub nodes: Vec<String>,
+    /// The number of nodes that do not reply.
+    pub silent_nodes: usize,
+    /// The addresses of all sentinels.
+    pub sentinels: Vec<String>,
+    /// The login on the nodes.
+    pub node_account: &'a Account,
+    /// The login on the sentinels.
+    pub sentinel_account: &'a Account,
+}
+
+/// A node that counts for quorum commit.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct QuorumMember {
+    pub(crate) id: String,
+    /// `None` if the primary has not seen it since its start.
+    pub(crate) address: Option<Endpoint>,
+    pub(crate) is_lost: bool,
+}
+
+impl QuorumMember {
+    /// Reads the members from the `INFO` of the primary.
+    pub(crate) fn all(info: &Fields) -> Vec<QuorumMember> {
+        let member = |i: usize| {
+            let line = info.get(&format!("tanist_member{i}"))?;
+            let part = |name: &str| info::part(line, name);
+            let address = part("address").and_then(|address| {
+                let (host, port) = address.rsplit_once(':')?;
+                Some(Endpoint::new(host.trim_matches(['[', ']']), port.parse().ok()?))
+            });
+            Some(QuorumMember { id: part("id")?.to_owned(), address, is_lost: part("state") == Some("lost") })
+        };
+        (0..).map_while(member).collect()
+    }
+}
+
+#[derive(Clone, Debug, Default)]
+struct Node {
+    address: String,
+    /// `None` for a loopback address, which says nothing about the host.
+    host: Option<IpAddr>,
+    info: Fields,
+    /// `TANIST STATUS`; `None` for Redis and Valkey.
+    status: Option<NodeStatus>,
+    /// `min-replicas-to-write`, if it is in effect.
+    min_replicas: usize,
+    /// `ACL LIST`, if that is permitted.
+    users: Option<Vec<String>>,
+    login: Login,
+    /// The nodes that would not accept it as their replica.
+    rejected_by: Vec<String>,
+}
+
+impl Node {
+    /// Whether its priority allows a promotion.
+    fn may_lead(&self) -> bool {
+        self.info.text("slave_priority") != "0"
+    }
+}
+
+#[derive(Clone, Debug, Default)]
+struct Sentinel {
+    address: String,
+    host: Option<IpAddr>,
+    info: Fields,
+    /// Its descriptions of the primary, the replicas and the other sentinels.
+    primary: Fields,
+    replicas: Vec<Fields>,
+    peers: Vec<Fields>,
+    /// The names of all its groups with this primary.
+    names: Vec<String>,
+    /// Number of sentinels that can vote by its `CKQUORUM`, with itself.
+    usable: Option<usize>,
+}
+
+#[derive(Clone, Debug, Default)]
+struct Facts {
+    name: String,
+    access: Access,
+    primary: Node,
+    /// Why the primary refuses writes.
+    refusal: Option<String>,
+    replicas: Vec<Node>,
+    sentinels: Vec<Sentinel>,
+}
+
+impl Members<'_> {
+    /// Checks a group whose members agree on the primary.
+    pub fn diagnose(&self) -> Findings {
+        match self.facts() {
+            Ok(facts) => {
+                Findings { missing: rules::missing(&facts), warnings: differences::warnings(&facts) }
+            }
+            Err(e) => Findings { missing: vec![format!("{e:#}")], ..Findings::default() },
+        }
+    }
+
+    /// Checks the nodes of a group whose members do not agree. `disagreement` becomes the first finding, with `remedy` unless
+    /// that cannot help. `primary` is the node that the sentinels name.
+    pub fn diagnose_nodes(
+        &self,
+        disagreement: String,
+        remedy: Option<&str>,
+        primary: Option<&str>,
+    ) -> Findings {
+        let mut nodes: Vec<Node> = self.nodes.iter().filter_map(|address| self.node(address).ok()).collect();
+        test_logins(&mut nodes);
+        let all: Vec<&Node> = nodes.iter().collect();
+        let silent = self.silent_nodes + self.nodes.len() - nodes.len();
+        if let Some(lost) = rules::lost_majority(self.name, &all, silent) {
+            let missing = [vec![disagreement, lost], rules::of_nodes(&all)].concat();
+            return Findings { missing, ..Findings::default() };
+        }
+        let mut missing =
+            vec![remedy.map_or(disagreement.clone(), |remedy| format!("{disagreement}. {remedy}"))];
+        missing.extend(rules::of_nodes(&all));
+        let is_primary = |node: &&Node| Some(&*node.address) == primary && node.info.text("role") == "master";
+        if let Some(primary) = nodes.iter().find(is_primary)
+            && let Ok(mut client) = self.node_account.connect(&primary.address)
+        {
+            missing.extend(rules::writes(primary, try_write(&mut client).as_deref(), self.access));
+        }
+        Findings { missing, ..Findings::default() }
+    }
+
+    fn facts(&self) -> Result<Facts> {
+        let node = |address: &String| self.node(address).with_context(|| address.clone());
+        let sentinel =
+            |address: &String| self.sentinel(address).with_context(|| format!("sentinel {address}"));
+        let mut nodes = self.nodes.iter().map(node).collect::<Result<Vec<_>>>()?;
+        test_logins(&mut nodes);
+        let mut nodes = nodes.into_iter();
+        let primary = nodes.next().context("the group has no nodes")?;
+        Ok(Facts {
+            name: self.name.to_owned(),
+            access: self.access.clone(),
+            refusal: try_write(&mut self.node_account.connect(&primary.address)?),
+            primary,
+            replicas: nodes.collect(),
+            sentinels: self.sentinels.iter().map(sentinel).collect::<Result<_>>()?,
+        })
+    }
+
+    fn node(&self, address: &str) -> Result<Node> {
+        let mut client = self.node_account.connect(address)?;
+        let mut info = client.info("replication")?;
+        info.append(&mut client.info("persistence")?);
+        info.append(&mut client.info("server")?);
+        let is_tanist = info.contains_key("tanist_role");
+        let status = if is_tanist { client.status()? } else { None };
+        let mut min_replicas = 0;
+        if info.contains_key("min_slaves_good_slaves") {
+            let setting = "min-replicas-to-write";
+            min_replicas = fields(&client.call(&["CONFIG", "GET", setting])?).number(setting);
+        }
+        let users = Some(client.call(&["ACL", "LIST"])?).filter(|reply| reply.as_error().is_none());
+        Ok(Node {
+            address: address.to_owned(),
+            host: host_of(address),
+            info,
+            status,
+            min_replicas,
+            users: users.map(|users| items(&users).iter().filter_map(text).collect()),
+            login: Login::read(&mut client)?,
+            rejected_by: Vec::new(),
+        })
+    }
+
+    fn sentinel(&self, address: &str) -> Result<Sentinel> {
+        let mut client = connect(address, None)?;
+        sentinels::log_in(&mut client, self.sentinel_account)?;
+        let votes = text(&client.call(&["SENTINEL", "CKQUORUM", self.name])?).unwrap_or_default();
+        let primary = fields(&client.request(&["SENTINEL", "MASTER", self.name])?);
+        let mut groups = sentinels::groups(&mut client)?;
+        groups.retain(|group| group.text("runid") == primary.text("runid"));
+        Ok(Sentinel {
+            address: address.to_owned(),
+            host: host_of(address),
+            // A user with few permissions may lack this one.
+            info: client.info("default").unwrap_or_default(),
+            primary,
+            names: groups.iter().map(|group| group.text("name").to_owned()).collect(),
+            replicas: sentinels::members(&mut client, "REPLICAS", self.name)?,
+            peers: sentinels::members(&mut client, "SENTINELS", self.name)?,
+            usable: votes.split(' ').nth(1).and_then(|count| count.parse().ok()),
+        })
+    }
+}
+
+/// Sets [`Node::rejected_by`].
+fn test_logins(nodes: &mut [Node]) {
+    let logins: Vec<_> = nodes.iter().map(|node| (node.address.as_str(), &node.login)).collect();
+    let rejections = logins::rejections(&logins);
+    nodes.iter_mut().zip(rejections).for_each(|(node, others)| node.rejected_by = others);
+}
+
+fn host_of(address: &str) -> Option<IpAddr> {
+    resolve(address).ok().map(|address| address.ip()).filter(|ip| !ip.is_loopback())
+}
+
+/// Queues a write in a transaction that is never executed. A server checks its disk, memory, replicas and pauses at that point
+/// already. Returns why it refuses.
+fn try_write(primary: &mut Client) -> Option<String> {
+    let mut attempt = || -> io::Result<()> {
+        // Without the transaction, the write would happen.
+        if primary.call(&["MULTI"])?.is_ok() {
+            primary.request(&["SET", "tanist:status", "", "XX"])?;
+            primary.call(&["DISCARD"])?;
+        }
+        Ok(())
+    };
+    match attempt() {
+        Ok(()) => None,
+        // This user may not write, which says nothing about the others.
+        Err(e) if e.kind() == ErrorKind::PermissionDenied => None,
+        Err(e) if matches!(e.kind(), ErrorKind::WouldBlock | ErrorKind::TimedOut) => {
+            Some(rules::HELD.to_owned())
+        }
+        Err(e) => Some(e.to_string()),
+    }
+}

@@ -1,0 +1,233 @@
+use std::path::Path;
+
+use tanist_protocol::NodeStatus;
+
+use super::*;
+use crate::client::TlsOptions;
+use crate::suggest::Access;
+
+fn set(fields: &mut Fields, name: &str, value: &str) {
+    fields.insert(name.to_owned(), value.to_owned());
+}
+
+/// Makes it a Tanist node, and returns its status.
+fn status(node: &mut Node) -> &mut NodeStatus {
+    let id = "a".repeat(40);
+    let words = format!(
+        "node-id {id} run-id {id} role replica promised-epoch 1 accepted-epoch 1 last-epoch 1 offset 0 voting 1"
+    );
+    let reply =
+        tanist_resp::Value::Array(words.split(' ').map(|w| tanist_resp::Value::Bulk(w.into())).collect());
+    node.status.insert(NodeStatus::parse(&reply).unwrap())
+}
+
+/// Returns a group with a node and a sentinel on each of the hosts 10.0.0.`n`.
+fn group(hosts: &[u8]) -> Facts {
+    let listed = |host: &u8, port: &str| -> Fields {
+        [("ip".into(), format!("10.0.0.{host}")), ("port".into(), port.into()), ("quorum".into(), "2".into())]
+            .into()
+    };
+    let node = |host: &u8| Node {
+        address: format!("10.0.0.{host}:6379"),
+        host: Some([10, 0, 0, *host].into()),
+        ..Node::default()
+    };
+    let sentinel = |(i, host): (usize, &u8)| Sentinel {
+        address: format!("10.0.0.{host}:26379"),
+        host: Some([10, 0, 0, *host].into()),
+        primary: listed(&hosts[0], "6379"),
+        replicas: hosts[1..].iter().map(|host| listed(host, "6379")).collect(),
+        peers: hosts
+            .iter()
+            .enumerate()
+            .filter(|(j, _)| *j != i)
+            .map(|(_, host)| listed(host, "26379"))
+            .collect(),
+        ..Sentinel::default()
+    };
+    Facts {
+        name: "shop".into(),
+        access: Access {
+            sentinel: "s:1".into(),
+            name: Some("shop".into()),
+            tls: TlsOptions::trusting(Some(Path::new("ca.crt"))),
+            ..Access::default()
+        },
+        primary: node(&hosts[0]),
+        refusal: None,
+        replicas: hosts[1..].iter().map(node).collect(),
+        sentinels: hosts.iter().enumerate().map(sentinel).collect(),
+    }
+}
+
+fn members(facts: &mut Facts, states: &[&str]) {
+    for (i, state) in states.iter().enumerate() {
+        let line = format!("id=n{i},address=10.0.0.{}:6379,state={state}", i + 1);
+        set(&mut facts.primary.info, &format!("tanist_member{i}"), &line);
+    }
+}
+
+/// Lets the nodes belong to the group `old`.
+fn rename(facts: &mut Facts) {
+    let nodes = facts.replicas.iter_mut().chain([&mut facts.primary]);
+    nodes.for_each(|node| status(node).group = "old".into());
+    facts.sentinels.iter_mut().for_each(|sentinel| set(&mut sentinel.info, "tanist_version", "1"));
+}
+
+#[test]
+fn lost_majority_has_only_the_remedy_that_works() {
+    // Each node has the id of its letter, and the first one lists the members a, b and c.
+    let group_of = |ids: &str| {
+        let id = |letter: char| letter.to_string().repeat(40).parse().unwrap();
+        let mut facts = group(&[1, 2, 3]);
+        facts.replicas.truncate(ids.len() - 1);
+        let nodes = [&mut facts.primary].into_iter().chain(&mut facts.replicas);
+        for (i, (node, letter)) in nodes.zip(ids.chars()).enumerate() {
+            let status = status(node);
+            (status.node_id, status.members) =
+                (id(letter), (i == 0).then(|| "abc".chars().map(id).collect()));
+        }
+        facts
+    };
+    for (ids, silent, is_lost) in [("ade", 0, true), ("abe", 0, false), ("ad", 1, false), ("a", 0, false)] {
+        let facts = group_of(ids);
+        assert_eq!(
+            lost_majority("shop", &nodes(&facts).collect::<Vec<_>>(), silent).is_some(),
+            is_lost,
+            "{ids}"
+        );
+    }
+    let mut facts = group_of("ade");
+    members(&mut facts, &["primary", "lost", "lost"]);
+    set(&mut facts.primary.info, "tanist_quorum_reached", "0");
+    let found = missing(&facts);
+    assert!(found.len() == 1 && found[0].contains("`SENTINEL FAILOVER shop ACCEPT-LOSS`"), "{found:?}");
+}
+
+#[test]
+fn harmless_differences_are_healthy() {
+    let mut facts = group(&[1, 2, 3]);
+    rename(&mut facts);
+    facts.sentinels.iter_mut().for_each(|sentinel| sentinel.names = vec!["old".into(), "shop".into()]);
+    set(&mut facts.primary.info, "tanist_disk_free", "1000000");
+    set(&mut facts.replicas[1].info, "slave_priority", "0");
+    facts.replicas[0].rejected_by.push("10.0.0.3:6379".into());
+    assert_eq!(missing(&facts), [""; 0]);
+    // The sentinel was asked at another address of the only host.
+    let mut facts = group(&[1, 1, 1]);
+    facts.sentinels[0].host = Some([192, 0, 2, 1].into());
+    assert_eq!(missing(&facts), [""; 0]);
+}
+
+#[test]
+fn differences_between_nodes_are_warnings() {
+    let warnings = |users: [&str; 2], change: fn(&mut Facts)| {
+        let mut facts = group(&[1, 2, 3]);
+        [facts.primary.users, facts.replicas[0].users] = users.map(|line| Some(vec![format!("user {line}")]));
+        change(&mut facts);
+        assert_eq!(missing(&facts), [""; 0]);
+        crate::diagnosis::differences::warnings(&facts).join("\n")
+    };
+    for other in ["b on #1 +get", "a on #2 +get", "a off #1 +get", "a on #1 +set"] {
+        assert!(warnings(["a on #1 +get", other], |_| ()).contains("for them: a."), "{other}");
+    }
+    assert_eq!(warnings(["a on #1 #2", "a on #2 #1"], |_| ()), "");
+    assert_eq!(
+        warnings(["a on #1", "a on #1 alldbs"], |f| set(&mut f.primary.info, "redis_version", "7")),
+        ""
+    );
+    let stored = warnings(["a", "a"], |f| set(&mut f.replicas[1].info, "aof_enabled", "1"));
+    assert!(stored.starts_with("appendonly is no on the primary, but yes on 10.0.0.3"), "{stored}");
+    let rejected = warnings(["a", "a"], |f| {
+        set(&mut f.primary.info, "role", "master");
+        f.primary.rejected_by.push("10.0.0.2:6379".into());
+    });
+    assert!(rejected.starts_with("after a failover, 10.0.0.1:6379 cannot become"), "{rejected}");
+}
+
+#[test]
+fn groups_that_survive_a_failure_are_healthy() {
+    for hosts in [&[1, 2, 3][..], &[1, 2, 3, 4], &[1, 1, 1], &[1, 1, 2, 2, 3]] {
+        assert_eq!(missing(&group(hosts)), [""; 0], "{hosts:?}");
+    }
+    let mut facts = group(&[1, 2, 3]);
+    members(&mut facts, &["primary", "online", "online"]);
+    facts.primary.min_replicas = 1;
+    // The other nodes are Redis or Valkey.
+    status(&mut facts.replicas[0]).voting = false;
+    assert_eq!(missing(&facts), [""; 0]);
+}
+
+#[test]
+fn each_lack_is_named_with_its_remedy() {
+    type Change = fn(&mut Facts);
+    let cases: [(&str, Change); 27] = [
+        ("Repair its disk, or move", |f| f.refusal = Some("MISCONF Errors writing".into())),
+        ("`tanist failover --sentinel s:1 ", |f| f.refusal = Some("BUSY".into())),
+        ("CONFIG SET maxmemory", |f| f.refusal = Some("OOM command not allowed".into())),
+        ("CLIENT UNPAUSE", |f| f.refusal = Some(HELD.into())),
+        ("Start the missing members", |f| set(&mut f.primary.info, "tanist_quorum_reached", "0")),
+        ("10.0.0.3:6379 cannot write its files", |f| {
+            set(&mut f.replicas[1].info, "aof_last_write_status", "err")
+        }),
+        ("no replica that could", |f| f.replicas.clear()),
+        ("replica-priority 100", |f| {
+            f.replicas.iter_mut().for_each(|n| set(&mut n.info, "slave_priority", "0"))
+        }),
+        ("cannot vote until", |f| {
+            status(&mut f.primary).voting = true;
+            f.replicas.iter_mut().for_each(|n| status(n).voting = false);
+        }),
+        ("`min-replicas-to-write 2` of 10.0.0.2", |f| f.replicas[0].min_replicas = 2),
+        ("pick-policy majority", |f| {
+            f.replicas.pop();
+            status(&mut f.primary).majority = Some(true);
+        }),
+        ("`tanist leave 10.0.0.4:6379 --sentinel s:1 ", |f| {
+            members(f, &["primary", "online", "online", "lost"])
+        }),
+        ("1 of the 2 members", |f| members(f, &["primary", "online"])),
+        ("is not Tanist's", |f| {
+            members(f, &["primary", "online", "online"]);
+            set(&mut f.sentinels[1].info, "valkey_version", "9.1.0");
+        }),
+        ("SENTINEL SET shop auth-pass", |f| set(&mut f.sentinels[2].primary, "flags", "master,disconnected")),
+        ("`tanist leave 10.0.0.1:26379 --sentinel s:1 ", |f| {
+            set(&mut f.sentinels[2].peers[0], "flags", "s_down,sentinel")
+        }),
+        ("has not found all members", |f| f.sentinels[1].replicas.clear()),
+        ("SENTINEL SET shop quorum 2", |f| set(&mut f.sentinels[1].primary, "quorum", "3")),
+        ("disk of 10.0.0.3:6379 is full", |f| set(&mut f.replicas[1].info, "tanist_disk_free", "4096")),
+        ("sentinel 10.0.0.3:26379 is full", |f| set(&mut f.sentinels[2].info, "tanist_disk_free", "0")),
+        ("10.0.0.2:6379 cannot become a replica of 10.0.0.3:6379", |f| {
+            f.replicas[0].rejected_by.push("10.0.0.3:6379".into())
+        }),
+        ("`SENTINEL MONITOR old 10.0.0.1 6379 2`", rename),
+        ("on the host of the primary", |f| f.replicas = group(&[1, 1, 1]).replicas),
+        ("3 sentinels share a host", |f| f.sentinels = group(&[1, 1, 1]).sentinels),
+        ("cannot vote itself", |f| f.sentinels[0].usable = Some(2)),
+        ("possible after the next failure", |f| *f = group(&[1, 2])),
+        ("possible after the next failure", |f| *f = group(&[1, 2, 2])),
+    ];
+    for (expected, change) in cases {
+        let mut facts = group(&[1, 2, 3]);
+        change(&mut facts);
+        let found = missing(&facts);
+        assert!(found.iter().any(|line| line.contains(expected)), "{found:?} should say {expected:?}");
+        for command in
+            found.iter().flat_map(|line| line.split('`')).filter(|part| part.starts_with("tanist "))
+        {
+            assert!(command.ends_with(" --name shop --tls --cacert ca.crt"), "{command}");
+            <Suggested as clap::Parser>::try_parse_from(command.split(' ')).unwrap();
+        }
+    }
+}
+
+/// The commands that findings suggest.
+#[derive(clap::Parser)]
+enum Suggested {
+    #[cfg(feature = "join")]
+    Join(crate::join::Join),
+    Leave(crate::leave::Leave),
+    Failover(crate::failover::Failover),
+}

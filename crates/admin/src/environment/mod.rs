@@ -1,0 +1,264 @@
+//! The group that a container or a command belongs to, described by a file or by environment variables.
+
+mod tls;
+
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::sync::mpsc::channel;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, bail};
+use tanist_runtime::durable;
+use tanist_topology::{DEFAULT_NAME, Directives, Endpoint, Kind, TlsFiles, Topology};
+
+use crate::client::{self, Client, Login, items, text};
+
+/// Time for all sentinels to answer, including name lookups.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// The group and what its members need to connect.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Group {
+    /// From the file `TANIST_TOPOLOGY`, or from `TANIST_NODES`, `TANIST_SENTINELS` and `TANIST_GROUP`. Without nodes there is
+    /// no group, and the sentinel is the one on this host.
+    pub topology: Topology,
+    /// Whether the members listen on the ports of [`Group::topology`] by default.
+    is_from_file: bool,
+    /// Whether the name of [`Group::topology`] was given, and is not just the default.
+    is_named: bool,
+    /// `TANIST_HOST`: the name or address at which the other members reach this container; by default its host name.
+    pub host: Option<String>,
+    /// `TANIST_PASSWORD`: the password of the data nodes.
+    pub password: Option<String>,
+    /// `TANIST_SENTINEL_PASSWORD`: the password of the sentinels.
+    pub sentinel_password: Option<String>,
+    /// The members use TLS only.
+    pub tls: Option<TlsFiles>,
+}
+
+impl Group {
+    /// Uses TLS for all later connections, if the variables say so and the options of the command have not done it. As
+    /// between members, the certificate may be for any host.
+    pub fn use_tls(&self) -> Result<()> {
+        let Some(files) = &self.tls else { return Ok(()) };
+        client::use_tls(&client::as_member(files))
+    }
+
+    /// Reads the environment variables.
+    pub fn from_env() -> Result<Group> {
+        Group::read(&|name| std::env::var(name).ok())
+    }
+
+    /// Reads the variables for a command that connects to members. The variable of `redis-cli` has the passwords that are not
+    /// set otherwise. It must not become the password of a server. Without either, sentinels get the password of the nodes, as
+    /// `tanist join` sets it.
+    pub(crate) fn for_client() -> Result<Group> {
+        Group::read_for_client(&|name| std::env::var(name).ok())
+    }
+
+    pub(crate) fn read_for_client(variable: &dyn Fn(&str) -> Option<String>) -> Result<Group> {
+        let mut group = Group::read(variable)?;
+        let both = variable("REDISCLI_AUTH").filter(|password| !password.is_empty());
+        group.password = group.password.or(both.clone());
+        group.sentinel_password = group.sentinel_password.or(both).or(group.password.clone());
+        Ok(group)
+    }
+
+    /// Reads the variables that this function returns.
+    pub fn read(variable: &dyn Fn(&str) -> Option<String>) -> Result<Group> {
+        let variable = |name: &str| variable(name).filter(|value| !value.is_empty());
+        // As with the official images of databases, a secret can be mounted as a file.
+        let secret = |name: &str| -> Result<Option<String>> {
+            let Some(path) = variable(&format!("{name}_FILE")) else { return Ok(variable(name)) };
+            let text = std::fs::read_to_string(&path).with_context(|| format!("{name}_FILE: {path}"))?;
+            Ok(Some(text.trim_end_matches(['\r', '\n']).to_owned()).filter(|text| !text.is_empty()))
+        };
+        let topology = match variable("TANIST_TOPOLOGY") {
+            Some(path) => {
+                if let Some(other) = DESCRIPTION.into_iter().find(|name| variable(name).is_some()) {
+                    bail!("{other} and TANIST_TOPOLOGY are both set; remove one of them");
+                }
+                read_topology(path.as_ref()).context("TANIST_TOPOLOGY")?
+            }
+            None => from_variables(&variable)?,
+        };
+        let host_name = || rustix::system::uname().nodename().to_str().ok().map(str::to_owned);
+        let password = |kind| topology.directives.password(kind);
+        Ok(Group {
+            host: variable("TANIST_HOST").or_else(|| host_name().filter(|_| !topology.nodes.is_empty())),
+            password: secret("TANIST_PASSWORD")?.or_else(|| password(Kind::Node)),
+            sentinel_password: secret("TANIST_SENTINEL_PASSWORD")?.or_else(|| password(Kind::Sentinel)),
+            tls: tls::read(&variable)?,
+            is_from_file: variable("TANIST_TOPOLOGY").is_some(),
+            is_named: variable("TANIST_TOPOLOGY").or_else(|| variable("TANIST_GROUP")).is_some(),
+            topology,
+        })
+    }
+
+    /// Returns the name of the group, if the variables have one.
+    pub(crate) fn given_name(&self) -> Option<&str> {
+        self.is_named.then_some(&self.topology.name)
+    }
+
+    /// Returns the number of the member at this port of this host, from 1.
+    pub fn position(&self, kind: Kind, port: u16) -> Option<usize> {
+        let this = Endpoint::new(self.host.as_ref()?, port);
+        self.topology.members(kind).iter().position(|member| member.is(&this)).map(|index| index + 1)
+    }
+
+    /// Returns the port of this host's node or sentinel: that in the file, if there is exactly one.
+    pub fn port(&self, kind: Kind) -> u16 {
+        let is_here = |member: &&Endpoint| {
+            self.is_from_file
+                && self.host.as_ref().is_some_and(|host| host.eq_ignore_ascii_case(&member.host))
+        };
+        let mut here = self.topology.members(kind).iter().filter(is_here);
+        here.next().filter(|_| here.next().is_none()).map_or(kind.default_port(), |member| member.port)
+    }
+
+    /// Asks all sentinels for the primary and returns the most frequent answer. `None` if none of them names one, as in
+    /// a new group.
+    pub fn ask_for_primary(&self) -> Option<Endpoint> {
+        let (sender, answers) = channel();
+        for sentinel in self.topology.sentinels.clone() {
+            let (group, sender) = (self.clone(), sender.clone());
+            // A name lookup can take longer than the timeout, so the thread may outlive this function.
+            std::thread::spawn(move || {
+                let client = sentinel.login(group.sentinel_password.as_deref());
+                let answer = client.and_then(|mut client| group.primary_of(&mut client));
+                let _ = sender.send(answer.ok().flatten());
+            });
+        }
+        drop(sender);
+        let deadline = Instant::now() + ANSWER_TIMEOUT;
+        let mut votes = BTreeMap::new();
+        while let Ok(answer) = answers.recv_timeout(deadline.saturating_duration_since(Instant::now())) {
+            *votes.entry(answer).or_insert(0) += 1;
+        }
+        self.choose(votes)
+    }
+
+    /// Of two equally frequent answers, the first node loses: sentinels without a state of their own name it.
+    fn choose(&self, votes: BTreeMap<Option<Endpoint>, usize>) -> Option<Endpoint> {
+        let named = votes.into_iter().filter_map(|(answer, count)| Some((answer?, count)));
+        named
+            .max_by_key(|(answer, count)| (*count, Some(answer) != self.topology.nodes.first()))
+            .map(|(answer, _)| answer)
+    }
+
+    /// Asks a sentinel for the primary. `None` if it does not know the current one.
+    pub(crate) fn primary_of(&self, sentinel: &mut Client) -> Result<Option<Endpoint>> {
+        let reply = sentinel.call(&["SENTINEL", "GET-MASTER-ADDR-BY-NAME", &self.topology.name])?;
+        if let Some(error) = reply.as_error() {
+            bail!("{}", String::from_utf8_lossy(error));
+        }
+        Ok(match items(&reply) {
+            [host, port] => text(host)
+                .zip(text(port))
+                .and_then(|(host, port)| Some(Endpoint { host, port: port.parse().ok()? })),
+            _ => None,
+        })
+    }
+}
+
+/// Reads the file that describes a group.
+pub fn read_topology(path: &Path) -> Result<Topology> {
+    let text = durable::read_text(path).with_context(|| format!("cannot read {}", path.display()))?;
+    Topology::parse(&text, &path.display().to_string())
+}
+
+/// Variables that describe a group without a file.
+const DESCRIPTION: [&str; 3] = ["TANIST_NODES", "TANIST_SENTINELS", "TANIST_GROUP"];
+
+fn from_variables(variable: &dyn Fn(&str) -> Option<String>) -> Result<Topology> {
+    let list = |name: &str, kind: Kind| -> Result<Vec<Endpoint>> {
+        let text = variable(name).unwrap_or_default();
+        let words = text.split([',', ' ', '\n']).filter(|word| !word.is_empty());
+        words.map(|word| Endpoint::parse(word, kind.default_port()).context(name.to_owned())).collect()
+    };
+    let topology = Topology {
+        name: variable("TANIST_GROUP").unwrap_or_else(|| DEFAULT_NAME.to_owned()),
+        nodes: list("TANIST_NODES", Kind::Node)?,
+        sentinels: list("TANIST_SENTINELS", Kind::Sentinel)?,
+        directives: Directives::default(),
+    };
+    let mut topology = topology.with_sentinels();
+    if topology.sentinels.is_empty() {
+        topology.sentinels.push(Endpoint::new("127.0.0.1", Kind::Sentinel.default_port()));
+    }
+    Ok(topology)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn group(variables: &[(&str, &str)]) -> Result<Group> {
+        Group::read(&|name| variables.iter().find(|(n, _)| *n == name).map(|(_, value)| (*value).to_owned()))
+    }
+
+    #[test]
+    fn sentinels_are_beside_the_nodes_by_default() {
+        let group = group(&[("TANIST_NODES", "a,b:7000 ::1"), ("TANIST_PASSWORD", "")]).unwrap();
+        assert_eq!(
+            group.topology.nodes,
+            [Endpoint::new("a", 6379), Endpoint::new("b", 7000), Endpoint::new("::1", 6379)]
+        );
+        assert_eq!(group.topology.sentinels[1], Endpoint::new("b", 26379));
+        assert_eq!((group.topology.name.as_str(), group.password), ("mymaster", None));
+        assert_eq!(
+            super::Group::read(&|_| None).unwrap().topology.sentinels,
+            [Endpoint::new("127.0.0.1", 26379)]
+        );
+    }
+
+    #[test]
+    fn file_describes_the_group() {
+        let path = tempfile::NamedTempFile::new().unwrap().into_temp_path();
+        let text = "group g\nnode A 7000\nnode b 7000\nnode b 7001\nnode-directive requirepass p\n";
+        std::fs::write(&path, text).unwrap();
+        let file = ("TANIST_TOPOLOGY", path.to_str().unwrap());
+        let both = group(&[file, ("TANIST_GROUP", "x")]).unwrap_err().to_string();
+        let read = |host| group(&[file, ("TANIST_HOST", host)]).unwrap();
+        let (a, b) = (read("a"), read("b"));
+        assert_eq!((a.topology.name.as_str(), a.password.as_deref()), ("g", Some("p")));
+        assert_eq!(a.topology.sentinels, [Endpoint::new("A", 26379), Endpoint::new("b", 26379)]);
+        assert_eq!([a.position(Kind::Node, 7000), a.position(Kind::Node, 7001)], [Some(1), None]);
+        assert_eq!([a.port(Kind::Node), a.port(Kind::Sentinel)], [7000, 26379]);
+        assert_eq!((b.position(Kind::Node, 7001), b.port(Kind::Node)), (Some(3), 6379), "it has two nodes");
+        assert!(both.contains("TANIST_GROUP and TANIST_TOPOLOGY are both set"), "{both}");
+    }
+
+    #[test]
+    fn password_is_read_from_a_file() {
+        let path = tempfile::NamedTempFile::new().unwrap().into_temp_path();
+        std::fs::write(&path, "a b\n").unwrap();
+        let read = group(&[("TANIST_PASSWORD_FILE", path.to_str().unwrap())]).unwrap();
+        std::fs::remove_file(&path).unwrap();
+        assert_eq!(read.password.as_deref(), Some("a b"));
+        let error = group(&[("TANIST_PASSWORD_FILE", path.to_str().unwrap())]).unwrap_err();
+        assert!(error.to_string().starts_with("TANIST_PASSWORD_FILE: "), "{error}");
+    }
+
+    #[test]
+    fn password_of_redis_cli_is_only_for_clients() {
+        let variables = |name: &str| match name {
+            "REDISCLI_AUTH" => Some("both".to_owned()),
+            "TANIST_SENTINEL_PASSWORD" => Some("s".to_owned()),
+            _ => None,
+        };
+        let passwords = |group: Group| (group.password, group.sentinel_password);
+        let (both, sentinel) = (Some("both".to_owned()), Some("s".to_owned()));
+        assert_eq!(passwords(Group::read(&variables).unwrap()), (None, sentinel.clone()));
+        assert_eq!(passwords(Group::read_for_client(&variables).unwrap()), (both, sentinel));
+    }
+
+    #[test]
+    fn sentinels_without_state_do_not_outvote_others() {
+        let group = group(&[("TANIST_NODES", "a,b")]).unwrap();
+        let (a, b) = (Some(Endpoint::new("a", 6379)), Some(Endpoint::new("b", 6379)));
+        assert_eq!(group.choose([(a.clone(), 1), (b.clone(), 1), (None, 3)].into()), b);
+        assert_eq!(group.choose([(a.clone(), 2), (b, 1)].into()), a);
+        assert_eq!(group.choose([(None, 3)].into()), None);
+    }
+}

@@ -1,0 +1,95 @@
+//! The host on which a command runs: its addresses and its systemd services.
+
+use std::io;
+use std::net::{IpAddr, Ipv6Addr, ToSocketAddrs, UdpSocket};
+use std::process::Command;
+
+use anyhow::{Context, Result, bail};
+use tanist_topology::Endpoint;
+
+/// Returns the addresses of a host name; empty if it has none.
+pub(crate) fn addresses(host: &str) -> Vec<IpAddr> {
+    (host, 0).to_socket_addrs().into_iter().flatten().map(|address| address.ip()).collect()
+}
+
+/// Whether the name or address belongs to this host.
+pub(crate) fn is_local(host: &str) -> bool {
+    addresses(host).into_iter().any(|ip| ip.is_loopback() || sends_from(ip).is_ok_and(|source| source == ip))
+}
+
+/// Returns the source address of packets to `ip`, which is `ip` only if this host has it. No packet is sent. A successful `bind`
+/// proves nothing, because `ip_nonlocal_bind` allows every address.
+fn sends_from(ip: IpAddr) -> io::Result<IpAddr> {
+    // IPv4 would choose the first address of the interface, and has no route from a foreign one. IPv6 has such a route, but
+    // chooses the destination itself if it can.
+    let socket = UdpSocket::bind((if ip.is_ipv4() { ip } else { Ipv6Addr::UNSPECIFIED.into() }, 0))?;
+    socket.connect((ip, socket.local_addr()?.port()))?;
+    Ok(socket.local_addr()?.ip())
+}
+
+/// Whether this is a loopback address, also with the `-` of `bind`.
+pub(crate) fn is_loopback(address: &str) -> bool {
+    address.trim_start_matches('-').parse().is_ok_and(|ip: IpAddr| ip.is_loopback())
+}
+
+/// Whether two names or addresses have an address in common.
+pub(crate) fn is_same(a: &str, b: &str) -> bool {
+    if a.eq_ignore_ascii_case(b) {
+        return true;
+    }
+    let of_a = addresses(a);
+    addresses(b).iter().any(|ip| of_a.contains(ip))
+}
+
+/// Whether both are the address of one member, possibly once by name.
+pub(crate) fn is_same_member(a: &Endpoint, b: &Endpoint) -> bool {
+    a.port == b.port && is_same(&a.host, &b.host)
+}
+
+/// Runs `systemctl`.
+pub(crate) fn systemctl(args: &[&str]) -> Result<()> {
+    let output = Command::new("systemctl").args(args).output().context("cannot run systemctl")?;
+    if !output.status.success() {
+        bail!("systemctl {}: {}", args.join(" "), String::from_utf8_lossy(&output.stderr).trim());
+    }
+    Ok(())
+}
+
+/// Returns the service of the package that runs this process, if one does.
+pub(crate) fn service_of(pid: u32) -> Option<String> {
+    service_in(&std::fs::read_to_string(format!("/proc/{pid}/cgroup")).ok()?)
+}
+
+fn service_in(control_groups: &str) -> Option<String> {
+    let is_ours = |name: &&str| {
+        let kind = name.strip_suffix(".service").and_then(|name| name.split('@').next());
+        matches!(kind, Some("tanist-server" | "tanist-sentinel"))
+    };
+    control_groups.lines().filter_map(|line| line.rsplit('/').next()).find(is_ours).map(str::to_owned)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn own_host_is_recognized() {
+        assert!(is_local("127.0.0.1") && is_local("localhost"));
+        assert!(!is_local("192.0.2.1"), "an address for documentation");
+        assert!(is_same("localhost", "127.0.0.1") && !is_same("127.0.0.2", "127.0.0.1"));
+    }
+
+    #[test]
+    fn loopback_addresses_of_bind_are_recognized() {
+        assert!(["127.0.0.1", "-::1"].into_iter().all(is_loopback));
+        assert!(!["*", "-::*", "10.0.0.1"].into_iter().any(is_loopback));
+    }
+
+    #[test]
+    fn only_services_of_the_package_are_found() {
+        let second = "0::/system.slice/system-tanist\\x2dserver.slice/tanist-server@second.service\n";
+        assert_eq!(service_in(second).as_deref(), Some("tanist-server@second.service"));
+        assert_eq!(service_in("0::/system.slice/ssh.service\n"), None);
+        assert_eq!(service_in("0::/system.slice/tanist-backup.service\n"), None);
+    }
+}

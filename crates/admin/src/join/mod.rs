@@ -1,0 +1,205 @@
+//! `tanist join`: makes the node and the sentinel of this host members of a group.
+//!
+//! Everything is checked before the first change: `survey` asks the hosts, `plan` finds the group and its primary, `past`
+//! protects the data of this host, and `settings` compares the nodes. Then `service` starts the sentinel, and `node` and
+//! `sentinel` configure the two processes with commands. Those save the changes in their configuration files themselves. Each
+//! step can be repeated.
+
+mod login;
+mod node;
+mod past;
+mod plan;
+mod probe;
+#[cfg(test)]
+mod scene;
+mod sentinel;
+mod sentinel_file;
+mod service;
+mod settings;
+mod survey;
+
+use std::fmt::Display;
+
+use anyhow::{Context, Result, bail};
+use clap::Args;
+use tanist_topology::{Endpoint, Kind, Topology, VALID_NAME, is_valid_name};
+
+use self::login::{Login, Logins};
+use self::node::LocalNode;
+use self::plan::{Origin, Plan};
+use self::sentinel::LocalSentinel;
+use self::service::Service;
+use self::settings::Settings;
+use self::survey::Survey;
+use crate::account::Users;
+use crate::client::TlsOptions;
+use crate::environment::Group;
+use crate::host;
+use crate::output::{print_result, print_stderr};
+use crate::suggest::Access;
+
+/// Make the node and the sentinel of this host members of a group
+///
+/// Run it with the same list on every host, in any order. A running group keeps its name and its primary, and the node receives
+/// its data, users and settings. In a new group, the first host of the list has the primary. Everything is checked before the
+/// first change, and the command can be repeated.
+///
+/// The password of the nodes is read from TANIST_PASSWORD or REDISCLI_AUTH. It also protects the sentinel, which then names the
+/// primary to any client but accepts changes only with the password. With TANIST_SENTINEL_PASSWORD, the sentinels of a new group
+/// have that password and require it from all clients.
+#[derive(Args, Debug)]
+pub struct Join {
+    /// All hosts of the group, with this one, as addresses or names
+    #[arg(required = true)]
+    hosts: Vec<String>,
+    /// Name of the group [default: TANIST_GROUP, that of the running group, or mymaster]
+    #[arg(long)]
+    name: Option<String>,
+    /// Fail instead of beginning a new group; use it on a host that was reinstalled
+    #[arg(long)]
+    existing: bool,
+    /// Replace the data of this host's node with that of the group
+    #[arg(long)]
+    discard_data: bool,
+    /// Do not copy the users and settings of the group's nodes
+    #[arg(long)]
+    own_settings: bool,
+    /// Port of the sentinels [default: that in /etc/tanist/sentinel.conf, or that of the running group]
+    #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1..))]
+    sentinel_port: Option<u16>,
+    #[command(flatten)]
+    users: Users,
+    #[command(flatten)]
+    tls: TlsOptions,
+}
+
+fn warn(text: impl Display) {
+    print_stderr(format_args!("warning: {text}"));
+}
+
+impl Join {
+    /// Returns when the node has the data of the group, or is its primary.
+    pub fn execute(&self) -> Result<()> {
+        self.tls.apply()?;
+        let (group, mut logins) = self.group()?;
+        group.use_tls()?;
+        let (plan, mut node, sentinel, mut settings, mut survey) =
+            self.check(&group, &mut logins).context("nothing was changed")?;
+        plan.founding_warning().into_iter().for_each(warn);
+        let mut sentinel = sentinel.start(&plan, &logins)?;
+        node.configure(&plan, &mut settings)?;
+        if !plan.follows() && !self.own_settings {
+            node.share_settings(&plan, &mut survey)?;
+        }
+        sentinel.monitor(&plan, &logins.node)?;
+        settings.report()?;
+        if plan.hosts < 3 {
+            print_stderr(
+                "warning: with fewer than three hosts, no failover is possible when one is lost, because the remaining \
+                 sentinels are no majority. Add a third host",
+            );
+        }
+        if !plan.follows() {
+            return Ok(print_result(format_args!("this host has the primary of {}", plan.name))?);
+        }
+        let state =
+            if node.await_data(&plan, &survey)? { "has its data" } else { "waits for it: no reply yet" };
+        Ok(print_result(format_args!("this host has a replica of {} and {state}", plan.primary))?)
+    }
+
+    fn check(
+        &self,
+        group: &Group,
+        logins: &mut Logins,
+    ) -> Result<(Plan, LocalNode, LocalSentinel, Settings, Survey)> {
+        let this = this_host(&group.topology)?;
+        // The certificate of this host need not name its loopback address.
+        tanist_runtime::tls::note_host_name([127, 0, 0, 1].into(), &this.host);
+        let mut node = LocalNode::find(&this, logins)?;
+        let service = Service::find(self.sentinel_port, logins)?;
+        let mut survey = Survey::of(&group.topology.nodes, &this, &service, logins)?;
+        // A primary that accepts writes must not seem to be behind its replicas.
+        node.read_state()?;
+        let access = Access { users: self.users.clone(), tls: self.tls.clone(), ..Access::default() };
+        let plan = Plan::new(group, &this, &node.state, &mut survey, &logins.node, &access)?;
+        if self.existing && plan.origin != Origin::Existing {
+            bail!(
+                "no group was found on these hosts. Start the services of the hosts that have its data, wait until one has the \
+                 primary, and try again"
+            );
+        }
+        if plan.follows() {
+            node.require_no_other_group(&plan, &survey)?;
+            node.check_data(&plan, &survey, self.discard_data)?;
+        }
+        if let Some(primary) = survey.model(&plan).filter(|_| plan.is_primary_up) {
+            node.check_membership(&plan, &mut primary.client)?;
+        }
+        let mut settings = Settings::default();
+        if let Some(model) = survey.model(&plan).filter(|_| plan.follows() && !self.own_settings) {
+            settings = Settings::compare(&mut model.client, &model.address, &mut node.client)
+                .context("to join without the users and settings of the group, add --own-settings")?;
+        }
+        let sentinel = LocalSentinel::prepare(service, &plan, &group.topology.nodes, &mut survey)?;
+        Ok((plan, node, sentinel, settings, survey))
+    }
+
+    fn group(&self) -> Result<(Group, Logins)> {
+        let hosts = self.hosts.join(" ");
+        let variable = |name: &str| match name {
+            "TANIST_NODES" => Some(hosts.clone()),
+            "TANIST_GROUP" if self.name.is_some() => self.name.clone(),
+            "TANIST_SENTINELS" | "TANIST_TOPOLOGY" => None,
+            _ => std::env::var(name).ok(),
+        };
+        let group = Group::read(&variable)?;
+        if !is_valid_name(self.name.as_ref().unwrap_or(&group.topology.name)) {
+            bail!("invalid name of the group: {VALID_NAME}");
+        }
+        let of_cli = variable("REDISCLI_AUTH").filter(|password| !password.is_empty());
+        let Some(node) = group.password.clone().or(of_cli.clone()) else {
+            bail!("the nodes of a group need a password: set TANIST_PASSWORD to the same one on every host");
+        };
+        let login = |kind, password: &String| Login {
+            user: self.users.account(kind, &group).user,
+            password: password.clone(),
+        };
+        let logins = Logins {
+            node: login(Kind::Node, &node),
+            sentinel: login(Kind::Sentinel, group.sentinel_password.as_ref().unwrap_or(&node)),
+            is_separate: group.sentinel_password.is_some(),
+            former: of_cli.filter(|former| *former != node),
+        };
+        Ok((group, logins))
+    }
+}
+
+/// Returns the node of this host in the list.
+fn this_host(topology: &Topology) -> Result<Endpoint> {
+    let nodes = &topology.nodes;
+    if let Some(unknown) = nodes.iter().find(|node| host::addresses(&node.host).is_empty()) {
+        bail!(
+            "the name {} has no address, so a group on that host would not be found. Correct the name, or add it to DNS or \
+             /etc/hosts. If that host does not exist yet, leave it out; it can join later",
+            unknown.host
+        );
+    }
+    for (i, node) in nodes.iter().enumerate() {
+        if let Some(same) = nodes[..i].iter().find(|other| host::is_same_member(other, node)) {
+            bail!("{} and {} are the same host; list each host once", same.host, node.host);
+        }
+    }
+    let is_mixed = |node: &&Endpoint| host::is_loopback(&node.host) || node.host == "localhost";
+    if let Some(node) = nodes.iter().find(is_mixed).filter(|_| nodes.iter().any(|n| !host::is_local(&n.host)))
+    {
+        bail!(
+            "the other hosts cannot reach this one as {}; list it with its address in the network",
+            node.host
+        );
+    }
+    let this = nodes.iter().find(|node| host::is_local(&node.host));
+    this.cloned().with_context(|| {
+        let hosts: Vec<&str> = nodes.iter().map(|node| node.host.as_str()).collect();
+        format!("none of the hosts is this one: {} is no address of it", hosts.join(", "))
+    })
+}

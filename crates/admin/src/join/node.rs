@@ -1,0 +1,289 @@
+//! Checks and configures the node of this host.
+
+use std::io::ErrorKind;
+use std::net::IpAddr;
+use std::path::Path;
+use std::thread::sleep;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, bail};
+use rustix::fs::Access;
+use tanist_protocol::{Address, NodeStatus, Request};
+use tanist_topology::{Configuration, Endpoint, Kind};
+
+use super::login::{self, Login, Logins};
+use super::past::Past;
+use super::plan::Plan;
+use super::settings::Settings;
+use super::survey::{self, NodeState, Presence, Survey};
+use super::warn;
+use crate::client::{self, Client, Fields, Lookup, fields};
+use crate::diagnosis::QuorumMember;
+use crate::output::print_result;
+use crate::{host, local_node, sentinels};
+
+/// Time limit of a reply; some wait for the disk.
+pub(super) const REPLY_TIMEOUT: Duration = Duration::from_secs(30);
+/// The first copy of the data may make no progress for this long.
+const SYNC_TIMEOUT: Duration = Duration::from_secs(60);
+/// Quorum commit has at most this many members.
+const MAX_MEMBERS: usize = 5;
+
+pub(super) struct LocalNode {
+    pub(super) client: Client,
+    pub(super) state: NodeState,
+    login: Login,
+    past: Past,
+}
+
+/// Fails unless the process is Tanist's and can save its configuration.
+pub(super) fn require_tanist(process: &mut Client, what: &str) -> Result<()> {
+    let info = process.info("server")?;
+    if !info.contains_key("tanist_version") {
+        bail!("the {what} on this host is Redis or Valkey. Stop it first, and start Tanist's with systemctl");
+    }
+    let file = Path::new(info.text("config_file"));
+    if file.as_os_str().is_empty() {
+        bail!(
+            "the {what} on this host has no configuration file, so the changes would be lost when it restarts"
+        );
+    }
+    if rustix::fs::access(file, Access::WRITE_OK) == Err(rustix::io::Errno::ROFS) {
+        bail!("{} is read-only, so the changes would be lost when the {what} restarts", file.display());
+    }
+    Ok(())
+}
+
+fn setting(node: &mut Client, name: &str) -> Result<String> {
+    Ok(fields(&node.request(&["CONFIG", "GET", name])?).text(name).to_owned())
+}
+
+fn save(node: &mut Client) -> Result<()> {
+    if !setting(node, "aclfile")?.is_empty() {
+        node.request(&["ACL", "SAVE"]).context("the node cannot save its users")?;
+    }
+    node.request(&["CONFIG", "REWRITE"]).context("the node cannot save its configuration")?;
+    Ok(())
+}
+
+impl LocalNode {
+    pub(super) fn find(this: &Endpoint, logins: &Logins) -> Result<LocalNode> {
+        let explain = |e| survey::explain(e, "the node on this host", "REDISCLI_AUTH");
+        let (all, own) = (local_node::addresses(this.port), host::addresses(&this.host));
+        let address = all
+            .iter()
+            .find(|at| own.contains(&at.ip()))
+            .or(all.iter().find(|at| at.ip().is_loopback()))
+            .with_context(|| {
+                format!("the node on this host listens on {}; add {} to its `bind`", all[0], this.host)
+            })?;
+        // The certificate of this host need not name that address.
+        tanist_runtime::tls::note_host_name(address.ip(), &this.host);
+        let mut client = match local_node::connect(*address) {
+            Err(e) if e.kind() == ErrorKind::ConnectionRefused => {
+                bail!("the node on this host does not reply; start it with 'systemctl start tanist-server'")
+            }
+            client => client.map_err(|e| explain(e.into()))?,
+        };
+        client.set_timeout(Some(REPLY_TIMEOUT))?;
+        let is_open = client.call(&["PING"]).map_err(|e| explain(e.into()))?.as_error().is_none();
+        login::send_any(&logins.local(&logins.node), &mut client).map_err(|e| explain(e.into()))?;
+        require_tanist(&mut client, "node")?;
+        if client::tls().is_some() && setting(&mut client, "tls-replication")? != "yes" {
+            bail!(
+                "the node on this host would replicate without TLS. Add `tls-replication yes` to its configuration"
+            );
+        }
+        let state = NodeState { is_open, ..NodeState::default() };
+        Ok(LocalNode { client, state, login: logins.node.clone(), past: Past::Nothing })
+    }
+
+    pub(super) fn read_state(&mut self) -> Result<()> {
+        self.state = NodeState { is_open: self.state.is_open, ..NodeState::read(&mut self.client)? };
+        Ok(())
+    }
+
+    /// Fails if the node is part of another running group. That group would follow it to the data and the epoch of this one.
+    pub(super) fn require_no_other_group(&self, plan: &Plan, survey: &Survey) -> Result<()> {
+        let own = &self.state;
+        if survey.node(&plan.primary).is_some_and(|primary| own.shares_log_with(&primary.state)) {
+            return Ok(());
+        }
+        let remedy = "Run `tanist leave` on this host, start tanist-server again, and repeat this command";
+        // The link of a node that has just started is not up yet.
+        let is_live =
+            |at| own.is_linked || own.has_data && matches!(survey::connect(at), Ok(Presence::Found(_)));
+        let mut monitored = survey.is_temporarys.iter().filter_map(sentinels::endpoint);
+        match &own.follows {
+            Some(at) if !plan.is_in_group(at, survey) && is_live(at) => bail!(
+                "the node on this host is a replica of {at}, which runs and is not in the group of {}. {remedy}. If no \
+                 sentinel monitors {at}, send `TANIST RESTORE FROM {} 0` to the node \
+                 instead, which detaches it",
+                plan.primary,
+                at.host
+            ),
+            None if own.has_replicas && monitored.any(|at| host::is_same_member(&at, &plan.this)) => bail!(
+                "the node on this host is the primary of another group than that of {}, and its replicas would lose their \
+                 data. {remedy}",
+                plan.primary
+            ),
+            _ => Ok(()),
+        }
+    }
+
+    /// Fails if the node has data that is not the group's and may not be discarded; a replica loses its own.
+    pub(super) fn check_data(&mut self, plan: &Plan, survey: &Survey, may_discard: bool) -> Result<()> {
+        self.past = Past::of(&self.state, plan, survey, may_discard)?;
+        Ok(())
+    }
+
+    /// Finds out whether the node is a member of the group's quorum commit, which keeps its identity, or a former one.
+    pub(super) fn check_membership(&mut self, plan: &Plan, primary: &mut Client) -> Result<()> {
+        let id = self.id()?;
+        let lists_it = |info: &Fields| QuorumMember::all(info).iter().any(|member| member.id == id);
+        let own = self.client.info("replication")?;
+        // A former member that follows a replica has received its own removal.
+        let must_move = !QuorumMember::all(&own).is_empty() && !self.state.is_replica_of(&plan.primary);
+        if lists_it(&primary.info("replication")?) {
+            self.past = Past::Nothing;
+        } else if lists_it(&own) || must_move {
+            self.past = Past::Identity;
+        }
+        Ok(())
+    }
+
+    fn id(&mut self) -> Result<String> {
+        let status = NodeStatus::parse(&self.client.request(&Request::Status.words())?);
+        Ok(status.map(|status| status.node_id.to_string()).unwrap_or_default())
+    }
+
+    pub(super) fn configure(&mut self, plan: &Plan, settings: &mut Settings) -> Result<()> {
+        let (node, password) = (&mut self.client, self.login.password.as_str());
+        // The password comes first, so that the node is never open to other hosts without one. A node that accepts it keeps its
+        // other passwords.
+        let needs_password = match self.login.user {
+            Some(_) => self.state.is_open && !settings.has_user("default"),
+            None => self.state.is_open || self.login.send(node).is_err(),
+        };
+        if needs_password {
+            // An unchanged value has no effect, although the user may have other passwords by now.
+            node.request(&["ACL", "SETUSER", "default", "resetpass", &format!(">{password}")])?;
+            node.request(&["CONFIG", "SET", "requirepass", password])?;
+        }
+        self.login.establish(node)?;
+        match &settings.replication_user {
+            Some((user, password)) => node.configure(config(plan).node_login(user, password))?,
+            None if setting(node, "masteruser")?.is_empty() => {
+                let user = self.login.user.as_deref().unwrap_or_default();
+                node.configure(config(plan).node_login(user, password))?
+            }
+            None => {}
+        }
+        settings.apply(node)?;
+        if plan.this.host.parse::<IpAddr>().is_err() {
+            node.configure(config(plan).announce(&plan.this.host, None))?;
+        }
+        let Endpoint { host, port } = &plan.primary;
+        if self.past == Past::Data {
+            node.request(&["FLUSHALL"]).context("FLUSHALL")?;
+        }
+        if self.past != Past::Nothing {
+            node.request(&Request::Restore(Some(Address { host: host.clone(), port: *port })).words())?;
+        } else if plan.follows()
+            && !self.state.follows.as_ref().is_some_and(|at| host::is_same_member(at, &plan.primary))
+        {
+            node.configure(config(plan).follow(&plan.primary)).context("REPLICAOF")?;
+        } else if !plan.follows() && (self.state.follows.is_some() || self.state.detached_from.is_some()) {
+            node.request(&["REPLICAOF", "NO", "ONE"]).context("REPLICAOF")?;
+        }
+        // This comes after the role, or former replicas could copy an empty primary at this address.
+        if setting(node, "bind")?.split(' ').all(host::is_loopback) {
+            node.request(&["CONFIG", "SET", "bind", "* -::*"])?;
+        }
+        save(node)
+    }
+
+    /// On the primary: copies its users and settings to the replicas that have joined before it, and reports what others lack.
+    pub(super) fn share_settings(&mut self, plan: &Plan, survey: &mut Survey) -> Result<()> {
+        for replica in survey.nodes.iter_mut().filter(|node| node.state.is_replica_of(&plan.this)) {
+            let (address, client) = (&replica.address, &mut replica.client);
+            let is_waiting = !replica.state.has_data && !self.state.has_replicas;
+            let mut share = || -> Result<Option<String>> {
+                client.set_timeout(Some(REPLY_TIMEOUT))?;
+                if !client.info("server")?.contains_key("tanist_version") {
+                    return Ok(None);
+                }
+                let mut settings = Settings::compare(&mut self.client, &plan.this, client)?;
+                if is_waiting {
+                    settings.apply(client)?;
+                    if let Some((user, password)) = &settings.replication_user {
+                        client.configure(config(plan).node_login(user, password))?;
+                    }
+                    save(client)?;
+                }
+                settings.warnings.iter().for_each(|warning| warn(format_args!("on {address}, {warning}")));
+                Ok(settings.summary())
+            };
+            match share() {
+                Ok(None) => {}
+                Ok(Some(copied)) if is_waiting => {
+                    print_result(format_args!("copied to {address}: {copied}"))?
+                }
+                Ok(Some(lacking)) => warn(format_args!(
+                    "{address} differs in {lacking}. Repeat this command on that host to copy them"
+                )),
+                Err(e) => warn(format_args!(
+                    "{address} may lack users and settings of this node. Repeat this command on that host: {e:#}"
+                )),
+            }
+        }
+        Ok(())
+    }
+
+    /// Waits until the replica has the data and, with quorum commit, counts. Returns `false` at once if the primary has not
+    /// joined yet.
+    pub(super) fn await_data(&mut self, plan: &Plan, survey: &Survey) -> Result<bool> {
+        let (mut progress, mut since) = ((0, 0), Instant::now());
+        loop {
+            let info = self.client.info("default")?;
+            let (members, id) = (QuorumMember::all(&info), self.id()?);
+            let counts = members.is_empty()
+                || members.len() >= MAX_MEMBERS
+                || members.iter().any(|member| member.id == id);
+            let is_up = info.text("master_link_status") == "up";
+            let followed =
+                Endpoint::new(info.text("master_host"), info.text("master_port").parse().unwrap_or(0));
+            if is_up && !plan.is_in_group(&followed, survey) {
+                bail!(
+                    "a sentinel has made the node a replica of {followed} instead of {}. After a failover, repeat this \
+                     command. If that primary belongs to another group, remove this host from that group first",
+                    plan.primary
+                );
+            }
+            if is_up && counts {
+                // The group's quorum commit has arrived with the data.
+                return save(&mut self.client).map(|()| true);
+            }
+            if !plan.is_primary_up {
+                return Ok(is_up);
+            }
+            let now = (info.number("master_sync_read_bytes"), info.number("loading_loaded_bytes"));
+            if now.0 > progress.0 || now.1 > progress.1 {
+                (progress, since) = ((now.0.max(progress.0), now.1.max(progress.1)), Instant::now());
+            }
+            if since.elapsed() > SYNC_TIMEOUT {
+                let lack =
+                    if is_up { "does not count for quorum commit" } else { "has not received the data" };
+                bail!(
+                    "the node is a replica of {}, but {lack} yet. Its log has the reason; you can repeat the command",
+                    plan.primary
+                );
+            }
+            sleep(Duration::from_millis(50));
+        }
+    }
+}
+
+fn config(plan: &Plan) -> Configuration {
+    Configuration::new(Kind::Node, &plan.name)
+}

@@ -1,0 +1,101 @@
+//! Decides whether the node of this host may become a replica, which replaces its data, and what it must discard first.
+
+use anyhow::{Result, bail};
+use tanist_topology::Endpoint;
+
+use super::plan::{Origin, Plan};
+use super::survey::{NodeState, Survey};
+
+/// What the node must discard before it follows the primary.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Past {
+    Nothing,
+    /// It has left this group or comes from another one. It must not vote with what it has stored about that time.
+    Identity,
+    /// Its identity and, at once, its data: the primary has not joined yet, and that host would take the data for the group's.
+    Data,
+}
+
+impl Past {
+    /// Fails if the node has data that is not the group's and may not be discarded.
+    pub(super) fn of(own: &NodeState, plan: &Plan, survey: &Survey, may_discard: bool) -> Result<Past> {
+        let NodeState { follows, detached_from, has_data, has_replicas, .. } = own;
+        let primary = survey.node(&plan.primary).map(|node| &node.state);
+        let is_awaited = plan.origin == Origin::Awaited;
+        if follows.as_ref().is_some_and(|at| plan.is_in_group(at, survey)) {
+            // The address proves nothing: a reinstalled host may have begun a new group there.
+            let copies_it = own.is_replica_of(&plan.primary) && (own.is_linked || own.is_syncing);
+            if !has_data || copies_it || primary.is_none_or(|primary| own.shares_log_with(primary)) {
+                return Ok(Past::Nothing);
+            }
+            if !may_discard {
+                bail!(
+                    "the node on this host has data that it has not received from the present primary {}. If that node has \
+                     begun a new group after a reinstallation, this may be the last copy: make a backup of it. Use \
+                     --discard-data if it is not needed",
+                    plan.primary
+                );
+            }
+        }
+        // An empty group at the same addresses is probably a new one.
+        let returns = primary.map_or(!is_awaited, |primary| primary.has_data)
+            && detached_from
+                .as_ref()
+                .is_some_and(|host| plan.is_in_group(&Endpoint::new(host, plan.primary.port), survey));
+        if *has_data && !returns && !may_discard {
+            bail!(
+                "the node on this host has data, which it would replace with that of the group. Use --discard-data if it is \
+                 not needed"
+            );
+        }
+        Ok(if *has_data && is_awaited && follows.is_none() && detached_from.is_none() && !has_replicas {
+            Past::Data
+        } else if may_discard || detached_from.is_some() {
+            Past::Identity
+        } else {
+            Past::Nothing
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::scene::Scene;
+    use super::*;
+
+    #[test]
+    fn only_data_of_the_group_is_replaced_without_consent() {
+        use Past::{Data, Identity, Nothing};
+        // The results without and with --discard-data; `None` is a refusal.
+        let cases = [
+            ("3 open; 1 log=a replicas", Some(Nothing), Identity),
+            ("3 log=b; 1 log=a replicas", None, Identity),
+            ("3 log=b", None, Data),
+            // Members repeat the command.
+            ("3 of=1 log=a; 1 log=a", Some(Nothing), Nothing),
+            ("3 of=1 log=a; 1 log=b after=a", Some(Nothing), Nothing),
+            ("3 of=1 log=a syncing; 1 log=c", Some(Nothing), Nothing),
+            ("3 of=2 log=a; 2 of=1 log=a; 1 log=a", Some(Nothing), Nothing),
+            ("3 of=1 log=a; view 1 replicas=2", Some(Nothing), Nothing),
+            // The host of the primary has begun a new group.
+            ("3 of=1 log=a; 1 log=new", None, Identity),
+            ("3 of=1 log=a; 1", None, Identity),
+            ("3 of=2 log=a linked; 2 of=1 log=a; 1 log=new", None, Identity),
+            // It follows a listed node that is not in the group.
+            ("3 of=2 log=b; 2 log=b; 1 log=a; view 1 seen", None, Identity),
+            // It has left.
+            ("3 left=1 log=a; 1 log=c replicas", Some(Identity), Identity),
+            ("3 left=2 log=a; 2 of=1 log=c; 1 log=c", Some(Identity), Identity),
+            ("3 left=2 log=a; 2 log=a; 1 log=c; view 1 seen", None, Identity),
+            ("3 left=1 log=a; 1 replicas", None, Identity),
+            ("3 left=1 log=a", None, Identity),
+        ];
+        for (text, plain, discarding) in cases {
+            let mut scene = Scene::of(text);
+            let plan = scene.plan().unwrap();
+            let results =
+                [false, true].map(|discard| Past::of(&scene.own, &plan, &scene.survey, discard).ok());
+            assert_eq!(results, [plain, Some(discarding)], "{text}");
+        }
+    }
+}

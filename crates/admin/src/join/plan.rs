@@ -1,0 +1,335 @@
+//! Decides which group this host joins and which node is its primary. A new group begins only if the hosts show none.
+
+use std::collections::BTreeSet;
+
+use anyhow::{Result, bail};
+use tanist_topology::{DEFAULT_NAME, Endpoint};
+
+use super::login::Login;
+use super::survey::{NodeState, Survey, is_unconfirmed};
+use crate::client::{Fields, Lookup};
+use crate::environment::Group;
+use crate::host::{self, is_same_member};
+use crate::sentinels;
+use crate::suggest::Access;
+
+/// The group after the command.
+#[derive(Debug)]
+pub(super) struct Plan {
+    pub(super) name: String,
+    /// The node of this host.
+    pub(super) this: Endpoint,
+    pub(super) primary: Endpoint,
+    /// Whether the primary has replied, if it is on another host.
+    pub(super) is_primary_up: bool,
+    pub(super) origin: Origin,
+    /// Number of hosts.
+    pub(super) hosts: usize,
+    /// Whether members are known by host names.
+    pub(super) uses_names: bool,
+}
+
+/// Where the group comes from.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Origin {
+    /// Its primary runs, or has run.
+    Existing,
+    /// It is new, and the host of its primary has not joined yet.
+    Awaited,
+    /// It begins with the node of this host. The nodes of the `silent` hosts may be stopped members of an earlier group.
+    Founded { silent: Vec<String> },
+}
+
+impl Plan {
+    /// `access` has the options for suggested commands.
+    pub(super) fn new(
+        group: &Group,
+        this: &Endpoint,
+        own: &NodeState,
+        survey: &mut Survey,
+        login: &Login,
+        access: &Access,
+    ) -> Result<Plan> {
+        let listed = &group.topology.nodes;
+        let nodes = |survey: &Survey| -> Vec<(Endpoint, NodeState)> {
+            let others = survey.nodes.iter().map(|node| (node.address.clone(), node.state.clone()));
+            others.chain([(this.clone(), own.clone())]).collect()
+        };
+        let name = name(group.given_name(), listed, &nodes(survey), &survey.groups)?;
+        let mut views: Vec<Fields> =
+            survey.groups.iter().filter(|group| group.text("name") == name).cloned().collect();
+        // The group may have another address of this host than the list.
+        let is_listed = |at: &Endpoint| listed.iter().any(|node| is_same_member(node, at));
+        let is_this = |at: &Endpoint| {
+            is_same_member(at, this) || !is_listed(at) && at.port == this.port && host::is_local(&at.host)
+        };
+        let mut mistyped = unconfirmed_primaries(&nodes(survey), &views);
+        mistyped.retain(|at| !is_listed(at) && !is_this(at));
+        mistyped.iter().try_for_each(|at| survey.include(at, login))?;
+        mistyped.retain(|at| survey.node(at).is_none());
+        survey.unknown.retain(|(at, _)| !mistyped.contains(at));
+        views.retain(|view| sentinels::endpoint(view).is_none_or(|at| !mistyped.contains(&at)));
+        let nodes = |survey: &Survey| without_primaries(nodes(survey), &mistyped);
+
+        let known = views.iter().map(|view| view.number("num-other-sentinels") + 1).max();
+        // A host that was joined alone by mistake has an empty group of the same name.
+        let is_empty = |at: Endpoint| {
+            nodes(survey).iter().any(|(other, state)| is_same_member(other, &at) && !state.has_data)
+        };
+        let rank =
+            |view: &&Fields| (!sentinels::endpoint(view).is_some_and(is_empty), view.number("config-epoch"));
+        let named = views.iter().max_by_key(rank).and_then(sentinels::endpoint);
+        let is_named = named.is_some();
+        let mut primary = named.map_or_else(|| primary_without_sentinels(listed, &nodes(survey)), Ok)?;
+        let mut origin = Origin::Existing;
+        if is_this(&primary) {
+            primary = this.clone();
+            let members = survey.sentinels.iter_mut().filter(|sentinel| sentinel.group(&name).is_some());
+            let lists = members
+                .filter_map(|sentinel| sentinels::members(&mut sentinel.client, "REPLICAS", &name).ok());
+            let replicas: BTreeSet<Endpoint> =
+                lists.flatten().filter_map(|replica| sentinels::endpoint(&replica)).collect();
+            let is_member = own.has_replicas
+                || survey.is_temporarys.iter().filter_map(sentinels::endpoint).any(|at| is_this(&at));
+            if !is_member {
+                replicas.iter().filter(|at| !is_this(at)).try_for_each(|at| survey.include(at, login))?;
+            }
+            let other = survey.sentinels.iter().find(|sentinel| sentinel.group(&name).is_some());
+            let access = other.map(|sentinel| Access {
+                sentinel: sentinel.address.to_string(),
+                name: Some(name.clone()),
+                ..access.clone()
+            });
+            let mut others = nodes(survey);
+            let own = others.pop().map(|(_, state)| state).unwrap_or_default();
+            require_fit_primary(&name, &own, &others, access.as_ref())?;
+            if !is_member {
+                require_replies(&survey.unknown)?;
+            }
+            // A node without a password has not joined, even if the sentinel beside it has.
+            let has_joined = own.has_replicas || is_member && !own.is_open;
+            // If a replica has data, the node here has its writes.
+            if !has_joined && !others.iter().any(|(_, state)| state.has_data && state.follows.is_some()) {
+                let replying = others.iter().filter(|(_, state)| state.follows.is_some()).count();
+                let of_this =
+                    views.iter().filter(|view| sentinels::endpoint(view).is_some_and(|at| is_this(&at)));
+                require_known_replicas(&name, of_this, replying)?;
+                let silent = listed.iter().filter(|at| *at != this && survey.node(at).is_none());
+                origin = Origin::Founded { silent: silent.map(|at| at.host.clone()).collect() };
+            }
+        } else {
+            survey.include(&primary, login)?;
+            if is_named && survey.node(&primary).is_some_and(|node| node.state.is_replica_of(this)) {
+                bail!(
+                    "a sentinel names {primary} as the primary of {name}, but that node is a replica of this host's. Try again \
+                     when the sentinels agree"
+                );
+            }
+            if !is_named && survey.node(&primary).is_none_or(|node| !node.state.has_replicas) {
+                require_replies(&survey.unknown)?;
+            }
+        }
+        let is_primary_up = survey.node(&primary).is_some();
+        // A sentinel would follow that node to the mistyped address, and keep it as a member.
+        if let Some(at) =
+            survey.node(&primary).and_then(|node| mistyped.iter().find(|at| node.state.is_replica_of(at)))
+        {
+            bail!(
+                "{primary} waits for the primary {at}, which is not in the list. Run this command on that node's host first"
+            );
+        }
+        if primary != *this && !is_primary_up && unconfirmed(&primary, &nodes(survey), &views) {
+            origin = Origin::Awaited;
+        }
+        if survey.node(&primary).is_some_and(|node| node.state.is_open) {
+            bail!(
+                "the primary {primary} has no password, and its clients could not use a node that has one. Set requirepass and \
+                 masterauth on all nodes and auth-pass on the sentinels first, or run this command on that host"
+            );
+        }
+        let is_name = |node: &Endpoint| node.host.parse::<std::net::IpAddr>().is_err();
+        Ok(Plan {
+            name,
+            this: this.clone(),
+            is_primary_up,
+            origin,
+            hosts: listed.len().max(known.unwrap_or(0)),
+            uses_names: listed.iter().any(is_name) || is_name(&primary),
+            primary,
+        })
+    }
+
+    /// Whether the node of this host is a replica.
+    pub(super) fn follows(&self) -> bool {
+        self.primary != self.this
+    }
+
+    /// Whether the node at this address is the primary of the group, or replies as one of its replicas.
+    pub(super) fn is_in_group(&self, at: &Endpoint, survey: &Survey) -> bool {
+        is_same_member(at, &self.primary)
+            || survey.node(at).is_some_and(|node| node.state.is_replica_of(&self.primary))
+    }
+
+    /// Returns the warning for a new group that may replace a stopped one.
+    pub(super) fn founding_warning(&self) -> Option<String> {
+        let Origin::Founded { silent } = &self.origin else { return None };
+        (!silent.is_empty()).then(|| {
+            format!(
+                "this host begins a NEW group {}, because no node replies on {}. That is correct for a first installation. If \
+                 those hosts have the data of an earlier group, do not start their services yet: they could replace that data \
+                 with this node's. First stop tanist-sentinel and tanist-server on this host and on any other that has joined \
+                 since. Then start the hosts with the data, wait until one has the primary, start tanist-server here, and \
+                 repeat this command with --existing --discard-data",
+                self.name,
+                silent.join(", ")
+            )
+        })
+    }
+}
+
+/// Whether nothing shows that a primary has ever run at this address: no sentinel has reached it, and no replica has its data.
+fn unconfirmed(primary: &Endpoint, nodes: &[(Endpoint, NodeState)], views: &[Fields]) -> bool {
+    let names_it = |view: &&Fields| sentinels::endpoint(view).is_some_and(|at| is_same_member(&at, primary));
+    views.iter().filter(names_it).all(is_unconfirmed)
+        && !nodes.iter().any(|(_, state)| state.has_data && state.is_replica_of(primary))
+}
+
+/// Returns the primaries that members wait for and have never reached. Such an address may be a mistake in an earlier list.
+fn unconfirmed_primaries(nodes: &[(Endpoint, NodeState)], views: &[Fields]) -> BTreeSet<Endpoint> {
+    let followed = nodes.iter().filter_map(|(_, state)| state.follows.clone());
+    let all = views.iter().filter_map(sentinels::endpoint).chain(followed);
+    all.filter(|primary| unconfirmed(primary, nodes, views)).collect()
+}
+
+/// Returns the nodes as if none followed one of these primaries.
+fn without_primaries(
+    mut nodes: Vec<(Endpoint, NodeState)>,
+    primaries: &BTreeSet<Endpoint>,
+) -> Vec<(Endpoint, NodeState)> {
+    for (_, state) in &mut nodes {
+        state.follows.take_if(|at| primaries.contains(at));
+    }
+    nodes
+}
+
+/// Fails if a member may run although it has not replied. It may have the group's primary or its data.
+fn require_replies(unknown: &[(Endpoint, String)]) -> Result<()> {
+    let Some((member, why)) = unknown.first() else { return Ok(()) };
+    bail!(
+        "{member} {why}, so it may belong to a running group, which would get a second primary. Check the address, the firewall \
+         and that host, and try again. Only if the group is new and that host does not exist yet, leave it out; it can join later"
+    )
+}
+
+/// Fails if a sentinel lists more replicas of this host's node than reply. They are stopped, and would copy the new node.
+fn require_known_replicas<'a>(
+    name: &str,
+    mut views: impl Iterator<Item = &'a Fields>,
+    replying: usize,
+) -> Result<()> {
+    if views.any(|view| view.number("num-slaves") > replying) {
+        bail!(
+            "this host had the primary of {name}, and replicas that may have its data do not reply. They would replace that \
+             data with this node's. Start them, wait for the failover, and try again. If they are gone for good, send \
+             `SENTINEL RESET {name}` to each sentinel first"
+        );
+    }
+    Ok(())
+}
+
+/// Returns the name of the group: the given one, that under which sentinels monitor the listed nodes, or the default.
+fn name(
+    given: Option<&str>,
+    listed: &[Endpoint],
+    nodes: &[(Endpoint, NodeState)],
+    groups: &[Fields],
+) -> Result<String> {
+    let ours: Vec<&Endpoint> =
+        listed.iter().chain(nodes.iter().filter_map(|(_, node)| node.follows.as_ref())).collect();
+    let is_ours = |group: &&Fields| {
+        sentinels::endpoint(group)
+            .is_some_and(|primary| ours.iter().any(|node| is_same_member(node, &primary)))
+    };
+    let all: BTreeSet<&str> = groups.iter().map(|group| group.text("name")).collect();
+    let running: BTreeSet<&str> = groups.iter().filter(is_ours).map(|group| group.text("name")).collect();
+    let list = |names: &BTreeSet<&str>| Vec::from_iter(names.iter().copied()).join(", ");
+    let name = match (given, running.first()) {
+        (Some(given), Some(_)) if !running.contains(given) => {
+            bail!(
+                "these hosts already form the group {}, not {given}. Leave out --name to join it",
+                list(&running)
+            )
+        }
+        (Some(given), _) => given,
+        (None, Some(only)) if running.len() == 1 => only,
+        (None, Some(_)) if running.contains(DEFAULT_NAME) => DEFAULT_NAME,
+        (None, None) if all.is_empty() || all.contains(DEFAULT_NAME) => DEFAULT_NAME,
+        (None, _) => bail!(
+            "the sentinels of these hosts monitor {}; choose the group, or a new one, with --name",
+            list(&all)
+        ),
+    };
+    Ok(name.to_owned())
+}
+
+/// Returns the primary if no sentinel names one: the node that has replicas, else the one with data, else the first one.
+fn primary_without_sentinels(listed: &[Endpoint], nodes: &[(Endpoint, NodeState)]) -> Result<Endpoint> {
+    let state_of =
+        |address: &Endpoint| nodes.iter().find(|(at, _)| is_same_member(at, address)).map(|(_, state)| state);
+    let is_replica = |address: &Endpoint| state_of(address).is_some_and(|state| state.follows.is_some());
+    let primaries = || nodes.iter().filter(|(_, state)| state.follows.is_none());
+    let followed = nodes.iter().filter_map(|(_, state)| state.follows.as_ref()).filter(|at| !is_replica(at));
+    let mut found: Vec<&Endpoint> =
+        followed.chain(primaries().filter(|(_, s)| s.has_replicas).map(|(at, _)| at)).collect();
+    if found.is_empty() {
+        found = primaries().filter(|(_, state)| state.has_data).map(|(at, _)| at).collect();
+        // The first host may have data too, and does not reply before it has joined.
+        if state_of(&listed[0]).is_none_or(|first| first.has_data) {
+            found.clear();
+        }
+    }
+    let Some(first) = found.first() else { return Ok(listed[0].clone()) };
+    if let Some(second) = found.iter().find(|other| !is_same_member(first, other)) {
+        bail!(
+            "{first} and {second} are both primaries. Make one a replica of the other with REPLICAOF, or leave it out"
+        );
+    }
+    Ok(listed.iter().find(|node| is_same_member(node, first)).unwrap_or(first).clone())
+}
+
+/// Fails if the group takes this host for its primary, but the node here is not the one that it knew. `access` is
+/// for a sentinel of another host, if one monitors the group.
+fn require_fit_primary(
+    name: &str,
+    own: &NodeState,
+    nodes: &[(Endpoint, NodeState)],
+    access: Option<&Access>,
+) -> Result<()> {
+    let ahead = nodes.iter().filter(|(_, state)| state.has_data && !own.has_writes_of(state));
+    let ahead = ahead.max_by_key(|(_, state)| (state.end.offset, state.follows.is_none()));
+    match (&own.follows, ahead) {
+        (Some(primary), _) => bail!(
+            "this host should have the primary of {name}, but its node is a replica of {primary}. If a failover is running, try \
+             again afterwards"
+        ),
+        (None, Some((other, state))) if !own.has_replicas && state.follows.is_none() => bail!(
+            "this host would have the primary of {name}, but {other} is a primary with writes that the node here lacks. \
+             To keep them, make the other nodes replicas of {other}, let the sentinels monitor it if there are any, and \
+             list its host first; then try again"
+        ),
+        (None, Some((replica, _))) if !own.has_replicas => bail!(
+            "this host is still the primary of {name}, but its node lacks writes that {replica} has and would lose. \
+             {}; then try again",
+            match access {
+                Some(access) =>
+                    format!("Wait for the failover, or start it with `{}`", access.suggest("failover")),
+                None => format!("Send `REPLICAOF NO ONE` to {replica}"),
+            }
+        ),
+        _ => Ok(()),
+    }
+}
+
+#[cfg(test)]
+#[path = "plan_tests.rs"]
+mod tests;

@@ -1,0 +1,94 @@
+//! For tests: the result of a survey of the hosts 10.0.0.1 to 10.0.0.3, from a line of text. No such host is contacted.
+
+use std::net::TcpListener;
+use std::time::Duration;
+
+use anyhow::Result;
+use tanist_topology::{DEFAULT_NAME, Endpoint};
+
+use super::login::Login;
+use super::plan::Plan;
+use super::survey::{NodeState, OtherNode, Position, Survey};
+use crate::client::{Client, Fields};
+use crate::environment::Group;
+use crate::suggest::Access;
+
+pub(super) struct Scene {
+    this: Endpoint,
+    pub(super) own: NodeState,
+    pub(super) survey: Survey,
+}
+
+fn at(host: &str) -> Endpoint {
+    Endpoint::new(&format!("10.0.0.{host}"), 6379)
+}
+
+fn setting(word: &str) -> (&str, &str) {
+    word.split_once('=').unwrap_or((word, ""))
+}
+
+fn node(words: &[&str]) -> NodeState {
+    let mut state = NodeState { end: Position { id: "empty".into(), offset: 0 }, ..NodeState::default() };
+    for word in words {
+        match setting(word) {
+            ("open", _) => state.is_open = true,
+            ("replicas", _) => state.has_replicas = true,
+            ("linked", _) => state.is_linked = true,
+            ("syncing", _) => state.is_syncing = true,
+            ("of", host) => state.follows = Some(at(host)),
+            ("left", host) => state.detached_from = Some(at(host).host),
+            ("log", id) => (state.has_data, state.end) = (true, Position { id: id.into(), offset: 100 }),
+            ("after", id) => state.previous_end = Position { id: id.into(), offset: 100 },
+            _ => panic!("unknown word {word}"),
+        }
+    }
+    state
+}
+
+fn view(primary: &str, words: &[&str]) -> Fields {
+    let fields = words.iter().map(|word| match setting(word) {
+        ("seen", _) => ("runid", "id"),
+        ("replicas", count) => ("num-slaves", count),
+        ("epoch", epoch) => ("config-epoch", epoch),
+        _ => panic!("unknown word {word}"),
+    });
+    let host = at(primary).host;
+    let all = [("name", DEFAULT_NAME), ("ip", &host), ("port", "6379")].into_iter().chain(fields);
+    all.map(|(name, value)| (name.to_owned(), value.to_owned())).collect()
+}
+
+impl Scene {
+    /// Parses parts that are separated by semicolons. `2 of=1 log=a` is the node on 10.0.0.2, a replica of 10.0.0.1 with data
+    /// of the replication id `a`; `2 lost` cannot be reached. The first node is that of this host, and nodes without a part
+    /// refuse the connection. `view 1` is another host's sentinel that names 10.0.0.1, and `own-view 1` is this host's.
+    pub(super) fn of(text: &str) -> Scene {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let parts: Vec<Vec<&str>> = text.split("; ").map(|part| part.split(' ').collect()).collect();
+        let mut survey = Survey::default();
+        for part in &parts[1..] {
+            match part[..] {
+                ["view", primary, ..] => survey.groups.push(view(primary, &part[2..])),
+                ["own-view", primary, ..] => {
+                    survey.groups.push(view(primary, &part[2..]));
+                    survey.is_temporarys.push(view(primary, &part[2..]));
+                }
+                [host, "lost"] => survey.unknown.push((at(host), "cannot be reached".into())),
+                _ => survey.nodes.push(OtherNode {
+                    address: at(part[0]),
+                    state: node(&part[1..]),
+                    client: Client::connect(listener.local_addr().unwrap(), Duration::from_secs(60)).unwrap(),
+                }),
+            }
+        }
+        let absent = ["1", "2", "3"].into_iter().filter(|host| parts.iter().all(|part| part[0] != *host));
+        survey.refused = absent.map(at).collect();
+        Scene { this: at(parts[0][0]), own: node(&parts[0][1..]), survey }
+    }
+
+    pub(super) fn plan(&mut self) -> Result<Plan> {
+        let group =
+            Group::read(&|name| (name == "TANIST_NODES").then(|| "10.0.0.1 10.0.0.2 10.0.0.3".into()))?;
+        let login = Login { user: None, password: String::new() };
+        Plan::new(&group, &self.this, &self.own, &mut self.survey, &login, &Access::default())
+    }
+}

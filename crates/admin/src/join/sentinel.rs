@@ -1,0 +1,312 @@
+//! Protects and configures the sentinel of this host.
+
+use anyhow::{Context, Result};
+use tanist_sentinel::core::ANONYMOUS_USER;
+use tanist_topology::{Configuration, DEFAULT_NAME, Endpoint, Kind, majority};
+
+use super::login::{Login, Logins};
+use super::plan::Plan;
+use super::sentinel_file::{PATH, SentinelFile};
+use super::service::Service;
+use super::settings::{set_user, surplus_users};
+use super::survey::{self, OtherSentinel, Survey};
+use super::warn;
+use crate::client::{Client, Fields, Lookup, Value, fields, items};
+use crate::output::{print_result, print_stderr};
+use crate::{host, sentinels};
+
+/// Settings of a group that a new sentinel copies from another one.
+const COPIED: [&str; 6] = [
+    "down-after-milliseconds",
+    "failover-timeout",
+    "parallel-syncs",
+    "fast-crash-detection",
+    "pick-policy",
+    "stale-view-timeout",
+];
+/// What clients need to find the primary and to follow its changes. `PUBLISH` and the votes can move the primary.
+const DISCOVERY: &str = "on nopass &* +ping +info +role +command +client|setname +client|setinfo +client|getname +client|id \
+    +subscribe +psubscribe +unsubscribe +punsubscribe +sentinel|get-master-addr-by-name +sentinel|get-primary-addr-by-name \
+    +sentinel|masters +sentinel|primaries +sentinel|master +sentinel|primary +sentinel|replicas +sentinel|slaves \
+    +sentinel|sentinels +sentinel|ckquorum +sentinel|myid";
+
+/// The sentinel of this host, before the first change.
+pub(super) struct LocalSentinel {
+    service: Service,
+    /// Differences from the other sentinels that remain.
+    warnings: Vec<String>,
+    /// The other sentinels of the group.
+    others: Vec<OtherSentinel>,
+    /// Whether the nodes report `pick-policy majority`, which earlier sentinels do not list.
+    picks_by_majority: bool,
+}
+
+/// The sentinel of this host, running and protected.
+pub(super) struct Started {
+    client: Client,
+    /// The description of the group by the example in the packages, with the operator's changes.
+    example: Fields,
+    others: Vec<OtherSentinel>,
+    picks_by_majority: bool,
+}
+
+impl LocalSentinel {
+    /// Takes what the sentinel copies from the other hosts.
+    pub(super) fn prepare(
+        mut service: Service,
+        plan: &Plan,
+        listed: &[Endpoint],
+        survey: &mut Survey,
+    ) -> Result<LocalSentinel> {
+        let mut picks_by_majority = false;
+        if let Some(node) = survey.model(plan) {
+            let status = node.client.status()?;
+            picks_by_majority = status.is_some_and(|s| s.majority == Some(true) && !s.quorum_commit);
+        }
+        let mut others = std::mem::take(&mut survey.sentinels);
+        others.retain(|other| other.group(&plan.name).is_some());
+        let is_listed = |at: &&Endpoint| listed.iter().any(|node| host::is_same(&node.host, &at.host));
+        let mut ports = others.iter().map(|other| &other.address).filter(is_listed).map(|at| at.port);
+        let port = ports.next().filter(|first| ports.all(|port| port == *first));
+        let warnings = others.first_mut().map_or(Ok(Vec::new()), |model| service.copy(model, port))?;
+        Ok(LocalSentinel { service, warnings, others, picks_by_majority })
+    }
+
+    /// Starts the service, sets the password, and removes the example or a primary that was mistyped.
+    pub(super) fn start(mut self, plan: &Plan, logins: &Logins) -> Result<Started> {
+        let mut own = self.service.start(logins)?;
+        self.warnings.iter().for_each(warn);
+        protect(&mut own, &mut self.others, logins)?;
+        let mut example = Fields::new();
+        for group in sentinels::groups(&mut own.client)? {
+            let name = group.text("name");
+            let is_own_node = [usize::from(plan.this.port), Kind::Node.default_port().into()]
+                .contains(&group.number("port"));
+            let is_example =
+                survey::is_example(&group) && (name == plan.name || name == DEFAULT_NAME && is_own_node);
+            let is_mistyped = name == plan.name
+                && survey::is_unconfirmed(&group)
+                && sentinels::endpoint(&group).is_some_and(|at| !host::is_same_member(&at, &plan.primary));
+            if is_example || is_mistyped {
+                own.client.request(&["SENTINEL", "REMOVE", name])?;
+                example = group;
+            }
+        }
+        Ok(Started {
+            client: own.client,
+            example,
+            others: self.others,
+            picks_by_majority: self.picks_by_majority,
+        })
+    }
+}
+
+/// Makes the password necessary for changes. Clients and sentinels that have used the group before keep working.
+fn protect(own: &mut OtherSentinel, others: &mut [OtherSentinel], logins: &Logins) -> Result<()> {
+    let (login, password) = (&logins.sentinel, logins.sentinel.password.as_str());
+    let is_public = match others.first() {
+        Some(model) => model.is_public,
+        None => !logins.is_separate && own.is_public,
+    };
+    // The user `default` is copied if the command logs in as another one, because it may be switched off.
+    let copies_default = login.user.is_some() && others.first().is_some_and(|model| !model.is_open);
+    let client = &mut own.client;
+    let mut for_peers = login.clone();
+    let mut users = Value::Array(Vec::new());
+    if let Some(model) = others.first_mut() {
+        // Sentinels before Redis 6.2 have neither command.
+        users = model.client.call(&["ACL", "LIST"])?;
+        let theirs = fields(&model.client.call(&["SENTINEL", "CONFIG", "GET", "sentinel-*"])?);
+        if let Some(user) = theirs.get("sentinel-user").filter(|user| !user.is_empty()) {
+            for_peers = Login { user: Some(user.clone()), password: theirs.text("sentinel-pass").to_owned() };
+        }
+    }
+    if is_public {
+        let rules: Vec<Vec<u8>> = DISCOVERY.split(' ').map(Into::into).collect();
+        set_user(client, ANONYMOUS_USER.as_bytes(), &rules, &[])?;
+    } else {
+        client.request(&["ACL", "DELUSER", ANONYMOUS_USER])?;
+    }
+    let needs_password = own.is_open || login.user.is_none() && login.send(client).is_err();
+    if needs_password {
+        client.request(&["ACL", "SETUSER", "default", "resetpass", &format!(">{password}")])?;
+    }
+    login.establish(client)?;
+    if needs_password {
+        // Connections from before the password would stay logged in.
+        client.request(&["CLIENT", "KILL", "USER", "default", "SKIPME", "yes"])?;
+    }
+    for line in items(&users).iter().filter_map(Value::as_bytes) {
+        let words: Vec<Vec<u8>> = line.split(|byte| *byte == b' ').skip(1).map(<[u8]>::to_vec).collect();
+        if let Some((name, rules)) =
+            words.split_first().filter(|(name, _)| copies_default || *name != b"default")
+            && let Err(e) = set_user(client, name, rules, &[])
+        {
+            warn(format_args!(
+                "the sentinels' user '{}' was not copied: {e:#}",
+                String::from_utf8_lossy(name)
+            ));
+        }
+    }
+    if !items(&users).is_empty() {
+        let surplus = surplus_users(&client.request(&["ACL", "LIST"])?, &users);
+        for name in
+            surplus.iter().filter(|name| *name != ANONYMOUS_USER && Some(*name) != login.user.as_ref())
+        {
+            warn(format_args!(
+                "this sentinel has the user '{name}', which the others lack. If it must not log in, send `ACL DELUSER {name}` \
+                 to this sentinel"
+            ));
+        }
+    }
+    let present = fields(&client.request(&["SENTINEL", "CONFIG", "GET", "sentinel-user"])?);
+    if for_peers.user.is_some() || present.text("sentinel-user").is_empty() {
+        let (user, password) = (for_peers.user.unwrap_or_default(), for_peers.password);
+        client.request(&["SENTINEL", "CONFIG", "SET", "sentinel-user", &user, "sentinel-pass", &password])?;
+    }
+    // Only a sentinel with an ACL file needs and accepts this.
+    client.call(&["ACL", "SAVE"])?;
+    others.iter_mut().filter(|other| other.is_open).try_for_each(|other| share_password(other, password))
+}
+
+/// Returns the quorum for a group of `sentinels` that gets one more, if it changes. A majority stays a majority; any other
+/// quorum is the operator's choice.
+fn raised_quorum(quorum: usize, sentinels: usize) -> Option<usize> {
+    (quorum == majority(sentinels) && quorum < majority(sentinels + 1)).then_some(quorum + 1)
+}
+
+/// Whether the sentinel lists one on this host for the group.
+fn lists_this_host(other: &mut OtherSentinel, group: &str) -> bool {
+    let peers = sentinels::members(&mut other.client, "SENTINELS", group).unwrap_or_default();
+    peers.iter().any(|peer| host::is_local(peer.text("ip")))
+}
+
+/// Lets a sentinel without a password log in to ours, so that the two can vote together.
+fn share_password(other: &mut OtherSentinel, password: &str) -> Result<()> {
+    let address = &other.address;
+    let present = fields(&other.client.call(&["SENTINEL", "CONFIG", "GET", "sentinel-pass"])?);
+    let has_one = !present.text("sentinel-pass").is_empty();
+    if !has_one
+        && let Some(why) =
+            other.client.call(&["SENTINEL", "CONFIG", "SET", "sentinel-pass", password])?.as_error()
+    {
+        let why = String::from_utf8_lossy(why);
+        print_stderr(format_args!("warning: the sentinel {address} cannot get the vote of this one: {why}"));
+    }
+    print_stderr(format_args!(
+        "warning: anyone can reconfigure the sentinel {address}, which has no password, until `tanist join` has run there"
+    ));
+    Ok(())
+}
+
+impl Started {
+    /// Makes the sentinel monitor the group, unless it does already.
+    pub(super) fn monitor(&mut self, plan: &Plan, login: &Login) -> Result<()> {
+        let name = plan.name.as_str();
+        let (user, password) = (login.user.as_deref().unwrap_or_default(), login.password.as_str());
+        let new = || Configuration::new(Kind::Sentinel, name);
+        let is_member = sentinels::groups(&mut self.client)?.iter().any(|group| group.text("name") == name);
+        if !is_member {
+            self.announce(plan)?;
+            let model = self.others.first().and_then(|model| model.group(name)).cloned().unwrap_or_default();
+            let count = self.others.len().max(model.number("num-other-sentinels") + 1);
+            let is_new = !self.others.iter_mut().any(|other| lists_this_host(other, name));
+            let raised = raised_quorum(model.number("quorum"), count).filter(|_| is_new);
+            let quorum = raised.or_else(|| model.get("quorum")?.parse().ok()).unwrap_or(majority(plan.hosts));
+            self.client.configure(new().monitor(&plan.primary, quorum)).context("SENTINEL MONITOR")?;
+            let mut settings = std::mem::take(&mut self.example);
+            settings
+                .extend(self.picks_by_majority.then(|| ("pick-policy".to_owned(), "majority".to_owned())));
+            settings.extend(model);
+            let mut config = new();
+            config.node_login(user, password);
+            for (option, value) in COPIED.iter().filter_map(|option| settings.get_key_value(*option)) {
+                config.set_for_group(option, value);
+            }
+            self.client.configure(&config).context("SENTINEL SET")?;
+            for script in ["notification-script", "client-reconfig-script"] {
+                if let Some(path) = settings.get(script) {
+                    print_stderr(format_args!(
+                        "warning: scripts are not copied; add `sentinel {script} {name} {path}` to the sentinel's configuration"
+                    ));
+                }
+            }
+            if let Some(quorum) = raised {
+                self.set_quorum_of_others(name, &quorum.to_string())?;
+            }
+            self.report_omissions(name);
+            return Ok(());
+        }
+        Ok(self.client.configure(new().node_login(user, password))?)
+    }
+
+    fn set_quorum_of_others(&mut self, name: &str, quorum: &str) -> Result<()> {
+        for other in &mut self.others {
+            if let Err(e) = other
+                .client
+                .configure(Configuration::new(Kind::Sentinel, name).set_for_group("quorum", quorum))
+            {
+                warn(format_args!("the sentinel {} keeps its quorum: {e}", other.address));
+            }
+        }
+        Ok(print_result(format_args!("the quorum of the sentinels is {quorum} now"))?)
+    }
+
+    /// Warns about the groups and settings of a replaced sentinel. Its groups are not copied, because sentinels do not reveal
+    /// the passwords for them.
+    fn report_omissions(&mut self, name: &str) {
+        let file = SentinelFile::read().ok().flatten();
+        if let Some((former, lines)) = file.and_then(|file| file.left_behind(name)) {
+            if !lines.is_empty() {
+                warn(format_args!(
+                    "these lines of {former} were not copied: `{}`. If you need them, stop the sentinel, add them to {PATH} \
+                     with all other lines of the groups that they name, and start it again",
+                    lines.join("`, `")
+                ));
+            }
+            return;
+        }
+        let own = sentinels::groups(&mut self.client).unwrap_or_default();
+        let Some(model) = self.others.iter_mut().max_by_key(|other| other.groups.len()) else { return };
+        for group in model.groups.clone() {
+            let [name, ip, port, quorum] = ["name", "ip", "port", "quorum"].map(|field| group.text(field));
+            if own.iter().all(|own| own.text("name") != name) && lists_this_host(model, name) {
+                warn(format_args!(
+                    "the group {name} has lost its sentinel on this host. Stop the new one, add `sentinel monitor {name} {ip} \
+                     {port} {quorum}` and the other lines of that group to its configuration, and start it again"
+                ));
+            }
+        }
+    }
+
+    /// Uses host names if the list or the other sentinels do.
+    fn announce(&mut self, plan: &Plan) -> Result<()> {
+        let theirs = self
+            .others
+            .first_mut()
+            .map(|model| model.client.call(&["SENTINEL", "CONFIG", "GET", "*-hostnames"]));
+        let theirs = theirs.transpose()?.as_ref().map(fields).unwrap_or_default();
+        let mut config = Configuration::new(Kind::Sentinel, &plan.name);
+        if plan.uses_names || theirs.text("resolve-hostnames") == "yes" {
+            config.resolve_names();
+        }
+        let is_name = plan.primary.host.parse::<std::net::IpAddr>().is_err();
+        if is_name || theirs.text("announce-hostnames") == "yes" {
+            config.announce_names().announce(&plan.this.host, None);
+        }
+        Ok(self.client.configure(&config)?)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn quorum_of_a_majority_grows_with_the_group() {
+        let raised =
+            [(1, 1), (2, 2), (2, 3), (3, 4)].map(|(quorum, sentinels)| raised_quorum(quorum, sentinels));
+        assert_eq!(raised, [Some(2), None, Some(3), None]);
+        assert_eq!([raised_quorum(1, 3), raised_quorum(2, 1), raised_quorum(0, 1)], [None; 3]);
+    }
+}

@@ -1,0 +1,286 @@
+//! The users and settings that a joining node copies from the group, because any node can become the primary.
+
+use anyhow::{Context, Result, bail};
+use tanist_config::{Directive, Mutability, ServerConfig};
+use tanist_topology::Endpoint;
+
+use super::warn;
+use crate::client::{Client, Fields, Lookup, Value, fields, items, text};
+use crate::output::print_result;
+
+/// Beginnings of the names of directives that describe one host or process, or that `join` sets itself.
+const OWN: [&str; 32] = [
+    "aclfile",
+    "appenddirname",
+    "appendfilename",
+    "availability-zone",
+    "bind",
+    "cluster-",
+    "config-relative-paths",
+    "daemonize",
+    "dbfilename",
+    "dir",
+    "import-mode",
+    "io-threads",
+    "logfile",
+    "masterauth",
+    "masteruser",
+    "metrics-",
+    "oom-score-adj",
+    "pidfile",
+    "port",
+    "proc-title-template",
+    "protected-mode",
+    "rdma-",
+    "replica-announce",
+    "replica-priority",
+    "replicaof",
+    "requirepass",
+    "set-proc-title",
+    "supervised",
+    "syslog-",
+    "tcp-backlog",
+    "tls-",
+    "unixsocket",
+];
+
+/// A user that exists for a moment, switched off, to check the rules of another one.
+const TRIAL_USER: &[u8] = b"tanist-join-trial";
+
+/// What a node lacks.
+#[derive(Debug, Default)]
+pub(super) struct Settings {
+    values: Vec<(&'static str, String)>,
+    /// The name and the rules of each user.
+    users: Vec<Vec<Vec<u8>>>,
+    /// `masteruser` and `masterauth`, if replicas log in as a user of their own.
+    pub(super) replication_user: Option<(String, String)>,
+    /// Differences that remain.
+    pub(super) warnings: Vec<String>,
+}
+
+fn is_shared(directive: &Directive) -> bool {
+    let name = directive.name;
+    let is_own = OWN.iter().any(|own| name.starts_with(own)) || name.ends_with("-cpulist");
+    // Quorum commit arrives through the replication log.
+    directive.state.has_effect()
+        && name != "quorum-commit"
+        && (!is_own || name.starts_with("tls-auth-clients"))
+}
+
+/// Returns the value of a directive under any of its names.
+fn value_of<'a>(config: &'a Fields, directive: &Directive) -> Option<&'a String> {
+    [directive.name].iter().chain(directive.aliases).find_map(|name| config.get(*name))
+}
+
+impl Settings {
+    /// Compares a joining node with one of the group. Fails if it cannot take that one's place.
+    pub(super) fn compare(model: &mut Client, address: &Endpoint, own: &mut Client) -> Result<Settings> {
+        let cannot = |what: &str| format!("cannot read the {what} of {address}");
+        let theirs = fields(&model.request(&["CONFIG", "GET", "*"]).with_context(|| cannot("settings"))?);
+        let mut settings = Settings::of_values(&theirs, &fields(&own.request(&["CONFIG", "GET", "*"])?))?;
+        let users = match model.request(&["ACL", "LIST"]) {
+            // Redis 5 has no users.
+            Err(_) if !theirs.contains_key("aclfile") => Value::Array(Vec::new()),
+            users => users.with_context(|| cannot("users"))?,
+        };
+        let present = own.request(&["ACL", "LIST"])?;
+        for name in surplus_users(&present, &users) {
+            settings.warnings.push(format!(
+                "this node has the user '{name}', which the group lacks. If it must not log in, send `ACL DELUSER {name}` to \
+                 this node and save its users"
+            ));
+        }
+        for line in items(&users).iter().filter_map(Value::as_bytes) {
+            let user: Vec<Vec<u8>> = line.split(|byte| *byte == b' ').skip(1).map(<[u8]>::to_vec).collect();
+            let Some((name, rules)) = user.split_first() else { continue };
+            let line = normalized(own, rules).with_context(|| {
+                format!("the rules of the user '{}' are not valid here", String::from_utf8_lossy(name))
+            })?;
+            let line = [b"user ", &name[..], &line].concat();
+            if !items(&present).iter().any(|known| known.as_bytes() == Some(&line)) {
+                settings.users.push(user);
+            }
+        }
+        Ok(settings)
+    }
+
+    fn of_values(theirs: &Fields, ours: &Fields) -> Result<Settings> {
+        let mut settings = Settings::default();
+        let defaults = ServerConfig::default();
+        for directive in Directive::all().iter().filter(|directive| is_shared(directive)) {
+            let (Some(value), Some(own)) = (value_of(theirs, directive), value_of(ours, directive)) else {
+                continue;
+            };
+            let name = directive.name;
+            // Other servers may write the same value differently.
+            let mut parsed = defaults.clone();
+            let words: Vec<&str> = value.split(' ').collect();
+            let is_valid = parsed.set(name, &[value]).or_else(|_| parsed.set(name, &words)).is_ok();
+            if value == own || is_valid && parsed.value(directive) == *own {
+                continue;
+            }
+            if name == "databases" && theirs.number(name) > ours.number(name) {
+                bail!(
+                    "the group has {value} databases, and this node only {own}. Add `databases {value}` to its configuration \
+                     file and restart it"
+                );
+            }
+            if *own != defaults.value(directive) {
+                settings
+                    .warnings
+                    .push(format!("this node keeps its `{name} {own}`; the group has `{value}`"));
+            } else if directive.when != Mutability::Runtime {
+                settings.warnings.push(format!(
+                    "the group has `{name} {value}`, which cannot be set while a node runs. Add it to the configuration file \
+                     and restart the node"
+                ));
+            } else if defaults.check_set(&[(name, value)], true).is_err() {
+                settings
+                    .warnings
+                    .push(format!("the group has `{name} {value}`, which Tanist does not accept"));
+            } else {
+                settings.values.push((name, value.clone()));
+            }
+        }
+        let [user, password] =
+            ["masteruser", "masterauth"].map(|name| value_of(theirs, Directive::find(name)?).cloned());
+        settings.replication_user = user.filter(|user| !user.is_empty()).zip(password);
+        Ok(settings)
+    }
+
+    /// Changes the node. A value that the host cannot provide, such as a high `maxclients`, becomes a warning.
+    pub(super) fn apply(&mut self, node: &mut Client) -> Result<()> {
+        for (name, value) in std::mem::take(&mut self.values) {
+            match node.call(&["CONFIG", "SET", name, &value])?.as_error() {
+                Some(why) => self
+                    .warnings
+                    .push(format!("`{name} {value}` was not copied: {}", String::from_utf8_lossy(why))),
+                None => self.values.push((name, value)),
+            }
+        }
+        for user in &self.users {
+            set_user(node, &user[0], &user[1..], &[])?;
+        }
+        Ok(())
+    }
+
+    /// Whether this user is copied.
+    pub(super) fn has_user(&self, name: &str) -> bool {
+        self.users.iter().any(|user| user[0] == name.as_bytes())
+    }
+
+    /// Returns the users and settings that are copied, if there are any.
+    pub(super) fn summary(&self) -> Option<String> {
+        let users = self.users.iter().map(|user| format!("user {}", String::from_utf8_lossy(&user[0])));
+        let all: Vec<String> = users.chain(self.values.iter().map(|(name, _)| (*name).to_owned())).collect();
+        (!all.is_empty()).then(|| all.join(", "))
+    }
+
+    /// Prints what was copied and what still differs.
+    pub(super) fn report(&self) -> Result<()> {
+        let users: Vec<_> = self.users.iter().map(|user| String::from_utf8_lossy(&user[0])).collect();
+        if !users.is_empty() {
+            print_result(format_args!("copied users: {}", users.join(", ")))?;
+        }
+        let names: Vec<&str> = self.values.iter().map(|(name, _)| *name).collect();
+        if !names.is_empty() {
+            print_result(format_args!("copied settings: {}", names.join(", ")))?;
+        }
+        self.warnings.iter().for_each(warn);
+        Ok(())
+    }
+}
+
+/// Returns the users that can log in according to the first reply to `ACL LIST`, and that the second one lacks.
+pub(super) fn surplus_users(own: &Value, theirs: &Value) -> Vec<String> {
+    let words = |list| -> Vec<Vec<String>> {
+        items(list)
+            .iter()
+            .filter_map(text)
+            .map(|line| line.split(' ').skip(1).map(Into::into).collect())
+            .collect()
+    };
+    let theirs = words(theirs);
+    let is_surplus = |user: &Vec<String>| {
+        user.iter().skip(1).any(|rule| rule == "on")
+            && theirs.iter().all(|other| other.first() != user.first())
+    };
+    words(own)
+        .into_iter()
+        .filter(is_surplus)
+        .map(|mut user| user.remove(0))
+        .filter(|name| name != "default")
+        .collect()
+}
+
+/// Replaces the rules of a user with these, which are words of `ACL LIST`, and `more`.
+pub(super) fn set_user(server: &mut Client, name: &[u8], rules: &[Vec<u8>], more: &[&[u8]]) -> Result<()> {
+    let mut words: Vec<&[u8]> = vec![b"ACL", b"SETUSER", name, b"reset"];
+    words.extend(rules.iter().map(Vec::as_slice).chain(more.iter().copied()));
+    server.request(&words)?;
+    Ok(())
+}
+
+/// Checks rules on the node, and returns them as its `ACL LIST` would show them after a user's name.
+fn normalized(node: &mut Client, rules: &[Vec<u8>]) -> Result<Vec<u8>> {
+    set_user(node, TRIAL_USER, rules, &[b"off"])?;
+    let list = node.request(&["ACL", "LIST"]);
+    node.request(&[b"ACL", &b"DELUSER"[..], TRIAL_USER])?;
+    let start = [b"user ", TRIAL_USER, b" off"].concat();
+    let list = list?;
+    let rest =
+        items(&list).iter().find_map(|line| line.as_bytes()?.strip_prefix(&start[..])).unwrap_or_default();
+    let state: &[u8] = if rules.iter().any(|rule| rule == b"on") { b" on" } else { b" off" };
+    Ok([state, rest].concat())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn compare(theirs: &[(&str, &str)], ours: &[(&str, &str)]) -> Result<Settings> {
+        let config = |changed: &[(&str, &str)]| -> Fields {
+            let defaults = ServerConfig::default().pairs(&["*"]);
+            let changed = changed.iter().map(|(name, value)| (*name, (*value).to_owned()));
+            defaults.into_iter().chain(changed).map(|(name, value)| (name.to_owned(), value)).collect()
+        };
+        Settings::of_values(&config(theirs), &config(ours))
+    }
+
+    #[test]
+    fn shared_settings_are_copied_and_those_of_a_host_are_not() {
+        let theirs =
+            [("appendonly", "yes"), ("save", ""), ("dir", "/x"), ("port", "1"), ("quorum-commit", "yes")];
+        let settings = compare(&theirs, &[]).unwrap();
+        assert_eq!(settings.values, [("save", String::new()), ("appendonly", "yes".into())]);
+        assert_eq!(settings.warnings, [""; 0]);
+    }
+
+    #[test]
+    fn remaining_differences_are_reported() {
+        let settings = compare(&[("maxmemory", "5"), ("rdbchecksum", "no")], &[("maxmemory", "7")]).unwrap();
+        assert!(settings.values.is_empty());
+        assert!(
+            settings.warnings[0].contains("`rdbchecksum no`")
+                && settings.warnings[1].contains("keeps its `maxmemory 7`")
+        );
+        assert!(compare(&[("databases", "32")], &[]).unwrap_err().to_string().contains("Add `databases 32`"));
+    }
+
+    #[test]
+    fn users_that_the_group_lacks_are_found() {
+        let list = |lines: &[&str]| {
+            Value::Array(lines.iter().map(|line| Value::Bulk(line.as_bytes().to_vec())).collect())
+        };
+        let own = list(&["user app on", "user default on", "user locked off", "user old on #1"]);
+        assert_eq!(surplus_users(&own, &list(&["user app on ~*"])), ["old"]);
+    }
+
+    #[test]
+    fn every_directive_of_a_host_exists() {
+        for own in OWN {
+            assert!(Directive::all().iter().any(|directive| directive.name.starts_with(own)), "{own}");
+        }
+    }
+}

@@ -1,0 +1,402 @@
+//! Asks the nodes and sentinels of the other hosts what they are. Nothing is changed.
+//!
+//! A host that refuses the connection has not joined yet, or its services are stopped. One that cannot be reached or does not
+//! reply may belong to a running group, which must not get a second primary. Any other failure stops the command.
+
+use std::collections::BTreeSet;
+use std::io::{self, ErrorKind};
+use std::time::Duration;
+
+use anyhow::{Context, Error, Result, bail};
+use tanist_topology::Endpoint;
+
+use super::login::{self, Login, Logins};
+use super::plan::Plan;
+use super::probe;
+use super::sentinel_file::former_replicas;
+use super::service::Service;
+use crate::client::{Client, Fields, Lookup};
+use crate::{host, sentinels};
+
+/// Time limit of each connection and reply.
+const TIMEOUT: Duration = Duration::from_secs(3);
+
+/// What a node is.
+#[derive(Clone, Debug, Default)]
+pub(super) struct NodeState {
+    /// The primary of a replica.
+    pub(super) follows: Option<Endpoint>,
+    /// Whether its link to that primary is up.
+    pub(super) is_linked: bool,
+    /// Whether it is receiving a full resync.
+    pub(super) is_syncing: bool,
+    /// After `tanist leave`: the host that had the primary of its former group.
+    pub(super) detached_from: Option<String>,
+    pub(super) has_data: bool,
+    pub(super) has_replicas: bool,
+    /// Whether it needs no password.
+    pub(super) is_open: bool,
+    /// The end of its replication log.
+    pub(super) end: Position,
+    /// Where its log left the previous replication id, as after a promotion.
+    pub(super) previous_end: Position,
+}
+
+/// A position in a replication log.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Position {
+    /// The replication id.
+    pub(super) id: String,
+    pub(super) offset: usize,
+}
+
+/// The result of a connection attempt.
+pub(super) enum Presence<T> {
+    Found(T),
+    /// The host runs, and the member has not joined or is stopped.
+    Refused,
+    /// The member may run. The text continues a sentence about it.
+    Unknown(String),
+}
+
+pub(super) struct OtherNode {
+    pub(super) address: Endpoint,
+    pub(super) state: NodeState,
+    pub(super) client: Client,
+}
+
+pub(super) struct OtherSentinel {
+    pub(super) address: Endpoint,
+    pub(super) client: Client,
+    /// Whether it lists its groups to clients without a password.
+    pub(super) is_public: bool,
+    /// Whether they can also reconfigure it.
+    pub(super) is_open: bool,
+    pub(super) groups: Vec<Fields>,
+}
+
+#[derive(Default)]
+pub(super) struct Survey {
+    pub(super) nodes: Vec<OtherNode>,
+    pub(super) sentinels: Vec<OtherSentinel>,
+    /// The groups of all sentinels, once for each sentinel.
+    pub(super) groups: Vec<Fields>,
+    /// The groups of this host's sentinel.
+    pub(super) is_temporarys: Vec<Fields>,
+    /// Members that cannot be reached or do not reply, each with the rest of a sentence about it.
+    pub(super) unknown: Vec<(Endpoint, String)>,
+    /// Members whose hosts refuse the connection.
+    pub(super) refused: Vec<Endpoint>,
+}
+
+/// Connects without logging in.
+pub(super) fn connect(address: &Endpoint) -> Result<Presence<Client>> {
+    use ErrorKind::{AddrNotAvailable, ConnectionRefused, HostUnreachable, NetworkUnreachable, TimedOut};
+    // The name of a host that does not run may have no address.
+    if host::addresses(&address.host).is_empty() {
+        return Ok(Presence::Unknown("has no address".to_owned()));
+    }
+    // A host may be reachable at only some of its addresses.
+    let mut presence = Presence::Refused;
+    let mut has_refused = false;
+    for ip in host::addresses(&address.host) {
+        tanist_runtime::tls::note_host_name(ip, &address.host);
+        match Client::connect((ip, address.port).into(), TIMEOUT) {
+            Ok(client) => return Ok(Presence::Found(client)),
+            Err(e) if e.kind() == ConnectionRefused => has_refused = true,
+            Err(e)
+                if matches!(e.kind(), TimedOut | HostUnreachable | NetworkUnreachable | AddrNotAvailable) =>
+            {
+                presence = Presence::Unknown(format!("cannot be reached ({})", e.kind()));
+            }
+            Err(e) => return Err(e.into()),
+        }
+    }
+    Ok(if has_refused { Presence::Refused } else { presence })
+}
+
+impl<T> Presence<T> {
+    fn and_then<U>(self, ask: impl FnOnce(T) -> Result<Presence<U>>) -> Result<Presence<U>> {
+        match self {
+            Presence::Found(member) => match ask(member) {
+                Err(e) if kind(&e) == Some(ErrorKind::WouldBlock) => {
+                    Ok(Presence::Unknown("accepts connections but does not reply".to_owned()))
+                }
+                result => result,
+            },
+            Presence::Refused => Ok(Presence::Refused),
+            Presence::Unknown(why) => Ok(Presence::Unknown(why)),
+        }
+    }
+}
+
+fn kind(error: &Error) -> Option<ErrorKind> {
+    error.downcast_ref::<io::Error>().map(io::Error::kind)
+}
+
+fn is_denied(error: &Error) -> bool {
+    kind(error) == Some(ErrorKind::PermissionDenied)
+}
+
+/// Adds the usual remedy to the failure of a member, whose password is in `variable`.
+pub(super) fn explain(error: Error, member: &str, variable: &str) -> Error {
+    let hint = match kind(&error) {
+        Some(ErrorKind::PermissionDenied) => {
+            format!(
+                "{member} rejects the password; set {variable} to the one that it has (for a named user, add --user or --sentinel-user)"
+            )
+        }
+        _ if crate::client::tls().is_some() => {
+            format!(
+                "{member} cannot be used with TLS; its configuration needs tls-port, tls-replication and the certificates"
+            )
+        }
+        _ => format!("{member} cannot be used; if it requires TLS, add --tls and the certificates"),
+    };
+    error.context(hint)
+}
+
+/// Whether the sentinel has never reached the primary in this description, or any other node of the group.
+pub(super) fn is_unconfirmed(group: &Fields) -> bool {
+    group.text("runid").is_empty() && group.number("num-slaves") == 0 && group.number("config-epoch") == 0
+}
+
+/// Whether the sentinel's description is that of the example in the packages, which monitors the node beside it.
+pub(super) fn is_example(group: &Fields) -> bool {
+    host::is_loopback(group.text("ip"))
+}
+
+impl NodeState {
+    pub(super) fn read(node: &mut Client) -> io::Result<NodeState> {
+        let info = node.info("replication")?;
+        let primary = Endpoint::new(info.text("master_host"), info.text("master_port").parse().unwrap_or(0));
+        let is_loading = node.info("persistence")?.text("loading") == "1";
+        let is_detached = info.text("tanist_role") == "replica" && primary.port == 0;
+        Ok(NodeState {
+            is_linked: info.text("master_link_status") == "up",
+            is_syncing: info.text("master_sync_in_progress") == "1",
+            detached_from: is_detached.then(|| primary.host.clone()),
+            follows: (info.text("role") == "slave" && primary.port != 0).then_some(primary),
+            has_data: is_loading || node.info("keyspace")?.keys().any(|name| name.starts_with("db")),
+            has_replicas: info.number("connected_slaves") > 0,
+            is_open: false,
+            end: Position {
+                id: info.text("master_replid").to_owned(),
+                offset: info.number("master_repl_offset"),
+            },
+            previous_end: Position {
+                id: info.text("master_replid2").to_owned(),
+                offset: info.number("second_repl_offset").saturating_sub(1),
+            },
+        })
+    }
+
+    pub(super) fn is_replica_of(&self, primary: &Endpoint) -> bool {
+        self.follows.as_ref().is_some_and(|at| host::is_same_member(at, primary))
+    }
+
+    /// Whether its log is a part or a branch of the other node's log, at most one promotion ago.
+    pub(super) fn shares_log_with(&self, other: &NodeState) -> bool {
+        [&other.end, &other.previous_end].iter().any(|end| end.id == self.end.id)
+    }
+
+    /// Whether its log contains the whole log of the other node.
+    pub(super) fn has_writes_of(&self, other: &NodeState) -> bool {
+        [&self.end, &self.previous_end]
+            .iter()
+            .any(|end| end.id == other.end.id && end.offset >= other.end.offset)
+    }
+}
+
+impl Survey {
+    /// Asks all hosts but this one. If the sentinels accept only the password of `redis-cli`, that becomes theirs.
+    pub(super) fn of(
+        listed: &[Endpoint],
+        this: &Endpoint,
+        own: &Service,
+        logins: &mut Logins,
+    ) -> Result<Survey> {
+        let mut survey = Survey::ask(listed, this, own, logins);
+        if let Some(former) = logins.former.clone().filter(|_| !logins.is_separate)
+            && survey.as_ref().is_err_and(is_denied)
+        {
+            logins.sentinel.password = former;
+            survey = Survey::ask(listed, this, own, logins).or(survey);
+        }
+        survey
+    }
+
+    fn ask(listed: &[Endpoint], this: &Endpoint, own: &Service, logins: &Logins) -> Result<Survey> {
+        let hosts = listed.iter().filter(|node| node.host != this.host);
+        let sentinels: BTreeSet<Endpoint> =
+            hosts.map(|node| Endpoint::new(&node.host, own.address.port)).collect();
+        let (nodes, sentinels) = std::thread::scope(|scope| {
+            let nodes = listed.iter().filter(|node| *node != this);
+            let nodes: Vec<_> = nodes.map(|at| (at, scope.spawn(|| ask_node(at, &logins.node)))).collect();
+            let sentinels: Vec<_> =
+                sentinels.iter().map(|at| (at, scope.spawn(|| ask_sentinel(at, &logins.sentinel)))).collect();
+            let nodes: Vec<_> =
+                nodes.into_iter().filter_map(|(at, thread)| Some((at, thread.join().ok()?))).collect();
+            let sentinels: Vec<_> =
+                sentinels.into_iter().filter_map(|(at, thread)| Some((at, thread.join().ok()?))).collect();
+            (nodes, sentinels)
+        });
+        let is_temporarys = own.groups().to_vec();
+        let mut survey = Survey { groups: is_temporarys.clone(), is_temporarys, ..Survey::default() };
+        for (address, node) in nodes {
+            survey.add_node(address, node?);
+        }
+        for (address, sentinel) in sentinels {
+            survey.add_sentinel(address, sentinel?);
+        }
+        if survey.groups.is_empty() && survey.nodes.is_empty() {
+            survey.discover_replicas(this, &logins.node);
+        }
+        survey.discover_sentinels(listed, logins)?;
+        Ok(survey)
+    }
+
+    fn found<T>(&mut self, address: &Endpoint, presence: Presence<T>) -> Option<T> {
+        match presence {
+            Presence::Found(member) => return Some(member),
+            Presence::Refused => self.refused.push(address.clone()),
+            Presence::Unknown(why) => self.unknown.push((address.clone(), why)),
+        }
+        None
+    }
+
+    fn add_node(&mut self, address: &Endpoint, presence: Presence<OtherNode>) {
+        let node = self.found(address, presence);
+        self.nodes.extend(node);
+    }
+
+    fn add_sentinel(&mut self, address: &Endpoint, presence: Presence<OtherSentinel>) {
+        if let Some(sentinel) = self.found(address, presence) {
+            self.groups.extend(sentinel.groups.iter().cloned());
+            self.sentinels.push(sentinel);
+        }
+    }
+
+    /// Adds the replicas of the server that this host's node replaces. They would copy the new node, even if the list lacks them.
+    fn discover_replicas(&mut self, this: &Endpoint, login: &Login) {
+        for address in former_replicas().iter().filter(|address| !host::is_local(&address.host)) {
+            if let Ok(Presence::Found(node)) = ask_node(address, login)
+                && node.state.is_replica_of(this)
+            {
+                self.nodes.push(node);
+            }
+        }
+    }
+
+    /// Adds the sentinels that monitor the nodes from other ports or hosts, if none of those found so far does.
+    fn discover_sentinels(&mut self, listed: &[Endpoint], logins: &Logins) -> Result<()> {
+        let is_ours = |primary: Endpoint| {
+            listed.iter().any(|node| host::is_same_member(node, &primary))
+                || self.nodes.iter().any(|node| node.state.is_replica_of(&primary))
+        };
+        if self
+            .sentinels
+            .iter()
+            .flat_map(|sentinel| &sentinel.groups)
+            .filter_map(sentinels::endpoint)
+            .any(is_ours)
+        {
+            return Ok(());
+        }
+        let counts =
+            self.nodes.iter_mut().map(|node| (probe::count_sentinels(&mut node.client), &node.address));
+        let own = usize::from(!self.is_temporarys.is_empty());
+        let Some((count, address)) = counts.max().filter(|(count, _)| *count > own) else { return Ok(()) };
+        let Presence::Found(node) = ask_node(address, &logins.node)? else { return Ok(()) };
+        let mut announced = probe::announced_sentinels(node.client, count);
+        announced.retain(|sentinel| !host::is_local(&sentinel.host));
+        let before = self.sentinels.len();
+        for address in &announced {
+            self.add_sentinel(address, ask_sentinel(address, &logins.sentinel)?);
+        }
+        match announced.first() {
+            Some(sentinel) if self.sentinels.len() == before => {
+                bail!(
+                    "the sentinel {sentinel} monitors these nodes, but this host cannot reach it; check the firewall"
+                )
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Adds a node of the group, if the list of hosts lacks it.
+    pub(super) fn include(&mut self, address: &Endpoint, login: &Login) -> Result<()> {
+        let has_refused = self.refused.iter().any(|at| host::is_same_member(at, address));
+        if self.node(address).is_none() && !self.is_unknown(address) && !has_refused {
+            self.add_node(address, ask_node(address, login)?);
+        }
+        Ok(())
+    }
+
+    pub(super) fn is_unknown(&self, address: &Endpoint) -> bool {
+        self.unknown.iter().any(|(at, _)| host::is_same_member(at, address))
+    }
+
+    pub(super) fn node(&self, address: &Endpoint) -> Option<&OtherNode> {
+        self.nodes.iter().find(|node| host::is_same_member(&node.address, address))
+    }
+
+    /// Returns the node whose users and settings are copied: the primary, or a replica while that does not reply.
+    pub(super) fn model(&mut self, plan: &Plan) -> Option<&mut OtherNode> {
+        let is_primary = |address: &Endpoint| host::is_same_member(address, &plan.primary);
+        let nodes = self.nodes.iter_mut();
+        let members = nodes
+            .filter(|node| is_primary(&node.address) || node.state.follows.as_ref().is_some_and(is_primary));
+        members.max_by_key(|node| is_primary(&node.address))
+    }
+}
+
+fn ask_node(address: &Endpoint, login: &Login) -> Result<Presence<OtherNode>> {
+    let ask = |mut client: Client| {
+        let greeting = client.call(&["PING"])?;
+        // In protected mode, a node has no password and so has not joined yet.
+        if greeting.as_error().is_some_and(|error| error.starts_with(b"DENIED")) {
+            return Ok(Presence::Refused);
+        }
+        let is_open = greeting.as_error().is_none();
+        if !is_open {
+            login.send(&mut client)?;
+        }
+        let state = NodeState { is_open, ..NodeState::read(&mut client)? };
+        Ok(Presence::Found(OtherNode { address: address.clone(), state, client }))
+    };
+    let node = connect(address).and_then(|presence| presence.and_then(ask));
+    node.map_err(|e| explain(e, &format!("the node {address}"), "TANIST_PASSWORD"))
+}
+
+fn ask_sentinel(address: &Endpoint, login: &Login) -> Result<Presence<OtherSentinel>> {
+    let ask = |client| OtherSentinel::read(address, client, std::slice::from_ref(login)).map(Presence::Found);
+    let sentinel = connect(address).and_then(|presence| presence.and_then(ask));
+    sentinel.map_err(|e| explain(e, &format!("the sentinel {address}"), "TANIST_SENTINEL_PASSWORD"))
+}
+
+impl OtherSentinel {
+    /// Logs in with the first of `logins` that the sentinel accepts, and reads its groups.
+    pub(super) fn read(address: &Endpoint, mut client: Client, logins: &[Login]) -> Result<OtherSentinel> {
+        let mut is_allowed = |words: &[&str]| match client.request(words) {
+            Err(e) if e.kind() == ErrorKind::PermissionDenied => Ok(false),
+            result => result.map(|_| true),
+        };
+        let is_public = is_allowed(&["SENTINEL", "MASTERS"])?;
+        // No group has a comma in its name, so nothing is reset.
+        let is_open = is_allowed(&["SENTINEL", "RESET", ","])?;
+        if !is_open {
+            login::send_any(logins, &mut client)?;
+        }
+        let mut groups = sentinels::groups(&mut client).context("SENTINEL MASTERS")?;
+        groups.retain(|group| !is_example(group));
+        if groups.iter().any(|group| sentinels::endpoint(group).is_none()) {
+            bail!("it lists a group without an address");
+        }
+        Ok(OtherSentinel { address: address.clone(), client, is_public, is_open, groups })
+    }
+
+    pub(super) fn group(&self, name: &str) -> Option<&Fields> {
+        self.groups.iter().find(|group| group.text("name") == name)
+    }
+}

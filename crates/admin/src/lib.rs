@@ -1,0 +1,25 @@
+//! Works with a running group: the RESP client, the view of a group through its sentinels, and the operators' commands.
+//!
+//! Nothing here starts a member or reads its data files.
+
+#![forbid(unsafe_code)]
+
+pub mod account;
+pub mod client;
+pub mod diagnosis;
+pub mod environment;
+pub mod failover;
+pub mod health;
+pub mod host;
+#[cfg(feature = "join")]
+pub mod join;
+pub mod leave;
+pub mod local_node;
+pub mod output;
+pub mod proxy;
+pub mod remote;
+pub mod sentinels;
+pub mod signals;
+pub mod step_down;
+pub mod suggest;
+pub mod switchover;

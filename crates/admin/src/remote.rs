@@ -1,0 +1,384 @@
+//! Groups that `tanist` did not start: everything is asked from one of their sentinels.
+
+use std::collections::BTreeMap;
+use std::convert::Infallible;
+use std::io::{self, ErrorKind};
+use std::net::{Ipv6Addr, SocketAddr, ToSocketAddrs};
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, anyhow};
+use clap::Args;
+use tanist_metrics::QuorumStatus;
+use tanist_metrics::status::{GroupStatus, NodeStatus, SentinelStatus};
+use tanist_topology::{Endpoint, Kind};
+
+use crate::account::{Account, Users};
+use crate::client::{Client, Fields, Lookup, TlsOptions, fields, items, text};
+use crate::diagnosis::{Findings, Members};
+use crate::environment;
+use crate::sentinels::{self, PASSWORD_HINT, USER_HINT};
+use crate::suggest::Access;
+use crate::switchover::{Request, Switchover};
+
+/// Time limit for each reply.
+const TIMEOUT: Duration = Duration::from_secs(2);
+
+/// A group, named by one of its sentinels.
+#[derive(Args, Clone, Debug)]
+pub struct Target {
+    /// A sentinel of the group. Passwords are read from REDISCLI_AUTH, or from TANIST_PASSWORD for the nodes and
+    /// TANIST_SENTINEL_PASSWORD for the sentinels
+    #[arg(long, value_name = "HOST:PORT", value_parser = with_sentinel_port)]
+    pub sentinel: String,
+    /// Name of the group, if the sentinel has several
+    #[arg(long)]
+    pub name: Option<String>,
+    #[command(flatten)]
+    tls: TlsOptions,
+}
+
+impl Target {
+    pub(crate) fn new(sentinel: &str, name: Option<String>, tls: TlsOptions) -> Target {
+        Target { sentinel: sentinel.to_owned(), name, tls }
+    }
+
+    /// Connects to the sentinel and chooses the group.
+    pub fn group(&self) -> Result<Group> {
+        Group::find(&self.sentinel, self.name.as_deref(), &self.tls, None)
+    }
+
+    /// Like [`Target::group`], for a command that can log in as named users.
+    pub fn group_as(&self, users: &Users) -> Result<Group> {
+        Group::find(&self.sentinel, self.name.as_deref(), &self.tls, Some(users))
+    }
+}
+
+/// A group instead of a directory: the same options, but not required.
+#[derive(Args, Clone, Debug)]
+pub struct Remote {
+    /// A sentinel of a group that `tanist up` did not start. Passwords are read from REDISCLI_AUTH, or from
+    /// TANIST_PASSWORD for the nodes and TANIST_SENTINEL_PASSWORD for the sentinels
+    #[arg(long, value_name = "HOST:PORT", value_parser = with_sentinel_port)]
+    pub sentinel: Option<String>,
+    /// Name of the group, if the sentinel has several
+    #[arg(long, requires = "sentinel")]
+    pub name: Option<String>,
+    #[allow(missing_docs)]
+    #[command(flatten)]
+    pub tls: TlsOptions,
+}
+
+impl Remote {
+    /// Connects to this sentinel and chooses the group.
+    pub fn group(&self, sentinel: &str) -> Result<Group> {
+        Group::find(sentinel, self.name.as_deref(), &self.tls, None)
+    }
+
+    /// Like [`Remote::group`], for a command that can log in as named users.
+    pub fn group_as(&self, sentinel: &str, users: &Users) -> Result<Group> {
+        Group::find(sentinel, self.name.as_deref(), &self.tls, Some(users))
+    }
+}
+
+/// A connection to a sentinel, and the group that was chosen.
+pub struct Group {
+    sentinel: Client,
+    /// The options with which it was found.
+    pub access: Access,
+    /// The login on the nodes.
+    pub node_account: Account,
+    /// Empty if the sentinel has rejected it.
+    pub sentinel_account: Account,
+    /// Its name on the sentinels.
+    pub name: String,
+}
+
+/// Adds the default port of sentinels to an address that has none.
+pub(crate) fn with_sentinel_port(address: &str) -> Result<String, Infallible> {
+    let port = Kind::Sentinel.default_port();
+    let is_ipv6 = |text: &str| text.parse::<Ipv6Addr>().is_ok();
+    Ok(match address.rsplit_once(':') {
+        // Sentinels list IPv6 addresses without brackets, so `::1:5000` has a port.
+        Some((host, _)) if is_ipv6(address) && !is_ipv6(host) => format!("[{address}]:{port}"),
+        Some(_) if !address.ends_with(']') => address.to_owned(),
+        _ => format!("{address}:{port}"),
+    })
+}
+
+/// Returns the first address of `HOST:PORT`.
+pub fn resolve(address: &str) -> Result<SocketAddr> {
+    let found =
+        address.to_socket_addrs().with_context(|| format!("'{address}' is no address HOST:PORT"))?.next();
+    let found = found.with_context(|| format!("there is no host '{address}'"))?;
+    tanist_runtime::tls::note_host_name(
+        found.ip(),
+        address.rsplit_once(':').map_or(address, |(host, _)| host),
+    );
+    Ok(found)
+}
+
+/// Connects to a member and authenticates.
+pub fn connect(address: &str, password: Option<&str>) -> Result<Client> {
+    let client = Client::login(resolve(address)?, TIMEOUT, password);
+    client.with_context(|| format!("cannot connect to {address}"))
+}
+
+impl Group {
+    /// Connects to the sentinel and chooses the group. `users` is `None` for a command that only logs in as `default`.
+    fn find(sentinel: &str, name: Option<&str>, tls: &TlsOptions, users: Option<&Users>) -> Result<Group> {
+        tls.apply()?;
+        let access = Access {
+            sentinel: sentinel.to_owned(),
+            name: name.map(str::to_owned),
+            users: users.cloned().unwrap_or_default(),
+            tls: tls.clone(),
+            passwords: Vec::new(),
+        };
+        let variables = environment::Group::for_client()?;
+        variables.use_tls()?;
+        let [node_account, sentinel_account] = [Kind::Node, Kind::Sentinel].map(|kind| match users {
+            Some(users) => users.account(kind, &variables),
+            None => Account::of_default(kind, &variables),
+        });
+        let user_hint = if users.is_some() { USER_HINT } else { "" };
+        let mut client = connect(sentinel, None)?;
+        let refusal = |e: io::Error| match e.kind() {
+            ErrorKind::PermissionDenied => {
+                anyhow!("{sentinel} is no sentinel, or refuses: {e} {PASSWORD_HINT}{user_hint}")
+            }
+            ErrorKind::Other => anyhow!("{sentinel} is no sentinel, or refuses: {e}"),
+            _ => anyhow!(e).context(format!("cannot connect to {sentinel}")),
+        };
+        let is_accepted = sentinels::log_in(&mut client, &sentinel_account).map_err(refusal)?;
+        let groups = sentinels::groups(&mut client).map_err(refusal)?;
+        let name =
+            sentinels::choose(&groups, name, |group| Some(group.text("name")) == variables.given_name())
+                .map_err(|e| anyhow!("{sentinel} {e}"))?;
+        let sentinel_account = if is_accepted { sentinel_account } else { Account::default() };
+        Ok(Group { sentinel: client, access, node_account, sentinel_account, name })
+    }
+
+    /// Returns the sentinel's description of the primary.
+    pub fn describe(&mut self) -> Result<Fields> {
+        Ok(fields(&self.sentinel.request(&["SENTINEL", "MASTER", &self.name])?))
+    }
+
+    /// Returns the address of the primary.
+    pub fn primary(&mut self) -> Result<Endpoint> {
+        sentinels::endpoint(&self.describe()?).context("the sentinel names no primary")
+    }
+
+    /// Returns the addresses of the `REPLICAS`, or of the other `SENTINELS`.
+    pub fn listed(&mut self, kind: &str) -> Result<Vec<Endpoint>> {
+        Ok(sentinels::members(&mut self.sentinel, kind, &self.name)?
+            .iter()
+            .filter_map(sentinels::endpoint)
+            .collect())
+    }
+
+    /// Returns what keeps the group from being healthy, and the warnings.
+    pub fn diagnose(&self, status: &GroupStatus) -> Findings {
+        let nodes = status.nodes.iter().filter(|node| node.is_up);
+        let members = Members {
+            name: &self.name,
+            access: &self.access,
+            nodes: nodes.map(|node| node.address.clone()).collect(),
+            silent_nodes: status.nodes.iter().filter(|node| !node.is_up).count(),
+            sentinels: status.sentinels.iter().map(|sentinel| sentinel.address.clone()).collect(),
+            node_account: &self.node_account,
+            sentinel_account: &self.sentinel_account,
+        };
+        if status.trouble.is_empty() {
+            return members.diagnose();
+        }
+        let nodes = status.nodes.iter().map(|node| (&node.address, node.is_up));
+        let mut all =
+            nodes.chain(status.sentinels.iter().map(|sentinel| (&sentinel.address, sentinel.is_up)));
+        let is_denied =
+            |node: &NodeStatus| ["NOAUTH", "WRONGPASS"].iter().any(|word| node.note.contains(word));
+        let remedy = match all.find(|(_, is_up)| !is_up) {
+            _ if status.nodes.iter().any(is_denied) => {
+                "Set REDISCLI_AUTH to the password of the nodes; for a named user, add --user".to_owned()
+            }
+            Some((address, _)) => {
+                let leave = self.access.suggest(&format!("leave {address}"));
+                format!("Start {address}, or remove it with `{leave}` if it is gone for good")
+            }
+            None => {
+                "`--wait` waits until that is resolved; if it lasts, the log of that member has the reason"
+                    .to_owned()
+            }
+        };
+        members.diagnose_nodes(status.trouble.clone(), Some(&remedy), status.primary.as_deref())
+    }
+
+    /// Returns the addresses of all sentinels, beginning with the one that is asked.
+    fn sentinels(&mut self) -> Result<Vec<String>> {
+        let others = self.listed("SENTINELS")?.into_iter().map(|sentinel| sentinel.to_string());
+        Ok([self.access.sentinel.clone()].into_iter().chain(others).collect())
+    }
+
+    /// Returns the addresses of all sentinels that have one.
+    pub fn sentinel_addresses(&mut self) -> Result<Vec<SocketAddr>> {
+        Ok(self.sentinels()?.iter().filter_map(|sentinel| resolve(sentinel).ok()).collect())
+    }
+
+    /// Returns the state of all members, as the sentinel and the members themselves report it.
+    pub fn status(&mut self) -> Result<GroupStatus> {
+        let primary = fields(&self.sentinel.call(&["SENTINEL", "MASTER", &self.name])?);
+        let account = self.node_account.clone();
+        let node = |address: &str, role| node(address, role, &account);
+        let named = address(&primary).context("the sentinel names no primary")?;
+        let mut nodes = vec![node(&named, "primary")];
+        for replica in items(&self.sentinel.call(&["SENTINEL", "REPLICAS", &self.name])?) {
+            nodes.extend(address(&fields(replica)).map(|replica| node(&replica, "replica")));
+        }
+        let end = offset(&nodes[0].1);
+        let quorum = QuorumStatus::read(|name| nodes[0].1.get(name).map(String::as_str));
+        let nodes: Vec<NodeStatus> = nodes
+            .into_iter()
+            .map(|(mut node, info)| {
+                if node.role == "replica" {
+                    node.lag = end.zip(offset(&info)).map(|(end, offset)| end.saturating_sub(offset));
+                }
+                node
+            })
+            .collect();
+        let sentinels: Vec<SentinelStatus> =
+            self.sentinels()?.iter().map(|address| self.ask(address)).collect();
+        let flags = primary.get("flags").map_or("", String::as_str);
+        let expected = format!("names {named}");
+        let trouble = if flags.contains("down") {
+            "the primary does not reply".to_owned()
+        } else if let Some(node) = nodes.iter().find(|node| !node.is_up || !node.note.is_empty()) {
+            let note = if node.is_up { &node.note } else { "no reply" };
+            format!("{}: {note}", node.address)
+        } else if let Some(sentinel) =
+            sentinels.iter().find(|sentinel| !sentinel.is_up || sentinel.view != expected)
+        {
+            format!("the sentinel {} {}", sentinel.address, sentinel.view)
+        } else {
+            String::new()
+        };
+        let (name, primary) = (self.name.clone(), Some(named));
+        Ok(GroupStatus { name, primary, trouble, quorum, nodes, sentinels, failovers: Vec::new() })
+    }
+
+    fn ask(&self, address: &str) -> SentinelStatus {
+        let named = connect(address, None).and_then(|mut client| {
+            sentinels::log_in(&mut client, &self.sentinel_account)?;
+            let reply = client.call(&["SENTINEL", "GET-MASTER-ADDR-BY-NAME", &self.name])?;
+            match items(&reply) {
+                [host, port] => Ok(text(host).zip(text(port))),
+                _ => Ok(None),
+            }
+        });
+        let view = match &named {
+            Ok(Some((host, port))) => format!("names {host}:{port}"),
+            Ok(None) => "names no primary".to_owned(),
+            Err(_) => "does not reply".to_owned(),
+        };
+        SentinelStatus { address: address.to_owned(), is_up: named.is_ok(), view }
+    }
+
+    /// Replaces the primary in a planned switchover. Returns the new one, and how long it took until the sentinel named it.
+    pub fn switch_over(&mut self, limit: Duration, request: Request<'_>) -> Result<(String, Duration)> {
+        let question = ["SENTINEL", "GET-MASTER-ADDR-BY-NAME", &self.name];
+        let primary = |sentinel: &mut Client| -> Result<Option<String>> {
+            let reply = sentinel.call(&question)?;
+            let [host, port] = items(&reply) else { return Ok(None) };
+            Ok(text(host).zip(text(port)).map(|(host, port)| format!("{host}:{port}")))
+        };
+        let old = primary(&mut self.sentinel)?;
+        let is_wanted = |new: &String| match request {
+            Request::To(target) => *new == target.to_string(),
+            Request::Plain | Request::Lossy => Some(new) != old.as_ref(),
+        };
+        let mut new = None;
+        let mut switchover = Switchover::new(request, &self.sentinel_account);
+        let start = Instant::now();
+        while start.elapsed() < limit {
+            let is_done = |sentinel: &mut Client| {
+                new = primary(sentinel)?.filter(is_wanted);
+                Ok(new.is_some())
+            };
+            switchover.attempt(
+                (&self.access.sentinel, &mut self.sentinel),
+                &self.name,
+                start + limit,
+                is_done,
+            )?;
+            if let Some(new) = new.take() {
+                return Ok((new, start.elapsed()));
+            }
+        }
+        Err(anyhow!("no switchover within {} s; {}", limit.as_secs(), switchover.explanation()))
+    }
+}
+
+/// Returns the address in a sentinel's description of a member.
+fn address(member: &BTreeMap<String, String>) -> Option<String> {
+    Some(format!("{}:{}", member.get("ip")?, member.get("port")?))
+}
+
+/// Asks a node for its state. Also returns its `INFO replication`.
+fn node(address: &str, role: &str, account: &Account) -> (NodeStatus, BTreeMap<String, String>) {
+    let (address, role) = (address.to_owned(), role.to_owned());
+    let info = match account.connect(&address).and_then(|mut client| Ok(client.info("replication")?)) {
+        Ok(info) => info,
+        Err(e) => {
+            let note = format!("{e:#}");
+            return (NodeStatus { address, role, note, ..NodeStatus::default() }, BTreeMap::new());
+        }
+    };
+    let field = |name: &str| info.get(name).map_or("", String::as_str);
+    let is_replica = field("role") == "slave";
+    let note = match (role.as_str(), is_replica) {
+        ("primary", true) => "it is a replica",
+        ("replica", false) => "it is no replica",
+        ("replica", true) if field("master_link_status") != "up" => "no connection to its primary",
+        _ => "",
+    };
+    (NodeStatus { address, role, is_up: true, lag: None, note: note.to_owned() }, info)
+}
+
+/// Returns the end of a node's log.
+fn offset(info: &BTreeMap<String, String>) -> Option<u64> {
+    info.get("slave_repl_offset").or_else(|| info.get("master_repl_offset"))?.parse().ok()
+}
+
+/// Returns a table of all members.
+pub fn table(group: &GroupStatus) -> String {
+    let width =
+        group.nodes.iter().map(|n| n.address.len()).chain(group.sentinels.iter().map(|s| s.address.len()));
+    let width = width.max().unwrap_or(0).max(8);
+    let mut out = format!("{:<width$}  {:<8} {:>9}\n", "node", "role", "lag");
+    for node in &group.nodes {
+        let lag = node.lag.map_or_else(|| "-".to_owned(), |lag| lag.to_string());
+        let line = format!("{:<width$}  {:<8} {lag:>9}  {}", node.address, node.role, node.note);
+        out += line.trim_end();
+        out.push('\n');
+    }
+    out += &format!("\n{:<width$}  view\n", "sentinel");
+    for sentinel in &group.sentinels {
+        out += &format!("{:<width$}  {}\n", sentinel.address, sentinel.view);
+    }
+    if let Some(quorum) = &group.quorum {
+        out += &format!("\n{}", quorum.text());
+    }
+    out
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn sentinel_without_a_port_gets_the_default() {
+        let given =
+            ["10.0.0.1", "[::1]", "a:1", "[::1]:1"].map(|address| with_sentinel_port(address).unwrap());
+        assert_eq!(given, ["10.0.0.1:26379", "[::1]:26379", "a:1", "[::1]:1"]);
+        let given = ["fd00::1", "::1:5000"].map(|address| with_sentinel_port(address).unwrap());
+        assert_eq!(given, ["[fd00::1]:26379", "::1:5000"]);
+    }
+}

@@ -1,0 +1,173 @@
+//! `tanist step-down`: moves the primary to another host before this one stops.
+
+use std::io::ErrorKind;
+use std::net::SocketAddr;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, bail};
+use clap::Args;
+use tanist_topology::{DEFAULT_NAME, Kind};
+
+use crate::account::{Account, Users};
+use crate::client::{Client, Fields, Login, Lookup, TlsOptions};
+use crate::environment::Group;
+use crate::output::print_progress;
+use crate::switchover::{Request, Switchover};
+use crate::{local_node, sentinels};
+
+/// Pause between attempts.
+const RETRY: Duration = Duration::from_millis(100);
+
+/// Move the primary to another host, if it is the node on this host
+///
+/// No write is lost. The sentinels are taken from TANIST_SENTINELS, or the one on this host is asked; passwords from
+/// TANIST_PASSWORD and TANIST_SENTINEL_PASSWORD, or from REDISCLI_AUTH.
+#[derive(Args, Debug)]
+pub struct StepDown {
+    /// Port of the node [default: that in TANIST_TOPOLOGY, or 6379]
+    #[arg(long)]
+    port: Option<u16>,
+    /// Name of the group [default: TANIST_GROUP, or the group of the node]
+    #[arg(long)]
+    name: Option<String>,
+    /// Switch over even if the group has only sentinels of Redis or Valkey that lose writes in a switchover
+    #[arg(long)]
+    allow_lost_writes: bool,
+    /// Give up after this many seconds
+    #[arg(long, default_value_t = 20)]
+    timeout: u64,
+    #[command(flatten)]
+    users: Users,
+    #[command(flatten)]
+    tls: TlsOptions,
+}
+
+impl StepDown {
+    /// Returns when the node is not the primary.
+    pub fn execute(&self) -> Result<()> {
+        self.tls.apply()?;
+        let group = Group::for_client()?;
+        group.use_tls()?;
+        let port = self.port.unwrap_or_else(|| group.port(Kind::Node));
+        let [account, sentinel_account] =
+            [Kind::Node, Kind::Sentinel].map(|kind| self.users.account(kind, &group));
+        let (address, mut client) = local_node::find(port, &account)?;
+        if !has_replicas(&mut client)? {
+            print_progress("nothing to do: this node is not a primary with replicas");
+            return Ok(());
+        }
+        let deadline = Instant::now() + Duration::from_secs(self.timeout);
+        let run_id = client.info("server")?.text("run_id").to_owned();
+        let mut node = Node { address, account: &account, client: Some(client) };
+        let given = self.name.as_deref().or(group.given_name());
+        let mut switchover = Switchover::new(Request::any(self.allow_lost_writes), &sentinel_account);
+        // A sentinel may be stopping too, so the next one is asked after each failure.
+        for address in group.topology.sentinels.iter().cycle() {
+            // Without the role, a request could replace the next primary.
+            let result = node.is_replica().and_then(|is_replica| {
+                if is_replica {
+                    return Ok(true);
+                }
+                let result = address.login(None).and_then(|mut sentinel| {
+                    sentinel_account.log_in(&mut sentinel)?;
+                    let name = group_of(&mut sentinel, given, &run_id)?;
+                    let is_done = |_: &mut Client| Ok(node.is_replica().unwrap_or(false));
+                    switchover.attempt((&address.to_string(), &mut sentinel), &name, deadline, is_done)
+                });
+                result.with_context(|| format!("sentinel {address}"))
+            });
+            let error = match result {
+                Ok(true) => {
+                    print_progress("another node is the primary");
+                    return Ok(());
+                }
+                Ok(false) => format!("the node has not become a replica; {}", switchover.explanation()),
+                Err(error) => format!("{error:#}"),
+            };
+            if Instant::now() > deadline {
+                bail!("no switchover: {error}");
+            }
+            std::thread::sleep(RETRY);
+        }
+        Ok(())
+    }
+}
+
+/// The node on this host.
+struct Node<'a> {
+    address: SocketAddr,
+    account: &'a Account,
+    /// `None` after an error. A demoted node closes its connections, and a late reply would be taken for the next one.
+    client: Option<Client>,
+}
+
+impl Node<'_> {
+    /// Returns `true` if the node follows another one, `false` if it is the primary, and an error if that is not known.
+    fn is_replica(&mut self) -> Result<bool> {
+        let mut read = || -> Result<Fields> {
+            let mut client =
+                self.client.take().map_or_else(|| local_node::log_in(self.address, self.account), Ok)?;
+            let info = client.info("replication")?;
+            self.client = Some(client);
+            Ok(info)
+        };
+        let info = read().context("the node does not report its role")?;
+        // A fenced primary is elected again if the switchover fails.
+        if info.text("tanist_role") == "idle" {
+            bail!("the node waits for its new role");
+        }
+        Ok(info.text("role") == "slave")
+    }
+}
+
+/// Returns the name of the group whose primary is the process `run_id`, unless a name is given.
+fn group_of(sentinel: &mut Client, given: Option<&str>, run_id: &str) -> Result<String> {
+    let groups = match sentinels::groups(sentinel) {
+        // The user may have only the permission to fail over.
+        Err(e) if e.kind() == ErrorKind::PermissionDenied => {
+            return Ok(given.unwrap_or(DEFAULT_NAME).to_owned());
+        }
+        groups => groups?,
+    };
+    // The example of the packages may be left beside the real group, with the same node.
+    let is_real = |group: &&Fields| group.text("runid") == run_id && group.number("num-other-sentinels") > 0;
+    let real = groups.iter().find(is_real).map(|group| group.text("name"));
+    sentinels::choose(&groups, given.or(real), |group| group.text("runid") == run_id)
+}
+
+fn has_replicas(node: &mut Client) -> Result<bool> {
+    let info = node.info("replication")?;
+    Ok(info.get("role").is_some_and(|role| role == "master")
+        && info.get("connected_slaves").is_some_and(|count| count != "0"))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::{Read, Write};
+    use std::net::TcpListener;
+
+    use super::*;
+
+    #[test]
+    fn only_a_reported_role_counts_as_demoted() {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let address = listener.local_addr().unwrap();
+        // Each connection ends after one reply.
+        let replies = [
+            "",
+            "-BUSY\r\n",
+            "$27\r\nrole:slave\ntanist_role:idle\r\n",
+            "+role:master\r\n",
+            "+role:slave\r\n",
+        ];
+        std::thread::spawn(move || {
+            for (reply, mut stream) in replies.into_iter().zip(listener.incoming().flatten()) {
+                assert!(stream.read(&mut [0; 100]).unwrap() > 0);
+                stream.write_all(reply.as_bytes()).unwrap();
+            }
+        });
+        let mut node = Node { address, account: &Account::default(), client: None };
+        let roles = [(); 7].map(|()| node.is_replica().ok());
+        assert_eq!(roles, [None, None, None, None, Some(false), None, Some(true)]);
+    }
+}

@@ -1,0 +1,9 @@
+//! Clients that find the primary through the sentinels and write to it, and the checker of their writes.
+
+pub mod checker;
+pub mod events;
+pub mod finder;
+pub(crate) mod loss;
+pub(crate) mod refusals;
+pub mod remote;
+pub mod writers;

@@ -1,0 +1,59 @@
+//! Plays the operator after an outage.
+//!
+//! With quorum commit or `pick-policy majority`, the sentinels promote only a node that provably has all writes. After a
+//! crash of all nodes that needs `appendfsync always`; otherwise the group waits for `SENTINEL FAILOVER <name> ACCEPT-LOSS`.
+
+use std::thread::sleep;
+use std::time::{Duration, Instant};
+
+use tanist_admin::client::{Client, Value};
+
+use super::STABLE_TIME;
+use super::settings::Settings;
+use crate::group::{Layout, Watcher};
+
+/// How long all nodes must be ready and without a primary if the settings show that none will be elected. The sentinels
+/// connect to all of them in this time, so that they choose the best one.
+const CONNECT_TIME: Duration = Duration::from_secs(1);
+
+/// Waits until a node is the primary, and sends `ACCEPT-LOSS` if the group needs it. Returns when that was first accepted.
+pub(super) fn accept_loss_if_needed(
+    layout: &Layout,
+    settings: &Settings,
+    deadline: Instant,
+) -> Option<Instant> {
+    let is_set = |name, value| settings.node_value(name) == Some(value);
+    let patience = match (is_set("quorum-commit", "yes"), settings.syncs_always()) {
+        // The group promises to continue by itself, and the drill tests that.
+        (true, true) => return None,
+        (true, false) => CONNECT_TIME,
+        (false, _) => STABLE_TIME,
+    };
+    let mut watcher = Watcher::new(Duration::from_millis(500));
+    let (mut waiting_since, mut accepted) = (None, None);
+    while Instant::now() < deadline {
+        let view = watcher.poll(layout);
+        if view.nodes.iter().any(|node| node.role == "primary") {
+            break;
+        }
+        if !view.leaderless() {
+            waiting_since = None;
+        } else if waiting_since.get_or_insert_with(Instant::now).elapsed() >= patience && accept_loss(layout)
+        {
+            accepted.get_or_insert_with(Instant::now);
+            // It is repeated if the sentinels abort the failover.
+            waiting_since = None;
+        }
+        sleep(Duration::from_millis(20));
+    }
+    accepted
+}
+
+/// Returns whether a sentinel has begun the failover.
+fn accept_loss(layout: &Layout) -> bool {
+    layout.sentinels().any(|sentinel| {
+        let client = Client::login(sentinel.addr(), Duration::from_secs(5), layout.password(sentinel.kind));
+        let reply = client.and_then(|mut c| c.call(&["SENTINEL", "FAILOVER", &layout.name, "ACCEPT-LOSS"]));
+        matches!(reply, Ok(Value::Simple(_)))
+    })
+}

@@ -1,0 +1,153 @@
+//! Protects the data that a running group had before a drill.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use anyhow::{Context, Result, bail};
+use tanist_admin::client::Client;
+
+use super::settings::{ExtraDirectives, Settings};
+use super::{Fault, Options};
+use crate::group::{Layout, Member, config};
+
+/// What a node reports, and how it would start again.
+struct Info {
+    /// The fields of `INFO`.
+    fields: BTreeMap<String, String>,
+    /// Its configuration file has `appendonly yes`, which `CONFIG SET` alone does not change.
+    loads_append_only_file: bool,
+}
+
+impl Info {
+    fn read(layout: &Layout, node: &Member) -> Result<Info> {
+        let client = Client::login(node.addr(), Duration::from_secs(5), layout.password.as_deref());
+        let fields = client.and_then(|mut client| client.info("default"));
+        let fields = fields.with_context(|| format!("cannot check the data of {}", node.label()))?;
+        let loaded = config::read_node(layout, node, &std::fs::read(layout.conf(node))?);
+        // The file of another program may be unreadable here.
+        Ok(Info { fields, loads_append_only_file: loaded.map_or(true, |loaded| loaded.config.appendonly) })
+    }
+
+    fn is(&self, name: &str, value: &str) -> bool {
+        self.fields.get(name).is_some_and(|found| found == value)
+    }
+
+    /// Whether the node has keys in any database, or functions.
+    fn has_data(&self) -> bool {
+        let is_database = |name: &String| name.strip_prefix("db").is_some_and(|n| n.parse::<u32>().is_ok());
+        self.fields.keys().any(is_database)
+            || self.fields.get("number_of_libraries").is_some_and(|count| count != "0")
+    }
+
+    /// Whether the node's files have all its data if it is killed now.
+    fn has_stored_all(&self) -> bool {
+        // The append-only file is incomplete until the first rewrite has succeeded.
+        let is_first_rewrite = self.is("aof_base_size", "0")
+            && !(self.is("aof_rewrite_in_progress", "0")
+                && self.is("aof_rewrite_scheduled", "0")
+                && self.is("aof_last_bgrewrite_status", "ok"));
+        self.loads_append_only_file
+            && self.is("aof_enabled", "1")
+            && self.is("aof_last_write_status", "ok")
+            && !is_first_rewrite
+    }
+
+    fn is_tanist(&self) -> bool {
+        self.fields.contains_key("tanist_version")
+    }
+}
+
+/// Refuses a fault that can leave no copy of the group's data.
+pub fn require_safe(layout: &Layout, options: &Options) -> Result<()> {
+    let nodes = layout.nodes().map(|node| Info::read(layout, node)).collect::<Result<Vec<_>>>()?;
+    let Some((why, remedy)) = danger(&nodes, options.fault, options.down_for.is_some()) else {
+        return Ok(());
+    };
+    bail!(
+        "{} would delete the data of the group in {}: {why}. Nothing was changed. {remedy}, omit --dir to drill a \
+         temporary group, or add --accept-loss",
+        options.fault.name(),
+        layout.dir.display()
+    )
+}
+
+/// Refuses a fault after which the group would wait for an operator, because too few nodes could vote.
+pub fn require_majority(layout: &Layout, fault: Fault) -> Result<()> {
+    let needs_majority = |node: &Member| {
+        let client = Client::login(node.addr(), Duration::from_secs(5), layout.password.as_deref());
+        let status = client.and_then(|mut client| client.status());
+        status.ok().flatten().is_some_and(|status| status.quorum_commit || status.majority == Some(true))
+    };
+    let loses_vote = || match fault {
+        Fault::Reboot => true,
+        Fault::Crash => !Settings::read(layout, &ExtraDirectives::default()).syncs_always(),
+        _ => false,
+    };
+    if layout.nodes().count() < 3 && loses_vote() && layout.nodes().any(needs_majority) {
+        bail!(
+            "{} would leave the group in {} without a primary: with quorum commit or pick-policy majority, one of two nodes \
+             cannot elect one. Nothing was changed. Use a group with three nodes, or omit --dir to drill a temporary group",
+            fault.name(),
+            layout.dir.display()
+        );
+    }
+    Ok(())
+}
+
+/// Returns why the data would be lost, and how to prevent that. `is_timed`: the primary may return before it is replaced.
+fn danger(nodes: &[Info], fault: Fault, is_timed: bool) -> Option<(&'static str, &'static str)> {
+    let is_stored = nodes.iter().all(Info::has_stored_all);
+    // A restarted Tanist primary first copies the data back from its replicas.
+    let returns_as_primary = is_timed && !nodes.iter().all(Info::is_tanist);
+    let store = "Send CONFIG SET appendonly yes and CONFIG REWRITE to every node";
+    let emptied = "a Redis or Valkey primary that returns without its data empties its replicas";
+    match fault {
+        _ if !nodes.iter().any(Info::has_data) => None,
+        Fault::Outage if !is_stored => {
+            Some(("not every node would restart from a complete append-only file", store))
+        }
+        Fault::Crash if returns_as_primary && !is_stored => Some((emptied, store)),
+        Fault::Reboot if returns_as_primary => Some((emptied, "Use the fault crash")),
+        _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const TANIST: &str = "tanist_version:1";
+    const STORED: &str = "aof_enabled:1 aof_last_write_status:ok aof_base_size:88";
+
+    fn is_refused(fault: Fault, is_timed: bool, nodes: &[&[&str]]) -> bool {
+        let info = |parts: &&[&str]| {
+            let fields = parts.iter().flat_map(|part| part.split(' ')).filter_map(|f| f.split_once(':'));
+            let fields = fields.map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
+            Info { fields, loads_append_only_file: true }
+        };
+        danger(&nodes.iter().map(info).collect::<Vec<_>>(), fault, is_timed).is_some()
+    }
+
+    #[test]
+    fn outage_is_refused_unless_every_node_has_stored_its_data() {
+        let refused = |nodes: &[&[&str]]| is_refused(Fault::Outage, true, nodes);
+        assert!(!refused(&[&[TANIST, "number_of_libraries:0"]]), "there is no data");
+        assert!(refused(&[&[TANIST, "db7:keys=1"]]));
+        assert!(refused(&[&[TANIST, "number_of_libraries:1"]]));
+        assert!(!refused(&[&["db0:keys=1", STORED], &[STORED]]));
+        assert!(refused(&[&["db0:keys=1", STORED], &["aof_enabled:0"]]));
+        assert!(refused(&[&["db0:keys=1", STORED, "aof_last_write_status:err"]]));
+        assert!(refused(&[&["db0:keys=1", STORED, "aof_base_size:0 aof_rewrite_in_progress:1"]]));
+    }
+
+    #[test]
+    fn early_return_of_an_empty_primary_is_refused_only_for_other_servers() {
+        for fault in [Fault::Reboot, Fault::Crash] {
+            assert!(is_refused(fault, true, &[&["db0:keys=1"]]));
+            assert!(!is_refused(fault, true, &[&["db0:keys=1", TANIST]]));
+        }
+        assert!(!is_refused(Fault::Crash, false, &[&["db0:keys=1"]]));
+        assert!(!is_refused(Fault::Crash, true, &[&["db0:keys=1", STORED]]));
+        assert!(is_refused(Fault::Reboot, true, &[&["db0:keys=1", STORED]]));
+    }
+}

@@ -1,0 +1,234 @@
+//! The results of a drill, and the JSON report.
+
+use std::time::Duration;
+
+use serde_json::{Value, json};
+
+use super::faults::Fault;
+use super::promise::Promised;
+use super::settings::Settings;
+use super::timeline::Timeline;
+use crate::clients::checker::Tally;
+use crate::group::content::Content;
+
+/// The results of one run.
+#[derive(Clone, Debug)]
+pub struct Run {
+    /// Name of the old primary.
+    pub from: String,
+    /// Name of the new primary.
+    pub to: String,
+    /// Times after the fault.
+    pub times: Timeline,
+    /// Counts of the writes by outcome.
+    pub tally: Tally,
+    /// The same for each side of a partition, if there was one.
+    pub sides: Option<SideTallies>,
+    /// Data of every node at the end; `None` if the group is not temporary.
+    pub content: Option<Content>,
+    /// Settings of the members before the fault.
+    pub settings: Settings,
+    /// Distinct errors that the writers received.
+    pub errors: Vec<String>,
+    /// Other problems, such as a group that did not recover.
+    pub problems: Vec<String>,
+}
+
+/// Writes on both sides of a partition.
+#[derive(Clone, Debug)]
+pub struct SideTallies {
+    /// Clients on the host of the old primary.
+    pub cut_off: Tally,
+    /// Clients that could reach the rest of the group.
+    pub group: Tally,
+}
+
+/// All runs of one drill.
+#[derive(Clone, Debug)]
+pub struct Report {
+    /// The fault.
+    pub fault: Fault,
+    /// Name and version of the server, such as `tanist 0.1.0`.
+    pub version: String,
+    /// Whether `COORDINATED` was sent.
+    pub coordinated: bool,
+    /// One line that describes the group and the writers.
+    pub setting: String,
+    /// The runs in order.
+    pub runs: Vec<Run>,
+}
+
+pub(super) type Pick = fn(&Timeline) -> Option<f64>;
+
+/// Rows of the report: name in JSON, label in the text, value.
+pub(super) const ROWS: [(&str, &str, Pick); 12] = [
+    ("sdown_ms", "first +sdown", |t| t.sdown),
+    ("odown_ms", "first +odown", |t| t.odown),
+    ("elected_ms", "leader elected", |t| t.elected),
+    ("promoted_ms", "+promoted-slave", |t| t.promoted),
+    ("role_ms", "new primary reports its role", |t| t.role),
+    ("switch_first_ms", "first +switch-master", |t| t.switched),
+    ("switch_all_ms", "+switch-master on every sentinel", |t| t.switched_all),
+    ("first_ack_ms", "first write on the new primary", |t| t.first_ack),
+    ("returned_ms", "old primary started or continued", |t| t.returned),
+    ("accept_loss_ms", "ACCEPT-LOSS sent by the drill", |t| t.loss_accepted),
+    ("rejoined_ms", "old primary in sync as a replica", |t| t.rejoined),
+    ("gap_ms", "longest gap in acknowledged writes", |t| Some(t.gap)),
+];
+
+impl Run {
+    /// Describes that the group waited for an operator; `None` if it continued by itself.
+    pub(crate) fn operator_note(&self) -> Option<String> {
+        self.times.loss_accepted?;
+        let remedy = match self.settings.node_value("quorum-commit") {
+            Some("yes") => " With appendonly yes and appendfsync always, the group continues by itself.",
+            _ => "",
+        };
+        Some(format!(
+            "The group then waited for an operator, as its settings demand: no node could prove that it had all \
+             writes. The drill sent SENTINEL FAILOVER <group> ACCEPT-LOSS. After a real outage, writes stop until you \
+             do that.{remedy}"
+        ))
+    }
+
+    /// Describes the broken promises and other problems; empty for a good run.
+    pub fn violations(&self, fault: Fault) -> Vec<String> {
+        let t = &self.tally;
+        let mut out = self.problems.clone();
+        let mut broken = |count: u64, what: &str| {
+            if count > 0 {
+                out.push(format!("{count} {what}"));
+            }
+        };
+        match self.promised(fault) {
+            Promised::Acknowledged => broken(t.lost, "acknowledged writes lost"),
+            Promised::Confirmed => broken(t.lost_confirmed, "writes lost that a replica had confirmed"),
+            Promised::Nothing => {}
+        }
+        broken(t.refused_present, "refused writes that were executed anyway");
+        broken(t.wrong, "keys with a wrong value");
+        out
+    }
+
+    /// The run as JSON.
+    pub fn json(&self, fault: Fault) -> Value {
+        let times: serde_json::Map<String, Value> =
+            ROWS.iter().map(|(name, _, pick)| ((*name).to_owned(), json!(pick(&self.times)))).collect();
+        let sides = self
+            .sides
+            .as_ref()
+            .map(|sides| json!({"cut_off": writes_json(&sides.cut_off), "group": writes_json(&sides.group)}));
+        json!({
+            "old_primary": self.from, "new_primary": self.to, "times": times,
+            "writes": writes_json(&self.tally), "sides": sides,
+            "content": self.content.as_ref().map(|c| json!({"keys": c.keys, "digest": c.digest})),
+            "promised": self.promised(fault).name(), "directives": self.settings.json(),
+            "errors": self.errors, "violations": self.violations(fault),
+        })
+    }
+}
+
+impl Report {
+    /// Whether every promise was kept in every run.
+    pub fn kept(&self) -> bool {
+        self.runs.iter().all(|r| r.violations(self.fault).is_empty())
+    }
+
+    /// The report as JSON.
+    pub fn json(&self) -> Value {
+        let medians: serde_json::Map<String, Value> = ROWS
+            .iter()
+            .map(|(name, _, pick)| ((*name).to_owned(), json!(median(self.values(*pick)))))
+            .collect();
+        json!({
+            "drill": self.fault.name(), "version": self.version, "setting": self.setting,
+            "kept": self.kept(), "median": medians,
+            "runs": self.runs.iter().map(|r| r.json(self.fault)).collect::<Vec<_>>(),
+        })
+    }
+
+    /// The values of all runs in which this time was measured.
+    pub(super) fn values(&self, pick: Pick) -> Vec<f64> {
+        self.runs.iter().filter_map(|r| pick(&r.times)).collect()
+    }
+}
+
+fn writes_json(t: &Tally) -> Value {
+    json!({
+        "acknowledged": t.acked, "confirmed": t.confirmed, "lost": t.lost,
+        "lost_confirmed": t.lost_confirmed, "refused": t.refused,
+        "refused_present": t.refused_present, "unknown": t.unknown,
+        "unknown_present": t.unknown_present, "wrong": t.wrong,
+        "lost_ms": ms(t.loss.overall), "lost_ms_worst_client": ms(t.loss.worst_client),
+    })
+}
+
+fn ms(time: Duration) -> f64 {
+    time.as_secs_f64() * 1e3
+}
+
+/// Returns the median; for an even number of values, the mean of the two middle ones.
+pub fn median(mut values: Vec<f64>) -> Option<f64> {
+    values.sort_by(f64::total_cmp);
+    let n = values.len();
+    match n {
+        0 => None,
+        _ if n % 2 == 1 => Some(values[n / 2]),
+        _ => Some((values[n / 2 - 1] + values[n / 2]) / 2.0),
+    }
+}
+
+#[cfg(test)]
+pub(crate) mod tests {
+    use super::*;
+
+    fn run(tally: Tally) -> Run {
+        Run {
+            from: "node-1".into(),
+            to: "node-2".into(),
+            times: Timeline { gap: 3.0, sdown: Some(1.0), ..Timeline::default() },
+            tally,
+            sides: None,
+            content: None,
+            settings: Settings::default(),
+            errors: Vec::new(),
+            problems: Vec::new(),
+        }
+    }
+
+    pub(crate) fn report(fault: Fault, tally: Tally) -> Report {
+        let (version, setting) = ("v".into(), "s".into());
+        Report { fault, version, coordinated: false, setting, runs: vec![run(tally)] }
+    }
+
+    #[test]
+    fn allowed_losses_depend_on_the_fault() {
+        let lost = Tally { acked: 10, confirmed: 2, lost: 1, ..Tally::default() };
+        assert!(report(Fault::Crash, lost.clone()).kept(), "asynchronous: not promised");
+        assert!(!report(Fault::Planned, lost).kept(), "a planned switch loses nothing");
+        let confirmed = Tally { acked: 10, confirmed: 2, lost: 1, lost_confirmed: 1, ..Tally::default() };
+        assert!(!report(Fault::Reboot, confirmed).kept());
+        assert!(!report(Fault::Hang, Tally { refused: 1, refused_present: 1, ..Tally::default() }).kept());
+        assert!(!report(Fault::Hang, Tally { wrong: 1, ..Tally::default() }).kept());
+    }
+
+    #[test]
+    fn median_of_odd_and_even_counts() {
+        assert_eq!(median(vec![]), None);
+        assert_eq!(median(vec![3.0, 1.0, 2.0]), Some(2.0));
+        assert_eq!(median(vec![4.0, 1.0]), Some(2.5));
+    }
+
+    #[test]
+    fn text_and_json_reports_agree() {
+        let report = report(Fault::Crash, Tally { acked: 7, lost_confirmed: 1, lost: 1, ..Tally::default() });
+        assert!(report.text().contains("PROMISE BROKEN"));
+        assert!(report.text().contains("7 acknowledged"));
+        let json = report.json();
+        assert_eq!(json["kept"], false);
+        assert_eq!(json["median"]["sdown_ms"], 1.0);
+        assert!(json["median"]["odown_ms"].is_null());
+        assert_eq!(json["runs"][0]["writes"]["acknowledged"], 7);
+        assert_eq!(json["runs"][0]["promised"], "confirmed");
+    }
+}

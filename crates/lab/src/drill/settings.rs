@@ -1,0 +1,353 @@
+//! The members' settings during a drill, read from the members themselves: a configuration file or an option may be
+//! overridden or have no effect.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Write as _;
+use std::io;
+use std::time::Duration;
+
+use serde_json::{Value as Json, json};
+use tanist_admin::client::{Client, fields};
+use tanist_admin::remote::{self, Group};
+use tanist_config::{Directive, ServerConfig};
+use tanist_metrics::status::GroupStatus;
+use tanist_topology::Kind;
+
+use crate::group::{Layout, Member};
+
+/// Directives of nodes that affect which writes are kept. Servers do not report those that they do not have.
+const NODE_DIRECTIVES: [&str; 10] = [
+    "quorum-commit",
+    "min-replicas-to-write",
+    "min-replicas-max-lag",
+    "appendonly",
+    "appendfsync",
+    "save",
+    "repl-*",
+    "primary-resume-timeout",
+    "maxmemory",
+    "maxmemory-policy",
+];
+
+/// Number of the first [`NODE_DIRECTIVES`] that every summary names.
+const DURABILITY_DIRECTIVES: usize = 6;
+
+/// Settings of the group on a sentinel that affect failovers.
+const SENTINEL_DIRECTIVES: [&str; 4] =
+    ["down-after-milliseconds", "quorum", "failover-timeout", "parallel-syncs"];
+
+/// Values by directive; `None` if an additional directive is not reported.
+type Values = BTreeMap<String, Option<String>>;
+
+/// Name and settings of each member; `None` if it did not report any.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Settings {
+    nodes: Vec<(String, Option<Values>)>,
+    sentinels: Vec<(String, Option<Values>)>,
+    /// Changed directives that Tanist accepts and reports but that have no effect.
+    without_effect: Vec<String>,
+}
+
+/// Names of additional directives to report.
+#[derive(Clone, Debug, Default)]
+pub struct ExtraDirectives {
+    /// `--directive`.
+    pub nodes: Vec<String>,
+    /// `--sentinel-directive`.
+    pub sentinels: Vec<String>,
+}
+
+impl ExtraDirectives {
+    /// Reads the names from the lines of `--directive` and `--sentinel-directive`.
+    pub fn new(nodes: &[String], sentinels: &[String]) -> ExtraDirectives {
+        let word = |line: &String, n| line.split_whitespace().nth(n).map(str::to_ascii_lowercase);
+        let of_sentinel = |line: &String| match word(line, 0) {
+            Some(first) if first == "sentinel" => word(line, 1),
+            first => first,
+        };
+        ExtraDirectives {
+            nodes: nodes.iter().filter_map(|line| word(line, 0)).collect(),
+            sentinels: sentinels.iter().filter_map(of_sentinel).collect(),
+        }
+    }
+}
+
+impl Settings {
+    /// Reads the settings of all members.
+    pub fn read(layout: &Layout, extra_directives: &ExtraDirectives) -> Settings {
+        let mut settings = Settings::default();
+        for member in &layout.members {
+            let result = login(layout, member).and_then(|mut client| match member.kind {
+                Kind::Node => read_node(&mut client, &extra_directives.nodes),
+                Kind::Sentinel => read_sentinel(&mut client, &layout.name, &extra_directives.sentinels),
+            });
+            let values = result.ok().filter(|values| values.values().any(Option::is_some));
+            match member.kind {
+                Kind::Node => settings.nodes.push((member.label(), values)),
+                Kind::Sentinel => settings.sentinels.push((member.label(), values)),
+            }
+        }
+        let has_tanist_node = layout.nodes().any(|node| is_tanist(layout, node));
+        if has_tanist_node {
+            settings.find_without_effect();
+        }
+        settings
+    }
+
+    /// Reads the settings of a group that `tanist` did not start. Its members are named by their addresses.
+    pub fn of_group(group: &Group, status: &GroupStatus) -> Settings {
+        let node = |address: &String| {
+            let client = remote::connect(address, group.node_account.password.as_deref()).ok();
+            (address.clone(), client.and_then(|mut client| read_node(&mut client, &[]).ok()))
+        };
+        let sentinel = |address: &String| {
+            let client = remote::connect(address, group.sentinel_account.password.as_deref()).ok();
+            (address.clone(), client.and_then(|mut client| read_sentinel(&mut client, &group.name, &[]).ok()))
+        };
+        Settings {
+            nodes: status.nodes.iter().map(|member| node(&member.address)).collect(),
+            sentinels: status.sentinels.iter().map(|member| sentinel(&member.address)).collect(),
+            without_effect: Vec::new(),
+        }
+    }
+
+    /// Returns the value of a directive if all nodes report the same one.
+    pub fn node_value(&self, name: &str) -> Option<&str> {
+        let mut values = self.nodes.iter().map(|(_, values)| values.as_ref()?.get(name)?.as_deref());
+        let first = values.next()??;
+        values.all(|value| value == Some(first)).then_some(first)
+    }
+
+    /// Whether all nodes sync every write to their disks.
+    pub(crate) fn syncs_always(&self) -> bool {
+        self.node_value("appendonly") == Some("yes")
+            && self.node_value("appendfsync") == Some("always")
+            && self.node_value("no-appendfsync-on-rewrite") != Some("yes")
+    }
+
+    /// Returns the directives that decide which acknowledged writes are kept, with the values that the nodes report, such
+    /// as `appendonly no`. Values that differ between nodes are joined with "or".
+    pub fn durability(&self) -> Vec<String> {
+        let values = |name: &str| -> BTreeSet<&str> {
+            self.nodes.iter().filter_map(|(_, values)| values.as_ref()?.get(name)?.as_deref()).collect()
+        };
+        let has_effect = |name: &&str| match *name {
+            "appendfsync" => values("appendonly").contains("yes"),
+            "min-replicas-max-lag" => values("min-replicas-to-write").iter().any(|count| *count != "0"),
+            _ => !values(name).is_empty(),
+        };
+        let line = |name: &str| {
+            let shown: Vec<&str> =
+                values(name).iter().map(|v| if v.is_empty() { "\"\"" } else { *v }).collect();
+            format!("{name} {}", shown.join(" or "))
+        };
+        NODE_DIRECTIVES[..DURABILITY_DIRECTIVES].iter().copied().filter(has_effect).map(line).collect()
+    }
+
+    /// The maximum `down-after-milliseconds` of all sentinels.
+    pub fn down_after(&self) -> Option<Duration> {
+        let parse = |values: &Option<Values>| {
+            values.as_ref()?.get("down-after-milliseconds")?.as_ref()?.parse().ok().map(Duration::from_millis)
+        };
+        self.sentinels.iter().filter_map(|(_, values)| parse(values)).max()
+    }
+
+    fn find_without_effect(&mut self) {
+        let defaults = ServerConfig::default();
+        let is_ineffective = |(name, value): (&String, &Option<String>)| {
+            let directive = Directive::find(name)?;
+            let changed = value.as_ref().is_some_and(|value| *value != defaults.value(directive));
+            (changed && !directive.state.has_effect()).then(|| name.clone())
+        };
+        let reported = self.nodes.iter().filter_map(|(_, values)| values.as_ref());
+        self.without_effect = reported.flat_map(|values| values.iter().filter_map(is_ineffective)).collect();
+        self.without_effect.sort();
+        self.without_effect.dedup();
+    }
+
+    /// The settings for the JSON report.
+    pub fn json(&self) -> Json {
+        let members = |members: &[(String, Option<Values>)]| -> Json {
+            members.iter().map(|(label, values)| (label.clone(), json!(values))).collect()
+        };
+        json!({
+            "nodes": members(&self.nodes),
+            "sentinels": members(&self.sentinels),
+            "without_effect": self.without_effect,
+        })
+    }
+
+    /// The settings for the text report: one item per directive, or one per value if members differ.
+    pub fn text(&self) -> String {
+        let mut out = String::new();
+        for (kind, members) in [("nodes", &self.nodes), ("sentinels", &self.sentinels)] {
+            let mut items = self.items(members);
+            let not_reported: Vec<&str> = members
+                .iter()
+                .filter(|(_, values)| values.is_none())
+                .map(|(label, _)| label.as_str())
+                .collect();
+            if !not_reported.is_empty() {
+                items.push(format!("not reported by {}", not_reported.join(" and ")));
+            }
+            write_items(&mut out, kind, &items);
+        }
+        out
+    }
+
+    fn items(&self, members: &[(String, Option<Values>)]) -> Vec<String> {
+        let mut by_name: BTreeMap<&str, BTreeMap<Option<&str>, Vec<&str>>> = BTreeMap::new();
+        let reported = members.iter().filter_map(|(label, values)| Some((label, values.as_ref()?)));
+        let count = reported.clone().count();
+        for (label, values) in reported {
+            for (name, value) in values {
+                by_name.entry(name).or_default().entry(value.as_deref()).or_default().push(label);
+            }
+        }
+        let mut items = Vec::new();
+        for (name, values) in by_name {
+            for (value, labels) in values {
+                let mut item = match value {
+                    Some(value) if value.is_empty() || value.contains(' ') => format!("{name} \"{value}\""),
+                    Some(value) => format!("{name} {value}"),
+                    None => format!("{name} (set by option, value not reported)"),
+                };
+                if labels.len() < count {
+                    let _ = write!(item, " ({})", labels.join(", "));
+                }
+                if self.without_effect.iter().any(|other| other == name) {
+                    item.push_str(" (has no effect in this version)");
+                }
+                items.push(item);
+            }
+        }
+        items
+    }
+}
+
+/// Writes lines of up to about 100 characters, with line breaks between items.
+fn write_items(out: &mut String, title: &str, items: &[String]) {
+    let mut line = format!("  {title:<10}");
+    for (i, item) in items.iter().enumerate() {
+        let end = if i + 1 < items.len() { "," } else { "" };
+        if line.len() + item.len() > 100 && line.trim().len() > title.len() {
+            let _ = writeln!(out, "{}", line.trim_end());
+            line = " ".repeat(12);
+        }
+        let _ = write!(line, "{item}{end} ");
+    }
+    let _ = writeln!(out, "{}", line.trim_end());
+}
+
+fn login(layout: &Layout, member: &Member) -> io::Result<Client> {
+    Client::login(member.addr(), Duration::from_secs(2), layout.password(member.kind))
+}
+
+fn is_tanist(layout: &Layout, node: &Member) -> bool {
+    let info = login(layout, node).and_then(|mut client| client.info("server"));
+    info.is_ok_and(|info| info.contains_key("tanist_version"))
+}
+
+fn read_node(client: &mut Client, extra_directives: &[String]) -> io::Result<Values> {
+    let mut values = Values::new();
+    for name in NODE_DIRECTIVES.into_iter().chain(extra_directives.iter().map(String::as_str)) {
+        let reply = client.call(&["CONFIG", "GET", name])?;
+        let reported = fields(&reply).into_iter();
+        // A pattern also matches the old names of directives.
+        let reported = reported.filter(|(found, _)| found == name || !found.contains("slave"));
+        values.extend(reported.map(|(name, value)| (name.clone(), Some(hide_secret(&name, value)))));
+    }
+    for name in extra_directives {
+        values.entry(name.clone()).or_default();
+    }
+    Ok(values)
+}
+
+fn read_sentinel(client: &mut Client, group: &str, extra_directives: &[String]) -> io::Result<Values> {
+    let reported = fields(&client.call(&["SENTINEL", "MASTER", group])?);
+    let names = SENTINEL_DIRECTIVES.into_iter().chain(extra_directives.iter().map(String::as_str));
+    let value = |name: &str| reported.get(name).map(|value| hide_secret(name, value.clone()));
+    let result = names.map(|name| (name.to_owned(), value(name)));
+    Ok(result.collect())
+}
+
+/// Hides passwords in the report.
+fn hide_secret(name: &str, value: String) -> String {
+    let secret = name.contains("pass") || Directive::find(name).is_some_and(Directive::sensitive);
+    if secret && !value.is_empty() { "(hidden)".to_owned() } else { value }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    impl Settings {
+        /// Settings of one node.
+        pub(crate) fn sample(values: &[(&str, &str)]) -> Settings {
+            Settings { nodes: vec![member("node-1", values)], ..Settings::default() }
+        }
+    }
+
+    fn member(label: &str, values: &[(&str, &str)]) -> (String, Option<Values>) {
+        let values = values.iter().map(|(name, value)| ((*name).to_owned(), Some((*value).to_owned())));
+        (label.to_owned(), Some(values.collect()))
+    }
+
+    #[test]
+    fn differing_members_are_named() {
+        let mut settings = Settings {
+            nodes: vec![
+                member("node-1", &[("save", ""), ("min-replicas-to-write", "1"), ("repl-mptcp", "yes")]),
+                member("node-2", &[("save", "60 1"), ("min-replicas-to-write", "1"), ("repl-mptcp", "yes")]),
+                ("node-3".to_owned(), None),
+            ],
+            sentinels: vec![member("sentinel-1", &[("down-after-milliseconds", "700")])],
+            without_effect: Vec::new(),
+        };
+        settings.find_without_effect();
+        let text = settings.text();
+        assert!(text.contains("min-replicas-to-write 1,"), "{text}");
+        assert!(text.contains("save \"\" (node-1)") && text.contains("save \"60 1\" (node-2)"), "{text}");
+        assert!(text.contains("repl-mptcp yes (has no effect in this version)"), "{text}");
+        assert!(text.contains("not reported by node-3"), "{text}");
+        assert!(text.contains("down-after-milliseconds 700"), "{text}");
+        assert_eq!(settings.node_value("save"), None);
+        assert_eq!(settings.down_after(), Some(Duration::from_millis(700)));
+        let json = settings.json();
+        assert_eq!(json["nodes"]["node-2"]["save"], "60 1");
+        assert!(json["nodes"]["node-3"].is_null());
+        assert_eq!(json["without_effect"], json!(["repl-mptcp"]));
+    }
+
+    #[test]
+    fn directive_names_are_read_from_option_lines() {
+        let lines = |lines: &[&str]| lines.iter().map(|l| (*l).to_owned()).collect::<Vec<_>>();
+        let extra_directives = ExtraDirectives::new(
+            &lines(&["Maxmemory 1gb", " user a on"]),
+            &lines(&["sentinel pick-policy %name% majority", "maxclients 10"]),
+        );
+        assert_eq!(extra_directives.nodes, ["maxmemory", "user"]);
+        assert_eq!(extra_directives.sentinels, ["pick-policy", "maxclients"]);
+    }
+
+    #[test]
+    fn summary_names_the_reported_values_that_have_an_effect() {
+        let node = |appendonly| {
+            let unused = [("min-replicas-to-write", "0"), ("min-replicas-max-lag", "10"), ("maxmemory", "0")];
+            let stored = [("appendonly", appendonly), ("appendfsync", "always"), ("save", "")];
+            member("node", &[unused, stored].concat())
+        };
+        let summary = |nodes| Settings { nodes, ..Settings::default() }.durability().join(", ");
+        assert_eq!(summary(vec![node("no")]), "min-replicas-to-write 0, appendonly no, save \"\"");
+        assert!(summary(vec![node("no"), node("yes")]).contains("appendonly no or yes, appendfsync always"));
+    }
+
+    #[test]
+    fn passwords_are_hidden() {
+        for name in ["requirepass", "masterauth", "auth-pass", "tls-key-file-pass"] {
+            assert_eq!(hide_secret(name, "secret".into()), "(hidden)");
+            assert_eq!(hide_secret(name, String::new()), "");
+        }
+        assert_eq!(hide_secret("save", "60 1".into()), "60 1");
+    }
+}

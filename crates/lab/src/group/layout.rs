@@ -1,0 +1,472 @@
+//! The members of a local group, and the file that stores them.
+//!
+//! `cluster.json` in the group's directory has the members, their ports and their processes, for `status`, `down`,
+//! drills and a later `up`. A process is stored with its id and start time, since ids are reused.
+
+use std::fs;
+use std::io::ErrorKind;
+use std::net::{Ipv4Addr, SocketAddr};
+use std::os::unix::ffi::OsStrExt;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context, Result, anyhow, bail};
+use serde_json::{Value, json};
+use tanist_admin::client;
+use tanist_admin::suggest::{command, for_shell};
+use tanist_runtime::durable;
+use tanist_runtime::tls::ClientFiles;
+use tanist_text::lossless;
+use tanist_topology::{Host, Kind, Network};
+
+use super::ownership;
+use crate::certificates;
+use crate::process::{Identity, Program};
+
+/// One process of the group.
+#[derive(Clone, Debug)]
+pub struct Member {
+    /// Node or sentinel.
+    pub kind: Kind,
+    /// Number, from 1.
+    pub index: usize,
+    /// IP address at which clients and the other members reach it.
+    pub ip: Ipv4Addr,
+    /// Port at that address.
+    pub port: u16,
+    /// Its host, if the group was created with a description of the hosts.
+    pub host: Option<Host>,
+    /// The process that was started last.
+    pub process: Option<Identity>,
+}
+
+impl Member {
+    /// Creates a stopped member on this machine.
+    pub fn new(kind: Kind, index: usize, port: u16) -> Member {
+        Member { kind, index, ip: Ipv4Addr::LOCALHOST, port, host: None, process: None }
+    }
+
+    /// Name of the member and its directory, such as `node-1` or `sentinel-3`.
+    pub fn label(&self) -> String {
+        match self.kind {
+            Kind::Node => format!("node-{}", self.index),
+            Kind::Sentinel => format!("sentinel-{}", self.index),
+        }
+    }
+
+    /// Address at which clients and the other members reach it.
+    pub fn addr(&self) -> SocketAddr {
+        SocketAddr::new(self.ip.into(), self.port)
+    }
+
+    /// Whether its process is running.
+    pub fn alive(&self) -> bool {
+        self.process.as_ref().is_some_and(Identity::alive)
+    }
+}
+
+/// A whole local group.
+#[derive(Clone, Debug)]
+pub struct Layout {
+    /// Absolute path of the group's directory.
+    pub dir: PathBuf,
+    /// Its path when `tanist up` last checked the configuration files, if known.
+    pub home: Option<PathBuf>,
+    /// Name of the group on the sentinels.
+    pub name: String,
+    /// Sentinels that must agree that the primary is down.
+    pub quorum: usize,
+    /// Data nodes, then sentinels.
+    pub members: Vec<Member>,
+    /// How the members reach each other.
+    pub network: Network,
+    /// Program of the nodes.
+    pub server: Program,
+    /// Program of the sentinels.
+    pub sentinel: Program,
+    /// Words before the program of each member: another program that starts it. Not stored.
+    pub wrapper: Vec<String>,
+    /// All members use TLS only, with the certificates in `tls`.
+    pub tls: bool,
+    /// The nodes' `requirepass`, if a directive set one.
+    pub password: Option<String>,
+    /// The sentinels' `requirepass`, if a directive set one.
+    pub sentinel_password: Option<String>,
+    /// The `tanist up` that runs the group in the foreground.
+    pub supervisor: Option<Identity>,
+}
+
+const FILE: &str = "cluster.json";
+/// Directory of the certificates, in that of the group.
+pub(super) const TLS_DIR: &str = "tls";
+
+impl Layout {
+    /// Data nodes.
+    pub fn nodes(&self) -> impl Iterator<Item = &Member> {
+        self.members.iter().filter(|m| m.kind == Kind::Node)
+    }
+
+    /// Sentinels.
+    pub fn sentinels(&self) -> impl Iterator<Item = &Member> {
+        self.members.iter().filter(|m| m.kind == Kind::Sentinel)
+    }
+
+    /// Returns the password for members of this kind.
+    pub fn password(&self, kind: Kind) -> Option<&str> {
+        match kind {
+            Kind::Node => self.password.as_deref(),
+            Kind::Sentinel => self.sentinel_password.as_deref(),
+        }
+    }
+
+    /// Sets the password for members of this kind.
+    pub fn set_password(&mut self, kind: Kind, password: Option<String>) {
+        match kind {
+            Kind::Node => self.password = password,
+            Kind::Sentinel => self.sentinel_password = password,
+        }
+    }
+
+    /// Returns the program of members of this kind.
+    pub fn program(&self, kind: Kind) -> &Program {
+        match kind {
+            Kind::Node => &self.server,
+            Kind::Sentinel => &self.sentinel,
+        }
+    }
+
+    /// Returns the directory of a member.
+    pub fn member_dir(&self, member: &Member) -> PathBuf {
+        self.dir.join(member.label())
+    }
+
+    /// The configuration file of one member.
+    pub fn conf(&self, member: &Member) -> PathBuf {
+        let file = if member.kind == Kind::Node { "tanist.conf" } else { "sentinel.conf" };
+        self.member_dir(member).join(file)
+    }
+
+    /// The file with the output of one member.
+    pub fn log(&self, member: &Member) -> PathBuf {
+        self.member_dir(member).join("log")
+    }
+
+    /// The member that listens at `addr`.
+    pub fn at(&self, addr: SocketAddr) -> Option<&Member> {
+        self.members.iter().find(|m| m.addr() == addr)
+    }
+
+    /// The member that others report at `addr`.
+    pub fn reported_at(&self, addr: SocketAddr) -> Option<&Member> {
+        reported_at(&self.members, Member::addr, addr)
+    }
+
+    /// Position of the member called `label`.
+    pub fn position(&self, label: &str) -> Option<usize> {
+        self.members.iter().position(|m| m.label() == label)
+    }
+
+    /// Members whose process runs.
+    pub fn running(&self) -> impl Iterator<Item = &Member> {
+        self.members.iter().filter(|m| m.alive())
+    }
+
+    /// Fails if a process belongs to another user, since it cannot be signalled.
+    pub fn require_own(&self) -> Result<()> {
+        let members = self.members.iter().filter_map(|m| Some((m.label(), m.process?)));
+        let all = members.chain(self.supervisor.map(|up| ("`tanist up`".to_owned(), up)));
+        if let Some((name, process)) = all.into_iter().find(|(_, p)| p.alive() && !p.can_signal()) {
+            bail!("{name} (pid {}) belongs to another user: only that user or root can do this", process.pid);
+        }
+        Ok(())
+    }
+
+    /// Returns the certificate that clients must trust, if the group uses TLS.
+    pub fn authority(&self) -> Option<PathBuf> {
+        self.tls.then(|| lossless::path(&certificates::files(&self.dir.join(TLS_DIR)).authority))
+    }
+
+    /// Lets this process connect to the members, if they use TLS.
+    pub(super) fn trust(&self) -> Result<()> {
+        let Some(authority) = self.authority() else { return Ok(()) };
+        client::use_tls(&ClientFiles { authorities: Some(path_text(&authority)), ..ClientFiles::default() })
+    }
+
+    /// Returns the `redis-cli` command to connect to a member.
+    pub fn cli(&self, member: &Member) -> String {
+        let ask = if self.password(member.kind).is_some() { " --askpass" } else { "" };
+        let tls = match self.authority() {
+            Some(file) => format!(" --tls --cacert {}", for_shell(file.as_os_str())),
+            None => String::new(),
+        };
+        let host = match member.ip {
+            Ipv4Addr::LOCALHOST => String::new(),
+            ip => format!(" -h {ip}"),
+        };
+        format!("redis-cli{host} -p {}{ask}{tls}", member.port)
+    }
+
+    /// Removes processes that have ended, and the supervisor.
+    pub fn forget_ended(&mut self) {
+        self.members.iter_mut().for_each(|m| m.process = m.process.filter(Identity::alive));
+        self.supervisor = None;
+    }
+
+    /// Whether `dir` contains a group.
+    pub fn exists(dir: &Path) -> bool {
+        dir.join(FILE).exists()
+    }
+
+    /// Replaces `cluster.json` atomically.
+    pub fn save(&self) -> Result<()> {
+        let path = self.dir.join(FILE);
+        let text = serde_json::to_string_pretty(&self.to_json())? + "\n";
+        durable::write_secret(&path, text.as_bytes())
+            .with_context(|| format!("cannot write {}", path.display()))
+    }
+
+    /// Reads the group in `dir` and finds its processes.
+    pub fn load(dir: &Path) -> Result<Layout> {
+        let dir = std::path::absolute(dir)?;
+        if dir.is_file() {
+            bail!("{} is a file, not the directory of a group", dir.display());
+        }
+        if !dir
+            .join(FILE)
+            .try_exists()
+            .with_context(|| format!("cannot read the directory {}", dir.display()))?
+        {
+            bail!(
+                "there is no group in {}: `{}` creates one, and --dir selects another directory",
+                dir.display(),
+                command("up", &dir)
+            );
+        }
+        let dir = fs::canonicalize(&dir).with_context(|| format!("cannot open {}", dir.display()))?;
+        let path = dir.join(FILE);
+        let bytes = fs::read(&path).map_err(|error| match error.kind() {
+            ErrorKind::PermissionDenied => anyhow!(
+                "the group in {} belongs to another user: only that user or root can do this",
+                dir.display()
+            ),
+            _ => anyhow!("cannot read {}: {error}", path.display()),
+        })?;
+        let damaged = || {
+            format!(
+                "{} is corrupted; the members' data is not affected. Restore the file, or create a new group with another --dir",
+                path.display()
+            )
+        };
+        let json: Value = serde_json::from_slice(&bytes).with_context(damaged)?;
+        let mut layout = Layout::from_json(dir, &json).with_context(damaged)?;
+        layout.find_processes();
+        layout.trust()?;
+        Ok(layout)
+    }
+
+    /// Replaces the stored processes by those that belong to this directory.
+    fn find_processes(&mut self) {
+        let tables = ownership::socket_tables();
+        let found: Vec<_> = self.members.iter().map(|m| ownership::process_of(self, m, &tables)).collect();
+        self.members.iter_mut().zip(found).for_each(|(member, process)| member.process = process);
+        self.supervisor = self.supervisor.filter(|up| !up.alive() || ownership::supervises(self, up));
+    }
+
+    /// Returns a file of an earlier group in `dir`, other than a configuration, if `cluster.json` is missing. A new
+    /// group would load its data.
+    pub fn left_over(&self) -> Option<PathBuf> {
+        let configuration = |path: &PathBuf| self.members.iter().any(|m| self.conf(m) == *path);
+        let files = |member: &Member| fs::read_dir(self.member_dir(member)).into_iter().flatten().flatten();
+        self.members.iter().flat_map(files).map(|entry| entry.path()).find(|path| !configuration(path))
+    }
+
+    /// Sets the members' addresses, which depend on the network.
+    pub fn set_addresses(&mut self) {
+        let addresses: Vec<Ipv4Addr> = self.members.iter().map(|m| self.ip(m)).collect();
+        self.members.iter_mut().zip(addresses).for_each(|(member, ip)| member.ip = ip);
+    }
+
+    fn to_json(&self) -> Value {
+        let members: Vec<Value> = self
+            .members
+            .iter()
+            .map(|m| {
+                json!({
+                    "name": m.label(), "ip": m.ip.to_string(), "port": m.port, "host": m.host.map(|host| host.0),
+                    "process": identity_json(m.process.as_ref()),
+                })
+            })
+            .collect();
+        json!({
+            "dir": self.home.as_deref().map(path_text),
+            "name": self.name,
+            "quorum": self.quorum,
+            "members": members,
+            "network": network_name(self.network),
+            "server": program_json(&self.server),
+            "sentinel": program_json(&self.sentinel),
+            "tls": self.tls,
+            "password": self.password,
+            "sentinel_password": self.sentinel_password,
+            "supervisor": identity_json(self.supervisor.as_ref()),
+        })
+    }
+
+    fn from_json(dir: PathBuf, json: &Value) -> Result<Layout> {
+        let members = json["members"].as_array().context("members")?;
+        let members = members.iter().map(member_from).collect::<Result<Vec<_>>>()?;
+        let mut layout = Layout {
+            dir,
+            home: json["dir"].as_str().map(lossless::path),
+            name: json["name"].as_str().context("name")?.to_owned(),
+            quorum: json["quorum"].as_u64().context("quorum")? as usize,
+            members,
+            network: network_from(&json["network"]),
+            server: program_from(&json["server"]),
+            sentinel: program_from(&json["sentinel"]),
+            wrapper: Vec::new(),
+            tls: json["tls"].as_bool().unwrap_or(false),
+            password: json["password"].as_str().map(str::to_owned),
+            sentinel_password: json["sentinel_password"].as_str().map(str::to_owned),
+            supervisor: identity_from(&json["supervisor"]),
+        };
+        layout.set_addresses();
+        Ok(layout)
+    }
+}
+
+fn member_from(json: &Value) -> Result<Member> {
+    let name = json["name"].as_str().context("member name")?;
+    let (kind, index) = match name.rsplit_once('-').context("member name")? {
+        ("node", n) => (Kind::Node, n),
+        ("sentinel", n) => (Kind::Sentinel, n),
+        _ => bail!("unknown member {name:?}"),
+    };
+    let port = json["port"].as_u64().and_then(|p| u16::try_from(p).ok()).context("member port")?;
+    let mut member = Member::new(kind, index.parse()?, port);
+    member.process = identity_from(&json["process"]);
+    member.host = json["host"].as_u64().and_then(|number| u8::try_from(number).ok()).map(Host);
+    if let Some(ip) = json["ip"].as_str() {
+        member.ip = ip.parse().context("member address")?;
+    }
+    Ok(member)
+}
+
+/// Finds the member that others report at this address. They may know it by another address, or by a host name that this
+/// process resolves differently. Then its port identifies it, unless others have the same one.
+pub(super) fn reported_at<T>(
+    members: &[T],
+    addr_of: impl Fn(&T) -> SocketAddr,
+    addr: SocketAddr,
+) -> Option<&T> {
+    members.iter().find(|member| addr_of(member) == addr).or_else(|| {
+        let mut same_port = members.iter().filter(|member| addr_of(member).port() == addr.port());
+        same_port.next().filter(|_| same_port.next().is_none())
+    })
+}
+
+fn network_name(network: Network) -> Option<&'static str> {
+    match network {
+        Network::Direct => None,
+        Network::Proxies => Some("proxies"),
+        Network::Namespaces => Some("namespaces"),
+    }
+}
+
+fn network_from(json: &Value) -> Network {
+    match json.as_str() {
+        Some("proxies") => Network::Proxies,
+        Some("namespaces") => Network::Namespaces,
+        _ => Network::Direct,
+    }
+}
+
+fn identity_json(identity: Option<&Identity>) -> Value {
+    identity.map_or(Value::Null, |i| json!({"pid": i.pid, "started": i.started}))
+}
+
+fn identity_from(json: &Value) -> Option<Identity> {
+    let pid = i32::try_from(json["pid"].as_i64()?).ok()?;
+    Some(Identity { pid, started: json["started"].as_u64()? })
+}
+
+pub(crate) fn path_text(path: &Path) -> String {
+    lossless::text(path.as_os_str().as_bytes())
+}
+
+fn program_json(program: &Program) -> Value {
+    match program {
+        Program::Own => Value::Null,
+        Program::Path(path) => json!(path_text(path)),
+    }
+}
+
+fn program_from(json: &Value) -> Program {
+    json.as_str().map_or(Program::Own, |p| Program::Path(lossless::path(p)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    impl Layout {
+        /// A stopped group with one node and one sentinel.
+        pub(crate) fn sample() -> Layout {
+            Layout {
+                dir: "/nowhere".into(),
+                home: None,
+                name: "tanist".into(),
+                quorum: 1,
+                members: vec![Member::new(Kind::Node, 1, 7001), Member::new(Kind::Sentinel, 1, 7101)],
+                network: Network::Direct,
+                server: Program::Own,
+                sentinel: Program::Own,
+                wrapper: Vec::new(),
+                tls: false,
+                password: None,
+                sentinel_password: None,
+                supervisor: None,
+            }
+        }
+    }
+
+    fn sample(dir: PathBuf) -> Layout {
+        let me = Identity::of(std::process::id() as i32);
+        Layout {
+            dir,
+            quorum: 2,
+            members: vec![
+                Member { process: me, ..Member::new(Kind::Node, 1, 7001) },
+                Member::new(Kind::Sentinel, 1, 7101),
+            ],
+            network: Network::Proxies,
+            sentinel: Program::Path("/usr/bin/redis-sentinel".into()),
+            password: Some("secret".into()),
+            sentinel_password: Some("other".into()),
+            ..Layout::sample()
+        }
+    }
+
+    #[test]
+    fn layout_is_unchanged_after_json() {
+        let layout = sample("/nowhere".into());
+        let back = Layout::from_json(layout.dir.clone(), &layout.to_json()).unwrap();
+        assert_eq!(format!("{layout:?}"), format!("{back:?}"));
+        assert!(back.members[0].alive(), "this very process runs");
+        assert!(!back.members[1].alive());
+    }
+
+    #[test]
+    fn reused_pid_is_not_the_member() {
+        let mut layout = sample("/nowhere".into());
+        layout.members[0].process.as_mut().unwrap().started += 1;
+        assert!(!layout.members[0].alive());
+    }
+
+    #[test]
+    fn invalid_json_is_an_error() {
+        let mut json = sample("/nowhere".into()).to_json();
+        json["members"][0]["port"] = json!(70000);
+        assert!(Layout::from_json("/nowhere".into(), &json).is_err());
+        assert!(Layout::from_json("/nowhere".into(), &json!({})).is_err());
+    }
+}

@@ -1,0 +1,78 @@
+//! Starts quorum commit in a new group. Nodes never do that by themselves: a primary without its data would take itself
+//! for a new group.
+
+use std::thread::sleep;
+use std::time::{Duration, Instant};
+
+use anyhow::{Result, bail};
+use tanist_admin::client::{Client, items, text};
+
+use super::{Layout, Member};
+
+/// Time between two attempts.
+const PAUSE: Duration = Duration::from_millis(10);
+
+/// Starts quorum commit on the primary, if its configuration has it. Its replicas can only connect after that. The
+/// caller finds out why a node does not reply. `check_stopped` is called repeatedly, and its error ends the wait.
+pub(super) fn begin(
+    layout: &Layout,
+    limit: Duration,
+    mut check_stopped: impl FnMut() -> Result<()>,
+) -> Result<()> {
+    let deadline = Instant::now() + limit;
+    let Some(primary) = layout.nodes().next() else { return Ok(()) };
+    while begin_at(layout, primary).is_err() && primary.alive() && Instant::now() < deadline {
+        check_stopped()?;
+        sleep(PAUSE);
+    }
+    Ok(())
+}
+
+fn begin_at(layout: &Layout, primary: &Member) -> Result<()> {
+    let mut client = connect(layout, primary)?;
+    if commits(&mut client)? {
+        client.call(&["CONFIG", "SET", "quorum-commit", "yes"])?;
+    }
+    Ok(())
+}
+
+/// Waits until all nodes count.
+pub(super) fn wait_members(
+    layout: &Layout,
+    limit: Duration,
+    mut check_stopped: impl FnMut() -> Result<()>,
+) -> Result<()> {
+    let Some(primary) = layout.nodes().next() else { return Ok(()) };
+    let (all, deadline) = (layout.nodes().count(), Instant::now() + limit);
+    loop {
+        match missing_members(layout, primary, all) {
+            Ok(0) => return Ok(()),
+            Ok(missing) if Instant::now() >= deadline => {
+                bail!("quorum commit does not count {missing} of {all} nodes yet")
+            }
+            Err(e) if Instant::now() >= deadline => return Err(e),
+            _ => check_stopped()?,
+        }
+        sleep(PAUSE);
+    }
+}
+
+/// Returns how many nodes do not count; 0 without quorum commit.
+fn missing_members(layout: &Layout, primary: &Member, all: usize) -> Result<usize> {
+    let mut client = connect(layout, primary)?;
+    if !commits(&mut client)? {
+        return Ok(0);
+    }
+    let info = text(&client.call(&["INFO", "replication"])?).unwrap_or_default();
+    let members = tanist_protocol::info::fields(&info).find(|(name, _)| *name == "tanist_quorum_members");
+    Ok(all.saturating_sub(members.and_then(|(_, count)| count.parse().ok()).unwrap_or(0)))
+}
+
+fn connect(layout: &Layout, primary: &Member) -> Result<Client> {
+    Ok(Client::login(primary.addr(), Duration::from_secs(5), layout.password.as_deref())?)
+}
+
+fn commits(client: &mut Client) -> Result<bool> {
+    let value = client.call(&["CONFIG", "GET", "quorum-commit"])?;
+    Ok(items(&value).get(1).and_then(text).as_deref() == Some("yes"))
+}

@@ -1,0 +1,467 @@
+//! Queries all members of a group and checks whether they agree.
+
+use std::collections::BTreeMap;
+use std::io::ErrorKind;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr, ToSocketAddrs};
+use std::path::PathBuf;
+use std::time::Duration;
+
+use tanist_admin::client::{Client, fields, items, text};
+use tanist_admin::suggest::command;
+use tanist_metrics::QuorumStatus;
+use tanist_protocol::info::{is_replica, part};
+use tanist_topology::Kind;
+
+use super::layout::{Layout, Member, reported_at};
+
+/// State that a node reports.
+#[derive(Clone, Debug)]
+pub struct NodeView {
+    /// `node-1`.
+    pub label: String,
+    /// Its address.
+    pub addr: SocketAddr,
+    /// Process id while it is running.
+    pub pid: Option<i32>,
+    /// Whether it replied.
+    pub answers: bool,
+    /// The error if the node denies `tanist` access.
+    pub refuses: Option<String>,
+    /// `primary`, `replica`, `idle`, or empty without a reply.
+    pub role: String,
+    /// Replication offset: the end of the log on a primary, the applied position on a replica.
+    pub offset: Option<u64>,
+    /// Bytes behind the primary.
+    pub lag: Option<u64>,
+    /// A replica's link to its primary: `up` or `down`.
+    pub link: String,
+    /// Address of a replica's primary.
+    pub follows: Option<SocketAddr>,
+    /// Addresses of the replicas that are online on this primary.
+    pub online: Vec<SocketAddr>,
+    /// The node's flags on the sentinels, such as `slave` or `s_down,slave`; if they differ, all of them.
+    pub flags: String,
+    /// Name and version of the server.
+    pub version: String,
+    /// `Some` while it loads its data, with the loaded percentage if it is known.
+    pub loading: Option<Option<f64>>,
+    /// Bytes read so far from its file or from the primary's snapshot. Shows progress.
+    pub progress: u64,
+    /// Quorum commit, if this is the primary of a group that uses it.
+    pub quorum: Option<QuorumStatus>,
+}
+
+/// State of the group that a sentinel reports.
+#[derive(Clone, Debug)]
+pub struct SentinelView {
+    /// `sentinel-1`.
+    pub label: String,
+    /// Its address.
+    pub addr: SocketAddr,
+    /// Process id while it is running.
+    pub pid: Option<i32>,
+    /// Whether it replied.
+    pub answers: bool,
+    /// Address of the primary.
+    pub primary: Option<SocketAddr>,
+    /// Flags of the primary.
+    pub flags: String,
+    /// Flags of the replicas.
+    pub replicas: BTreeMap<SocketAddr, String>,
+    /// Flags of the other sentinels.
+    pub sentinels: BTreeMap<SocketAddr, String>,
+    /// Configuration epoch of the group.
+    pub config_epoch: u64,
+}
+
+/// State of the whole group.
+#[derive(Clone, Debug, Default)]
+pub struct View {
+    /// The group's directory.
+    pub dir: PathBuf,
+    /// Data nodes in order.
+    pub nodes: Vec<NodeView>,
+    /// Sentinels in order.
+    pub sentinels: Vec<SentinelView>,
+}
+
+impl NodeView {
+    /// Creates the view of a node that has not replied.
+    pub fn new(label: &str, addr: SocketAddr) -> NodeView {
+        NodeView {
+            label: label.to_owned(),
+            addr,
+            pid: None,
+            answers: false,
+            refuses: None,
+            role: String::new(),
+            offset: None,
+            lag: None,
+            link: String::new(),
+            follows: None,
+            online: Vec::new(),
+            flags: String::new(),
+            version: String::new(),
+            loading: None,
+            progress: 0,
+            quorum: None,
+        }
+    }
+
+    /// Describes the progress if the node is loading its data.
+    pub fn loading_text(&self) -> Option<String> {
+        let label = &self.label;
+        Some(match self.loading? {
+            Some(percent) => format!("{label} is loading its data ({percent:.0} %)"),
+            None => format!("{label} is loading its data"),
+        })
+    }
+}
+
+impl SentinelView {
+    /// Creates the view of a sentinel that has not replied.
+    pub fn new(label: &str, addr: SocketAddr) -> SentinelView {
+        SentinelView {
+            label: label.to_owned(),
+            addr,
+            pid: None,
+            answers: false,
+            primary: None,
+            flags: String::new(),
+            replicas: BTreeMap::new(),
+            sentinels: BTreeMap::new(),
+            config_epoch: 0,
+        }
+    }
+}
+
+impl View {
+    /// Returns the node that others report at `addr`.
+    pub fn node_at(&self, addr: SocketAddr) -> Option<&NodeView> {
+        reported_at(&self.nodes, |node| node.addr, addr)
+    }
+
+    /// Describes an access error and its remedy, if there is one. Waiting does not help then.
+    pub fn refusal(&self) -> Option<String> {
+        let (node, error) = self.nodes.iter().find_map(|n| Some((n, n.refuses.as_ref()?)))?;
+        Some(format!(
+            "{} refuses this command: {error}. `tanist` logs in as the user 'default', with the password of the \
+             'requirepass' directive if there is one. Enable that user, and give it the permissions that replicas, \
+             sentinels and `tanist` need",
+            node.label
+        ))
+    }
+
+    /// Whether any member is running.
+    pub fn runs(&self) -> bool {
+        self.nodes.iter().any(|n| n.pid.is_some() || n.answers)
+            || self.sentinels.iter().any(|s| s.pid.is_some() || s.answers)
+    }
+
+    /// Returns the state of quorum commit, if the group uses it.
+    pub fn quorum(&self) -> Option<&QuorumStatus> {
+        // A former primary may not know yet that it has a successor.
+        let named = self.named_primary().ok().and_then(|primary| self.node_at(primary)).map(|node| node.addr);
+        let reporting = self.nodes.iter().filter(|node| node.quorum.is_some());
+        reporting.max_by_key(|node| Some(node.addr) == named)?.quorum.as_ref()
+    }
+
+    /// Whether all nodes are ready and none is the primary.
+    pub fn leaderless(&self) -> bool {
+        self.nodes.iter().all(|n| n.answers && n.loading.is_none() && n.role != "primary")
+    }
+
+    /// Returns the primary if all members agree; else the reason why they do not.
+    pub fn agreement(&self) -> Result<SocketAddr, String> {
+        if !self.runs() {
+            return Err(format!("the group is not running; `{}` starts it", command("up", &self.dir)));
+        }
+        if let Some(why) = self.nodes.iter().find_map(NodeView::loading_text) {
+            return Err(why);
+        }
+        let primary = self.named_primary()?;
+        self.nodes_follow(primary)?;
+        self.sentinels_know_all(primary)?;
+        Ok(primary)
+    }
+
+    /// Returns the primary that all sentinels name.
+    pub fn named_primary(&self) -> Result<SocketAddr, String> {
+        let mut named = None;
+        for s in &self.sentinels {
+            let Some(primary) = s.primary else {
+                if !s.answers {
+                    return Err(format!("{} does not answer", s.label));
+                }
+                return Err(format!("{} names no primary", s.label));
+            };
+            if named.is_some_and(|n| n != primary) {
+                return Err("the sentinels name different primaries".to_owned());
+            }
+            named = Some(primary);
+        }
+        named.ok_or_else(|| "the group has no sentinels".to_owned())
+    }
+
+    fn nodes_follow(&self, primary: SocketAddr) -> Result<(), String> {
+        let named = self.node_at(primary).map(|node| node.addr);
+        for node in &self.nodes {
+            let label = &node.label;
+            if let Some(error) = &node.refuses {
+                return Err(format!("{label} refuses this command: {error}"));
+            }
+            if !node.answers {
+                return Err(format!("{label} does not answer"));
+            }
+            if Some(node.addr) == named {
+                if node.role != "primary" {
+                    return Err(format!("{label} should be the primary, but its role is {}", node.role));
+                }
+                continue;
+            }
+            let follows = node.follows.and_then(|addr| self.node_at(addr)).map(|node| node.addr);
+            if node.role != "replica" || follows.is_none() || follows != named {
+                return Err(format!("{label} does not follow {primary} yet"));
+            }
+            if node.link != "up" {
+                return Err(format!("{label} is not in sync yet"));
+            }
+        }
+        let online = self.node_at(primary).map_or(0, |node| node.online.len());
+        if online + 1 != self.nodes.len() {
+            return Err(format!("{online} of {} replicas online", self.nodes.len() - 1));
+        }
+        Ok(())
+    }
+
+    fn sentinels_know_all(&self, primary: SocketAddr) -> Result<(), String> {
+        let epoch = self.sentinels.first().map_or(0, |s| s.config_epoch);
+        let named = self.node_at(primary).map(|node| node.addr);
+        for s in &self.sentinels {
+            let label = &s.label;
+            if s.flags != "master" {
+                return Err(format!("{label} sees the primary as {}", s.flags));
+            }
+            if s.config_epoch != epoch {
+                return Err(format!("{label} has another configuration epoch"));
+            }
+            for node in self.nodes.iter().filter(|n| Some(n.addr) != named) {
+                match s.replicas.get(&node.addr).map(String::as_str) {
+                    Some("slave") => {}
+                    Some(flags) => return Err(format!("{label} sees {} as {flags}", node.label)),
+                    None => return Err(format!("{label} does not know {} yet", node.label)),
+                }
+            }
+            for other in self.sentinels.iter().filter(|o| o.addr != s.addr) {
+                match s.sentinels.get(&other.addr).map(String::as_str) {
+                    // The flag `master_down` is what the other sentinel last reported, and stays for seconds after it
+                    // has changed. Its current state is checked above.
+                    Some("sentinel" | "sentinel,master_down") => {}
+                    Some(flags) => return Err(format!("{label} sees {} as {flags}", other.label)),
+                    None => return Err(format!("{label} does not know {} yet", other.label)),
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Queries all members over persistent connections.
+#[derive(Debug)]
+pub struct Watcher {
+    connections: BTreeMap<SocketAddr, Client>,
+    timeout: Duration,
+}
+
+impl Watcher {
+    /// A member that does not reply within `timeout` counts as unreachable.
+    pub fn new(timeout: Duration) -> Watcher {
+        Watcher { connections: BTreeMap::new(), timeout }
+    }
+
+    /// Queries all members.
+    pub fn poll(&mut self, layout: &Layout) -> View {
+        let mut view = View { dir: layout.dir.clone(), ..View::default() };
+        for member in &layout.members {
+            match member.kind {
+                Kind::Node => view.nodes.push(self.node(layout, member)),
+                Kind::Sentinel => view.sentinels.push(self.sentinel(layout, member)),
+            }
+        }
+        finish(&mut view);
+        view
+    }
+
+    fn node(&mut self, layout: &Layout, member: &Member) -> NodeView {
+        let mut node = NodeView::new(&member.label(), member.addr());
+        node.pid = member.alive().then(|| member.process.map(|p| p.pid)).flatten();
+        let info = self.ask(layout, member, |c| {
+            let mut info = c.info("replication")?;
+            info.append(&mut c.info("server")?);
+            info.append(&mut c.info("persistence")?);
+            Ok(info)
+        });
+        match info {
+            Ok(info) if node.pid.is_some() || is_member(layout, member, &info) => {
+                read_info(&mut node, &info);
+            }
+            Err(e) if node.pid.is_some() && e.kind() == ErrorKind::PermissionDenied => {
+                node.refuses = Some(e.to_string());
+            }
+            _ => {}
+        }
+        node
+    }
+
+    fn sentinel(&mut self, layout: &Layout, member: &Member) -> SentinelView {
+        let mut view = SentinelView::new(&member.label(), member.addr());
+        view.pid = member.alive().then(|| member.process.map(|p| p.pid)).flatten();
+        let name = layout.name.clone();
+        let answers = self.ask(layout, member, |c| {
+            let master = fields(&c.call(&["SENTINEL", "MASTER", &name])?);
+            let replicas = peers(layout, &c.call(&["SENTINEL", "REPLICAS", &name])?);
+            let sentinels = peers(layout, &c.call(&["SENTINEL", "SENTINELS", &name])?);
+            let named = c.call(&["SENTINEL", "GET-MASTER-ADDR-BY-NAME", &name])?;
+            Ok((master, replicas, sentinels, addr(&named), c.info("server")?))
+        });
+        let is_own = |info: &_| view.pid.is_some() || is_member(layout, member, info);
+        if let Some((master, replicas, sentinels, named, _)) = answers.ok().filter(|a| is_own(&a.4)) {
+            view.answers = true;
+            view.primary = named;
+            view.flags = master.get("flags").cloned().unwrap_or_default();
+            view.config_epoch = master.get("config-epoch").and_then(|e| e.parse().ok()).unwrap_or(0);
+            (view.replicas, view.sentinels) = (replicas, sentinels);
+        }
+        view
+    }
+
+    fn ask<T>(
+        &mut self,
+        layout: &Layout,
+        member: &Member,
+        request: impl Fn(&mut Client) -> std::io::Result<T>,
+    ) -> std::io::Result<T> {
+        // A connection from before a restart fails once; retry with a new one.
+        let existing = self.connections.remove(&member.addr());
+        let connect = || Client::login(member.addr(), self.timeout, layout.password(member.kind));
+        let mut may_retry = existing.is_some();
+        let mut client = existing.map_or_else(connect, Ok)?;
+        loop {
+            match request(&mut client) {
+                Ok(reply) => {
+                    self.connections.insert(member.addr(), client);
+                    return Ok(reply);
+                }
+                Err(_) if may_retry => {
+                    may_retry = false;
+                    client = connect()?;
+                }
+                Err(e) => return Err(e),
+            }
+        }
+    }
+}
+
+/// Whether the reply is from this member and not from another group on the same port. Needed for processes of other
+/// users, whose details in `/proc` are not readable.
+fn is_member(layout: &Layout, member: &Member, info: &BTreeMap<String, String>) -> bool {
+    info.get("config_file").is_some_and(|file| *file == layout.conf(member).to_string_lossy())
+}
+
+/// Returns the name and version of a server from its `INFO`.
+pub fn version(info: &BTreeMap<String, String>) -> String {
+    ["tanist_version", "valkey_version", "redis_version"]
+        .iter()
+        .find_map(|f| info.get(*f).map(|v| format!("{} {v}", f.trim_end_matches("_version"))))
+        .unwrap_or_default()
+}
+
+fn read_info(node: &mut NodeView, info: &BTreeMap<String, String>) {
+    let number = |name: &str| info.get(name).and_then(|v| v.parse::<u64>().ok());
+    node.answers = true;
+    let is_loading = info.get("loading").is_some_and(|yes| yes == "1");
+    node.loading = is_loading.then(|| info.get("loading_loaded_perc").and_then(|p| p.parse().ok()));
+    let read = ["loading_loaded_bytes", "master_sync_read_bytes"];
+    node.progress = read.iter().filter_map(|name| number(name)).sum();
+    node.version = version(info);
+    node.role = match (info.get("tanist_role").map(String::as_str), info.get("role").map(String::as_str)) {
+        (Some(role), _) => role.to_owned(),
+        (None, Some("master")) => "primary".to_owned(),
+        (None, Some("slave")) => "replica".to_owned(),
+        (None, other) => other.unwrap_or_default().to_owned(),
+    };
+    node.offset = number("slave_repl_offset").or_else(|| number("master_repl_offset"));
+    node.quorum = QuorumStatus::read(|name| info.get(name).map(String::as_str));
+    node.link = info.get("master_link_status").cloned().unwrap_or_default();
+    node.follows = info.get("master_host").zip(info.get("master_port")).and_then(|(h, p)| parse_addr(h, p));
+    for (name, value) in info {
+        if is_replica(name) && value.contains("state=online") {
+            // Replicas can be known by host names, which are not looked up.
+            let ip = part(value, "ip").and_then(|ip| ip.parse().ok()).unwrap_or(Ipv4Addr::UNSPECIFIED.into());
+            let port = part(value, "port").and_then(|port| port.parse().ok());
+            node.online.extend(port.map(|port| SocketAddr::new(ip, port)));
+        }
+    }
+}
+
+/// Computes the replicas' lag and the sentinels' flags of each node.
+fn finish(view: &mut View) {
+    let end = view.nodes.iter().filter(|n| n.role == "primary").filter_map(|n| n.offset).max();
+    let named = |s: &SentinelView| s.primary.and_then(|primary| view.node_at(primary)).map(|node| node.addr);
+    let named: Vec<Option<SocketAddr>> = view.sentinels.iter().map(named).collect();
+    for node in &mut view.nodes {
+        if node.role == "replica" {
+            node.lag = end.zip(node.offset).map(|(end, at)| end.saturating_sub(at));
+        }
+        let mut flags: Vec<&str> = Vec::new();
+        for (s, primary) in view.sentinels.iter().zip(&named) {
+            let node_flags = if *primary == Some(node.addr) {
+                Some(s.flags.as_str())
+            } else {
+                s.replicas.get(&node.addr).map(String::as_str)
+            };
+            flags.extend(node_flags.filter(|f| !flags.contains(f)));
+        }
+        node.flags = flags.join(" | ");
+    }
+}
+
+fn peers(layout: &Layout, reply: &tanist_admin::client::Value) -> BTreeMap<SocketAddr, String> {
+    let of = |entry| {
+        let f = fields(entry);
+        let port: u16 = f.get("port")?.parse().ok()?;
+        // A host name is only looked up if the port does not identify the member.
+        let unknown = SocketAddr::new(Ipv4Addr::UNSPECIFIED.into(), port);
+        let addr = match f.get("ip")?.parse::<IpAddr>() {
+            Ok(ip) => SocketAddr::new(ip, port),
+            Err(_) if layout.reported_at(unknown).is_some() => unknown,
+            Err(_) => parse_addr(f.get("ip")?, f.get("port")?).unwrap_or(unknown),
+        };
+        Some((layout.reported_at(addr).map_or(addr, Member::addr), f.get("flags")?.clone()))
+    };
+    items(reply).iter().filter_map(of).collect()
+}
+
+/// Returns the address in a `get-master-addr-by-name` reply.
+pub fn addr(reply: &tanist_admin::client::Value) -> Option<SocketAddr> {
+    match items(reply) {
+        [host, port] => parse_addr(&text(host)?, &text(port)?),
+        _ => None,
+    }
+}
+
+/// Parses an address that a member reports. Groups can be configured to report host names.
+pub(crate) fn parse_addr(host: &str, port: &str) -> Option<SocketAddr> {
+    let port = port.parse().ok()?;
+    let address = match host.parse::<IpAddr>() {
+        Ok(ip) => return Some(SocketAddr::new(ip, port)),
+        Err(_) if host == "localhost" => SocketAddr::new([127, 0, 0, 1].into(), port),
+        Err(_) => (host, port).to_socket_addrs().ok()?.next()?,
+    };
+    tanist_runtime::tls::note_host_name(address.ip(), host);
+    Some(address)
+}
+
+#[cfg(test)]
+#[path = "view_tests.rs"]
+mod tests;

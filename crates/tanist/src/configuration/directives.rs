@@ -1,0 +1,173 @@
+//! Checks the directives given by option before any file is written, since members could not start with invalid ones.
+
+use std::collections::BTreeSet;
+
+use anyhow::{Context, Result, bail};
+use tanist_admin::output::print_stderr;
+use tanist_lab::group::layout::Layout;
+use tanist_lab::process::Program;
+use tanist_runtime::config_dir::ConfigDir;
+use tanist_topology::directives::words;
+use tanist_topology::{Directives, Kind};
+
+use super::mistakes::check_each;
+use crate::configuration::mistakes::Line;
+
+/// Rejects directives that are invalid or that `tanist up` sets itself. Returns the warnings.
+pub(crate) fn check(directives: &Directives, layout: &Layout) -> Result<Vec<String>> {
+    let mut warnings = Vec::new();
+    check_each(directives, &layout.name, |line, place| {
+        let found = check_line(layout, line).context(place.to_owned())?;
+        warnings.extend(found.iter().map(|why| format!("{place}: {why}")));
+        Ok(())
+    })?;
+    for (_, _, line) in &directives.member {
+        if words(line).is_ok_and(|words| words[0].eq_ignore_ascii_case("requirepass")) {
+            let place = directives.places.get(line).map_or(String::new(), |place| format!("{place}: "));
+            bail!("{place}'{line}': all nodes need the same password, and so do all sentinels");
+        }
+    }
+    Ok(warnings)
+}
+
+/// Prints warnings. They are also in the members' logs, where users rarely look.
+pub(crate) fn warn(warnings: &[String]) {
+    warnings.iter().for_each(|warning| print_stderr(format_args!("warning: {warning}")));
+}
+
+fn check_line(layout: &Layout, line: Line<'_>) -> Result<Vec<String>> {
+    let words = words(line.text)?;
+    let Some((name, args)) = words.split_first().filter(|_| !line.text.contains(['\n', '\r'])) else {
+        bail!(
+            "not a directive (expected 'name value'; give each one its own {})",
+            line.origin.word(line.kind)
+        );
+    };
+    if let Some(why) = why_reserved(layout, line.kind, &name.to_ascii_lowercase(), args) {
+        bail!("{why}");
+    }
+    match layout.members.iter().find(|m| m.kind == line.kind) {
+        Some(member) if *layout.program(line.kind) == Program::Own => {
+            let dir = ConfigDir::at(layout.member_dir(member));
+            line.check(&mut |pattern| dir.include(pattern))
+        }
+        // Directives of other programs are not checked.
+        _ => Ok(Vec::new()),
+    }
+}
+
+/// Returns why this directive cannot be set: `tanist up` sets it differently for each member.
+fn why_reserved(layout: &Layout, kind: Kind, name: &str, args: &[String]) -> Option<&'static str> {
+    // The address of all members, if they have the same one.
+    let ips: BTreeSet<String> = layout.members.iter().map(|member| member.ip.to_string()).collect();
+    let shared = ips.first().filter(|_| ips.len() == 1);
+    let reachable = |address: &String| {
+        let address = address.trim_start_matches('-');
+        matches!(address, "0.0.0.0" | "*") || shared.is_some_and(|ip| ip == address)
+    };
+    let first = args.first().map(|word| word.to_ascii_lowercase());
+    match (kind, name, first.as_deref()) {
+        (_, "port", _) => Some("every member has its own port; choose them with --port and --sentinel-port"),
+        (_, "dir", _) => Some("every member has its own directory; choose the group's with --dir"),
+        (_, "daemonize", Some("yes")) => {
+            Some("`tanist up` must see the members' processes; use --detach instead")
+        }
+        (_, "bind", _) if !args.iter().any(reachable) => Some(match shared {
+            Some(_) => "members connect to each other at 127.0.0.1; add that address",
+            None => "every member has its own address; use 'bind *' for all",
+        }),
+        (Kind::Node, "replicaof" | "slaveof", _) => Some("the sentinels decide which node is the primary"),
+        (_, "logfile", Some(file)) if !file.is_empty() => {
+            Some("every member's log is the file 'log' in its directory")
+        }
+        (_, "unixsocket" | "pidfile", Some(path)) if path.starts_with('/') => Some(
+            "all members would use the same file; use a relative path, which is in each member's directory",
+        ),
+        (Kind::Node, "replica-announce-ip" | "slave-announce-ip", _) if shared.is_none() => {
+            Some("every node has its own address")
+        }
+        (Kind::Node, "replica-announce-ip" | "slave-announce-ip", Some(ip))
+            if !["", "127.0.0.1"].contains(&ip) =>
+        {
+            Some("members connect to each other at 127.0.0.1")
+        }
+        (Kind::Node, "replica-announce-port" | "slave-announce-port", _) => {
+            Some("every node has its own port")
+        }
+        (Kind::Sentinel, "sentinel", Some("myid")) => Some("every sentinel has its own id"),
+        (Kind::Sentinel, "sentinel", Some("announce-port")) => Some("every sentinel has its own port"),
+        _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn checked(node: &[&str], sentinel: &[&str]) -> Result<(), String> {
+        let own = |lines: &[&str]| lines.iter().map(|l| (*l).to_owned()).collect();
+        let directives = Directives { node: own(node), sentinel: own(sentinel), ..Directives::default() };
+        check(&directives, &crate::configuration::sample()).map(drop).map_err(|e| format!("{e:#}"))
+    }
+
+    #[test]
+    fn valid_directives_are_accepted() {
+        let sentinel = ["sentinel auth-pass %name% x", "maxclients 100", "sentinel resolve-hostnames yes"];
+        assert_eq!(checked(&["maxmemory 1gb", "bind 0.0.0.0", "save 60 1"], &sentinel), Ok(()));
+        assert_eq!(checked(&["daemonize no", "bind -::1 127.0.0.1"], &[]), Ok(()));
+    }
+
+    #[test]
+    fn invalid_directives_are_named() {
+        let bad = "Unknown directive or wrong number of arguments";
+        assert_eq!(
+            checked(&["maxmemroy 1gb"], &[]),
+            Err(format!("--directive 'maxmemroy 1gb': {bad}. Did you mean 'maxmemory'?"))
+        );
+        assert!(checked(&["maxmemory much"], &[]).unwrap_err().starts_with("--directive 'maxmemory much': "));
+        assert!(checked(&["requirepass \"a"], &[]).unwrap_err().contains("A quote is not closed"));
+        assert_eq!(checked(&[], &["nonsense 1"]), Err(format!("--sentinel-directive 'nonsense 1': {bad}")));
+        assert!(
+            checked(&[], &["sentinel parallel-syncs other 1"])
+                .unwrap_err()
+                .contains("No earlier line monitors")
+        );
+        assert!(
+            checked(&[], &["sentinel monitor %name% 127.0.0.1 1 1"])
+                .unwrap_err()
+                .contains("An earlier line monitors")
+        );
+        for line in ["", "  ", "a b\nc d"] {
+            assert!(checked(&[line], &[]).unwrap_err().contains("not a directive"), "{line:?}");
+        }
+    }
+
+    #[test]
+    fn members_with_different_addresses_keep_them() {
+        let mut layout = crate::configuration::sample();
+        layout.members[1].ip = [127, 0, 0, 2].into();
+        let checked = |line: &str| {
+            let directives = Directives { node: vec![line.to_owned()], ..Directives::default() };
+            check(&directives, &layout).map(drop).map_err(|e| format!("{e:#}"))
+        };
+        assert_eq!(checked("bind * -::*"), Ok(()));
+        assert!(checked("bind 127.0.0.1").unwrap_err().contains("'bind *'"));
+        assert!(checked("replica-announce-ip 127.0.0.1").unwrap_err().contains("its own address"));
+    }
+
+    #[test]
+    fn reserved_directives_are_rejected() {
+        for line in ["port 1", "DIR /tmp", "daemonize yes", "bind 10.0.0.1", "replicaof 127.0.0.1 1"] {
+            assert!(checked(&[line], &[]).is_err(), "{line}");
+        }
+        let elsewhere =
+            ["logfile x.log", "unixsocket /run/s", "pidfile /run/p", "replica-announce-ip 10.0.0.1"];
+        for line in elsewhere {
+            assert!(checked(&[line], &[]).is_err(), "{line}");
+        }
+        assert_eq!(checked(&["logfile \"\"", "unixsocket s", "replica-announce-ip 127.0.0.1"], &[]), Ok(()));
+        for line in ["port 1", "sentinel myid aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa"] {
+            assert!(checked(&[], &[line]).is_err(), "{line}");
+        }
+    }
+}

@@ -1,0 +1,98 @@
+//! Checks the configuration of a group with the parsers of the node and the sentinel, before any member is started.
+
+pub(crate) mod directives;
+pub(crate) mod mistakes;
+
+use std::path::Path;
+
+use anyhow::{Context, Result, anyhow, bail};
+use tanist_lab::group::config::{self, read_node};
+use tanist_lab::group::{GroupSpec, Layout, Member};
+use tanist_lab::process::Program;
+use tanist_runtime::config_dir::ConfigDir;
+use tanist_sentinel::core::{BadConfig, Config};
+use tanist_text::lossless;
+use tanist_topology::Kind;
+
+/// Checks the description of a group that is about to be created, and prints the warnings.
+pub fn checked(spec: GroupSpec) -> Result<GroupSpec> {
+    directives::warn(&check(&spec)?.1);
+    Ok(spec)
+}
+
+/// Checks the description of a new group, and changes nothing. Returns its layout and the warnings.
+pub(crate) fn check(spec: &GroupSpec) -> Result<(Layout, Vec<String>)> {
+    let layout = spec.plan()?;
+    let directives = &spec.topology.directives;
+    let warnings = directives::check(directives, &layout)?;
+    for (program, option) in [(&spec.server, "--server-bin"), (&spec.sentinel, "--sentinel-bin")] {
+        if let Program::Path(path) = program
+            && !program_exists(path)
+        {
+            bail!("{option} {}: there is no such program", path.display());
+        }
+    }
+    for member in &layout.members {
+        require_usable(&layout, member, config::first(&layout, member, directives).as_bytes())
+            .context("with these directives")?;
+    }
+    Ok((layout, warnings))
+}
+
+/// Reads a sentinel's configuration as the sentinel does.
+pub(crate) fn read_sentinel(layout: &Layout, member: &Member, text: &str) -> Result<Config, BadConfig> {
+    let dir = ConfigDir::at(layout.member_dir(member));
+    Config::parse_with(text, "", &mut |pattern| dir.include(pattern))
+}
+
+/// Rejects a configuration that the member cannot read, or in which its port or group is missing, because the member
+/// would then not belong to the group.
+pub(crate) fn require_usable(layout: &Layout, member: &Member, text: &[u8]) -> Result<()> {
+    let name = layout.conf(member).display().to_string();
+    let lost = |what: &str| {
+        anyhow!(
+            "{name} is incomplete: {what} is missing. Nothing was started; restore the file, or create a new group with \
+             another --dir"
+        )
+    };
+    if *layout.program(member.kind) != Program::Own {
+        // Files of other programs are not checked.
+        return if text.is_empty() { Err(lost("everything")) } else { Ok(()) };
+    }
+    let listen_port = layout.listen_port(member);
+    let port = format!("'port {listen_port}'");
+    match member.kind {
+        Kind::Node => {
+            let loaded = read_node(layout, member, text).map_err(|e| anyhow!("{name}: {e}"))?;
+            if [loaded.config.port, loaded.config.tls_port].iter().all(|port| *port != listen_port) {
+                return Err(lost(&port));
+            }
+        }
+        Kind::Sentinel => {
+            let config = read_sentinel(layout, member, &lossless::text(text))
+                .map_err(|e| anyhow!("{}", e.of(&name)))?;
+            if [config.server().port, config.server().tls_port].iter().all(|port| *port != listen_port) {
+                return Err(lost(&port));
+            }
+            if !config.monitors(&layout.name) {
+                return Err(lost(&format!("'sentinel monitor {}'", layout.name)));
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Whether the program exists, at its path or, if it is only a name, in `PATH`.
+fn program_exists(program: &Path) -> bool {
+    let path = std::env::var_os("PATH").unwrap_or_default();
+    program.is_file()
+        || program.components().count() == 1
+            && std::env::split_paths(&path).any(|d| d.join(program).is_file())
+}
+
+/// Returns a stopped group with one node and one sentinel.
+#[cfg(test)]
+pub(crate) fn sample() -> Layout {
+    let topology = tanist_topology::Topology::local("tanist", (1, 7001), (1, 7101)).unwrap();
+    GroupSpec::new("/nowhere".into(), topology).plan().unwrap()
+}

@@ -1,0 +1,186 @@
+//! The options of the temporary group of a drill.
+
+use std::path::PathBuf;
+use std::sync::PoisonError;
+
+use anyhow::{Context, Result, bail};
+use clap::Args;
+use tanist_lab::drill::report::Run;
+use tanist_lab::drill::settings::ExtraDirectives;
+use tanist_lab::drill::{Fault, Options, run};
+use tanist_lab::group::temporary::{self, Own, Throwaway, remove_left_over, version};
+use tanist_lab::group::{GroupSpec, config};
+use tanist_lab::links::namespaces;
+use tanist_lab::ports;
+use tanist_lab::process::{Program, lock_starts};
+use tanist_replication::MAX_MEMBERS;
+use tanist_topology::{Directives, Network, Topology};
+
+use crate::configuration;
+
+/// Size, programs and settings of a temporary group.
+#[derive(Args, Clone, Debug)]
+pub(crate) struct GroupOptions {
+    /// down-after-milliseconds of the sentinels [default: 1000]
+    #[arg(long, value_name = "MS", value_parser = clap::value_parser!(u64).range(1..=u64::from(u32::MAX)))]
+    pub(super) down_after: Option<u64>,
+    /// Number of nodes, at least 2 [default: 3]
+    #[arg(long, value_parser = clap::value_parser!(u16).range(2..))]
+    pub(super) nodes: Option<u16>,
+    /// Number of sentinels [default: 3]
+    #[arg(long, value_parser = clap::value_parser!(u16).range(1..))]
+    pub(super) sentinels: Option<u16>,
+    /// First port of the temporary group; the others follow [default: any free ports]
+    #[arg(long)]
+    pub(super) port: Option<u16>,
+    /// Directive for every node, 'NAME VALUE'; can be repeated
+    #[arg(long, value_name = "LINE")]
+    pub(super) directive: Vec<String>,
+    /// Directive for every sentinel; %name% is the group's name; can be repeated
+    #[arg(long, value_name = "LINE")]
+    pub(super) sentinel_directive: Vec<String>,
+    /// Server program to test, such as /usr/bin/redis-server [default: Tanist]
+    #[arg(long, value_name = "PATH")]
+    pub(super) server_bin: Option<PathBuf>,
+    /// Sentinel program to test, such as /usr/bin/redis-sentinel [default: Tanist]
+    #[arg(long, value_name = "PATH")]
+    pub(super) sentinel_bin: Option<PathBuf>,
+    /// For cut-off: connect the hosts through local proxies, also as root
+    #[arg(long)]
+    pub(super) proxies: bool,
+    /// Keep the directory of the temporary group
+    #[arg(long)]
+    pub(super) keep: bool,
+    /// Use TLS for all connections, with temporary certificates.
+    #[arg(skip)]
+    pub(super) tls: bool,
+}
+
+impl GroupOptions {
+    /// Stores the data in an append-only file, unless a directive turns that off. `tanist up` does the same.
+    pub(crate) fn with_append_only_file(mut self) -> GroupOptions {
+        self.directive.insert(0, "appendonly yes".to_owned());
+        self
+    }
+
+    /// Adds directives for the nodes, which override earlier ones.
+    pub(crate) fn with_directives(mut self, lines: &[&str]) -> GroupOptions {
+        self.directive.extend(lines.iter().map(|line| (*line).to_owned()));
+        self
+    }
+
+    /// Uses TLS for all connections, or for none.
+    pub(crate) fn with_tls(self, tls: bool) -> GroupOptions {
+        GroupOptions { tls, ..self }
+    }
+
+    /// Describes the group.
+    pub(crate) fn setting(&self) -> String {
+        let (nodes, sentinels) = (self.nodes(), self.sentinels());
+        format!("{nodes} nodes, {sentinels} sentinels, down-after {} ms", self.down_after())
+    }
+
+    /// Returns the directives of nodes and sentinels.
+    pub(crate) fn given_directives(&self) -> Vec<String> {
+        [self.directive.clone(), self.sentinel_directive.clone()].concat()
+    }
+
+    pub(crate) fn extra_directives(&self) -> ExtraDirectives {
+        ExtraDirectives::new(&self.directive, &self.sentinel_directive)
+    }
+
+    /// Rejects options with which the group cannot start, or cannot accept a write. Starts nothing.
+    pub(crate) fn check(&self, faults: &[Fault]) -> Result<()> {
+        let spec = self.spec(Network::Direct)?;
+        let (layout, _) = configuration::check(&spec)?;
+        // Network namespaces have ports of their own.
+        if self.port.is_some() && faults != [Fault::CutOff] {
+            remove_left_over(&std::env::temp_dir());
+            ports::require_free(layout.addresses())?;
+        }
+        let Some(node) = layout.nodes().next() else { return Ok(()) };
+        let text = config::first(&layout, node, &spec.topology.directives);
+        // Other programs may have other directives.
+        let Ok(loaded) = config::read_node(&layout, node, text.as_bytes()) else { return Ok(()) };
+        let (nodes, needed) = (self.nodes(), loaded.config.min_replicas_to_write);
+        if loaded.config.min_replicas_max_lag > 0 && u64::from(needed) >= u64::from(nodes) {
+            bail!(
+                "with min-replicas-to-write {needed}, a primary with {replicas} replicas refuses every write \
+                 (NOREPLICAS). Use --nodes {}, or 'min-replicas-to-write {replicas}'",
+                u64::from(needed) + 1,
+                replicas = nodes - 1
+            );
+        }
+        if loaded.config.quorum_commit && usize::from(nodes) > MAX_MEMBERS {
+            bail!("quorum commit counts at most {MAX_MEMBERS} nodes. Use --nodes {MAX_MEMBERS}");
+        }
+        Ok(())
+    }
+
+    /// Runs a drill on a group of its own. Returns the result, and the name and version of the server.
+    pub(crate) fn drill(
+        &self,
+        options: &Options,
+        temporary_dir: &Own,
+        phase: &mut dyn FnMut(usize),
+    ) -> Result<(Run, String)> {
+        let stored = (options.fault == Fault::FullDisk).then(|| self.clone().with_append_only_file());
+        let spec =
+            configuration::checked(stored.as_ref().unwrap_or(self).spec(self.network(options.fault))?)?;
+        *temporary_dir.lock().unwrap_or_else(PoisonError::into_inner) = Some(spec.dir.clone());
+        let mut throwaway = Throwaway::start(&spec, self.keep)?;
+        let result = run(&mut throwaway.group, options, phase);
+        throwaway.keep |= result.is_err();
+        Ok((result?, version(&throwaway.group.layout)))
+    }
+
+    fn network(&self, fault: Fault) -> Network {
+        // Ctrl-C waits until the namespaces that this creates have been removed.
+        let _lock = lock_starts();
+        match fault {
+            Fault::CutOff if !self.proxies && namespaces::available() => Network::Namespaces,
+            Fault::CutOff => Network::Proxies,
+            _ => Network::Direct,
+        }
+    }
+
+    fn nodes(&self) -> u16 {
+        self.nodes.unwrap_or(3)
+    }
+
+    fn sentinels(&self) -> u16 {
+        self.sentinels.unwrap_or(3)
+    }
+
+    /// Returns `down-after-milliseconds`.
+    pub(crate) fn down_after(&self) -> u64 {
+        self.down_after.unwrap_or(config::DOWN_AFTER_MS)
+    }
+
+    fn spec(&self, network: Network) -> Result<GroupSpec> {
+        let port = match self.port {
+            Some(port) => port,
+            None => {
+                let ports_per_member = if network == Network::Proxies { 2 } else { 1 };
+                let count = self
+                    .nodes()
+                    .checked_add(self.sentinels())
+                    .and_then(|members| members.checked_mul(ports_per_member))
+                    .context("too many nodes and sentinels for the available ports")?;
+                ports::free_block(count)?
+            }
+        };
+        let sentinel_port =
+            port.checked_add(self.nodes()).context("--port is too high: the last port is 65535")?;
+        let topology = Topology::local("drill", (self.nodes(), port), (self.sentinels(), sentinel_port))?;
+        let directives =
+            Directives::of_options(&self.directive, &self.sentinel_directive, Some(self.down_after()));
+        Ok(GroupSpec {
+            network,
+            server: Program::given(self.server_bin.as_ref()),
+            sentinel: Program::given(self.sentinel_bin.as_ref()),
+            tls: self.tls,
+            ..temporary::spec("drill", Topology { directives, ..topology })
+        })
+    }
+}

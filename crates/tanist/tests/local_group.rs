@@ -1,0 +1,1030 @@
+//! Tests the `tanist` command with real processes on free loopback ports.
+
+use std::io::{BufRead, BufReader, Read, Write};
+use std::net::TcpStream;
+use std::os::unix::fs::PermissionsExt;
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, Output, Stdio};
+use std::time::Duration;
+
+use serde_json::Value;
+use tanist_admin::client::{Client, Value as Reply};
+use tanist_lab::ports;
+use tanist_lab::process::{Identity, Signal};
+
+fn tanist(args: &[&str]) -> Output {
+    Command::new(env!("CARGO_BIN_EXE_tanist")).args(args).output().unwrap()
+}
+
+fn text(output: &Output) -> String {
+    String::from_utf8_lossy(&output.stdout).into_owned() + &String::from_utf8_lossy(&output.stderr)
+}
+
+/// A directory for one test. Stops the group and deletes the directory when dropped.
+struct GroupDir(PathBuf);
+
+impl GroupDir {
+    fn new(name: &str) -> GroupDir {
+        let path = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("{name}-{}", std::process::id()));
+        let _ = std::fs::remove_dir_all(&path);
+        GroupDir(path)
+    }
+
+    fn arg(&self) -> &str {
+        self.0.to_str().unwrap()
+    }
+
+    fn up(&self, port: u16) -> Output {
+        let (node, sentinel) = (port.to_string(), (port + 3).to_string());
+        tanist(&["up", "--detach", "--dir", self.arg(), "--port", &node, "--sentinel-port", &sentinel])
+    }
+
+    fn down(&self) {
+        let down = tanist(&["down", "--dir", self.arg()]);
+        assert!(down.status.success(), "{}", text(&down));
+    }
+
+    fn status(&self) -> Value {
+        serde_json::from_slice(&tanist(&["status", "--json", "--dir", self.arg()]).stdout).unwrap()
+    }
+}
+
+/// Starts `tanist` in the background.
+fn spawn(args: &[&str], stdout: impl Into<Stdio>) -> Child {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_tanist"));
+    command.args(args).stdout(stdout).stderr(Stdio::piped()).spawn().unwrap()
+}
+
+fn stop(child: Child, signal: Signal) -> Output {
+    assert!(Identity::of(child.id() as i32).unwrap().signal(signal));
+    child.wait_with_output().unwrap()
+}
+
+/// Waits until the condition is true.
+fn wait_until(what: &str, mut condition: impl FnMut() -> bool) {
+    for _ in 0..6000 {
+        if condition() {
+            return;
+        }
+        std::thread::sleep(Duration::from_millis(10));
+    }
+    panic!("never: {what}");
+}
+
+impl Drop for GroupDir {
+    fn drop(&mut self) {
+        tanist(&["down", "--dir", self.arg()]);
+        if !std::thread::panicking() {
+            let _ = std::fs::remove_dir_all(&self.0);
+        }
+    }
+}
+
+#[test]
+fn group_starts_stops_and_restarts() {
+    let dir = GroupDir::new("up-down");
+    let port = ports::free_block(6).unwrap();
+    let up = dir.up(port);
+    assert!(up.status.success(), "{}", text(&up));
+    assert!(text(&up).contains(&format!("redis-cli -p {port}")), "{}", text(&up));
+
+    let status = dir.status();
+    assert_eq!(status["agree"], true, "{status:#}");
+    assert_eq!(status["primary"], format!("127.0.0.1:{port}"));
+    assert_eq!(status["nodes"].as_array().unwrap().len(), 3);
+
+    let again = dir.up(port);
+    assert!(!again.status.success());
+    assert!(text(&again).contains("already running"), "{}", text(&again));
+
+    let other = GroupDir::new("up-other");
+    let result = other.up(port);
+    assert!(text(&result).contains("in use; nothing was started"), "{}", text(&result));
+    assert!(!other.0.join("node-1").exists());
+
+    dir.down();
+    let status = dir.status();
+    assert!(status["reason"].as_str().unwrap().contains("the group is not running"), "{status:#}");
+    let drill = tanist(&["drill", "planned", "--dir", dir.arg()]);
+    assert!(text(&drill).contains(&format!("tanist up --dir {}` starts it", dir.arg())), "{}", text(&drill));
+    let up = dir.up(port);
+    assert!(up.status.success(), "with the same directory again: {}", text(&up));
+    assert_eq!(dir.status()["agree"], true);
+}
+
+#[test]
+fn serve_shows_the_group_in_a_browser() {
+    let dir = GroupDir::new("serve");
+    let up = dir.up(ports::free_block(6).unwrap());
+    assert!(up.status.success(), "{}", text(&up));
+    let mut serve = spawn(&["serve", "--dir", dir.arg(), "--listen", "127.0.0.1:0"], Stdio::piped());
+    let mut line = String::new();
+    BufReader::new(serve.stdout.take().unwrap()).read_line(&mut line).unwrap();
+    let addr = line.strip_prefix("http://").and_then(|rest| rest.split('/').next()).unwrap().to_owned();
+    let ask = |path: &str| {
+        let mut stream = TcpStream::connect(&addr).unwrap();
+        write!(stream, "GET {path} HTTP/1.1\r\n\r\n").unwrap();
+        let mut response = String::new();
+        stream.read_to_string(&mut response).unwrap();
+        response.split_once("\r\n\r\n").unwrap().1.to_owned()
+    };
+    let status: Value = serde_json::from_str(&ask("/status.json")).unwrap();
+    let group = &status["groups"][0];
+    assert_eq!(group["trouble"], "", "{status:#}");
+    assert_eq!(group["nodes"].as_array().unwrap().len(), 3);
+    assert!(ask("/").contains("<title>Tanist</title>"));
+    stop(serve, Signal::TERM);
+}
+
+/// Works with any group, also one that `tanist up` did not start.
+#[test]
+fn status_and_failover_need_only_a_sentinel() {
+    let dir = GroupDir::new("remote");
+    let port = ports::free_block(6).unwrap();
+    let up = dir.up(port);
+    assert!(up.status.success(), "{}", text(&up));
+    let sentinel = format!("127.0.0.1:{}", port + 4);
+    let status = tanist(&["status", "--sentinel", &sentinel]);
+    let expected = format!("all members agree: the primary is 127.0.0.1:{port}\n");
+    assert!(status.status.success() && text(&status).ends_with(&expected), "{}", text(&status));
+
+    let failover = tanist(&["failover", "--sentinel", &sentinel]);
+    assert!(failover.status.success(), "{}", text(&failover));
+    let new = text(&failover).split(' ').next().unwrap().to_owned();
+    assert_ne!(new, format!("127.0.0.1:{port}"));
+    wait_until("agreement", || tanist(&["status", "--sentinel", &sentinel]).status.success());
+    let json = tanist(&["status", "--json", "--sentinel", &sentinel]);
+    let json: Value = serde_json::from_slice(&json.stdout).unwrap();
+    assert_eq!(json["groups"][0]["primary"], new);
+
+    let mut client = connect_to_primary(&dir);
+    client.call(&["SET", "kept", "1"]).unwrap();
+    let drill = tanist(&["drill", "planned", "--json", "--writers", "2", "--sentinel", &sentinel]);
+    assert!(drill.status.success(), "{}", text(&drill));
+    let drill: Value = serde_json::from_slice(&drill.stdout).unwrap();
+    let run = &drill["runs"][0];
+    assert_eq!(run["old_primary"], new);
+    assert_ne!(run["new_primary"], new);
+    assert!(run["writes"]["acknowledged"].as_u64().unwrap() > 0 && !run["times"]["rejoined_ms"].is_null());
+    let mut client = connect_to_primary(&dir);
+    assert_eq!(client.call(&["DBSIZE"]).unwrap(), Reply::Int(1), "only the drill's keys are deleted");
+
+    for (args, expected) in [
+        (&["--sentinel", &format!("127.0.0.1:{port}")][..], "is no sentinel"),
+        (&["--sentinel", &sentinel, "--name", "other"], "monitors no group 'other'"),
+        (&["--sentinel", "nowhere"], "is no address HOST:PORT"),
+    ] {
+        let status = tanist(&[&["status"], args].concat());
+        assert!(!status.status.success() && text(&status).contains(expected), "{}", text(&status));
+    }
+}
+
+#[test]
+fn primary_with_quorum_commit_has_a_successor_before_it_ends() {
+    let dir = GroupDir::new("handover");
+    let port = ports::free_block(6).unwrap();
+    let (node, sentinel) = (port.to_string(), (port + 3).to_string());
+    let ports = ["--port", &node, "--sentinel-port", &sentinel];
+    // Without the old primary, the other node is no majority and could not be elected.
+    let group = ["up", "--detach", "--quorum-commit", "--nodes", "2", "--dir", dir.arg()];
+    let up = tanist(&[&group[..], &ports].concat());
+    assert!(up.status.success(), "{}", text(&up));
+    assert!(connect_to_primary(&dir).call(&["SHUTDOWN", "NOSAVE"]).is_err());
+    wait_until("the successor", || dir.status()["nodes"][1]["role"] == "primary");
+}
+
+/// After a restart of all nodes, `pick-policy majority` finds no node that surely has all writes.
+#[test]
+fn up_without_a_primary_suggests_accept_loss() {
+    let dir = GroupDir::new("up-leaderless");
+    let port = ports::free_block(6).unwrap();
+    assert!(dir.up(port).status.success());
+    dir.down();
+    let majority = ["--sentinel-directive", "sentinel pick-policy %name% majority"];
+    let mut up = spawn(&[&["up", "--detach", "--dir", dir.arg()], &majority[..]].concat(), Stdio::piped());
+    let mut errors = BufReader::new(up.stderr.take().unwrap());
+    let mut output = String::new();
+    while !output.contains("accept-loss") {
+        assert!(errors.read_line(&mut output).unwrap() > 0, "{output}");
+    }
+    // `redis-cli -p PORT ORDER...`
+    let command: Vec<&str> = output.split('`').nth(1).unwrap().split(' ').collect();
+    let sentinel = ([127, 0, 0, 1], command[2].parse().unwrap()).into();
+    let mut client = Client::connect(sentinel, Duration::from_secs(60)).unwrap();
+    assert_eq!(client.call(&command[3..]).unwrap(), Reply::Simple(b"OK".to_vec()));
+    assert!(up.wait().unwrap().success());
+    assert_eq!(dir.status()["agree"], true);
+}
+
+#[test]
+fn down_does_not_kill_a_node_that_cannot_save() {
+    let dir = GroupDir::new("down-unsaved");
+    let port = ports::free_block(6).unwrap();
+    let up = dir.up(port);
+    assert!(up.status.success(), "{}", text(&up));
+    // A directory at the snapshot's path makes saving fail, like a full disk.
+    let snapshot = dir.0.join("node-1/dump.rdb");
+    let _ = std::fs::remove_file(&snapshot);
+    std::fs::create_dir_all(snapshot.join("kept")).unwrap();
+    let address = format!("127.0.0.1:{port}").parse().unwrap();
+    let mut client = Client::connect(address, Duration::from_secs(60)).unwrap();
+    assert_eq!(client.call(&["SET", "k", "v"]).unwrap(), Reply::Simple(b"OK".to_vec()));
+
+    let down = tanist(&["down", "--dir", dir.arg()]);
+    assert!(!down.status.success(), "{}", text(&down));
+    assert!(text(&down).contains("node-1 cannot save its data and keeps running"), "{}", text(&down));
+    assert_eq!(client.call(&["GET", "k"]).unwrap(), Reply::Bulk(b"v".to_vec()));
+
+    std::fs::remove_dir_all(&snapshot).unwrap();
+    dir.down();
+    let up = dir.up(port);
+    assert!(up.status.success(), "{}", text(&up));
+    let mut client = Client::connect(address, Duration::from_secs(60)).unwrap();
+    assert_eq!(client.call(&["GET", "k"]).unwrap(), Reply::Bulk(b"v".to_vec()));
+}
+
+#[test]
+fn invalid_options_create_no_files() {
+    let dir = GroupDir::new("up-mistake");
+    let port = ports::free_block(2).unwrap();
+    let (node, sentinel) = (port.to_string(), (port + 1).to_string());
+    let up = |more: &[&str]| {
+        let shape = ["--nodes", "1", "--sentinels", "1", "--port", &node, "--sentinel-port", &sentinel];
+        tanist(&[&["up", "--detach", "--dir", dir.arg()], &shape[..], more].concat())
+    };
+    let mistakes: [(&[&str], &str); 7] = [
+        (&["--directive", "logfile x.log"], "every member's log is the file 'log'"),
+        (&["--directive", "maxmemroy 1gb"], "--directive 'maxmemroy 1gb': Unknown directive"),
+        (&["--directive", "port 7000"], "choose them with --port and --sentinel-port"),
+        (&["--sentinel-directive", "sentinel parallel-syncs other 1"], "No earlier line monitors"),
+        (&["--server-bin", "./nowhere"], "there is no such program"),
+        (&["--server-bin", "redis-srever"], "there is no such program"),
+        (&["--name", "my group"], "--name 'my group'"),
+    ];
+    for (options, expected) in mistakes {
+        let result = up(options);
+        assert!(!result.status.success() && text(&result).contains(expected), "{}", text(&result));
+        assert!(!dir.0.exists(), "{options:?}");
+    }
+    let first = up(&["--directive", "requirepass 'a \"b'", "--directive", "tls-dh-params-file a.dh"]);
+    assert!(
+        first.status.success() && text(&first).contains("'tls-dh-params-file' is accepted but has no effect")
+    );
+    assert!(text(&first).contains("with only one node there is no failover"), "{}", text(&first));
+    assert_eq!(dir.status()["agree"], true);
+    dir.down();
+    let conf = dir.0.join("node-1/tanist.conf");
+    let before = std::fs::read(&conf).unwrap();
+    let result = up(&["--directive", "maxmemroy 1gb"]);
+    assert!(text(&result).contains("Unknown directive"), "{}", text(&result));
+    assert_eq!(std::fs::read(&conf).unwrap(), before);
+
+    // Without `cluster.json` a new group would make the first node the primary.
+    std::fs::remove_file(dir.0.join("cluster.json")).unwrap();
+    let result = up(&[]);
+    assert!(text(&result).contains("belongs to an earlier group"), "{}", text(&result));
+    assert_eq!(std::fs::read(&conf).unwrap(), before);
+}
+
+#[test]
+fn group_is_started_from_a_file() {
+    let dir = GroupDir::new("up-topology");
+    let file = dir.0.with_extension("conf");
+    let port = ports::free_block(2).unwrap();
+    let members = format!(
+        "group g\nnode a {port}\nnode b.example {port}\nsentinel a {0}\nsentinel b.example {0}\nsentinel c {0}\n",
+        port + 1
+    );
+    let up = |text: &str, options: &[&str]| {
+        std::fs::write(&file, text).unwrap();
+        let args = ["up", "--detach", "--dir", dir.arg(), "--topology", file.to_str().unwrap()];
+        tanist(&[&args, options].concat())
+    };
+    let value = |host: u8, name: &str| {
+        let mut client = Client::connect(([127, 0, 0, host], port).into(), Duration::from_secs(60)).unwrap();
+        let Reply::Array(reply) = client.call(&["CONFIG", "GET", name]).unwrap() else { panic!("no array") };
+        reply[1].clone()
+    };
+    for (line, options, expected) in [
+        ("node-directive maxmemroy 1\n", &[][..], ".conf, line 7: 'maxmemroy 1': Unknown directive"),
+        ("node A 0\n", &[], ".conf, line 7: 'node A 0': '0' is no port"),
+        ("", &["--nodes", "3"], "'--topology <FILE>' cannot be used with '--nodes <NODES>'"),
+    ] {
+        let result = up(&format!("{members}{line}"), options);
+        assert!(!result.status.success() && text(&result).contains(expected), "{}", text(&result));
+        assert!(!dir.0.exists());
+    }
+
+    let directives =
+        format!("node-directive maxclients 100\nmember-directive b.example {port} maxclients 200\n");
+    let first = up(&format!("{members}{directives}"), &["--directive", "hz 50"]);
+    assert!(first.status.success() && text(&first).contains("127.0.0.2 is b.example"), "{}", text(&first));
+    let status = dir.status();
+    assert_eq!((&status["agree"], &status["name"]), (&true.into(), &"g".into()));
+    assert_eq!(status["nodes"][1]["address"], format!("127.0.0.2:{port}"));
+    assert_eq!(status["nodes"][0]["online_replicas"][0], format!("127.0.0.2:{port}"));
+    let bulk = |text: &str| Reply::Bulk(text.into());
+    assert_eq!([value(1, "maxclients"), value(2, "maxclients")], [bulk("100"), bulk("200")]);
+    assert_eq!([value(1, "hz"), value(1, "appendonly")], [bulk("50"), bulk("yes")]);
+
+    // A later start applies what has changed in the file, and only that.
+    dir.down();
+    let configuration = |node: &str| std::fs::read_to_string(dir.0.join(node).join("tanist.conf")).unwrap();
+    let before = configuration("node-2");
+    let other = up(&members.replace("sentinel c", "sentinel d 1\nsentinel c"), &[]);
+    assert!(
+        text(&other).contains("was not created with the name and members of this file"),
+        "{}",
+        text(&other)
+    );
+    assert!(up(&format!("{members}{directives}"), &[]).status.success());
+    dir.down();
+    assert_eq!(configuration("node-2"), before);
+    let changed = directives.replace("maxclients 100", "maxclients 150");
+    let second = up(&format!("{members}{changed}"), &[]);
+    assert!(second.status.success(), "{}", text(&second));
+    assert_eq!([value(1, "maxclients"), value(2, "maxclients")], [bulk("150"), bulk("200")]);
+    dir.down();
+    assert_eq!(
+        configuration("node-2").matches("maxclients").count(),
+        before.matches("maxclients").count() + 2
+    );
+    std::fs::remove_file(file).unwrap();
+}
+
+#[test]
+fn check_succeeds_with_a_closed_pipe() {
+    let dir = GroupDir::new("closed-pipe");
+    std::fs::create_dir_all(&dir.0).unwrap();
+    let file = dir.0.join("redis.conf");
+    std::fs::write(&file, "port 7000\n").unwrap();
+    let (reader, writer) = std::io::pipe().unwrap();
+    drop(reader);
+    let output =
+        Command::new(env!("CARGO_BIN_EXE_tanist")).arg("check").arg(&file).stdout(writer).output().unwrap();
+    assert!(output.status.success(), "{}: {}", output.status, String::from_utf8_lossy(&output.stderr));
+}
+
+#[test]
+fn up_continues_with_a_closed_pipe() {
+    let dir = GroupDir::new("up-closed-pipe");
+    let port = ports::free_block(2).unwrap();
+    let (node, sentinel) = (port.to_string(), (port + 1).to_string());
+    let (reader, writer) = std::io::pipe().unwrap();
+    drop(reader);
+    let shape = ["--nodes", "1", "--sentinels", "1", "--port", &node, "--sentinel-port", &sentinel];
+    let mut up = spawn(&[&["up", "--dir", dir.arg()], &shape[..]].concat(), writer);
+    wait_until("the group is up", || dir.0.join("cluster.json").exists() && dir.status()["agree"] == true);
+    assert!(up.try_wait().unwrap().is_none());
+    let ended = stop(up, Signal::INT);
+    assert!(ended.status.success() && ended.stderr.is_empty(), "{}", text(&ended));
+    assert_eq!(dir.status()["sentinels"][0]["pid"], Value::Null);
+
+    // A closed standard error does not change the exit status.
+    let (reader, writer) = std::io::pipe().unwrap();
+    drop(reader);
+    let result = Command::new(env!("CARGO_BIN_EXE_tanist"))
+        .args(["up", "--dir", dir.arg(), "--nodes", "2"])
+        .stderr(writer)
+        .output()
+        .unwrap();
+    assert_eq!(result.status.code(), Some(2), "{}", result.status);
+}
+
+/// The group is running by then, so an error would leave six unexpected processes.
+#[test]
+fn disk_full_after_the_start_is_only_a_warning() {
+    let dir = GroupDir::new("up-full-disk");
+    let saved_file = dir.0.with_extension("json");
+    // A directory at the path of `cluster.json` makes writing fail, like a full disk. The script creates it once the
+    // file has this sentinel's process id.
+    let script = dir.0.with_extension("sh");
+    let text_of_script = format!(
+        "#!/bin/sh\nuntil grep -q \"\\\"pid\\\": $$\" ../cluster.json; do sleep 0.01; done\n\
+         mv ../cluster.json '{}'; mkdir -p ../cluster.json/full\nexec '{}' sentinel \"$@\"\n",
+        saved_file.display(),
+        env!("CARGO_BIN_EXE_tanist"),
+    );
+    std::fs::write(&script, text_of_script).unwrap();
+    std::fs::set_permissions(&script, std::fs::Permissions::from_mode(0o755)).unwrap();
+    let port = ports::free_block(2).unwrap();
+    let (node, sentinel) = (port.to_string(), (port + 1).to_string());
+    let shape = ["--nodes", "1", "--sentinels", "1", "--port", &node, "--sentinel-port", &sentinel];
+    let bin = ["--sentinel-bin", script.to_str().unwrap()];
+    let up = tanist(&[&["up", "--detach", "--dir", dir.arg()], &shape[..], &bin].concat());
+    std::fs::remove_dir_all(dir.0.join("cluster.json")).unwrap();
+    std::fs::rename(&saved_file, dir.0.join("cluster.json")).unwrap();
+    std::fs::remove_file(&script).unwrap();
+    assert!(up.status.success() && text(&up).contains("warning: cannot write"), "{}", text(&up));
+    assert_eq!(dir.status()["agree"], true);
+}
+
+#[test]
+fn ctrl_c_stops_up_while_a_node_loads() {
+    let dir = GroupDir::new("up-loading");
+    let port = ports::free_block(6).unwrap();
+    assert!(dir.up(port).status.success());
+    let node = ([127, 0, 0, 1], port).into();
+    let mut client = Client::connect(node, Duration::from_secs(60)).unwrap();
+    let value = vec![b'v'; 10_000];
+    for i in 0..100 {
+        let reply = client.call(&[b"SET".as_slice(), format!("key:{i}").as_bytes(), &value]).unwrap();
+        assert!(matches!(reply, Reply::Simple(_)), "{reply:?}");
+    }
+    assert!(matches!(client.call(&["SAVE"]).unwrap(), Reply::Simple(_)));
+    dir.down();
+
+    // One second per key, like a data set that takes minutes.
+    let slow = ["up", "--dir", dir.arg(), "--directive", "key-load-delay 1000000"];
+    let up = spawn(&slow, Stdio::piped());
+    wait_until("it loads", || dir.status()["nodes"][0]["loaded_percent"].as_f64().is_some_and(|p| p > 0.0));
+    let status = dir.status();
+    assert_eq!(status["nodes"][0]["loading"], true, "{status:#}");
+    assert!(status["reason"].as_str().unwrap().contains("is loading its data ("), "{status:#}");
+    let ended = stop(up, Signal::INT);
+    assert_eq!(ended.status.code(), Some(2));
+    assert!(text(&ended).contains("stopped before the group was ready"), "{}", text(&ended));
+    let status = dir.status();
+    assert!(status["nodes"].as_array().unwrap().iter().all(|n| n["pid"].is_null()), "{status:#}");
+
+    let up = tanist(&["up", "--detach", "--dir", dir.arg(), "--directive", "key-load-delay 0"]);
+    assert!(up.status.success(), "{}", text(&up));
+    let mut client = Client::connect(node, Duration::from_secs(60)).unwrap();
+    assert_eq!(client.call(&["DBSIZE"]).unwrap(), Reply::Int(100));
+}
+
+#[test]
+fn concurrent_up_starts_one_group() {
+    let dir = GroupDir::new("up-twice");
+    let port = ports::free_block(6).unwrap();
+    let (node, sentinel) = (port.to_string(), (port + 3).to_string());
+    let args = ["up", "--detach", "--dir", dir.arg(), "--port", &node, "--sentinel-port", &sentinel];
+    let both = [spawn(&args, Stdio::piped()), spawn(&args, Stdio::piped())];
+    let ended = both.map(|up| up.wait_with_output().unwrap());
+    let output = ended.iter().map(text).collect::<String>();
+    assert_eq!(ended.iter().filter(|up| up.status.success()).count(), 1, "{output}");
+    let refusals =
+        ["another `tanist` command", "already holds a group", "is already running", "nothing was started"];
+    assert!(refusals.iter().any(|why| output.contains(why)), "{output}");
+    assert_eq!(dir.status()["agree"], true);
+
+    // Starts again after all processes were killed.
+    let members = |kind: &str| dir.status()[kind].as_array().unwrap().clone();
+    for member in [members("nodes"), members("sentinels")].concat() {
+        let process = Identity::of(member["pid"].as_i64().unwrap() as i32).unwrap();
+        assert!(process.signal(Signal::KILL) && process.wait_gone(Duration::from_secs(60)));
+    }
+    let up = tanist(&["up", "--detach", "--dir", dir.arg()]);
+    assert!(up.status.success(), "{}", text(&up));
+    assert_eq!(dir.status()["agree"], true);
+
+    // Another group on the same ports is not mistaken for this one.
+    dir.down();
+    let other = GroupDir::new("up-twice-other");
+    assert!(other.up(port).status.success());
+    let status = dir.status();
+    assert!(status["agree"] == false && status["nodes"][0]["answers"] == false, "{status:#}");
+}
+
+#[test]
+fn drill_crash_keeps_confirmed_writes() {
+    let drill = tanist(&["drill", "crash", "--json", "--rate", "200", "--warm-up", "500"]);
+    let report: Value = serde_json::from_slice(&drill.stdout).unwrap_or_else(|_| panic!("{}", text(&drill)));
+    assert!(drill.status.success(), "{report:#}");
+    let run = &report["runs"][0];
+    assert_ne!(run["old_primary"], run["new_primary"], "{report:#}");
+    assert!(run["writes"]["confirmed"].as_u64().unwrap() > 0, "{report:#}");
+    assert_eq!(run["writes"]["lost_confirmed"], 0);
+}
+
+/// Longer than a failover, or too short for the sentinels to detect.
+#[test]
+fn drill_down_for_sets_the_downtime() {
+    for (fault, down_for, moves) in [("crash", 3000, true), ("reboot", 3000, true), ("hang", 200, false)] {
+        let down_for_arg = down_for.to_string();
+        let args = ["--json", "--rate", "200", "--warm-up", "100", "--down-for", &down_for_arg];
+        let drill = tanist(&[&["drill", fault], &args[..]].concat());
+        let report: Value =
+            serde_json::from_slice(&drill.stdout).unwrap_or_else(|_| panic!("{}", text(&drill)));
+        assert!(drill.status.success(), "{report:#}");
+        let run = &report["runs"][0];
+        assert!(run["times"]["returned_ms"].as_f64().unwrap() >= f64::from(down_for), "{report:#}");
+        assert_eq!(run["old_primary"] != run["new_primary"], moves, "{fault}: {report:#}");
+    }
+}
+
+/// The sentinels elect another primary, while clients on the old one's host keep writing to it.
+#[test]
+fn drill_cut_off_loses_fewer_writes_with_min_replicas() {
+    let run = |directives: &[&str]| {
+        let args = ["drill", "cut-off", "--json", "--rate", "200", "--warm-up", "500", "--down-for", "6000"];
+        let drill = tanist(&[&args[..], directives].concat());
+        let report: Value =
+            serde_json::from_slice(&drill.stdout).unwrap_or_else(|_| panic!("{}", text(&drill)));
+        assert!(drill.status.success(), "{report:#}");
+        let run = report["runs"][0].clone();
+        assert_ne!(run["old_primary"], run["new_primary"], "{run:#}");
+        assert!(run["times"]["switch_first_ms"].as_f64() < run["times"]["returned_ms"].as_f64(), "{run:#}");
+        assert!(run["sides"]["group"]["acknowledged"].as_u64().unwrap() > 0, "{run:#}");
+        run
+    };
+    let lost = |run: &Value| run["sides"]["cut_off"]["lost"].as_u64().unwrap();
+    let default = run(&[]);
+    assert!(default["writes"]["lost_ms"].as_f64() >= Some(5000.0), "{default:#}");
+    let directives = ["--directive", "min-replicas-to-write 1", "--directive", "min-replicas-max-lag 1"];
+    // As root, the other run uses network namespaces.
+    let limited = run(&[&directives[..], &["--proxies"]].concat());
+    assert!(limited["sides"]["cut_off"]["refused"].as_u64().unwrap() > 0, "{limited:#}");
+    assert!(lost(&limited) < lost(&default), "{limited:#} {default:#}");
+}
+
+#[test]
+fn durability_names_the_worst_fault() {
+    let dir = GroupDir::new("durability");
+    std::fs::create_dir_all(&dir.0).unwrap();
+    let mut command = Command::new(env!("CARGO_BIN_EXE_tanist"));
+    command.args(["durability", "--json", "--rate", "200", "--fault", "planned", "--fault", "cut-off"]);
+    let result = command.env("TMPDIR", &dir.0).output().unwrap();
+    let report: Value =
+        serde_json::from_slice(&result.stdout).unwrap_or_else(|_| panic!("{}", text(&result)));
+    assert!(result.status.success(), "{report:#}");
+    assert_eq!(report["faults"].as_array().unwrap().len(), 2, "{report:#}");
+    let worst = &report["worst"];
+    assert_eq!(worst["fault"], "cut-off", "{report:#}");
+    assert!(worst["lost"].as_u64().unwrap() > 0 && worst["lost_ms"].as_f64().unwrap() > 0.0, "{report:#}");
+    assert_eq!(worst["missing_directives"][0], "quorum-commit yes");
+    assert_eq!(worst["with_missing_directives"]["lost"], 0, "{report:#}");
+    assert_eq!(std::fs::read_dir(&dir.0).unwrap().count(), 0, "the groups are removed");
+}
+
+#[test]
+fn drill_outage_keeps_writes_with_an_append_only_file() {
+    let args = ["drill", "outage", "--json", "--rate", "200", "--warm-up", "500"];
+    let aof = ["--directive", "appendonly yes", "--directive", "appendfsync always"];
+    for (directives, promised) in [(&aof[..], "acknowledged"), (&[], "nothing")] {
+        let drill = tanist(&[&args[..], directives].concat());
+        let report: Value =
+            serde_json::from_slice(&drill.stdout).unwrap_or_else(|_| panic!("{}", text(&drill)));
+        assert!(drill.status.success(), "{report:#}");
+        let run = &report["runs"][0];
+        assert_eq!(run["promised"], promised, "{report:#}");
+        assert_eq!(run["writes"]["lost"].as_u64().unwrap() > 0, promised == "nothing", "{report:#}");
+    }
+}
+
+#[test]
+fn durability_with_quorum_commit_reports_that_an_outage_needs_an_operator() {
+    let quorum = ["durability", "--fault", "outage", "--rate", "100", "--directive", "quorum-commit yes"];
+    for (when, needs_operator) in [("appendfsync everysec", true), ("appendfsync always", false)] {
+        let result = tanist(&[&quorum[..], &["--directive", when]].concat());
+        let report = text(&result).split_whitespace().collect::<Vec<_>>().join(" ");
+        assert!(result.status.success(), "{report}");
+        assert_eq!(report.contains("waited for an operator"), needs_operator, "{report}");
+        assert!(report.contains("No fault lost an acknowledged write"), "{report}");
+    }
+}
+
+#[test]
+fn drill_keeps_the_data_and_backups_of_a_running_group() {
+    let dir = GroupDir::new("drill-own-data");
+    let port = ports::free_block(6).unwrap();
+    assert!(dir.up(port).status.success());
+    let on_all_nodes = |command: &[&str]| {
+        for port in port..port + 3 {
+            let mut node = Client::connect(([127, 0, 0, 1], port).into(), Duration::from_secs(60)).unwrap();
+            assert_eq!(node.call(command).unwrap(), Reply::Simple(b"OK".to_vec()));
+        }
+    };
+    let drill = |fault: &str, more: &[&str]| {
+        tanist(&[&["drill", fault, "--dir", dir.arg(), "--rate", "100", "--warm-up", "100"], more].concat())
+    };
+    let is_kept = || connect_to_primary(&dir).call(&["GET", "mine"]).unwrap() == Reply::Bulk(b"1".to_vec());
+    connect_to_primary(&dir).call(&["SET", "mine", "1"]).unwrap();
+    let backup = dir.0.join("node-1/backup.rdb");
+    std::fs::write(&backup, "").unwrap();
+    let assert_refused = || {
+        let refused = drill("outage", &[]);
+        assert_eq!(refused.status.code(), Some(2), "{}", text(&refused));
+        assert!(text(&refused).contains("would delete the data") && is_kept(), "{}", text(&refused));
+    };
+    on_all_nodes(&["CONFIG", "SET", "appendonly", "no"]);
+    on_all_nodes(&["CONFIG", "REWRITE"]);
+    assert_refused();
+    // The remedy that the message names; half of it is not enough.
+    on_all_nodes(&["CONFIG", "SET", "appendonly", "yes"]);
+    assert_refused();
+    on_all_nodes(&["CONFIG", "REWRITE"]);
+    for port in port..port + 3 {
+        let mut node = Client::connect(([127, 0, 0, 1], port).into(), Duration::from_secs(60)).unwrap();
+        wait_until("the first rewrite", || node.info("persistence").unwrap()["aof_base_size"] != "0");
+    }
+    for fault in ["reboot", "outage"] {
+        let result = drill(fault, &[]);
+        assert!(result.status.success() && is_kept() && backup.exists(), "{}", text(&result));
+    }
+    on_all_nodes(&["CONFIG", "SET", "appendonly", "no"]);
+    let accepted = drill("outage", &["--accept-loss"]);
+    assert!(text(&accepted).contains("All nodes were killed"), "{}", text(&accepted));
+}
+
+#[test]
+fn drill_shows_why_writes_are_refused() {
+    let dir = GroupDir::new("drill-refused");
+    std::fs::create_dir_all(&dir.0).unwrap();
+    let mut command = Command::new(env!("CARGO_BIN_EXE_tanist"));
+    command.args(["drill", "crash", "--warm-up", "0", "--directive", "maxmemory 1"]).env("TMPDIR", &dir.0);
+    let output = text(&command.output().unwrap());
+    assert!(output.contains("OOM command not allowed") && output.contains("reached maxmemory"), "{output}");
+}
+
+#[test]
+fn mistakes_in_options_of_drills_start_nothing() {
+    let dir = GroupDir::new("drill-mistakes");
+    std::fs::create_dir_all(&dir.0).unwrap();
+    for (options, expected) in [
+        (&["--directive", "quorum-comit yes"][..], "Did you mean 'quorum-commit'?"),
+        (&["--directive", "appendonly", "yes"], "--directive 'appendonly yes'"),
+        (&["--quorum-commit"], "--directive 'quorum-commit VALUE'"),
+        (&["--directive", "failover-timeout 5000"], "use --sentinel-directive"),
+        (&["--directive", "min-replicas-to-write 3"], "Use --nodes 4"),
+        (&["--server-bin", "./nowhere"], "there is no such program"),
+        (&["--rate", "-1"], "such as 100"),
+        (&["--rate", "1e-300"], "such as 100"),
+        (&["--down-after", "0"], "--down-after"),
+    ] {
+        for command in [&["drill", "crash"][..], &["durability"]] {
+            let mut tanist = Command::new(env!("CARGO_BIN_EXE_tanist"));
+            let result = tanist.args(command).args(options).env("TMPDIR", &dir.0).output().unwrap();
+            assert_eq!(result.status.code(), Some(2), "{options:?}: {}", text(&result));
+            assert!(text(&result).contains(expected), "{options:?}: {}", text(&result));
+        }
+    }
+    assert_eq!(std::fs::read_dir(&dir.0).unwrap().count(), 0);
+}
+
+#[test]
+fn drill_reports_the_active_settings() {
+    let dir = GroupDir::new("drill-settings");
+    let port = ports::free_block(6).unwrap();
+    assert!(dir.up(port).status.success());
+    // Changed at runtime, so not in any configuration file.
+    let set = |port: u16, command: &[&str]| {
+        let mut client = Client::connect(([127, 0, 0, 1], port).into(), Duration::from_secs(60)).unwrap();
+        assert_eq!(client.call(command).unwrap(), Reply::Simple(b"OK".to_vec()));
+    };
+    set(port + 1, &["CONFIG", "SET", "min-replicas-max-lag", "7"]);
+    set(port + 3, &["SENTINEL", "SET", "tanist", "down-after-milliseconds", "1234"]);
+    let args = ["drill", "planned", "--dir", dir.arg(), "--json", "--rate", "200", "--warm-up", "100"];
+    let drill = tanist(&args);
+    let report: Value = serde_json::from_slice(&drill.stdout).unwrap_or_else(|_| panic!("{}", text(&drill)));
+    let directives = &report["runs"][0]["directives"];
+    assert_eq!(directives["nodes"]["node-1"]["min-replicas-max-lag"], "10", "{directives:#}");
+    assert_eq!(directives["nodes"]["node-2"]["min-replicas-max-lag"], "7", "{directives:#}");
+    assert_eq!(directives["sentinels"]["sentinel-1"]["down-after-milliseconds"], "1234", "{directives:#}");
+}
+
+#[test]
+fn drill_uses_passwords_from_directives() {
+    let (node, sentinel) = ("requirepass one", "requirepass two");
+    let args = ["drill", "planned", "--json", "--rate", "200", "--warm-up", "500"];
+    let drill = tanist(&[&args[..], &["--directive", node, "--sentinel-directive", sentinel]].concat());
+    let report: Value = serde_json::from_slice(&drill.stdout).unwrap_or_else(|_| panic!("{}", text(&drill)));
+    assert!(drill.status.success(), "{report:#}");
+    assert_eq!(report["runs"][0]["writes"]["lost"], 0, "{report:#}");
+    assert!(
+        report["runs"][0]["times"]["switch_all_ms"].is_number(),
+        "events of every sentinel were received: {report:#}"
+    );
+}
+
+/// `tanist up` does not wait for a node that denies it access.
+#[test]
+fn up_fails_if_a_node_denies_access() {
+    let refusals = [("user default off", "NOAUTH"), ("user default on nopass ~* +@all -info", "NOPERM")];
+    for (directive, error) in refusals {
+        let dir = GroupDir::new(&format!("up-{}", error.to_lowercase()));
+        let port = ports::free_block(6).unwrap();
+        let (node, sentinel) = (port.to_string(), (port + 3).to_string());
+        let args = ["up", "--detach", "--dir", dir.arg(), "--port", &node, "--sentinel-port", &sentinel];
+        let up = tanist(&[&args[..], &["--directive", directive]].concat());
+        assert!(!up.status.success(), "{directive}");
+        let output = text(&up);
+        assert!(output.contains(&format!("node-1 refuses this command: {error}")), "{output}");
+        assert!(output.contains("the user 'default'") && !output.contains("timed out"), "{output}");
+        assert!(ports::require_free([ports::local(port)]).is_ok(), "the started members are stopped");
+    }
+}
+
+#[test]
+fn new_password_is_set_on_all_and_corrupted_files_start_nothing() {
+    let dir = GroupDir::new("up-password");
+    let port = ports::free_block(6).unwrap();
+    let (node, sentinel) = (port.to_string(), (port + 3).to_string());
+    let up = |more: &[&str]| {
+        let args = ["up", "--detach", "--dir", dir.arg(), "--port", &node, "--sentinel-port", &sentinel];
+        tanist(&[&args[..], more].concat())
+    };
+    let down = || dir.down();
+    let first = up(&[]);
+    assert!(first.status.success(), "{}", text(&first));
+    down();
+    let second = up(&["--directive", "requirepass secret", "--sentinel-directive", "requirepass other"]);
+    assert!(second.status.success(), "{}", text(&second));
+    assert_eq!(dir.status()["agree"], true, "status uses the new password");
+    down();
+    let third = up(&["--directive", "requirepass \"\""]);
+    assert!(third.status.success(), "{}", text(&third));
+    assert_eq!(dir.status()["agree"], true);
+    down();
+    let conf = dir.0.join("sentinel-2/sentinel.conf");
+    let whole = std::fs::read(&conf).unwrap();
+    for (cut, expected) in [(0, "'port "), (whole.len() - 1, "The file is cut off")] {
+        std::fs::write(&conf, &whole[..cut]).unwrap();
+        let result = up(&["--directive", "maxclients 100"]);
+        assert!(!result.status.success());
+        assert!(text(&result).contains(expected) && text(&result).contains("sentinel-2/sentinel.conf"));
+        assert_eq!(std::fs::read(&conf).unwrap(), &whole[..cut], "the file is not changed");
+        let node = std::fs::read_to_string(dir.0.join("node-1/tanist.conf")).unwrap();
+        assert!(!node.contains("maxclients"), "the other files are not changed");
+    }
+    std::fs::write(&conf, &whole).unwrap();
+    let renamed = up(&["--name", "other"]);
+    assert!(text(&renamed).contains("is named tanist"), "{}", text(&renamed));
+}
+
+/// Returns the command lines of running processes that contain `word`.
+fn running_with(word: &str) -> Vec<String> {
+    let lines = std::fs::read_dir("/proc").unwrap().flatten();
+    let lines = lines.filter_map(|process| std::fs::read(process.path().join("cmdline")).ok());
+    lines.map(|line| String::from_utf8_lossy(&line).replace('\0', " ")).filter(|l| l.contains(word)).collect()
+}
+
+/// Returns the network namespaces of a drill.
+fn namespaces(drill: u32) -> Vec<String> {
+    let all = std::fs::read_dir("/run/netns").into_iter().flatten().flatten();
+    let names = all.map(|entry| entry.file_name().to_string_lossy().into_owned());
+    names.filter(|name| name.starts_with(&format!("tanist-{drill}-"))).collect()
+}
+
+#[test]
+fn next_drill_removes_the_namespaces_of_a_killed_one() {
+    let dir = GroupDir::new("drill-killed");
+    std::fs::create_dir_all(&dir.0).unwrap();
+    let mut command = Command::new(env!("CARGO_BIN_EXE_tanist"));
+    command.args(["drill", "cut-off", "--warm-up", "600000"]).env("TMPDIR", &dir.0);
+    let drill = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+    let pid = drill.id();
+    wait_until("members are started", || running_with(dir.arg()).len() == 6);
+    if namespaces(pid).is_empty() {
+        // Without root it uses proxies.
+        stop(drill, Signal::INT);
+        return;
+    }
+    stop(drill, Signal::KILL);
+    assert_eq!(running_with(dir.arg()).len(), 6);
+    let next = tanist(&["drill", "cut-off", "--rate", "200", "--warm-up", "100", "--down-for", "100"]);
+    assert!(next.status.success(), "{}", text(&next));
+    assert_eq!(running_with(dir.arg()), Vec::<String>::new());
+    assert_eq!(namespaces(pid), Vec::<String>::new());
+}
+
+#[test]
+fn stopped_drill_removes_its_temporary_group() {
+    let dir = GroupDir::new("drill-own-stopped");
+    std::fs::create_dir_all(&dir.0).unwrap();
+    let temporary_dir = || std::fs::read_dir(&dir.0).unwrap().flatten().next().map(|group| group.path());
+    let commands = [["drill", "crash"], ["drill", "cut-off"], ["durability", "--fault=outage"]];
+    // Stop it after each number of started members.
+    for round in 0..24 {
+        let started = round % 6;
+        let mut command = Command::new(env!("CARGO_BIN_EXE_tanist"));
+        command.args(commands[round / 6 % commands.len()]).env("TMPDIR", &dir.0);
+        let drill = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+        wait_until("members are started", || {
+            let file =
+                temporary_dir().and_then(|group| std::fs::read_to_string(group.join("cluster.json")).ok());
+            file.is_some_and(|text| text.matches("\"pid\"").count() >= started)
+        });
+        let pid = drill.id();
+        let ended = stop(drill, Signal::INT);
+        assert_eq!(ended.status.code(), Some(130), "{}", text(&ended));
+        assert_eq!(namespaces(pid), Vec::<String>::new());
+        assert_eq!(running_with(dir.arg()), Vec::<String>::new(), "after {started}: {}", text(&ended));
+        assert_eq!(temporary_dir(), None, "{}", text(&ended));
+    }
+}
+
+#[test]
+fn stopped_drill_undoes_the_fault_and_deletes_its_keys() {
+    let dir = GroupDir::new("drill-stopped");
+    let port = ports::free_block(6).unwrap();
+    assert!(dir.up(port).status.success());
+    let node = ([127, 0, 0, 1], port).into();
+    let keys = || Client::connect(node, Duration::from_secs(60)).unwrap().call(&["DBSIZE"]).unwrap();
+    assert_eq!(keys(), Reply::Int(0));
+    // Prevent a failover before the drill is stopped.
+    for sentinel in 1..=3 {
+        let addr = ([127, 0, 0, 1], port + 2 + sentinel).into();
+        let mut client = Client::connect(addr, Duration::from_secs(60)).unwrap();
+        let set = ["SENTINEL", "SET", "tanist", "down-after-milliseconds", "600000"];
+        assert!(matches!(client.call(&set).unwrap(), Reply::Simple(_)));
+    }
+    for warm_up in ["600000", "100"] {
+        let hang = ["drill", "hang", "--dir", dir.arg(), "--rate", "100", "--warm-up", warm_up];
+        let drill = spawn(&hang, Stdio::piped());
+        wait_until("the drill is under way", || match warm_up {
+            // The primary is suspended and does not reply.
+            "100" => {
+                Client::connect(node, Duration::from_millis(300)).and_then(|mut c| c.call(&["PING"])).is_err()
+            }
+            _ => keys() != Reply::Int(0),
+        });
+        let second = tanist(&["drill", "planned", "--dir", dir.arg()]);
+        assert!(text(&second).contains("another `tanist` command"), "{}", text(&second));
+        let ended = stop(drill, Signal::INT);
+        assert_eq!(ended.status.code(), Some(2), "{}", text(&ended));
+        assert!(text(&ended).contains("changes were undone"), "{}", text(&ended));
+        wait_until("all agree", || dir.status()["agree"] == true);
+        assert_eq!(keys(), Reply::Int(0), "{}", text(&ended));
+    }
+}
+
+/// Copies a directory recursively. That fails if a running member renames a temporary file, and is repeated then.
+fn copy(from: &Path, to: &Path) {
+    wait_until("a copy", || Command::new("cp").arg("-rT").args([from, to]).status().unwrap().success());
+}
+
+/// Connects to the primary, which may be any node after a restart.
+fn connect_to_primary(dir: &GroupDir) -> Client {
+    let mut primary = None;
+    wait_until("a primary", || {
+        primary = dir.status()["primary"].as_str().map(|address| address.parse().unwrap());
+        primary.is_some()
+    });
+    Client::connect(primary.unwrap(), Duration::from_secs(60)).unwrap()
+}
+
+/// A copy neither writes to the original nor stops it.
+#[test]
+fn copied_group_does_not_affect_the_original() {
+    let original = GroupDir::new("copy it's \"é\"");
+    let port = ports::free_block(6).unwrap();
+    let up = original.up(port);
+    assert!(up.status.success(), "{}", text(&up));
+    let copied = GroupDir::new("copied");
+    copy(&original.0, &copied.0);
+
+    let down = tanist(&["down", "--dir", copied.arg()]);
+    assert!(down.status.success() && text(&down).contains("no member is running"), "{}", text(&down));
+    assert_eq!(copied.status()["nodes"][0]["answers"], false);
+    assert_eq!(original.status()["agree"], true);
+    let result = tanist(&["up", "--detach", "--dir", copied.arg()]);
+    assert!(!result.status.success(), "{}", text(&result));
+    let output = text(&result);
+    assert!(output.contains("by the group in") && output.contains(" down --dir '"), "{output}");
+
+    original.down();
+    let before = contents(&original.0);
+    let up = tanist(&["up", "--detach", "--dir", copied.arg()]);
+    assert!(up.status.success(), "{}", text(&up));
+    let mut client = connect_to_primary(&copied);
+    for command in [&["SET", "k", "v"][..], &["SAVE"], &["CONFIG", "REWRITE"]] {
+        assert_eq!(client.call(command).unwrap(), Reply::Simple(b"OK".to_vec()));
+    }
+    copied.down();
+    assert!(contents(&original.0) == before, "nothing has changed in the original");
+
+    // After `CONFIG REWRITE` the directory can still be moved.
+    let moved = GroupDir::new("moved");
+    std::fs::rename(&copied.0, &moved.0).unwrap();
+    let up = tanist(&["up", "--detach", "--dir", moved.arg()]);
+    assert!(up.status.success(), "{}", text(&up));
+    assert!(!copied.0.exists());
+    let mut client = connect_to_primary(&moved);
+    assert_eq!(client.call(&["GET", "k"]).unwrap(), Reply::Bulk(b"v".to_vec()));
+}
+
+/// Returns all files below `dir` with their contents.
+fn contents(dir: &Path) -> Vec<(PathBuf, Vec<u8>)> {
+    let mut all = Vec::new();
+    for entry in std::fs::read_dir(dir).unwrap().map(|entry| entry.unwrap().path()) {
+        match entry.is_dir() {
+            true => all.extend(contents(&entry)),
+            false => all.push((entry.clone(), std::fs::read(&entry).unwrap())),
+        }
+    }
+    all.sort();
+    all
+}
+
+/// Earlier versions wrote absolute paths.
+#[test]
+fn moved_directory_with_absolute_paths_starts() {
+    let dir = GroupDir::new("absolute");
+    let port = ports::free_block(6).unwrap();
+    assert!(dir.up(port).status.success());
+    dir.down();
+    let confs =
+        ["node-1/tanist", "node-2/tanist", "node-3/tanist", "sentinel-1/sentinel", "sentinel-2/sentinel"];
+    for conf in confs {
+        let path = dir.0.join(conf).with_extension("conf");
+        let label = conf.split('/').next().unwrap();
+        let old = std::fs::read_to_string(&path).unwrap();
+        let old = old.replace("config-relative-paths yes\n", "");
+        let old = old.replace("dir .\n", &format!("dir \"/nowhere/my cluster/{label}\"\n"));
+        assert!(old.contains("nowhere"), "{old}");
+        std::fs::write(&path, old).unwrap();
+    }
+    let up = tanist(&["up", "--detach", "--dir", dir.arg()]);
+    assert!(up.status.success(), "{}", text(&up));
+    for conf in confs {
+        let new = std::fs::read_to_string(dir.0.join(conf).with_extension("conf")).unwrap();
+        assert!(new.contains("config-relative-paths yes\ndir .\n"), "{new}");
+    }
+}
+
+#[test]
+fn non_utf8_directory_names_work() {
+    use std::os::unix::ffi::OsStrExt;
+    let parent = GroupDir::new("bytes");
+    std::fs::create_dir_all(&parent.0).unwrap();
+    let dir = parent.0.join(std::ffi::OsStr::from_bytes(b"caf\xe9"));
+    let port = ports::free_block(2).unwrap();
+    let run = |words: &[&str]| {
+        Command::new(env!("CARGO_BIN_EXE_tanist")).args(words).arg("--dir").arg(&dir).output().unwrap()
+    };
+    let (node, sentinel) = (port.to_string(), (port + 1).to_string());
+    let shape = ["--nodes", "1", "--sentinels", "1", "--port", &node, "--sentinel-port", &sentinel];
+    let up = run(&[&["up", "--detach"], &shape[..]].concat());
+    assert!(up.status.success(), "{}", text(&up));
+    assert!(text(&up).contains(r"/caf\xe9'"), "{}", text(&up));
+    assert!(run(&["status"]).status.success());
+    let down = run(&["down"]);
+    assert!(down.status.success() && text(&down).contains("stopped"), "{}", text(&down));
+    assert!(run(&["up", "--detach"]).status.success());
+    assert!(run(&["down"]).status.success());
+}
+
+/// As after a power failure of the host, except that the kernel keeps running.
+#[test]
+fn data_survives_the_death_of_all_members() {
+    let dir = GroupDir::new("all-killed");
+    let port = ports::free_block(6).unwrap();
+    let up = dir.up(port);
+    assert!(up.status.success(), "{}", text(&up));
+    let mut client = connect_to_primary(&dir);
+    assert_eq!(client.call(&["SET", "k", "v"]).unwrap(), Reply::Simple(b"OK".to_vec()));
+    let status = dir.status();
+    let members = ["nodes", "sentinels"].map(|kind| status[kind].as_array().unwrap().clone()).concat();
+    for member in members {
+        let process = Identity::of(member["pid"].as_i64().unwrap() as i32).unwrap();
+        assert!(process.signal(Signal::KILL) && process.wait_gone(Duration::from_secs(60)));
+    }
+    let up = dir.up(port);
+    assert!(up.status.success(), "{}", text(&up));
+    wait_until("there is a primary", || dir.status()["agree"] == true);
+    assert_eq!(connect_to_primary(&dir).call(&["GET", "k"]).unwrap(), Reply::Bulk(b"v".to_vec()));
+}
+
+/// Members are found regardless of which command started them.
+#[test]
+fn killed_and_manually_started_members_are_found() {
+    let dir = GroupDir::new("partial");
+    let port = ports::free_block(6).unwrap();
+    assert!(dir.up(port).status.success());
+    let pid = |kind: &str, i: usize| dir.status()[kind][i]["pid"].as_i64().unwrap() as i32;
+    let kill = |kind, i| {
+        let process = Identity::of(pid(kind, i)).unwrap();
+        assert!(process.signal(Signal::KILL) && process.wait_gone(Duration::from_secs(60)));
+    };
+    let kept = pid("nodes", 0);
+    kill("nodes", 1);
+    kill("sentinels", 2);
+    let result = tanist(&["up", "--detach", "--dir", dir.arg(), "--directive", "maxclients 100"]);
+    assert!(text(&result).contains("would not get these directives"), "{}", text(&result));
+    let up = tanist(&["up", "--detach", "--dir", dir.arg()]);
+    assert!(up.status.success() && text(&up).contains("starting 2 of 6 processes"), "{}", text(&up));
+    assert_eq!(dir.status()["agree"], true);
+    assert_eq!(pid("nodes", 0), kept, "running members are not restarted");
+
+    kill("nodes", 1);
+    kill("sentinels", 0);
+    let manually = |role, conf: &str| {
+        let conf = dir.0.join(conf);
+        spawn(&[role, conf.to_str().unwrap()], Stdio::null())
+    };
+    let mut node = manually("server", "node-2/tanist.conf");
+    let mut sentinel = manually("sentinel", "sentinel-1/sentinel.conf");
+    wait_until("all agree", || dir.status()["agree"] == true);
+    assert_eq!(pid("nodes", 1), node.id() as i32);
+    // It runs in a member's directory and has its configuration as an argument, but is not a member.
+    let mut other_process = Command::new("tail");
+    other_process.args(["-f", "tanist.conf"]).current_dir(dir.0.join("node-2")).stdout(Stdio::null());
+    let mut other_process = other_process.spawn().unwrap();
+    dir.down();
+    assert!(node.wait().unwrap().success() && sentinel.wait().unwrap().success());
+    assert!(other_process.try_wait().unwrap().is_none());
+    other_process.kill().unwrap();
+    other_process.wait().unwrap();
+    assert!(ports::require_free((port..port + 4).map(ports::local)).is_ok());
+}
