@@ -5,10 +5,10 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use anyhow::{Context, Result};
+use xtask::shell::{cargo, output, release_binary, root, step, target_dir};
 
 use crate::idle::{IdleStep, run_beside};
 use crate::package;
-use crate::shell::{cargo, output, release_binary, root, step, target_dir};
 use crate::verify::verify;
 
 /// Number of simulated seeds with mixed faults, starting with the first.

@@ -1,16 +1,14 @@
 //! What the measurements of losses and failover times share: the compared programs, their drills, and the page.
 
-use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::{Mutex, PoisonError};
-use std::thread;
+use std::{fs, thread};
 
 use anyhow::{Context, Result, ensure};
 use clap::Args;
 use serde_json::Value;
-
-use crate::shell::{release_binary, root};
+use xtask::shell::{release_binary, root};
 
 /// The page with the tables.
 const PAGE: &str = "docs/internals/measured-losses.md";

@@ -13,9 +13,9 @@ use std::path::Path;
 use anyhow::{Context, Result, ensure};
 use clap::Args;
 use serde_json::Value;
+use xtask::shell::target_dir;
 
 use crate::comparison::{Comparison, Contender, time};
-use crate::shell::target_dir;
 
 /// Options of `cargo xtask durability`.
 #[derive(Args, Debug)]

@@ -7,9 +7,9 @@ use std::fs;
 use anyhow::{Context, Result};
 use clap::Args;
 use serde_json::Value;
+use xtask::shell::root;
 
 use crate::comparison::{Comparison, time};
-use crate::shell::root;
 
 /// Options of `cargo xtask failover-times`.
 #[derive(Args, Debug)]

@@ -7,8 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-
-use crate::shell::root;
+use xtask::shell::root;
 
 /// A program that runs with the lowest priority. Its result must not depend on how fast it runs.
 pub(crate) struct IdleStep {

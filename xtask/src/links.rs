@@ -7,8 +7,7 @@ use std::process::Command;
 
 use anyhow::{Result, bail};
 use pulldown_cmark::{Event, Options, Parser, Tag, TagEnd};
-
-use crate::shell::{output, root};
+use xtask::shell::{output, root};
 
 /// The beginning of an absolute link to a file of this repository.
 const REPOSITORY: &str = "https://github.com/tanist/tanist/blob/main/";

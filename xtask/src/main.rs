@@ -4,7 +4,6 @@
 
 #![forbid(unsafe_code)]
 
-mod bench;
 mod ci;
 mod comparison;
 mod durability;
@@ -13,7 +12,6 @@ mod idle;
 mod links;
 mod package;
 mod sabotage;
-mod shell;
 mod verify;
 
 use std::path::PathBuf;
@@ -21,8 +19,7 @@ use std::process::{Command, ExitCode};
 
 use anyhow::Result;
 use clap::{Parser, Subcommand};
-
-use shell::{cargo, release_binary, root, step, target_dir};
+use xtask::shell::{cargo, release_binary, root, step, target_dir};
 
 #[derive(Debug, Parser)]
 #[command(name = "xtask", about = "Tasks for developers and CI")]
@@ -55,7 +52,12 @@ enum Task {
         only: Option<String>,
     },
     /// Run the benchmarks next to Redis and Valkey, and write docs/internals/benchmarks.md
-    Bench(bench::Bench),
+    #[command(disable_help_flag = true)]
+    Bench {
+        /// Options of the benchmarks; --help lists them
+        #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
+        rest: Vec<String>,
+    },
     /// Measure what each setting can lose, and write the table in docs/internals/measured-losses.md
     Durability(durability::Durability),
     /// Measure how long writes stop after a crashed process and after a lost host, and write the table in the manual
@@ -114,7 +116,9 @@ fn run(task: Task) -> Result<()> {
         Task::Verify { no_lints } => verify::verify(!no_lints),
         Task::Sim { seeds, rest } => sim(seeds, &rest),
         Task::Sabotage { only } => sabotage::sabotage(only.as_deref()),
-        Task::Bench(bench) => bench.execute(),
+        Task::Bench { rest } => {
+            step("bench", cargo().args(["run", "--quiet", "--package", "bench", "--"]).args(rest))
+        }
         Task::Durability(durability) => durability.run(),
         Task::FailoverTimes(times) => times.run(),
         Task::Drill { rest } => {

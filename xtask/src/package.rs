@@ -9,8 +9,7 @@ use std::process::Command;
 
 use anyhow::{Context, Result};
 use clap::Args;
-
-use crate::shell::{output, release_binary, root, step, target_dir};
+use xtask::shell::{output, release_binary, root, step, target_dir};
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 

@@ -13,8 +13,7 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use anyhow::{Context, Result, bail, ensure};
-
-use crate::shell::{cargo, output, root, step, target_dir};
+use xtask::shell::{cargo, output, root, step, target_dir};
 
 /// Environment variable with the name of the disabled rule.
 const VARIABLE: &str = "TANIST_LEFT_OUT";

@@ -8,24 +8,24 @@ use std::time::Instant;
 use anyhow::{Context, Result, bail};
 
 /// The root directory of the repository.
-pub(crate) fn root() -> PathBuf {
+pub fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().map(Path::to_path_buf).unwrap_or_default()
 }
 
 /// The cargo that runs this program.
-pub(crate) fn cargo() -> Command {
+pub fn cargo() -> Command {
     let mut command = Command::new(env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
     command.current_dir(root());
     command
 }
 
 /// Cargo's target directory.
-pub(crate) fn target_dir() -> PathBuf {
+pub fn target_dir() -> PathBuf {
     env::var_os("CARGO_TARGET_DIR").map_or_else(|| root().join("target"), PathBuf::from)
 }
 
 /// Runs a step and prints its name and duration.
-pub(crate) fn step(name: &str, command: &mut Command) -> Result<()> {
+pub fn step(name: &str, command: &mut Command) -> Result<()> {
     println!("== {name}");
     let start = Instant::now();
     let status = command.status().with_context(|| format!("cannot run {:?}", command.get_program()))?;
@@ -37,7 +37,7 @@ pub(crate) fn step(name: &str, command: &mut Command) -> Result<()> {
 }
 
 /// Runs a command and returns its output; fails if the command does.
-pub(crate) fn output(command: &mut Command) -> Result<String> {
+pub fn output(command: &mut Command) -> Result<String> {
     let out = command.output().with_context(|| format!("cannot run {:?}", command.get_program()))?;
     if !out.status.success() {
         bail!("{:?}: {}\n{}", command.get_program(), out.status, String::from_utf8_lossy(&out.stderr));
@@ -46,7 +46,7 @@ pub(crate) fn output(command: &mut Command) -> Result<String> {
 }
 
 /// Builds the release binary `tanist` and returns its path.
-pub(crate) fn release_binary() -> Result<PathBuf> {
+pub fn release_binary() -> Result<PathBuf> {
     step("build", cargo().args(["build", "--release", "--package", "tanist"]))?;
     Ok(target_dir().join("release/tanist"))
 }

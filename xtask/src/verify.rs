@@ -5,8 +5,7 @@ use std::path::Path;
 use std::process::Command;
 
 use anyhow::{Context, Result, bail};
-
-use crate::shell::{cargo, output, root, step};
+use xtask::shell::{cargo, output, root, step};
 
 /// Core crates: they make decisions and do no I/O.
 const CORES: [&str; 15] = [

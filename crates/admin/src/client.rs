@@ -248,6 +248,12 @@ impl Client {
         }
     }
 
+    /// Sends the queued commands, and reads and discards this many replies. The first error reply is an `Err`.
+    pub fn complete(&mut self, replies: usize) -> io::Result<()> {
+        self.flush()?;
+        (0..replies).try_for_each(|_| self.read()?.as_error().map_or(Ok(()), |error| Err(reply_error(error))))
+    }
+
     /// Sends one command and returns its reply. An error reply is an `Ok` value.
     pub fn call<A: AsRef<[u8]>>(&mut self, args: &[A]) -> io::Result<Value> {
         let args: Vec<&[u8]> = args.iter().map(AsRef::as_ref).collect();
@@ -267,6 +273,11 @@ impl Client {
     /// Sends the words of a line as a command. Returns the reply as [`flat`] text, also if it is an error.
     pub fn call_line(&mut self, line: &str) -> io::Result<String> {
         self.call(&line.split(' ').collect::<Vec<_>>()).map(|reply| flat(&reply))
+    }
+
+    /// Like [`Client::call_line`], but an error reply is an `Err`.
+    pub fn request_line(&mut self, line: &str) -> io::Result<String> {
+        self.request(&line.split(' ').collect::<Vec<_>>()).map(|reply| flat(&reply))
     }
 
     /// Returns the reply to `TANIST STATUS`; `None` if the server refuses it, as Redis and Valkey do.

@@ -1,11 +1,12 @@
 //! A single node or sentinel, of Tanist or another program, with a local port and a temporary directory.
 
 use std::net::SocketAddr;
+use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
-use tanist_admin::client::{Client, flat};
+use tanist_admin::client::Client;
 
 use crate::process::Process;
 use crate::{Directory, TIMEOUT, ports, within};
@@ -50,6 +51,12 @@ impl Server {
         self.process.wait_ready(self.addr, limit).map(drop)
     }
 
+    /// Runs another program, with the same arguments, from the next restart on.
+    pub fn replace_program(&mut self, program: &Path) {
+        let before = std::mem::replace(&mut self.command, Command::new(program));
+        self.command.args(before.get_args());
+    }
+
     /// Opens a connection.
     pub fn connect(&self) -> Result<Client> {
         Client::connect(self.addr, TIMEOUT).with_context(|| format!("cannot connect to {}", self.addr))
@@ -62,8 +69,7 @@ impl Server {
 
     /// Like [`Server::call`], but an error reply is an `Err`.
     pub fn request(&self, line: &str) -> Result<String> {
-        let reply = self.connect()?.request(&line.split(' ').collect::<Vec<_>>());
-        Ok(flat(&reply.with_context(|| line.to_owned())?))
+        self.connect()?.request_line(line).with_context(|| line.to_owned())
     }
 
     /// Returns a field of `INFO <section>`.

@@ -14,169 +14,125 @@ mod metrics;
 mod supervised;
 
 use std::io::{Read, Write};
-use std::os::unix::net::UnixStream;
-use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Output, Stdio};
-use std::time::{Duration, Instant};
-use tanist_resp::{Decoder, Value, encode_command};
+use std::net::Shutdown;
+use std::path::Path;
+use std::process::{Command, Output, Stdio};
+use std::time::Instant;
 
-/// Upper bound for each wait; only reached if a test fails.
-const TIMEOUT: Duration = Duration::from_secs(30);
+use tanist_admin::client::{Client, flat};
+use tanist_lab::process::{Process, Signal};
+use tanist_lab::{Directory, TIMEOUT, ports, wait_until};
+use tanist_resp::{Value, encode_command};
 
-/// A running server with its own directory.
+fn program() -> Command {
+    Command::new(env!("CARGO_BIN_EXE_tanist-server"))
+}
+
+fn directory(name: &str) -> Directory {
+    Directory::new(name).unwrap()
+}
+
+/// A running server without a port.
 struct Server {
-    child: Child,
-    dir: PathBuf,
+    process: Process,
+    dir: Directory,
 }
 
 impl Server {
     fn start(name: &str, args: &[&str]) -> Server {
-        let dir = std::env::temp_dir().join(format!("tanist-server-{name}-{}", std::process::id()));
-        std::fs::create_dir_all(&dir).unwrap();
-        Server::start_in(dir, args)
+        Server::start_in(directory(name), args)
     }
 
-    fn start_in(dir: PathBuf, args: &[&str]) -> Server {
-        Server::start_with(dir, &[], args)
+    fn start_in(dir: Directory, args: &[&str]) -> Server {
+        Server::start_with(&mut program(), dir, args)
     }
 
-    /// Starts a server under systemd, whose notification socket this is.
-    fn start_supervised(name: &str, socket: &Path, args: &[&str]) -> Server {
-        let dir = std::env::temp_dir().join(format!("tanist-server-{name}-{}", std::process::id()));
-        std::fs::create_dir_all(&dir).unwrap();
-        let mut command = Command::new(env!("CARGO_BIN_EXE_tanist-server"));
-        command.env("NOTIFY_SOCKET", socket).args(["--supervised", "systemd"]);
-        Server::spawn(command, dir, args)
-    }
-
-    /// `leading_args` are the arguments before all others, where a configuration file must be.
-    fn start_with(dir: PathBuf, leading_args: &[&str], args: &[&str]) -> Server {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_tanist-server"));
-        command.args(leading_args);
-        Server::spawn(command, dir, args)
-    }
-
-    fn spawn(mut command: Command, dir: PathBuf, args: &[&str]) -> Server {
-        let socket = dir.join("s.sock");
-        let child = command
-            .args(["--port", "0", "--logfile", "log", "--dir"])
-            .arg(&dir)
-            .arg("--unixsocket")
-            .arg(&socket)
-            .args(args)
-            .stdin(Stdio::null())
-            .spawn()
-            .unwrap();
-        let server = Server { child, dir };
+    /// `command` can have the arguments before all others, where a configuration file must be.
+    fn start_with(command: &mut Command, dir: Directory, args: &[&str]) -> Server {
+        let (socket, log) = (dir.join("s.sock"), dir.join("log"));
+        command.args(["--port", "0", "--logfile", "log", "--dir", path(&dir), "--unixsocket", path(&socket)]);
+        // The log of an earlier run would show this one as ready.
+        let _ = std::fs::remove_file(&log);
+        let server = Server { process: Process::logged(command.args(args), log).unwrap(), dir };
         server.wait_for_log("Ready to accept connections unix");
         server
     }
 
     fn log(&self) -> String {
-        std::fs::read_to_string(self.dir.join("log")).unwrap_or_default()
+        self.process.log()
     }
 
     fn wait_for_log(&self, text: &str) {
-        let began = Instant::now();
-        while !self.log().contains(text) {
-            assert!(began.elapsed() < TIMEOUT, "no {text:?} in the log:\n{}", self.log());
-            std::thread::sleep(Duration::from_millis(5));
-        }
+        wait_until(text, || self.log().contains(text));
     }
 
-    fn connect(&self) -> Client {
-        let stream = UnixStream::connect(self.dir.join("s.sock")).unwrap();
-        stream.set_read_timeout(Some(TIMEOUT)).unwrap();
-        Client { stream, decoder: Decoder::new() }
+    fn connect(&self) -> Session {
+        Session::open(&self.dir)
     }
 
-    /// Sends `SIGTERM` and returns the exit status.
-    fn stop(&mut self) -> Option<i32> {
-        let pid = rustix::process::Pid::from_child(&self.child);
-        rustix::process::kill_process(pid, rustix::process::Signal::TERM).unwrap();
-        self.child.wait().unwrap().code()
+    /// Sends `SIGTERM`, and checks the exit status. Returns the directory.
+    fn stop(&mut self) -> Directory {
+        self.process.signal(Signal::TERM);
+        assert_eq!(self.process.wait().unwrap().code(), Some(0));
+        self.dir.clone()
     }
 }
 
-impl Drop for Server {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
-        let _ = std::fs::remove_dir_all(&self.dir);
+/// A client whose errors fail the test.
+struct Session(Client);
+
+impl Session {
+    fn open(dir: &Path) -> Session {
+        Session(Client::unix(&dir.join("s.sock"), TIMEOUT).unwrap())
     }
-}
 
-struct Client {
-    stream: UnixStream,
-    decoder: Decoder,
-}
-
-impl Client {
     fn send(&mut self, bytes: &[u8]) {
-        self.stream.write_all(bytes).unwrap();
+        self.0.stream().write_all(bytes).unwrap();
     }
 
     fn read(&mut self) -> Value {
-        let mut buf = [0; 65536];
-        loop {
-            if let Some(value) = self.decoder.next().unwrap() {
-                return value;
-            }
-            let n = self.stream.read(&mut buf).unwrap();
-            assert!(n > 0, "the server has closed the connection");
-            self.decoder.feed(&buf[..n]);
-        }
+        self.0.read().unwrap()
     }
 
     fn call(&mut self, args: &[&[u8]]) -> Value {
-        let mut out = Vec::new();
-        encode_command(&mut out, args);
-        self.send(&out);
-        self.read()
+        self.0.call(args).unwrap()
     }
 
-    /// Sends a command given as one line. Returns the reply as [`Client::read_text`] does.
     fn command(&mut self, line: &str) -> String {
-        let words: Vec<&[u8]> = line.split(' ').map(str::as_bytes).collect();
-        let mut out = Vec::new();
-        encode_command(&mut out, &words);
-        self.send(&out);
-        self.read_text()
+        self.0.call_line(line).unwrap()
     }
 
-    /// Returns the next reply as text, with spaces between the elements of an array.
     fn read_text(&mut self) -> String {
-        fn text(value: &Value) -> String {
-            match value {
-                Value::Array(items) => items.iter().map(text).collect::<Vec<_>>().join(" "),
-                other => {
-                    let bytes = other.as_bytes().or(other.as_error()).unwrap_or_default();
-                    String::from_utf8_lossy(bytes).into_owned()
-                }
-            }
-        }
-        text(&self.read())
+        flat(&self.read())
     }
 
     /// Reads until the connection is closed. Returns the data as text.
     fn read_to_end(&mut self) -> String {
         let mut out = Vec::new();
         // A reset also ends the connection.
-        let _ = self.stream.read_to_end(&mut out);
+        let _ = self.0.stream().read_to_end(&mut out);
         String::from_utf8_lossy(&out).into_owned()
     }
 }
 
+/// Runs a server in a directory whose files prevent its start. Returns its log.
+fn refused_start(dir: &Path, args: &[&str]) -> String {
+    let socket = dir.join("refused.sock");
+    let output = run(&[&["--port", "0", "--unixsocket", path(&socket), "--dir", path(dir)], args].concat());
+    assert_eq!(output.status.code(), Some(1), "{output:?}");
+    String::from_utf8_lossy(&output.stdout).into_owned()
+}
+
 /// Runs a server that is expected to end.
 fn run(args: &[&str]) -> Output {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_tanist-server"));
+    let mut command = program();
     command.args(args).stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
     let (mut child, began) = (command.spawn().unwrap(), Instant::now());
     while child.try_wait().unwrap().is_none() {
         if began.elapsed() > TIMEOUT {
             let _ = child.kill();
         }
-        std::thread::sleep(Duration::from_millis(10));
+        std::thread::sleep(std::time::Duration::from_millis(10));
     }
     child.wait_with_output().unwrap()
 }
@@ -184,7 +140,7 @@ fn run(args: &[&str]) -> Output {
 #[test]
 fn two_io_threads_serve_one_data_set() {
     let server = Server::start("threads", &["--save", "", "--io-threads", "2"]);
-    let mut clients: Vec<Client> = (0..4).map(|_| server.connect()).collect();
+    let mut clients: Vec<Session> = (0..4).map(|_| server.connect()).collect();
     for round in 0..50 {
         for (i, client) in clients.iter_mut().enumerate() {
             let key = format!("k{i}");
@@ -200,7 +156,7 @@ fn two_io_threads_serve_one_data_set() {
 #[test]
 fn published_messages_reach_all_io_threads() {
     let server = Server::start("pubsub", &["--save", "", "--io-threads", "2"]);
-    let mut subscribers: Vec<Client> = (0..4).map(|_| server.connect()).collect();
+    let mut subscribers: Vec<Session> = (0..4).map(|_| server.connect()).collect();
     for client in &mut subscribers {
         client.call(&[b"SUBSCRIBE", b"c"]);
     }
@@ -277,10 +233,12 @@ fn client_that_closes_its_side_gets_the_replies_that_wait_for_the_disk() {
             let mut client = server.connect();
             client.send(format!("INCR n\r\n{garbage}").as_bytes());
             // The server may have closed the connection already.
-            let _ = client.stream.shutdown(std::net::Shutdown::Write);
+            let _ = client.0.handle().unwrap().shutdown(Shutdown::Write);
             assert_eq!(client.read_to_end(), format!(":{n}\r\n{error}"), "{appendfsync}");
         }
-        wait_until(|| server.connect().command("INFO clients").contains("connected_clients:1\r"));
+        wait_until("the clients are closed", || {
+            server.connect().command("INFO clients").contains("connected_clients:1\r")
+        });
     }
 }
 
@@ -326,24 +284,17 @@ fn maxclients_is_enforced() {
     assert_eq!(server.connect().read_to_end(), "-ERR max number of clients reached\r\n");
     let [one, _two] = clients;
     drop(one);
-    let began = Instant::now();
-    while server.connect().rejects_a_client() {
-        assert!(began.elapsed() < TIMEOUT, "the slot of a closed client is not reused");
-    }
-}
-
-impl Client {
-    fn rejects_a_client(mut self) -> bool {
-        self.stream.write_all(b"PING\r\nQUIT\r\n").is_err() || !self.read_to_end().starts_with("+PONG")
-    }
+    wait_until("the slot is reused", || {
+        server.connect().0.call_line("PING").is_ok_and(|reply| reply == "PONG")
+    });
 }
 
 #[test]
 fn query_buffer_limit_closes_the_client() {
     let server = Server::start("querybuf", &["--save", "", "--client-query-buffer-limit", "1mb"]);
     let mut client = server.connect();
-    let _ = client.stream.write_all(b"*2\r\n$3\r\nGET\r\n$3000000\r\n");
-    let _ = client.stream.write_all(&vec![b'x'; 3_000_000]);
+    let _ = client.0.stream().write_all(b"*2\r\n$3\r\nGET\r\n$3000000\r\n");
+    let _ = client.0.stream().write_all(&vec![b'x'; 3_000_000]);
     assert_eq!(client.read_to_end(), "");
     server.wait_for_log("input exceeds client-query-buffer-limit");
 }
@@ -367,25 +318,19 @@ fn pubsub_output_limit_closes_the_subscriber() {
 fn clean_shutdown_saves_the_data() {
     let mut server = Server::start("restart", &["--save", "3600 1"]);
     assert!(server.connect().call(&[b"SET", b"k", b"v"]).is_ok());
-    assert_eq!(server.stop(), Some(0));
+    server.stop();
     assert!(!server.dir.join("s.sock").exists());
-    std::fs::remove_file(server.dir.join("log")).unwrap();
     let mut server = Server::start_in(server.dir.clone(), &[]);
     assert_eq!(server.connect().call(&[b"GET", b"k"]), Value::Bulk(b"v".to_vec()));
-    assert_eq!(server.stop(), Some(0));
+    server.stop();
 }
 
 #[test]
 fn corrupted_snapshot_prevents_startup() {
-    let dir = std::env::temp_dir().join(format!("tanist-server-damaged-{}", std::process::id()));
-    std::fs::create_dir_all(&dir).unwrap();
+    let dir = directory("damaged");
     std::fs::write(dir.join("dump.rdb"), b"REDIS0011\xfe\x00garbage").unwrap();
-    let socket = dir.join("s.sock");
-    let output = run(&["--port", "0", "--unixsocket", path(&socket), "--dir", path(&dir)]);
-    assert_eq!(output.status.code(), Some(1));
-    let text = String::from_utf8_lossy(&output.stdout).into_owned();
+    let text = refused_start(&dir, &[]);
     assert!(text.contains("Can't load the snapshot"), "{text}");
-    std::fs::remove_dir_all(&dir).unwrap();
 }
 
 fn path(path: &Path) -> &str {
@@ -396,20 +341,12 @@ fn path(path: &Path) -> &str {
 fn second_sigint_removes_the_partial_snapshot() {
     let mut server = Server::start("insists", &["--save", "3600 1", "--rdb-key-save-delay", "2000000000"]);
     server.connect().call(&[b"SET", b"a", b"1"]);
-    let interrupt = |server: &Server| {
-        let pid = rustix::process::Pid::from_child(&server.child);
-        rustix::process::kill_process(pid, rustix::process::Signal::INT).unwrap();
-    };
-    interrupt(&server);
+    assert!(server.process.signal(Signal::INT));
     server.wait_for_log("The shutdown saves a snapshot first");
-    let partial = server.dir.join(format!("temp-{}.rdb", server.child.id()));
-    let began = Instant::now();
-    while !partial.exists() {
-        assert!(began.elapsed() < TIMEOUT, "no partial file");
-        std::thread::sleep(Duration::from_millis(5));
-    }
-    interrupt(&server);
-    assert_eq!(server.child.wait().unwrap().code(), Some(1));
+    let partial = server.dir.join(format!("temp-{}.rdb", server.process.pid()));
+    wait_until("there is a partial file", || partial.exists());
+    assert!(server.process.signal(Signal::INT));
+    assert_eq!(server.process.wait().unwrap().code(), Some(1));
     assert!(!partial.exists());
 }
 
@@ -443,12 +380,7 @@ fn startup_errors_are_reported() {
 
 #[test]
 fn configuration_is_read_from_stdin() {
-    let mut child = Command::new(env!("CARGO_BIN_EXE_tanist-server"))
-        .arg("-")
-        .stdin(Stdio::piped())
-        .stdout(Stdio::piped())
-        .spawn()
-        .unwrap();
+    let mut child = program().arg("-").stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
     child.stdin.take().unwrap().write_all(b"port 0\nlog-format json\n").unwrap();
     let output = child.wait_with_output().unwrap();
     let text = String::from_utf8_lossy(&output.stdout).into_owned();
@@ -462,11 +394,10 @@ fn configuration_is_read_from_stdin() {
 
 #[test]
 fn config_rewrite_keeps_comments_and_loads_again() {
-    let dir = std::env::temp_dir().join(format!("tanist-server-rewrite-{}", std::process::id()));
-    std::fs::create_dir_all(&dir).unwrap();
+    let dir = directory("rewrite");
     let file = dir.join("my.conf");
     std::fs::write(&file, "# mine\nmaxclients 50\nslave-priority 7\n").unwrap();
-    let server = Server::start_with(dir.clone(), &[path(&file)], &[]);
+    let mut server = Server::start_with(program().arg(&file), dir.clone(), &[]);
     let mut c = server.connect();
     assert_eq!(c.command("CONFIG SET maxclients 60 timeout 100"), "OK");
     assert_eq!(c.command("CONFIG REWRITE"), "OK");
@@ -475,16 +406,15 @@ fn config_rewrite_keeps_comments_and_loads_again() {
     assert!(text.contains("\n# Generated by CONFIG REWRITE\n") && text.contains("\ntimeout 100\n"), "{text}");
     assert!(c.command("INFO server").contains(&format!("config_file:{}\r\n", path(&file))));
     drop(c);
-    std::mem::forget(stopped(server));
+    server.stop();
 
-    let restarted = Server::start_with(dir, &[path(&file)], &[]);
+    let restarted = Server::start_with(program().arg(&file), dir, &[]);
     assert_eq!(restarted.connect().command("CONFIG GET timeout"), "timeout 100");
 }
 
 #[test]
 fn acl_file_is_saved_and_loaded() {
-    let dir = std::env::temp_dir().join(format!("tanist-server-users-{}", std::process::id()));
-    std::fs::create_dir_all(&dir).unwrap();
+    let dir = directory("users");
     let file = dir.join("users.acl");
     std::fs::write(&file, "user bob on nopass +get ~a\n").unwrap();
     let args = ["--save", "", "--aclfile", "users.acl"];
@@ -510,21 +440,9 @@ fn acl_file_is_saved_and_loaded() {
     drop((c, bob));
     drop(server);
 
-    std::fs::create_dir_all(&dir).unwrap();
     std::fs::write(&file, "user eve on +nonsense\n").unwrap();
-    let output =
-        run(&["--port", "0", "--unixsocket", "s.sock", "--dir", path(&dir), "--aclfile", "users.acl"]);
-    let text = String::from_utf8_lossy(&output.stdout).into_owned();
-    assert!(!output.status.success());
+    let text = refused_start(&dir, &["--aclfile", "users.acl"]);
     assert!(text.contains("Error in applying operation '+nonsense'"), "{text}");
-    std::fs::remove_dir_all(&dir).unwrap();
-}
-
-/// Stops a server and keeps its directory.
-fn stopped(mut server: Server) -> Server {
-    assert_eq!(server.stop(), Some(0));
-    std::fs::remove_file(server.dir.join("log")).unwrap();
-    server
 }
 
 #[test]
@@ -545,11 +463,7 @@ fn config_set_port_opens_the_port_or_fails() {
     assert!(server.dir.join("dump.rdb").exists(), "a refused change leaves the directory as it was");
     drop(taken);
     assert_eq!(c.command(&format!("CONFIG SET port {port}")), "OK");
-    let mut tcp = std::net::TcpStream::connect(("127.0.0.1", port)).unwrap();
-    tcp.write_all(b"PING\r\n").unwrap();
-    let mut reply = [0; 7];
-    tcp.read_exact(&mut reply).unwrap();
-    assert_eq!(&reply, b"+PONG\r\n");
+    assert_eq!(Client::connect(ports::local(port), TIMEOUT).unwrap().call_line("PING").unwrap(), "PONG");
     assert!(c.command("INFO server").contains(&format!("tcp_port:{port}\r\n")));
 }
 
@@ -595,15 +509,6 @@ fn info_memory_reports_process_values() {
     }
 }
 
-/// Waits until the condition is true.
-fn wait_until(mut condition: impl FnMut() -> bool) {
-    let began = Instant::now();
-    while !condition() {
-        assert!(began.elapsed() < TIMEOUT);
-        std::thread::sleep(Duration::from_millis(5));
-    }
-}
-
 #[test]
 fn soft_output_limit_closes_an_idle_client() {
     let limit = ["--save", "", "--client-output-buffer-limit", "normal", "0", "1mb", "1"];
@@ -611,8 +516,8 @@ fn soft_output_limit_closes_an_idle_client() {
     let (mut slow, mut other) = (server.connect(), server.connect());
     slow.call(&[b"SET", b"k", &vec![b'x'; 1 << 20]]);
     slow.send(&b"GET k\r\n".repeat(8));
-    wait_until(|| other.command("CLIENT LIST ID 1").contains(" oll=1 omem="));
-    wait_until(|| other.command("CLIENT LIST ID 1").is_empty());
+    wait_until("output is pending", || other.command("CLIENT LIST ID 1").contains(" oll=1 omem="));
+    wait_until("the client is closed", || other.command("CLIENT LIST ID 1").is_empty());
     assert!(server.log().contains("overcoming of output buffer limits"));
 }
 
@@ -628,7 +533,7 @@ fn sync_snapshot_uses_an_unnamed_file() {
     let mut received = Vec::new();
     let mut chunk = vec![0; 1 << 16];
     let body = loop {
-        let n = replica.stream.read(&mut chunk).unwrap();
+        let n = replica.0.stream().read(&mut chunk).unwrap();
         assert!(n > 0, "closed");
         received.extend_from_slice(&chunk[..n]);
         let start = received.iter().position(|&b| b == b'$');
@@ -645,8 +550,7 @@ fn sync_snapshot_uses_an_unnamed_file() {
     names.retain(|name| name.to_string_lossy().ends_with("replica.rdb"));
     assert!(names.is_empty(), "{names:?}");
     // Another server can load the snapshot.
-    let dir = std::env::temp_dir().join(format!("tanist-server-synced-{}", std::process::id()));
-    std::fs::create_dir_all(&dir).unwrap();
+    let dir = directory("synced");
     std::fs::write(dir.join("dump.rdb"), body).unwrap();
     let other = Server::start_in(dir, &["--save", ""]);
     assert_eq!(other.connect().call(&[b"DBSIZE"]).as_int(), Some(40));

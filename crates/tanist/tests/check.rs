@@ -1,29 +1,17 @@
 //! Tests `tanist check` with valid and invalid files.
 
+mod support;
+
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Output, Stdio};
-use std::time::Duration;
+use std::process::{Command, Stdio};
 
-use tanist_admin::client::{Client, Value};
+use tanist_admin::client::Value;
 use tanist_lab::group::{GroupSpec, LocalGroup};
 use tanist_lab::ports;
-use tanist_lab::process::Program;
-use tanist_topology::{Directives, Network, Topology};
+use tanist_topology::{Directives, Topology};
 
-fn tanist(args: &[&str]) -> Output {
-    Command::new(env!("CARGO_BIN_EXE_tanist")).args(args).output().unwrap()
-}
-
-fn text(output: &Output) -> String {
-    String::from_utf8_lossy(&output.stdout).into_owned() + &String::from_utf8_lossy(&output.stderr)
-}
-
-fn directory(name: &str) -> PathBuf {
-    let path = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("{name}-{}", std::process::id()));
-    std::fs::create_dir_all(&path).unwrap();
-    path
-}
+use support::{GroupDir, PROGRAM, connect, directory, succeeds, tanist, text};
 
 #[test]
 fn invalid_files_are_reported() {
@@ -63,19 +51,13 @@ fn invalid_files_are_reported() {
         assert_eq!(output.contains("BAD"), wrong.is_some(), "{output}");
         assert!(wrong.is_none_or(|why| output.contains(why)), "{output}");
     }
-    std::fs::remove_dir_all(dir).unwrap();
 }
 
 #[test]
 fn group_and_snapshot_are_described() {
-    let dir = directory("check-cluster").join("cluster");
-    let arg = dir.to_str().unwrap();
-    let port = ports::free_block(3).unwrap();
-    let (node, sentinel) = (port.to_string(), (port + 2).to_string());
-    let shape = ["--nodes", "2", "--sentinels", "1", "--port", &node, "--sentinel-port", &sentinel];
-    let up = tanist(&[&["up", "--detach", "--dir", arg], &shape[..]].concat());
-    assert!(up.status.success(), "{}", text(&up));
-    let mut client = Client::connect(([127, 0, 0, 1], port).into(), Duration::from_secs(60)).unwrap();
+    let group = GroupDir::started("check", &["--nodes", "2", "--sentinels", "1"]);
+    let (dir, arg) = (&group.path, group.arg());
+    let mut client = connect(group.port);
     let library = "#!lua name=lib\nserver.register_function('f', function() return 1 end)";
     for command in [
         &["SET", "s", "v"][..],
@@ -117,7 +99,6 @@ fn group_and_snapshot_are_described() {
     let checked = tanist(&["check", arg]);
     assert_eq!(checked.status.code(), Some(1));
     assert!(text(&checked).contains("1 of the group's files is bad"), "{}", text(&checked));
-    std::fs::remove_dir_all(dir.parent().unwrap()).unwrap();
 }
 
 /// Encodes commands as in an append-only file; arguments are separated by blanks.
@@ -152,7 +133,7 @@ fn append_only_files_are_checked_and_repaired() {
     let open = commands(&["MULTI", "SET c 3"]);
     let check = |first: &str, last: &str, options: &[&str], expected: &[&str]| {
         let manifest = write_append_only(&dir, first, last);
-        for path in [&dir, &manifest] {
+        for path in [&*dir, &manifest] {
             let checked = tanist(&[&["check", path.to_str().unwrap()], options].concat());
             let output = text(&checked);
             assert_eq!(checked.status.code(), Some(i32::from(output.contains("BAD"))), "{output}");
@@ -185,7 +166,6 @@ fn append_only_files_are_checked_and_repaired() {
     assert_eq!(std::fs::read_to_string(dir.join("a.2.incr.aof")).unwrap(), module);
     std::fs::remove_file(dir.join("a.1.base.rdb")).unwrap();
     assert!(text(&tanist(&["check", dir.to_str().unwrap()])).contains("a.1.base.rdb: BAD: cannot be opened"));
-    std::fs::remove_dir_all(dir).unwrap();
 }
 
 #[test]
@@ -198,27 +178,19 @@ fn renamed_commands_are_accepted_with_the_configuration() {
     let alone = text(&tanist(&["check", manifest]));
     assert!(alone.contains("BAD") && alone.contains("'rename-command'"), "{alone}");
     for args in [["check", conf, manifest], ["check", manifest, conf]] {
-        let checked = tanist(&args);
-        assert!(checked.status.success() && text(&checked).contains("3 commands"), "{}", text(&checked));
+        succeeds(tanist(&args), "3 commands");
     }
-    std::fs::remove_dir_all(dir).unwrap();
 }
 
 #[test]
 fn append_only_files_of_a_group_are_checked() {
-    let dir = directory("check-cluster-aof").join("cluster");
+    let parent = directory("check-group-aof");
+    let dir = parent.join("group");
     let port = ports::free_block(2).unwrap();
     let node = ["appendonly yes", "appendfilename a", "appenddirname log"].map(str::to_owned).to_vec();
     let directives = Directives { node, ..Directives::default() };
-    let spec = GroupSpec {
-        tls: false,
-        network: Network::Direct,
-        dir: dir.clone(),
-        topology: Topology { directives, ..Topology::local("x", (1, port), (1, port + 1)).unwrap() },
-        server: Program::Own,
-        sentinel: Program::Own,
-    };
-    LocalGroup::create(&spec).unwrap();
+    let topology = Topology { directives, ..Topology::local("x", (1, port), (1, port + 1)).unwrap() };
+    LocalGroup::create(&GroupSpec::new(dir.clone(), topology)).unwrap();
     write_append_only(&dir.join("node-1/log"), "", "*1");
     let check = |options: &[&str]| text(&tanist(&[&["check", dir.to_str().unwrap()], options].concat()));
     let checked = check(&[]);
@@ -232,7 +204,6 @@ fn append_only_files_of_a_group_are_checked() {
     assert!(check(&["--fix"]).contains("removed the last 2 bytes"));
     std::fs::remove_file(dir.join("node-1/log/a.1.incr.aof")).unwrap();
     assert!(check(&[]).contains("1 of the group's files is bad"));
-    std::fs::remove_dir_all(dir.parent().unwrap()).unwrap();
 }
 
 #[test]
@@ -245,13 +216,12 @@ fn file_in_use_is_not_repaired() {
     let expected = format!("BAD: cannot be changed while process {} has it open", std::process::id());
     assert!(text(&checked).contains(&expected), "{}", text(&checked));
     assert_eq!(std::fs::read(&path).unwrap(), b"*1");
-    std::fs::remove_dir_all(dir).unwrap();
 }
 
 /// Runs the program under another name. Returns the exit status and the output.
 fn run_as(name: &str, dir: &Path, args: &[&str], input: &str) -> (Option<i32>, String) {
     let link = dir.join(name);
-    let _ = std::os::unix::fs::symlink(env!("CARGO_BIN_EXE_tanist"), &link);
+    let _ = std::os::unix::fs::symlink(PROGRAM, &link);
     let mut program = Command::new(&link);
     program.args(args).current_dir(dir).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
     let mut running = program.spawn().unwrap();
@@ -324,7 +294,6 @@ fn redis_check_aof_prints_what_scripts_expect() {
     run("", &["none"], "", 1, &["Cannot open file none: No such file or directory\n"]);
     run("", &["--version"], "", 0, &["redis-check-aof v="]);
     run("", &[], "", 1, &["Usage: "]);
-    std::fs::remove_dir_all(dir).unwrap();
 }
 
 #[test]
@@ -347,7 +316,6 @@ fn redis_check_rdb_prints_what_scripts_expect() {
     }
     let (code, output) = run_as("redis-check-rdb", &dir, &[], "");
     assert!(code == Some(1) && output.starts_with("Usage: "), "{output}");
-    std::fs::remove_dir_all(dir).unwrap();
 }
 
 /// A string, an expired string, and a hash with two fields in database 1.
@@ -388,5 +356,4 @@ fn redis_check_rdb_prints_statistics() {
     run("d.rdb --stat", 1, &["'--stat' is not an option"]);
     run("d.rdb --stats --output none/out", 1, &["Cannot write none/out"]);
     run("d.rdb --stats --output ./d.rdb", 1, &["would overwrite the snapshot"]);
-    std::fs::remove_dir_all(dir).unwrap();
 }

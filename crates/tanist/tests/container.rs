@@ -1,13 +1,15 @@
 //! Groups whose members are started as in containers: described by environment variables or by a file.
 
 mod containers;
+mod support;
 
 use std::fs;
 use std::net::SocketAddr;
 
 use tanist_admin::client::{Client, fields};
+use tanist_lab::TIMEOUT;
 
-use containers::{Group, PASSWORD, TIMEOUT, check_restarts};
+use containers::{Group, PASSWORD, check_restarts};
 
 #[test]
 fn containers_form_a_group_and_survive_restarts_and_a_lost_disk() {

@@ -1,5 +1,7 @@
 //! Tests the `tanist` command with real processes on free loopback ports.
 
+mod support;
+
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
 use std::os::unix::fs::PermissionsExt;
@@ -9,50 +11,29 @@ use std::time::Duration;
 
 use serde_json::Value;
 use tanist_admin::client::{Client, Value as Reply};
-use tanist_lab::ports;
 use tanist_lab::process::{Identity, Signal};
+use tanist_lab::{TIMEOUT, ports, wait_until};
 
-fn tanist(args: &[&str]) -> Output {
-    Command::new(env!("CARGO_BIN_EXE_tanist")).args(args).output().unwrap()
+use support::{
+    GroupDir, PROGRAM, SINGLE, call, command, connect, directory, fails, json_of, succeeds, tanist, text,
+};
+
+/// Starts a command in the background.
+fn spawn(command: &mut Command, stdout: impl Into<Stdio>) -> Child {
+    command.stdout(stdout).stderr(Stdio::piped()).spawn().unwrap()
 }
 
-fn text(output: &Output) -> String {
-    String::from_utf8_lossy(&output.stdout).into_owned() + &String::from_utf8_lossy(&output.stderr)
-}
-
-/// A directory for one test. Stops the group and deletes the directory when dropped.
-struct GroupDir(PathBuf);
-
-impl GroupDir {
-    fn new(name: &str) -> GroupDir {
-        let path = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("{name}-{}", std::process::id()));
-        let _ = std::fs::remove_dir_all(&path);
-        GroupDir(path)
-    }
-
-    fn arg(&self) -> &str {
-        self.0.to_str().unwrap()
-    }
-
-    fn up(&self, port: u16) -> Output {
-        let (node, sentinel) = (port.to_string(), (port + 3).to_string());
-        tanist(&["up", "--detach", "--dir", self.arg(), "--port", &node, "--sentinel-port", &sentinel])
-    }
-
-    fn down(&self) {
-        let down = tanist(&["down", "--dir", self.arg()]);
-        assert!(down.status.success(), "{}", text(&down));
-    }
-
-    fn status(&self) -> Value {
-        serde_json::from_slice(&tanist(&["status", "--json", "--dir", self.arg()]).stdout).unwrap()
+/// Kills the members that a status lists.
+fn kill(members: &[Value]) {
+    for member in members {
+        let process = Identity::of(member["pid"].as_i64().unwrap() as i32).unwrap();
+        assert!(process.signal(Signal::KILL) && process.wait_gone(TIMEOUT));
     }
 }
 
-/// Starts `tanist` in the background.
-fn spawn(args: &[&str], stdout: impl Into<Stdio>) -> Child {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_tanist"));
-    command.args(args).stdout(stdout).stderr(Stdio::piped()).spawn().unwrap()
+fn kill_all(dir: &GroupDir) {
+    let status = dir.status();
+    ["nodes", "sentinels"].iter().for_each(|kind| kill(status[kind].as_array().unwrap()));
 }
 
 fn stop(child: Child, signal: Signal) -> Output {
@@ -60,31 +41,18 @@ fn stop(child: Child, signal: Signal) -> Output {
     child.wait_with_output().unwrap()
 }
 
-/// Waits until the condition is true.
-fn wait_until(what: &str, mut condition: impl FnMut() -> bool) {
-    for _ in 0..6000 {
-        if condition() {
-            return;
-        }
-        std::thread::sleep(Duration::from_millis(10));
-    }
-    panic!("never: {what}");
-}
-
-impl Drop for GroupDir {
-    fn drop(&mut self) {
-        tanist(&["down", "--dir", self.arg()]);
-        if !std::thread::panicking() {
-            let _ = std::fs::remove_dir_all(&self.0);
-        }
-    }
+/// Returns a command whose temporary groups are in this directory.
+fn drill_in(dir: &Path, args: &[&str]) -> Command {
+    let mut command = command();
+    command.args(args).env("TMPDIR", dir);
+    command
 }
 
 #[test]
 fn group_starts_stops_and_restarts() {
     let dir = GroupDir::new("up-down");
-    let port = ports::free_block(6).unwrap();
-    let up = dir.up(port);
+    let port = dir.port;
+    let up = dir.up(&[]);
     assert!(up.status.success(), "{}", text(&up));
     assert!(text(&up).contains(&format!("redis-cli -p {port}")), "{}", text(&up));
 
@@ -93,31 +61,30 @@ fn group_starts_stops_and_restarts() {
     assert_eq!(status["primary"], format!("127.0.0.1:{port}"));
     assert_eq!(status["nodes"].as_array().unwrap().len(), 3);
 
-    let again = dir.up(port);
+    let again = dir.up(&[]);
     assert!(!again.status.success());
     assert!(text(&again).contains("already running"), "{}", text(&again));
 
-    let other = GroupDir::new("up-other");
-    let result = other.up(port);
+    let other = dir.rival("up-other");
+    let result = other.up(&[]);
     assert!(text(&result).contains("in use; nothing was started"), "{}", text(&result));
-    assert!(!other.0.join("node-1").exists());
+    assert!(!other.path.join("node-1").exists());
 
     dir.down();
     let status = dir.status();
     assert!(status["reason"].as_str().unwrap().contains("the group is not running"), "{status:#}");
-    let drill = tanist(&["drill", "planned", "--dir", dir.arg()]);
+    let drill = dir.run(&["drill", "planned"]);
     assert!(text(&drill).contains(&format!("tanist up --dir {}` starts it", dir.arg())), "{}", text(&drill));
-    let up = dir.up(port);
+    let up = dir.up(&[]);
     assert!(up.status.success(), "with the same directory again: {}", text(&up));
     assert_eq!(dir.status()["agree"], true);
 }
 
 #[test]
 fn serve_shows_the_group_in_a_browser() {
-    let dir = GroupDir::new("serve");
-    let up = dir.up(ports::free_block(6).unwrap());
-    assert!(up.status.success(), "{}", text(&up));
-    let mut serve = spawn(&["serve", "--dir", dir.arg(), "--listen", "127.0.0.1:0"], Stdio::piped());
+    let dir = GroupDir::started("serve", &[]);
+    let mut serve =
+        spawn(command().args(["serve", "--dir", dir.arg(), "--listen", "127.0.0.1:0"]), Stdio::piped());
     let mut line = String::new();
     BufReader::new(serve.stdout.take().unwrap()).read_line(&mut line).unwrap();
     let addr = line.strip_prefix("http://").and_then(|rest| rest.split('/').next()).unwrap().to_owned();
@@ -139,11 +106,9 @@ fn serve_shows_the_group_in_a_browser() {
 /// Works with any group, also one that `tanist up` did not start.
 #[test]
 fn status_and_failover_need_only_a_sentinel() {
-    let dir = GroupDir::new("remote");
-    let port = ports::free_block(6).unwrap();
-    let up = dir.up(port);
-    assert!(up.status.success(), "{}", text(&up));
-    let sentinel = format!("127.0.0.1:{}", port + 4);
+    let dir = GroupDir::started("remote", &[]);
+    let port = dir.port;
+    let sentinel = format!("127.0.0.1:{}", dir.sentinel_port + 1);
     let status = tanist(&["status", "--sentinel", &sentinel]);
     let expected = format!("all members agree: the primary is 127.0.0.1:{port}\n");
     assert!(status.status.success() && text(&status).ends_with(&expected), "{}", text(&status));
@@ -159,9 +124,7 @@ fn status_and_failover_need_only_a_sentinel() {
 
     let mut client = connect_to_primary(&dir);
     client.call(&["SET", "kept", "1"]).unwrap();
-    let drill = tanist(&["drill", "planned", "--json", "--writers", "2", "--sentinel", &sentinel]);
-    assert!(drill.status.success(), "{}", text(&drill));
-    let drill: Value = serde_json::from_slice(&drill.stdout).unwrap();
+    let drill = json_of(tanist(&["drill", "planned", "--json", "--writers", "2", "--sentinel", &sentinel]));
     let run = &drill["runs"][0];
     assert_eq!(run["old_primary"], new);
     assert_ne!(run["new_primary"], new);
@@ -174,21 +137,14 @@ fn status_and_failover_need_only_a_sentinel() {
         (&["--sentinel", &sentinel, "--name", "other"], "monitors no group 'other'"),
         (&["--sentinel", "nowhere"], "is no address HOST:PORT"),
     ] {
-        let status = tanist(&[&["status"], args].concat());
-        assert!(!status.status.success() && text(&status).contains(expected), "{}", text(&status));
+        fails(tanist(&[&["status"], args].concat()), expected);
     }
 }
 
 #[test]
 fn primary_with_quorum_commit_has_a_successor_before_it_ends() {
-    let dir = GroupDir::new("handover");
-    let port = ports::free_block(6).unwrap();
-    let (node, sentinel) = (port.to_string(), (port + 3).to_string());
-    let ports = ["--port", &node, "--sentinel-port", &sentinel];
     // Without the old primary, the other node is no majority and could not be elected.
-    let group = ["up", "--detach", "--quorum-commit", "--nodes", "2", "--dir", dir.arg()];
-    let up = tanist(&[&group[..], &ports].concat());
-    assert!(up.status.success(), "{}", text(&up));
+    let dir = GroupDir::started("handover", &["--quorum-commit", "--nodes", "2"]);
     assert!(connect_to_primary(&dir).call(&["SHUTDOWN", "NOSAVE"]).is_err());
     wait_until("the successor", || dir.status()["nodes"][1]["role"] == "primary");
 }
@@ -196,12 +152,13 @@ fn primary_with_quorum_commit_has_a_successor_before_it_ends() {
 /// After a restart of all nodes, `pick-policy majority` finds no node that surely has all writes.
 #[test]
 fn up_without_a_primary_suggests_accept_loss() {
-    let dir = GroupDir::new("up-leaderless");
-    let port = ports::free_block(6).unwrap();
-    assert!(dir.up(port).status.success());
+    let dir = GroupDir::started("up-leaderless", &[]);
     dir.down();
     let majority = ["--sentinel-directive", "sentinel pick-policy %name% majority"];
-    let mut up = spawn(&[&["up", "--detach", "--dir", dir.arg()], &majority[..]].concat(), Stdio::piped());
+    let mut up = spawn(
+        command().args([&["up", "--detach", "--dir", dir.arg()], &majority[..]].concat()),
+        Stdio::piped(),
+    );
     let mut errors = BufReader::new(up.stderr.take().unwrap());
     let mut output = String::new();
     while !output.contains("accept-loss") {
@@ -209,8 +166,7 @@ fn up_without_a_primary_suggests_accept_loss() {
     }
     // `redis-cli -p PORT ORDER...`
     let command: Vec<&str> = output.split('`').nth(1).unwrap().split(' ').collect();
-    let sentinel = ([127, 0, 0, 1], command[2].parse().unwrap()).into();
-    let mut client = Client::connect(sentinel, Duration::from_secs(60)).unwrap();
+    let mut client = connect(command[2].parse().unwrap());
     assert_eq!(client.call(&command[3..]).unwrap(), Reply::Simple(b"OK".to_vec()));
     assert!(up.wait().unwrap().success());
     assert_eq!(dir.status()["agree"], true);
@@ -218,40 +174,31 @@ fn up_without_a_primary_suggests_accept_loss() {
 
 #[test]
 fn down_does_not_kill_a_node_that_cannot_save() {
-    let dir = GroupDir::new("down-unsaved");
-    let port = ports::free_block(6).unwrap();
-    let up = dir.up(port);
-    assert!(up.status.success(), "{}", text(&up));
+    let dir = GroupDir::started("down-unsaved", &[]);
+    let port = dir.port;
     // A directory at the snapshot's path makes saving fail, like a full disk.
-    let snapshot = dir.0.join("node-1/dump.rdb");
+    let snapshot = dir.path.join("node-1/dump.rdb");
     let _ = std::fs::remove_file(&snapshot);
     std::fs::create_dir_all(snapshot.join("kept")).unwrap();
-    let address = format!("127.0.0.1:{port}").parse().unwrap();
-    let mut client = Client::connect(address, Duration::from_secs(60)).unwrap();
-    assert_eq!(client.call(&["SET", "k", "v"]).unwrap(), Reply::Simple(b"OK".to_vec()));
+    let mut client = connect(port);
+    assert_eq!(client.call_line("SET k v").unwrap(), "OK");
 
-    let down = tanist(&["down", "--dir", dir.arg()]);
+    let down = dir.run(&["down"]);
     assert!(!down.status.success(), "{}", text(&down));
     assert!(text(&down).contains("node-1 cannot save its data and keeps running"), "{}", text(&down));
-    assert_eq!(client.call(&["GET", "k"]).unwrap(), Reply::Bulk(b"v".to_vec()));
+    assert_eq!(client.call_line("GET k").unwrap(), "v");
 
     std::fs::remove_dir_all(&snapshot).unwrap();
     dir.down();
-    let up = dir.up(port);
-    assert!(up.status.success(), "{}", text(&up));
-    let mut client = Client::connect(address, Duration::from_secs(60)).unwrap();
-    assert_eq!(client.call(&["GET", "k"]).unwrap(), Reply::Bulk(b"v".to_vec()));
+    succeeds(dir.up(&[]), "");
+    let mut client = connect(port);
+    assert_eq!(client.call_line("GET k").unwrap(), "v");
 }
 
 #[test]
 fn invalid_options_create_no_files() {
     let dir = GroupDir::new("up-mistake");
-    let port = ports::free_block(2).unwrap();
-    let (node, sentinel) = (port.to_string(), (port + 1).to_string());
-    let up = |more: &[&str]| {
-        let shape = ["--nodes", "1", "--sentinels", "1", "--port", &node, "--sentinel-port", &sentinel];
-        tanist(&[&["up", "--detach", "--dir", dir.arg()], &shape[..], more].concat())
-    };
+    let up = |more: &[&str]| dir.up(&[&SINGLE[..], more].concat());
     let mistakes: [(&[&str], &str); 7] = [
         (&["--directive", "logfile x.log"], "every member's log is the file 'log'"),
         (&["--directive", "maxmemroy 1gb"], "--directive 'maxmemroy 1gb': Unknown directive"),
@@ -262,9 +209,8 @@ fn invalid_options_create_no_files() {
         (&["--name", "my group"], "--name 'my group'"),
     ];
     for (options, expected) in mistakes {
-        let result = up(options);
-        assert!(!result.status.success() && text(&result).contains(expected), "{}", text(&result));
-        assert!(!dir.0.exists(), "{options:?}");
+        fails(up(options), expected);
+        assert!(!dir.path.exists(), "{options:?}");
     }
     let first = up(&["--directive", "requirepass 'a \"b'", "--directive", "tls-dh-params-file a.dh"]);
     assert!(
@@ -273,14 +219,14 @@ fn invalid_options_create_no_files() {
     assert!(text(&first).contains("with only one node there is no failover"), "{}", text(&first));
     assert_eq!(dir.status()["agree"], true);
     dir.down();
-    let conf = dir.0.join("node-1/tanist.conf");
+    let conf = dir.path.join("node-1/tanist.conf");
     let before = std::fs::read(&conf).unwrap();
     let result = up(&["--directive", "maxmemroy 1gb"]);
     assert!(text(&result).contains("Unknown directive"), "{}", text(&result));
     assert_eq!(std::fs::read(&conf).unwrap(), before);
 
     // Without `cluster.json` a new group would make the first node the primary.
-    std::fs::remove_file(dir.0.join("cluster.json")).unwrap();
+    std::fs::remove_file(dir.path.join("cluster.json")).unwrap();
     let result = up(&[]);
     assert!(text(&result).contains("belongs to an earlier group"), "{}", text(&result));
     assert_eq!(std::fs::read(&conf).unwrap(), before);
@@ -289,8 +235,8 @@ fn invalid_options_create_no_files() {
 #[test]
 fn group_is_started_from_a_file() {
     let dir = GroupDir::new("up-topology");
-    let file = dir.0.with_extension("conf");
-    let port = ports::free_block(2).unwrap();
+    let file = dir.path.with_extension("conf");
+    let port = dir.port;
     let members = format!(
         "group g\nnode a {port}\nnode b.example {port}\nsentinel a {0}\nsentinel b.example {0}\nsentinel c {0}\n",
         port + 1
@@ -301,7 +247,7 @@ fn group_is_started_from_a_file() {
         tanist(&[&args, options].concat())
     };
     let value = |host: u8, name: &str| {
-        let mut client = Client::connect(([127, 0, 0, host], port).into(), Duration::from_secs(60)).unwrap();
+        let mut client = Client::connect(([127, 0, 0, host], port).into(), TIMEOUT).unwrap();
         let Reply::Array(reply) = client.call(&["CONFIG", "GET", name]).unwrap() else { panic!("no array") };
         reply[1].clone()
     };
@@ -310,15 +256,13 @@ fn group_is_started_from_a_file() {
         ("node A 0\n", &[], ".conf, line 7: 'node A 0': '0' is no port"),
         ("", &["--nodes", "3"], "'--topology <FILE>' cannot be used with '--nodes <NODES>'"),
     ] {
-        let result = up(&format!("{members}{line}"), options);
-        assert!(!result.status.success() && text(&result).contains(expected), "{}", text(&result));
-        assert!(!dir.0.exists());
+        fails(up(&format!("{members}{line}"), options), expected);
+        assert!(!dir.path.exists());
     }
 
     let directives =
         format!("node-directive maxclients 100\nmember-directive b.example {port} maxclients 200\n");
-    let first = up(&format!("{members}{directives}"), &["--directive", "hz 50"]);
-    assert!(first.status.success() && text(&first).contains("127.0.0.2 is b.example"), "{}", text(&first));
+    succeeds(up(&format!("{members}{directives}"), &["--directive", "hz 50"]), "127.0.0.2 is b.example");
     let status = dir.status();
     assert_eq!((&status["agree"], &status["name"]), (&true.into(), &"g".into()));
     assert_eq!(status["nodes"][1]["address"], format!("127.0.0.2:{port}"));
@@ -329,7 +273,8 @@ fn group_is_started_from_a_file() {
 
     // A later start applies what has changed in the file, and only that.
     dir.down();
-    let configuration = |node: &str| std::fs::read_to_string(dir.0.join(node).join("tanist.conf")).unwrap();
+    let configuration =
+        |node: &str| std::fs::read_to_string(dir.path.join(node).join("tanist.conf")).unwrap();
     let before = configuration("node-2");
     let other = up(&members.replace("sentinel c", "sentinel d 1\nsentinel c"), &[]);
     assert!(
@@ -341,40 +286,33 @@ fn group_is_started_from_a_file() {
     dir.down();
     assert_eq!(configuration("node-2"), before);
     let changed = directives.replace("maxclients 100", "maxclients 150");
-    let second = up(&format!("{members}{changed}"), &[]);
-    assert!(second.status.success(), "{}", text(&second));
+    succeeds(up(&format!("{members}{changed}"), &[]), "");
     assert_eq!([value(1, "maxclients"), value(2, "maxclients")], [bulk("150"), bulk("200")]);
     dir.down();
     assert_eq!(
         configuration("node-2").matches("maxclients").count(),
         before.matches("maxclients").count() + 2
     );
-    std::fs::remove_file(file).unwrap();
 }
 
 #[test]
 fn check_succeeds_with_a_closed_pipe() {
-    let dir = GroupDir::new("closed-pipe");
-    std::fs::create_dir_all(&dir.0).unwrap();
-    let file = dir.0.join("redis.conf");
+    let dir = directory("closed-pipe");
+    let file = dir.join("redis.conf");
     std::fs::write(&file, "port 7000\n").unwrap();
     let (reader, writer) = std::io::pipe().unwrap();
     drop(reader);
-    let output =
-        Command::new(env!("CARGO_BIN_EXE_tanist")).arg("check").arg(&file).stdout(writer).output().unwrap();
+    let output = command().arg("check").arg(&file).stdout(writer).output().unwrap();
     assert!(output.status.success(), "{}: {}", output.status, String::from_utf8_lossy(&output.stderr));
 }
 
 #[test]
 fn up_continues_with_a_closed_pipe() {
     let dir = GroupDir::new("up-closed-pipe");
-    let port = ports::free_block(2).unwrap();
-    let (node, sentinel) = (port.to_string(), (port + 1).to_string());
     let (reader, writer) = std::io::pipe().unwrap();
     drop(reader);
-    let shape = ["--nodes", "1", "--sentinels", "1", "--port", &node, "--sentinel-port", &sentinel];
-    let mut up = spawn(&[&["up", "--dir", dir.arg()], &shape[..]].concat(), writer);
-    wait_until("the group is up", || dir.0.join("cluster.json").exists() && dir.status()["agree"] == true);
+    let mut up = spawn(&mut dir.up_command(&SINGLE), writer);
+    wait_until("the group is up", || dir.path.join("cluster.json").exists() && dir.status()["agree"] == true);
     assert!(up.try_wait().unwrap().is_none());
     let ended = stop(up, Signal::INT);
     assert!(ended.status.success() && ended.stderr.is_empty(), "{}", text(&ended));
@@ -383,11 +321,7 @@ fn up_continues_with_a_closed_pipe() {
     // A closed standard error does not change the exit status.
     let (reader, writer) = std::io::pipe().unwrap();
     drop(reader);
-    let result = Command::new(env!("CARGO_BIN_EXE_tanist"))
-        .args(["up", "--dir", dir.arg(), "--nodes", "2"])
-        .stderr(writer)
-        .output()
-        .unwrap();
+    let result = command().args(["up", "--dir", dir.arg(), "--nodes", "2"]).stderr(writer).output().unwrap();
     assert_eq!(result.status.code(), Some(2), "{}", result.status);
 }
 
@@ -395,37 +329,30 @@ fn up_continues_with_a_closed_pipe() {
 #[test]
 fn disk_full_after_the_start_is_only_a_warning() {
     let dir = GroupDir::new("up-full-disk");
-    let saved_file = dir.0.with_extension("json");
+    let saved_file = dir.path.with_extension("json");
     // A directory at the path of `cluster.json` makes writing fail, like a full disk. The script creates it once the
     // file has this sentinel's process id.
-    let script = dir.0.with_extension("sh");
+    let script = dir.path.with_extension("sh");
     let text_of_script = format!(
         "#!/bin/sh\nuntil grep -q \"\\\"pid\\\": $$\" ../cluster.json; do sleep 0.01; done\n\
          mv ../cluster.json '{}'; mkdir -p ../cluster.json/full\nexec '{}' sentinel \"$@\"\n",
         saved_file.display(),
-        env!("CARGO_BIN_EXE_tanist"),
+        PROGRAM,
     );
     std::fs::write(&script, text_of_script).unwrap();
     std::fs::set_permissions(&script, std::fs::Permissions::from_mode(0o755)).unwrap();
-    let port = ports::free_block(2).unwrap();
-    let (node, sentinel) = (port.to_string(), (port + 1).to_string());
-    let shape = ["--nodes", "1", "--sentinels", "1", "--port", &node, "--sentinel-port", &sentinel];
-    let bin = ["--sentinel-bin", script.to_str().unwrap()];
-    let up = tanist(&[&["up", "--detach", "--dir", dir.arg()], &shape[..], &bin].concat());
-    std::fs::remove_dir_all(dir.0.join("cluster.json")).unwrap();
-    std::fs::rename(&saved_file, dir.0.join("cluster.json")).unwrap();
-    std::fs::remove_file(&script).unwrap();
+    let up = dir.up(&[&SINGLE[..], &["--sentinel-bin", script.to_str().unwrap()]].concat());
+    std::fs::remove_dir_all(dir.path.join("cluster.json")).unwrap();
+    std::fs::rename(&saved_file, dir.path.join("cluster.json")).unwrap();
     assert!(up.status.success() && text(&up).contains("warning: cannot write"), "{}", text(&up));
     assert_eq!(dir.status()["agree"], true);
 }
 
 #[test]
 fn ctrl_c_stops_up_while_a_node_loads() {
-    let dir = GroupDir::new("up-loading");
-    let port = ports::free_block(6).unwrap();
-    assert!(dir.up(port).status.success());
-    let node = ([127, 0, 0, 1], port).into();
-    let mut client = Client::connect(node, Duration::from_secs(60)).unwrap();
+    let dir = GroupDir::started("up-loading", &[]);
+    let port = dir.port;
+    let mut client = connect(port);
     let value = vec![b'v'; 10_000];
     for i in 0..100 {
         let reply = client.call(&[b"SET".as_slice(), format!("key:{i}").as_bytes(), &value]).unwrap();
@@ -436,7 +363,7 @@ fn ctrl_c_stops_up_while_a_node_loads() {
 
     // One second per key, like a data set that takes minutes.
     let slow = ["up", "--dir", dir.arg(), "--directive", "key-load-delay 1000000"];
-    let up = spawn(&slow, Stdio::piped());
+    let up = spawn(command().args(slow), Stdio::piped());
     wait_until("it loads", || dir.status()["nodes"][0]["loaded_percent"].as_f64().is_some_and(|p| p > 0.0));
     let status = dir.status();
     assert_eq!(status["nodes"][0]["loading"], true, "{status:#}");
@@ -447,19 +374,15 @@ fn ctrl_c_stops_up_while_a_node_loads() {
     let status = dir.status();
     assert!(status["nodes"].as_array().unwrap().iter().all(|n| n["pid"].is_null()), "{status:#}");
 
-    let up = tanist(&["up", "--detach", "--dir", dir.arg(), "--directive", "key-load-delay 0"]);
-    assert!(up.status.success(), "{}", text(&up));
-    let mut client = Client::connect(node, Duration::from_secs(60)).unwrap();
+    succeeds(dir.run(&["up", "--detach", "--directive", "key-load-delay 0"]), "");
+    let mut client = connect(port);
     assert_eq!(client.call(&["DBSIZE"]).unwrap(), Reply::Int(100));
 }
 
 #[test]
 fn concurrent_up_starts_one_group() {
     let dir = GroupDir::new("up-twice");
-    let port = ports::free_block(6).unwrap();
-    let (node, sentinel) = (port.to_string(), (port + 3).to_string());
-    let args = ["up", "--detach", "--dir", dir.arg(), "--port", &node, "--sentinel-port", &sentinel];
-    let both = [spawn(&args, Stdio::piped()), spawn(&args, Stdio::piped())];
+    let both = [(); 2].map(|()| spawn(&mut dir.up_command(&["--detach"]), Stdio::piped()));
     let ended = both.map(|up| up.wait_with_output().unwrap());
     let output = ended.iter().map(text).collect::<String>();
     assert_eq!(ended.iter().filter(|up| up.status.success()).count(), 1, "{output}");
@@ -469,28 +392,21 @@ fn concurrent_up_starts_one_group() {
     assert_eq!(dir.status()["agree"], true);
 
     // Starts again after all processes were killed.
-    let members = |kind: &str| dir.status()[kind].as_array().unwrap().clone();
-    for member in [members("nodes"), members("sentinels")].concat() {
-        let process = Identity::of(member["pid"].as_i64().unwrap() as i32).unwrap();
-        assert!(process.signal(Signal::KILL) && process.wait_gone(Duration::from_secs(60)));
-    }
-    let up = tanist(&["up", "--detach", "--dir", dir.arg()]);
-    assert!(up.status.success(), "{}", text(&up));
+    kill_all(&dir);
+    succeeds(dir.run(&["up", "--detach"]), "");
     assert_eq!(dir.status()["agree"], true);
 
     // Another group on the same ports is not mistaken for this one.
     dir.down();
-    let other = GroupDir::new("up-twice-other");
-    assert!(other.up(port).status.success());
+    let other = dir.rival("up-twice-other");
+    assert!(other.up(&[]).status.success());
     let status = dir.status();
     assert!(status["agree"] == false && status["nodes"][0]["answers"] == false, "{status:#}");
 }
 
 #[test]
 fn drill_crash_keeps_confirmed_writes() {
-    let drill = tanist(&["drill", "crash", "--json", "--rate", "200", "--warm-up", "500"]);
-    let report: Value = serde_json::from_slice(&drill.stdout).unwrap_or_else(|_| panic!("{}", text(&drill)));
-    assert!(drill.status.success(), "{report:#}");
+    let report = json_of(tanist(&["drill", "crash", "--json", "--rate", "200", "--warm-up", "500"]));
     let run = &report["runs"][0];
     assert_ne!(run["old_primary"], run["new_primary"], "{report:#}");
     assert!(run["writes"]["confirmed"].as_u64().unwrap() > 0, "{report:#}");
@@ -503,10 +419,7 @@ fn drill_down_for_sets_the_downtime() {
     for (fault, down_for, moves) in [("crash", 3000, true), ("reboot", 3000, true), ("hang", 200, false)] {
         let down_for_arg = down_for.to_string();
         let args = ["--json", "--rate", "200", "--warm-up", "100", "--down-for", &down_for_arg];
-        let drill = tanist(&[&["drill", fault], &args[..]].concat());
-        let report: Value =
-            serde_json::from_slice(&drill.stdout).unwrap_or_else(|_| panic!("{}", text(&drill)));
-        assert!(drill.status.success(), "{report:#}");
+        let report = json_of(tanist(&[&["drill", fault], &args[..]].concat()));
         let run = &report["runs"][0];
         assert!(run["times"]["returned_ms"].as_f64().unwrap() >= f64::from(down_for), "{report:#}");
         assert_eq!(run["old_primary"] != run["new_primary"], moves, "{fault}: {report:#}");
@@ -518,10 +431,7 @@ fn drill_down_for_sets_the_downtime() {
 fn drill_cut_off_loses_fewer_writes_with_min_replicas() {
     let run = |directives: &[&str]| {
         let args = ["drill", "cut-off", "--json", "--rate", "200", "--warm-up", "500", "--down-for", "6000"];
-        let drill = tanist(&[&args[..], directives].concat());
-        let report: Value =
-            serde_json::from_slice(&drill.stdout).unwrap_or_else(|_| panic!("{}", text(&drill)));
-        assert!(drill.status.success(), "{report:#}");
+        let report = json_of(tanist(&[&args[..], directives].concat()));
         let run = report["runs"][0].clone();
         assert_ne!(run["old_primary"], run["new_primary"], "{run:#}");
         assert!(run["times"]["switch_first_ms"].as_f64() < run["times"]["returned_ms"].as_f64(), "{run:#}");
@@ -540,21 +450,16 @@ fn drill_cut_off_loses_fewer_writes_with_min_replicas() {
 
 #[test]
 fn durability_names_the_worst_fault() {
-    let dir = GroupDir::new("durability");
-    std::fs::create_dir_all(&dir.0).unwrap();
-    let mut command = Command::new(env!("CARGO_BIN_EXE_tanist"));
-    command.args(["durability", "--json", "--rate", "200", "--fault", "planned", "--fault", "cut-off"]);
-    let result = command.env("TMPDIR", &dir.0).output().unwrap();
-    let report: Value =
-        serde_json::from_slice(&result.stdout).unwrap_or_else(|_| panic!("{}", text(&result)));
-    assert!(result.status.success(), "{report:#}");
+    let dir = directory("durability");
+    let args = ["durability", "--json", "--rate", "200", "--fault", "planned", "--fault", "cut-off"];
+    let report = json_of(drill_in(&dir, &args).output().unwrap());
     assert_eq!(report["faults"].as_array().unwrap().len(), 2, "{report:#}");
     let worst = &report["worst"];
     assert_eq!(worst["fault"], "cut-off", "{report:#}");
     assert!(worst["lost"].as_u64().unwrap() > 0 && worst["lost_ms"].as_f64().unwrap() > 0.0, "{report:#}");
     assert_eq!(worst["missing_directives"][0], "quorum-commit yes");
     assert_eq!(worst["with_missing_directives"]["lost"], 0, "{report:#}");
-    assert_eq!(std::fs::read_dir(&dir.0).unwrap().count(), 0, "the groups are removed");
+    assert_eq!(std::fs::read_dir(&dir).unwrap().count(), 0, "the groups are removed");
 }
 
 #[test]
@@ -562,10 +467,7 @@ fn drill_outage_keeps_writes_with_an_append_only_file() {
     let args = ["drill", "outage", "--json", "--rate", "200", "--warm-up", "500"];
     let aof = ["--directive", "appendonly yes", "--directive", "appendfsync always"];
     for (directives, promised) in [(&aof[..], "acknowledged"), (&[], "nothing")] {
-        let drill = tanist(&[&args[..], directives].concat());
-        let report: Value =
-            serde_json::from_slice(&drill.stdout).unwrap_or_else(|_| panic!("{}", text(&drill)));
-        assert!(drill.status.success(), "{report:#}");
+        let report = json_of(tanist(&[&args[..], directives].concat()));
         let run = &report["runs"][0];
         assert_eq!(run["promised"], promised, "{report:#}");
         assert_eq!(run["writes"]["lost"].as_u64().unwrap() > 0, promised == "nothing", "{report:#}");
@@ -586,61 +488,52 @@ fn durability_with_quorum_commit_reports_that_an_outage_needs_an_operator() {
 
 #[test]
 fn drill_keeps_the_data_and_backups_of_a_running_group() {
-    let dir = GroupDir::new("drill-own-data");
-    let port = ports::free_block(6).unwrap();
-    assert!(dir.up(port).status.success());
-    let on_all_nodes = |command: &[&str]| {
-        for port in port..port + 3 {
-            let mut node = Client::connect(([127, 0, 0, 1], port).into(), Duration::from_secs(60)).unwrap();
-            assert_eq!(node.call(command).unwrap(), Reply::Simple(b"OK".to_vec()));
-        }
-    };
+    let dir = GroupDir::started("drill-own-data", &[]);
+    let port = dir.port;
+    let on_all_nodes = |line: &str| (port..port + 3).for_each(|port| assert_eq!(call(port, line), "OK"));
     let drill = |fault: &str, more: &[&str]| {
         tanist(&[&["drill", fault, "--dir", dir.arg(), "--rate", "100", "--warm-up", "100"], more].concat())
     };
     let is_kept = || connect_to_primary(&dir).call(&["GET", "mine"]).unwrap() == Reply::Bulk(b"1".to_vec());
     connect_to_primary(&dir).call(&["SET", "mine", "1"]).unwrap();
-    let backup = dir.0.join("node-1/backup.rdb");
+    let backup = dir.path.join("node-1/backup.rdb");
     std::fs::write(&backup, "").unwrap();
     let assert_refused = || {
         let refused = drill("outage", &[]);
         assert_eq!(refused.status.code(), Some(2), "{}", text(&refused));
         assert!(text(&refused).contains("would delete the data") && is_kept(), "{}", text(&refused));
     };
-    on_all_nodes(&["CONFIG", "SET", "appendonly", "no"]);
-    on_all_nodes(&["CONFIG", "REWRITE"]);
+    on_all_nodes("CONFIG SET appendonly no");
+    on_all_nodes("CONFIG REWRITE");
     assert_refused();
     // The remedy that the message names; half of it is not enough.
-    on_all_nodes(&["CONFIG", "SET", "appendonly", "yes"]);
+    on_all_nodes("CONFIG SET appendonly yes");
     assert_refused();
-    on_all_nodes(&["CONFIG", "REWRITE"]);
+    on_all_nodes("CONFIG REWRITE");
     for port in port..port + 3 {
-        let mut node = Client::connect(([127, 0, 0, 1], port).into(), Duration::from_secs(60)).unwrap();
+        let mut node = connect(port);
         wait_until("the first rewrite", || node.info("persistence").unwrap()["aof_base_size"] != "0");
     }
     for fault in ["reboot", "outage"] {
         let result = drill(fault, &[]);
         assert!(result.status.success() && is_kept() && backup.exists(), "{}", text(&result));
     }
-    on_all_nodes(&["CONFIG", "SET", "appendonly", "no"]);
+    on_all_nodes("CONFIG SET appendonly no");
     let accepted = drill("outage", &["--accept-loss"]);
     assert!(text(&accepted).contains("All nodes were killed"), "{}", text(&accepted));
 }
 
 #[test]
 fn drill_shows_why_writes_are_refused() {
-    let dir = GroupDir::new("drill-refused");
-    std::fs::create_dir_all(&dir.0).unwrap();
-    let mut command = Command::new(env!("CARGO_BIN_EXE_tanist"));
-    command.args(["drill", "crash", "--warm-up", "0", "--directive", "maxmemory 1"]).env("TMPDIR", &dir.0);
+    let dir = directory("drill-refused");
+    let mut command = drill_in(&dir, &["drill", "crash", "--warm-up", "0", "--directive", "maxmemory 1"]);
     let output = text(&command.output().unwrap());
     assert!(output.contains("OOM command not allowed") && output.contains("reached maxmemory"), "{output}");
 }
 
 #[test]
 fn mistakes_in_options_of_drills_start_nothing() {
-    let dir = GroupDir::new("drill-mistakes");
-    std::fs::create_dir_all(&dir.0).unwrap();
+    let dir = directory("drill-mistakes");
     for (options, expected) in [
         (&["--directive", "quorum-comit yes"][..], "Did you mean 'quorum-commit'?"),
         (&["--directive", "appendonly", "yes"], "--directive 'appendonly yes'"),
@@ -652,31 +545,24 @@ fn mistakes_in_options_of_drills_start_nothing() {
         (&["--rate", "1e-300"], "such as 100"),
         (&["--down-after", "0"], "--down-after"),
     ] {
-        for command in [&["drill", "crash"][..], &["durability"]] {
-            let mut tanist = Command::new(env!("CARGO_BIN_EXE_tanist"));
-            let result = tanist.args(command).args(options).env("TMPDIR", &dir.0).output().unwrap();
+        for words in [&["drill", "crash"][..], &["durability"]] {
+            let result = drill_in(&dir, words).args(options).output().unwrap();
             assert_eq!(result.status.code(), Some(2), "{options:?}: {}", text(&result));
             assert!(text(&result).contains(expected), "{options:?}: {}", text(&result));
         }
     }
-    assert_eq!(std::fs::read_dir(&dir.0).unwrap().count(), 0);
+    assert_eq!(std::fs::read_dir(&dir).unwrap().count(), 0);
 }
 
 #[test]
 fn drill_reports_the_active_settings() {
-    let dir = GroupDir::new("drill-settings");
-    let port = ports::free_block(6).unwrap();
-    assert!(dir.up(port).status.success());
+    let dir = GroupDir::started("drill-settings", &[]);
+    let port = dir.port;
     // Changed at runtime, so not in any configuration file.
-    let set = |port: u16, command: &[&str]| {
-        let mut client = Client::connect(([127, 0, 0, 1], port).into(), Duration::from_secs(60)).unwrap();
-        assert_eq!(client.call(command).unwrap(), Reply::Simple(b"OK".to_vec()));
-    };
-    set(port + 1, &["CONFIG", "SET", "min-replicas-max-lag", "7"]);
-    set(port + 3, &["SENTINEL", "SET", "tanist", "down-after-milliseconds", "1234"]);
+    assert_eq!(call(port + 1, "CONFIG SET min-replicas-max-lag 7"), "OK");
+    assert_eq!(call(dir.sentinel_port, "SENTINEL SET tanist down-after-milliseconds 1234"), "OK");
     let args = ["drill", "planned", "--dir", dir.arg(), "--json", "--rate", "200", "--warm-up", "100"];
-    let drill = tanist(&args);
-    let report: Value = serde_json::from_slice(&drill.stdout).unwrap_or_else(|_| panic!("{}", text(&drill)));
+    let report = json_of(tanist(&args));
     let directives = &report["runs"][0]["directives"];
     assert_eq!(directives["nodes"]["node-1"]["min-replicas-max-lag"], "10", "{directives:#}");
     assert_eq!(directives["nodes"]["node-2"]["min-replicas-max-lag"], "7", "{directives:#}");
@@ -687,9 +573,8 @@ fn drill_reports_the_active_settings() {
 fn drill_uses_passwords_from_directives() {
     let (node, sentinel) = ("requirepass one", "requirepass two");
     let args = ["drill", "planned", "--json", "--rate", "200", "--warm-up", "500"];
-    let drill = tanist(&[&args[..], &["--directive", node, "--sentinel-directive", sentinel]].concat());
-    let report: Value = serde_json::from_slice(&drill.stdout).unwrap_or_else(|_| panic!("{}", text(&drill)));
-    assert!(drill.status.success(), "{report:#}");
+    let report =
+        json_of(tanist(&[&args[..], &["--directive", node, "--sentinel-directive", sentinel]].concat()));
     assert_eq!(report["runs"][0]["writes"]["lost"], 0, "{report:#}");
     assert!(
         report["runs"][0]["times"]["switch_all_ms"].is_number(),
@@ -703,10 +588,8 @@ fn up_fails_if_a_node_denies_access() {
     let refusals = [("user default off", "NOAUTH"), ("user default on nopass ~* +@all -info", "NOPERM")];
     for (directive, error) in refusals {
         let dir = GroupDir::new(&format!("up-{}", error.to_lowercase()));
-        let port = ports::free_block(6).unwrap();
-        let (node, sentinel) = (port.to_string(), (port + 3).to_string());
-        let args = ["up", "--detach", "--dir", dir.arg(), "--port", &node, "--sentinel-port", &sentinel];
-        let up = tanist(&[&args[..], &["--directive", directive]].concat());
+        let port = dir.port;
+        let up = dir.up(&["--directive", directive]);
         assert!(!up.status.success(), "{directive}");
         let output = text(&up);
         assert!(output.contains(&format!("node-1 refuses this command: {error}")), "{output}");
@@ -718,25 +601,16 @@ fn up_fails_if_a_node_denies_access() {
 #[test]
 fn new_password_is_set_on_all_and_corrupted_files_start_nothing() {
     let dir = GroupDir::new("up-password");
-    let port = ports::free_block(6).unwrap();
-    let (node, sentinel) = (port.to_string(), (port + 3).to_string());
-    let up = |more: &[&str]| {
-        let args = ["up", "--detach", "--dir", dir.arg(), "--port", &node, "--sentinel-port", &sentinel];
-        tanist(&[&args[..], more].concat())
-    };
-    let down = || dir.down();
-    let first = up(&[]);
-    assert!(first.status.success(), "{}", text(&first));
-    down();
-    let second = up(&["--directive", "requirepass secret", "--sentinel-directive", "requirepass other"]);
-    assert!(second.status.success(), "{}", text(&second));
+    let up = |more: &[&str]| dir.up(more);
+    succeeds(up(&[]), "");
+    dir.down();
+    succeeds(up(&["--directive", "requirepass secret", "--sentinel-directive", "requirepass other"]), "");
     assert_eq!(dir.status()["agree"], true, "status uses the new password");
-    down();
-    let third = up(&["--directive", "requirepass \"\""]);
-    assert!(third.status.success(), "{}", text(&third));
+    dir.down();
+    succeeds(up(&["--directive", "requirepass \"\""]), "");
     assert_eq!(dir.status()["agree"], true);
-    down();
-    let conf = dir.0.join("sentinel-2/sentinel.conf");
+    dir.down();
+    let conf = dir.path.join("sentinel-2/sentinel.conf");
     let whole = std::fs::read(&conf).unwrap();
     for (cut, expected) in [(0, "'port "), (whole.len() - 1, "The file is cut off")] {
         std::fs::write(&conf, &whole[..cut]).unwrap();
@@ -744,7 +618,7 @@ fn new_password_is_set_on_all_and_corrupted_files_start_nothing() {
         assert!(!result.status.success());
         assert!(text(&result).contains(expected) && text(&result).contains("sentinel-2/sentinel.conf"));
         assert_eq!(std::fs::read(&conf).unwrap(), &whole[..cut], "the file is not changed");
-        let node = std::fs::read_to_string(dir.0.join("node-1/tanist.conf")).unwrap();
+        let node = std::fs::read_to_string(dir.path.join("node-1/tanist.conf")).unwrap();
         assert!(!node.contains("maxclients"), "the other files are not changed");
     }
     std::fs::write(&conf, &whole).unwrap();
@@ -768,38 +642,31 @@ fn namespaces(drill: u32) -> Vec<String> {
 
 #[test]
 fn next_drill_removes_the_namespaces_of_a_killed_one() {
-    let dir = GroupDir::new("drill-killed");
-    std::fs::create_dir_all(&dir.0).unwrap();
-    let mut command = Command::new(env!("CARGO_BIN_EXE_tanist"));
-    command.args(["drill", "cut-off", "--warm-up", "600000"]).env("TMPDIR", &dir.0);
-    let drill = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+    let dir = directory("drill-killed");
+    let drill = spawn(&mut drill_in(&dir, &["drill", "cut-off", "--warm-up", "600000"]), Stdio::piped());
     let pid = drill.id();
-    wait_until("members are started", || running_with(dir.arg()).len() == 6);
+    wait_until("members are started", || running_with(dir.to_str().unwrap()).len() == 6);
     if namespaces(pid).is_empty() {
         // Without root it uses proxies.
         stop(drill, Signal::INT);
         return;
     }
     stop(drill, Signal::KILL);
-    assert_eq!(running_with(dir.arg()).len(), 6);
-    let next = tanist(&["drill", "cut-off", "--rate", "200", "--warm-up", "100", "--down-for", "100"]);
-    assert!(next.status.success(), "{}", text(&next));
-    assert_eq!(running_with(dir.arg()), Vec::<String>::new());
+    assert_eq!(running_with(dir.to_str().unwrap()).len(), 6);
+    succeeds(tanist(&["drill", "cut-off", "--rate", "200", "--warm-up", "100", "--down-for", "100"]), "");
+    assert_eq!(running_with(dir.to_str().unwrap()), Vec::<String>::new());
     assert_eq!(namespaces(pid), Vec::<String>::new());
 }
 
 #[test]
 fn stopped_drill_removes_its_temporary_group() {
-    let dir = GroupDir::new("drill-own-stopped");
-    std::fs::create_dir_all(&dir.0).unwrap();
-    let temporary_dir = || std::fs::read_dir(&dir.0).unwrap().flatten().next().map(|group| group.path());
+    let dir = directory("drill-own-stopped");
+    let temporary_dir = || std::fs::read_dir(&dir).unwrap().flatten().next().map(|group| group.path());
     let commands = [["drill", "crash"], ["drill", "cut-off"], ["durability", "--fault=outage"]];
     // Stop it after each number of started members.
     for round in 0..24 {
         let started = round % 6;
-        let mut command = Command::new(env!("CARGO_BIN_EXE_tanist"));
-        command.args(commands[round / 6 % commands.len()]).env("TMPDIR", &dir.0);
-        let drill = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+        let drill = spawn(&mut drill_in(&dir, &commands[round / 6 % commands.len()]), Stdio::piped());
         wait_until("members are started", || {
             let file =
                 temporary_dir().and_then(|group| std::fs::read_to_string(group.join("cluster.json")).ok());
@@ -809,37 +676,37 @@ fn stopped_drill_removes_its_temporary_group() {
         let ended = stop(drill, Signal::INT);
         assert_eq!(ended.status.code(), Some(130), "{}", text(&ended));
         assert_eq!(namespaces(pid), Vec::<String>::new());
-        assert_eq!(running_with(dir.arg()), Vec::<String>::new(), "after {started}: {}", text(&ended));
+        assert_eq!(
+            running_with(dir.to_str().unwrap()),
+            Vec::<String>::new(),
+            "after {started}: {}",
+            text(&ended)
+        );
         assert_eq!(temporary_dir(), None, "{}", text(&ended));
     }
 }
 
 #[test]
 fn stopped_drill_undoes_the_fault_and_deletes_its_keys() {
-    let dir = GroupDir::new("drill-stopped");
-    let port = ports::free_block(6).unwrap();
-    assert!(dir.up(port).status.success());
-    let node = ([127, 0, 0, 1], port).into();
-    let keys = || Client::connect(node, Duration::from_secs(60)).unwrap().call(&["DBSIZE"]).unwrap();
+    let dir = GroupDir::started("drill-stopped", &[]);
+    let port = dir.port;
+    let keys = || connect(port).call(&["DBSIZE"]).unwrap();
     assert_eq!(keys(), Reply::Int(0));
     // Prevent a failover before the drill is stopped.
-    for sentinel in 1..=3 {
-        let addr = ([127, 0, 0, 1], port + 2 + sentinel).into();
-        let mut client = Client::connect(addr, Duration::from_secs(60)).unwrap();
-        let set = ["SENTINEL", "SET", "tanist", "down-after-milliseconds", "600000"];
-        assert!(matches!(client.call(&set).unwrap(), Reply::Simple(_)));
+    for i in 0..3 {
+        assert_eq!(call(dir.sentinel_port + i, "SENTINEL SET tanist down-after-milliseconds 600000"), "OK");
     }
     for warm_up in ["600000", "100"] {
         let hang = ["drill", "hang", "--dir", dir.arg(), "--rate", "100", "--warm-up", warm_up];
-        let drill = spawn(&hang, Stdio::piped());
+        let drill = spawn(command().args(hang), Stdio::piped());
         wait_until("the drill is under way", || match warm_up {
             // The primary is suspended and does not reply.
-            "100" => {
-                Client::connect(node, Duration::from_millis(300)).and_then(|mut c| c.call(&["PING"])).is_err()
-            }
+            "100" => Client::connect(ports::local(port), Duration::from_millis(300))
+                .and_then(|mut c| c.call(&["PING"]))
+                .is_err(),
             _ => keys() != Reply::Int(0),
         });
-        let second = tanist(&["drill", "planned", "--dir", dir.arg()]);
+        let second = dir.run(&["drill", "planned"]);
         assert!(text(&second).contains("another `tanist` command"), "{}", text(&second));
         let ended = stop(drill, Signal::INT);
         assert_eq!(ended.status.code(), Some(2), "{}", text(&ended));
@@ -861,47 +728,41 @@ fn connect_to_primary(dir: &GroupDir) -> Client {
         primary = dir.status()["primary"].as_str().map(|address| address.parse().unwrap());
         primary.is_some()
     });
-    Client::connect(primary.unwrap(), Duration::from_secs(60)).unwrap()
+    Client::connect(primary.unwrap(), TIMEOUT).unwrap()
 }
 
 /// A copy neither writes to the original nor stops it.
 #[test]
 fn copied_group_does_not_affect_the_original() {
-    let original = GroupDir::new("copy it's \"é\"");
-    let port = ports::free_block(6).unwrap();
-    let up = original.up(port);
-    assert!(up.status.success(), "{}", text(&up));
+    let original = GroupDir::started("copy it's \"é\"", &[]);
     let copied = GroupDir::new("copied");
-    copy(&original.0, &copied.0);
+    copy(&original.path, &copied.path);
 
-    let down = tanist(&["down", "--dir", copied.arg()]);
-    assert!(down.status.success() && text(&down).contains("no member is running"), "{}", text(&down));
+    succeeds(copied.run(&["down"]), "no member is running");
     assert_eq!(copied.status()["nodes"][0]["answers"], false);
     assert_eq!(original.status()["agree"], true);
-    let result = tanist(&["up", "--detach", "--dir", copied.arg()]);
+    let result = copied.run(&["up", "--detach"]);
     assert!(!result.status.success(), "{}", text(&result));
     let output = text(&result);
     assert!(output.contains("by the group in") && output.contains(" down --dir '"), "{output}");
 
     original.down();
-    let before = contents(&original.0);
-    let up = tanist(&["up", "--detach", "--dir", copied.arg()]);
-    assert!(up.status.success(), "{}", text(&up));
+    let before = contents(&original.path);
+    succeeds(copied.run(&["up", "--detach"]), "");
     let mut client = connect_to_primary(&copied);
     for command in [&["SET", "k", "v"][..], &["SAVE"], &["CONFIG", "REWRITE"]] {
         assert_eq!(client.call(command).unwrap(), Reply::Simple(b"OK".to_vec()));
     }
     copied.down();
-    assert!(contents(&original.0) == before, "nothing has changed in the original");
+    assert!(contents(&original.path) == before, "nothing has changed in the original");
 
     // After `CONFIG REWRITE` the directory can still be moved.
     let moved = GroupDir::new("moved");
-    std::fs::rename(&copied.0, &moved.0).unwrap();
-    let up = tanist(&["up", "--detach", "--dir", moved.arg()]);
-    assert!(up.status.success(), "{}", text(&up));
-    assert!(!copied.0.exists());
+    std::fs::rename(&copied.path, &moved.path).unwrap();
+    succeeds(moved.run(&["up", "--detach"]), "");
+    assert!(!copied.path.exists());
     let mut client = connect_to_primary(&moved);
-    assert_eq!(client.call(&["GET", "k"]).unwrap(), Reply::Bulk(b"v".to_vec()));
+    assert_eq!(client.call_line("GET k").unwrap(), "v");
 }
 
 /// Returns all files below `dir` with their contents.
@@ -920,14 +781,12 @@ fn contents(dir: &Path) -> Vec<(PathBuf, Vec<u8>)> {
 /// Earlier versions wrote absolute paths.
 #[test]
 fn moved_directory_with_absolute_paths_starts() {
-    let dir = GroupDir::new("absolute");
-    let port = ports::free_block(6).unwrap();
-    assert!(dir.up(port).status.success());
+    let dir = GroupDir::started("absolute", &[]);
     dir.down();
     let confs =
         ["node-1/tanist", "node-2/tanist", "node-3/tanist", "sentinel-1/sentinel", "sentinel-2/sentinel"];
     for conf in confs {
-        let path = dir.0.join(conf).with_extension("conf");
+        let path = dir.path.join(conf).with_extension("conf");
         let label = conf.split('/').next().unwrap();
         let old = std::fs::read_to_string(&path).unwrap();
         let old = old.replace("config-relative-paths yes\n", "");
@@ -935,10 +794,9 @@ fn moved_directory_with_absolute_paths_starts() {
         assert!(old.contains("nowhere"), "{old}");
         std::fs::write(&path, old).unwrap();
     }
-    let up = tanist(&["up", "--detach", "--dir", dir.arg()]);
-    assert!(up.status.success(), "{}", text(&up));
+    succeeds(dir.run(&["up", "--detach"]), "");
     for conf in confs {
-        let new = std::fs::read_to_string(dir.0.join(conf).with_extension("conf")).unwrap();
+        let new = std::fs::read_to_string(dir.path.join(conf).with_extension("conf")).unwrap();
         assert!(new.contains("config-relative-paths yes\ndir .\n"), "{new}");
     }
 }
@@ -946,72 +804,50 @@ fn moved_directory_with_absolute_paths_starts() {
 #[test]
 fn non_utf8_directory_names_work() {
     use std::os::unix::ffi::OsStrExt;
-    let parent = GroupDir::new("bytes");
-    std::fs::create_dir_all(&parent.0).unwrap();
-    let dir = parent.0.join(std::ffi::OsStr::from_bytes(b"caf\xe9"));
-    let port = ports::free_block(2).unwrap();
-    let run = |words: &[&str]| {
-        Command::new(env!("CARGO_BIN_EXE_tanist")).args(words).arg("--dir").arg(&dir).output().unwrap()
-    };
-    let (node, sentinel) = (port.to_string(), (port + 1).to_string());
-    let shape = ["--nodes", "1", "--sentinels", "1", "--port", &node, "--sentinel-port", &sentinel];
-    let up = run(&[&["up", "--detach"], &shape[..]].concat());
+    let mut dir = GroupDir::new("bytes");
+    dir.path.set_file_name(std::ffi::OsStr::from_bytes(b"caf\xe9"));
+    let up = dir.up(&SINGLE);
     assert!(up.status.success(), "{}", text(&up));
     assert!(text(&up).contains(r"/caf\xe9'"), "{}", text(&up));
-    assert!(run(&["status"]).status.success());
-    let down = run(&["down"]);
-    assert!(down.status.success() && text(&down).contains("stopped"), "{}", text(&down));
-    assert!(run(&["up", "--detach"]).status.success());
-    assert!(run(&["down"]).status.success());
+    assert!(dir.run(&["status"]).status.success());
+    succeeds(dir.run(&["down"]), "stopped");
+    assert!(dir.run(&["up", "--detach"]).status.success());
+    assert!(dir.run(&["down"]).status.success());
 }
 
 /// As after a power failure of the host, except that the kernel keeps running.
 #[test]
 fn data_survives_the_death_of_all_members() {
-    let dir = GroupDir::new("all-killed");
-    let port = ports::free_block(6).unwrap();
-    let up = dir.up(port);
-    assert!(up.status.success(), "{}", text(&up));
+    let dir = GroupDir::started("all-killed", &[]);
     let mut client = connect_to_primary(&dir);
-    assert_eq!(client.call(&["SET", "k", "v"]).unwrap(), Reply::Simple(b"OK".to_vec()));
-    let status = dir.status();
-    let members = ["nodes", "sentinels"].map(|kind| status[kind].as_array().unwrap().clone()).concat();
-    for member in members {
-        let process = Identity::of(member["pid"].as_i64().unwrap() as i32).unwrap();
-        assert!(process.signal(Signal::KILL) && process.wait_gone(Duration::from_secs(60)));
-    }
-    let up = dir.up(port);
-    assert!(up.status.success(), "{}", text(&up));
+    assert_eq!(client.call_line("SET k v").unwrap(), "OK");
+    kill_all(&dir);
+    succeeds(dir.up(&[]), "");
     wait_until("there is a primary", || dir.status()["agree"] == true);
-    assert_eq!(connect_to_primary(&dir).call(&["GET", "k"]).unwrap(), Reply::Bulk(b"v".to_vec()));
+    assert_eq!(connect_to_primary(&dir).call_line("GET k").unwrap(), "v");
 }
 
 /// Members are found regardless of which command started them.
 #[test]
 fn killed_and_manually_started_members_are_found() {
-    let dir = GroupDir::new("partial");
-    let port = ports::free_block(6).unwrap();
-    assert!(dir.up(port).status.success());
+    let dir = GroupDir::started("partial", &[]);
+    let port = dir.port;
     let pid = |kind: &str, i: usize| dir.status()[kind][i]["pid"].as_i64().unwrap() as i32;
-    let kill = |kind, i| {
-        let process = Identity::of(pid(kind, i)).unwrap();
-        assert!(process.signal(Signal::KILL) && process.wait_gone(Duration::from_secs(60)));
-    };
+    let kill = |kind: &str, i: usize| kill(&[dir.status()[kind][i].take()]);
     let kept = pid("nodes", 0);
     kill("nodes", 1);
     kill("sentinels", 2);
-    let result = tanist(&["up", "--detach", "--dir", dir.arg(), "--directive", "maxclients 100"]);
+    let result = dir.run(&["up", "--detach", "--directive", "maxclients 100"]);
     assert!(text(&result).contains("would not get these directives"), "{}", text(&result));
-    let up = tanist(&["up", "--detach", "--dir", dir.arg()]);
-    assert!(up.status.success() && text(&up).contains("starting 2 of 6 processes"), "{}", text(&up));
+    succeeds(dir.run(&["up", "--detach"]), "starting 2 of 6 processes");
     assert_eq!(dir.status()["agree"], true);
     assert_eq!(pid("nodes", 0), kept, "running members are not restarted");
 
     kill("nodes", 1);
     kill("sentinels", 0);
     let manually = |role, conf: &str| {
-        let conf = dir.0.join(conf);
-        spawn(&[role, conf.to_str().unwrap()], Stdio::null())
+        let conf = dir.path.join(conf);
+        spawn(command().args([role, conf.to_str().unwrap()]), Stdio::null())
     };
     let mut node = manually("server", "node-2/tanist.conf");
     let mut sentinel = manually("sentinel", "sentinel-1/sentinel.conf");
@@ -1019,12 +855,12 @@ fn killed_and_manually_started_members_are_found() {
     assert_eq!(pid("nodes", 1), node.id() as i32);
     // It runs in a member's directory and has its configuration as an argument, but is not a member.
     let mut other_process = Command::new("tail");
-    other_process.args(["-f", "tanist.conf"]).current_dir(dir.0.join("node-2")).stdout(Stdio::null());
+    other_process.args(["-f", "tanist.conf"]).current_dir(dir.path.join("node-2")).stdout(Stdio::null());
     let mut other_process = other_process.spawn().unwrap();
     dir.down();
     assert!(node.wait().unwrap().success() && sentinel.wait().unwrap().success());
     assert!(other_process.try_wait().unwrap().is_none());
     other_process.kill().unwrap();
     other_process.wait().unwrap();
-    assert!(ports::require_free((port..port + 4).map(ports::local)).is_ok());
+    assert!(ports::require_free((port..=dir.sentinel_port).map(ports::local)).is_ok());
 }

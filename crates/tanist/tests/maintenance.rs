@@ -1,50 +1,42 @@
 //! Tests `status`, `failover --to`, `step-down`, `leave` and `proxy` on a group with a name of its own.
 
-use std::io::{BufRead, BufReader};
+mod support;
+
 use std::net::SocketAddr;
-use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
-use std::time::Duration;
 
 use serde_json::Value;
-use tanist_admin::client::{self, Client};
 use tanist_lab::ports;
+use tanist_lab::process::Process;
 
-/// A group of `tanist up` with as many sentinels as nodes. Stops when dropped.
+use support::{GroupDir, command, text};
+
+/// A group of `tanist up` with as many sentinels as nodes.
 struct Group {
-    dir: PathBuf,
+    dir: GroupDir,
     port: u16,
-    size: u16,
 }
 
 impl Group {
-    fn start(name: &str, size: u16, options: &str) -> Group {
-        let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("{name}-{}", std::process::id()));
-        let _ = std::fs::remove_dir_all(&dir);
-        std::fs::create_dir_all(&dir).unwrap();
-        let group = Group { dir, port: ports::free_block(size * 2).unwrap(), size };
-        let ports = format!("--port {} --sentinel-port {}", group.port, group.port + size);
-        group.expect(
-            &format!("up --detach --name shop --nodes {size} --sentinels {size} {ports} {options}"),
-            0,
-            "ready",
-        );
-        group
+    fn start(size: u16, options: &str) -> Group {
+        let options = format!("--name shop --nodes {size} --sentinels {size} {options}");
+        let dir = GroupDir::started("cluster", &options.split_whitespace().collect::<Vec<_>>());
+        Group { port: dir.port, dir }
     }
 
     fn node(&self, i: u16) -> String {
-        format!("127.0.0.1:{}", self.port + i)
+        ports::local(self.port + i).to_string()
     }
 
     fn sentinel(&self, i: u16) -> String {
-        self.node(self.size + i)
+        ports::local(self.dir.sentinel_port + i).to_string()
     }
 
     fn command(&self, words: &str) -> Command {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_tanist"));
+        let mut command = command();
         command
             .args(words.split_whitespace())
-            .current_dir(&self.dir)
+            .current_dir(&self.dir.parent)
             .env("TANIST_SENTINELS", self.sentinel(0));
         command
     }
@@ -52,7 +44,7 @@ impl Group {
     /// Runs `tanist`, and checks its exit status and output.
     fn expect(&self, words: &str, status: i32, expected: &str) -> String {
         let output = self.command(words).output().unwrap();
-        let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+        let text = text(&output);
         assert!(output.status.code() == Some(status) && text.contains(expected), "tanist {words}: {text}");
         text
     }
@@ -65,25 +57,13 @@ impl Group {
     }
 }
 
-impl Drop for Group {
-    fn drop(&mut self) {
-        let _ = self.command("down --force").output();
-        if !std::thread::panicking() {
-            let _ = std::fs::remove_dir_all(&self.dir);
-        }
-    }
-}
-
-fn call(address: &str, words: &str) -> String {
-    let mut client =
-        Client::connect(address.parse::<SocketAddr>().unwrap(), Duration::from_secs(60)).unwrap();
-    let reply = client.call(&words.split(' ').collect::<Vec<_>>());
-    reply.ok().as_ref().and_then(client::text).unwrap_or_default()
+fn call(address: &str, line: &str) -> String {
+    support::call(address.parse::<SocketAddr>().unwrap().port(), line)
 }
 
 #[test]
 fn status_names_what_is_missing_and_the_remedy_helps() {
-    let group = Group::start("health", 3, "");
+    let group = Group::start(3, "");
     let (primary, sentinel) = (group.node(0), group.sentinel(1));
     let cases = [
         (
@@ -133,7 +113,7 @@ fn status_names_what_is_missing_and_the_remedy_helps() {
 
 #[test]
 fn group_of_two_is_not_healthy_and_keeps_its_majority() {
-    let group = Group::start("two", 2, "--quorum-commit");
+    let group = Group::start(2, "--quorum-commit");
     group.expect("status --agree --wait 60", 0, "no failover is possible after the next failure");
     group.expect("status", 1, "1 of the 2 members");
     group.expect("drill reboot --dir cluster", 2, "Nothing was changed");
@@ -147,7 +127,7 @@ fn group_of_two_is_not_healthy_and_keeps_its_majority() {
 
 #[test]
 fn primary_moves_to_the_named_node_and_steps_down_without_a_name() {
-    let group = Group::start("failover-to", 3, "");
+    let group = Group::start(3, "");
     let failover = format!("failover --sentinel {} --to", group.sentinel(0));
     // The sentinel would choose the other replica.
     assert_eq!(call(&group.node(1), "CONFIG SET replica-priority 1"), "OK");
@@ -165,7 +145,7 @@ fn primary_moves_to_the_named_node_and_steps_down_without_a_name() {
 
 #[test]
 fn members_that_leave_stop_counting() {
-    let group = Group::start("leave", 5, "--quorum-commit");
+    let group = Group::start(5, "--quorum-commit");
     let count = |sentinel| {
         let state = group.healthy(sentinel);
         [&state["nodes"], &state["sentinels"], &state["quorum"]["members"]]
@@ -202,7 +182,7 @@ fn members_that_leave_stop_counting() {
 
 #[test]
 fn named_users_maintain_a_group_whose_default_user_is_off() {
-    let group = Group::start("users", 3, "");
+    let group = Group::start(3, "");
     let admin = "ACL SETUSER admin on nopass ~* &* +@all";
     for i in 0..3 {
         let (node, sentinel) = (group.node(i), group.sentinel(i));
@@ -218,7 +198,9 @@ fn named_users_maintain_a_group_whose_default_user_is_off() {
     (0..3).for_each(|i| {
         assert_eq!(call(&group.sentinel(i), "SENTINEL SET shop auth-user admin auth-pass any"), "OK")
     });
-    (0..6).for_each(|i| assert_eq!(call(&group.node(i), "ACL SETUSER default off"), "OK"));
+    (0..3)
+        .flat_map(|i| [group.node(i), group.sentinel(i)])
+        .for_each(|member| assert_eq!(call(&member, "ACL SETUSER default off"), "OK"));
     let (users, sentinel) =
         ("--user admin --sentinel-user admin", format!("--sentinel {}", group.sentinel(0)));
     group.expect(&format!("status {sentinel}"), 2, "add --sentinel-user");
@@ -235,15 +217,11 @@ fn named_users_maintain_a_group_whose_default_user_is_off() {
 
 #[test]
 fn proxy_chooses_the_only_group_and_reports_a_wrong_name() {
-    let group = Group::start("proxy", 3, "");
+    let group = Group::start(3, "");
     let primary = format!("the primary is {}", group.node(0));
     for (name, expected) in [("", primary.as_str()), ("--name typo", "monitors no group 'typo', but shop")] {
         let mut command = group.command(&format!("proxy --bind 127.0.0.1 --port 0 {name}"));
-        let mut proxy = command.stdout(Stdio::piped()).spawn().unwrap();
-        let second = BufReader::new(proxy.stdout.take().unwrap()).lines().nth(1);
-        proxy.kill().unwrap();
-        proxy.wait().unwrap();
-        let line = second.unwrap().unwrap();
+        let line = Process::spawn(command.stdout(Stdio::piped())).unwrap().lines().nth(1).unwrap();
         assert!(line.ends_with(expected), "{line}");
     }
 }

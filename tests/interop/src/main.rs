@@ -5,12 +5,12 @@
 //! `PATH`. The Tanist server is `TANIST_SERVER`, or the one built next to this program.
 
 mod cases;
-mod client;
 mod server;
 
-use server::Kind;
 use std::path::PathBuf;
 use std::process::ExitCode;
+
+use server::Kind;
 
 fn main() -> ExitCode {
     let mut peers = Vec::new();
@@ -43,7 +43,7 @@ fn main() -> ExitCode {
                 }
                 Err(why) => {
                     failed += 1;
-                    println!("FAIL {}: {name}: {why}", peer.program.display());
+                    println!("FAIL {}: {name}: {why:#}", peer.program.display());
                 }
             }
         }

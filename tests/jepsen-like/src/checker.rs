@@ -13,8 +13,33 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use histories::Loss;
+use tanist_lab::clients::checker::{Outcome, Tally};
 
-use crate::history::{Operation, What};
+/// An operation on a register. A register's values are 1, 2, 3, ... in the order in which its only writer
+/// sends them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Operation {
+    pub(crate) register: usize,
+    /// The operation and its result.
+    pub(crate) what: What,
+    /// When it was sent, since the start of the run.
+    pub(crate) begin: Duration,
+    /// When the reply arrived or the client gave up.
+    pub(crate) end: Duration,
+}
+
+/// An operation and its result.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum What {
+    Write {
+        value: u64,
+        outcome: Outcome,
+    },
+    /// The value is 0 if the key does not exist.
+    Read {
+        value: u64,
+    },
+}
 
 /// Number of operations and anomalies.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -73,19 +98,15 @@ pub(crate) fn check(operations: &[Operation], last: &BTreeMap<usize, u64>) -> Fi
 fn check_register(operations: &[&Operation], last: u64, findings: &mut Findings) {
     let mut sent: BTreeMap<u64, (Duration, bool)> = BTreeMap::new();
     let (mut acked, mut seen) = (Vec::new(), Vec::new());
-    let (mut greatest_acked, mut greatest_confirmed) = (0, 0);
+    let mut tally = Tally::default();
     for o in operations {
         match o.what {
-            What::Wrote { value, confirmed } => {
-                findings.writes += 1;
-                sent.insert(value, (o.begin, false));
-                acked.push((o.end, value));
-                greatest_acked = greatest_acked.max(value);
-                greatest_confirmed =
-                    if confirmed { greatest_confirmed.max(value) } else { greatest_confirmed };
+            What::Write { value, outcome } => {
+                // A later value has replaced it.
+                tally.count(outcome, (value <= last).then_some(true));
+                sent.insert(value, (o.begin, outcome == Outcome::Refused));
+                acked.extend(outcome.is_acked().then_some((o.end, value)));
             }
-            What::Refused { value } => drop(sent.insert(value, (o.begin, true))),
-            What::Perhaps { value } => drop(sent.insert(value, (o.begin, false))),
             What::Read { value } => seen.push((o.end, value)),
         }
     }
@@ -101,8 +122,9 @@ fn check_register(operations: &[&Operation], last: u64, findings: &mut Findings)
         findings.emptied += u64::from(stale && value == 0);
         findings.backward += u64::from(seen.before(o.begin) > value);
     }
-    findings.lost += u64::from(last < greatest_acked);
-    findings.lost_confirmed += u64::from(last < greatest_confirmed);
+    findings.lost += u64::from(tally.lost > 0);
+    findings.lost_confirmed += u64::from(tally.lost_confirmed > 0);
+    findings.writes += tally.acked;
 }
 
 /// The greatest value of all operations that had ended by a given time.
@@ -131,11 +153,11 @@ mod tests {
 
     fn op(what: What, begin: u64, end: u64) -> Operation {
         let ms = Duration::from_millis;
-        Operation { register: 0, client: 0, what, begin: ms(begin), end: ms(end) }
+        Operation { register: 0, what, begin: ms(begin), end: ms(end) }
     }
 
     fn wrote(value: u64, begin: u64, end: u64) -> Operation {
-        op(What::Wrote { value, confirmed: false }, begin, end)
+        op(What::Write { value, outcome: Outcome::Acked }, begin, end)
     }
 
     fn read(value: u64, begin: u64, end: u64) -> Operation {
@@ -167,21 +189,30 @@ mod tests {
 
     #[test]
     fn read_missing_an_earlier_read_value_is_backward() {
-        let h = [wrote(1, 0, 1), op(What::Perhaps { value: 2 }, 2, 9), read(2, 3, 4), read(1, 5, 6)];
+        let h = [
+            wrote(1, 0, 1),
+            op(What::Write { value: 2, outcome: Outcome::Unknown }, 2, 9),
+            read(2, 3, 4),
+            read(1, 5, 6),
+        ];
         let f = findings(&h, 1);
         assert_eq!((f.backward, f.stale, f.lost), (1, 0, 0));
     }
 
     #[test]
     fn read_of_refused_or_unsent_value_is_impossible() {
-        assert_eq!(findings(&[op(What::Refused { value: 1 }, 0, 1), read(1, 2, 3)], 0).impossible, 1);
+        assert_eq!(
+            findings(&[op(What::Write { value: 1, outcome: Outcome::Refused }, 0, 1), read(1, 2, 3)], 0)
+                .impossible,
+            1
+        );
         assert_eq!(findings(&[read(7, 2, 3)], 0).impossible, 1);
         assert_eq!(findings(&[read(1, 2, 3), wrote(1, 4, 5)], 1).impossible, 1, "read before it was sent");
     }
 
     #[test]
     fn last_value_reveals_lost_writes() {
-        let confirmed = op(What::Wrote { value: 1, confirmed: true }, 0, 1);
+        let confirmed = op(What::Write { value: 1, outcome: Outcome::Confirmed }, 0, 1);
         let f = findings(&[confirmed, wrote(2, 2, 3)], 1);
         assert_eq!((f.lost, f.lost_confirmed), (1, 0));
         assert!(f.violations(Loss::Unconfirmed).is_empty() && f.violations(Loss::Nothing).len() == 1);

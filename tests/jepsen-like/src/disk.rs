@@ -397,13 +397,15 @@ fn extreme(rng: &mut Rng, most: u64) -> u64 {
 mod tests {
     use std::process::Stdio;
 
+    use tanist_lab::Directory;
+
     use super::*;
 
     /// Creates a directory that contains an empty `data`.
-    fn test_dir(name: &str) -> PathBuf {
-        let dir = std::env::temp_dir().join(format!("tanist-disk-{}-{name}", std::process::id()));
-        fs::create_dir_all(dir.join("data")).unwrap();
-        dir.canonicalize().unwrap()
+    fn test_dir(name: &str) -> Directory {
+        let dir = Directory::below(&std::env::temp_dir().canonicalize().unwrap(), name).unwrap();
+        fs::create_dir(dir.join("data")).unwrap();
+        dir
     }
 
     /// Runs a script in an empty directory on 40 disks, each of which then loses power in its own way. Returns the
@@ -421,7 +423,6 @@ mod tests {
             let names = disk.view(&dir).unwrap().into_keys();
             let files = names.map(|n| format!("{n:?}={}", fs::read_to_string(dir.join(&n)).unwrap()));
             states.push(files.collect::<Vec<_>>().join(" ").replace('"', ""));
-            fs::remove_dir_all(&root).unwrap();
         }
         states.sort();
         states.dedup();
@@ -464,7 +465,6 @@ mod tests {
             run(then);
             disk.lose_power(&mut Rng::from_seed(1)).unwrap();
             let content = fs::read_to_string(dir.join("a")).unwrap();
-            fs::remove_dir_all(&root).unwrap();
             content
         };
         assert_eq!(steps("printf 3 >>a; sync a"), "1\x003");
@@ -488,6 +488,5 @@ mod tests {
         assert!(!run(Fault::Syncs(libc::EIO)));
         assert!(!run(Fault::Renames(libc::EIO)));
         assert!(disk.hits() > 0);
-        fs::remove_dir_all(&root).unwrap();
     }
 }

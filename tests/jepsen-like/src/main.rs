@@ -14,7 +14,6 @@ mod disk;
 mod disk_faults;
 mod events;
 mod faults;
-mod history;
 mod intercept;
 mod many;
 mod plans;

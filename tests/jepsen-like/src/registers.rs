@@ -6,9 +6,10 @@ use std::thread::{self, JoinHandle, sleep};
 use std::time::{Duration, Instant};
 
 use tanist_admin::client::{Client, Value, text};
+use tanist_lab::clients::checker::Outcome;
 use tanist_lab::clients::finder::{Finder, PrimaryConnector};
 
-use crate::history::{Operation, What};
+use crate::checker::{Operation, What};
 
 /// Returns the key of a register.
 pub(crate) fn key(register: usize) -> String {
@@ -74,15 +75,15 @@ impl RegisterClient {
             while !self.stopped() {
                 value += 1;
                 let begin = self.start.elapsed();
-                let what = set(&mut link.client, self.id, value);
-                self.record(self.id, what, begin);
-                match what {
-                    What::Wrote { .. } => sleep(PACE),
-                    What::Refused { .. } => {
+                let outcome = set(&mut link.client, self.id, value);
+                self.record(self.id, What::Write { value, outcome }, begin);
+                match outcome {
+                    Outcome::Acked | Outcome::Confirmed => sleep(PACE),
+                    Outcome::Refused => {
                         finder.wait_switch(link.generation, Duration::from_millis(2));
                         break;
                     }
-                    _ => break,
+                    Outcome::Unknown => break,
                 }
             }
         }
@@ -115,26 +116,19 @@ impl RegisterClient {
 
     fn record(&mut self, register: usize, what: What, begin: Duration) {
         let end = self.start.elapsed();
-        self.history.push(Operation { register, client: self.id, what, begin, end });
+        self.history.push(Operation { register, what, begin, end });
     }
 }
 
 /// Writes a value and waits for the acknowledgement of a replica.
-fn set(client: &mut Client, register: usize, value: u64) -> What {
+fn set(client: &mut Client, register: usize, value: u64) -> Outcome {
     client.queue(&[b"SET", key(register).as_bytes(), value.to_string().as_bytes()]);
     client.queue(&[b"WAIT", b"1", b"1000"]);
-    if client.flush().is_err() {
-        return What::Perhaps { value };
-    }
-    let Ok(answer) = client.read() else { return What::Perhaps { value } };
-    let confirmed = client.read().is_ok_and(|v| matches!(v, Value::Int(n) if n >= 1));
-    match answer {
-        Value::Error(e) if e.starts_with(b"UNCERTAIN") || e.starts_with(b"UNBLOCKED") => {
-            What::Perhaps { value }
-        }
-        Value::Error(_) => What::Refused { value },
-        _ => What::Wrote { value, confirmed },
-    }
+    client
+        .flush()
+        .ok()
+        .and_then(|()| Outcome::read(client, true))
+        .map_or(Outcome::Unknown, |(outcome, ..)| outcome)
 }
 
 /// Reads a register; `None` if the connection broke or the node returned an error.

@@ -24,6 +24,11 @@ pub enum Outcome {
 }
 
 impl Outcome {
+    /// Whether the server has acknowledged the write.
+    pub fn is_acked(self) -> bool {
+        matches!(self, Outcome::Acked | Outcome::Confirmed)
+    }
+
     /// Returns the outcome of a command with this reply. Two errors leave open whether it was executed.
     pub fn of(reply: &Value) -> Outcome {
         match reply {
@@ -147,7 +152,7 @@ pub fn read_back(
                     other => return Err(io::Error::other(format!("GET returned {}", shown(&other)))),
                 };
                 counts.count(log.outcomes[seq], value_is_correct);
-                if matches!(log.outcomes[seq], Outcome::Acked | Outcome::Confirmed)
+                if log.outcomes[seq].is_acked()
                     && let Some(at) = acks.next()
                 {
                     loss.acked(*at, value_is_correct.is_some());

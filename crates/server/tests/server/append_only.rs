@@ -1,9 +1,11 @@
 //! Startup with the files of another server in the directory.
 
-use super::{Server, path, run, stopped};
 use std::fs;
-use std::path::PathBuf;
 use std::time::{SystemTime, UNIX_EPOCH};
+
+use tanist_lab::{Directory, wait_until};
+
+use super::{Server, path, refused_start};
 
 /// Name, files in the directory, and additional arguments of the server.
 type Case<'a> = (&'a str, &'a [(&'a str, &'a [u8])], &'a [&'a str]);
@@ -20,8 +22,8 @@ fn snapshot(seconds: i32, has_key: bool) -> Vec<u8> {
     [b"REDIS0011\xfa\x05ctime\xc2", &(now + seconds).to_le_bytes()[..], key, b"\xff\0\0\0\0\0\0\0\0"].concat()
 }
 
-fn directory(name: &str, files: &[(&str, &[u8])]) -> PathBuf {
-    let dir = std::env::temp_dir().join(format!("tanist-server-aof-{name}-{}", std::process::id()));
+fn directory(name: &str, files: &[(&str, &[u8])]) -> Directory {
+    let dir = super::directory(name);
     for (file, contents) in files {
         let file = dir.join(file);
         fs::create_dir_all(file.parent().unwrap()).unwrap();
@@ -53,12 +55,12 @@ fn files_of_other_servers_are_loaded() {
     ];
     for ((name, files, extra_args), values) in cases {
         let args = [&["--appendonly", "yes"], extra_args].concat();
-        let server = Server::start_in(directory(name, files), &args);
+        let mut server = Server::start_in(directory(name, files), &args);
         let mut client = server.connect();
         assert_eq!(client.command("MGET a k"), values, "{name}");
         let is_kept = server.dir.join("dump.rdb.not-loaded-1").exists();
         assert_eq!(is_kept, matches!(name, "older" | "newer"), "{name}");
-        drop(stopped(server));
+        server.stop();
     }
 }
 
@@ -73,9 +75,7 @@ fn snapshot_that_the_state_file_records_replaces_older_files_of_another_server()
     for command in ["SET k v", &follow, "REPLICAOF NO ONE", "SAVE"] {
         assert_eq!(server.connect().command(command), "OK");
     }
-    assert_eq!(server.stop(), Some(0));
-    let dir = std::mem::take(&mut server.dir);
-    fs::remove_file(dir.join("log")).unwrap();
+    let dir = server.stop();
     let server = Server::start_in(dir, &["--appendonly", "yes"]);
     assert_eq!(server.connect().command("MGET a k"), " v");
     assert!(server.dir.join("appendonlydir.replaced").exists(), "{}", server.log());
@@ -89,14 +89,9 @@ fn files_without_manifest_prevent_startup() {
         ("base", "appendonlydir/appendonly.aof.3.base.rdb", &snapshot(0, true)[..]),
     ] {
         let dir = directory(name, &[(file, contents)]);
-        let socket = dir.join("s.sock");
-        let output =
-            run(&["--port", "0", "--unixsocket", path(&socket), "--dir", path(&dir), "--appendonly", "yes"]);
-        let text = String::from_utf8_lossy(&output.stdout).into_owned();
-        assert_eq!(output.status.code(), Some(1), "{name}: {text}");
+        let text = refused_start(&dir, &["--appendonly", "yes"]);
         assert!(text.contains("Restore the manifest"), "{name}: {text}");
         assert_eq!(fs::read(dir.join(file)).unwrap(), contents);
-        fs::remove_dir_all(dir).unwrap();
     }
 }
 
@@ -105,11 +100,7 @@ fn files_without_manifest_prevent_startup() {
 fn unsupported_command_prevents_startup_unless_data_is_salvaged() {
     let contents = [COMMAND, b"*4\r\n$3\r\nSET\r\n$1\r\na\r\n$1\r\n2\r\n$5\r\nLATER\r\n"].concat();
     let dir = directory("unsupported", &[(MANIFEST, LIST), (INCREMENT, &contents)]);
-    let socket = dir.join("s.sock");
-    let output =
-        run(&["--port", "0", "--unixsocket", path(&socket), "--dir", path(&dir), "--appendonly", "yes"]);
-    let text = String::from_utf8_lossy(&output.stdout).into_owned();
-    assert_eq!(output.status.code(), Some(1), "{text}");
+    let text = refused_start(&dir, &["--appendonly", "yes"]);
     assert!(text.contains("command 'set' failed: ERR syntax error"), "{text}");
     assert_eq!(fs::read(dir.join(INCREMENT)).unwrap(), contents);
 
@@ -122,12 +113,12 @@ fn unsupported_command_prevents_startup_unless_data_is_salvaged() {
 fn own_files_without_a_manifest_are_set_aside() {
     let own = [b"#TANIST-FILE\r\n", COMMAND].concat();
     let dir = directory("unlisted", &[(INCREMENT, &own)]);
-    let server = Server::start_in(dir.clone(), &["--appendonly", "yes"]);
+    let mut server = Server::start_in(dir.clone(), &["--appendonly", "yes"]);
     assert_eq!(server.connect().command("SET b 1"), "OK");
     assert!(dir.join(MANIFEST).exists(), "no write is acknowledged before a manifest leads to it");
     assert_eq!(fs::read(dir.join(format!("{INCREMENT}.unlisted"))).unwrap(), own);
     assert!(server.log().contains("is not loaded, because the manifest"));
-    drop(stopped(server));
+    server.stop();
 }
 
 /// Each would append to the files of the other, and delete them in a rewrite.
@@ -139,19 +130,9 @@ fn two_servers_do_not_share_an_append_only_file() {
         let files = fs::read_dir(first.dir.join("appendonlydir")).unwrap().map(|file| file.unwrap().path());
         files.map(|file| (fs::read(&file).unwrap(), file)).collect::<std::collections::BTreeSet<_>>()
     };
-    let (before, socket) = (files(), first.dir.join("second.sock"));
-    let output = run(&[
-        "--port",
-        "0",
-        "--unixsocket",
-        path(&socket),
-        "--dir",
-        path(&first.dir),
-        "--appendonly",
-        "yes",
-    ]);
-    let text = String::from_utf8_lossy(&output.stdout).into_owned();
-    assert!(output.status.code() == Some(1) && text.contains("another server uses it"), "{text}");
+    let before = files();
+    let text = refused_start(&first.dir, &["--appendonly", "yes"]);
+    assert!(text.contains("another server uses it"), "{text}");
 
     let dir = directory("sharing", &[("log", b"")]);
     let log = dir.join("log");
@@ -162,7 +143,7 @@ fn two_servers_do_not_share_an_append_only_file() {
         let failures = || second.log().matches("another server uses it").count();
         let earlier = failures();
         assert!(!client.command(command).starts_with("ERR"));
-        super::wait_until(|| failures() > earlier);
+        wait_until(command, || failures() > earlier);
     }
     assert_eq!(files(), before);
 }
@@ -170,7 +151,7 @@ fn two_servers_do_not_share_an_append_only_file() {
 #[test]
 fn sort_with_an_expired_field_is_replayed_with_the_same_result() {
     let args = ["--appendonly", "yes", "--enable-debug-command", "yes"];
-    let server = Server::start("sort", &args);
+    let mut server = Server::start("sort", &args);
     let mut client = server.connect();
     for command in
         ["DEBUG SET-ACTIVE-EXPIRE 0", "RPUSH ids 1", "HSET h1 f old g 1", "HPEXPIRE h1 1 FIELDS 1 f"]
@@ -180,8 +161,7 @@ fn sort_with_an_expired_field_is_replayed_with_the_same_result() {
     std::thread::sleep(std::time::Duration::from_millis(5));
     client.command("SORT ids GET h*->f STORE result");
     assert_eq!(client.command("LRANGE result 0 -1"), "");
-    let first = stopped(server);
-    let second = Server::start_in(first.dir.clone(), &args);
+    let second = Server::start_in(server.stop(), &args);
     assert_eq!(second.connect().command("LRANGE result 0 -1"), "");
 }
 
@@ -189,9 +169,8 @@ fn sort_with_an_expired_field_is_replayed_with_the_same_result() {
 #[test]
 fn file_is_loaded_although_its_commands_are_removed() {
     let args = ["--appendonly", "yes", "--rename-command", "SELECT", "", "--rename-command", "PEXPIREAT", ""];
-    let server = Server::start("removed", &args);
+    let mut server = Server::start("removed", &args);
     assert_eq!(server.connect().command("SET a 1"), "OK");
     server.connect().command("EXPIRE a 1000");
-    let first = stopped(server);
-    assert_eq!(Server::start_in(first.dir.clone(), &args).connect().command("GET a"), "1");
+    assert_eq!(Server::start_in(server.stop(), &args).connect().command("GET a"), "1");
 }

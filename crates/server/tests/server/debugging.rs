@@ -1,8 +1,11 @@
 //! Script debugging over a connection: the forked process, the other clients, and the resulting data.
 
-use super::{Client, Server};
 use std::sync::atomic::{AtomicBool, Ordering};
-use tanist_resp::encode_command;
+
+use tanist_admin::client::flat;
+use tanist_lab::wait_until;
+
+use super::{Server, Session};
 
 const CODE: &str = "local t = {1, {x = 'y'}}
 redis.call('set', KEYS[1], ARGV[1])
@@ -10,27 +13,13 @@ local v = redis.call('get', KEYS[1])
 return {v, #t}";
 
 /// Starts to debug a script. Returns the first output.
-fn start_session(client: &mut Client, mode: &str, code: &str) -> String {
+fn start_session(client: &mut Session, mode: &str, code: &str) -> String {
     assert_eq!(client.command(&format!("SCRIPT DEBUG {mode}")), "OK");
-    let mut command = Vec::new();
-    encode_command(&mut command, &[b"EVAL", code.as_bytes(), b"1", b"key", b"value"]);
-    client.send(&command);
-    client.read_text()
-}
-
-/// Number of child processes of the server.
-fn count_children(server: &Server) -> usize {
-    let pid = server.child.id();
-    let tasks = std::fs::read_dir(format!("/proc/{pid}/task")).unwrap();
-    let of_task = |task: std::fs::DirEntry| {
-        let numbers = std::fs::read_to_string(task.path().join("children")).unwrap_or_default();
-        numbers.split_whitespace().count()
-    };
-    tasks.filter_map(Result::ok).map(of_task).sum()
+    flat(&client.call(&[b"EVAL", code.as_bytes(), b"1", b"key", b"value"]))
 }
 
 /// Runs a session that uses most debugger commands.
-fn run_session(client: &mut Client, mode: &str) {
+fn run_session(client: &mut Session, mode: &str) {
     let first = start_session(client, mode, CODE);
     assert_eq!(first, "* Stopped at 1, stop reason = step over -> 1   local t = {1, {x = 'y'}}");
     for (command, reply) in [
@@ -57,14 +46,14 @@ fn run_session(client: &mut Client, mode: &str) {
         assert_eq!(client.command(command), reply, "{command}");
     }
     assert_eq!(client.command("c"), "<endsession>");
-    assert_eq!(client.read_text(), "value! ");
+    assert_eq!(client.read_text(), "value! 2");
     assert_eq!(client.read_to_end(), "", "the connection ends with the session");
 }
 
 #[test]
 fn forked_session_changes_no_data_and_blocks_no_client() {
     let mut server = Server::start("debug-forked", &["--save", "", "--io-threads", "2"]);
-    let mut others: Vec<Client> = (0..4).map(|_| server.connect()).collect();
+    let mut others: Vec<Session> = (0..4).map(|_| server.connect()).collect();
     others[0].command("SET key before");
     run_session(&mut server.connect(), "YES");
     assert_eq!(others[0].command("GET key"), "before");
@@ -74,7 +63,7 @@ fn forked_session_changes_no_data_and_blocks_no_client() {
     for other in &mut others {
         assert_eq!(other.command("GET key"), "before", "other clients are served during the session");
     }
-    assert_eq!(others[0].command("CLIENT KILL TYPE normal SKIPME yes"), "");
+    assert_eq!(others[0].command("CLIENT KILL TYPE normal SKIPME yes"), "3");
     for other in &mut others[1..] {
         assert_eq!(other.read_to_end(), "", "the forked process does not keep the connection open");
     }
@@ -84,12 +73,12 @@ fn forked_session_changes_no_data_and_blocks_no_client() {
     let mut debugging = server.connect();
     start_session(&mut debugging, "YES", CODE);
     drop(debugging);
-    server.wait_for_children(0);
+    wait_until("the forked processes have ended", || server.process.children().is_empty());
 
     let mut debugging = server.connect();
     start_session(&mut debugging, "YES", CODE);
-    assert_eq!(count_children(&server), 1);
-    assert_eq!(server.stop(), Some(0));
+    assert_eq!(server.process.children().len(), 1);
+    server.stop();
     assert_eq!(debugging.read_to_end(), "", "the session ends with the server");
 }
 
@@ -99,7 +88,7 @@ fn sync_session_changes_data_and_blocks_clients() {
     let mut other = server.connect();
     run_session(&mut server.connect(), "SYNC");
     assert_eq!(other.command("GET key"), "value!");
-    assert_eq!(count_children(&server), 0);
+    assert_eq!(server.process.children().len(), 0);
 
     let mut debugging = server.connect();
     start_session(&mut debugging, "SYNC", CODE);
@@ -153,16 +142,5 @@ fn sessions_start_while_other_threads_are_busy() {
         stop.store(true, Ordering::Relaxed);
         assert!(results.iter().all(Result::is_ok));
     });
-    server.wait_for_children(0);
-}
-
-impl Server {
-    /// Waits until the server has this many child processes.
-    fn wait_for_children(&self, count: usize) {
-        let began = std::time::Instant::now();
-        while count_children(self) != count {
-            assert!(began.elapsed() < super::TIMEOUT, "{} child processes", count_children(self));
-            std::thread::sleep(std::time::Duration::from_millis(5));
-        }
-    }
+    wait_until("the forked processes have ended", || server.process.children().is_empty());
 }

@@ -1,17 +1,13 @@
 //! Files that a server writes: their permissions, and directories that it cannot write.
 
-use super::{Server, TIMEOUT, path, stopped};
 use std::fs::{self, Permissions};
 use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::{MetadataExt, PermissionsExt, symlink};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
-/// Creates an empty directory. [`Server`] removes it.
-fn directory(name: &str) -> PathBuf {
-    let dir = std::env::temp_dir().join(format!("tanist-server-{name}-{}", std::process::id()));
-    fs::create_dir_all(&dir).unwrap();
-    dir
-}
+use tanist_lab::{Directory, ports, wait_until};
+
+use super::{Server, directory, path, program};
 
 fn mode(path: &Path) -> u32 {
     fs::metadata(path).unwrap().mode() & 0o777
@@ -31,7 +27,7 @@ fn rewritten_files_keep_their_permissions_and_links() {
             fs::set_permissions(dir.join(file), Permissions::from_mode(mode)).unwrap();
         }
     }
-    let server = Server::start_with(dir.clone(), &[path(&dir.join("my.conf"))], &[]);
+    let server = Server::start_with(program().arg(dir.join("my.conf")), dir.clone(), &[]);
     let mut c = server.connect();
     for command in ["CONFIG SET timeout 100", "CONFIG REWRITE", "ACL SETUSER bob >secret", "ACL SAVE", "SAVE"]
     {
@@ -50,8 +46,8 @@ fn rewritten_files_keep_their_permissions_and_links() {
 
 #[test]
 fn shutdown_during_bgsave_removes_the_partial_file() {
-    let mut server = Server::start_in(
-        directory("unfinished"),
+    let mut server = Server::start(
+        "unfinished",
         &["--save", "", "--enable-debug-command", "yes", "--rdb-key-save-delay", "100000"],
     );
     let mut c = server.connect();
@@ -62,11 +58,8 @@ fn shutdown_during_bgsave_removes_the_partial_file() {
         (c.command("DEBUG POPULATE 100000"), c.command("BGSAVE")),
         ("OK".into(), "Background saving started".into())
     );
-    let began = std::time::Instant::now();
-    while !has_partial_file(&server.dir) {
-        assert!(began.elapsed() < TIMEOUT, "the save creates no file");
-    }
-    assert_eq!(server.stop(), Some(0));
+    wait_until("the save creates a file", || has_partial_file(&server.dir));
+    server.stop();
     assert!(!has_partial_file(&server.dir));
 }
 
@@ -77,8 +70,8 @@ fn latin_1_configuration_is_used_and_rewritten() {
     let included = [path(&dir).as_bytes(), b"/more-\xe9.conf"].concat();
     fs::write(&file, [b"# caf\xe9\nrequirepass caf\xe9\ninclude ", &included[..], b"\n"].concat()).unwrap();
     fs::write(std::ffi::OsStr::from_bytes(&included), "timeout 77\n").unwrap();
-    for run in 0..2 {
-        let server = Server::start_with(dir.clone(), &[path(&file)], &[]);
+    for _ in 0..2 {
+        let mut server = Server::start_with(program().arg(&file), dir.clone(), &[]);
         let mut c = server.connect();
         assert!(c.call(&[b"AUTH", "café".as_bytes()]).as_error().is_some());
         assert!(c.call(&[b"AUTH", b"caf\xe9"]).is_ok());
@@ -89,16 +82,13 @@ fn latin_1_configuration_is_used_and_rewritten() {
         assert_eq!(c.command("CONFIG REWRITE"), "OK");
         let text = fs::read(&file).unwrap();
         assert!(text.starts_with(b"# caf\xe9\n"), "{}", String::from_utf8_lossy(&text));
-        if run == 0 {
-            drop(c);
-            std::mem::forget(stopped(server));
-        }
+        server.stop();
     }
 }
 
 /// Starts a server in a directory that not even root can write. Its other files are in `dir`.
-fn start_in_read_only_dir(dir: PathBuf, extra_args: &[&str]) -> (Server, u16) {
-    let port = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
+fn start_in_read_only_dir(dir: Directory, extra_args: &[&str]) -> (Server, u16) {
+    let port = ports::free_block(1).unwrap();
     let (log, port_text) = (dir.join("log"), port.to_string());
     let log = path(&log).to_owned();
     let mut args = vec!["--dir", "/sys", "--logfile", &log, "--save", "", "--bind", "127.0.0.1"];
@@ -114,11 +104,7 @@ fn replication_works_in_a_read_only_directory() {
     let (replica, _) = start_in_read_only_dir(directory("read-only-b"), &["--replicaof", &primary_at]);
     let (mut p, mut r) = (primary.connect(), replica.connect());
     assert_eq!(p.command("SET a 1"), "OK");
-    let began = std::time::Instant::now();
-    while r.command("GET a") != "1" {
-        assert!(began.elapsed() < TIMEOUT, "{}\n{}", primary.log(), replica.log());
-        std::thread::sleep(std::time::Duration::from_millis(10));
-    }
+    wait_until("the replica has the write", || r.command("GET a") == "1");
     let leader = "a".repeat(40);
     let promise = r.command(&format!("TANIST FENCE group 1 {leader} 0"));
     assert!(!promise.starts_with("ERR"), "{promise}");
@@ -134,14 +120,10 @@ fn replication_works_in_a_read_only_directory() {
 fn state_file_without_a_lock_is_not_changed() {
     let dir = directory("locked-out");
     let args = ["--save", "", "--replicaof", "127.0.0.1 1"];
-    let server = Server::start_in(dir.clone(), &args);
+    let mut server = Server::start_in(dir.clone(), &args);
     let state = dir.join("tanist-0.state");
-    let began = std::time::Instant::now();
-    while !state.exists() {
-        assert!(began.elapsed() < TIMEOUT, "a replica writes a state file");
-        std::thread::sleep(std::time::Duration::from_millis(5));
-    }
-    std::mem::forget(stopped(server));
+    wait_until("a replica writes a state file", || state.exists());
+    server.stop();
     let before = fs::read(&state).unwrap();
     fs::remove_file(dir.join("tanist-0.lock")).unwrap();
     symlink("/sys/tanist", dir.join("tanist-0.lock")).unwrap();
@@ -155,10 +137,8 @@ fn state_file_without_a_lock_is_not_changed() {
 
 #[test]
 fn debug_loadaof_keeps_the_data_if_there_is_no_file() {
-    let server = Server::start_in(
-        directory("no-log"),
-        &["--save", "", "--appendonly", "no", "--enable-debug-command", "yes"],
-    );
+    let server =
+        Server::start("no-log", &["--save", "", "--appendonly", "no", "--enable-debug-command", "yes"]);
     let mut c = server.connect();
     assert_eq!(c.command("SET key value"), "OK");
     let reply = c.command("DEBUG LOADAOF");
@@ -212,11 +192,7 @@ fn start_deletes_only_abandoned_temporary_files() {
     server.wait_for_log("temp-11.rdb (22 bytes)");
     for name in abandoned.iter().chain(&["temp-11.rdb"]) {
         // A process that another test is just starting may still have had the file open.
-        let began = std::time::Instant::now();
-        while exists(&server, name) {
-            assert!(began.elapsed() < TIMEOUT, "{name}: {}", server.log());
-            std::thread::yield_now();
-        }
+        wait_until(name, || !exists(&server, name));
     }
     for (name, _) in others {
         assert!(exists(&server, name), "{name}");
@@ -225,11 +201,8 @@ fn start_deletes_only_abandoned_temporary_files() {
 
 /// Stops a server, and starts another one with the same files and a new log.
 fn restart(mut server: Server, args: &[&str], meanwhile: impl FnOnce(&Path)) -> Server {
-    assert_eq!(server.stop(), Some(0));
-    let dir = std::mem::take(&mut server.dir);
-    fs::remove_file(dir.join("log")).unwrap();
-    meanwhile(&dir);
-    Server::start_in(dir, args)
+    meanwhile(&server.stop());
+    Server::start_in(server.dir, args)
 }
 
 /// Waits until new files get a later time than the existing ones: the kernel's clock for files is coarse.
@@ -241,7 +214,7 @@ fn await_later_time() {
 fn earlier_snapshot_that_was_copied_back_is_kept_and_named_in_the_log() {
     const LOG: [&str; 4] = ["--appendonly", "yes", "--save", "3600 1"];
     const KEPT: &str = "dump.rdb.not-loaded-1";
-    let mut server = Server::start_in(directory("newer"), &LOG);
+    let mut server = Server::start("newer", &LOG);
     let mut c = server.connect();
     assert_eq!([c.command("SET k saved"), c.command("SAVE")], ["OK"; 2]);
     let backup = fs::read(server.dir.join("dump.rdb")).unwrap();
@@ -275,7 +248,7 @@ fn earlier_snapshot_that_was_copied_back_is_kept_and_named_in_the_log() {
 
 #[test]
 fn snapshot_of_a_run_without_the_append_only_file_is_kept() {
-    let server = Server::start_in(directory("run-without"), &["--appendonly", "yes"]);
+    let server = Server::start("run-without", &["--appendonly", "yes"]);
     let server = restart(server, &[], |_| await_later_time());
     assert_eq!(server.connect().command("SET k v"), "OK");
     let server = restart(server, &["--appendonly", "yes"], |_| {});
@@ -294,7 +267,7 @@ fn snapshot_of_another_history_is_kept_once_whatever_its_times() {
     const LOG: [&str; 4] = ["--appendonly", "yes", "--save", ""];
     // Both logs have the same length.
     let [other, server] = ["other-history", "own-history"].map(|name| {
-        let server = Server::start_in(directory(name), &LOG);
+        let server = Server::start(name, &LOG);
         let mut c = server.connect();
         assert_eq!([c.command(&format!("SET k {}", &name[..2])), c.command("SAVE")], ["OK"; 2]);
         server
@@ -320,7 +293,7 @@ fn own_snapshots_are_not_kept_at_restarts() {
     const SAVING: [&str; 4] = ["--appendonly", "yes", "--save", "3600 1"];
     const UNSAVED: [&str; 4] = ["--appendonly", "yes", "--save", ""];
     // The first snapshot has no replication id, like that of another server, and becomes the base file.
-    let mut server = Server::start_in(directory("own-snapshots"), &["--save", "3600 1"]);
+    let mut server = Server::start("own-snapshots", &["--save", "3600 1"]);
     assert_eq!(server.connect().command("SET k v"), "OK");
     let runs = [(UNSAVED, "PING"), (SAVING, "PING"), (SAVING, "PING"), (SAVING, "INCR n"), (SAVING, "PING")];
     for (run, (args, command)) in runs.into_iter().chain([(UNSAVED, "INCR n"); 3]).enumerate() {

@@ -1,14 +1,13 @@
 //! The port for metrics.
 
-use super::Server;
 use std::io::{Read, Write};
-use std::net::{TcpListener, TcpStream};
+use std::net::TcpStream;
+
+use super::Server;
 
 #[test]
 fn metrics_are_served_without_a_password() {
-    let free = TcpListener::bind("127.0.0.1:0").unwrap();
-    let port = free.local_addr().unwrap().port();
-    drop(free);
+    let port = tanist_lab::ports::free_block(1).unwrap();
     let options = ["--metrics-port", &port.to_string(), "--requirepass", "secret", "--bind", "127.0.0.1"];
     let _server = Server::start("metrics", &options);
     let ask = |path: &str| {

@@ -1,33 +1,32 @@
 //! A group whose members are started as in containers.
 
 use std::fs;
-use std::net::{SocketAddr, TcpListener};
 use std::path::PathBuf;
-use std::process::{Child, Command, Output, Stdio};
-use std::time::{Duration, Instant};
+use std::process::{Command, Output, Stdio};
+use std::time::Duration;
 
-use tanist_admin::client::{Client, text};
+use tanist_admin::client::{self, Client};
+use tanist_lab::process::Process;
+use tanist_lab::{Directory, ports, wait_until};
 
-/// Upper bound for each wait; only reached if a test fails.
-pub(crate) const TIMEOUT: Duration = Duration::from_secs(60);
+use crate::support::{command, directory};
+
 pub(crate) const PASSWORD: &str = "a \"b";
 
 pub(crate) struct Group {
-    pub(crate) dir: PathBuf,
     /// Ports of three nodes, three sentinels and the proxy.
     pub(crate) ports: Vec<u16>,
-    members: Vec<Child>,
+    members: Vec<Process>,
     /// Environment variables of all members and commands.
     variables: Vec<(&'static str, String)>,
+    pub(crate) dir: Directory,
 }
 
 impl Group {
     /// Prepares a group without starting it.
     pub(crate) fn new(name: &str) -> Group {
-        let dir = std::env::temp_dir().join(format!("tanist-containers-{name}-{}", std::process::id()));
-        let reserved: Vec<TcpListener> = (0..7).map(|_| TcpListener::bind("127.0.0.1:0").unwrap()).collect();
-        let ports = reserved.iter().map(|l| l.local_addr().unwrap().port()).collect();
-        fs::create_dir_all(&dir).unwrap();
+        let (dir, first) = (directory(name), ports::free_block(7).unwrap());
+        let ports = (first..first + 7).collect();
         let variables =
             vec![("TANIST_HOST", "127.0.0.1".to_owned()), ("TANIST_SENTINEL_PASSWORD", "s".to_owned())];
         Group { dir, ports, members: Vec::new(), variables }
@@ -58,7 +57,7 @@ impl Group {
     }
 
     pub(crate) fn command(&self, args: &[&str]) -> Command {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_tanist"));
+        let mut command = command();
         command.args(args).stdout(Stdio::null()).stderr(Stdio::null()).envs(self.variables.iter().cloned());
         command
     }
@@ -67,7 +66,7 @@ impl Group {
         self.dir.join(member.to_string())
     }
 
-    fn run(&self, member: usize) -> Child {
+    fn run(&self, member: usize) -> Process {
         let dir = self.member_dir(member);
         fs::create_dir_all(&dir).unwrap();
         let port = self.ports[member].to_string();
@@ -78,14 +77,14 @@ impl Group {
             }
             _ => &["proxy", "--bind", "127.0.0.1", "--port", &port],
         };
-        self.command(args).current_dir(dir).spawn().unwrap()
+        Process::spawn(self.command(args).current_dir(dir)).unwrap()
     }
 
     pub(crate) fn call(&self, member: usize, args: &[&str]) -> Option<String> {
-        let address = SocketAddr::from(([127, 0, 0, 1], self.ports[member]));
+        let address = ports::local(self.ports[member]);
         let password = if (3..6).contains(&member) { "s" } else { PASSWORD };
         let mut client = Client::login(address, Duration::from_secs(5), Some(password)).ok()?;
-        client.call(args).ok().as_ref().and_then(text)
+        client.call(args).ok().as_ref().and_then(client::text)
     }
 
     fn health(&self, member: usize, option: &[&str]) -> Output {
@@ -94,19 +93,11 @@ impl Group {
         self.command(&args).stderr(Stdio::piped()).output().unwrap()
     }
 
-    pub(crate) fn wait(&self, what: &str, condition: impl Fn(&Group) -> bool) {
-        let began = Instant::now();
-        while !condition(self) {
-            assert!(began.elapsed() < TIMEOUT, "{what}; the logs are in {}", self.dir.display());
-            std::thread::sleep(Duration::from_millis(50));
-        }
-    }
-
     pub(crate) fn wait_until_ready(&self) {
-        self.wait("not all members are ready", |group| {
+        wait_until("all members are ready", || {
             (0..6).all(|member| {
-                group.health(member, if member < 3 { &["--ready"] } else { &[] }).status.success()
-            }) && group.call(3, &["SENTINEL", "CKQUORUM", "mymaster"]).is_some_and(|r| r.starts_with("OK 3"))
+                self.health(member, if member < 3 { &["--ready"] } else { &[] }).status.success()
+            }) && self.call(3, &["SENTINEL", "CKQUORUM", "mymaster"]).is_some_and(|r| r.starts_with("OK 3"))
         });
     }
 
@@ -116,23 +107,11 @@ impl Group {
     }
 }
 
-impl Drop for Group {
-    fn drop(&mut self) {
-        for member in &mut self.members {
-            let _ = member.kill();
-            let _ = member.wait();
-        }
-        if !std::thread::panicking() {
-            let _ = fs::remove_dir_all(&self.dir);
-        }
-    }
-}
-
 /// Moves the primary, loses a disk, and restarts all members.
 pub(crate) fn check_restarts(mut group: Group) {
     group.wait_until_ready();
     assert_eq!([0, 1, 2].map(|member| group.role(member)), ["master", "slave", "slave"]);
-    group.wait("the proxy reaches no primary", |group| {
+    wait_until("the proxy reaches the primary", || {
         group.call(6, &["SET", "k", "1"]).as_deref() == Some("OK")
     });
 
@@ -140,33 +119,29 @@ pub(crate) fn check_restarts(mut group: Group) {
     let port = group.ports[0].to_string();
     assert!(group.command(&["step-down", "--port", &port]).status().unwrap().success());
     assert_eq!(group.role(0), "slave");
-    group.wait("the proxy does not follow", |group| {
-        group.call(6, &["SET", "k", "2"]).as_deref() == Some("OK")
-    });
+    wait_until("the proxy follows", || group.call(6, &["SET", "k", "2"]).as_deref() == Some("OK"));
 
     // The first node of the list returns without data while another one is the primary.
-    group.members[0].kill().unwrap();
-    group.members[0].wait().unwrap();
+    group.members[0].kill();
     let output = group.health(0, &[]);
     assert!(!output.status.success() && !output.stderr.is_empty());
     let dir = group.member_dir(0);
     assert!(dir.join(format!("tanist-{port}.state")).exists());
     fs::remove_dir_all(&dir).unwrap();
     group.members[0] = group.run(0);
-    group.wait("the node has no data", |group| {
+    wait_until("the node has the data", || {
         assert_ne!(group.role(0), "master", "it must not accept writes");
         group.call(0, &["GET", "k"]).as_deref() == Some("2")
     });
 
     for member in 0..6 {
-        group.members[member].kill().unwrap();
-        group.members[member].wait().unwrap();
+        group.members[member].kill();
     }
     for member in 0..6 {
         group.members[member] = group.run(member);
     }
     group.wait_until_ready();
-    group.wait("no primary after a restart of all", |group| {
+    wait_until("a primary after a restart of all", || {
         group.call(6, &["INCR", "k"]).is_some_and(|reply| reply.parse::<u32>().is_ok())
     });
 }

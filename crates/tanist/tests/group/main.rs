@@ -4,15 +4,19 @@ mod edits;
 mod held_output;
 mod restarts;
 mod restore;
+#[path = "../support/mod.rs"]
+mod support;
 
-use std::fs::{self, File};
-use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Output};
-use std::time::Duration;
+use std::fs;
+use std::path::PathBuf;
 
 use tanist_admin::client::{self, Client};
-use tanist_lab::ports;
-use tanist_lab::process::{Identity, Signal};
+use tanist_lab::group::{GroupSpec, LocalGroup};
+use tanist_lab::process::{Program, Signal};
+use tanist_lab::{Directory, TIMEOUT, ports};
+use tanist_topology::{Directives, Kind, Topology};
+
+use support::{command as tanist, text};
 
 const PASSWORD: &str = "secret";
 const GROUP: &str = "orders";
@@ -20,38 +24,34 @@ const GROUP: &str = "orders";
 const NEW_HOST: usize = 3;
 const SENTINELS: [usize; 3] = [4, 5, 6];
 
-fn tanist() -> Command {
-    Command::new(env!("CARGO_BIN_EXE_tanist"))
-}
-
-fn text(output: &Output) -> String {
-    String::from_utf8_lossy(&output.stdout).into_owned() + &String::from_utf8_lossy(&output.stderr)
-}
-
-/// The processes of one test, each with a directory. Ends them when dropped.
+/// The members of one test, which starts each of them by itself. Kills them when dropped.
 struct Group {
-    dir: PathBuf,
-    first_port: u16,
+    members: LocalGroup,
+    dir: Directory,
     /// The configuration of all nodes.
     directives: String,
-    processes: [Option<Child>; 7],
 }
 
 impl Group {
     /// Starts a primary and its replicas, and waits until they are in sync.
     fn new(name: &str, nodes: usize, directives: &str) -> Group {
-        let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("group-{name}-{}", std::process::id()));
-        let _ = fs::remove_dir_all(&dir);
+        let (dir, port) = (support::directory(name), ports::free_block(7).unwrap());
         let directives = format!(
             "requirepass {PASSWORD}\nmasterauth {PASSWORD}\nrepl-diskless-sync-delay 0\n{directives}\n"
         );
-        let first_port = ports::free_block(7).unwrap();
-        let mut group = Group { dir, first_port, directives, processes: Default::default() };
-        for i in 0..nodes {
-            let primary = if i > 0 { format!("replicaof 127.0.0.1 {first_port}") } else { String::new() };
-            group.configure(i, &format!("{}{primary}", group.directives));
-            group.start(i);
-        }
+        let mut topology = Topology::local(GROUP, (4, port), (3, port + 4)).unwrap();
+        topology.directives =
+            Directives::of_options(&Vec::from_iter(directives.lines().map(Into::into)), &[], Some(2000));
+        // Commands that read a node's configuration run in other directories.
+        let own_dir = |i| (Kind::Node, i, format!("dir {:?}", dir.join(format!("node-{i}"))));
+        topology.directives.member.extend((1..=4).map(own_dir));
+        let [server, sentinel] = ["tanist-server", "tanist-sentinel"].map(|name| {
+            std::os::unix::fs::symlink(support::PROGRAM, dir.join(name)).unwrap();
+            Program::Path(dir.join(name))
+        });
+        let spec = GroupSpec { server, sentinel, ..GroupSpec::new(dir.to_path_buf(), topology) };
+        let mut group = Group { members: LocalGroup::create(&spec).unwrap(), dir, directives };
+        (0..nodes).for_each(|i| group.start(i));
         if group.commits_by_quorum() {
             assert_eq!(group.call(0, "CONFIG SET quorum-commit yes"), "OK");
         }
@@ -64,14 +64,15 @@ impl Group {
     }
 
     fn port(&self, i: usize) -> u16 {
-        self.first_port + i as u16
+        self.members.layout.members[i].port
     }
 
     /// Returns the path of a member's file.
     fn file(&self, i: usize, name: &str) -> PathBuf {
-        self.dir.join(i.to_string()).join(name)
+        self.members.layout.member_dir(&self.members.layout.members[i]).join(name)
     }
 
+    /// Replaces the configuration of a node.
     fn configure(&self, i: usize, lines: &str) {
         let dir = self.file(i, "");
         fs::create_dir_all(&dir).unwrap();
@@ -80,11 +81,7 @@ impl Group {
     }
 
     fn spawn(&mut self, i: usize) {
-        let log = File::options().create(true).append(true).open(self.file(i, "log")).unwrap();
-        let mut command = tanist();
-        command.arg(if SENTINELS.contains(&i) { "sentinel" } else { "server" });
-        command.arg(self.file(i, "tanist.conf")).stdout(log.try_clone().unwrap()).stderr(log);
-        self.processes[i] = Some(command.spawn().unwrap());
+        self.members.start_member(i).unwrap();
     }
 
     /// Starts a member, and waits until it has loaded its data.
@@ -98,12 +95,12 @@ impl Group {
 
     fn stop(&mut self, i: usize) {
         self.signal(i, Signal::TERM);
-        assert!(self.processes[i].take().unwrap().wait().unwrap().success());
+        assert!(self.members.wait_member(i).unwrap().success());
     }
 
     fn kill(&mut self, i: usize) {
         self.signal(i, Signal::KILL);
-        self.processes[i].take().unwrap().wait().unwrap();
+        self.members.wait_member(i).unwrap();
     }
 
     fn await_log(&self, i: usize, part: &str) {
@@ -112,45 +109,31 @@ impl Group {
 
     /// Starts the sentinels, and waits until they know all members.
     fn start_sentinels(&mut self) {
-        for i in SENTINELS {
-            let lines = format!(
-                "sentinel monitor {GROUP} 127.0.0.1 {} 2\nsentinel auth-pass {GROUP} {PASSWORD}\n\
-                 sentinel down-after-milliseconds {GROUP} 2000",
-                self.first_port
-            );
-            self.configure(i, &lines);
-            self.start(i);
-        }
+        SENTINELS.into_iter().for_each(|i| self.start(i));
         self.await_election(0);
     }
 
     fn connect(&self, i: usize) -> Client {
-        Client::login(ports::local(self.port(i)), Duration::from_secs(60), Some(PASSWORD)).unwrap()
+        Client::login(ports::local(self.port(i)), TIMEOUT, Some(PASSWORD)).unwrap()
     }
 
     fn signal(&self, i: usize, signal: Signal) {
-        let process = self.processes[i].as_ref().unwrap();
-        assert!(Identity::of(process.id() as i32).unwrap().signal(signal));
+        assert!(self.members.layout.members[i].process.unwrap().signal(signal));
     }
 
     /// Sends a command. Returns the reply as text, or the error.
     fn call(&self, i: usize, line: &str) -> String {
         let words: Vec<&str> = line.split(' ').collect();
-        let client = Client::login(ports::local(self.port(i)), Duration::from_secs(60), Some(PASSWORD));
+        let client = Client::login(ports::local(self.port(i)), TIMEOUT, Some(PASSWORD));
         match client.and_then(|mut client| client.call(&words)) {
             Ok(reply) => client::text(&reply).unwrap_or_else(|| format!("{reply:?}")),
             Err(error) => error.to_string(),
         }
     }
 
-    fn wait_until(&self, what: &str, mut condition: impl FnMut() -> bool) {
-        for _ in 0..1200 {
-            if condition() {
-                return;
-            }
-            std::thread::sleep(Duration::from_millis(50));
-        }
-        panic!("never: {what}; the logs are in {}", self.dir.display());
+    #[track_caller]
+    fn wait_until(&self, what: &str, condition: impl FnMut() -> bool) {
+        tanist_lab::wait_until(what, condition);
     }
 
     /// Waits until `i` is the primary of that many nodes, all of which are members if the group uses quorum commit.
@@ -190,12 +173,6 @@ impl Group {
 
 impl Drop for Group {
     fn drop(&mut self) {
-        for process in self.processes.iter_mut().flatten() {
-            let _ = process.kill();
-            let _ = process.wait();
-        }
-        if !std::thread::panicking() {
-            let _ = fs::remove_dir_all(&self.dir);
-        }
+        self.members.kill();
     }
 }

@@ -79,7 +79,6 @@ fn node_finds_its_state_after_its_port_was_changed() {
     assert_eq!(group.call(1, &format!("CONFIG SET port {port}")), "OK");
     assert_eq!(group.call(2, "CONFIG REWRITE"), "OK");
     group.stop(1);
-    fs::create_dir(group.file(2, "")).unwrap();
     fs::copy(group.file(1, "tanist.conf"), group.file(2, "tanist.conf")).unwrap();
     group.start(2);
     assert_eq!(id(&group, 2), before);

@@ -208,6 +208,7 @@ fn mistakes_change_nothing() {
     refuses(&group, 0, Some(&damaged), "no complete snapshot");
     refuses(&group, 0, Some(Path::new("missing.rdb")), "cannot open missing.rdb");
     refuses(&group, 0, Some(&group.file(0, "appendonlydir")), "name no backup");
+    fs::remove_file(group.file(1, "tanist.conf")).unwrap();
     refuses(&group, 1, Some(&backup), "cannot read");
     group.configure(1, "");
     refuses(&group, 1, None, "has no data files");

@@ -1,42 +1,45 @@
 //! One server continues with the append-only file of another.
 
-use crate::client::Failure;
-use crate::server::{Kind, Server, eventually};
+use anyhow::{Result, anyhow};
+use tanist_lab::{Server, TIMEOUT};
+
+use crate::server::{Kind, eventually, start};
 
 const ON: &[&str] = &["--appendonly", "yes", "--enable-debug-command", "yes"];
 
 /// `first` writes, is killed and replaced by `second` in the same directory, which is replaced by `first` again.
-pub(super) fn taken_over(first: &Kind, second: &Kind) -> Result<(), Failure> {
+pub(super) fn taken_over(first: &Kind, second: &Kind) -> Result<()> {
     // Redis 7.0 cannot read the snapshots of later versions, but their commands.
     let is_old = [first, second].into_iter().any(|kind| kind.version().starts_with("7.0."));
     let commands: &[&str] = if is_old { &["--aof-use-rdb-preamble", "no"] } else { &[] };
-    let mut server = Server::start(first, &[ON, commands].concat())?;
+    let mut server = start(first, &[ON, commands].concat())?;
     for round in 0..3 {
         write(&server, round)?;
         if round == 1 {
             rewrite(&server)?;
             write(&server, 10)?;
         }
-        let before = server.must("DEBUG DIGEST")?;
-        server.kind = if round % 2 == 0 { second.clone() } else { first.clone() };
-        server.restart()?;
+        let before = server.request("DEBUG DIGEST")?;
+        let next = if round % 2 == 0 { second } else { first };
+        server.replace_program(&next.program);
+        server.restart(TIMEOUT)?;
         // A key that expired meanwhile may still have to be removed.
-        eventually(&format!("{} has the same data", server.kind.name), || {
-            Ok(server.must("DEBUG DIGEST")? == before)
+        eventually(&format!("{} has the same data", next.name), || {
+            Ok(server.request("DEBUG DIGEST")? == before)
         })
-        .map_err(|e| format!("round {round}: {e}\n    {}", server.last_log()))?;
+        .map_err(|e| anyhow!("round {round}: {e:#}\n{}", server.process.log_tail()))?;
     }
     Ok(())
 }
 
-fn rewrite(server: &Server) -> Result<(), Failure> {
-    server.must("BGREWRITEAOF")?;
+fn rewrite(server: &Server) -> Result<()> {
+    server.request("BGREWRITEAOF")?;
     eventually("the rewrite ends", || Ok(server.info("persistence", "aof_rewrite_in_progress")? == "0"))
 }
 
 /// Changes keys of every type in several databases.
-fn write(server: &Server, round: u32) -> Result<(), Failure> {
-    let mut client = server.client()?;
+fn write(server: &Server, round: u32) -> Result<()> {
+    let mut client = server.connect()?;
     for line in [
         "SELECT 2",
         "INCR counter",
@@ -57,12 +60,12 @@ fn write(server: &Server, round: u32) -> Result<(), Failure> {
         "SETRANGE binary 5 x",
         "DEL text",
     ] {
-        client.must(line)?;
+        client.request_line(line)?;
     }
-    client.must(&format!("SET round:{round} 1"))?;
+    client.request_line(&format!("SET round:{round} 1"))?;
     // A sync takes place meanwhile; the process is killed afterwards.
     std::thread::sleep(std::time::Duration::from_millis(50));
     // Reading removes the expired key, which the digest would still contain.
-    client.must("EXISTS gone")?;
+    client.request_line("EXISTS gone")?;
     Ok(())
 }

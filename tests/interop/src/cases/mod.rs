@@ -9,11 +9,13 @@ mod tls;
 mod tools;
 mod types;
 
-use crate::client::Failure;
-use crate::server::{Kind, Server};
+use anyhow::Result;
+use tanist_lab::Server;
+
+use crate::server::{Kind, start};
 
 /// A test case: gets both programs and returns what failed.
-type Case = fn(&Kind, &Kind) -> Result<(), Failure>;
+type Case = fn(&Kind, &Kind) -> Result<()>;
 
 /// All test cases by name.
 pub(crate) const ALL: &[(&str, Case)] = &[
@@ -70,14 +72,9 @@ pub(crate) const ALL: &[(&str, Case)] = &[
 ];
 
 /// Starts a primary and its replica.
-fn pair(primary: &Kind, replica: &Kind) -> Result<(Server, Server), Failure> {
-    let primary = Server::start(primary, &[])?;
-    let replica = Server::start(replica, &[])?;
+fn pair(primary: &Kind, replica: &Kind) -> Result<(Server, Server)> {
+    let primary = start(primary, &[])?;
+    let replica = start(replica, &[])?;
     replica.follow(&primary)?;
     Ok((primary, replica))
-}
-
-/// Fails with `what` unless the condition holds.
-fn check(condition: bool, what: impl Into<String>) -> Result<(), Failure> {
-    if condition { Ok(()) } else { Err(what.into()) }
 }

@@ -1,11 +1,13 @@
 //! All types at once: many clients send random writes, and both nodes must end with the same digest.
 
-use super::check;
-use crate::client::{Client, Failure};
-use crate::server::{Kind, Server, eventually};
 use std::thread;
-use tanist_resp::{Value, encode_command};
+
+use anyhow::{Result, anyhow, ensure};
+use tanist_admin::client::{Client, Value};
+use tanist_lab::{Server, TIMEOUT};
 use tanist_types::Rng;
+
+use crate::server::{Kind, eventually, start};
 
 /// Number of concurrent clients, and of commands that each sends before and after the replica attaches.
 const CLIENTS: u64 = 4;
@@ -152,17 +154,16 @@ fn command(rng: &mut Rng) -> Vec<String> {
 }
 
 /// Sends random commands, some in transactions. Returns how many succeeded.
-fn write(port: u16, seed: u64) -> Result<usize, Failure> {
-    let mut client = Client::connect(port)?;
+fn write(port: u16, seed: u64) -> Result<usize> {
+    let mut client = Client::connect(tanist_lab::ports::local(port), TIMEOUT)?;
     let mut rng = Rng::from_seed(seed);
     let mut succeeded = 0;
     for _ in 0..COMMANDS / 50 {
-        let mut bytes = Vec::new();
         let mut replies = 0;
         for at in 0..50 {
             let mut send = |words: &[&str]| {
                 let words: Vec<&[u8]> = words.iter().map(|word| word.as_bytes()).collect();
-                encode_command(&mut bytes, &words);
+                client.queue(&words);
                 replies += 1;
             };
             if at % 10 == 0 {
@@ -174,17 +175,17 @@ fn write(port: u16, seed: u64) -> Result<usize, Failure> {
                 send(&["EXEC"]);
             }
         }
-        client.send(&bytes)?;
+        client.flush()?;
         for _ in 0..replies {
-            succeeded += usize::from(!matches!(client.reply()?, Value::Error(_)));
+            succeeded += usize::from(!matches!(client.read()?, Value::Error(_)));
         }
     }
     Ok(succeeded)
 }
 
 /// Blocks for list elements, so that some writes serve a blocked client.
-fn wait_for_elements(port: u16, times: usize) -> Result<usize, Failure> {
-    let mut client = Client::connect(port)?;
+fn wait_for_elements(port: u16, times: usize) -> Result<usize> {
+    let mut client = Client::connect(tanist_lab::ports::local(port), TIMEOUT)?;
     for at in 0..times {
         let line = match at % 3 {
             0 => "BLPOP list:1 list:2 0.05",
@@ -192,99 +193,104 @@ fn wait_for_elements(port: u16, times: usize) -> Result<usize, Failure> {
             _ => "BRPOP list:5 0.05",
         };
         // Keys of another type cause errors; ignore them.
-        client.say(line)?;
+        client.call_line(line)?;
     }
     Ok(0)
 }
 
 /// Runs all clients at once.
-fn stress(primary: &Server, round: u64) -> Result<(), Failure> {
-    let port = primary.port;
+fn stress(primary: &Server, round: u64) -> Result<()> {
+    let port = primary.addr.port();
     let writers: Vec<_> =
         (0..CLIENTS).map(|client| thread::spawn(move || write(port, round * 1000 + client))).collect();
     let waiter = thread::spawn(move || wait_for_elements(port, 60));
     let mut succeeded = 0;
     for writer in writers {
-        succeeded += writer.join().map_err(|_| "a client failed".to_owned())??;
+        succeeded += writer.join().map_err(|_| anyhow!("a client failed"))??;
     }
-    waiter.join().map_err(|_| "a client failed".to_owned())??;
+    waiter.join().map_err(|_| anyhow!("a client failed"))??;
     // If fewer succeed, the test proves little.
     let min = CLIENTS as usize * COMMANDS / 2;
-    check(succeeded > min, format!("only {succeeded} commands succeeded"))
+    ensure!(succeeded > min, "only {succeeded} commands succeeded");
+    Ok(())
 }
 
-fn same_digest(primary: &Server, replica: &Server) -> Result<(), Failure> {
-    let digest = |server: &Server| server.must("DEBUG DIGEST");
+fn same_digest(primary: &Server, replica: &Server) -> Result<()> {
+    let digest = |server: &Server| server.request("DEBUG DIGEST");
     eventually("both have the same digest", || Ok(digest(primary)? == digest(replica)?)).map_err(|e| {
-        let differ = describe_differences(primary, replica).unwrap_or_else(|e| e);
-        format!("{e}\n    {differ}")
+        let differ = describe_differences(primary, replica).unwrap_or_else(|e| e.to_string());
+        anyhow!("{e:#}\n    {differ}")
     })
 }
 
 /// Lists the keys that differ, for the report.
-fn describe_differences(primary: &Server, replica: &Server) -> Result<String, Failure> {
-    let (mut a, mut b) = (primary.client()?, replica.client()?);
+fn describe_differences(primary: &Server, replica: &Server) -> Result<String> {
+    let (mut a, mut b) = (primary.connect()?, replica.connect()?);
     let mut out = Vec::new();
     for (kind, _) in FORMS {
         for at in 0..KEYS {
             let line = format!("DEBUG DIGEST-VALUE {kind}:{at}");
-            if a.say(&line)? != b.say(&line)? {
-                out.push(format!("{kind}:{at} ({})", a.say(&format!("OBJECT ENCODING {kind}:{at}"))?));
+            if a.call_line(&line)? != b.call_line(&line)? {
+                out.push(format!("{kind}:{at} ({})", a.call_line(&format!("OBJECT ENCODING {kind}:{at}"))?));
             }
         }
     }
-    Ok(format!("different: {}; keys: {} and {}", out.join(", "), a.say("DBSIZE")?, b.say("DBSIZE")?))
+    Ok(format!(
+        "different: {}; keys: {} and {}",
+        out.join(", "),
+        a.call_line("DBSIZE")?,
+        b.call_line("DBSIZE")?
+    ))
 }
 
-pub(crate) fn every_type(primary: &Kind, replica: &Kind) -> Result<(), Failure> {
+pub(crate) fn every_type(primary: &Kind, replica: &Kind) -> Result<()> {
     let debug = ["--enable-debug-command", "yes"];
-    let (primary, replica) = (Server::start(primary, &debug)?, Server::start(replica, &debug)?);
+    let (primary, replica) = (start(primary, &debug)?, start(replica, &debug)?);
     stress(&primary, 1)?;
     replica.follow(&primary)?;
     same_digest(&primary, &replica)?;
     stress(&primary, 2)?;
     same_digest(&primary, &replica)?;
     // Only the primary evicts; replicas apply its deletions.
-    primary.must("CONFIG SET maxmemory-policy allkeys-random")?;
-    let mut client = primary.client()?;
-    let field_value = |field: &str| -> Result<u64, Failure> {
+    primary.request("CONFIG SET maxmemory-policy allkeys-random")?;
+    let mut client = primary.connect()?;
+    let field_value = |field: &str| -> Result<u64> {
         let text = primary.info("memory", field)?;
-        text.parse().map_err(|_| format!("{field} is {text}"))
+        text.parse().map_err(|_| anyhow!("{field} is {text}"))
     };
     // Recently freed memory may still be counted, so lower the limit until keys are evicted.
     for round in 0..50 {
         let counted = field_value("used_memory")?.saturating_sub(field_value("mem_not_counted_for_evict")?);
-        primary.must(&format!("CONFIG SET maxmemory {}", counted.max(100_001) - 100_000))?;
+        primary.request(&format!("CONFIG SET maxmemory {}", counted.max(100_001) - 100_000))?;
         for at in 0..500 {
             // May fail with an out of memory error, which is not replicated.
-            client.say(&format!("SET more:{round}:{at} {}", "x".repeat(300)))?;
+            client.call_line(&format!("SET more:{round}:{at} {}", "x".repeat(300)))?;
         }
         if primary.info("stats", "evicted_keys")? != "0" {
             break;
         }
     }
-    check(primary.info("stats", "evicted_keys")? != "0", "nothing was evicted")?;
-    primary.must("CONFIG SET maxmemory 0")?;
+    ensure!(primary.info("stats", "evicted_keys")? != "0", "nothing was evicted");
+    primary.request("CONFIG SET maxmemory 0")?;
     same_digest(&primary, &replica)
 }
 
 /// Full resync of a hash with expiring fields. A replica that supports them gets the expiry; others delete
 /// the field when the primary does.
-pub(crate) fn expiring_fields(primary: &Kind, replica: &Kind) -> Result<(), Failure> {
-    let (primary, replica) = (Server::start(primary, &[])?, Server::start(replica, &[])?);
-    primary.must("HSET h stays 1 goes 2 later 3")?;
-    if primary.client()?.say("HPEXPIRE h 1000 FIELDS 1 goes")?.starts_with("-ERR unknown command") {
+pub(crate) fn expiring_fields(primary: &Kind, replica: &Kind) -> Result<()> {
+    let (primary, replica) = (start(primary, &[])?, start(replica, &[])?);
+    primary.request("HSET h stays 1 goes 2 later 3")?;
+    if primary.call("HPEXPIRE h 1000 FIELDS 1 goes")?.starts_with("ERR unknown command") {
         return Ok(());
     }
-    primary.must("HEXPIRE h 1000 FIELDS 1 later")?;
+    primary.request("HEXPIRE h 1000 FIELDS 1 later")?;
     replica.follow(&primary)?;
-    let is_valkey =
-        |server: &Server| Ok::<_, Failure>(server.must("INFO server")?.contains("valkey_version:9"));
-    let is_ours = |server: &Server| Ok::<_, Failure>(server.must("INFO server")?.contains("tanist_version:"));
+    let is_valkey = |server: &Server| anyhow::Ok(server.request("INFO server")?.contains("valkey_version:9"));
+    let is_ours = |server: &Server| anyhow::Ok(server.request("INFO server")?.contains("tanist_version:"));
     if is_valkey(&replica)? || is_ours(&replica)? {
         let left: i64 =
-            replica.must("HTTL h FIELDS 1 later")?.trim_matches(['[', ']', ':']).parse().unwrap_or(-9);
-        check((900..=1000).contains(&left), format!("the replica's field has {left} seconds left"))?;
+            replica.request("HTTL h FIELDS 1 later")?.trim_matches(['[', ']', ':']).parse().unwrap_or(-9);
+        ensure!((900..=1000).contains(&left), "the replica's field has {left} seconds left");
     }
-    eventually("the field is gone on the replica", || Ok(replica.must("HLEN h")?.ends_with('2')))
+    eventually("the field is gone on the replica", || Ok(replica.request("HLEN h")?.ends_with('2')))
 }

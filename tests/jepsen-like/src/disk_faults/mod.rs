@@ -15,7 +15,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result};
 use clap::Args;
 use tanist_admin::client::{Client, Value, text};
-use tanist_lab::{ports, unique};
+use tanist_lab::ports;
 
 use self::session::Session;
 use self::small_disk::SmallDisk;
@@ -102,7 +102,7 @@ impl DiskFaults {
     /// Runs the cases. Returns whether all expectations were met.
     pub(crate) fn run(&self) -> Result<bool> {
         let port = self.port.map_or_else(|| ports::free_block(1), Ok)?;
-        let dir = std::env::temp_dir().join(format!("tanist-disk-faults-{:08x}", unique()));
+        let dir = tempfile::TempDir::with_prefix("tanist-disk-faults-")?.keep();
         println!("seed {}, in {}", self.seed, dir.display());
         let mut all_met = true;
         for &policy in &self.policy {

@@ -9,13 +9,15 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
 use tanist_admin::client::Client;
+use tanist_lab::TIMEOUT;
+use tanist_lab::process::Process;
 use tanist_types::Rng;
 
 use super::small_disk::SmallDisk;
 use super::{DiskFaults, Outcome, PROBE};
 use crate::disk::Disk;
 use crate::restarts::{History, Load, Policy, check, directives, read};
-use crate::server::{Server, Setup, copy_dir};
+use crate::server::{Setup, copy_dir};
 
 /// Number of clients that write all the time.
 const CLIENTS: usize = 3;
@@ -29,7 +31,7 @@ pub(crate) struct Session {
     setup: Setup,
     /// The server's data directory, as this process sees it.
     data: PathBuf,
-    server: Server,
+    server: Process,
     disk: Option<Arc<Disk>>,
     load: Option<Load>,
     /// What each client has sent before, and the number of its next write.
@@ -67,9 +69,9 @@ impl Session {
             }
         };
         let mut server = setup.start(disk.as_ref())?;
-        server.wait_ready()?;
+        server.wait_ready(setup.addr(), TIMEOUT)?;
         let (start, mut rng) = (Instant::now(), Rng::from_seed(options.seed));
-        let load = Load::start(server.addr, start, &[1; CLIENTS], Duration::from_millis(2), &mut rng);
+        let load = Load::start(setup.addr(), start, &[1; CLIENTS], Duration::from_millis(2), &mut rng);
         let data = small_disk.map_or(data, |disk| disk.data.clone());
         let (load, histories, next) = (Some(load), vec![History::default(); CLIENTS], [1; CLIENTS]);
         Ok(Session { policy, setup, data, server, disk, load, histories, next, refused: 0, start, rng })
@@ -86,7 +88,7 @@ impl Session {
     }
 
     pub(crate) fn addr(&self) -> SocketAddr {
-        self.server.addr
+        self.setup.addr()
     }
 
     /// Sends `BGREWRITEAOF` and waits until the rewrite ends. Returns `aof_last_bgrewrite_status`.
@@ -102,7 +104,7 @@ impl Session {
     }
 
     pub(crate) fn connect(&mut self) -> Result<Client> {
-        Client::connect(self.server.addr, PATIENCE).map_err(|error| self.explain(error.into()))
+        Client::connect(self.setup.addr(), PATIENCE).map_err(|error| self.explain(error.into()))
     }
 
     /// Calls `poll` until it returns a value.
@@ -127,7 +129,7 @@ impl Session {
         sleep(Duration::from_millis(100));
         match self.server.ended() {
             Some(status) => {
-                error.context(format!("the server ended ({status}): {}", self.server.last_log_lines()))
+                error.context(format!("the server ended ({status}):\n{}", self.server.log_tail()))
             }
             None => error,
         }
@@ -143,7 +145,7 @@ impl Session {
         let ended = self.kill()?;
         self.start_and_check(ended, false, outcome)?;
         let pause = Duration::from_millis(2);
-        self.load = Some(Load::start(self.server.addr, self.start, &self.next, pause, &mut self.rng));
+        self.load = Some(Load::start(self.setup.addr(), self.start, &self.next, pause, &mut self.rng));
         Ok(())
     }
 
@@ -172,7 +174,7 @@ impl Session {
     fn start_and_check(&mut self, ended: Duration, power_loss: bool, outcome: &mut Outcome) -> Result<()> {
         copy_dir(&self.data, &self.setup.dir.join("data-before-start")).context("cannot copy the data")?;
         self.server = self.setup.start(self.disk.as_ref())?;
-        let mut link = self.server.wait_ready()?;
+        let mut link = self.server.wait_ready(self.setup.addr(), TIMEOUT)?;
         link.call(&["DEL", PROBE])?;
         let data = read(&mut link, &self.histories)?;
         let findings = check(&self.histories, &data, ended);

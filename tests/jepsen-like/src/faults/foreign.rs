@@ -1,17 +1,14 @@
 //! Another deployment whose group has the same name, at the address of one of our nodes.
 
-use std::fs::{self, File};
-use std::net::{Ipv4Addr, SocketAddr};
-use std::path::Path;
-use std::process::{Child, Command, Stdio};
-use std::thread::sleep;
-use std::time::{Duration, Instant};
+use std::fs;
+use std::net::SocketAddr;
 
-use anyhow::{Context, Result, bail, ensure};
-use tanist_admin::client::{Client, items, text};
+use anyhow::{Context, Result, ensure};
+use tanist_admin::client::{Client, Lookup, items, text};
 use tanist_lab::group::LocalGroup;
-use tanist_lab::process::Program;
-use tanist_topology::{Host, Kind};
+use tanist_lab::process::Process;
+use tanist_lab::within;
+use tanist_topology::{Configuration, Endpoint, Host, Kind};
 
 use super::RECOVERY_TIMEOUT;
 
@@ -21,7 +18,7 @@ const KEY: &str = "foreign";
 /// A primary, its replica and a sentinel on one host. They are killed when this is dropped, or when this process ends.
 #[derive(Debug)]
 pub(super) struct Deployment {
-    processes: Vec<Child>,
+    processes: Vec<Process>,
     primary: SocketAddr,
     sentinel: SocketAddr,
     group: String,
@@ -40,55 +37,42 @@ impl Deployment {
             sentinel: SocketAddr::new(ip.into(), last_port + 2),
             group: layout.name.clone(),
         };
-        let dir = layout.dir.join("foreign");
-        let node = "save \"\"\nprotected-mode no\nrepl-diskless-sync-delay 0";
-        let (port, replica) = (member.port, last_port + 1);
-        all.run(group, host, &dir.join("node-1"), Kind::Node, &format!("{}{node}\n", head(ip, port)))?;
-        let follow = format!("{}{node}\nreplicaof {ip} {port}\n", head(ip, replica));
-        all.run(group, host, &dir.join("node-2"), Kind::Node, &follow)?;
-        let mut client = all.wait_replica()?;
-        client.call(&["SET", KEY, "1"])?;
-        let monitor = format!(
-            "{}sentinel monitor {group} {ip} {port} 1\nsentinel down-after-milliseconds {group} 1000\n",
-            head(ip, all.sentinel.port()),
-            group = all.group
-        );
-        all.run(group, host, &dir.join("sentinel-1"), Kind::Sentinel, &monitor)?;
+        let primary = Endpoint::new(&ip.to_string(), member.port);
+        let config =
+            |kind, port| Configuration::new(kind, &layout.name).listen(ip, port).line("dir .").clone();
+        let node = |port| {
+            config(Kind::Node, port).line("save \"\"\nprotected-mode no\nrepl-diskless-sync-delay 0").clone()
+        };
+        all.run(group, host, "node-1", Kind::Node, &node(member.port))?;
+        all.run(group, host, "node-2", Kind::Node, node(last_port + 1).follow(&primary))?;
+        let connect = || Client::connect(all.primary, RECOVERY_TIMEOUT);
+        within(RECOVERY_TIMEOUT, "the other deployment has a replica", || {
+            Ok(connect()?.info("replication")?.text("slave0").contains("state=online"))
+        })?;
+        connect()?.call(&["SET", KEY, "1"])?;
+        let mut sentinel = config(Kind::Sentinel, all.sentinel.port());
+        sentinel.monitor(&primary, 1).set_for_group("down-after-milliseconds", "1000");
+        all.run(group, host, "sentinel-1", Kind::Sentinel, &sentinel)?;
         Ok(all)
     }
 
-    fn run(&mut self, group: &LocalGroup, host: Host, dir: &Path, kind: Kind, text: &str) -> Result<()> {
-        fs::create_dir_all(dir)?;
-        fs::write(dir.join("conf"), text)?;
-        let mut command = Command::new("setpriv");
-        command.args(["--pdeathsig", "KILL"]);
-        match group.layout.program(kind) {
-            Program::Path(path) => command.arg(path),
-            Program::Own => {
-                let role = if kind == Kind::Node { "server" } else { "sentinel" };
-                command.arg(std::env::current_exe()?).arg(role)
-            }
-        };
-        let log = File::create(dir.join("log"))?;
-        command.arg("conf").current_dir(dir).stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log);
+    fn run(
+        &mut self,
+        group: &LocalGroup,
+        host: Host,
+        name: &str,
+        kind: Kind,
+        config: &Configuration,
+    ) -> Result<()> {
+        let dir = group.layout.dir.join("foreign").join(name);
+        fs::create_dir_all(&dir)?;
+        fs::write(dir.join("conf"), config.file())?;
+        let wrapper = ["setpriv", "--pdeathsig", "KILL"].map(str::to_owned);
+        let mut command = group.layout.program(kind).command(kind, &wrapper)?;
+        command.arg("conf").current_dir(&dir);
         let links = group.links().context("another deployment needs hosts")?;
-        self.processes.push(links.on_host(host, || command.spawn())??);
+        self.processes.push(links.on_host(host, || Process::logged(&mut command, dir.join("log")))??);
         Ok(())
-    }
-
-    /// Waits until the replica has the primary's data. Returns a connection to the primary.
-    fn wait_replica(&self) -> Result<Client> {
-        let start = Instant::now();
-        while start.elapsed() < RECOVERY_TIMEOUT {
-            if let Ok(mut client) = Client::connect(self.primary, RECOVERY_TIMEOUT)
-                && let Ok(info) = client.info("replication")
-                && info.get("slave0").is_some_and(|replica| replica.contains("state=online"))
-            {
-                return Ok(client);
-            }
-            sleep(Duration::from_millis(20));
-        }
-        bail!("the other deployment does not start")
     }
 
     /// Fails if our group has changed the other one, or the other way round.
@@ -110,17 +94,4 @@ impl Deployment {
         ensure!(others == 0, "the sentinel of another deployment has found {others} of our sentinels");
         Ok(())
     }
-}
-
-impl Drop for Deployment {
-    fn drop(&mut self) {
-        for process in &mut self.processes {
-            let _ = process.kill();
-            let _ = process.wait();
-        }
-    }
-}
-
-fn head(ip: Ipv4Addr, port: u16) -> String {
-    format!("bind {ip}\nport {port}\ndir .\n")
 }

@@ -10,6 +10,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use tanist_lab::clients::checker::{Outcome, Tally};
+
 use super::writes::{Data, Effect, History, Key, ORDER, Write};
 
 /// Result of a check.
@@ -118,10 +120,14 @@ fn check_losses(histories: &[History], ended: Duration, findings: &mut Findings)
     let last_kept = pairs().flat_map(|(h, kept)| &h.writes[h.kept..*kept]).max_by_key(|w| w.sent);
     let acked_at = |w: &Write| w.acked;
     let first_lost = pairs().flat_map(|(h, kept)| &h.writes[*kept..]).filter_map(acked_at).min();
-    let lost = pairs().flat_map(|(h, kept)| &h.writes[*kept..]).filter(|w| w.acked.is_some()).count();
-    let acked = histories.iter().flat_map(|h| &h.writes[h.kept..]).filter(|w| w.acked.is_some()).count();
-    findings.acked = acked as u64;
-    findings.lost = lost as u64;
+    let mut tally = Tally::default();
+    for (history, kept) in pairs() {
+        for (i, write) in history.writes.iter().enumerate().skip(history.kept) {
+            tally
+                .count(write.acked.map_or(Outcome::Unknown, |_| Outcome::Acked), (i < *kept).then_some(true));
+        }
+    }
+    (findings.acked, findings.lost) = (tally.acked, tally.lost);
     findings.lost_time = first_lost.map_or(Duration::ZERO, |at| ended.saturating_sub(at));
     if let (Some(kept), Some(lost)) = (last_kept, first_lost)
         && lost < kept.sent

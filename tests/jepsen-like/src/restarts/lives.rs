@@ -8,6 +8,8 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use tanist_admin::client::{Client, Value};
+use tanist_lab::TIMEOUT;
+use tanist_lab::process::Process;
 use tanist_types::Rng;
 
 use super::checker::{Findings, check};
@@ -15,7 +17,7 @@ use super::load::{Load, Sent, write_once};
 use super::writes::History;
 use super::{Policy, Restarts, data};
 use crate::disk::Disk;
-use crate::server::{Server, Setup, copy_dir};
+use crate::server::{Setup, copy_dir};
 
 /// Restarts on one directory before the next one begins without data.
 const RESTARTS_PER_DIRECTORY: u32 = 20;
@@ -68,12 +70,12 @@ impl Lives<'_> {
         let mut histories = vec![History::default(); self.options.clients + 1];
         let mut next = vec![1; self.options.clients];
         let mut server = self.start_server(disk.as_ref())?;
-        server.wait_ready()?;
-        let once = write_once(server.addr, self.start, self.options.clients, KEYS_WRITTEN_ONCE);
+        server.wait_ready(self.setup.addr(), TIMEOUT)?;
+        let once = write_once(self.setup.addr(), self.start, self.options.clients, KEYS_WRITTEN_ONCE);
         histories[self.options.clients].extend(once.writes);
         for _ in 0..RESTARTS_PER_DIRECTORY {
             let ending = self.draw_ending();
-            let load = Load::start(server.addr, self.start, &next, self.options.pause(), &mut self.rng);
+            let load = Load::start(self.setup.addr(), self.start, &next, self.options.pause(), &mut self.rng);
             let (ended, during_rewrite) = self.end(&mut server, ending)?;
             let sent = load.finish();
             if let Some(error) = unexpected_error(&sent, ending) {
@@ -85,7 +87,7 @@ impl Lives<'_> {
             }
             drop(server);
             let mut restarted = self.restart(ending, disk.as_ref())?;
-            let mut link = match restarted.wait_ready() {
+            let mut link = match restarted.wait_ready(self.setup.addr(), TIMEOUT) {
                 Ok(link) => link,
                 Err(error) => return Ok(Some(format!("{error:#}"))),
             };
@@ -123,7 +125,7 @@ impl Lives<'_> {
     }
 
     /// Starts one of the programs.
-    fn start_server(&mut self, disk: Option<&Arc<Disk>>) -> Result<Server> {
+    fn start_server(&mut self, disk: Option<&Arc<Disk>>) -> Result<Process> {
         let programs = &self.options.server;
         let drawn = self.rng.below(programs.len() as u64) as usize;
         self.setup.program = programs.get(drawn).cloned();
@@ -140,8 +142,9 @@ impl Lives<'_> {
     }
 
     /// Lets the clients write for some time, and ends the server. Returns when, and whether a rewrite was running.
-    fn end(&mut self, server: &mut Server, ending: Ending) -> Result<(Duration, bool)> {
-        let mut link = Client::connect(server.addr, Duration::from_secs(20)).context("cannot connect")?;
+    fn end(&mut self, server: &mut Process, ending: Ending) -> Result<(Duration, bool)> {
+        let mut link =
+            Client::connect(self.setup.addr(), Duration::from_secs(20)).context("cannot connect")?;
         let (least, most) = self.options.load_time();
         let time = self.rng.between(least, most);
         // An earlier rewrite, so that a kill also finds several files.
@@ -155,8 +158,8 @@ impl Lives<'_> {
             let ended = self.start.elapsed();
             // The server closes the connection instead of replying.
             let _ = link.call(&["SHUTDOWN"]);
-            let status = server.wait_ended()?;
-            ensure!(status.success(), "SHUTDOWN ended with {status}: {}", server.last_log_lines());
+            let status = server.wait()?;
+            ensure!(status.success(), "SHUTDOWN ended with {status}: {}", server.log_tail());
             return Ok((ended, false));
         }
         if ending == Ending::Rewrite {
@@ -170,7 +173,7 @@ impl Lives<'_> {
     }
 
     /// Loses power if that is tested, keeps a copy of the data, and starts the server.
-    fn restart(&mut self, ending: Ending, disk: Option<&Arc<Disk>>) -> Result<Server> {
+    fn restart(&mut self, ending: Ending, disk: Option<&Arc<Disk>>) -> Result<Process> {
         let before = self.setup.dir.join("data-before-start");
         let mut kills = if ending == Ending::Start { 1 + self.rng.below(3) } else { 0 };
         loop {

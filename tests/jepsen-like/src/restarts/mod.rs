@@ -17,7 +17,7 @@ use std::{fmt, fs, thread};
 
 use anyhow::{Result, ensure};
 use clap::{Args, ValueEnum};
-use tanist_lab::{ports, unique};
+use tanist_lab::ports;
 use tanist_types::Rng;
 
 use self::checker::Findings;
@@ -137,7 +137,7 @@ impl Restarts {
         let port = self.port.map_or_else(|| ports::free_block(self.side_by_side), Ok)?;
         let dir = match &self.dir {
             Some(dir) => dir.clone(),
-            None => std::env::temp_dir().join(format!("tanist-restarts-{:08x}", unique())),
+            None => tempfile::TempDir::with_prefix("tanist-restarts-")?.keep(),
         };
         println!("seed {}, {} servers side by side in {}", self.seed, self.side_by_side, dir.display());
         let mut all_held = true;

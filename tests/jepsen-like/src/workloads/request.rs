@@ -4,6 +4,7 @@ use std::io;
 
 use histories::{Action, Outcome, Step};
 use tanist_admin::client::{Client, Value, items, text};
+use tanist_lab::clients::checker;
 
 /// Number of accounts, and what each has at first.
 pub(super) const ACCOUNTS: u64 = 5;
@@ -121,12 +122,9 @@ pub(super) fn transaction(client: &mut Client, commands: &[Vec<&str>]) -> io::Re
 
 /// Returns `None` for an error that shows that the command was not executed.
 pub(super) fn known(reply: Value) -> io::Result<Option<Value>> {
-    match reply {
-        Value::Error(error) if error.starts_with(b"UNCERTAIN") || error.starts_with(b"UNBLOCKED") => {
-            Err(io::Error::other("the outcome is not known"))
-        }
-        Value::Error(_) => Ok(None),
-        reply => Ok(Some(reply)),
+    match checker::Outcome::of(&reply) {
+        checker::Outcome::Unknown => Err(io::Error::other("the outcome is not known")),
+        outcome => Ok(outcome.is_acked().then_some(reply)),
     }
 }
 

@@ -1,19 +1,15 @@
 //! The longest wait of a GET while the server has much other work.
 
-use std::io::Write;
-use std::net::TcpStream;
 use std::thread::sleep;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use anyhow::{Result, bail};
-use tanist_resp::encode_command;
+use tanist_lab::Server;
 
-use super::load::{self, Runner, read_lines};
-use super::machine;
+use super::load::{self, Runner};
 use super::probe::{Probe, Prober, Worst};
-use super::server::Server;
 use super::steal_time::StealProbe;
-use super::{Contender, Sample, Setting};
+use super::{Contender, Sample, Setting, machine};
 
 /// How long the server is observed after a command.
 const OBSERVATION_TIME: Duration = Duration::from_secs(4);
@@ -25,9 +21,9 @@ pub(super) fn stalls(setting: &Setting, contender: &Contender) -> Result<Vec<Sam
         out.push(Sample { row: format!("stall-{row}"), value: worst.own.as_secs_f64() * 1e3 });
         out.push(Sample { row: format!("stall-{row}-seen"), value: worst.seen.as_secs_f64() * 1e3 });
     };
-    let server = Server::start(setting, contender, 0, &[])?;
-    let prober = Prober::start(server.addr, Probe::Get, StealProbe::start(server.pid())?)?;
-    machine::answers_alone(server.pid());
+    let server = setting.start(contender, 0, &[])?;
+    let prober = Prober::start(server.addr, Probe::Get, StealProbe::start(server.process.pid())?)?;
+    machine::answers_alone(server.process.pid());
     prober.take_worst();
     // The longest wait without other work.
     sleep(OBSERVATION_TIME);
@@ -35,14 +31,14 @@ pub(super) fn stalls(setting: &Setting, contender: &Contender) -> Result<Vec<Sam
     Runner::fill(server.addr, &load::SET, many, 8)?;
     record("grow", prober.take_worst());
     // Threads created in the meantime run on their creator's core.
-    machine::answers_alone(server.pid());
+    machine::answers_alone(server.process.pid());
     prober.take_worst();
-    run_command(&server, "FLUSHALL ASYNC")?;
+    server.request("FLUSHALL ASYNC")?;
     sleep(OBSERVATION_TIME);
     record("flush", prober.take_worst());
     Runner::fill(server.addr, &load::SADD, many, 0)?;
     prober.take_worst();
-    run_command(&server, "UNLINK set")?;
+    server.request("UNLINK set")?;
     sleep(OBSERVATION_TIME);
     record("unlink", prober.take_worst());
     let left = expiring_soon(&server, many / 10)?;
@@ -50,14 +46,6 @@ pub(super) fn stalls(setting: &Setting, contender: &Contender) -> Result<Vec<Sam
     sleep(left + OBSERVATION_TIME);
     record("expire", prober.finish()?);
     Ok(out)
-}
-
-fn run_command(server: &Server, command: &str) -> Result<()> {
-    let answer = server.query(command)?;
-    if answer.starts_with('-') {
-        bail!("{command} returned {answer:?}");
-    }
-    Ok(())
 }
 
 /// Creates keys that expire at the same time. Returns the time until then. If a server needs too long to
@@ -77,17 +65,12 @@ fn expiring_soon(server: &Server, keys: u64) -> Result<Duration> {
 
 /// Creates keys that expire at `at`, in Unix milliseconds.
 fn expiring(server: &Server, keys: u64, at: u128) -> Result<()> {
-    let mut stream = TcpStream::connect(server.addr)?;
-    let at = at.to_string();
-    let mut buffer = [0; 4096];
+    let (mut client, at) = (server.connect()?, at.to_string());
     for from in (0..keys).step_by(500) {
-        let mut batch = Vec::new();
         for key in from..from + 500 {
-            let key = format!("key:{key:012}");
-            encode_command(&mut batch, &[b"SET", key.as_bytes(), b"v", b"PXAT", at.as_bytes()]);
+            client.queue(&[b"SET", format!("key:{key:012}").as_bytes(), b"v", b"PXAT", at.as_bytes()]);
         }
-        stream.write_all(&batch)?;
-        read_lines(&mut stream, &mut buffer, 500)?;
+        client.complete(500)?;
     }
     Ok(())
 }

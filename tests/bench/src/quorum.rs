@@ -2,11 +2,10 @@
 
 use std::time::{Duration, Instant};
 
-use anyhow::{Result, bail};
+use anyhow::Result;
+use tanist_lab::Server;
 
-use super::fullsync::{attach, wait_online};
 use super::load::{self, Load, Runner};
-use super::server::Server;
 use super::{Contender, Sample, Setting, machine};
 
 const VALUE_BYTES: usize = 64;
@@ -30,8 +29,9 @@ pub(super) fn quorum(setting: &Setting, contender: &Contender) -> Result<Vec<Sam
     }
     let (keys, turns) = if setting.quick { (10_000, 2) } else { (1_000_000, 15) };
     let (plain, quorum) = (group(setting, contender, 0, keys)?, group(setting, contender, 3, keys)?);
-    quorum[0].query("CONFIG SET quorum-commit yes")?;
-    wait_members(&quorum[0])?;
+    quorum[0].request("CONFIG SET quorum-commit yes")?;
+    let members = || quorum[0].info("replication", "tanist_quorum_members");
+    tanist_lab::within(Duration::from_secs(10), "all nodes count", || Ok(members()? == "3"))?;
     let compare = |form, connections, pipeline| {
         let load = Load { form, connections, pipeline, keys, value: VALUE_BYTES };
         Comparison::measure(&plain[0], &quorum[0], load, turns)
@@ -52,7 +52,7 @@ pub(super) fn quorum(setting: &Setting, contender: &Contender) -> Result<Vec<Sam
             add("quorum-added-p99", comparison.added(99) / round_trip);
         }
     }
-    quorum[0].query("CONFIG SET quorum-commit-lease 1000")?;
+    quorum[0].request("CONFIG SET quorum-commit-lease 1000")?;
     // The members store the length of the lease before they grant the first one.
     compare(&load::GET, 1, 16)?;
     add("quorum-lease-get-p16", compare(&load::GET, 50, 16)?.cost(|batches| batches.time));
@@ -62,12 +62,11 @@ pub(super) fn quorum(setting: &Setting, contender: &Contender) -> Result<Vec<Sam
 
 /// Starts a primary with data in the slot `first`, and two replicas.
 fn group(setting: &Setting, contender: &Contender, first: u16, keys: u64) -> Result<Vec<Server>> {
-    let mut nodes = vec![Server::start_on(setting, contender, first, machine::SERVER_CORE, &[])?];
+    let mut nodes = vec![setting.start_on(contender, first, machine::SERVER_CORE, &[])?];
     Runner::fill(nodes[0].addr, &load::SET, keys, VALUE_BYTES)?;
     for slot in first + 1..first + 3 {
-        let replica = Server::start(setting, contender, slot, &[])?;
-        attach(&replica, &nodes[0])?;
-        wait_online(&replica)?;
+        let replica = setting.start(contender, slot, &[])?;
+        replica.follow(&nodes[0])?;
         nodes.push(replica);
     }
     Ok(nodes)
@@ -86,7 +85,7 @@ struct Batches {
 
 impl Batches {
     fn take_turn(&mut self, primary: &Server, runner: &mut Runner) -> Result<()> {
-        let (cpu, start) = (primary.cpu()?, Instant::now());
+        let (cpu, start) = (primary.process.cpu()?, Instant::now());
         self.latencies.extend(runner.latencies(TURN)?);
         let end = Instant::now();
         self.time += end - start;
@@ -98,7 +97,7 @@ impl Batches {
             }
         }
         self.catching_up += end.elapsed();
-        self.cpu += primary.cpu()?.saturating_sub(cpu);
+        self.cpu += primary.process.cpu()?.saturating_sub(cpu);
         Ok(())
     }
 
@@ -138,15 +137,4 @@ impl Comparison {
     fn added(&self, percent: usize) -> f64 {
         self.with.percentile(percent) - self.without.percentile(percent)
     }
-}
-
-fn wait_members(primary: &Server) -> Result<()> {
-    let start = Instant::now();
-    while primary.info("replication", "tanist_quorum_members")? != "3" {
-        if start.elapsed() > Duration::from_secs(10) {
-            bail!("quorum commit does not count all nodes");
-        }
-        std::thread::sleep(Duration::from_millis(10));
-    }
-    Ok(())
 }

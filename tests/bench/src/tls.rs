@@ -6,11 +6,10 @@ use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
+use xtask::shell::output;
 
 use super::load::{self, Runner};
-use super::server::Server;
 use super::{Contender, Sample, Setting};
-use crate::shell::output;
 
 const VALUE_BYTES: usize = 64;
 
@@ -27,7 +26,7 @@ pub(super) fn tls(setting: &Setting, contender: &Contender) -> Result<Vec<Sample
         ["--tls-key-file", &key],
         ["--tls-ca-cert-file", &certificate],
     ];
-    let server = Server::start(setting, contender, 0, &files.concat())?;
+    let server = setting.start(contender, 0, &files.concat())?;
     Runner::fill(server.addr, &load::SET, keys, VALUE_BYTES)?;
 
     let mut out = Vec::new();
@@ -48,20 +47,20 @@ pub(super) fn tls(setting: &Setting, contender: &Contender) -> Result<Vec<Sample
                 output(load.args(["-d", &VALUE_BYTES.to_string()])).map(drop)
             };
             send(requests / 5)?;
-            let before = server.cpu()?;
+            let before = server.process.cpu()?;
             send(requests)?;
-            out.push(sample(&format!("tls-p{pipeline}-{command}"), server.cpu()? - before, requests));
+            out.push(sample(&format!("tls-p{pipeline}-{command}"), server.process.cpu()? - before, requests));
         }
     }
     for (row, kind) in [("tls-connect", "-new"), ("tls-resume", "-reuse")] {
-        let before = server.cpu()?;
+        let before = server.process.cpu()?;
         let mut load = Command::new("openssl");
         // With TLS 1.3, this program does not wait for what it needs to resume a session.
         load.args(["s_time", "-tls1_2", "-connect", &format!("127.0.0.1:{port}"), "-time", "2", kind]);
         let text = output(&mut load)?;
         let line = text.lines().rfind(|line| line.contains(" connections in ")).context("no connections")?;
         let connections = line.split(' ').next().unwrap_or_default().parse()?;
-        out.push(sample(row, server.cpu()? - before, connections));
+        out.push(sample(row, server.process.cpu()? - before, connections));
     }
     Ok(out)
 }

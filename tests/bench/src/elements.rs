@@ -1,15 +1,10 @@
 //! Resident memory per element: a million elements in collections of ten, a thousand or a million, and small
 //! strings.
 
-use std::io::Write;
-use std::net::TcpStream;
-
 use anyhow::Result;
-use tanist_resp::encode_command;
+use tanist_admin::client::Client;
 
-use super::load::read_lines;
 use super::memory::stable_memory;
-use super::server::Server;
 use super::{Contender, Sample, Setting};
 
 /// Length in bytes of members, field names and field values.
@@ -17,6 +12,9 @@ const NAME_BYTES: usize = 16;
 
 /// Number of elements that are added and flushed before the empty server is measured.
 const WARM_UP_ELEMENTS: u64 = 1000;
+
+/// Commands that are sent at once: up to about 32 kB, so that the buffers of the server stay small.
+const BATCH: usize = 300;
 
 /// Returns the command that adds element `i` to the collection `key`.
 type Add = fn(key: &str, i: u64) -> Vec<String>;
@@ -63,34 +61,26 @@ pub(super) fn elements(setting: &Setting, contender: &Contender) -> Result<Vec<S
 
 /// Returns the bytes per element, for `total` elements in collections of `size`.
 fn measure(setting: &Setting, contender: &Contender, total: u64, size: u64, add: Add) -> Result<f64> {
-    let server = Server::start(setting, contender, 0, &[])?;
-    let mut stream = TcpStream::connect(server.addr)?;
+    let server = setting.start(contender, 0, &[])?;
+    let mut client = server.connect()?;
     // The first commands load code and buffers, which would add 0.2 bytes to each of a million elements.
-    fill(&mut stream, WARM_UP_ELEMENTS, size, add)?;
-    stream.write_all(b"FLUSHALL\r\n")?;
-    read_lines(&mut stream, &mut [0; 64], 1)?;
+    fill(&mut client, WARM_UP_ELEMENTS, size, add)?;
+    client.request(&["FLUSHALL"])?;
     let empty = stable_memory(&server)?;
-    fill(&mut stream, total, size, add)?;
+    fill(&mut client, total, size, add)?;
     let full = stable_memory(&server)?;
     Ok(full.saturating_sub(empty) as f64 / total as f64)
 }
 
 /// Adds `total` elements.
-fn fill(stream: &mut TcpStream, total: u64, size: u64, add: Add) -> Result<()> {
-    let mut batch = Vec::new();
-    let mut buffer = vec![0; 64 * 1024];
-    let mut waiting = 0;
-    for i in 0..total {
-        let command = add(&format!("{:012}", i / size), i);
-        // Only the reply of `XADD` has two lines.
-        waiting += if command[0] == "XADD" { 2 } else { 1 };
-        encode_command(&mut batch, &command.iter().map(String::as_bytes).collect::<Vec<_>>());
-        if batch.len() > 32 * 1024 || i + 1 == total {
-            stream.write_all(&batch)?;
-            read_lines(stream, &mut buffer, waiting)?;
-            batch.clear();
-            waiting = 0;
+fn fill(client: &mut Client, total: u64, size: u64, add: Add) -> Result<()> {
+    for from in (0..total).step_by(BATCH) {
+        let batch = from..total.min(from + BATCH as u64);
+        for i in batch.clone() {
+            let command = add(&format!("{:012}", i / size), i);
+            client.queue(&command.iter().map(String::as_bytes).collect::<Vec<_>>());
         }
+        client.complete(batch.count())?;
     }
     Ok(())
 }

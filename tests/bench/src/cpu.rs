@@ -4,9 +4,9 @@
 use std::time::Duration;
 
 use anyhow::Result;
+use tanist_lab::Server;
 
 use super::load::{self, Form, Load, Runner};
-use super::server::Server;
 use super::{Contender, Sample, Setting};
 
 const VALUE_BYTES: usize = 64;
@@ -25,7 +25,7 @@ pub(super) fn pipeline_1(setting: &Setting, contender: &Contender) -> Result<Vec
 
 fn measure(setting: &Setting, contender: &Contender, pipeline: usize) -> Result<Vec<Sample>> {
     let keys = if setting.quick { 100_000 } else { 1_000_000 };
-    let server = Server::start(setting, contender, 0, &[])?;
+    let server = setting.start(contender, 0, &[])?;
     Runner::fill(server.addr, &load::SET, keys, VALUE_BYTES)?;
     let mut out = Vec::new();
     for (form, name) in [(&load::PING, "ping"), (&load::SET, "set"), (&load::GET, "get")] {
@@ -66,8 +66,8 @@ fn types(
     let keys = if setting.quick { 100_000 } else { 1_000_000 };
     let mut out = Vec::new();
     for (form, name) in rows {
-        let server = Server::start(setting, contender, 0, &[])?;
-        server.query(&format!("SCRIPT LOAD \"{}\"", load::SCRIPT))?;
+        let server = setting.start(contender, 0, &[])?;
+        server.connect()?.request(&["SCRIPT", "LOAD", load::SCRIPT])?;
         // `LRANGE` needs a list; the other commands create their own data.
         let filler = if *name == "lrange" { &load::LPUSH } else { *form };
         Runner::fill(server.addr, filler, keys, SHORT)?;
@@ -83,7 +83,7 @@ const RANKED: std::ops::RangeInclusive<u32> = 3..=7;
 
 /// `ZRANK`, and `ZRANGE` of one rank, in sorted sets of a thousand to ten million members.
 pub(super) fn rank(setting: &Setting, contender: &Contender) -> Result<Vec<Sample>> {
-    let server = Server::start(setting, contender, 0, &[])?;
+    let server = setting.start(contender, 0, &[])?;
     let mut out = Vec::new();
     for exponent in RANKED {
         let keys = 10u64.pow(if setting.quick { exponent.min(5) } else { exponent });
@@ -102,8 +102,8 @@ pub(super) fn per_command(setting: &Setting, servers: &[&Server], load: Load) ->
     let time = Duration::from_millis(if setting.quick { 250 } else { 1000 });
     let mut runner = Runner::connect(servers[0].addr, load)?;
     runner.run(time / 5)?;
-    let before = servers.iter().map(|s| s.cpu()).collect::<Result<Vec<_>>>()?;
+    let before = servers.iter().map(|s| s.process.cpu()).collect::<Result<Vec<_>>>()?;
     let commands = runner.run(time)?;
-    let after = servers.iter().map(|s| s.cpu()).collect::<Result<Vec<_>>>()?;
+    let after = servers.iter().map(|s| s.process.cpu()).collect::<Result<Vec<_>>>()?;
     Ok(before.iter().zip(&after).map(|(b, a)| (*a - *b).as_secs_f64() * 1e6 / commands as f64).collect())
 }

@@ -64,7 +64,7 @@ impl Chart {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::bench::results::tests::example;
+    use crate::results::tests::example;
 
     #[test]
     fn bars_of_all_rows_share_one_scale() {

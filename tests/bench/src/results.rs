@@ -139,7 +139,7 @@ pub(super) mod tests {
     use super::*;
 
     /// Returns results in which `ours` has two rows and `a peer` one.
-    pub(in crate::bench) fn example() -> Results {
+    pub(crate) fn example() -> Results {
         let mut results = Results::new("commit abc".into(), "2026-01-01".into(), "2 cores".into());
         let mut add =
             |row: &str, contender, value| results.add(row, contender, Sample { row: row.into(), value });

@@ -9,11 +9,9 @@ use std::time::{Duration, Instant};
 use anyhow::{Result, bail};
 
 use super::load::{self, KEY, Load, Runner};
-use super::machine;
 use super::probe::{Probe, Prober};
-use super::server::Server;
 use super::steal_time::StealProbe;
-use super::{Contender, Sample, Setting};
+use super::{Contender, Sample, Setting, machine};
 
 const VALUE_BYTES: usize = 128;
 const TIMEOUT: Duration = Duration::from_secs(120);
@@ -22,42 +20,19 @@ fn keys(setting: &Setting) -> u64 {
     if setting.quick { 300_000 } else { 3_000_000 }
 }
 
-/// Makes `replica` replicate `primary`.
-pub(super) fn attach(replica: &Server, primary: &Server) -> Result<()> {
-    let answer = replica.query(&format!("REPLICAOF 127.0.0.1 {}", primary.addr.port()))?;
-    if !answer.starts_with("+OK") {
-        bail!("REPLICAOF returned {answer:?}");
-    }
-    Ok(())
-}
-
-/// Waits until the replica has completed its sync.
-pub(super) fn wait_online(replica: &Server) -> Result<()> {
-    let start = Instant::now();
-    while start.elapsed() < TIMEOUT {
-        // While loading, a replica may reject `INFO`.
-        if replica.info("replication", "master_link_status").is_ok_and(|s| s == "up") {
-            return Ok(());
-        }
-        sleep(Duration::from_millis(20));
-    }
-    bail!("no full sync within {} s", TIMEOUT.as_secs())
-}
-
 pub(super) fn time_and_stall(setting: &Setting, contender: &Contender) -> Result<Vec<Sample>> {
-    let primary = Server::start(setting, contender, 0, &[])?;
+    let primary = setting.start(contender, 0, &[])?;
     Runner::fill(primary.addr, &load::SET, keys(setting), VALUE_BYTES)?;
-    let replica = Server::start(setting, contender, 1, &[])?;
+    let replica = setting.start(contender, 1, &[])?;
     // Do not count delays by other processes and kernel work on the server's core, nor those by the host.
-    machine::prioritize_serving_threads(primary.pid());
-    let steal_probe = StealProbe::start_idle(primary.pid())?;
+    machine::prioritize_serving_threads(primary.process.pid());
+    let steal_probe = StealProbe::start_idle(primary.process.pid())?;
     let prober = Prober::start(primary.addr, Probe::Set, steal_probe)?;
     // The longest wait without a sync, for comparison.
     sleep(Duration::from_secs(2));
     let calm = prober.take_worst().own;
     let start = Instant::now();
-    attach(&replica, &primary)?;
-    wait_online(&replica)?;
+    replica.follow(&primary)?;
     let time = start.elapsed();
     let stall = prober.finish()?;
     Ok(vec![
@@ -71,13 +46,12 @@ pub(super) fn time_and_stall(setting: &Setting, contender: &Contender) -> Result
 /// The longest wait if all threads and child processes of the primary share a core with equal priorities. Other
 /// processes on that core add to it.
 pub(super) fn stall_on_one_core(setting: &Setting, contender: &Contender) -> Result<Vec<Sample>> {
-    let primary = Server::start(setting, contender, 0, &[])?;
+    let primary = setting.start(contender, 0, &[])?;
     Runner::fill(primary.addr, &load::SET, keys(setting), VALUE_BYTES)?;
-    let replica = Server::start(setting, contender, 1, &[])?;
-    let steal_probe = StealProbe::start_idle(primary.pid())?.map(StealProbe::of_host_only);
+    let replica = setting.start(contender, 1, &[])?;
+    let steal_probe = StealProbe::start_idle(primary.process.pid())?.map(StealProbe::of_host_only);
     let prober = Prober::start(primary.addr, Probe::Set, steal_probe)?;
-    attach(&replica, &primary)?;
-    wait_online(&replica)?;
+    replica.follow(&primary)?;
     let stall = prober.finish()?;
     Ok(vec![Sample { row: "fullsync-one-core".into(), value: stall.own.as_secs_f64() * 1e3 }])
 }
@@ -85,18 +59,18 @@ pub(super) fn stall_on_one_core(setting: &Setting, contender: &Contender) -> Res
 /// Additional memory in percent of the data, under continuous writes.
 pub(super) fn memory_under_writes(setting: &Setting, contender: &Contender) -> Result<Vec<Sample>> {
     let keys = keys(setting);
-    let primary = Server::start(setting, contender, 0, &[])?;
+    let primary = setting.start(contender, 0, &[])?;
     Runner::fill(primary.addr, &load::SET, keys, VALUE_BYTES)?;
-    let replica = Server::start(setting, contender, 1, &[])?;
+    let replica = setting.start(contender, 1, &[])?;
     let stop = Arc::new(AtomicBool::new(false));
     let writer = writer(primary.addr, keys, stop.clone());
     sleep(Duration::from_secs(1));
-    let before = primary.family_memory()?;
-    attach(&replica, &primary)?;
+    let before = primary.process.family_memory();
+    replica.request(&format!("REPLICAOF 127.0.0.1 {}", primary.addr.port()))?;
     let mut peak = before;
     let start = Instant::now();
     let synced = loop {
-        peak = peak.max(primary.family_memory()?);
+        peak = peak.max(primary.process.family_memory());
         if replica.info("replication", "master_link_status").is_ok_and(|s| s == "up") {
             break Ok(());
         }

@@ -1,18 +1,16 @@
 //! BullMQ's script for adding a job, as shipped in its package.
 
 use std::fs;
-use std::io::{Read, Write};
-use std::net::TcpStream;
 use std::path::Path;
 use std::process::Command;
-use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
+use tanist_admin::client::flat;
+use tanist_lab::Server;
+use xtask::shell::{output, root, target_dir};
 
 use super::load::{Form, Load, Reply, Runner, Word};
-use super::server::Server;
 use super::{Contender, Sample, Setting, cpu};
-use crate::shell::{output, root, target_dir};
 
 /// The script's path in the package.
 const SCRIPT: &str = "node_modules/bullmq/dist/cjs/scripts/addStandardJob-9.js";
@@ -35,7 +33,7 @@ const DATA: &[u8] = br#"{"to":"someone@example.org","template":"welcome","attemp
 
 /// Adds jobs to one queue one by one, like `queue.add`.
 pub(super) fn add_job(setting: &Setting, contender: &Contender) -> Result<Vec<Sample>> {
-    let server = Server::start(setting, contender, 0, &[])?;
+    let server = setting.start(contender, 0, &[])?;
     let sha = load_script(&server, &script()?)?;
     let leak = |text: String| -> &'static str { text.leak() };
     let head: Vec<&'static str> = ["EVALSHA", leak(sha), "9"].into_iter().chain(KEYS).collect();
@@ -48,7 +46,7 @@ pub(super) fn add_job(setting: &Setting, contender: &Contender) -> Result<Vec<Sa
         reply: Reply::Lines(2),
     }));
     // The queue's limit for the length of its event stream.
-    server.query("HSET bull:mail:meta opts.maxLenEvents 10000")?;
+    server.request("HSET bull:mail:meta opts.maxLenEvents 10000")?;
     Runner::fill(server.addr, form, 20_000, 0)?;
     let load = Load { form, connections: setting.connections, pipeline: 100, keys: 1, value: 0 };
     let us = cpu::per_command(setting, &[&server], load)?[0];
@@ -81,15 +79,7 @@ fn install(dir: &Path) -> Result<()> {
 
 /// Runs `SCRIPT LOAD` and returns the script's SHA-1.
 fn load_script(server: &Server, script: &str) -> Result<String> {
-    let mut stream = TcpStream::connect(server.addr)?;
-    stream.set_read_timeout(Some(Duration::from_secs(30)))?;
-    let len = script.len();
-    stream.write_all(format!("*3\r\n$6\r\nSCRIPT\r\n$4\r\nLOAD\r\n${len}\r\n{script}\r\n").as_bytes())?;
-    let mut reply = [0; 47];
-    stream.read_exact(&mut reply)?;
-    let reply = String::from_utf8_lossy(&reply).into_owned();
-    let sha = reply.strip_prefix("$40\r\n").with_context(|| format!("SCRIPT LOAD returned {reply:?}"))?;
-    Ok(sha.trim_end().to_owned())
+    Ok(flat(&server.connect()?.request(&["SCRIPT", "LOAD", script])?))
 }
 
 /// The arguments as packed by the client: prefix, custom id, name, time, and fields for job flows.

@@ -3,9 +3,9 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, bail};
+use tanist_lab::Server;
 
 use super::load::{self, Form, Runner};
-use super::server::Server;
 use super::{Contender, Sample, Setting};
 
 /// Commands of the mixed data, each with the share of keys that it creates.
@@ -21,14 +21,14 @@ const TIMEOUT: Duration = Duration::from_secs(300);
 
 pub(super) fn small_strings(setting: &Setting, contender: &Contender) -> Result<Vec<Sample>> {
     let keys = if setting.quick { 300_000 } else { 10_000_000 };
-    let server = Server::start(setting, contender, 0, &[])?;
+    let server = setting.start(contender, 0, &[])?;
     Runner::fill(server.addr, &load::SET, keys, 8)?;
     save_and_load(server, "strings")
 }
 
 pub(super) fn mixed(setting: &Setting, contender: &Contender) -> Result<Vec<Sample>> {
     let keys = if setting.quick { 10_000 } else { 300_000 };
-    let server = Server::start(setting, contender, 0, &[])?;
+    let server = setting.start(contender, 0, &[])?;
     for (form, share) in MIX {
         Runner::fill(server.addr, form, keys * share, 20)?;
     }
@@ -40,15 +40,17 @@ pub(super) fn mixed(setting: &Setting, contender: &Contender) -> Result<Vec<Samp
 }
 
 fn save_and_load(mut server: Server, data: &str) -> Result<Vec<Sample>> {
-    let keys = server.query("DBSIZE")?;
+    let keys = server.request("DBSIZE")?;
+    let mut client = server.connect()?;
+    client.set_timeout(Some(TIMEOUT))?;
     let start = Instant::now();
-    let answer = server.query_within("SAVE", TIMEOUT)?;
+    client.request(&["SAVE"])?;
     let save = start.elapsed();
-    if !answer.starts_with("+OK") {
-        bail!("SAVE returned {answer:?}");
-    }
-    let load = server.restart(TIMEOUT)?;
-    if server.query("DBSIZE")? != keys {
+    server.process.kill();
+    let start = Instant::now();
+    server.restart(TIMEOUT)?;
+    let load = start.elapsed();
+    if server.request("DBSIZE")? != keys {
         bail!("keys are missing after the restart");
     }
     Ok(vec![

@@ -1,13 +1,16 @@
 //! Resources for connections: the limit of open files, whose soft value is often lower than `maxclients`, and
 //! TCP keepalive.
 
-mod process;
-
-use process::{PROGRAM, Sentinel};
 use std::net::TcpStream;
 use std::process::Command;
 use std::time::Duration;
 use std::{fs, io};
+
+use anyhow::Result;
+use tanist_admin::client::Client;
+use tanist_lab::{Directory, Server, TIMEOUT, within};
+
+use super::{PROGRAM, start, start_with};
 
 /// Values in `/proc/net/tcp`.
 const ESTABLISHED: &str = "01";
@@ -29,10 +32,17 @@ fn timer(client: &TcpStream) -> io::Result<Option<(String, u64)>> {
     Ok(Some((kind.to_owned(), u64::from_str_radix(remaining, 16).map_err(io::Error::other)?)))
 }
 
+/// Connects and gets a reply to `PING`.
+fn ping(sentinel: &Server) -> Result<Client> {
+    let mut client = sentinel.connect()?;
+    assert_eq!(client.call_line("PING")?, "PONG");
+    Ok(client)
+}
+
 #[test]
-fn tcp_keepalive_is_applied() -> io::Result<()> {
-    let sentinel = Sentinel::start_ready("keep-alive", "tcp-keepalive 40", || Command::new(PROGRAM))?;
-    let client = sentinel.ping()?;
+fn tcp_keepalive_is_applied() -> Result<()> {
+    let sentinel = start("tcp-keepalive 40")?;
+    let client = ping(&sentinel)?.handle()?;
     // The retransmission timer runs until the reply is acknowledged.
     let (kind, remaining) = loop {
         match timer(&client)? {
@@ -46,21 +56,16 @@ fn tcp_keepalive_is_applied() -> io::Result<()> {
 }
 
 #[test]
-fn soft_limit_below_maxclients_is_raised() -> io::Result<()> {
-    let limited = || {
-        let mut command = Command::new("sh");
-        command.args(["-c", "ulimit -Sn 40 && exec \"$0\" \"$1\"", PROGRAM]);
-        command
-    };
-    let sentinel = Sentinel::start_ready("open-files", "maxclients 100", limited)?;
-    // The connection that checked the process id may still be open.
+fn soft_limit_below_maxclients_is_raised() -> Result<()> {
+    let mut command = Command::new("sh");
+    command.args(["-c", "ulimit -Sn 40 && exec \"$0\" \"$1\"", PROGRAM]);
+    let sentinel = start_with(command, Directory::new("open-files")?, "maxclients 100")?;
+    // The connection that waited for the start may still be open.
     let mut clients = Vec::new();
     while clients.len() < 99 {
-        clients.push(sentinel.ping()?);
+        clients.push(ping(&sentinel)?);
     }
-    while sentinel.info("connected_clients")? != "100" {
-        std::thread::sleep(Duration::from_millis(20));
-    }
-    clients.push(sentinel.ping()?);
-    Ok(())
+    within(TIMEOUT, "all are connected", || Ok(sentinel.info("all", "connected_clients")? == "100"))?;
+    // The connection that asked for their number may still be open.
+    within(TIMEOUT, "the last client is served", || Ok(sentinel.call("PING")? == "PONG"))
 }

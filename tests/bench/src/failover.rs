@@ -4,9 +4,9 @@ use std::process::Command;
 
 use anyhow::{Context, Result};
 use serde_json::Value;
+use xtask::shell::root;
 
 use super::{Contender, Sample, Setting};
-use crate::shell::root;
 
 pub(super) fn crash(setting: &Setting, contender: &Contender) -> Result<Vec<Sample>> {
     let report = drill(setting, contender, "crash", &[])?;

@@ -4,13 +4,12 @@ use std::thread::{self, sleep};
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, bail};
+use tanist_lab::Server;
 
 use super::cpu::per_command;
 use super::load::{self, KEY, Load, Runner};
-use super::machine;
 use super::probe::{Probe, Prober};
-use super::server::Server;
-use super::{Contender, Sample, Setting};
+use super::{Contender, Sample, Setting, machine};
 
 const VALUE_BYTES: usize = 64;
 /// Clients that wait for the disk at the same time.
@@ -34,17 +33,17 @@ fn rate(server: &Server, load: Load, time: Duration) -> Result<f64> {
 pub(super) fn writes(setting: &Setting, contender: &Contender) -> Result<Vec<Sample>> {
     let keys = if setting.quick { 100_000 } else { 1_000_000 };
     let time = Duration::from_millis(if setting.quick { 500 } else { 4000 });
-    let server = Server::start(setting, contender, 0, &[])?;
+    let server = setting.start(contender, 0, &[])?;
     Runner::fill(server.addr, &load::SET, keys, VALUE_BYTES)?;
     let without = rate(&server, load(1, 16, keys), time)?;
     drop(server);
     let no_rewrite = ["--auto-aof-rewrite-percentage", "0", "--appendonly", "yes", "--appendfsync"];
-    let server = Server::start(setting, contender, 0, &[&no_rewrite[..], &["everysec"]].concat())?;
+    let server = setting.start(contender, 0, &[&no_rewrite[..], &["everysec"]].concat())?;
     Runner::fill(server.addr, &load::SET, keys, VALUE_BYTES)?;
     let with = rate(&server, load(1, 16, keys), time)?;
     let cpu = per_command(setting, &[&server], load(1, 16, keys))?[0];
     drop(server);
-    let server = Server::start(setting, contender, 0, &[&no_rewrite[..], &["always"]].concat())?;
+    let server = setting.start(contender, 0, &[&no_rewrite[..], &["always"]].concat())?;
     let always = rate(&server, load(CLIENTS, 1, keys), time)?;
     Ok(vec![
         Sample { row: "file-cpu".into(), value: cpu },
@@ -57,15 +56,13 @@ pub(super) fn writes(setting: &Setting, contender: &Contender) -> Result<Vec<Sam
 pub(super) fn rewrite(setting: &Setting, contender: &Contender) -> Result<Vec<Sample>> {
     let keys = if setting.quick { 300_000 } else { 10_000_000 };
     let server =
-        Server::start(setting, contender, 0, &["--appendonly", "yes", "--auto-aof-rewrite-percentage", "0"])?;
+        setting.start(contender, 0, &["--appendonly", "yes", "--auto-aof-rewrite-percentage", "0"])?;
     Runner::fill(server.addr, &load::SET, keys, VALUE_BYTES)?;
-    machine::prioritize_serving_threads(server.pid());
+    machine::prioritize_serving_threads(server.process.pid());
     let before = rate(&server, load(1, 16, keys), Duration::from_secs(2))?;
     let prober = Prober::start(server.addr, Probe::Set, None)?;
-    let memory = server.family_memory()?;
-    if server.query("BGREWRITEAOF")?.starts_with('-') {
-        bail!("the rewrite did not begin");
-    }
+    let memory = server.process.family_memory();
+    server.request("BGREWRITEAOF")?;
     let (mut peak, mut writes, start) = (memory, 0, Instant::now());
     thread::scope(|scope| -> Result<()> {
         let writer = scope.spawn(|| -> Result<u64> {
@@ -77,7 +74,7 @@ pub(super) fn rewrite(setting: &Setting, contender: &Contender) -> Result<Vec<Sa
             Ok(writes)
         });
         while !writer.is_finished() {
-            peak = peak.max(server.family_memory()?);
+            peak = peak.max(server.process.family_memory());
             if start.elapsed() > TIMEOUT {
                 bail!("the rewrite did not end within {} s", TIMEOUT.as_secs());
             }

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::process::Command;
 use std::sync::OnceLock;
 
-use crate::shell::{output, root};
+use xtask::shell::{output, root};
 
 /// The core of the tested server.
 pub(crate) const SERVER_CORE: &str = "0";

@@ -3,18 +3,15 @@
 use anyhow::Result;
 
 use super::cpu::per_command;
-use super::fullsync::{attach, wait_online};
 use super::load::{self, Load, Runner};
-use super::server::Server;
 use super::{Contender, Sample, Setting};
 
 pub(super) fn replica(setting: &Setting, contender: &Contender) -> Result<Vec<Sample>> {
     let keys = if setting.quick { 100_000 } else { 1_000_000 };
-    let primary = Server::start(setting, contender, 0, &[])?;
+    let primary = setting.start(contender, 0, &[])?;
     Runner::fill(primary.addr, &load::SET, keys, 64)?;
-    let replica = Server::start(setting, contender, 1, &[])?;
-    attach(&replica, &primary)?;
-    wait_online(&replica)?;
+    let replica = setting.start(contender, 1, &[])?;
+    replica.follow(&primary)?;
     let load = Load { form: &load::SET, connections: setting.connections, pipeline: 16, keys, value: 64 };
     let us = per_command(setting, &[&primary, &replica], load)?;
     Ok(vec![

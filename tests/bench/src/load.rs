@@ -231,7 +231,7 @@ impl Runner {
 }
 
 /// Reads this many lines of replies. Fails if they start with an error.
-pub(crate) fn read_lines(stream: &mut TcpStream, buffer: &mut [u8], mut lines: usize) -> Result<()> {
+fn read_lines(stream: &mut TcpStream, buffer: &mut [u8], mut lines: usize) -> Result<()> {
     let mut started = false;
     while lines > 0 {
         let len = stream.read(buffer)?;

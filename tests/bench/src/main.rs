@@ -29,15 +29,16 @@ mod tls;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, bail};
-use clap::Args;
+use clap::Parser;
+use xtask::shell::{release_binary, target_dir};
 
-use crate::shell::{release_binary, target_dir};
 use measurements::{MEASUREMENTS, Measurement};
 use results::Results;
 
-/// Options of `cargo xtask bench`.
-#[derive(Args, Debug)]
-pub(crate) struct Bench {
+/// Run the benchmarks next to Redis and Valkey, and write docs/internals/benchmarks.md
+#[derive(Parser, Debug)]
+#[command(bin_name = "cargo xtask bench")]
+struct Bench {
     /// Server binary of another peer, with its sentinel in the same directory. Can be repeated
     #[arg(long, value_name = "PATH")]
     peer: Vec<PathBuf>,
@@ -124,8 +125,12 @@ pub(crate) struct Sample {
     pub(crate) value: f64,
 }
 
+fn main() -> Result<()> {
+    Bench::parse().execute()
+}
+
 impl Bench {
-    pub(crate) fn execute(&self) -> Result<()> {
+    fn execute(&self) -> Result<()> {
         if self.list {
             for Measurement { name, about, rounds, .. } in &MEASUREMENTS {
                 let place = if page::MEASUREMENTS.contains(name) { ", on the page" } else { "" };

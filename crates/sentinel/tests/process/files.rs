@@ -1,31 +1,36 @@
 //! Configuration files as they are mounted and written in practice, and sentinels in the background.
 
-mod process;
-
-use process::{PROGRAM, Sentinel};
 use std::fs::{self, Permissions};
-use std::io::{self, Write};
 use std::os::unix::fs::{MetadataExt, PermissionsExt, symlink};
 use std::process::{Command, Stdio};
+
+use anyhow::Result;
+use tanist_admin::client::{Client, Value};
+use tanist_lab::{Directory, Server, TIMEOUT, ports, within};
+
+use super::{PROGRAM, start, start_with};
 
 const MONITOR: &str = "sentinel monitor m 127.0.0.1 1 2\n";
 const LEADER: &str = "bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb";
 
-fn vote(epoch: u32) -> String {
-    format!("SENTINEL IS-MASTER-DOWN-BY-ADDR 127.0.0.1 1 {epoch} {LEADER}")
+fn vote(sentinel: &Server, epoch: &str) -> Result<Value> {
+    Ok(sentinel.connect()?.call(&["SENTINEL", "IS-MASTER-DOWN-BY-ADDR", "127.0.0.1", "1", epoch, LEADER])?)
+}
+
+fn granted(leader: &str, epoch: i64) -> Value {
+    Value::Array(vec![Value::Int(0), Value::Bulk(leader.into()), Value::Int(epoch)])
 }
 
 #[test]
-fn rewrite_keeps_permissions_links_and_bytes() -> io::Result<()> {
-    let dir = Sentinel::dir("kept");
-    fs::create_dir_all(&dir)?;
+fn rewrite_keeps_permissions_links_and_bytes() -> Result<()> {
+    let dir = Directory::new("kept")?;
     let (link, file) = (dir.join("sentinel.conf"), dir.join("real.conf"));
     fs::write(&file, "")?;
     fs::set_permissions(&file, Permissions::from_mode(0o640))?;
     symlink("real.conf", &link)?;
     let lines = b"# caf\xe9\nsentinel monitor m 127.0.0.1 1 2\nsentinel auth-pass m caf\xe9";
-    let sentinel = Sentinel::start_ready("kept", lines, || Command::new(PROGRAM))?;
-    assert_eq!(sentinel.ask("SENTINEL SET m quorum 3")?, "+OK\r\n");
+    let sentinel = start_with(Command::new(PROGRAM), dir, lines)?;
+    assert_eq!(sentinel.call("SENTINEL SET m quorum 3")?, "OK");
     let text = fs::read(&file)?;
     let has = |part: &[u8]| text.windows(part.len()).any(|bytes| bytes == part);
     assert!(has(b"\n# caf\xe9\nsentinel monitor m 127.0.0.1 1 3\nsentinel auth-pass m caf\xe9\n"));
@@ -38,42 +43,36 @@ fn rewrite_keeps_permissions_links_and_bytes() -> io::Result<()> {
 /// Like a file that is mounted alone, or whose directory belongs to root: no temporary file can be created
 /// next to one with the longest possible name, not even by root.
 #[test]
-fn file_that_cannot_be_replaced_is_written_in_place() -> io::Result<()> {
-    let dir = Sentinel::dir("in-place");
-    fs::create_dir_all(&dir)?;
+fn file_that_cannot_be_replaced_is_written_in_place() -> Result<()> {
+    let dir = Directory::new("in-place")?;
     let file = dir.join("x".repeat(255));
     symlink(&file, dir.join("sentinel.conf"))?;
-    let sentinel = Sentinel::start_ready("in-place", MONITOR, || Command::new(PROGRAM))?;
-    assert_eq!(sentinel.ask(&vote(7))?, format!("*3\r\n:0\r\n$40\r\n{LEADER}\r\n:7\r\n"));
+    let sentinel = start_with(Command::new(PROGRAM), dir, MONITOR)?;
+    assert_eq!(vote(&sentinel, "7")?, granted(LEADER, 7));
     assert!(fs::read_to_string(&file)?.contains("\nsentinel leader-epoch m 7\n"));
-    assert_eq!(sentinel.ask("SENTINEL FLUSHCONFIG")?, "+OK\r\n");
+    assert_eq!(sentinel.call("SENTINEL FLUSHCONFIG")?, "OK");
     Ok(())
 }
 
 /// A pipe cannot be rewritten, not even by root.
 #[test]
-fn unwritable_file_is_logged_and_fails_changes() -> io::Result<()> {
-    let start = || {
-        let mut command = Command::new(PROGRAM);
-        command.arg("/dev/stdin").stdin(Stdio::piped());
-        command
-    };
-    let log = Sentinel::dir("unwritable").join("log");
-    let lines = format!("{MONITOR}logfile {}", log.display());
-    let sentinel = Sentinel::start_ready("unwritable", lines, start)?;
-    assert!(fs::read_to_string(log)?.contains("Votes are kept in memory"));
-    let refused = "-ERR Failed to save config file. Check server logs.\r\n";
-    assert_eq!(sentinel.ask("SENTINEL FLUSHCONFIG")?, refused);
-    assert_eq!(sentinel.ask("SENTINEL SET m quorum 3")?, refused);
-    assert_eq!(sentinel.ask(&vote(1))?, "*3\r\n:0\r\n$1\r\n*\r\n:0\r\n", "it abstains after its start");
+fn unwritable_file_is_logged_and_fails_changes() -> Result<()> {
+    // The shell passes the file through a pipe, and becomes the sentinel.
+    let mut command = Command::new("bash");
+    command.args(["-c", "exec \"$0\" /dev/stdin < <(cat \"$1\")", PROGRAM]);
+    let sentinel = start_with(command, Directory::new("unwritable")?, MONITOR)?;
+    assert!(sentinel.process.log().contains("Votes are kept in memory"));
+    let refused = "ERR Failed to save config file. Check server logs.";
+    assert_eq!(sentinel.call("SENTINEL FLUSHCONFIG")?, refused);
+    assert_eq!(sentinel.call("SENTINEL SET m quorum 3")?, refused);
+    assert_eq!(vote(&sentinel, "1")?, granted("*", 0), "it abstains after its start");
     assert!(fs::symlink_metadata("/dev/stdin")?.is_symlink());
     Ok(())
 }
 
 #[test]
-fn daemon_launcher_reports_startup_errors() -> io::Result<()> {
-    let dir = Sentinel::dir("daemon");
-    fs::create_dir_all(&dir)?;
+fn daemon_launcher_reports_startup_errors() -> Result<()> {
+    let dir = Directory::new("daemon")?;
     let (file, pid_file) = (dir.join("sentinel.conf"), dir.join("pid"));
     let taken = std::net::TcpListener::bind("127.0.0.1:0")?;
     let port = taken.local_addr()?.port();
@@ -91,29 +90,25 @@ fn daemon_launcher_reports_startup_errors() -> io::Result<()> {
     let output = Command::new(PROGRAM).arg(&file).stdin(Stdio::null()).output()?;
     assert_eq!((output.status.code(), output.stderr.as_slice()), (Some(0), &b""[..]));
     let pid = fs::read_to_string(&pid_file)?;
-    let mut stream = std::net::TcpStream::connect(("127.0.0.1", port))?;
-    stream.write_all(b"SHUTDOWN\r\n")?;
     assert!(pid.trim().parse::<u32>().is_ok());
-    while pid_file.exists() {
-        std::thread::sleep(std::time::Duration::from_millis(5));
-    }
-    fs::remove_dir_all(dir)
+    let _ = Client::connect(ports::local(port), TIMEOUT)?.call_line("SHUTDOWN");
+    within(TIMEOUT, "the pid file is removed", || Ok(!pid_file.exists()))
 }
 
 #[test]
-fn setting_adds_no_line_to_info() -> io::Result<()> {
+fn setting_adds_no_line_to_info() -> Result<()> {
     let lines = format!("{MONITOR}availability-zone \"a\\r\\nrole:master\"\n");
-    let sentinel = Sentinel::start_ready("zone", lines.as_bytes(), || Command::new(PROGRAM))?;
-    let info = sentinel.ask("INFO server")?;
+    let sentinel = start(lines)?;
+    let info = sentinel.call("INFO server")?;
     assert!(info.contains("\r\navailability_zone:a  role:master\r\n"), "{info}");
     Ok(())
 }
 
 #[test]
-fn hello_checks_only_its_last_login() -> io::Result<()> {
+fn hello_checks_only_its_last_login() -> Result<()> {
     let lines = format!("{MONITOR}user app on >new +@all\n");
-    let sentinel = Sentinel::start_ready("hello", lines.as_bytes(), || Command::new(PROGRAM))?;
-    assert!(sentinel.ask("HELLO 2 AUTH app old AUTH app new")?.starts_with('*'));
-    assert!(sentinel.ask("HELLO 2 AUTH app new AUTH app old")?.starts_with("-WRONGPASS"));
+    let sentinel = start(lines)?;
+    assert!(sentinel.call("HELLO 2 AUTH app old AUTH app new")?.starts_with("server "));
+    assert!(sentinel.call("HELLO 2 AUTH app new AUTH app old")?.starts_with("WRONGPASS"));
     Ok(())
 }

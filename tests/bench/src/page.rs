@@ -4,10 +4,10 @@ use std::fmt::Write as _;
 use std::fs;
 
 use anyhow::{Context, Result};
+use xtask::shell::root;
 
 use super::chart::Chart;
 use super::results::Results;
-use crate::shell::root;
 
 const PAGE: &str = "docs/internals/benchmarks.md";
 const BEGIN: &str = "<!-- bench: begin -->";
@@ -142,8 +142,8 @@ fn between_markers(page: &str, text: &str) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::bench::results::tests::example;
-    use crate::bench::{Sample, measurements};
+    use crate::results::tests::example;
+    use crate::{Sample, measurements};
 
     #[test]
     fn page_needs_each_of_its_measurements() {
