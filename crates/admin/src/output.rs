@@ -2,7 +2,9 @@
 
 use std::fmt::Display;
 use std::io::{ErrorKind, Result, Write, stderr, stdin, stdout};
+use std::time::Duration;
 
+use serde::Serialize;
 use serde_json::Value;
 
 /// Prints the result of a command.
@@ -14,13 +16,27 @@ pub fn print_result(text: impl Display) -> Result<()> {
     }
 }
 
+/// Converts a report to JSON, whose fields are sorted by name.
+pub fn to_json(report: impl Serialize) -> Value {
+    serde_json::to_value(report).expect("the keys of a report are strings")
+}
+
+/// Returns a time as reports have it: in milliseconds.
+pub fn ms(time: Duration) -> f64 {
+    time.as_secs_f64() * 1e3
+}
+
 /// Prints a report: as JSON for programs, or as text.
-pub fn print_report(
+pub fn print_report<J: Serialize>(
     as_json: bool,
-    json: impl FnOnce() -> Value,
+    json: impl FnOnce() -> J,
     text: impl FnOnce() -> String,
 ) -> Result<()> {
-    if as_json { print_result(format_args!("{:#}", json())) } else { print_result(text().trim_end()) }
+    if as_json {
+        print_result(format_args!("{:#}", to_json(json())))
+    } else {
+        print_result(text().trim_end())
+    }
 }
 
 /// Prints progress. Errors are ignored.

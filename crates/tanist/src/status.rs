@@ -9,11 +9,12 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, bail};
 use clap::Args;
-use serde_json::{Value, json};
+use serde::Serialize;
+use serde_json::Value;
 use tanist_admin::account::{Account, Users};
 use tanist_admin::client::{Lookup, TlsOptions};
 use tanist_admin::diagnosis::{Findings, Members};
-use tanist_admin::output::print_result;
+use tanist_admin::output::{print_result, to_json};
 use tanist_admin::remote::{self, Remote};
 use tanist_admin::suggest::{Access, DEFAULT_DIR, command};
 use tanist_lab::group::{Layout, NodeView, SentinelView, View, Watcher};
@@ -304,32 +305,91 @@ fn as_json(layout: &Layout, view: &View) -> Value {
     let by_place = |flags: &BTreeMap<SocketAddr, String>| -> BTreeMap<String, String> {
         flags.iter().map(|(addr, flags)| (place.text(*addr).trim_start().to_owned(), flags.clone())).collect()
     };
-    let node = |n: &NodeView| {
-        json!({
-            "name": n.label, "address": n.addr.to_string(), "port": n.addr.port(), "pid": n.pid, "answers": n.answers, "role": n.role,
-            "offset": n.offset, "lag": n.lag, "link": n.link, "flags": n.flags, "version": n.version,
-            "loading": n.loading.is_some(), "loaded_percent": n.loading.flatten(),
-            "follows": n.follows.map(|a| a.to_string()), "online_replicas": n.online.iter().map(|addr| place.json(*addr)).collect::<Vec<_>>(),
-        })
+    let member = |name: &String, address: SocketAddr, pid, answers, flags: &String| MemberJson {
+        name: name.clone(),
+        address,
+        port: address.port(),
+        pid,
+        answers,
+        flags: flags.clone(),
     };
-    let sentinel = |s: &SentinelView| {
-        json!({
-            "name": s.label, "address": s.addr.to_string(), "port": s.addr.port(), "pid": s.pid, "answers": s.answers, "flags": s.flags,
-            "primary": s.primary.map(|a| a.to_string()), "config_epoch": s.config_epoch,
-            "replicas": by_place(&s.replicas), "sentinels": by_place(&s.sentinels),
-        })
+    let node = |n: &NodeView| NodeJson {
+        member: member(&n.label, n.addr, n.pid, n.answers, &n.flags),
+        role: n.role.clone(),
+        offset: n.offset,
+        lag: n.lag,
+        link: n.link.clone(),
+        version: n.version.clone(),
+        loading: n.loading.is_some(),
+        loaded_percent: n.loading.flatten(),
+        follows: n.follows,
+        online_replicas: n.online.iter().map(|addr| place.json(*addr)).collect(),
+    };
+    let sentinel = |s: &SentinelView| SentinelJson {
+        member: member(&s.label, s.addr, s.pid, s.answers, &s.flags),
+        primary: s.primary,
+        config_epoch: s.config_epoch,
+        replicas: by_place(&s.replicas),
+        sentinels: by_place(&s.sentinels),
     };
     let agreement = view.agreement();
-    json!({
-        "name": layout.name,
-        "dir": layout.dir.to_string_lossy(),
-        "agree": agreement.is_ok(),
-        "primary": agreement.as_ref().ok().map(ToString::to_string),
-        "reason": agreement.err(),
-        "quorum": view.quorum().map(QuorumStatus::json),
-        "nodes": view.nodes.iter().map(node).collect::<Vec<_>>(),
-        "sentinels": view.sentinels.iter().map(sentinel).collect::<Vec<_>>(),
+    to_json(GroupJson {
+        name: layout.name.clone(),
+        dir: layout.dir.to_string_lossy().into_owned(),
+        agree: agreement.is_ok(),
+        primary: agreement.as_ref().ok().copied(),
+        reason: agreement.err(),
+        quorum: view.quorum().map(QuorumStatus::json),
+        nodes: view.nodes.iter().map(node).collect(),
+        sentinels: view.sentinels.iter().map(sentinel).collect(),
     })
+}
+
+#[derive(Serialize)]
+struct GroupJson {
+    name: String,
+    dir: String,
+    agree: bool,
+    primary: Option<SocketAddr>,
+    reason: Option<String>,
+    quorum: Option<Value>,
+    nodes: Vec<NodeJson>,
+    sentinels: Vec<SentinelJson>,
+}
+
+#[derive(Serialize)]
+struct MemberJson {
+    name: String,
+    address: SocketAddr,
+    port: u16,
+    pid: Option<i32>,
+    answers: bool,
+    flags: String,
+}
+
+#[derive(Serialize)]
+struct NodeJson {
+    #[serde(flatten)]
+    member: MemberJson,
+    role: String,
+    offset: Option<u64>,
+    lag: Option<u64>,
+    link: String,
+    version: String,
+    loading: bool,
+    loaded_percent: Option<f64>,
+    follows: Option<SocketAddr>,
+    online_replicas: Vec<Value>,
+}
+
+#[derive(Serialize)]
+struct SentinelJson {
+    #[serde(flatten)]
+    member: MemberJson,
+    primary: Option<SocketAddr>,
+    config_epoch: u64,
+    replicas: BTreeMap<String, String>,
+    sentinels: BTreeMap<String, String>,
 }
 
 #[cfg(test)]

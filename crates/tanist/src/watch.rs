@@ -1,5 +1,6 @@
 //! `tanist watch`: writes to a group while an operator works on it, and reports what its clients noticed.
 
+use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::net::SocketAddr;
 use std::sync::atomic::Ordering;
@@ -8,10 +9,11 @@ use std::time::{Duration, Instant};
 
 use anyhow::Result;
 use clap::Args;
-use serde_json::{Value, json};
-use tanist_admin::output::{print_report, print_stderr};
+use serde::Serialize;
+use tanist_admin::output::{ms, print_report, print_stderr};
 use tanist_admin::remote::Target;
 use tanist_admin::signals;
+use tanist_lab::clients::checker::Tally;
 use tanist_lab::clients::remote::{Clients, Findings};
 use tanist_lab::clients::writers::Log;
 
@@ -42,14 +44,30 @@ pub(crate) struct Watch {
     json: bool,
 }
 
+/// What the clients have noticed.
+#[derive(Serialize)]
 struct Report {
     group: String,
-    duration: Duration,
-    findings: Findings,
-    /// The longest time without an acknowledged write, and when it began.
-    gap: (Duration, Duration),
-    /// The primaries, and when each acknowledged its first write.
-    primaries: Vec<(Duration, SocketAddr)>,
+    duration_ms: f64,
+    acknowledged: u64,
+    lost: u64,
+    refused: u64,
+    unknown: u64,
+    wrong: u64,
+    refused_present: u64,
+    /// The longest time without an acknowledged write.
+    gap_ms: f64,
+    /// When that began.
+    gap_after_ms: f64,
+    primaries: Vec<Primary>,
+    errors: BTreeSet<String>,
+}
+
+/// A primary, and when it acknowledged its first write.
+#[derive(Serialize)]
+struct Primary {
+    address: SocketAddr,
+    after_ms: f64,
 }
 
 impl Watch {
@@ -64,19 +82,27 @@ impl Watch {
             sleep(Duration::from_millis(20));
         }
         let duration = clients.start_time().elapsed();
-        let findings = clients.finish()?;
-        let gap = longest_gap(&findings.logs, duration);
-        let primaries = primaries(&findings.logs);
-        let report = Report { group: group.name, duration, findings, gap, primaries };
-        print_report(self.json, || report.json(), || report.text())?;
-        let tally = &report.findings.tally;
-        let is_short = self.max_gap.is_none_or(|max| ms(report.gap.0) <= max);
-        Ok(is_short && tally.lost == 0 && tally.wrong == 0 && tally.refused_present == 0)
+        let Findings { logs, tally, .. } = clients.finish()?;
+        let Tally { acked, lost, refused, unknown, wrong, refused_present, .. } = tally;
+        let (gap, gap_after) = longest_gap(&logs, duration);
+        let primary = |(at, address)| Primary { address, after_ms: ms(at) };
+        let report = Report {
+            group: group.name,
+            duration_ms: ms(duration),
+            acknowledged: acked,
+            lost,
+            refused,
+            unknown,
+            wrong,
+            refused_present,
+            gap_ms: ms(gap),
+            gap_after_ms: ms(gap_after),
+            primaries: primaries(&logs).into_iter().map(primary).collect(),
+            errors: logs.into_iter().flat_map(|log| log.errors).collect(),
+        };
+        print_report(self.json, || &report, || report.text())?;
+        Ok(self.max_gap.is_none_or(|max| report.gap_ms <= max) && lost + wrong + refused_present == 0)
     }
-}
-
-fn ms(time: Duration) -> f64 {
-    time.as_secs_f64() * 1e3
 }
 
 /// Returns the longest time without an acknowledgement from the first one until `end`, and when it began.
@@ -97,45 +123,22 @@ fn primaries(logs: &[Log]) -> Vec<(Duration, SocketAddr)> {
 
 impl Report {
     fn text(&self) -> String {
-        let tally = &self.findings.tally;
         let mut out = format!(
             "{}: {} writes acknowledged in {:.1} s, {} lost\nlongest time without an acknowledged write: {:.1} ms, after {:.1} s\n",
             self.group,
-            tally.acked,
-            self.duration.as_secs_f64(),
-            tally.lost,
-            ms(self.gap.0),
-            self.gap.1.as_secs_f64(),
+            self.acknowledged,
+            self.duration_ms / 1e3,
+            self.lost,
+            self.gap_ms,
+            self.gap_after_ms / 1e3,
         );
-        for (at, primary) in &self.primaries {
-            let _ = writeln!(out, "{primary} was the primary after {:.1} s", at.as_secs_f64());
+        for Primary { address, after_ms } in &self.primaries {
+            let _ = writeln!(out, "{address} was the primary after {:.1} s", after_ms / 1e3);
         }
-        for error in self.errors() {
+        for error in &self.errors {
             let _ = writeln!(out, "error that clients received: {error}");
         }
         out
-    }
-
-    fn errors(&self) -> Vec<&String> {
-        let mut errors: Vec<&String> = self.findings.logs.iter().flat_map(|log| &log.errors).collect();
-        errors.sort();
-        errors.dedup();
-        errors
-    }
-
-    fn json(&self) -> Value {
-        let tally = &self.findings.tally;
-        let primaries = self.primaries.iter();
-        json!({
-            "group": self.group, "duration_ms": ms(self.duration),
-            "acknowledged": tally.acked, "lost": tally.lost, "refused": tally.refused, "unknown": tally.unknown,
-            "wrong": tally.wrong, "refused_present": tally.refused_present,
-            "gap_ms": ms(self.gap.0), "gap_after_ms": ms(self.gap.1),
-            "primaries": primaries
-                .map(|(at, primary)| json!({"address": primary.to_string(), "after_ms": ms(*at)}))
-                .collect::<Vec<_>>(),
-            "errors": self.errors(),
-        })
     }
 }
 

@@ -6,14 +6,15 @@ use std::fs;
 use std::path::Path;
 
 use anyhow::{Context, Result};
-use serde_json::{Value, from_value, json};
+use serde::{Deserialize, Serialize};
+use tanist_admin::output::to_json;
 
 use super::Sample;
 
 /// The values of all rounds, by contender.
 type Row = BTreeMap<String, Vec<f64>>;
 
-#[derive(Debug, PartialEq)]
+#[derive(Debug, PartialEq, Deserialize, Serialize)]
 pub(super) struct Results {
     /// The measured code, such as `commit 0123456789`.
     pub(super) code: String,
@@ -31,23 +32,12 @@ impl Results {
     }
 
     pub(super) fn load(path: &Path) -> Result<Results> {
-        let read = || -> Result<Results> {
-            let mut json: Value = serde_json::from_slice(&fs::read(path)?)?;
-            let mut field = |name: &str| json.get_mut(name).map(Value::take).unwrap_or_default();
-            Ok(Results {
-                code: from_value(field("code"))?,
-                date: from_value(field("date"))?,
-                host: from_value(field("host"))?,
-                contenders: from_value(field("contenders"))?,
-                measurements: from_value(field("measurements"))?,
-            })
-        };
+        let read = || -> Result<Results> { Ok(serde_json::from_slice(&fs::read(path)?)?) };
         read().with_context(|| format!("no results in {}", path.display()))
     }
 
     pub(super) fn save(&self, path: &Path) -> Result<()> {
-        let Results { code, date, host, contenders, measurements } = self;
-        let json = json!({"code": code, "date": date, "host": host, "contenders": contenders, "measurements": measurements});
+        let json = to_json(self);
         fs::write(path, format!("{json:#}")).with_context(|| format!("cannot write {}", path.display()))
     }
 
@@ -162,11 +152,10 @@ pub(super) mod tests {
 
     #[test]
     fn saved_results_load_unchanged() {
-        let path = std::env::temp_dir().join(format!("bench-results-{}.json", std::process::id()));
+        let dir = tanist_lab::Directory::new("results").unwrap();
+        let path = dir.join("results.json");
         example().save(&path).unwrap();
-        let loaded = Results::load(&path);
-        fs::remove_file(&path).unwrap();
-        assert_eq!(loaded.unwrap(), example());
+        assert_eq!(Results::load(&path).unwrap(), example());
     }
 
     #[test]

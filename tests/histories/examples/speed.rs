@@ -1,7 +1,8 @@
 //! Measures the checkers: `cargo run --release -p histories --example speed`.
 
-use histories::{Action, Operation, Outcome, Step, Workload};
 use std::time::Instant;
+
+use histories::{Action, Operation, Outcome, Step, Workload};
 
 /// Operations of 50 clients, each of which takes 100 µs and overlaps those of the others.
 fn history(count: u64, action: impl Fn(u64) -> Action) -> Vec<Operation> {
@@ -44,7 +45,7 @@ fn main() {
             lists[to].push(i);
             steps.push(vec![read, Step::Append { key: to as u64, element: i }]);
         }
-        history(100_000, |i| Action::Transaction(steps[i as usize].clone()))
+        history(100_000, |i| Action::Transaction { steps: steps[i as usize].clone() })
     };
     measure("transactions", Workload::ListAppend, &transactions(0));
     measure("transactions with stale reads", Workload::ListAppend, &transactions(10));

@@ -16,10 +16,11 @@ struct Flow {
 pub(crate) fn check(history: &[Operation]) -> Findings {
     let mut findings = Findings::default();
     let is_read = |(_, operation): &(usize, &Operation)| {
-        operation.outcome == Outcome::Ok && matches!(operation.action, Action::Balances(_))
+        operation.outcome == Outcome::Ok && matches!(operation.action, Action::Balances { .. })
     };
     let reads = || history.iter().enumerate().filter(is_read);
-    let Some((_, Operation { action: Action::Balances(initial), .. })) = reads().min_by_key(|(_, o)| o.begin)
+    let Some((_, Operation { action: Action::Balances { balances: initial }, .. })) =
+        reads().min_by_key(|(_, o)| o.begin)
     else {
         return findings;
     };
@@ -44,7 +45,7 @@ pub(crate) fn check(history: &[Operation]) -> Findings {
     };
     let (incoming, outgoing) = (flows(true), flows(false));
     for (i, operation) in reads() {
-        let Action::Balances(balances) = &operation.action else { continue };
+        let Action::Balances { balances } = &operation.action else { continue };
         findings.checked += 1;
         let sum: i64 = balances.iter().sum();
         if sum == 0 && total != 0 && balances.len() == initial.len() {
@@ -93,11 +94,11 @@ mod tests {
             ([4, 16, 10], "wrong-balance"),
         ] {
             let history = [
-                operation(0, Outcome::Ok, Action::Balances(vec![10, 10, 10])),
+                operation(0, Outcome::Ok, Action::Balances { balances: vec![10, 10, 10] }),
                 transfer(2, Outcome::Ok, 0, 1, 3),
                 transfer(4, Outcome::Unknown, 1, 2, 5),
                 transfer(6, Outcome::Refused, 0, 1, 1),
-                operation(8, Outcome::Ok, Action::Balances(balances.to_vec())),
+                operation(8, Outcome::Ok, Action::Balances { balances: balances.to_vec() }),
             ];
             let findings = check(&history);
             assert_eq!(findings.counts.keys().copied().collect::<String>(), kind, "{balances:?}");

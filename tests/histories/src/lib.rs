@@ -18,7 +18,6 @@ mod register;
 mod set;
 
 pub use findings::{Anomaly, Findings};
-pub use json::ParseError;
 pub use operation::{Action, Operation, Outcome, Step};
 
 /// The acknowledged writes that the faults of a run may have lost.

@@ -1,7 +1,9 @@
 //! Operations and their results.
 
+use serde::{Deserialize, Serialize};
+
 /// What one client did, from the request to the reply.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, Deserialize, Serialize)]
 pub struct Operation {
     /// Number of the client. It sends one operation after the other.
     pub client: u32,
@@ -12,11 +14,13 @@ pub struct Operation {
     #[allow(missing_docs)]
     pub outcome: Outcome,
     /// The request; results are those of an [`Outcome::Ok`].
+    #[serde(flatten)]
     pub action: Action,
 }
 
 /// What is known about the effect of an operation.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Deserialize, Serialize)]
+#[serde(rename_all = "lowercase")]
 pub enum Outcome {
     /// It was executed, and its result is known.
     Ok,
@@ -27,8 +31,9 @@ pub enum Outcome {
 }
 
 /// A request and its result. Values and elements are unique within their key.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, Deserialize, Serialize)]
 #[allow(missing_docs)]
+#[serde(tag = "action", rename_all = "lowercase")]
 pub enum Action {
     /// [`crate::Workload::Set`]
     Add {
@@ -53,7 +58,9 @@ pub enum Action {
         value: u64,
     },
     /// [`crate::Workload::ListAppend`]
-    Transaction(Vec<Step>),
+    Transaction {
+        steps: Vec<Step>,
+    },
     /// [`crate::Workload::Counter`]
     Increment {
         key: u64,
@@ -70,7 +77,9 @@ pub enum Action {
         amount: u64,
     },
     /// All balances, in the order of the accounts.
-    Balances(Vec<i64>),
+    Balances {
+        balances: Vec<i64>,
+    },
     /// [`crate::Workload::Queue`]
     Push {
         key: u64,
@@ -100,9 +109,18 @@ pub enum Action {
 }
 
 /// A part of a transaction on lists.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, Deserialize, Serialize)]
 #[allow(missing_docs)]
+#[serde(untagged)]
 pub enum Step {
-    Append { key: u64, element: u64 },
-    Read { key: u64, elements: Vec<u64> },
+    Append {
+        key: u64,
+        #[serde(rename = "append")]
+        element: u64,
+    },
+    Read {
+        key: u64,
+        #[serde(rename = "read")]
+        elements: Vec<u64>,
+    },
 }

@@ -13,6 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use histories::Loss;
+use serde::Serialize;
 use tanist_lab::clients::checker::{Outcome, Tally};
 
 /// An operation on a register. A register's values are 1, 2, 3, ... in the order in which its only writer
@@ -42,7 +43,7 @@ pub(crate) enum What {
 }
 
 /// Number of operations and anomalies.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub(crate) struct Findings {
     /// Checked reads.
     pub(crate) reads: u64,

@@ -9,12 +9,13 @@ use std::{fs, thread};
 
 use anyhow::{Context, Result, ensure};
 use clap::Args;
-use serde_json::{Value, json};
+use serde_json::Value;
+use tanist_admin::output::to_json;
 use tanist_admin::signals;
 use tanist_lab::process::{Identity, Signal};
 
 use crate::plans::{PLANS, Plan, STORAGE};
-use crate::report::{self, Totals};
+use crate::report::{self, Summary, Totals};
 
 /// How long a stopped run may take to remove its group.
 const STOP_TIME: Duration = Duration::from_secs(20);
@@ -52,11 +53,11 @@ struct Progress {
     next: u64,
     running: Vec<Identity>,
     /// What the page shows of each run.
-    done: BTreeMap<u64, Value>,
+    done: BTreeMap<u64, Summary>,
 }
 
 impl Progress {
-    fn runs(&self) -> Vec<Value> {
+    fn runs(&self) -> Vec<Summary> {
         self.done.values().cloned().collect()
     }
 }
@@ -113,8 +114,7 @@ impl Many {
                 self.run_once(seed, &path, progress)?;
             }
             let run = summary(seed, &path)?;
-            let text = |name: &str| run[name].as_str().unwrap_or_default();
-            let result = format!("{} ({})", text("result"), text("plan"));
+            let result = format!("{} ({})", run.result, run.plan.as_deref().unwrap_or_default());
             let mut progress = lock();
             progress.done.insert(seed, run);
             if is_new {
@@ -150,10 +150,10 @@ impl Many {
             _ => {
                 let log = fs::read_to_string(&log)?;
                 let error = log.rsplit_once("jepsen-like: ").map_or(log.as_str(), |(_, error)| error);
-                json!({"broken": [format!("no result: {}", error.trim())], "workloads": [], "faults": []})
+                to_json(Summary::failed(error.trim()))
             }
         };
-        data["plan"] = json!(plan.map(|(plan, _)| plan.name));
+        data["plan"] = plan.map(|(plan, _)| plan.name).into();
         let unfinished = path.with_extension("unfinished");
         fs::write(&unfinished, format!("{data:#}\n"))?;
         Ok(fs::rename(unfinished, path)?)
@@ -179,24 +179,19 @@ fn plan(prefixes: &[String], seed: u64) -> (&'static Plan, bool) {
     (plan, turn / plans.len() % 2 == 1 && !plan.name.starts_with(STORAGE) && !plan.has_redis())
 }
 
-/// What the page shows of a run.
-fn summary(seed: u64, path: &Path) -> Result<Value> {
-    let data: Value =
+/// Reads the report of a run.
+fn summary(seed: u64, path: &Path) -> Result<Summary> {
+    let mut run: Summary =
         serde_json::from_slice(&fs::read(path)?).with_context(|| format!("{} is damaged", path.display()))?;
-    let faults: Vec<Value> =
-        data["faults"].as_array().into_iter().flatten().map(|fault| json!({"name": fault["name"]})).collect();
     let ending = if path.with_extension("html").exists() { "html" } else { "log" };
-    Ok(json!({
-        "seed": seed, "plan": data["plan"], "page": format!("run-{seed}.{ending}"), "broken": data["broken"],
-        "workloads": data["workloads"], "faults": faults, "settings": data["settings"], "lost": data["lost"],
-        "missing_events": data["missing_events"], "event_counts": data["event_counts"],
-        "result": result(&data), "tone": data["tone"].as_str().unwrap_or("bad"),
-    }))
+    (run.seed, run.page, run.result) = (seed, format!("run-{seed}.{ending}"), result(&run));
+    run.tone.get_or_insert_with(|| "bad".to_owned());
+    Ok(run)
 }
 
 /// Describes the result of a run in a line.
-fn result(data: &Value) -> String {
-    match (data["broken"][0].as_str(), data["missing_events"][0].as_str(), data["lost"].as_u64()) {
+fn result(run: &Summary) -> String {
+    match (run.broken.first(), run.missing_event(), run.lost) {
         (Some(why), ..) => format!("BROKEN: {}", why.lines().next().unwrap_or_default()),
         (_, Some(event), _) => format!("INCOMPLETE: no {event} happened"),
         (_, _, Some(lost @ 1..)) => format!("held, with an allowed loss of at least {lost}"),

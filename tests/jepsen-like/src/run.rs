@@ -8,9 +8,10 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 use clap::Args;
 use histories::Loss;
-use serde_json::json;
+use serde::Serialize;
 use tanist_admin::client::Client;
 use tanist_admin::environment::read_topology;
+use tanist_admin::output::to_json;
 use tanist_lab::clients::events::{EventLog, Listeners};
 use tanist_lab::clients::finder::Finder;
 use tanist_lab::drill::settings::{ExtraDirectives, Settings};
@@ -25,7 +26,7 @@ use crate::checker::{Findings, check};
 use crate::events::{Counts, Events, describe};
 use crate::faults::{self, GroupFault, Persistence, Rig, Schedule, connect};
 use crate::registers::{Clients, get};
-use crate::report::{Injected, Verdict};
+use crate::report::{Injected, Verdict, VerdictJson};
 
 /// The group of a test.
 #[derive(Args, Debug)]
@@ -191,16 +192,24 @@ impl Setting {
     }
 }
 
+#[derive(Serialize)]
+struct Report<'a> {
+    seconds: u64,
+    seed: u64,
+    faults: &'a Counts,
+    events: &'a Counts,
+    violations: &'a [String],
+    #[serde(flatten)]
+    findings: &'a Findings,
+    #[serde(flatten)]
+    verdict: VerdictJson<'a>,
+}
+
 fn report(options: &Options, (faults, events): (&Counts, &Counts), findings: &Findings, verdict: &Verdict) {
     if options.json {
-        let mut json = json!({
-            "seconds": options.seconds, "seed": options.seed, "faults": faults, "reads": findings.reads,
-            "writes": findings.writes, "impossible": findings.impossible, "stale": findings.stale, "emptied": findings.emptied, "backward": findings.backward,
-            "lost": findings.lost, "lost_confirmed": findings.lost_confirmed, "violations": verdict.broken,
-            "events": events,
-        });
-        verdict.add_to(&mut json);
-        println!("{json:#}");
+        let (seconds, seed, violations) = (options.seconds, options.seed, &verdict.broken);
+        let report = Report { seconds, seed, faults, events, violations, findings, verdict: verdict.json() };
+        println!("{:#}", to_json(report));
         return;
     }
     println!("faults: {}\nevents: {}", describe(faults), describe(events));

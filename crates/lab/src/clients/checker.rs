@@ -5,6 +5,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
+use serde::Serialize;
 use tanist_admin::client::{Client, Value, shown};
 
 use super::loss::{ClientLoss, LossTime};
@@ -54,9 +55,10 @@ impl Outcome {
 }
 
 /// Counts of all writes by outcome and by what was found afterwards.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Tally {
     /// Acknowledged, confirmed ones included.
+    #[serde(rename = "acknowledged")]
     pub acked: u64,
     /// Acknowledged and confirmed by a replica.
     pub confirmed: u64,
@@ -75,6 +77,7 @@ pub struct Tally {
     /// Found with a different value.
     pub wrong: u64,
     /// The time that the lost writes span.
+    #[serde(flatten)]
     pub loss: LossTime,
 }
 

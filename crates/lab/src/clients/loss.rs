@@ -5,6 +5,9 @@
 
 use std::time::Duration;
 
+use serde::{Serialize, Serializer};
+use tanist_admin::output::ms;
+
 /// Start and end of a loss, as times since the start of the drill.
 type Span = (Duration, Duration);
 
@@ -36,11 +39,13 @@ impl ClientLoss {
 }
 
 /// The time that the lost writes span.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct LossTime {
     /// All clients together; overlapping times count once.
+    #[serde(rename = "lost_ms", serialize_with = "in_ms")]
     pub overall: Duration,
     /// The client that lost most.
+    #[serde(rename = "lost_ms_worst_client", serialize_with = "in_ms")]
     pub worst_client: Duration,
 }
 
@@ -56,6 +61,10 @@ impl LossTime {
         }
         LossTime { overall: total_time(&mut all), worst_client }
     }
+}
+
+fn in_ms<S: Serializer>(time: &Duration, serializer: S) -> Result<S::Ok, S::Error> {
+    ms(*time).serialize(serializer)
 }
 
 /// Returns the length of the union of the spans.

@@ -2,7 +2,9 @@
 
 use std::fmt::Write as _;
 
-use serde_json::{Value, json};
+use serde::Serialize;
+use serde_json::Value;
+use tanist_admin::output::{ms, to_json};
 
 use crate::clients::refusals::explained;
 use crate::drill::Fault;
@@ -33,6 +35,40 @@ pub struct Report {
     pub outcomes: Vec<Outcome>,
     /// The worst fault again, with the missing directives.
     pub with_missing: Option<Run>,
+}
+
+#[derive(Serialize)]
+struct ReportJson<'a> {
+    version: &'a str,
+    setting: &'a str,
+    directives: &'a [String],
+    active_settings: Vec<String>,
+    kept: bool,
+    worst: Option<WorstJson>,
+    faults: Vec<FaultJson>,
+}
+
+#[derive(Serialize)]
+struct WorstJson {
+    fault: &'static str,
+    #[serde(flatten)]
+    loss: LossJson,
+    missing_directives: &'static [&'static str],
+    with_missing_directives: Option<LossJson>,
+    advice: Option<String>,
+}
+
+#[derive(Serialize)]
+struct LossJson {
+    lost: u64,
+    lost_ms: f64,
+}
+
+#[derive(Serialize)]
+struct FaultJson {
+    fault: &'static str,
+    result: Option<Value>,
+    violations: Vec<String>,
 }
 
 impl Report {
@@ -126,19 +162,27 @@ impl Report {
 
     /// The report as JSON.
     pub fn json(&self) -> Value {
-        let with_missing =
-            self.with_missing.as_ref().map(|run| json!({"lost": run.tally.lost, "lost_ms": lost_ms(run)}));
-        let worst = self.worst().map(|(fault, run)| {
-            json!({
-                "fault": fault.name(), "lost": run.tally.lost, "lost_ms": lost_ms(run),
-                "missing_directives": run.missing_directives(fault), "with_missing_directives": with_missing,
-                "advice": run.advice(fault, self.coordinated),
-            })
+        let loss = |run: &Run| LossJson { lost: run.tally.lost, lost_ms: lost_ms(run) };
+        let worst = self.worst().map(|(fault, run)| WorstJson {
+            fault: fault.name(),
+            loss: loss(run),
+            missing_directives: run.missing_directives(fault),
+            with_missing_directives: self.with_missing.as_ref().map(loss),
+            advice: run.advice(fault, self.coordinated),
         });
-        json!({
-            "version": self.version, "setting": self.setting, "directives": self.directives,
-            "active_settings": self.active_settings(), "kept": self.kept(), "worst": worst,
-            "faults": self.outcomes.iter().map(Outcome::json).collect::<Vec<_>>(),
+        let fault = |outcome: &Outcome| FaultJson {
+            fault: outcome.fault.name(),
+            result: outcome.result.as_ref().ok().map(|run| run.json(outcome.fault)),
+            violations: outcome.violations(),
+        };
+        to_json(ReportJson {
+            version: &self.version,
+            setting: &self.setting,
+            directives: &self.directives,
+            active_settings: self.active_settings(),
+            kept: self.kept(),
+            worst,
+            faults: self.outcomes.iter().map(fault).collect(),
         })
     }
 }
@@ -161,20 +205,11 @@ impl Outcome {
         let _ =
             writeln!(out, "  {name:<10}{:>12}{time:>17}{:>21}", run.tally.lost, format_time(run.times.gap));
     }
-
-    fn json(&self) -> Value {
-        let run = self.result.as_ref().ok();
-        json!({
-            "fault": self.fault.name(),
-            "result": run.map(|run| run.json(self.fault)),
-            "violations": self.violations(),
-        })
-    }
 }
 
 /// The time that the lost writes span, in milliseconds.
 fn lost_ms(run: &Run) -> f64 {
-    run.tally.loss.overall.as_secs_f64() * 1e3
+    ms(run.tally.loss.overall)
 }
 
 #[cfg(test)]

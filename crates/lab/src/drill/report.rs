@@ -1,8 +1,10 @@
 //! The results of a drill, and the JSON report.
 
-use std::time::Duration;
+use std::collections::BTreeMap;
 
-use serde_json::{Value, json};
+use serde::Serialize;
+use serde_json::Value;
+use tanist_admin::output::to_json;
 
 use super::faults::Fault;
 use super::promise::Promised;
@@ -12,30 +14,36 @@ use crate::clients::checker::Tally;
 use crate::group::content::Content;
 
 /// The results of one run.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize)]
 pub struct Run {
     /// Name of the old primary.
+    #[serde(rename = "old_primary")]
     pub from: String,
     /// Name of the new primary.
+    #[serde(rename = "new_primary")]
     pub to: String,
     /// Times after the fault.
+    #[serde(skip)]
     pub times: Timeline,
     /// Counts of the writes by outcome.
+    #[serde(rename = "writes")]
     pub tally: Tally,
     /// The same for each side of a partition, if there was one.
     pub sides: Option<SideTallies>,
     /// Data of every node at the end; `None` if the group is not temporary.
     pub content: Option<Content>,
     /// Settings of the members before the fault.
+    #[serde(rename = "directives")]
     pub settings: Settings,
     /// Distinct errors that the writers received.
     pub errors: Vec<String>,
     /// Other problems, such as a group that did not recover.
+    #[serde(skip)]
     pub problems: Vec<String>,
 }
 
 /// Writes on both sides of a partition.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize)]
 pub struct SideTallies {
     /// Clients on the host of the old primary.
     pub cut_off: Tally,
@@ -76,6 +84,32 @@ pub(super) const ROWS: [(&str, &str, Pick); 12] = [
     ("gap_ms", "longest gap in acknowledged writes", |t| Some(t.gap)),
 ];
 
+/// The values of the rows by their names in JSON.
+type Times = BTreeMap<&'static str, Option<f64>>;
+
+fn rows(value: impl Fn(Pick) -> Option<f64>) -> Times {
+    ROWS.iter().map(|(name, _, pick)| (*name, value(*pick))).collect()
+}
+
+#[derive(Serialize)]
+struct RunJson<'a> {
+    #[serde(flatten)]
+    run: &'a Run,
+    times: Times,
+    promised: &'a str,
+    violations: Vec<String>,
+}
+
+#[derive(Serialize)]
+struct ReportJson<'a> {
+    drill: &'a str,
+    version: &'a str,
+    setting: &'a str,
+    kept: bool,
+    median: Times,
+    runs: Vec<Value>,
+}
+
 impl Run {
     /// Describes that the group waited for an operator; `None` if it continued by itself.
     pub(crate) fn operator_note(&self) -> Option<String> {
@@ -112,18 +146,11 @@ impl Run {
 
     /// The run as JSON.
     pub fn json(&self, fault: Fault) -> Value {
-        let times: serde_json::Map<String, Value> =
-            ROWS.iter().map(|(name, _, pick)| ((*name).to_owned(), json!(pick(&self.times)))).collect();
-        let sides = self
-            .sides
-            .as_ref()
-            .map(|sides| json!({"cut_off": writes_json(&sides.cut_off), "group": writes_json(&sides.group)}));
-        json!({
-            "old_primary": self.from, "new_primary": self.to, "times": times,
-            "writes": writes_json(&self.tally), "sides": sides,
-            "content": self.content.as_ref().map(|c| json!({"keys": c.keys, "digest": c.digest})),
-            "promised": self.promised(fault).name(), "directives": self.settings.json(),
-            "errors": self.errors, "violations": self.violations(fault),
+        to_json(RunJson {
+            run: self,
+            times: rows(|pick| pick(&self.times)),
+            promised: self.promised(fault).name(),
+            violations: self.violations(fault),
         })
     }
 }
@@ -136,14 +163,15 @@ impl Report {
 
     /// The report as JSON.
     pub fn json(&self) -> Value {
-        let medians: serde_json::Map<String, Value> = ROWS
-            .iter()
-            .map(|(name, _, pick)| ((*name).to_owned(), json!(median(self.values(*pick)))))
-            .collect();
-        json!({
-            "drill": self.fault.name(), "version": self.version, "setting": self.setting,
-            "kept": self.kept(), "median": medians,
-            "runs": self.runs.iter().map(|r| r.json(self.fault)).collect::<Vec<_>>(),
+        let (drill, median) = (self.fault.name(), rows(|pick| median(self.values(pick))));
+        let runs = self.runs.iter().map(|run| run.json(self.fault)).collect();
+        to_json(ReportJson {
+            drill,
+            version: &self.version,
+            setting: &self.setting,
+            kept: self.kept(),
+            median,
+            runs,
         })
     }
 
@@ -151,20 +179,6 @@ impl Report {
     pub(super) fn values(&self, pick: Pick) -> Vec<f64> {
         self.runs.iter().filter_map(|r| pick(&r.times)).collect()
     }
-}
-
-fn writes_json(t: &Tally) -> Value {
-    json!({
-        "acknowledged": t.acked, "confirmed": t.confirmed, "lost": t.lost,
-        "lost_confirmed": t.lost_confirmed, "refused": t.refused,
-        "refused_present": t.refused_present, "unknown": t.unknown,
-        "unknown_present": t.unknown_present, "wrong": t.wrong,
-        "lost_ms": ms(t.loss.overall), "lost_ms_worst_client": ms(t.loss.worst_client),
-    })
-}
-
-fn ms(time: Duration) -> f64 {
-    time.as_secs_f64() * 1e3
 }
 
 /// Returns the median; for an even number of values, the mean of the two middle ones.

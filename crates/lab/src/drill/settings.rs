@@ -6,7 +6,7 @@ use std::fmt::Write as _;
 use std::io;
 use std::time::Duration;
 
-use serde_json::{Value as Json, json};
+use serde::{Serialize, Serializer};
 use tanist_admin::client::{Client, fields};
 use tanist_admin::remote::{self, Group};
 use tanist_config::{Directive, ServerConfig};
@@ -40,9 +40,11 @@ const SENTINEL_DIRECTIVES: [&str; 4] =
 type Values = BTreeMap<String, Option<String>>;
 
 /// Name and settings of each member; `None` if it did not report any.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Settings {
+    #[serde(serialize_with = "by_name")]
     nodes: Vec<(String, Option<Values>)>,
+    #[serde(serialize_with = "by_name")]
     sentinels: Vec<(String, Option<Values>)>,
     /// Changed directives that Tanist accepts and reports but that have no effect.
     without_effect: Vec<String>,
@@ -165,18 +167,6 @@ impl Settings {
         self.without_effect.dedup();
     }
 
-    /// The settings for the JSON report.
-    pub fn json(&self) -> Json {
-        let members = |members: &[(String, Option<Values>)]| -> Json {
-            members.iter().map(|(label, values)| (label.clone(), json!(values))).collect()
-        };
-        json!({
-            "nodes": members(&self.nodes),
-            "sentinels": members(&self.sentinels),
-            "without_effect": self.without_effect,
-        })
-    }
-
     /// The settings for the text report: one item per directive, or one per value if members differ.
     pub fn text(&self) -> String {
         let mut out = String::new();
@@ -223,6 +213,10 @@ impl Settings {
         }
         items
     }
+}
+
+fn by_name<S: Serializer>(members: &[(String, Option<Values>)], serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.collect_map(members.iter().map(|(name, values)| (name, values)))
 }
 
 /// Writes lines of up to about 100 characters, with line breaks between items.
@@ -313,10 +307,10 @@ mod tests {
         assert!(text.contains("down-after-milliseconds 700"), "{text}");
         assert_eq!(settings.node_value("save"), None);
         assert_eq!(settings.down_after(), Some(Duration::from_millis(700)));
-        let json = settings.json();
+        let json = tanist_admin::output::to_json(&settings);
         assert_eq!(json["nodes"]["node-2"]["save"], "60 1");
         assert!(json["nodes"]["node-3"].is_null());
-        assert_eq!(json["without_effect"], json!(["repl-mptcp"]));
+        assert_eq!(json["without_effect"], serde_json::Value::from(["repl-mptcp"]));
     }
 
     #[test]

@@ -4,12 +4,13 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
+use serde::Serialize;
 use tanist_admin::client::{Client, Value, shown, text};
 
 use super::{Layout, Member};
 
 /// Summary of a node's data, to compare nodes.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Content {
     /// `DBSIZE`.
     pub keys: i64,

@@ -10,8 +10,8 @@ use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, anyhow, bail};
-use serde_json::{Value, json};
 use tanist_admin::client;
+use tanist_admin::output::to_json;
 use tanist_admin::suggest::{command, for_shell};
 use tanist_runtime::durable;
 use tanist_runtime::tls::ClientFiles;
@@ -19,6 +19,7 @@ use tanist_text::lossless;
 use tanist_topology::{Host, Kind, Network};
 
 use super::ownership;
+use super::stored::Stored;
 use crate::certificates;
 use crate::process::{Identity, Program};
 
@@ -219,7 +220,7 @@ impl Layout {
     /// Replaces `cluster.json` atomically.
     pub fn save(&self) -> Result<()> {
         let path = self.dir.join(FILE);
-        let text = serde_json::to_string_pretty(&self.to_json())? + "\n";
+        let text = serde_json::to_string_pretty(&to_json(Stored::of(self)))? + "\n";
         durable::write_secret(&path, text.as_bytes())
             .with_context(|| format!("cannot write {}", path.display()))
     }
@@ -256,8 +257,8 @@ impl Layout {
                 path.display()
             )
         };
-        let json: Value = serde_json::from_slice(&bytes).with_context(damaged)?;
-        let mut layout = Layout::from_json(dir, &json).with_context(damaged)?;
+        let stored: Stored = serde_json::from_slice(&bytes).with_context(damaged)?;
+        let mut layout = stored.into_layout(dir).with_context(damaged)?;
         layout.find_processes();
         layout.trust()?;
         Ok(layout)
@@ -284,71 +285,6 @@ impl Layout {
         let addresses: Vec<Ipv4Addr> = self.members.iter().map(|m| self.ip(m)).collect();
         self.members.iter_mut().zip(addresses).for_each(|(member, ip)| member.ip = ip);
     }
-
-    fn to_json(&self) -> Value {
-        let members: Vec<Value> = self
-            .members
-            .iter()
-            .map(|m| {
-                json!({
-                    "name": m.label(), "ip": m.ip.to_string(), "port": m.port, "host": m.host.map(|host| host.0),
-                    "process": identity_json(m.process.as_ref()),
-                })
-            })
-            .collect();
-        json!({
-            "dir": self.home.as_deref().map(path_text),
-            "name": self.name,
-            "quorum": self.quorum,
-            "members": members,
-            "network": network_name(self.network),
-            "server": program_json(&self.server),
-            "sentinel": program_json(&self.sentinel),
-            "tls": self.tls,
-            "password": self.password,
-            "sentinel_password": self.sentinel_password,
-            "supervisor": identity_json(self.supervisor.as_ref()),
-        })
-    }
-
-    fn from_json(dir: PathBuf, json: &Value) -> Result<Layout> {
-        let members = json["members"].as_array().context("members")?;
-        let members = members.iter().map(member_from).collect::<Result<Vec<_>>>()?;
-        let mut layout = Layout {
-            dir,
-            home: json["dir"].as_str().map(lossless::path),
-            name: json["name"].as_str().context("name")?.to_owned(),
-            quorum: json["quorum"].as_u64().context("quorum")? as usize,
-            members,
-            network: network_from(&json["network"]),
-            server: program_from(&json["server"]),
-            sentinel: program_from(&json["sentinel"]),
-            wrapper: Vec::new(),
-            tls: json["tls"].as_bool().unwrap_or(false),
-            password: json["password"].as_str().map(str::to_owned),
-            sentinel_password: json["sentinel_password"].as_str().map(str::to_owned),
-            supervisor: identity_from(&json["supervisor"]),
-        };
-        layout.set_addresses();
-        Ok(layout)
-    }
-}
-
-fn member_from(json: &Value) -> Result<Member> {
-    let name = json["name"].as_str().context("member name")?;
-    let (kind, index) = match name.rsplit_once('-').context("member name")? {
-        ("node", n) => (Kind::Node, n),
-        ("sentinel", n) => (Kind::Sentinel, n),
-        _ => bail!("unknown member {name:?}"),
-    };
-    let port = json["port"].as_u64().and_then(|p| u16::try_from(p).ok()).context("member port")?;
-    let mut member = Member::new(kind, index.parse()?, port);
-    member.process = identity_from(&json["process"]);
-    member.host = json["host"].as_u64().and_then(|number| u8::try_from(number).ok()).map(Host);
-    if let Some(ip) = json["ip"].as_str() {
-        member.ip = ip.parse().context("member address")?;
-    }
-    Ok(member)
 }
 
 /// Finds the member that others report at this address. They may know it by another address, or by a host name that this
@@ -364,44 +300,8 @@ pub(super) fn reported_at<T>(
     })
 }
 
-fn network_name(network: Network) -> Option<&'static str> {
-    match network {
-        Network::Direct => None,
-        Network::Proxies => Some("proxies"),
-        Network::Namespaces => Some("namespaces"),
-    }
-}
-
-fn network_from(json: &Value) -> Network {
-    match json.as_str() {
-        Some("proxies") => Network::Proxies,
-        Some("namespaces") => Network::Namespaces,
-        _ => Network::Direct,
-    }
-}
-
-fn identity_json(identity: Option<&Identity>) -> Value {
-    identity.map_or(Value::Null, |i| json!({"pid": i.pid, "started": i.started}))
-}
-
-fn identity_from(json: &Value) -> Option<Identity> {
-    let pid = i32::try_from(json["pid"].as_i64()?).ok()?;
-    Some(Identity { pid, started: json["started"].as_u64()? })
-}
-
 pub(crate) fn path_text(path: &Path) -> String {
     lossless::text(path.as_os_str().as_bytes())
-}
-
-fn program_json(program: &Program) -> Value {
-    match program {
-        Program::Own => Value::Null,
-        Program::Path(path) => json!(path_text(path)),
-    }
-}
-
-fn program_from(json: &Value) -> Program {
-    json.as_str().map_or(Program::Own, |p| Program::Path(lossless::path(p)))
 }
 
 #[cfg(test)]
@@ -446,10 +346,14 @@ mod tests {
         }
     }
 
+    fn read(json: serde_json::Value) -> Result<Layout> {
+        serde_json::from_value::<Stored>(json)?.into_layout("/nowhere".into())
+    }
+
     #[test]
     fn layout_is_unchanged_after_json() {
         let layout = sample("/nowhere".into());
-        let back = Layout::from_json(layout.dir.clone(), &layout.to_json()).unwrap();
+        let back = read(to_json(Stored::of(&layout))).unwrap();
         assert_eq!(format!("{layout:?}"), format!("{back:?}"));
         assert!(back.members[0].alive(), "this very process runs");
         assert!(!back.members[1].alive());
@@ -464,9 +368,9 @@ mod tests {
 
     #[test]
     fn invalid_json_is_an_error() {
-        let mut json = sample("/nowhere".into()).to_json();
-        json["members"][0]["port"] = json!(70000);
-        assert!(Layout::from_json("/nowhere".into(), &json).is_err());
-        assert!(Layout::from_json("/nowhere".into(), &json!({})).is_err());
+        let mut json = to_json(Stored::of(&sample("/nowhere".into())));
+        json["members"][0]["port"] = 70000.into();
+        assert!(read(json).is_err());
+        assert!(read(serde_json::Map::new().into()).is_err());
     }
 }

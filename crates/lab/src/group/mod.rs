@@ -9,6 +9,7 @@ pub mod layout;
 pub(crate) mod ownership;
 mod quorum;
 mod stop;
+mod stored;
 pub mod temporary;
 pub mod view;
 mod wait;

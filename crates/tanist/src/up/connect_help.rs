@@ -49,7 +49,7 @@ fn python_arguments(layout: &Layout, kind: Kind) -> String {
     match layout.authority() {
         // Python reads a string of JSON.
         Some(file) => {
-            format!("{password}, ssl=True, ssl_ca_certs={}", serde_json::json!(file.to_string_lossy()))
+            format!("{password}, ssl=True, ssl_ca_certs={}", serde_json::Value::from(file.to_string_lossy()))
         }
         None => password.to_owned(),
     }

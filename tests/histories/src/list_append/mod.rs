@@ -19,10 +19,11 @@
 
 mod cycles;
 
+use std::collections::{BTreeMap, HashMap, HashSet};
+
 use crate::prefix::Prefix;
 use crate::{Action, Findings, Operation, Outcome, Step};
 use cycles::{Dependency, Graph};
-use std::collections::{BTreeMap, HashMap, HashSet};
 
 /// The transaction that appended an element.
 #[derive(Clone, Copy)]
@@ -52,7 +53,7 @@ pub(crate) fn check(history: &[Operation]) -> Findings {
     let mut findings = Findings::default();
     let mut lists: BTreeMap<u64, List<'_>> = BTreeMap::new();
     for (i, operation) in history.iter().enumerate() {
-        let Action::Transaction(steps) = &operation.action else { continue };
+        let Action::Transaction { steps } = &operation.action else { continue };
         findings.checked += 1;
         for step in steps {
             match step {
@@ -72,7 +73,7 @@ pub(crate) fn check(history: &[Operation]) -> Findings {
         mark_earlier_appends(i, steps, &mut lists);
     }
     for (i, operation) in history.iter().enumerate() {
-        if let (Action::Transaction(steps), Outcome::Ok) = (&operation.action, operation.outcome) {
+        if let (Action::Transaction { steps }, Outcome::Ok) = (&operation.action, operation.outcome) {
             read_lists(i, steps, &mut lists, &mut findings);
         }
     }

@@ -1,5 +1,6 @@
-use super::*;
 use proptest::prelude::*;
+
+use super::*;
 
 fn append(key: u64, element: u64) -> Step {
     Step::Append { key, element }
@@ -15,7 +16,7 @@ fn history(transactions: &[(Outcome, Vec<Step>)]) -> Vec<Operation> {
         begin: 0,
         end: 100,
         outcome: *outcome,
-        action: Action::Transaction(steps.clone()),
+        action: Action::Transaction { steps: steps.clone() },
     };
     transactions.iter().enumerate().map(operation).collect()
 }

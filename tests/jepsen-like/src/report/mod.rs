@@ -7,12 +7,14 @@ mod verdict;
 use std::time::{Duration, Instant};
 
 use histories::{Operation, Outcome};
-use serde_json::{Value, json};
-use tanist_lab::clients::events::EventLog;
+use serde::Serialize;
+use serde_json::Value;
+use tanist_admin::output::to_json;
+use tanist_lab::clients::events::{Event, EventLog};
 
-pub(crate) use self::sampler::Sampler;
-pub(crate) use self::totals::Totals;
-pub(crate) use self::verdict::Verdict;
+pub(crate) use self::sampler::{NodeStates, Sampler};
+pub(crate) use self::totals::{Summary, Totals};
+pub(crate) use self::verdict::{Verdict, VerdictJson};
 use crate::faults::GroupFault;
 
 /// Maximum number of points of a line.
@@ -33,29 +35,62 @@ pub(crate) struct Injected {
     pub(crate) end: Duration,
 }
 
-/// Returns what happened in the group: states of the nodes, faults and events.
-pub(crate) fn group(states: Value, faults: &[Injected], log: &EventLog, start: Instant) -> Value {
-    let faults: Vec<Value> = faults
-        .iter()
-        .map(|fault| {
-            let (begin, end) = (fault.begin.as_micros() as u64, fault.end.as_micros() as u64);
-            json!({"name": fault.fault.name(), "node": fault.node, "begin": begin, "end": end})
-        })
-        .collect();
-    let events: Vec<Value> = log
-        .since(0)
-        .iter()
-        .map(|event| {
-            let at = event.at.saturating_duration_since(start).as_micros() as u64;
-            let source = format!("sentinel-{}", event.sentinel + 1);
-            json!({"at": at, "source": source, "text": format!("{} {}", event.channel, event.payload)})
-        })
-        .collect();
-    json!({"nodes": states, "faults": faults, "events": events})
+/// What happened in the group. Times are in microseconds since the start of the run.
+#[derive(Serialize)]
+pub(crate) struct Course {
+    nodes: Vec<NodeStates>,
+    faults: Vec<FaultSpan>,
+    events: Vec<SentinelEvent>,
 }
 
-/// Returns operations and latency over time. Times are in microseconds, latencies in milliseconds.
-pub(crate) fn series(history: &[&Operation]) -> Value {
+#[derive(Serialize)]
+struct FaultSpan {
+    name: &'static str,
+    node: String,
+    begin: u64,
+    end: u64,
+}
+
+#[derive(Serialize)]
+struct SentinelEvent {
+    at: u64,
+    source: String,
+    text: String,
+}
+
+impl Course {
+    pub(crate) fn of(nodes: Vec<NodeStates>, faults: &[Injected], log: &EventLog, start: Instant) -> Course {
+        let span = |fault: &Injected| {
+            let [begin, end] = [fault.begin, fault.end].map(|time| time.as_micros() as u64);
+            FaultSpan { name: fault.fault.name(), node: fault.node.clone(), begin, end }
+        };
+        let event = |event: Event| SentinelEvent {
+            at: event.at.saturating_duration_since(start).as_micros() as u64,
+            source: format!("sentinel-{}", event.sentinel + 1),
+            text: format!("{} {}", event.channel, event.payload),
+        };
+        Course {
+            nodes,
+            faults: faults.iter().map(span).collect(),
+            events: log.since(0).into_iter().map(event).collect(),
+        }
+    }
+}
+
+/// Operations and latency over time. Times are in microseconds, latencies in milliseconds.
+#[derive(Serialize)]
+pub(crate) struct Series {
+    end: u64,
+    width: u64,
+    ok: Vec<u64>,
+    failed: Vec<u64>,
+    median: Vec<Option<f64>>,
+    p99: Vec<Option<f64>>,
+    longest: Vec<Option<f64>>,
+}
+
+/// Divides a history into points of time.
+pub(crate) fn series(history: &[&Operation]) -> Series {
     let end = history.iter().map(|operation| operation.end).max().unwrap_or(0) + 1;
     let width = (end / POINTS).max(MIN_WIDTH);
     let points = end.div_ceil(width) as usize;
@@ -78,10 +113,7 @@ pub(crate) fn series(history: &[&Operation]) -> Value {
         };
         times.iter().map(of).collect()
     };
-    json!({
-        "end": end, "width": width, "ok": ok, "failed": failed,
-        "median": quantile(500), "p99": quantile(990), "longest": quantile(1000),
-    })
+    Series { end, width, ok, failed, median: quantile(500), p99: quantile(990), longest: quantile(1000) }
 }
 
 /// Returns a page that shows the data of a run and needs no other file.
@@ -90,8 +122,13 @@ pub(crate) fn page(data: &Value) -> String {
 }
 
 /// Returns a page with a line for each run, which links to the run's own page.
-pub(crate) fn summary(runs: &[Value]) -> String {
-    with_data(SUMMARY, &json!({"runs": runs, "totals": Totals::of(runs).json()}))
+pub(crate) fn summary(runs: &[Summary]) -> String {
+    #[derive(Serialize)]
+    struct Data<'a> {
+        runs: &'a [Summary],
+        totals: totals::TotalsJson,
+    }
+    with_data(SUMMARY, &to_json(Data { runs, totals: Totals::of(runs).json() }))
 }
 
 fn with_data(page: &str, data: &Value) -> String {
@@ -118,14 +155,14 @@ mod tests {
             operation(10, 140_000, Outcome::Ok),
         ];
         let series = series(&history.iter().collect::<Vec<_>>());
-        assert_eq!(series["ok"], json!([2, 0, 1]));
-        assert_eq!(series["failed"], json!([0, 1, 0]));
-        assert_eq!(series["longest"], json!([3.0, null, 139.99]));
+        assert_eq!(series.ok, [2, 0, 1]);
+        assert_eq!(series.failed, [0, 1, 0]);
+        assert_eq!(series.longest, [Some(3.0), None, Some(139.99)]);
     }
 
     #[test]
     fn text_of_users_stays_text() {
-        let page = page(&json!({"about": "</script><b>x</b>"}));
+        let page = page(&Value::from_iter([("about", "</script><b>x</b>")]));
         assert!(page.contains(r#"{"about":"\u003c/script>\u003cb>x\u003c/b>"}"#));
         assert_eq!(page.matches("</script>").count(), 2);
     }

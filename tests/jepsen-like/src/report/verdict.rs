@@ -2,7 +2,7 @@
 //!
 //! A run that lost writes never looks like one that did not, even if its settings allow the loss.
 
-use serde_json::{Value, json};
+use serde::Serialize;
 
 /// What a run has found.
 #[derive(Clone, Debug, Default)]
@@ -19,6 +19,14 @@ pub(crate) struct Verdict {
     pub(crate) broken: Vec<String>,
     /// The events that the run exists for and that did not happen.
     pub(crate) missing: Vec<&'static str>,
+}
+
+#[derive(Serialize)]
+pub(crate) struct VerdictJson<'a> {
+    headline: String,
+    tone: &'a str,
+    settings: &'a [String],
+    missing_events: &'a [&'a str],
 }
 
 impl Verdict {
@@ -67,12 +75,14 @@ impl Verdict {
         }
     }
 
-    /// Adds the fields of the verdict to a report.
-    pub(crate) fn add_to(&self, report: &mut Value) {
-        report["headline"] = json!(self.headline());
-        report["tone"] = json!(self.tone());
-        report["settings"] = json!(self.settings);
-        report["missing_events"] = json!(self.missing);
+    /// Returns the fields of the verdict in a report.
+    pub(crate) fn json(&self) -> VerdictJson<'_> {
+        VerdictJson {
+            headline: self.headline(),
+            tone: self.tone(),
+            settings: &self.settings,
+            missing_events: &self.missing,
+        }
     }
 }
 

@@ -8,9 +8,9 @@ use anyhow::{Context, Result};
 use clap::Args;
 use clap::builder::PossibleValuesParser;
 use histories::{Findings, Loss, Operation, Outcome, Workload};
-use serde_json::{Value, json};
+use serde::Serialize;
 
-use crate::events::describe;
+use crate::events::{Counts, describe};
 
 /// Check a history that an earlier run has stored
 #[derive(Args, Debug)]
@@ -31,6 +31,16 @@ pub(super) struct Checked {
     pub(super) findings: Findings,
     /// What the faults may have lost of its writes.
     allowed: Loss,
+}
+
+#[derive(Serialize)]
+pub(super) struct CheckedJson<'a> {
+    workload: &'a str,
+    ok: usize,
+    refused: usize,
+    unknown: usize,
+    anomalies: &'a Counts,
+    examples: Vec<String>,
 }
 
 pub(super) fn workload(name: &str) -> Result<Workload> {
@@ -101,13 +111,10 @@ impl Checked {
         format!("{:<12} {ok:>8} {refused:>8} {unknown:>8}  {anomalies}", self.name)
     }
 
-    pub(super) fn json(&self) -> Value {
+    pub(super) fn json(&self) -> CheckedJson<'_> {
         let [ok, refused, unknown] = [Outcome::Ok, Outcome::Refused, Outcome::Unknown].map(|o| self.count(o));
         let examples: Vec<String> =
             self.findings.examples.iter().map(|anomaly| anomaly.report(&self.history)).collect();
-        json!({
-            "workload": self.name, "ok": ok, "refused": refused, "unknown": unknown,
-            "anomalies": self.findings.counts, "examples": examples,
-        })
+        CheckedJson { workload: self.name, ok, refused, unknown, anomalies: &self.findings.counts, examples }
     }
 }

@@ -53,7 +53,7 @@ impl Source {
                     (key, true) => Step::Append { key, element: unique() },
                     (key, false) => Step::Read { key, elements: Vec::new() },
                 };
-                Action::Transaction((0..4).map(step).collect())
+                Action::Transaction { steps: (0..4).map(step).collect() }
             }
             Workload::Counter if rng.chance(3, 4) => Action::Increment { key, by: 1 + rng.below(9) },
             Workload::Counter => Action::Count { key, value: 0 },
@@ -62,7 +62,7 @@ impl Source {
                 let to = (from + 1 + rng.below(ACCOUNTS - 1)) % ACCOUNTS;
                 Action::Transfer { from, to, amount: 1 + rng.below(20) }
             }
-            Workload::Bank => Action::Balances(Vec::new()),
+            Workload::Bank => Action::Balances { balances: Vec::new() },
             Workload::Queue if rng.chance(1, 2) => Action::Push { key, element: unique() },
             Workload::Queue => Action::Pop { key, element: None },
             Workload::Expiry if rng.chance(1, 4) => {
@@ -78,11 +78,11 @@ impl Source {
         match self.workload {
             Workload::Set => for_each_key(|key| Action::Elements { key, elements: Vec::new() }),
             Workload::Register => for_each_key(|key| Action::Read { key, value: 0 }),
-            Workload::ListAppend => {
-                for_each_key(|key| Action::Transaction(vec![Step::Read { key, elements: Vec::new() }]))
-            }
+            Workload::ListAppend => for_each_key(|key| Action::Transaction {
+                steps: vec![Step::Read { key, elements: Vec::new() }],
+            }),
             Workload::Counter => for_each_key(|key| Action::Count { key, value: 0 }),
-            Workload::Bank => vec![Action::Balances(Vec::new())],
+            Workload::Bank => vec![Action::Balances { balances: Vec::new() }],
             Workload::Queue => for_each_key(|key| Action::Rest { key, elements: Vec::new() }),
             Workload::Expiry => for_each_key(|key| Action::Look { key, value: 0 }),
         }

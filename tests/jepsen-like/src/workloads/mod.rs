@@ -17,8 +17,9 @@ use anyhow::{Context, Result, ensure};
 use clap::Args;
 use clap::builder::PossibleValuesParser;
 use histories::{Loss, Operation, Outcome, Workload};
-use serde_json::{Value, json};
+use serde::Serialize;
 use tanist_admin::client::{Client, Value as Reply, items};
+use tanist_admin::output::to_json;
 use tanist_lab::clients::events::{EventLog, Listeners};
 use tanist_lab::clients::finder::Finder;
 use tanist_lab::group::temporary::abandon_on_stop;
@@ -26,15 +27,15 @@ use tanist_lab::group::{LocalGroup, content};
 use tanist_types::Rng;
 
 pub(crate) use self::checked::Check;
-use self::checked::{Checked, store, workload};
+use self::checked::{Checked, CheckedJson, store, workload};
 use self::clients::{Clients, Source, record};
 use self::ledgers::{Ledger, Writer};
 use self::operator::Task;
 use self::replicas::ReplicaCheck;
 use self::request::{ACCOUNTS, BALANCE};
-use crate::events::{Event, Events, describe};
+use crate::events::{Counts, Event, Events, describe};
 use crate::faults::{self, GroupFault, Persistence, RECOVERY_TIMEOUT, Rig, Schedule, connect};
-use crate::report::{self, Injected, Sampler, Verdict};
+use crate::report::{self, Course, Injected, NodeStates, Sampler, Series, Verdict, VerdictJson};
 use crate::run::{self, Setting};
 
 /// Run workloads while faults are injected, and check what the clients saw
@@ -99,7 +100,26 @@ struct Recorded {
     /// A replica whose data differed from the primary's.
     difference: Option<String>,
     /// The states of the nodes over time.
-    states: Value,
+    states: Vec<NodeStates>,
+}
+
+/// Everything that is known about a run.
+#[derive(Serialize)]
+struct Data<'a> {
+    about: String,
+    seed: u64,
+    plan: Option<&'a str>,
+    broken: &'a [String],
+    lost: u64,
+    skipped: &'a [String],
+    event_counts: Counts,
+    workloads: Vec<CheckedJson<'a>>,
+    #[serde(flatten)]
+    verdict: VerdictJson<'a>,
+    #[serde(flatten)]
+    series: Series,
+    #[serde(flatten)]
+    course: Course,
 }
 
 impl Workloads {
@@ -144,10 +164,20 @@ impl Workloads {
         if let Some(dir) = if throwaway.keep { Some(&spec.dir) } else { self.history.as_ref() } {
             store(dir, &results)?;
         }
-        let mut group = report::group(recorded.states, &recorded.faults, &log, recorded.start);
-        group["skipped"] = json!(possible.skipped);
-        group["event_counts"] = json!(events.counts());
-        let data = self.data(&results, &verdict, group);
+        let (server, clients) = (self.setting.server(), self.clients as usize * self.workloads.len());
+        let data = to_json(Data {
+            about: format!("{server}, {clients} clients, seed {}", self.seed),
+            seed: self.seed,
+            plan: self.plan_name.as_deref(),
+            broken: &verdict.broken,
+            lost: verdict.lost,
+            skipped: &possible.skipped,
+            event_counts: events.counts(),
+            workloads: results.iter().map(Checked::json).collect(),
+            verdict: verdict.json(),
+            series: report::series(&results.iter().flat_map(|result| &result.history).collect::<Vec<_>>()),
+            course: Course::of(recorded.states, &recorded.faults, &log, recorded.start),
+        });
         if let Some(path) = &self.report {
             fs::write(path, report::page(&data))
                 .with_context(|| format!("cannot write {}", path.display()))?;
@@ -263,24 +293,6 @@ impl Workloads {
         broken.extend(results.iter().filter(has_time).flat_map(Checked::broken));
         Ok((results, broken))
     }
-
-    /// Everything that is known about the run.
-    fn data(&self, results: &[Checked], verdict: &Verdict, mut group: Value) -> Value {
-        let operations: Vec<&Operation> = results.iter().flat_map(|result| &result.history).collect();
-        let mut data = report::series(&operations);
-        let (server, clients) = (self.setting.server(), self.clients as usize * self.workloads.len());
-        data["about"] = json!(format!("{server}, {clients} clients, seed {}", self.seed));
-        data["seed"] = json!(self.seed);
-        data["plan"] = json!(self.plan_name);
-        data["broken"] = json!(verdict.broken);
-        data["lost"] = json!(verdict.lost);
-        data["workloads"] = results.iter().map(Checked::json).collect();
-        verdict.add_to(&mut data);
-        if let (Some(data), Some(group)) = (data.as_object_mut(), group.as_object_mut()) {
-            data.append(group);
-        }
-        data
-    }
 }
 
 /// Repeats a read until it succeeds. Without the final state, no checker can find a lost write.
@@ -344,10 +356,10 @@ fn open_accounts(
         matches!(stored, Reply::Int(n) if n >= replicas as i64),
         "the accounts are not on all nodes: {stored:?} of {replicas} replicas have them"
     );
-    Ok(record(client, histories::Action::Balances(Vec::new()), 0, start))
+    Ok(record(client, histories::Action::Balances { balances: Vec::new() }, 0, start))
 }
 
 /// Whether a read of the balances found no account with its deposit.
 fn is_empty(action: &histories::Action) -> bool {
-    matches!(action, histories::Action::Balances(balances) if balances.iter().sum::<i64>() == 0)
+    matches!(action, histories::Action::Balances { balances } if balances.iter().sum::<i64>() == 0)
 }

@@ -45,13 +45,13 @@ fn send(client: &mut Client, action: Action) -> io::Result<Option<Action>> {
         }
         Action::Count { key, .. } => call(&["GET", &format!("counter:{key}")])?
             .map(|reply| Action::Count { key, value: number(&reply) }),
-        Action::Balances(_) => {
+        Action::Balances { .. } => {
             let accounts: Vec<String> = (0..ACCOUNTS).map(|i| format!("account:{i}")).collect();
             let command: Vec<&str> =
                 ["MGET"].into_iter().chain(accounts.iter().map(String::as_str)).collect();
             call(&command)?.map(|reply| {
                 let balance = |value: &Value| text(value).and_then(|text| text.parse().ok()).unwrap_or(0);
-                Action::Balances(items(&reply).iter().map(balance).collect())
+                Action::Balances { balances: items(&reply).iter().map(balance).collect() }
             })
         }
         Action::Push { key, element } => {
@@ -79,7 +79,7 @@ fn send(client: &mut Client, action: Action) -> io::Result<Option<Action>> {
             };
             done.map(|_| action)
         }
-        Action::Transaction(steps) => lists(client, steps)?.map(Action::Transaction),
+        Action::Transaction { steps } => lists(client, steps)?.map(|steps| Action::Transaction { steps }),
     })
 }
 
