@@ -1,13 +1,4 @@
 //! Entries of the command table, and the constants that many of them use. A file with handlers imports all of it.
-//!
-//! ```
-//! # use tanist_commands::{TableEntry, entry::*};
-//! # fn get(_: &mut tanist_commands::Ctx<'_>, _: tanist_resp::Args<'_, '_>) -> tanist_commands::error::Outcome { Ok(()) }
-//! const COMMANDS: &[TableEntry] = &[TableEntry::new("get", 2, Family::String, get, &[READONLY, FAST])
-//!     .keys(&[KeySpec::READ])
-//!     .about("Returns the string at a key.", "O(1)")
-//!     .args(&[KEY])];
-//! ```
 
 pub use crate::command::flags::short::*;
 pub use crate::command::{Arg, Family, Flags, KeyAccess, KeyBegin, KeyFind, KeySpec, OrderPrefetch};

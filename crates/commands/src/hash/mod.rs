@@ -1,7 +1,7 @@
 //! Hash commands.
 //!
 //! Expired fields are hidden from reads and count as missing for writes. They are deleted by the active
-//! expire cycle ([`crate::memory::field_expiry`]) or overwritten; with quorum commit also when a command
+//! expire cycle (the node's `memory::field_expiry`) or overwritten; with quorum commit also when a command
 //! refers to them (`context::hidden`). A replica applies its primary's writes without checking expiry.
 
 mod expire;

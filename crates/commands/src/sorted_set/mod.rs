@@ -4,6 +4,7 @@ mod add;
 mod blocking;
 mod combine;
 mod pop;
+mod query;
 mod range;
 mod read;
 mod remove;

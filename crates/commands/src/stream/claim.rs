@@ -1,5 +1,6 @@
 //! `XCLAIM` and `XAUTOCLAIM`: take over pending entries from another consumer.
 
+use super::claim_options::{min_idle, parse_options};
 use super::effects::{Claim, log_claims, log_consumer, log_group};
 use super::id::{parse_end, parse_strict};
 use super::{CONSUMER, GROUP, group_missing_at, millis, reply_entry, reply_id};
@@ -58,7 +59,8 @@ const SCANNED_PER_CLAIM: u64 = 10;
 /// Maximum `COUNT` of `XAUTOCLAIM`.
 const MAX_COUNT: i64 = i64::MAX / 16;
 
-struct ClaimOptions {
+/// Which entries are claimed, and how.
+struct ClaimRule {
     /// Index of the new owner.
     owner: usize,
     now: u64,
@@ -73,7 +75,7 @@ struct ClaimOptions {
     just_id: bool,
 }
 
-impl ClaimOptions {
+impl ClaimRule {
     /// Claims an entry if allowed and writes it to the reply. Returns its delivery; `None` if it was skipped.
     fn claim(
         &self,
@@ -184,65 +186,6 @@ fn check_group(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     }
 }
 
-/// Options of `XCLAIM`. A delivery time before 1970 or after `latest` is replaced by `now`, because clocks
-/// differ.
-struct Options {
-    /// The ids are the arguments `5..end`.
-    end: usize,
-    at: u64,
-    count: Option<u64>,
-    force: bool,
-    just_id: bool,
-    last: StreamId,
-}
-
-fn parse_options(args: Args<'_, '_>, now: u64, latest: u64) -> Result<Options, Error> {
-    let mut end = 5;
-    while args.get(end).is_some_and(|text| parse_strict(text, 0).is_ok()) {
-        end += 1;
-    }
-    let mut o = Options { end, at: now, count: None, force: false, just_id: false, last: StreamId::MIN };
-    let invalid = |name: &str| Error::new(format!("ERR Invalid {name} option argument for XCLAIM"));
-    let mut i = end;
-    while let Some(word) = args.get(i) {
-        let is = |name: &[u8]| word.eq_ignore_ascii_case(name);
-        let value = args.get(i + 1);
-        let valid_time = |at: i64| u64::try_from(at).ok().filter(|at| *at <= latest).unwrap_or(now);
-        match value {
-            _ if is(b"FORCE") => o.force = true,
-            _ if is(b"JUSTID") => o.just_id = true,
-            Some(text) if is(b"IDLE") => {
-                let idle = parse_int(text).map_err(|_| invalid("IDLE"))?;
-                o.at = valid_time((now as i64).wrapping_sub(idle));
-                i += 1;
-            }
-            Some(text) if is(b"TIME") => {
-                o.at = valid_time(parse_int(text).map_err(|_| invalid("TIME"))?);
-                i += 1;
-            }
-            Some(text) if is(b"RETRYCOUNT") => {
-                o.count = u64::try_from(parse_int(text).map_err(|_| invalid("RETRYCOUNT"))?).ok();
-                i += 1;
-            }
-            Some(text) if is(b"LASTID") => {
-                o.last = parse_strict(text, 0)?;
-                i += 1;
-            }
-            _ => {
-                let word = String::from_utf8_lossy(word);
-                return Err(Error::new(format!("ERR Unrecognized XCLAIM option '{word}'")));
-            }
-        }
-        i += 1;
-    }
-    Ok(o)
-}
-
-fn min_idle(text: &[u8], command: &str) -> Result<i64, Error> {
-    let invalid = |_| Error::new(format!("ERR Invalid min-idle-time argument for {command}"));
-    Ok(parse_int(text).map_err(invalid)?.max(0))
-}
-
 /// `XCLAIM key group consumer min-idle-time id [id ...] [IDLE ms] [TIME unix-time-ms] [RETRYCOUNT count] [FORCE]
 /// [JUSTID] [LASTID id]`
 fn xclaim(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
@@ -260,15 +203,8 @@ fn xclaim(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
             changes.last_changed = true;
         }
         let owner = consumer(group, args.at(3), now, &mut changes);
-        let claim_options = ClaimOptions {
-            owner,
-            now,
-            min_idle,
-            at: o.at,
-            count: o.count,
-            force: o.force,
-            just_id: o.just_id,
-        };
+        let claim_options =
+            ClaimRule { owner, now, min_idle, at: o.at, count: o.count, force: o.force, just_id: o.just_id };
         let mark = reply.deferred();
         let mut claimed = 0;
         for at in 5..o.end {
@@ -317,8 +253,7 @@ fn xautoclaim(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
         let mut changes = Claimed::default();
         let Some((stream, group)) = stream.view_and_group(args.at(2)) else { return changes };
         let owner = consumer(group, args.at(3), now, &mut changes);
-        let claim_options =
-            ClaimOptions { owner, now, min_idle, at: now, count: None, force: false, just_id };
+        let claim_options = ClaimRule { owner, now, min_idle, at: now, count: None, force: false, just_id };
         // The cursor comes first in the reply, but is known last.
         let mut entries = Vec::new();
         let mut rest = Reply::new(&mut entries, reply.proto());

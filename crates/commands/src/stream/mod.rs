@@ -2,6 +2,7 @@
 
 mod add;
 mod claim;
+mod claim_options;
 mod effects;
 mod group;
 mod id;
