@@ -9,7 +9,7 @@ use tanist_resp::Args;
 
 pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("bgrewriteaof", 1, Family::Server, bgrewriteaof, &[SAVES])
-        .about("Not supported: there is no append-only file.", "O(1)"),
+        .about("Rewrites the append-only file in the background.", "O(1)"),
     TableEntry::new("bgsave", -1, Family::Server, bgsave, &[SAVES])
         .about("Saves a snapshot in the background.", "O(1)")
         .args(&[Arg::one_of(
