@@ -117,7 +117,7 @@ impl Ctx<'_> {
                 shutdown: &node.shutdown,
                 migration: &node.migration,
                 saving: &node.saving,
-                debug: &node.debug,
+                skips_checksums: node.debug.skip_checksums,
             },
         };
         f(&mut ctx)

@@ -9,7 +9,6 @@ use crate::command::Command;
 use crate::log::Log;
 use crate::memory::expiry::{is_paused_for_expiry, may_expire};
 use crate::migration::Migrations;
-use crate::node::DebugSwitches;
 use crate::output::Outputs;
 use crate::replication::Repl;
 use crate::shutdown::Shutdowns;
@@ -33,7 +32,7 @@ pub(crate) struct NodeEnvironment<'a> {
     pub(crate) shutdown: &'a Shutdowns,
     pub(crate) migration: &'a Migrations,
     pub(crate) saving: &'a Saving,
-    pub(crate) debug: &'a DebugSwitches,
+    pub(crate) skips_checksums: bool,
 }
 
 impl Environment for NodeEnvironment<'_> {
@@ -54,7 +53,7 @@ impl Environment for NodeEnvironment<'_> {
     }
 
     fn skips_checksums(&self) -> bool {
-        self.debug.skip_checksums
+        self.skips_checksums
     }
 
     fn reply_limit(&self) -> usize {

@@ -14,7 +14,7 @@
 //! - `clients/`: sessions, users, blocked clients, pub/sub, client-side caching.
 //! - `log/`: the one log of all changes. `replication/`: its readers on other nodes, and the role of this one.
 //! - `memory/`: expiry and eviction. `snapshot/`: saving and loading. `stats/`: statistics.
-//! - `scripting/`: runs, suspends and debugs scripts.
+//! - `scripting/`: scripts, functions and suspended work.
 
 #![forbid(unsafe_code)]
 

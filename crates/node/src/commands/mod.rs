@@ -1,29 +1,29 @@
 //! The commands that need the whole node. Each file begins with the table entries of its handlers; `all` collects them.
 
-pub(crate) mod acl;
+mod acl;
 pub(crate) mod all;
-pub(crate) mod client;
-pub(crate) mod cluster;
-pub(crate) mod command_info;
-pub(crate) mod config;
-pub(crate) mod config_changes;
+mod client;
+mod cluster;
+mod command_info;
+mod config;
+mod config_changes;
 pub(crate) mod connection;
-pub(crate) mod database;
-pub(crate) mod debug;
-pub(crate) mod docs;
-pub(crate) mod info;
-pub(crate) mod latency;
-pub(crate) mod memory;
+mod database;
+mod debug;
+mod docs;
+mod info;
+mod latency;
+mod memory;
 mod migrate;
 mod monitor;
-pub(crate) mod persistence;
-pub(crate) mod pubsub;
+mod persistence;
+mod pubsub;
 pub(crate) mod replication;
-pub(crate) mod script;
-pub(crate) mod server;
-pub(crate) mod shutdown;
-pub(crate) mod slowlog;
-pub(crate) mod transactions;
+mod script;
+mod server;
+mod shutdown;
+mod slowlog;
+mod transactions;
 
 use crate::context::Ctx;
 use crate::error::Outcome;

@@ -26,7 +26,7 @@ mod replica;
 mod replication;
 mod role;
 mod saves;
-mod script;
+pub(crate) mod script;
 mod shutdown;
 mod suspended;
 mod window;

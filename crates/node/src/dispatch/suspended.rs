@@ -1,6 +1,7 @@
 //! Continues suspended scripts and transactions, and what has waited for them.
 
 use super::QueueRun;
+use super::script::{Progress, finish};
 use crate::clients::session::Session;
 use crate::command::Command;
 use crate::context::Ctx;
@@ -8,7 +9,7 @@ use crate::input::Stopwatch;
 use crate::node::Node;
 use crate::output::{Output, Outputs};
 use crate::replication::HeldBy;
-use crate::scripting::{Progress, Suspended, SuspendedWork, finish};
+use crate::scripting::{Suspended, SuspendedWork};
 use std::time::Duration;
 use tanist_resp::Args;
 use tanist_types::Now;

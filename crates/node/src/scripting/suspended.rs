@@ -2,10 +2,9 @@
 //! Meanwhile no other client can read or change the data.
 
 use super::{Script, Scripting};
-use crate::clients::session::{ReplyMode, Session, SessionId, Waiting};
+use crate::clients::session::{Session, SessionId};
 use crate::clients::watch::Queued;
 use crate::command::Command;
-use crate::context::Ctx;
 use crate::error::Error;
 use crate::log::Log;
 use crate::log::effects::Effects;
@@ -61,39 +60,6 @@ pub(crate) struct SuspendedScript {
     busy: bool,
 }
 
-/// Suspends a script after its slice; its session waits for it.
-pub(super) fn suspend(ctx: &mut Ctx<'_>, script: Script, args: Args<'_, '_>) {
-    let work = SuspendedWork::Script(SuspendedScript {
-        name: name(&script, args),
-        command: ctx.command,
-        words: args.iter().map(<[u8]>::to_vec).collect(),
-        in_transaction: ctx.in_transaction,
-        busy: false,
-        script,
-    });
-    suspend_session(ctx, work, ctx.node.awaits_target());
-}
-
-/// Suspends the running transaction until the target of its `MIGRATE` has replied.
-pub(crate) fn suspend_transaction(ctx: &mut Ctx<'_>) {
-    suspend_session(ctx, SuspendedWork::Migrate(Vec::new()), true);
-}
-
-fn suspend_session(ctx: &mut Ctx<'_>, work: SuspendedWork, awaits_target: bool) {
-    ctx.session.waiting = Some(Waiting::Suspended);
-    let suspended = Box::new(Suspended {
-        work,
-        awaits_target,
-        session: ctx.session.id,
-        closed_session: None,
-        effects: std::mem::take(&mut ctx.node.log.effects),
-        queue: Vec::new(),
-        discard_reply: !matches!(ctx.session.reply_mode, ReplyMode::On | ReplyMode::SkipNext),
-        held: Vec::new(),
-    });
-    ctx.node.scripting.suspend(suspended);
-}
-
 /// Returns the name of a script in messages.
 fn name(script: &Script, args: Args<'_, '_>) -> String {
     let source = args.at(1);
@@ -106,6 +72,17 @@ fn name(script: &Script, args: Args<'_, '_>) -> String {
 }
 
 impl SuspendedScript {
+    /// Describes a script that `command` has started with these arguments.
+    pub(crate) fn new(
+        script: Script,
+        command: &'static Command,
+        args: Args<'_, '_>,
+        in_transaction: bool,
+    ) -> Self {
+        let words = args.iter().map(<[u8]>::to_vec).collect();
+        SuspendedScript { name: name(&script, args), script, command, words, in_transaction, busy: false }
+    }
+
     /// The error for commands that are refused meanwhile.
     pub(crate) fn busy_error(&self) -> Error {
         match self.script.purpose {

@@ -3,8 +3,9 @@
 use crate::clients::session::DebugMode;
 use crate::commands::parse_int;
 use crate::context::{Ctx, TableEntry};
+use crate::dispatch::script::{debug, run};
 use crate::error::{Error, Outcome};
-use crate::scripting::{Rules, Script, debug, run};
+use crate::scripting::{Rules, Script};
 use tanist_commands::entry::*;
 use tanist_resp::Args;
 use tanist_scripting::{Debugger, Engine, Flags as ScriptFlags, FunctionRef, Purpose, ScriptResponse, sha1};

@@ -1,4 +1,11 @@
-//! Runs the commands of scripts, with the checks that differ from those for clients.
+//! Runs the commands of scripts, with the checks that differ from those for clients. `run` runs the scripts
+//! themselves, `debugging` with the debugger.
+
+mod debugging;
+mod run;
+
+pub(crate) use debugging::debug;
+pub(crate) use run::{Progress, finish, run, suspend_transaction};
 
 use super::QueueRun;
 use crate::clients::acl::{Context, Denied};

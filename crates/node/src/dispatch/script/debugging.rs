@@ -4,8 +4,7 @@
 //! wait and the changes are kept. `tanist_scripting` implements the debugger; here it gets its script and its
 //! connection.
 
-use crate::clients::session::DebugMode;
-use crate::clients::session::apply_reply_mode;
+use crate::clients::session::{DebugMode, apply_reply_mode};
 use crate::context::Ctx;
 use crate::error::{Error, Outcome};
 use crate::input::{DebugLink, Forked, Stopwatch};
