@@ -41,7 +41,7 @@ impl Rig {
     /// Runs the timers up to this time in milliseconds.
     fn run_until(&mut self, end: u64) -> String {
         let (mut text, end) = (String::new(), Mono::from_millis(end));
-        while let Some((at, _)) = self.sentinel.next_deadline().filter(|(at, _)| *at <= end) {
+        while let Some(at) = self.sentinel.next_deadline().filter(|at| *at <= end) {
             self.now.mono = at.max(self.now.mono);
             text += &self.step(Input::Tick);
         }

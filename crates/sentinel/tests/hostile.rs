@@ -263,7 +263,7 @@ fn run(seed: u64, steps: u32) -> Vec<Output> {
         world.record(&outputs);
         all.append(&mut outputs);
         now = match (rng.below(10), core.next_deadline()) {
-            (0..=4, Some((due, _))) => now.max(due),
+            (0..=4, Some(due)) => now.max(due),
             (9, _) => now + rng.between(Duration::ZERO, Duration::from_secs(20)),
             _ => now + rng.between(Duration::ZERO, Duration::from_millis(20)),
         };

@@ -69,7 +69,7 @@ impl SentinelProcess {
     }
 
     pub(crate) fn deadline(&self) -> Option<Mono> {
-        self.core.next_deadline().map(|(at, _)| at)
+        self.core.next_deadline()
     }
 
     pub(crate) fn handle(&mut self, input: ProcessEvent, ctx: &mut Ctx<'_>) {

@@ -175,6 +175,6 @@ impl Sentinel {
 
 /// Returns the state of quorum commit that the primary has reported, if the group uses it.
 fn quorum(g: &Group) -> Option<QuorumStatus> {
-    let fields: BTreeMap<&str, &str> = tanist_protocol::info::fields(&g.primary().info_text).collect();
+    let fields: BTreeMap<&str, &str> = tanist_protocol::info::fields(&g.primary().poll.text).collect();
     QuorumStatus::read(|name| fields.get(name).copied())
 }

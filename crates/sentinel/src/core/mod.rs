@@ -4,12 +4,20 @@
 //! the next [`Input::Tick`] is due. The core reads no clock and draws from a seeded generator: the same
 //! inputs and seed give the same outputs.
 //!
-//! Invariants, checked by [`Sentinel::check`] and the simulator:
-//! - A vote, an election epoch and a configuration are durable before they are sent to anyone (`disk`).
-//! - At most one vote per group and epoch, at most one promotion target per election epoch (`election`,
-//!   `failover`).
-//! - A group has exactly one primary at any time; a switch is one assignment (`group`).
+//! | directory | job |
+//! |---|---|
+//! | `group` | the state of a group, its nodes and its other sentinels |
+//! | `links` | outgoing connections, addresses and host names |
+//! | `monitor` | watches the nodes: failure detection, discovery, repairs outside of failovers |
+//! | `peers` | the other sentinels: hello messages, agreement that a primary is down |
+//! | `election` | epochs, votes, and when this sentinel runs for leader |
+//! | `failover` | the steps of the leader, from the survey to the new primary |
+//! | `clients`, `commands` | incoming connections and their users; the commands |
+//! | `conf` | settings, and `sentinel.conf`, which must be durable before a vote or an epoch is sent |
+//!
+//! The rules that begin with `S-` in `docs/internals/invariants.md` apply here.
 
+mod check;
 mod clients;
 mod commands;
 mod conf;
@@ -23,6 +31,7 @@ mod metrics;
 mod monitor;
 mod peers;
 mod scripts;
+mod tilt;
 mod timers;
 mod timing;
 
@@ -30,19 +39,19 @@ pub use clients::acl::ANONYMOUS_USER;
 pub use conf::{BadConfig, Config};
 pub use failover::pick_by_majority;
 pub use io::{Input, Level, LinkId, LinkLoss, Output, PersistId, ScriptEnd, ScriptId, SessionId, Usage};
-pub use timers::Timer;
 
 pub(crate) use clients::Rate;
 use clients::{Sessions, acl::Acl};
 use conf::{Disk, Globals};
 use events::Subject;
 use group::{Group, GroupId};
-use links::{Hosts, Link, LinkRole};
+use links::{Hosts, LinkRole};
 use scripts::Scripts;
 pub(crate) use scripts::unusable_script;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use tanist_types::{Epoch, Mono, Now, Rng, RunId};
+use tilt::Tilt;
 use timing::Timing;
 
 /// Process information from the shell, mostly for `INFO`.
@@ -98,13 +107,9 @@ pub struct Sentinel {
     /// Scripts of the current command that are missing or not executable; `None` before they are checked.
     unusable: Option<Vec<String>>,
     used: Usage,
-    /// The next timer, as of the end of the last step.
-    next: Option<(Mono, Timer)>,
-    /// When the next step was due, as of the end of the last one; shows whether this process was suspended.
-    due: Option<Mono>,
-    /// End of TILT mode: until then nothing is decided, because the process was suspended.
-    tilt_until: Option<Mono>,
-    tilts: u64,
+    /// When the next timer is due, as of the end of the last step.
+    next: Option<Mono>,
+    tilt: Tilt,
     crash_after_election: bool,
     crash_after_promotion: bool,
     started: Now,
@@ -143,9 +148,7 @@ impl Sentinel {
             unusable: None,
             used: Usage::default(),
             next: None,
-            due: None,
-            tilt_until: None,
-            tilts: 0,
+            tilt: Tilt::default(),
             crash_after_election: false,
             crash_after_promotion: false,
             started: now,
@@ -199,51 +202,17 @@ impl Sentinel {
         };
         debug_assert_eq!(self.next, self.earliest(), "a step without due timers changed the next deadline");
         // A deadline in the past counts as due now, not as a late wakeup.
-        self.due = self.next.map(|(at, _)| at.max(now.mono));
+        self.tilt.due = self.next.map(|at| at.max(now.mono));
         #[cfg(debug_assertions)]
         if let Err(broken) = self.check() {
             panic!("{broken}");
         }
     }
 
-    /// Returns the next timer and its time. The shell sends [`Input::Tick`] then.
+    /// Returns when the next timer is due. The shell sends [`Input::Tick`] then.
     #[must_use]
-    pub fn next_deadline(&self) -> Option<(Mono, Timer)> {
+    pub fn next_deadline(&self) -> Option<Mono> {
         self.next
-    }
-
-    /// Checks the invariants.
-    ///
-    /// # Errors
-    /// Describes the first violation, which is a bug of the sentinel, whatever its inputs were.
-    pub fn check(&self) -> Result<(), String> {
-        for g in self.groups.values() {
-            let broken = |what: &str| Err(format!("group {}: {what}", g.name));
-            if !g.nodes.contains_key(&g.primary) {
-                return broken("its primary is not one of its nodes");
-            }
-            if g.vote.epoch > self.epoch {
-                return broken("its vote is in a later epoch than the sentinel's");
-            }
-            if g.is_odown() && !g.primary().detector.down() {
-                return broken("objectively but not subjectively down");
-            }
-            if let Some(f) = &g.failover
-                && f.epoch > self.epoch
-            {
-                return broken("its failover is in a later epoch than the sentinel's");
-            }
-            if g.peers.values().any(|p| p.run_id == self.me) {
-                return broken("the sentinel is its own peer");
-            }
-        }
-        for (id, (group, role)) in &self.links {
-            let owned = self.groups.get(group).and_then(|g| links::link_of(g, *role)).and_then(Link::id);
-            if owned != Some(*id) {
-                return Err(format!("link {id} has no owner"));
-            }
-        }
-        Ok(())
     }
 
     /// Returns the log level, as `loglevel` has it.
@@ -278,40 +247,12 @@ impl Sentinel {
         Some(result)
     }
 
-    /// Detects that this process was suspended, by a late wakeup. A short delay is subtracted from the
-    /// silence of the instances; a long one resets their timeouts and starts TILT mode, in which nothing is
-    /// decided.
-    fn check_suspension(&mut self, now: Now) {
-        let Some(due) = self.due else { return };
-        let late = now.mono.since(due);
-        if late < timing::LATE_WAKEUP.min(self.timing.tilt_trigger) {
-            return;
+    /// Calls [`Sentinel::with_group`] for each group.
+    fn with_each_group(&mut self, mut f: impl FnMut(&mut Sentinel, &mut Group)) {
+        let mut next = self.groups.keys().next().copied();
+        while let Some(id) = next {
+            self.with_group(id, &mut f);
+            next = self.groups.range(GroupId(id.0 + 1)..).next().map(|(id, _)| *id);
         }
-        let long = late >= self.timing.tilt_trigger;
-        for g in self.groups.values_mut() {
-            let nodes = g.nodes.values_mut().map(|n| &mut n.detector);
-            for d in nodes.chain(g.peers.values_mut().map(|p| &mut p.detector)) {
-                if long { d.restart(now.mono) } else { d.discount_delay(late, now.mono) }
-            }
-            if long {
-                g.majority_seen = now.mono;
-            }
-        }
-        if !long {
-            return;
-        }
-        let first = self.tilt_until.is_none();
-        self.tilt_until = Some(now.mono + self.timing.tilt_period);
-        if first {
-            self.now = now;
-            self.tilts += 1;
-            let why = format!("#tilt mode entered: this process did not run for {} ms", late.as_millis());
-            self.event_text(None, Level::Warning, "+tilt", &why);
-        }
-    }
-
-    /// Returns whether TILT mode is on.
-    fn in_tilt(&self) -> bool {
-        self.tilt_until.is_some()
     }
 }

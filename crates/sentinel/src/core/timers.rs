@@ -2,139 +2,83 @@
 
 use crate::core::group::{Group, NodeIx, PeerIx};
 use crate::core::links::{Awaiting, Link, LinkRole, connect_timeout};
-use crate::core::{Level, Sentinel, timing};
-use std::ops::Bound;
+use crate::core::{Level, Sentinel};
 use tanist_types::Mono;
 
-/// The reason for a wakeup.
+/// A timer of a group, with the instance that it is for.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[allow(missing_docs, reason = "the fields identify the instance")]
-pub enum Timer {
-    /// A disk write timed out, or a failed one is retried.
-    Disk,
-    /// TILT mode ends.
-    TiltEnd,
-    /// A script is started or killed.
-    Scripts,
-    /// Idle clients are closed.
-    IdleClients,
+enum Due {
     /// A link is opened.
-    Open { group: u32, instance: u32 },
-    /// An attempt to open a link timed out.
-    GiveUp { group: u32, instance: u32 },
-    /// A link without replies is replaced.
-    Replace { group: u32, instance: u32 },
-    /// `PING` to a node or sentinel.
-    Ping { group: u32, instance: u32 },
-    /// An instance may have been silent for too long, or evidence about it expires.
-    Down { group: u32, instance: u32 },
-    /// `INFO` to a node.
-    Info { group: u32, instance: u32 },
-    /// Status request to a Tanist node.
-    Status { group: u32, instance: u32 },
-    /// Hello messages.
-    Hello { group: u32 },
-    /// The other sentinels are asked whether the primary is down.
-    Ask { group: u32 },
-    /// Another sentinel's report that the primary is down expires.
-    Forget { group: u32 },
-    /// An election starts.
-    StartElection { group: u32 },
-    /// A step of a failover timed out, or is checked again.
-    Failover { group: u32 },
-    /// Replicas that are being moved to the new primary are checked.
-    Repoint { group: u32 },
-}
-
-/// A timer of a group with the instance that it is for.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Due {
     Open(LinkRole),
-    GiveUp(LinkRole),
+    /// An attempt to open a link timed out, or a link without replies is replaced.
     Replace(LinkRole),
     PingNode(NodeIx),
     PingPeer(PeerIx),
+    /// An instance may have been silent for too long, or evidence about it expires.
     DownNode(NodeIx),
     DownPeer(PeerIx),
     Info(NodeIx),
+    /// Status request to a Tanist node.
     Status(NodeIx),
     Hello,
+    /// The other sentinels are asked whether the primary is down.
     Ask,
+    /// Another sentinel's report that the primary is down expires.
     Forget,
+    /// An election starts.
     Run,
+    /// A step of a failover timed out, or is checked again.
     Failover,
+    /// Replicas that are being moved to the new primary are checked.
     Repoint,
 }
 
 impl Sentinel {
-    /// Returns the earliest timer.
-    pub(crate) fn earliest(&self) -> Option<(Mono, Timer)> {
+    /// Returns when the earliest timer is due.
+    pub(crate) fn earliest(&self) -> Option<Mono> {
         let mut first = self.earliest_global();
         for g in self.groups.values() {
-            let mut first_in_group = None;
-            self.group_timers(g, &mut |at, what| keep_earlier(&mut first_in_group, at, what));
-            if let Some((at, what)) = first_in_group {
-                keep_earlier(&mut first, at, public_timer(g, what));
-            }
+            self.group_timers(g, &mut |at, _| keep_earlier(&mut first, at));
         }
         first
     }
 
-    /// Returns the earliest timer that belongs to no group.
-    fn earliest_global(&self) -> Option<(Mono, Timer)> {
+    /// The same for the timers that belong to no group: the disk, TILT mode, scripts and idle clients.
+    fn earliest_global(&self) -> Option<Mono> {
         let scripts = self.scripts.deadline(self.timing.script_max_runtime);
-        let mut first = None;
-        for (at, timer) in [
-            (self.disk.deadline(), Timer::Disk),
-            (self.tilt_until, Timer::TiltEnd),
-            (scripts, Timer::Scripts),
-            (self.sessions.idle_check_at, Timer::IdleClients),
-        ] {
-            if let Some(at) = at {
-                keep_earlier(&mut first, at, timer);
-            }
-        }
-        first
+        [self.disk.deadline(), self.tilt.until, scripts, self.sessions.idle_check_at]
+            .into_iter()
+            .flatten()
+            .min()
     }
 
     /// Runs all timers that are due. Those that become due meanwhile run in the next step.
     ///
     /// Returns the next timer if none was due, so that most steps need not search for it again.
-    pub(crate) fn run_due(&mut self) -> Option<Option<(Mono, Timer)>> {
+    pub(crate) fn run_due(&mut self) -> Option<Option<Mono>> {
         let now = self.now.mono;
         let mut first = self.earliest_global();
-        let mut idle = first.is_none_or(|(at, _)| at > now);
+        let mut idle = first.is_none_or(|at| at > now);
         if self.disk.deadline().is_some_and(|at| at <= now) {
             self.check_disk();
         }
-        if self.tilt_until.is_some_and(|at| at <= now) {
-            self.tilt_until = None;
+        if self.tilt.until.is_some_and(|at| at <= now) {
+            self.tilt.until = None;
             self.event_text(None, Level::Warning, "-tilt", "#tilt mode exited");
         }
         if self.sessions.idle_check_at.is_some_and(|at| at <= now) {
             self.close_idle_sessions();
         }
-        let mut next = self.groups.keys().next().copied();
-        while let Some(id) = next {
-            self.with_group(id, |s, g| {
-                let (mut due, mut first_in_group) = (Vec::new(), None);
-                s.group_timers(g, &mut |at, what| {
-                    if at <= now {
-                        due.push(what);
-                    }
-                    keep_earlier(&mut first_in_group, at, what);
-                });
-                if let Some((at, what)) = first_in_group {
-                    keep_earlier(&mut first, at, public_timer(g, what));
-                }
-                idle &= due.is_empty();
-                for what in due {
-                    s.fire(g, what);
-                }
-                idle &= !s.after_step(g);
+        self.with_each_group(|s, g| {
+            let mut due = Vec::new();
+            s.group_timers(g, &mut |at, what| {
+                due.extend((at <= now).then_some(what));
+                keep_earlier(&mut first, at);
             });
-            next = self.groups.range((Bound::Excluded(id), Bound::Unbounded)).next().map(|(id, _)| *id);
-        }
+            idle &= due.is_empty();
+            due.into_iter().for_each(|what| s.fire(g, what));
+            idle &= !s.after_step(g);
+        });
         if self.scripts.deadline(self.timing.script_max_runtime).is_some_and(|at| at <= now) {
             self.run_scripts();
         }
@@ -144,10 +88,10 @@ impl Sentinel {
     fn group_timers(&self, g: &Group, f: &mut impl FnMut(Mono, Due)) {
         for n in g.nodes.values() {
             self.link_timers(g, &n.cmd, LinkRole::Command(n.ix), f);
-            self.link_timers(g, &n.sub, LinkRole::Channel(n.ix), f);
-            if let Some(since) = n.sub.up_since() {
+            self.link_timers(g, &n.sub.link, LinkRole::Channel(n.ix), f);
+            if let Some(since) = n.sub.link.up_since() {
                 f(
-                    since.max(n.sub_last_message) + self.timing.publish_period * 3,
+                    since.max(n.sub.last_message) + self.timing.publish_period * 3,
                     Due::Replace(LinkRole::Channel(n.ix)),
                 );
             }
@@ -194,7 +138,7 @@ impl Sentinel {
         if self.in_tilt() {
             return;
         }
-        if let Some(at) = g.election_at {
+        if let Some(at) = g.candidacy.at {
             f(at, Due::Run);
         }
         if let Some(at) = g.failover.as_ref().and_then(|x| x.deadline()) {
@@ -210,7 +154,7 @@ impl Sentinel {
             f(at, Due::Open(role));
         }
         if let Some(since) = link.opening_since() {
-            f(since + connect_timeout(g), Due::GiveUp(role));
+            f(since + connect_timeout(g), Due::Replace(role));
         }
         let silent = match role {
             LinkRole::Command(ix) => g.nodes.get(&ix).and_then(|n| n.detector.unanswered_since()),
@@ -226,7 +170,7 @@ impl Sentinel {
     fn fire(&mut self, g: &mut Group, due: Due) {
         match due {
             Due::Open(role) => self.open_link(g, role),
-            Due::GiveUp(role) | Due::Replace(role) => self.drop_link(g, role),
+            Due::Replace(role) => self.drop_link(g, role),
             Due::PingNode(ix) => self.ping_node(g, ix),
             Due::PingPeer(ix) => self.ping_peer(g, ix),
             Due::DownNode(ix) => self.update_node_state(g, ix),
@@ -243,35 +187,6 @@ impl Sentinel {
     }
 }
 
-/// Stores a timer if it is earlier. Of two at the same time the first one listed is kept.
-fn keep_earlier<T>(first: &mut Option<(Mono, T)>, at: Mono, what: T) {
-    if first.as_ref().is_none_or(|(earliest, _)| at < *earliest) {
-        *first = Some((at, what));
-    }
+fn keep_earlier(first: &mut Option<Mono>, at: Mono) {
+    *first = Some(first.map_or(at, |first| first.min(at)));
 }
-
-/// Converts a timer for the shell.
-fn public_timer(g: &Group, due: Due) -> Timer {
-    let group = g.id.0;
-    let of = |role: LinkRole| match role {
-        LinkRole::Command(ix) | LinkRole::Channel(ix) => ix.0,
-        LinkRole::Peer(ix) => ix.0,
-    };
-    match due {
-        Due::Open(r) => Timer::Open { group, instance: of(r) },
-        Due::GiveUp(r) => Timer::GiveUp { group, instance: of(r) },
-        Due::Replace(r) => Timer::Replace { group, instance: of(r) },
-        Due::PingNode(NodeIx(instance)) | Due::PingPeer(PeerIx(instance)) => Timer::Ping { group, instance },
-        Due::DownNode(NodeIx(instance)) | Due::DownPeer(PeerIx(instance)) => Timer::Down { group, instance },
-        Due::Info(ix) => Timer::Info { group, instance: ix.0 },
-        Due::Status(ix) => Timer::Status { group, instance: ix.0 },
-        Due::Hello => Timer::Hello { group },
-        Due::Ask => Timer::Ask { group },
-        Due::Forget => Timer::Forget { group },
-        Due::Run => Timer::StartElection { group },
-        Due::Failover => Timer::Failover { group },
-        Due::Repoint => Timer::Repoint { group },
-    }
-}
-
-const _: () = assert!(timing::PING_RANGE.0.as_millis() > 0);

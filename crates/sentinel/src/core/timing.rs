@@ -140,9 +140,6 @@ pub(crate) const ABSTENTION: Duration = ms(11_000);
 pub(crate) const RECONNECT: [Duration; 6] = [ms(0), ms(20), ms(50), ms(100), ms(200), ms(500)];
 /// Minimum and maximum time between two pings.
 pub(crate) const PING_RANGE: (Duration, Duration) = (ms(10), ms(1_000));
-/// Minimum and maximum delay after a failover without candidate or majority. An instance that returns ends
-/// it.
-pub(crate) const ELECTION_BACKOFF: (Duration, Duration) = (ms(500), ms(10_000));
 /// How long a member may have promised a later epoch than its primary's before a failover repairs that.
 pub(crate) const EPOCH_AHEAD_LIMIT: Duration = ms(2_000);
 /// Minimum time before the same hint at an instance of another group is logged again.
@@ -155,6 +152,12 @@ pub(crate) const LOOKUP_TIMEOUT: Duration = ms(1_000);
 pub(crate) const ALIAS_CHECK_INTERVAL: Duration = ms(10_000);
 /// How long a restarted classic primary counts as down although it responds.
 pub(crate) const RESTART_EVIDENCE_TTL: Duration = ms(10_000);
+
+/// Returns the delay after a failover without candidate or majority, which grows with its `repeats`. An instance that
+/// returns ends it.
+pub(crate) fn back_off(repeats: u32) -> Duration {
+    (ms(500) * (1 << repeats.min(8))).min(ms(10_000))
+}
 
 /// Maximum number of nodes per group: forged messages must not exhaust the memory.
 pub(crate) const MAX_NODES: usize = 1_024;
@@ -171,6 +174,7 @@ pub(crate) const MAX_SCRIPTS: usize = 256;
 /// Maximum number of running scripts.
 pub(crate) const MAX_RUNNING_SCRIPTS: usize = 16;
 
+const _: () = assert!(PING_RANGE.0.as_millis() > 0);
 const _: () = assert!(REPLICA_DRAIN.as_millis() < PROMOTION.as_millis());
 const _: () = assert!(
     PREPARED_TIMEOUT.as_millis()

@@ -65,7 +65,7 @@ impl Shell {
         accepted: &mut UnboundedReceiver<Accepted>,
         signals: &mut Signals,
     ) -> Option<Input> {
-        let deadline = core.next_deadline().and_then(|(at, _)| self.clock.instant(at)).map(Instant::from_std);
+        let deadline = core.next_deadline().and_then(|at| self.clock.instant(at)).map(Instant::from_std);
         let sleep = async {
             match deadline {
                 Some(at) => tokio::time::sleep_until(at).await,

@@ -133,13 +133,13 @@ impl World {
     /// Advances the clock to `until`, and runs all timers on the way.
     fn pass(&mut self, until: Mono) {
         loop {
-            let due = self.core.as_ref().and_then(|c| c.next_deadline()).map(|(at, _)| at.max(self.now));
+            let due = self.core.as_ref().and_then(|c| c.next_deadline()).map(|at| at.max(self.now));
             match due {
                 Some(at) if at <= until => {
                     self.now = at.max(self.now);
                     self.input(Input::Tick);
                     // Avoid an endless loop if a timer is due again at once.
-                    if self.core.as_ref().and_then(|c| c.next_deadline()).is_some_and(|(n, _)| n <= at) {
+                    if self.core.as_ref().and_then(|c| c.next_deadline()).is_some_and(|n| n <= at) {
                         self.now = self.now + std::time::Duration::from_micros(100);
                     }
                 }

@@ -84,6 +84,11 @@ impl Session {
     pub(crate) fn is_subscriber(&self) -> bool {
         self.proto == Proto::Resp2 && self.subscriptions() > 0
     }
+
+    /// Returns whether commands are queued although none before them waits.
+    pub(crate) fn is_stuck(&self) -> bool {
+        self.waiting.is_none() && !self.queue.is_empty()
+    }
 }
 
 /// All connections.

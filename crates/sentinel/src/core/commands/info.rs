@@ -237,13 +237,13 @@ impl Sentinel {
 
     fn info_sentinel(&self, out: &mut String) {
         let flags = u8::from(self.crash_after_election) + 2 * u8::from(self.crash_after_promotion);
-        let tilt = self.tilt_until.map(|until| until - self.timing.tilt_period);
+        let tilt = self.tilt.until.map(|until| until - self.timing.tilt_period);
         let since = tilt.map_or(-1, |at| self.now.mono.since(at).as_secs() as i64);
         let lines = [
             ("sentinel_masters", self.groups.len().to_string()),
             ("sentinel_tilt", u8::from(self.in_tilt()).to_string()),
             ("sentinel_tilt_since_seconds", since.to_string()),
-            ("sentinel_total_tilt", self.tilts.to_string()),
+            ("sentinel_total_tilt", self.tilt.count.to_string()),
             ("sentinel_running_scripts", self.scripts.running().to_string()),
             ("sentinel_scripts_queue_length", self.scripts.len().to_string()),
             ("sentinel_simulate_failure_flags", flags.to_string()),
@@ -261,7 +261,7 @@ impl Sentinel {
                 addr.port(),
                 g.nodes.len() - 1,
                 g.voters(),
-                u8::from(!g.too_few_logged)
+                u8::from(!g.majorities.is_shortage_reported())
             );
         }
     }

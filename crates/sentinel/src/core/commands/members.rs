@@ -84,9 +84,7 @@ impl Sentinel {
         let peers: Vec<PeerIx> = at_address.map(|p| p.ix).collect();
         for ix in &peers {
             self.event(g, Level::Warning, "-sentinel", Subject::Peer(*ix), "");
-            if let Some(p) = g.peers.remove(ix) {
-                self.close_link(&p.link);
-            }
+            self.remove_peer(g, *ix);
         }
         usize::from(node.is_some()) + peers.len()
     }

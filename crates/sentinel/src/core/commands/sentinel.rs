@@ -3,7 +3,7 @@
 use super::members::{ABSTAINS, IN_PROGRESS};
 use super::{Call, Done, show};
 use crate::core::failover::Kind;
-use crate::core::group::{DataNode, Group, GroupId, NodeIx, Peer, PeerIx, Reconf};
+use crate::core::group::{DataNode, Group, GroupId, NodeIx, Peer, PeerIx};
 use crate::core::links::Addr;
 use crate::core::{Level, Sentinel, Subject, conf};
 use tanist_protocol::{DownReply, DownRequest};
@@ -227,20 +227,12 @@ impl Sentinel {
 
     pub(crate) fn cmd_remove(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Done {
         let Some(id) = self.named(call, r).map(|g| g.id) else { return Done::Now };
-        if let Some(mut g) = self.groups.remove(&id) {
+        if let Some(g) = self.groups.remove(&id) {
             self.event(&g, Level::Warning, "-monitor", Subject::Group, "");
-            self.close_links(&mut g);
+            g.links().for_each(|link| self.close_link(link));
         }
         r.ok();
         Done::Saving
-    }
-
-    fn close_links(&mut self, g: &mut Group) {
-        for n in g.nodes.values() {
-            self.close_link(&n.cmd);
-            self.close_link(&n.sub);
-        }
-        g.peers.values().for_each(|p| self.close_link(&p.link));
     }
 
     pub(crate) fn cmd_sentinel_reset(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Done {
@@ -269,21 +261,16 @@ impl Sentinel {
         self.abort_failover(g, "-failover-abort-reset");
         let is_removed = |n: &&DataNode| !(keep && n.is_reachable());
         let replicas: Vec<NodeIx> = g.replicas().filter(is_removed).map(|n| n.ix).collect();
-        for n in replicas.iter().filter_map(|ix| g.nodes.remove(ix)) {
-            self.close_link(&n.cmd);
-            self.close_link(&n.sub);
+        for ix in replicas {
+            self.remove_node(g, ix);
         }
         let is_removed = |p: &&Peer| !(keep && p.is_reachable());
         let peers: Vec<PeerIx> = g.peers.values().filter(is_removed).map(|p| p.ix).collect();
-        for p in peers.iter().filter_map(|ix| g.peers.remove(ix)) {
-            self.close_link(&p.link);
-        }
-        g.nodes.values_mut().for_each(|n| n.reconf = Reconf::None);
-        g.odown_since = None;
+        peers.into_iter().for_each(|ix| self.remove_peer(g, ix));
+        g.outage.odown_since = None;
         g.repoint = None;
-        g.election_at = None;
-        let n = g.primary_mut();
-        n.info_requested = true;
+        g.candidacy.at = None;
+        g.primary_mut().poll.is_due = true;
         self.event(g, Level::Warning, "+reset-master", Subject::Group, "");
     }
 
@@ -298,10 +285,10 @@ impl Sentinel {
             r.array(g.nodes.len());
             for n in primary.chain(g.replicas()) {
                 r.array(2);
-                match n.info_at {
+                match n.poll.answered {
                     Some(at) => {
                         r.int(self.now.mono.since(at).as_millis() as i64);
-                        r.bulk(n.info_text.as_bytes());
+                        r.bulk(n.poll.text.as_bytes());
                     }
                     None => {
                         r.int(0);

@@ -210,33 +210,21 @@ impl Sentinel {
     /// Reconnects to the nodes that rejected us, with the new settings. Other connections stay, because the
     /// nodes may be reconfigured later.
     fn reconnect_refusing(&mut self, g: &mut Group) {
-        let now = self.now.mono;
-        for n in g.nodes.values_mut() {
-            if !std::mem::take(&mut n.refusal_logged) {
-                continue;
-            }
-            for link in [&mut n.cmd, &mut n.sub] {
-                let old = link.clone();
-                link.retry(now);
-                self.close_link(&old);
-            }
+        for n in g.nodes.values_mut().filter(|n| n.cmd.is_refusal_logged) {
+            n.cmd.is_refusal_logged = false;
+            self.reopen_link(&mut n.cmd);
+            self.reopen_link(&mut n.sub.link);
         }
     }
 
     /// Reconnects to the other sentinels, with the new password.
     fn reconnect_peers(&mut self) {
-        let ids: Vec<_> = self.groups.keys().copied().collect();
-        let now = self.now.mono;
-        for id in ids {
-            self.with_group(id, |s, g| {
-                for p in g.peers.values_mut() {
-                    let old = p.link.clone();
-                    p.complained = false;
-                    p.link.retry(now);
-                    s.close_link(&old);
-                }
-            });
-        }
+        self.with_each_group(|s, g| {
+            for p in g.peers.values_mut() {
+                p.link.is_refusal_logged = false;
+                s.reopen_link(&mut p.link);
+            }
+        });
     }
 
     pub(crate) fn cmd_debug(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Done {

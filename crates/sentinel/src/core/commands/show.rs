@@ -2,7 +2,8 @@
 
 use crate::core::Sentinel;
 use crate::core::conf::STALE_VIEW;
-use crate::core::group::{DataNode, Group, Peer, Reconf, Role};
+use crate::core::failover::Reconf;
+use crate::core::group::{DataNode, Group, Peer, Role};
 use crate::core::links::Link;
 use crate::core::monitor::Detector;
 use tanist_protocol::PickPolicy;
@@ -39,16 +40,16 @@ impl Sentinel {
         if let Some(at) = d.down_since() {
             fields.push(("s-down-time", self.since(at)));
         }
-        if let (Some(at), true) = (g.odown_since, is_primary) {
+        if let (Some(at), true) = (g.outage.odown_since, is_primary) {
             fields.push(("o-down-time", self.since(at)));
         }
         fields.push(("down-after-milliseconds", g.settings.down_after.as_millis().to_string()));
     }
 
     fn reported(&self, n: &DataNode, configured: Role, fields: &mut Fields) {
-        fields.push(("info-refresh", n.info_at.map_or_else(|| "0".to_owned(), |at| self.since(at))));
+        fields.push(("info-refresh", n.poll.answered.map_or_else(|| "0".to_owned(), |at| self.since(at))));
         fields.push(("role-reported", n.info.role.unwrap_or(configured).word().to_owned()));
-        fields.push(("role-reported-time", self.since(n.role_since)));
+        fields.push(("role-reported-time", self.since(n.placement.role_since)));
     }
 
     /// Returns the fields of a primary.
@@ -119,7 +120,7 @@ impl Sentinel {
         if g.failover.as_ref().is_some_and(|f| f.target == Some(n.ix)) {
             flags.push("promoted");
         }
-        match n.reconf {
+        match g.reconf(n.ix) {
             Reconf::Sent(_) => flags.push("reconf_sent"),
             Reconf::InProgress => flags.push("reconf_inprog"),
             Reconf::Done => flags.push("reconf_done"),

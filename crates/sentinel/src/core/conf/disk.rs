@@ -4,13 +4,13 @@
 //! nodes save the epoch of their primary themselves, and a sentinel that lost a switch gets it from them, so
 //! clients need not wait.
 //!
-//! A change marks the file as dirty; the end of the step emits one `Persist`. If others may rely on the
+//! A change marks the file as outdated; the end of the step emits one `Persist`. If others may rely on the
 //! change, replies and published events are queued until that version is durable, and no hello is sent. A
 //! granted vote is only sent when it is durable; if the disk fails, it is revoked. Everything else is sent
 //! with a warning after a failure or after [`timing::DISK_TIMEOUT`], because the other sentinels have the
 //! same state. Only the reply to an operator's change then reports that it was not saved.
 //!
-//! If the file is not writable at all, votes are kept in memory: see `unwritable`.
+//! If the file is not writable at all, votes are kept in memory: see `election/unwritable.rs`.
 
 use crate::core::election::VoteStore;
 use crate::core::group::{Group, GroupId};
@@ -45,15 +45,25 @@ struct WriteBarrier {
     since: Mono,
 }
 
+/// The write that the current step needs.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
+enum Write {
+    #[default]
+    None,
+    /// Nothing waits for it.
+    Background,
+    /// Replies and hello messages wait for it.
+    Critical,
+}
+
 /// The state of the configuration file.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub(crate) struct Disk {
-    dirty: bool,
-    critical: bool,
+    needed: Write,
     issued: PersistId,
     /// The last version whose write has ended, with or without success.
     tried: PersistId,
-    gate: Option<WriteBarrier>,
+    barrier: Option<WriteBarrier>,
     held: VecDeque<QueuedReply>,
     /// When to repeat a failed write.
     retry_at: Option<Mono>,
@@ -73,13 +83,12 @@ const NOT_SAVED: &[u8] = b"-ERR Failed to save config file. Check server logs.\r
 impl Disk {
     /// Marks the file as outdated.
     pub(crate) fn mark(&mut self) {
-        self.dirty = true;
+        self.needed = self.needed.max(Write::Background);
     }
 
     /// Marks the file as outdated, and holds back replies until it is written.
     pub(crate) fn mark_critical(&mut self) {
-        self.dirty = true;
-        self.critical = true;
+        self.needed = Write::Critical;
     }
 
     /// Marks the file as outdated because a group has another primary, or the same one in a later epoch.
@@ -99,12 +108,17 @@ impl Disk {
 
     /// Returns whether replies and hello messages are held back.
     pub(crate) fn holds_replies(&self) -> bool {
-        self.critical || self.gate.is_some()
+        self.needed == Write::Critical || self.barrier.is_some()
+    }
+
+    /// Returns whether replies are queued although no write will release them.
+    pub(crate) fn has_stuck_replies(&self) -> bool {
+        !self.held.is_empty() && !self.holds_replies()
     }
 
     /// Returns when [`Sentinel::check_disk`] is due.
     pub(crate) fn deadline(&self) -> Option<Mono> {
-        let timeout = self.gate.map(|g| g.since + timing::DISK_TIMEOUT);
+        let timeout = self.barrier.map(|g| g.since + timing::DISK_TIMEOUT);
         timeout.into_iter().chain(self.retry_at).chain(self.votes.abstains_until).min()
     }
 
@@ -164,10 +178,10 @@ impl Sentinel {
     /// one if the write fails.
     pub(crate) fn reply_vote(&mut self, session: SessionId, g: &Group, down: bool) {
         if self.disk.holds_replies() {
-            let (group, granted) = (g.id, g.vote);
+            let (group, granted) = (g.id, g.ballot.vote);
             self.disk.held.push_back(QueuedReply::Vote { session, group, down, granted });
         } else {
-            let bytes = down_reply(down, g.durable_vote);
+            let bytes = down_reply(down, g.ballot.durable);
             self.reply(session, bytes);
         }
     }
@@ -177,25 +191,18 @@ impl Sentinel {
         self.reply(session, down_reply(down, Vote::default()));
     }
 
-    /// Votes, and marks the file as outdated.
-    pub(crate) fn vote_for(&mut self, g: &mut Group, vote: Vote) {
-        g.vote = vote;
-        g.vote_version = self.disk.next_version();
-        self.disk.mark_critical();
-    }
-
     /// Emits the file if it is outdated. Returns whether it was.
     pub(crate) fn flush(&mut self) -> bool {
-        if !self.disk.dirty {
+        let needed = std::mem::take(&mut self.disk.needed);
+        if needed == Write::None {
             return false;
         }
         self.disk.issued = self.disk.next_version();
-        self.disk.dirty = false;
         self.disk.retry_at = None;
         let id = self.disk.issued;
-        if std::mem::take(&mut self.disk.critical) {
-            let since = self.disk.gate.map_or(self.now.mono, |g| g.since);
-            self.disk.gate = Some(WriteBarrier { after: id, since });
+        if needed == Write::Critical {
+            let since = self.disk.barrier.map_or(self.now.mono, |g| g.since);
+            self.disk.barrier = Some(WriteBarrier { after: id, since });
         }
         let text = self.render_config();
         self.file.reload(&text);
@@ -222,9 +229,12 @@ impl Sentinel {
         }
         let counts = saved || self.disk.votes.in_memory;
         if counts {
-            self.groups.values_mut().filter(|g| g.vote_version <= id).for_each(|g| g.durable_vote = g.vote);
+            self.groups
+                .values_mut()
+                .filter(|g| g.ballot.version <= id)
+                .for_each(|g| g.ballot.durable = g.ballot.vote);
         }
-        if self.disk.gate.is_some_and(|g| g.after <= id) {
+        if self.disk.barrier.is_some_and(|g| g.after <= id) {
             self.release_replies(saved);
         }
         self.elections_persisted(id, counts);
@@ -232,7 +242,7 @@ impl Sentinel {
 
     /// Sends the queued replies. New votes are only sent if they are durable or kept in memory.
     fn release_replies(&mut self, saved: bool) {
-        self.disk.gate = None;
+        self.disk.barrier = None;
         let counts = saved || self.disk.votes.in_memory;
         for held in std::mem::take(&mut self.disk.held) {
             match held {
@@ -256,9 +266,9 @@ impl Sentinel {
     /// only counts when durable. Returns the last durable vote.
     fn revoke_vote(&mut self, group: GroupId, granted: Vote) -> Vote {
         let Some(g) = self.groups.get_mut(&group) else { return Vote::default() };
-        let kept = g.durable_vote;
-        if g.vote == granted && granted != kept && granted.leader != Some(self.me) {
-            g.vote = kept;
+        let kept = g.ballot.durable;
+        if g.ballot.vote == granted && granted != kept && granted.leader != Some(self.me) {
+            g.ballot.vote = kept;
             self.log(Level::Warning, "The vote was not granted: it could not be saved to disk");
         }
         kept
@@ -268,7 +278,7 @@ impl Sentinel {
     pub(crate) fn check_disk(&mut self) {
         let now = self.now.mono;
         self.end_abstention();
-        if self.disk.gate.is_some_and(|g| now >= g.since + timing::DISK_TIMEOUT) {
+        if self.disk.barrier.is_some_and(|g| now >= g.since + timing::DISK_TIMEOUT) {
             self.log(
                 Level::Warning,
                 "The disk is too slow: replies are sent before the configuration is saved",

@@ -185,8 +185,8 @@ impl Sentinel {
         self.next_group += 1;
         let mut g = Group::new(id, &loaded.name, loaded.addr, loaded.settings, now);
         g.config_epoch = loaded.config_epoch;
-        g.vote.epoch = loaded.leader_epoch;
-        g.durable_vote = g.vote;
+        g.ballot.vote.epoch = loaded.leader_epoch;
+        g.ballot.durable = g.ballot.vote;
         self.epoch = self.epoch.max(loaded.leader_epoch);
         for addr in loaded.replicas {
             if g.node_at(&addr).is_none() {

@@ -76,7 +76,7 @@ impl Sentinel {
         setting(s.pick != PickPolicy::default(), "pick-policy", s.pick.word());
         setting(s.stale_view != STALE_VIEW, "stale-view-timeout", &ms(s.stale_view));
         setting(true, "config-epoch", &g.config_epoch.to_string());
-        setting(true, "leader-epoch", &g.vote.epoch.to_string());
+        setting(true, "leader-epoch", &g.ballot.vote.epoch.to_string());
         for n in g.replicas() {
             let (host, port) = self.written(&n.addr);
             out.add(true, 4, &["known-replica", name, &host, &port]);

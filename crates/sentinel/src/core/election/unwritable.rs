@@ -7,9 +7,9 @@
 //!
 //! This applies to a file that was not writable when the process started. A file that fails later contains
 //! votes of this process, and a restart would read them without the newer ones: then no further vote is
-//! granted (`disk`).
+//! granted (`conf/disk.rs`).
 
-use super::unused_epoch;
+use super::epochs::unused_epoch;
 use crate::core::{Level, Sentinel, timing};
 use tanist_types::Mono;
 

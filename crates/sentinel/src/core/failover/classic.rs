@@ -4,7 +4,7 @@
 //! noticed that: only then has a replica processed everything that it received.
 
 use super::{Kind, Phase};
-use crate::core::group::{DataNode, Group, NodeIx, Role};
+use crate::core::group::{Group, NodeIx, Role};
 use crate::core::links::{Addr, Awaiting};
 use crate::core::{Level, Sentinel, Subject, timing};
 use std::cmp::Reverse;
@@ -42,7 +42,7 @@ impl Sentinel {
         let now = self.now.mono;
         let Some(f) = &g.failover else { return true };
         let since = f.since;
-        let all = g.replicas().filter(|n| n.is_reachable()).all(|n| is_fresh(n, since));
+        let all = g.replicas().filter(|n| n.is_reachable()).all(|n| n.poll.is_fresh(since));
         let draining = Self::primary_is_gone(g) && g.replicas().any(|n| n.is_reachable() && n.info.link_up);
         if !over && !(all && (!draining || now.since(since) >= timing::REPLICA_DRAIN)) {
             return false;
@@ -94,11 +94,6 @@ impl Sentinel {
     }
 }
 
-/// Returns whether `INFO` was requested and arrived after `since`.
-fn is_fresh(n: &DataNode, since: Mono) -> bool {
-    n.info_asked >= since && n.info_at.is_some_and(|at| at >= n.info_asked)
-}
-
 /// Returns Redis' choice: a reachable replica whose priority is not 0 and whose link to the primary was not
 /// down for too long; by priority, then most data, then lowest id.
 fn choose(g: &Group, since: Mono, now: Mono) -> Option<NodeIx> {
@@ -106,7 +101,7 @@ fn choose(g: &Group, since: Mono, now: Mono) -> Option<NodeIx> {
     let limit = g.settings.down_after * 10 + down_for + Duration::from_secs(1);
     let forced = g.failover.as_ref().is_some_and(|f| matches!(f.kind, Kind::Forced | Kind::AcceptLoss));
     g.replicas()
-        .filter(|n| n.is_reachable() && is_fresh(n, since))
+        .filter(|n| n.is_reachable() && n.poll.is_fresh(since))
         .filter(|n| n.info.role == Some(Role::Replica) && n.info.priority != 0)
         .filter(|n| forced || n.info.link_down_secs < 0 || n.info.link_down_secs as u64 <= limit.as_secs())
         .min_by_key(|n| (n.info.priority, Reverse(n.info.offset()), n.run_id))

@@ -27,8 +27,7 @@ impl DiskFailure {
     /// Delays the next attempt, except after the first one: that often only finds the full disk of its target.
     pub(super) fn back_off(&mut self, now: Mono) {
         if let Some(repeats) = self.aborted.checked_sub(1) {
-            let (low, high) = timing::ELECTION_BACKOFF;
-            self.not_before = now + low.saturating_mul(1 << repeats.min(8)).min(high);
+            self.not_before = now + timing::back_off(repeats);
         }
         self.aborted = self.aborted.saturating_add(1);
     }
@@ -90,21 +89,19 @@ impl Sentinel {
     /// Handles a status of the primary.
     pub(crate) fn note_disk_of_primary(&mut self, g: &mut Group) {
         if !g.has_failed_disk() {
-            g.disk_failure = None;
-        } else if g.disk_failure.is_none() {
+            g.outage.disk_failure = None;
+        } else if g.outage.disk_failure.is_none() {
             self.event(g, Level::Warning, "+disk-failure", Subject::Group, "");
             let probe = self.disk.next_version();
             self.disk.mark();
-            g.disk_failure = Some(DiskFailure { probe, aborted: 0, not_before: Mono::ZERO });
+            g.outage.disk_failure = Some(DiskFailure { probe, aborted: 0, not_before: Mono::ZERO });
         }
     }
 
     /// Whether a switchover away from a failed disk can begin.
     pub(crate) fn is_disk_switchover_due(&self, g: &Group) -> bool {
-        let Some(failure) = g.disk_failure.filter(|_| g.has_failed_disk()) else { return false };
-        let can_lead = self.disk.has_tried(failure.probe)
-            && self.disk.can_vote()
-            && 1 + g.reachable_peers() >= g.votes_needed();
+        let Some(failure) = g.outage.disk_failure.filter(|_| g.has_failed_disk()) else { return false };
+        let can_lead = self.disk.has_tried(failure.probe) && self.disk.can_vote() && g.has_enough_voters();
         if !can_lead || self.now.mono < failure.not_before || !g.primary().is_reachable() {
             return false;
         }

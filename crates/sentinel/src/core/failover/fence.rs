@@ -17,7 +17,7 @@ impl Sentinel {
     pub(super) fn begin_fence(&mut self, g: &mut Group) {
         let now = self.now.mono;
         let Some(f) = &mut g.failover else { return };
-        g.unfinished = true;
+        g.outage.unfinished = true;
         f.enter(Phase::Fencing { answers: BTreeMap::new() }, now, timing::STATUS_GRACE, None);
         let ours: Vec<NodeIx> =
             g.nodes.values().filter(|n| !is_foreign_member(g, n, self.me)).map(|n| n.ix).collect();
@@ -107,11 +107,7 @@ impl Sentinel {
         if g.failover.as_ref().is_none_or(|f| f.epoch != epoch) {
             return;
         }
-        if promised > self.epoch && self.epoch.may_jump_to(promised) {
-            self.epoch = promised;
-            self.disk.mark_critical();
-            self.event_text(Some(g), Level::Warning, "+new-epoch", &promised.to_string());
-        }
+        self.adopt_epoch(g, promised);
         self.fail(g, "-failover-abort-fenced", false);
     }
 

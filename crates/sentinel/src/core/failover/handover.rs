@@ -20,7 +20,7 @@ impl Group {
         }
         let replicas = self.replicas().filter(|n| n.is_reachable());
         let reports: Vec<_> = replicas.filter_map(|n| Some((n.ix, n.status_of_run()?))).collect();
-        1 + self.reachable_peers() >= self.votes_needed() && best_responding_replica(self, &reports).is_some()
+        self.has_enough_voters() && best_responding_replica(self, &reports).is_some()
     }
 }
 

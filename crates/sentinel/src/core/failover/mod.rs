@@ -24,7 +24,7 @@ mod switch;
 
 pub(crate) use disk_failure::DiskFailure;
 pub use pick::pick_by_majority;
-pub(crate) use repoint::{Repoint, epoch_accepted, epoch_of_primary};
+pub(crate) use repoint::{Reconf, Repoint, epoch_accepted, epoch_of_primary};
 
 use crate::core::group::{Group, NodeIx};
 use crate::core::links::Awaiting;
@@ -323,7 +323,7 @@ impl Sentinel {
             // Each attempt may hold writes.
             g.handover_not_before = self.now.mono + g.settings.failover_timeout;
         }
-        if let Some(failure) = g.disk_failure.as_mut().filter(|_| f.prepared || f.paused) {
+        if let Some(failure) = g.outage.disk_failure.as_mut().filter(|_| f.prepared || f.paused) {
             failure.back_off(self.now.mono);
         }
         if f.prepared {
@@ -339,13 +339,13 @@ impl Sentinel {
     fn fail(&mut self, g: &mut Group, event: &str, no_candidate: bool) {
         let kind = g.failover.as_ref().map(|f| f.kind);
         self.abort_failover(g, event);
-        let persists = g.is_odown() || kind.is_some_and(Kind::is_repeated) || g.unfinished;
+        let persists = g.is_odown() || kind.is_some_and(Kind::is_repeated) || g.outage.unfinished;
         if !persists {
             return;
         }
         if no_candidate {
-            g.failed_attempts = g.failed_attempts.saturating_add(1);
-            let wait = g.back_off();
+            g.candidacy.failed_attempts = g.candidacy.failed_attempts.saturating_add(1);
+            let wait = g.candidacy.back_off();
             self.retry_election(g, wait, wait * 2);
             self.schedule_last_resort(g);
         } else {
@@ -356,7 +356,7 @@ impl Sentinel {
     /// Schedules an attempt for the time from which a node without a vote may be promoted.
     fn schedule_last_resort(&mut self, g: &mut Group) {
         let Some(at) = g.last_resort() else { return };
-        if at > self.now.mono && at < g.election_not_before {
+        if at > self.now.mono && at < g.candidacy.not_before {
             let wait = at.since(self.now.mono);
             self.retry_election(g, wait, wait + timing::RANK_STEP * 2);
         }

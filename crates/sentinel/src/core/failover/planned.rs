@@ -143,7 +143,7 @@ impl Sentinel {
             if tanist {
                 return n.report_since(since).filter(|_| n.status_asked >= since).map(|s| s.key.pos.0);
             }
-            let fresh = n.info_asked >= since && n.info_at.is_some_and(|at| at >= n.info_asked);
+            let fresh = n.poll.is_fresh(since);
             fresh.then(|| n.info.offset())
         };
         let goal = goal.or_else(|| offset(g.primary));

@@ -107,7 +107,7 @@ impl Sentinel {
             return;
         }
         let Some(n) = g.nodes.get(&ix) else { return };
-        let fresh = n.info_asked >= since && n.info_at.is_some_and(|at| at >= n.info_asked);
+        let fresh = n.poll.is_fresh(since);
         if !n.is_tanist() && fresh && n.info.role == Some(Role::Primary) {
             self.promoted(g, ix);
         }

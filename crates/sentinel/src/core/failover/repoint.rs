@@ -1,10 +1,11 @@
 //! Moves the other nodes to the new primary after a switch, `parallel-syncs` at a time; the old primary
 //! first, because clients may still write to it.
 
-use crate::core::group::{DataNode, Group, NodeIx, Reconf, Role};
+use crate::core::group::{DataNode, Group, NodeIx, Role};
 use crate::core::links::Awaiting;
 use crate::core::monitor::{has_our_leader, is_foreign_member};
 use crate::core::{Level, Sentinel, Subject, timing};
+use std::collections::BTreeMap;
 use tanist_protocol::{FollowRequest, NodeRole, Request};
 use tanist_resp::Value;
 use tanist_types::{Epoch, Mono};
@@ -14,21 +15,47 @@ use tanist_types::{Epoch, Mono};
 pub(crate) struct Repoint {
     started: Mono,
     checked_at: Mono,
+    /// The nodes whose move has begun.
+    progress: BTreeMap<NodeIx, Reconf>,
+}
+
+/// Progress of a replica that is being moved to a new primary.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Reconf {
+    /// It is not being moved.
+    None,
+    /// The command was sent at this time.
+    Sent(Mono),
+    /// It reports the new primary, but its link is not up yet.
+    InProgress,
+    /// Its link is up.
+    Done,
+}
+
+impl Group {
+    /// Returns how far a node has been moved to the primary.
+    pub(crate) fn reconf(&self, ix: NodeIx) -> Reconf {
+        self.repoint.as_ref().and_then(|r| r.progress.get(&ix).copied()).unwrap_or(Reconf::None)
+    }
+
+    fn set_reconf(&mut self, ix: NodeIx, reconf: Reconf) {
+        if let Some(r) = &mut self.repoint {
+            r.progress.insert(ix, reconf);
+        }
+    }
 }
 
 impl Sentinel {
     /// Starts to move the other nodes to the new primary, beginning with the old primary.
     pub(super) fn begin_repoint(&mut self, g: &mut Group, old: NodeIx) {
         let now = self.now.mono;
-        g.repoint = Some(Repoint { started: now, checked_at: now });
+        g.repoint = Some(Repoint { started: now, checked_at: now, progress: BTreeMap::new() });
         if g.can_follow_primary(old) {
             if g.nodes[&old].is_reachable() {
                 self.event(g, Level::Notice, "+convert-to-slave", Subject::Node(old), "");
             }
             self.follow(g, old);
-            if let Some(n) = g.nodes.get_mut(&old) {
-                n.reconf = Reconf::Sent(now);
-            }
+            g.set_reconf(old, Reconf::Sent(now));
         }
         self.repoint_step(g);
     }
@@ -50,7 +77,7 @@ impl Sentinel {
             self.update_progress(g, *ix);
         }
         let under_way =
-            |n: &DataNode| n.is_reachable() && matches!(n.reconf, Reconf::Sent(_) | Reconf::InProgress);
+            |n: &DataNode| n.is_reachable() && matches!(g.reconf(n.ix), Reconf::Sent(_) | Reconf::InProgress);
         let mut busy = g.replicas().filter(|n| under_way(n)).count();
         let limit = match over {
             _ if g.primary_is_idle() => 0,
@@ -61,17 +88,20 @@ impl Sentinel {
             let certain = g.can_follow_primary(*ix);
             // Writes wait for the members, so `parallel-syncs` does not apply to them.
             let is_needed = limit > 0 && g.commits_by_quorum() && g.nodes[ix].is_tanist();
-            let Some(n) = g.nodes.get_mut(ix) else { continue };
-            if !certain || n.reconf != Reconf::None || !n.is_reachable() || busy >= limit && !is_needed {
+            if !certain
+                || g.reconf(*ix) != Reconf::None
+                || !g.nodes[ix].is_reachable()
+                || busy >= limit && !is_needed
+            {
                 continue;
             }
-            n.reconf = Reconf::Sent(now);
+            g.set_reconf(*ix, Reconf::Sent(now));
             busy += 1;
             self.follow(g, *ix);
             let name = if over { "+slave-reconf-sent-be" } else { "+slave-reconf-sent" };
             self.event(g, Level::Notice, name, Subject::Node(*ix), "");
         }
-        let open = |ix: &NodeIx| g.nodes[ix].is_reachable() && g.nodes[ix].reconf != Reconf::Done;
+        let open = |ix: &NodeIx| g.nodes[ix].is_reachable() && g.reconf(*ix) != Reconf::Done;
         let open = replicas.iter().any(open);
         if over || !open {
             g.repoint = None;
@@ -79,36 +109,25 @@ impl Sentinel {
                 self.event(g, Level::Warning, "+failover-end-for-timeout", Subject::Group, "");
             }
             self.event(g, Level::Warning, "+failover-end", Subject::Group, "");
-            for n in g.nodes.values_mut() {
-                n.reconf = Reconf::None;
-            }
         }
     }
 
     fn update_progress(&mut self, g: &mut Group, ix: NodeIx) {
-        let now = self.now.mono;
-        let follows_primary = |n: &DataNode| n.info.primary.as_ref().is_some_and(|a| g.primary().is_at(a));
-        let follows_primary = g.nodes.get(&ix).is_some_and(follows_primary);
-        let Some(n) = g.nodes.get_mut(&ix) else { return };
-        let follows = n.info.role == Some(Role::Replica)
-            && follows_primary
-            && n.info.tanist_role.as_deref() != Some("idle");
-        match n.reconf {
-            Reconf::None if follows && n.info.link_up => n.reconf = Reconf::Done,
-            Reconf::Sent(_) if follows => {
-                n.reconf = Reconf::InProgress;
-                self.event(g, Level::Notice, "+slave-reconf-inprog", Subject::Node(ix), "");
-                self.update_progress(g, ix);
+        let n = &g.nodes[&ix];
+        let follows = n.info.role == Some(Role::Replica) && n.follows(g.primary()) && !n.is_idle();
+        let (next, event) = match g.reconf(ix) {
+            Reconf::None if follows && n.info.link_up => return g.set_reconf(ix, Reconf::Done),
+            Reconf::Sent(_) if follows => (Reconf::InProgress, "+slave-reconf-inprog"),
+            Reconf::InProgress if follows && n.info.link_up => (Reconf::Done, "+slave-reconf-done"),
+            Reconf::Sent(at) if self.now.mono.since(at) >= self.timing.slave_reconf_timeout => {
+                (Reconf::None, "-slave-reconf-sent-timeout")
             }
-            Reconf::InProgress if follows && n.info.link_up => {
-                n.reconf = Reconf::Done;
-                self.event(g, Level::Notice, "+slave-reconf-done", Subject::Node(ix), "");
-            }
-            Reconf::Sent(at) if now.since(at) >= self.timing.slave_reconf_timeout => {
-                n.reconf = Reconf::None;
-                self.event(g, Level::Notice, "-slave-reconf-sent-timeout", Subject::Node(ix), "");
-            }
-            _ => {}
+            _ => return,
+        };
+        g.set_reconf(ix, next);
+        self.event(g, Level::Notice, event, Subject::Node(ix), "");
+        if next == Reconf::InProgress {
+            self.update_progress(g, ix);
         }
     }
 
@@ -156,6 +175,6 @@ pub(crate) fn epoch_accepted(n: &DataNode) -> Option<Epoch> {
 /// promised that epoch reject commands with an earlier one.
 pub(crate) fn epoch_of_primary(g: &Group) -> Epoch {
     let p = g.primary();
-    let reported = p.report_since(p.changed_at).filter(|s| s.role == NodeRole::Primary);
+    let reported = p.report_since(p.placement.changed_at).filter(|s| s.role == NodeRole::Primary);
     reported.map_or(Epoch::ZERO, |s| s.accepted).max(Epoch(g.config_epoch.0))
 }

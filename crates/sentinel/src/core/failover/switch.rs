@@ -1,9 +1,10 @@
 //! Switches a group to another primary: `SENTINEL MASTER`, `get-master-addr-by-name` and `+switch-master`
 //! change together.
 
-use crate::core::group::{Group, NodeIx, Reconf};
+use crate::core::group::{Group, NodeIx, Outage};
 use crate::core::links::Addr;
 use crate::core::{Level, Sentinel, Subject};
+use tanist_protocol::NodeRole;
 
 impl Sentinel {
     /// Makes the node at `addr` the primary, and adds it if it is new. `leading`: whether this was our own
@@ -19,7 +20,7 @@ impl Sentinel {
         g.primary = ix;
         // Its promotion is complete. If it is still a primary after the next switch, it is outdated like any
         // other.
-        g.primary_mut().promoted_while_up = false;
+        g.primary_mut().placement.promoted_while_up = false;
         let text =
             format!("{} {} {} {} {}", g.name, old.shown(names), old.port(), addr.shown(names), addr.port());
         self.reset_after_switch(g);
@@ -52,32 +53,23 @@ impl Sentinel {
     /// Clears state about the former primary: down reports, evidence, elections.
     fn reset_after_switch(&mut self, g: &mut Group) {
         let now = self.now.mono;
-        g.odown_since = None;
-        g.election_at = None;
-        g.failed_attempts = 0;
+        g.outage = Outage::default();
+        (g.candidacy.at, g.candidacy.failed_attempts) = (None, 0);
+        g.ballot.asked_at = None;
         g.repoint = None;
-        g.vote_asked_at = None;
-        g.idle_since = None;
-        g.unfinished = false;
-        g.disk_failure = None;
         g.hello_at = now;
         for n in g.nodes.values_mut() {
-            n.reconf = Reconf::None;
-            n.changed_at = now;
-            n.fixed_at = None;
-            n.stranded_since = None;
-            n.info_requested = true;
+            n.placement.switched(now);
+            n.poll.is_due = true;
             n.detector.clear_role_evidence();
         }
         let primary = g.primary_mut();
         primary.detector.set_down(false, now);
         primary.detector.set_evidence(None);
-        primary.info.tanist_role = primary.info.tanist_role.take().map(|_| "primary".to_owned());
+        primary.info.tanist_role = primary.info.tanist_role.and(Some(NodeRole::Primary));
         primary.info.role = None;
-        primary.role_since = now;
-        for p in g.peers.values_mut() {
-            p.down_reported_at = None;
-        }
+        primary.placement.role_since = now;
+        g.peers.values_mut().for_each(|p| p.down_reported_at = None);
     }
 
     fn run_reconfig_script(&mut self, g: &Group, role: &str, from: &Addr, to: &Addr) {

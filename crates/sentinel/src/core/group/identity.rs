@@ -12,7 +12,7 @@ use tanist_types::{Mono, NodeId, RunId};
 
 /// Another address of a node.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) struct Alias {
+pub(super) struct Alias {
     addr: Addr,
     since: Mono,
 }
@@ -26,7 +26,7 @@ impl DataNode {
     /// Returns the run id of the connected process; `None` until it has replied to `INFO` on this connection.
     pub(crate) fn connected_run(&self) -> Option<RunId> {
         let up = self.cmd.up_since()?;
-        self.run_id.filter(|_| self.info_at.is_some_and(|at| at >= up))
+        self.run_id.filter(|_| self.poll.answered.is_some_and(|at| at >= up))
     }
 
     /// Returns the id that a Tanist node keeps across restarts.
@@ -58,7 +58,7 @@ impl Group {
             return false;
         }
         // Both processes must have been running at the same time.
-        let together = p.connected_run().is_some() || p.info_at.is_some_and(|at| at >= n.run_since);
+        let together = p.connected_run().is_some() || p.poll.answered.is_some_and(|at| at >= n.run_since);
         n.connected_run().is_some() && !n.is_same_run(p) && together
     }
 
@@ -118,9 +118,7 @@ impl Sentinel {
     fn merge(&mut self, g: &mut Group, keep: NodeIx, removed: NodeIx, alias: bool) {
         let line = format!("{} is the same node as", self.describe(g, Subject::Node(removed)));
         self.log(Level::Notice, format!("{line} {}", self.describe(g, Subject::Node(keep))));
-        let Some(removed) = g.nodes.remove(&removed) else { return };
-        self.close_link(&removed.cmd);
-        self.close_link(&removed.sub);
+        let Some(removed) = self.remove_node(g, removed) else { return };
         let Some(n) = g.nodes.get_mut(&keep) else { return };
         n.confirmed_run = n.confirmed_run.or(removed.confirmed_run);
         n.confirmed_node = n.confirmed_node.or(removed.confirmed_node);

@@ -1,8 +1,8 @@
 //! Parses `INFO` of any server version: unknown lines and invalid values are skipped.
 
 use crate::core::links::Addr;
-use tanist_protocol::DiskCondition;
 use tanist_protocol::info::{field, is_replica, part};
+use tanist_protocol::{DiskCondition, NodeRole};
 use tanist_types::{NodeId, RunId};
 
 /// The role in `INFO`.
@@ -44,16 +44,21 @@ pub(crate) struct NodeInfo {
     pub(crate) disk: DiskCondition,
     /// `None` for other servers than Tanist.
     pub(crate) tanist_version: Option<String>,
-    /// Only on Tanist nodes: primary, replica, idle or loading.
-    pub(crate) tanist_role: Option<String>,
+    /// Only on Tanist nodes.
+    pub(crate) tanist_role: Option<NodeRole>,
     /// The members of quorum commit that have an address.
     pub(crate) members: Vec<(NodeId, Addr)>,
 }
 
 impl NodeInfo {
+    /// Returns the values that apply without a reply.
+    pub(super) fn unknown() -> NodeInfo {
+        NodeInfo { priority: 100, announced: true, link_down_secs: -1, ..NodeInfo::default() }
+    }
+
     /// Parses an `INFO` reply.
     pub(crate) fn parse(text: &str) -> NodeInfo {
-        let mut info = NodeInfo { priority: 100, announced: true, link_down_secs: -1, ..NodeInfo::default() };
+        let mut info = NodeInfo::unknown();
         let (mut host, mut port) = (None, None);
         // Most lines can be skipped by their first byte.
         let may_matter =
@@ -76,7 +81,7 @@ impl NodeInfo {
                 }
                 "aof_last_write_status" if value == "err" => info.disk = DiskCondition::AppendOnlyFailed,
                 "tanist_version" => info.tanist_version = Some(value.to_owned()),
-                "tanist_role" => info.tanist_role = Some(value.to_owned()),
+                "tanist_role" => info.tanist_role = NodeRole::parse(value),
                 _ if key.starts_with("tanist_member") => info.members.extend(parse_member(value)),
                 _ if is_replica(key) => info.replicas.extend(parse_replica(value)),
                 _ => {}
@@ -174,9 +179,6 @@ mod tests {
     fn invalid_info_lines_are_skipped() {
         let info =
             NodeInfo::parse("slave0:,\r\nslave1:ip=x,port=99999\r\nrun_id:short\r\nrole:emperor\r\n:\r\nx");
-        assert_eq!(
-            info,
-            NodeInfo { priority: 100, announced: true, link_down_secs: -1, ..NodeInfo::default() }
-        );
+        assert_eq!(info, NodeInfo::unknown());
     }
 }

@@ -6,204 +6,30 @@
 
 mod identity;
 mod info;
+mod node;
+mod peer;
 mod shared;
 
-pub(crate) use identity::Alias;
+use identity::Alias;
 pub(crate) use info::{NodeInfo, Role};
+pub(crate) use node::{DataNode, NodeIx, Report};
+pub(crate) use peer::{Peer, PeerIx};
 
 use crate::core::conf::GroupSettings;
+use crate::core::election::{Ballot, Candidacy};
 use crate::core::failover::{DiskFailure, Failover, Repoint};
-use crate::core::links::{Addr, Link};
-use crate::core::monitor::{Detector, Evidence};
-use crate::core::{PersistId, timing};
+use crate::core::links::Addr;
+use crate::core::peers::Majorities;
+use crate::core::timing;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tanist_metrics::Failovers;
-use tanist_protocol::{NodeRole, NodeStatus, PickPolicy, Vote};
-use tanist_types::{ConfigEpoch, Mono, NodeId, RunId};
+use tanist_protocol::{NodeRole, PickPolicy};
+use tanist_types::{ConfigEpoch, Mono, RunId};
 
 /// Id of a group, in order of creation.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub(crate) struct GroupId(pub(crate) u32);
-
-/// Id of a data node within its group, in order of discovery.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
-pub(crate) struct NodeIx(pub(crate) u32);
-
-/// Id of another sentinel within a group, in order of discovery.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
-pub(crate) struct PeerIx(pub(crate) u32);
-
-/// Progress of a replica that is being moved to a new primary.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Reconf {
-    /// It is not being moved.
-    None,
-    /// The command was sent at this time.
-    Sent(Mono),
-    /// It reports the new primary, but its link is not up yet.
-    InProgress,
-    /// Its link is up.
-    Done,
-}
-
-/// The last `TANIST STATUS` of a Tanist node.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) struct Report {
-    pub(crate) status: NodeStatus,
-    pub(crate) at: Mono,
-}
-
-#[derive(Clone, PartialEq, Debug)]
-pub(crate) struct DataNode {
-    pub(crate) ix: NodeIx,
-    pub(crate) addr: Addr,
-    /// Other addresses of this node.
-    pub(crate) aliases: Vec<Alias>,
-    pub(crate) run_id: Option<RunId>,
-    /// When this run id was first received.
-    pub(crate) run_since: Mono,
-    /// The last run that was seen in the right role: as the primary, or following it.
-    pub(crate) confirmed_run: Option<RunId>,
-    /// The last Tanist node that was seen here in the right role.
-    pub(crate) confirmed_node: Option<NodeId>,
-    /// When it was last logged as a node of another group.
-    pub(crate) foreign_logged: Option<Mono>,
-    /// Connection for commands.
-    pub(crate) cmd: Link,
-    /// Connection for the channels of hello messages and of state changes.
-    pub(crate) sub: Link,
-    /// When the last message arrived on `sub`.
-    pub(crate) sub_last_message: Mono,
-    pub(crate) detector: Detector,
-    pub(crate) info: NodeInfo,
-    pub(crate) info_text: String,
-    /// When the last `INFO` arrived.
-    pub(crate) info_at: Option<Mono>,
-    pub(crate) info_asked: Mono,
-    /// Whether `INFO` is due now, regardless of its period.
-    pub(crate) info_requested: bool,
-    pub(crate) role_since: Mono,
-    /// When its role or its primary last changed.
-    pub(crate) changed_at: Mono,
-    /// Whether it became primary while it was up, so that another sentinel or an operator promoted it.
-    pub(crate) promoted_while_up: bool,
-    /// Whether `sub` is subscribed to the channel of state changes, which only Tanist nodes have.
-    pub(crate) state_subscribed: bool,
-    pub(crate) report: Option<Report>,
-    pub(crate) status_asked: Mono,
-    /// Since when it has promised a later epoch than its primary's.
-    pub(crate) stranded_since: Option<Mono>,
-    pub(crate) reconf: Reconf,
-    /// When it was last reconfigured by a repair.
-    pub(crate) fixed_at: Option<Mono>,
-    /// Whether its last reply to `PING` was `BUSY`.
-    pub(crate) answers_busy: bool,
-    /// Set if `SCRIPT KILL` was sent in this outage; a failover waits until then for its effect.
-    pub(crate) script_kill: Option<Mono>,
-    /// Whether it has been logged that it rejects our commands.
-    pub(crate) refusal_logged: bool,
-}
-
-impl DataNode {
-    /// Creates a node that has not been reached yet.
-    pub(crate) fn new(ix: NodeIx, addr: Addr, now: Mono) -> DataNode {
-        DataNode {
-            ix,
-            addr,
-            aliases: Vec::new(),
-            run_id: None,
-            run_since: now,
-            confirmed_run: None,
-            confirmed_node: None,
-            foreign_logged: None,
-            cmd: Link::new(now),
-            sub: Link::new(now),
-            sub_last_message: now,
-            detector: Detector::new(now),
-            info: NodeInfo { priority: 100, announced: true, link_down_secs: -1, ..NodeInfo::default() },
-            info_text: String::new(),
-            info_at: None,
-            info_asked: now,
-            info_requested: true,
-            role_since: now,
-            changed_at: now,
-            promoted_while_up: false,
-            state_subscribed: false,
-            report: None,
-            status_asked: now,
-            stranded_since: None,
-            reconf: Reconf::None,
-            fixed_at: None,
-            answers_busy: false,
-            script_kill: None,
-            refusal_logged: false,
-        }
-    }
-
-    /// Returns the last status of its current run.
-    pub(crate) fn status_of_run(&self) -> Option<&NodeStatus> {
-        let status = self.report.as_ref().map(|r| &r.status);
-        status.filter(|status| Some(status.run_id) == self.run_id)
-    }
-
-    /// Returns whether it is a Tanist node.
-    pub(crate) fn is_tanist(&self) -> bool {
-        self.info.tanist_version.is_some()
-    }
-
-    /// Returns whether it is known to be a Redis or Valkey node.
-    pub(crate) fn is_redis(&self) -> bool {
-        self.info_at.is_some() && !self.is_tanist()
-    }
-
-    /// Returns whether it is connected, executes our commands and is not down.
-    pub(crate) fn is_reachable(&self) -> bool {
-        self.cmd.is_usable() && !self.detector.down()
-    }
-
-    /// Returns whether a response can be expected. An idle or restarted primary counts as down but responds.
-    pub(crate) fn may_respond(&self) -> bool {
-        let speaks = matches!(
-            self.detector.evidence(),
-            Some(Evidence::Idle | Evidence::Replaced | Evidence::Rebooted { .. })
-        );
-        self.is_reachable() || (self.cmd.is_up() && speaks)
-    }
-
-    /// Returns the last status, if it arrived at `since` or later.
-    pub(crate) fn report_since(&self, since: Mono) -> Option<&NodeStatus> {
-        self.report.as_ref().filter(|r| r.at >= since).map(|r| &r.status)
-    }
-}
-
-/// Another sentinel.
-#[derive(Clone, PartialEq, Debug)]
-pub(crate) struct Peer {
-    pub(crate) ix: PeerIx,
-    pub(crate) run_id: RunId,
-    pub(crate) addr: Addr,
-    pub(crate) link: Link,
-    pub(crate) detector: Detector,
-    pub(crate) last_hello: Mono,
-    /// Configuration epoch in its last hello.
-    pub(crate) config_epoch: ConfigEpoch,
-    /// When it last reported the primary as down; `None` if it has reported it as up since.
-    pub(crate) down_reported_at: Option<Mono>,
-    /// The last vote with a leader that it reported.
-    pub(crate) vote: Vote,
-    /// Its former address, if another sentinel has announced the same one.
-    pub(crate) lost_addr: Option<Addr>,
-    /// Whether it has been logged that it rejects our commands.
-    pub(crate) complained: bool,
-}
-
-impl Peer {
-    /// Returns whether it is connected, executes our commands and is not down.
-    pub(crate) fn is_reachable(&self) -> bool {
-        self.link.is_usable() && !self.detector.down()
-    }
-}
 
 /// A monitored group.
 #[derive(Clone, PartialEq, Debug)]
@@ -212,52 +38,43 @@ pub(crate) struct Group {
     pub(crate) name: String,
     pub(crate) settings: GroupSettings,
     pub(crate) config_epoch: ConfigEpoch,
-    pub(crate) vote: Vote,
-    /// The last durable vote; only this one is sent to others.
-    pub(crate) durable_vote: Vote,
-    /// First version of the configuration file that contains `vote`.
-    pub(crate) vote_version: PersistId,
-    /// When another sentinel last requested our vote: it may be running a failover.
-    pub(crate) vote_asked_at: Option<Mono>,
-    /// Since when the primary has reported that it is idle.
-    pub(crate) idle_since: Option<Mono>,
     pub(crate) primary: NodeIx,
     pub(crate) nodes: BTreeMap<NodeIx, DataNode>,
     pub(crate) peers: BTreeMap<PeerIx, Peer>,
     next_ix: u32,
-    pub(crate) odown_since: Option<Mono>,
-    pub(crate) asked: Mono,
-    /// When the next election starts, if the primary is still down.
-    pub(crate) election_at: Option<Mono>,
-    /// Earliest time of the next election: another sentinel has our vote, or the last attempt failed.
-    pub(crate) election_not_before: Mono,
-    /// Consecutive attempts without a candidate or without enough sentinels.
-    pub(crate) failed_attempts: u32,
-    pub(crate) failover: Option<Failover>,
-    /// The failovers that this sentinel has led.
-    pub(crate) failovers: Failovers,
-    /// Whether a failed failover has left fenced nodes behind, which need another one.
-    pub(crate) unfinished: bool,
-    /// When a failed switchover that the primary still requests may be repeated.
-    pub(crate) handover_not_before: Mono,
-    /// Set while the primary refuses writes because of its disk.
-    pub(crate) disk_failure: Option<DiskFailure>,
     /// Whether the nodes use quorum commit.
     quorum_commit: bool,
+    pub(crate) outage: Outage,
+    pub(crate) majorities: Majorities,
+    pub(crate) ballot: Ballot,
+    pub(crate) candidacy: Candidacy,
+    /// The failover that this sentinel leads, from its election to the switch.
+    pub(crate) failover: Option<Failover>,
+    /// The move of the other nodes after that switch.
     pub(crate) repoint: Option<Repoint>,
+    /// The failovers that this sentinel has led.
+    pub(crate) failovers: Failovers,
+    /// When a failed switchover that the primary still requests may be repeated.
+    pub(crate) handover_not_before: Mono,
+    /// When the other sentinels were last asked about the primary.
+    pub(crate) peers_asked: Mono,
+    /// When the next hello is due.
     pub(crate) hello_at: Mono,
-    /// Version of the configuration file that must be durable before the switch is announced.
-    pub(crate) announce_after: Option<PersistId>,
-    /// When a majority of the sentinels was last reachable.
-    pub(crate) majority_seen: Mono,
-    /// Since when a majority of the data nodes has been reachable.
-    pub(crate) nodes_since: Option<Mono>,
-    /// Since when too few sentinels have been reachable to elect a leader.
-    pub(crate) too_few_since: Option<Mono>,
-    /// Whether that has been logged.
-    pub(crate) too_few_logged: bool,
     /// The sentinel that was last logged as one of another group, and when.
     pub(crate) foreign_logged: Option<(RunId, Mono)>,
+}
+
+/// What is wrong with the current primary, besides what its detector shows. A switch clears all of it.
+#[derive(Clone, PartialEq, Debug, Default)]
+pub(crate) struct Outage {
+    /// Since when it has been objectively down.
+    pub(crate) odown_since: Option<Mono>,
+    /// Since when it has reported that it is idle.
+    pub(crate) idle_since: Option<Mono>,
+    /// Set while it refuses writes because of its disk.
+    pub(crate) disk_failure: Option<DiskFailure>,
+    /// Whether a failed failover has left fenced nodes behind, which need another one.
+    pub(crate) unfinished: bool,
 }
 
 impl Group {
@@ -269,33 +86,21 @@ impl Group {
             name: name.to_owned(),
             settings,
             config_epoch: ConfigEpoch(0),
-            vote: Vote::default(),
-            durable_vote: Vote::default(),
-            vote_version: PersistId(0),
-            vote_asked_at: None,
-            idle_since: None,
             primary: ix,
             nodes: BTreeMap::from([(ix, DataNode::new(ix, primary, now))]),
             peers: BTreeMap::new(),
             next_ix: 1,
-            odown_since: None,
-            asked: now,
-            election_at: None,
-            election_not_before: now,
-            failed_attempts: 0,
-            failover: None,
-            failovers: Failovers::default(),
-            unfinished: false,
-            handover_not_before: Mono::ZERO,
-            disk_failure: None,
             quorum_commit: false,
+            outage: Outage::default(),
+            majorities: Majorities::new(now),
+            ballot: Ballot::default(),
+            candidacy: Candidacy::new(now),
+            failover: None,
             repoint: None,
+            failovers: Failovers::default(),
+            handover_not_before: Mono::ZERO,
+            peers_asked: now,
             hello_at: now,
-            announce_after: None,
-            majority_seen: now,
-            nodes_since: None,
-            too_few_since: None,
-            too_few_logged: false,
             foreign_logged: None,
         }
     }
@@ -333,22 +138,7 @@ impl Group {
         }
         let ix = PeerIx(self.next_ix);
         self.next_ix += 1;
-        self.peers.insert(
-            ix,
-            Peer {
-                ix,
-                run_id,
-                addr,
-                link: Link::new(now),
-                detector: Detector::new(now),
-                last_hello: now,
-                config_epoch: ConfigEpoch(0),
-                down_reported_at: None,
-                vote: Vote::default(),
-                lost_addr: None,
-                complained: false,
-            },
-        );
+        self.peers.insert(ix, Peer::new(ix, run_id, addr, now));
         Some(ix)
     }
 
@@ -381,19 +171,14 @@ impl Group {
         (self.voters() / 2 + 1).max(self.settings.quorum as usize)
     }
 
-    /// Returns the minimum delay after failed attempts. Each attempt uses up an epoch, and would fail again
-    /// unless something has changed.
-    pub(crate) fn back_off(&self) -> Duration {
-        let (low, high) = timing::ELECTION_BACKOFF;
-        match self.failed_attempts {
-            0 => Duration::ZERO,
-            n => low.saturating_mul(1 << (n - 1).min(8)).min(high),
-        }
+    /// Returns whether enough sentinels are reachable to elect a leader, this one included.
+    pub(crate) fn has_enough_voters(&self) -> bool {
+        1 + self.reachable_peers() >= self.votes_needed()
     }
 
     /// Returns whether the primary is objectively down.
     pub(crate) fn is_odown(&self) -> bool {
-        self.odown_since.is_some()
+        self.outage.odown_since.is_some()
     }
 
     /// Returns whether a failover is running or about to start.
@@ -420,7 +205,7 @@ impl Group {
         self.quorum_commit = is_reported || self.quorum_commit && !self.primary_is_up(now);
     }
 
-    /// Returns the policy in force: quorum commit relies on the majority, whatever is configured here.
+    /// Returns the policy in effect: quorum commit relies on the majority, whatever is configured here.
     pub(crate) fn pick_policy(&self) -> PickPolicy {
         if self.commits_by_quorum() { PickPolicy::Majority } else { self.settings.pick }
     }
@@ -430,20 +215,7 @@ impl Group {
         self.nodes.len() / 2 + 1
     }
 
-    /// Updates since when a majority of the data nodes has been reachable.
-    pub(crate) fn update_node_majority(&mut self, now: Mono) {
-        let reachable = self.nodes.values().filter(|n| n.may_respond()).count();
-        let majority = reachable >= self.fence_quorum();
-        self.nodes_since = if majority { self.nodes_since.or(Some(now)) } else { None };
-    }
-
-    /// Returns when a group without a primary may promote a node without a vote, to have some data instead of
-    /// none.
-    pub(crate) fn last_resort(&self) -> Option<Mono> {
-        let late = self.odown_since? + timing::LAST_RESORT;
-        Some(self.nodes_since.map_or(late, |at| late.min(at + timing::LAST_RESORT_OF_MAJORITY)))
-    }
-
+    /// Returns the time between two PINGs to a node, or else to a sentinel.
     pub(crate) fn ping_every(&self, node: Option<NodeIx>, max: Duration) -> Duration {
         let share = if node == Some(self.primary) { 20 } else { 10 };
         let (low, high) = timing::PING_RANGE;
@@ -463,10 +235,12 @@ impl Group {
     pub(crate) fn primary_is_idle(&self) -> bool {
         let p = self.primary();
         match &p.report {
-            Some(last) if last.at > p.changed_at && p.info_at.is_none_or(|at| at < last.at) => {
+            Some(last)
+                if last.at > p.placement.changed_at && p.poll.answered.is_none_or(|at| at < last.at) =>
+            {
                 last.status.role == NodeRole::Idle
             }
-            _ => p.info.tanist_role.as_deref() == Some("idle"),
+            _ => p.is_idle(),
         }
     }
 
@@ -477,6 +251,6 @@ impl Group {
             && !self.primary_is_idle()
             && !p.detector.down()
             && !self.is_odown()
-            && p.info_at.is_some_and(|at| now.since(at) < timing::INFO_BUSY * 4)
+            && p.poll.answered.is_some_and(|at| now.since(at) < timing::INFO_BUSY * 4)
     }
 }

@@ -41,7 +41,7 @@ impl Sentinel {
     pub(crate) fn groups_at(&self, addr: &Addr) -> Vec<GroupId> {
         let mut found: Vec<&Group> =
             self.groups.values().map(Box::as_ref).filter(|g| g.primary().is_at(addr)).collect();
-        found.sort_by_key(|g| std::cmp::Reverse(g.vote.epoch));
+        found.sort_by_key(|g| std::cmp::Reverse(g.ballot.vote.epoch));
         found.iter().map(|g| g.id).collect()
     }
 

@@ -1,51 +1,34 @@
 //! Instances that reject our password or deny a command: shown as `disconnected`, not counted as reachable,
 //! and logged once with the remedy.
 
-use super::{Access, Awaiting};
-use crate::core::group::{Group, NodeIx, PeerIx};
-use crate::core::{Level, Sentinel, Subject};
+use super::{Access, Awaiting, LinkRole, link_of_mut};
+use crate::core::group::{Group, PeerIx};
+use crate::core::{Level, Sentinel};
 use tanist_protocol::DownRequest;
 use tanist_resp::Value;
 
 impl Sentinel {
-    /// Records by a node's reply to PING whether it accepts our commands.
-    pub(crate) fn check_node_access(&mut self, g: &mut Group, ix: NodeIx, pong: &Value) {
+    /// Records by an instance's reply to PING whether it accepts our commands.
+    pub(crate) fn check_access(&mut self, g: &mut Group, role: LinkRole, pong: &Value) {
         let denied = is_denial(pong);
-        let Some(n) = g.nodes.get_mut(&ix) else { return };
-        if !n.cmd.set_denied(denied) {
-            return;
-        }
-        if denied {
-            return self.refused_by(g, ix, pong);
-        }
-        n.refusal_logged = false;
-        self.log_accepted(g, Subject::Node(ix));
-    }
-
-    /// Logs once that a node rejects our password or a command that the sentinel needs.
-    pub(crate) fn refused_by(&mut self, g: &mut Group, ix: NodeIx, value: &Value) {
-        // A node that is busy or loading refuses every client for a while.
-        let passing = |e: &[u8]| e.starts_with(b"BUSY") || e.starts_with(b"LOADING");
-        let is_refusal = value.as_error().is_some_and(|e| !passing(e));
-        let Some(n) = g.nodes.get_mut(&ix).filter(|_| is_refusal) else { return };
-        if !std::mem::replace(&mut n.refusal_logged, true) {
-            let setting = format!("SENTINEL SET {} auth-pass", g.name);
-            self.log_refused(g, Subject::Node(ix), value, &setting);
+        if link_of_mut(g, role).is_some_and(|link| link.set_denied(denied)) {
+            if denied { self.refused_by(g, role, pong) } else { self.accepted_by(g, role) }
         }
     }
 
-    /// Records by another sentinel's reply to PING whether it accepts our commands.
-    pub(crate) fn check_peer_access(&mut self, g: &mut Group, ix: PeerIx, pong: &Value) {
-        let denied = is_denial(pong);
-        let Some(p) = g.peers.get_mut(&ix) else { return };
-        if !p.link.set_denied(denied) {
-            return;
+    /// Logs once that an instance rejects our password or a command that the sentinel needs.
+    pub(crate) fn refused_by(&mut self, g: &mut Group, role: LinkRole, value: &Value) {
+        let Some(error) = value.as_error().map(String::from_utf8_lossy) else { return };
+        let setting = match role {
+            LinkRole::Peer(_) => "SENTINEL CONFIG SET sentinel-pass".to_owned(),
+            // A node that is busy or loading refuses every client for a while.
+            _ if error.starts_with("BUSY") || error.starts_with("LOADING") => return,
+            _ => format!("SENTINEL SET {} auth-pass", g.name),
+        };
+        if link_of_mut(g, role).is_some_and(|link| !std::mem::replace(&mut link.is_refusal_logged, true)) {
+            let (instance, remedy) = (self.describe(g, role.subject()), remedy(&error, &setting));
+            self.log(Level::Warning, format!("{instance} refuses us: {error}{remedy}"));
         }
-        if denied {
-            return self.refused_by_peer(g, ix, pong);
-        }
-        p.complained = false;
-        self.log_accepted(g, Subject::Peer(ix));
     }
 
     /// Handles another sentinel's reply to a hello. If it denies that, or has denied a vote, tests whether it permits
@@ -63,34 +46,21 @@ impl Sentinel {
         match (p.link.access, is_denial(reply)) {
             (Access::Granted, true) => {
                 p.link.access = Access::NoVotes;
-                self.refused_by_peer(g, ix, reply);
+                self.refused_by(g, LinkRole::Peer(ix), reply);
             }
             (Access::NoVotes, false) => {
                 p.link.access = Access::Granted;
-                p.complained = false;
-                self.log_accepted(g, Subject::Peer(ix));
+                self.accepted_by(g, LinkRole::Peer(ix));
             }
             _ => {}
         }
     }
 
-    /// Logs once that another sentinel rejects our password or a command.
-    pub(crate) fn refused_by_peer(&mut self, g: &mut Group, ix: PeerIx, value: &Value) {
-        let Some(p) = g.peers.get_mut(&ix).filter(|_| value.as_error().is_some()) else { return };
-        if !std::mem::replace(&mut p.complained, true) {
-            self.log_refused(g, Subject::Peer(ix), value, "SENTINEL CONFIG SET sentinel-pass");
+    fn accepted_by(&mut self, g: &mut Group, role: LinkRole) {
+        if let Some(link) = link_of_mut(g, role) {
+            link.is_refusal_logged = false;
         }
-    }
-
-    fn log_refused(&mut self, g: &Group, subject: Subject, value: &Value, setting: &str) {
-        let error = String::from_utf8_lossy(value.as_error().unwrap_or_default()).into_owned();
-        let line = format!("{} refuses us: {error}{}", self.describe(g, subject), remedy(&error, setting));
-        self.log(Level::Warning, line);
-    }
-
-    fn log_accepted(&mut self, g: &Group, subject: Subject) {
-        let line = format!("{} accepts us again", self.describe(g, subject));
-        self.log(Level::Notice, line);
+        self.log(Level::Notice, format!("{} accepts us again", self.describe(g, role.subject())));
     }
 }
 

@@ -77,17 +77,14 @@ impl Sentinel {
         for (id, hello) in std::mem::take(&mut self.hosts.waiting) {
             self.with_group(id, |s, g| s.hello_received(g, hello));
         }
-        let ids: Vec<GroupId> = self.groups.keys().copied().collect();
-        for id in ids {
-            self.with_group(id, |s, g| {
-                let nodes: Vec<_> = g.nodes.keys().copied().collect();
-                for ix in nodes {
-                    s.locate_reported(g, ix);
-                }
-                s.discover_replicas(g);
-                s.find_primary(g);
-            });
-        }
+        self.with_each_group(|s, g| {
+            let nodes: Vec<_> = g.nodes.keys().copied().collect();
+            for ix in nodes {
+                s.locate_reported(g, ix);
+            }
+            s.discover_replicas(g);
+            s.find_primary(g);
+        });
     }
 
     /// Adds IP addresses to the names in a node's INFO.

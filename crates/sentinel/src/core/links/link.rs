@@ -60,7 +60,9 @@ pub(crate) struct Link {
     answered: bool,
     /// The host name had no address at the last attempt.
     unresolved: bool,
-    pub(crate) access: Access,
+    pub(super) access: Access,
+    /// Whether it has been logged that the instance rejects our commands.
+    pub(crate) is_refusal_logged: bool,
 }
 
 impl Link {
@@ -72,6 +74,7 @@ impl Link {
             answered: false,
             unresolved: false,
             access: Access::Granted,
+            is_refusal_logged: false,
         }
     }
 

@@ -9,7 +9,7 @@ pub(crate) use addr::Addr;
 pub(crate) use hosts::Hosts;
 pub(crate) use link::{Access, Awaiting, Link};
 
-use crate::core::group::{Group, NodeIx, PeerIx};
+use crate::core::group::{DataNode, Group, NodeIx, PeerIx};
 use crate::core::{Level, LinkId, LinkLoss, Output, Sentinel, Subject, timing};
 use std::net::IpAddr;
 use std::time::Duration;
@@ -25,6 +25,24 @@ pub(crate) enum LinkRole {
     Peer(PeerIx),
 }
 
+impl LinkRole {
+    /// Returns the instance at the other end.
+    fn subject(self) -> Subject {
+        match self {
+            LinkRole::Command(ix) | LinkRole::Channel(ix) => Subject::Node(ix),
+            LinkRole::Peer(ix) => Subject::Peer(ix),
+        }
+    }
+}
+
+impl Group {
+    /// Returns the links to all instances.
+    pub(crate) fn links(&self) -> impl Iterator<Item = &Link> {
+        let nodes = self.nodes.values().flat_map(|n| [&n.cmd, &n.sub.link]);
+        nodes.chain(self.peers.values().map(|p| &p.link))
+    }
+}
+
 /// Returns the timeout of a connection attempt.
 pub(crate) fn connect_timeout(g: &Group) -> Duration {
     g.settings.down_after.clamp(Duration::from_millis(200), Duration::from_millis(2_000))
@@ -34,7 +52,7 @@ pub(crate) fn connect_timeout(g: &Group) -> Duration {
 pub(crate) fn link_of(g: &Group, role: LinkRole) -> Option<&Link> {
     match role {
         LinkRole::Command(ix) => g.nodes.get(&ix).map(|n| &n.cmd),
-        LinkRole::Channel(ix) => g.nodes.get(&ix).map(|n| &n.sub),
+        LinkRole::Channel(ix) => g.nodes.get(&ix).map(|n| &n.sub.link),
         LinkRole::Peer(ix) => g.peers.get(&ix).map(|p| &p.link),
     }
 }
@@ -42,7 +60,7 @@ pub(crate) fn link_of(g: &Group, role: LinkRole) -> Option<&Link> {
 fn link_of_mut(g: &mut Group, role: LinkRole) -> Option<&mut Link> {
     match role {
         LinkRole::Command(ix) => g.nodes.get_mut(&ix).map(|n| &mut n.cmd),
-        LinkRole::Channel(ix) => g.nodes.get_mut(&ix).map(|n| &mut n.sub),
+        LinkRole::Channel(ix) => g.nodes.get_mut(&ix).map(|n| &mut n.sub.link),
         LinkRole::Peer(ix) => g.peers.get_mut(&ix).map(|p| &mut p.link),
     }
 }
@@ -89,7 +107,23 @@ impl Sentinel {
         self.lost(g, role, LinkLoss::TimedOut);
     }
 
-    /// Closes a link whose instance is being removed.
+    /// Closes a link and opens it again at once, because its address or its password has changed.
+    pub(crate) fn reopen_link(&mut self, link: &mut Link) {
+        self.close_link(link);
+        link.retry(self.now.mono);
+    }
+
+    /// Removes a node from its group, and closes its links.
+    pub(crate) fn remove_node(&mut self, g: &mut Group, ix: NodeIx) -> Option<DataNode> {
+        g.nodes.remove(&ix).inspect(|n| [&n.cmd, &n.sub.link].into_iter().for_each(|l| self.close_link(l)))
+    }
+
+    /// Removes another sentinel from a group, and closes its link.
+    pub(crate) fn remove_peer(&mut self, g: &mut Group, ix: PeerIx) {
+        g.peers.remove(&ix).inspect(|p| self.close_link(&p.link));
+    }
+
+    /// Closes a link, or cancels the attempt to open it.
     pub(crate) fn close_link(&mut self, link: &Link) {
         if let Some(id) = link.id() {
             self.links.remove(&id);
@@ -109,7 +143,7 @@ impl Sentinel {
                 LinkRole::Command(ix) => {
                     let Some(n) = g.nodes.get_mut(&ix) else { return };
                     n.addr.resolved(remote);
-                    n.info_requested = true;
+                    n.poll.is_due = true;
                     s.send_handshake(g, role, "cmd");
                     s.ping_node(g, ix);
                     s.ask_info(g, ix);
@@ -117,11 +151,11 @@ impl Sentinel {
                 }
                 LinkRole::Channel(ix) => {
                     if let Some(n) = g.nodes.get_mut(&ix) {
-                        n.sub_last_message = now;
+                        n.sub.last_message = now;
                     }
                     s.send_handshake(g, role, "pubsub");
                     s.subscribe_node(g, ix, HELLO_CHANNEL);
-                    if g.nodes.get(&ix).is_some_and(|n| n.state_subscribed) {
+                    if g.nodes.get(&ix).is_some_and(|n| n.sub.has_state) {
                         s.subscribe_node(g, ix, STATE_CHANNEL);
                     }
                 }
@@ -142,37 +176,30 @@ impl Sentinel {
 
     /// Authenticates and sets the connection's name.
     fn send_handshake(&mut self, g: &mut Group, role: LinkRole, kind: &str) {
+        let (own, theirs) = (&self.globals, &g.settings);
         let is_peer = matches!(role, LinkRole::Peer(_));
-        let (user, pass) = if is_peer {
-            let g = &self.globals;
-            match &g.sentinel_pass {
-                Some(pass) => (g.sentinel_user.clone(), Some(pass.clone())),
-                None => (None, g.requirepass.clone()),
-            }
-        } else {
-            (g.settings.auth_user.clone(), g.settings.auth_pass.clone())
+        let (user, pass) = match &own.sentinel_pass {
+            _ if !is_peer => (&theirs.auth_user, &theirs.auth_pass),
+            Some(_) => (&own.sentinel_user, &own.sentinel_pass),
+            None => (&None, &own.requirepass),
         };
-        let name = connection_name(self.me, kind);
-        let auth = g.settings.command("AUTH").to_owned();
-        let client = g.settings.command("CLIENT").to_owned();
-        let (auth, client) = if is_peer { ("AUTH".to_owned(), "CLIENT".to_owned()) } else { (auth, client) };
+        let [auth, client] =
+            ["AUTH", "CLIENT"].map(|c| if is_peer { c } else { theirs.command(c) }.to_owned());
+        let login = user.iter().chain(pass).map(|word| bytes(word).into_owned());
+        let login: Option<Vec<_>> =
+            pass.as_ref().map(|_| [auth.into_bytes()].into_iter().chain(login).collect());
         let Some(link) = link_of_mut(g, role) else { return };
-        if let Some(pass) = pass {
-            match user {
-                Some(user) => {
-                    self.send(link, &[auth.as_bytes(), &bytes(&user), &bytes(&pass)], Awaiting::Auth)
-                }
-                None => self.send(link, &[auth.as_bytes(), &bytes(&pass)], Awaiting::Auth),
-            };
+        if let Some(login) = login {
+            self.send(link, &login, Awaiting::Auth);
         }
-        self.send(link, &[client.as_bytes(), b"SETNAME", name.as_bytes()], Awaiting::Ignored);
+        self.send(link, &[&client, "SETNAME", &connection_name(self.me, kind)], Awaiting::Ignored);
     }
 
     /// Subscribes to a channel of a node.
     pub(crate) fn subscribe_node(&mut self, g: &mut Group, ix: NodeIx, channel: &str) {
         let command = g.settings.command("SUBSCRIBE").to_owned();
         if let Some(n) = g.nodes.get_mut(&ix) {
-            self.send(&mut n.sub, &[command.as_bytes(), channel.as_bytes()], Awaiting::Ignored);
+            self.send(&mut n.sub.link, &[command.as_bytes(), channel.as_bytes()], Awaiting::Ignored);
         }
     }
 
@@ -196,7 +223,8 @@ impl Sentinel {
                 }
                 // The instance and this sentinel may have been started together: give it time to subscribe.
                 let starting = !answered
-                    && (now.since(self.started.mono) < timing::START_GRACE || g.nodes_since.is_none());
+                    && (now.since(self.started.mono) < timing::START_GRACE
+                        || g.majorities.nodes_since.is_none());
                 if why == LinkLoss::Refused && !starting && !was_up {
                     self.refused(g, ix);
                 }
@@ -211,13 +239,8 @@ impl Sentinel {
                 }
             }
         }
-        if why == LinkLoss::Unresolved {
-            let subject = match role {
-                LinkRole::Command(ix) => Subject::Node(ix),
-                LinkRole::Channel(_) => return,
-                LinkRole::Peer(ix) => Subject::Peer(ix),
-            };
-            let line = format!("Could not resolve the address of {}", self.describe(g, subject));
+        if why == LinkLoss::Unresolved && !matches!(role, LinkRole::Channel(_)) {
+            let line = format!("Could not resolve the address of {}", self.describe(g, role.subject()));
             self.log(Level::Verbose, line);
         }
     }
@@ -225,22 +248,13 @@ impl Sentinel {
     /// Passes a reply to the handler of its command.
     pub(crate) fn link_reply(&mut self, id: LinkId, value: Value) {
         let Some(&(group, role)) = self.links.get(&id) else { return };
-        self.with_group(group, |s, g| match role {
-            LinkRole::Command(ix) => {
-                let what = g.nodes.get_mut(&ix).and_then(|n| n.cmd.pop());
-                match what {
-                    Some(what) => s.node_replied(g, ix, what, &value),
-                    None => s.drop_link(g, role),
-                }
-            }
-            LinkRole::Channel(ix) => s.channel_message(g, ix, &value),
-            LinkRole::Peer(ix) => {
-                let what = g.peers.get_mut(&ix).and_then(|p| p.link.pop());
-                match what {
-                    Some(what) => s.peer_replied(g, ix, what, &value),
-                    None => s.drop_link(g, role),
-                }
-            }
+        self.with_group(group, |s, g| match (role, link_of_mut(g, role)) {
+            (LinkRole::Channel(ix), _) => s.channel_message(g, ix, &value),
+            (_, link) => match (role, link.and_then(Link::pop)) {
+                (LinkRole::Command(ix), Some(what)) => s.node_replied(g, ix, what, &value),
+                (LinkRole::Peer(ix), Some(what)) => s.peer_replied(g, ix, what, &value),
+                _ => s.drop_link(g, role),
+            },
         });
     }
 }

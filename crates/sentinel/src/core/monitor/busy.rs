@@ -3,11 +3,35 @@
 //! Redis and Valkey Sentinel send it once when a node that answers `BUSY` is subjectively down. Their failover begins up to
 //! a second later; ours would begin at once, so for a primary it waits until the script had time to end.
 
+use super::is_sign_of_life;
 use crate::core::group::{DataNode, Group, NodeIx};
 use crate::core::links::Awaiting;
 use crate::core::{Level, Sentinel, Subject, timing};
 use std::time::Duration;
 use tanist_resp::Value;
+use tanist_types::Mono;
+
+/// A script that keeps a node from replying to `PING`.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum BusyScript {
+    None,
+    /// The last reply to `PING` was `BUSY`.
+    Running,
+    /// `SCRIPT KILL` was sent in this outage; a failover waits until then for its effect.
+    Killed {
+        until: Mono,
+    },
+}
+
+impl BusyScript {
+    /// Updates the state by a reply to `PING`.
+    pub(super) fn answered(&mut self, pong: &Value) {
+        if is_sign_of_life(pong) || !matches!(self, BusyScript::Killed { .. }) {
+            let is_busy = pong.as_error().is_some_and(|e| e.starts_with(b"BUSY"));
+            *self = if is_busy { BusyScript::Running } else { BusyScript::None };
+        }
+    }
+}
 
 impl Sentinel {
     /// Sends `SCRIPT KILL` to a node that is down and answers `BUSY`, once per outage.
@@ -15,18 +39,18 @@ impl Sentinel {
         let until = self.now.mono + timing::SCRIPT_KILL;
         let script = g.settings.command("SCRIPT").to_owned();
         let Some(n) = g.nodes.get_mut(&ix) else { return };
-        if !n.answers_busy || !n.detector.down() || n.script_kill.is_some() {
+        if n.script != BusyScript::Running || !n.detector.down() {
             return;
         }
-        if !self.send(&mut n.cmd, &[script.as_bytes(), b"KILL"], Awaiting::ScriptKill) {
+        if !self.send(&mut n.cmd, &[&script, "KILL"], Awaiting::ScriptKill) {
             return;
         }
-        n.script_kill = Some(until);
+        n.script = BusyScript::Killed { until };
         let line = format!("{} is busy with a script: sent SCRIPT KILL", self.describe(g, Subject::Node(ix)));
         self.log(Level::Warning, line);
         if ix == g.primary {
-            g.election_not_before = g.election_not_before.max(until);
-            g.election_at = g.election_at.map(|at| at.max(until));
+            g.candidacy.not_before = g.candidacy.not_before.max(until);
+            g.candidacy.at = g.candidacy.at.map(|at| at.max(until));
         }
     }
 
@@ -40,10 +64,11 @@ impl Sentinel {
         let line = format!("{} did not stop its script: {error}", self.describe(g, Subject::Node(ix)));
         self.log(Level::Warning, line);
         let now = self.now.mono;
-        let until = g.nodes.get_mut(&ix).and_then(|n| n.script_kill.replace(now));
-        if ix == g.primary && until == Some(g.election_not_before) {
-            g.election_not_before = now;
-            if g.election_at.take().is_some() {
+        let Some(n) = g.nodes.get_mut(&ix) else { return };
+        let before = std::mem::replace(&mut n.script, BusyScript::Killed { until: now });
+        if ix == g.primary && before == (BusyScript::Killed { until: g.candidacy.not_before }) {
+            g.candidacy.not_before = now;
+            if g.candidacy.at.take().is_some() {
                 self.plan_election(g);
             }
         }
@@ -52,7 +77,7 @@ impl Sentinel {
     /// Returns the time between two PINGs to a node: short while a script is being killed.
     pub(crate) fn ping_interval(&self, g: &Group, n: &DataNode) -> Duration {
         let every = g.ping_every(Some(n.ix), self.timing.ping_period);
-        let killing = n.script_kill.is_some_and(|until| self.now.mono < until);
+        let killing = matches!(n.script, BusyScript::Killed { until } if self.now.mono < until);
         if killing { every.min(timing::SCRIPT_KILL_PING) } else { every }
     }
 }

@@ -48,7 +48,7 @@ pub(crate) fn claim_of(g: &Group, n: &DataNode) -> Option<Claim> {
     if !primary.is_reachable() || members.contains(&status.node_id) || is_known {
         return valid;
     }
-    if primary.info_at.is_none_or(|at| at < n.run_since.max(n.role_since)) {
+    if primary.poll.answered.is_none_or(|at| at < n.run_since.max(n.placement.role_since)) {
         return Some(Claim::Unchecked);
     }
     let mut listed = primary.info.members.iter().map(|(_, addr)| addr).chain(&primary.info.replicas);

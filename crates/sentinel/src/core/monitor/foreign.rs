@@ -21,9 +21,7 @@ pub(crate) fn record_place(g: &mut Group, ix: NodeIx) {
     let has_right_role = match n.info.role {
         // The first one is what the operator configured. A later run must have one of our replicas.
         Some(Role::Primary) if ix == g.primary => n.confirmed_run.is_none() || has_our_replica(g, n),
-        Some(Role::Replica) if ix != g.primary => {
-            n.info.link_up && n.info.primary.as_ref().is_some_and(|a| g.primary().is_at(a))
-        }
+        Some(Role::Replica) if ix != g.primary => n.info.link_up && n.follows(g.primary()),
         _ => false,
     };
     if let Some(n) = g.nodes.get_mut(&ix)
@@ -132,10 +130,10 @@ impl Sentinel {
     fn report_foreign_node(&mut self, g: &mut Group, ix: NodeIx, name: &str, why: &str) {
         let now = self.now.mono;
         let Some(n) = g.nodes.get_mut(&ix) else { return };
-        if n.foreign_logged.is_some_and(|at| now.since(at) < timing::FOREIGN_LOG_INTERVAL) {
+        if n.placement.foreign_logged.is_some_and(|at| now.since(at) < timing::FOREIGN_LOG_INTERVAL) {
             return;
         }
-        n.foreign_logged = Some(now);
+        n.placement.foreign_logged = Some(now);
         self.event(g, Level::Warning, name, Subject::Node(ix), why);
     }
 }

@@ -1,19 +1,22 @@
-//! Handles replies and pushed messages of the data nodes, and updates their state.
+//! Watches the data nodes: sends the periodic requests, handles replies and pushed messages, and updates their state.
 
 mod busy;
 mod claims;
 mod detector;
+mod discovery;
 mod foreign;
 mod real_primary;
 mod repair;
 
+pub(crate) use busy::BusyScript;
 pub(crate) use detector::{Detector, Evidence};
 use foreign::record_place;
 pub(crate) use foreign::{has_our_leader, is_foreign_member};
+pub(crate) use repair::Placement;
 
-use crate::core::failover::epoch_of_primary;
-use crate::core::group::{DataNode, Group, NodeInfo, NodeIx, Reconf, Report, Role};
-use crate::core::links::{Addr, Awaiting};
+use crate::core::failover::{Reconf, epoch_of_primary};
+use crate::core::group::{DataNode, Group, NodeInfo, NodeIx, Report, Role};
+use crate::core::links::{Awaiting, LinkRole};
 use crate::core::{Level, Sentinel, Subject, timing};
 use tanist_protocol::{
     DiskCondition, HELLO_CHANNEL, NodeRole, NodeStatus, PickPolicy, Request, STATE_CHANNEL, StateChange,
@@ -42,23 +45,23 @@ impl Sentinel {
             && !n.cmd.awaits(Awaiting::Info)
             && self.send(&mut n.cmd, &[info.as_bytes()], Awaiting::Info)
         {
-            n.info_asked = now;
-            n.info_requested = false;
+            n.poll.asked = now;
+            n.poll.is_due = false;
         }
     }
 
     /// Returns when the next `INFO` to a node is due.
     pub(crate) fn info_due(&self, g: &Group, n: &DataNode) -> Mono {
-        if n.info_requested {
+        if n.poll.is_due {
             return Mono::ZERO;
         }
-        let every = match n.reconf {
+        let every = match g.reconf(n.ix) {
             Reconf::Sent(_) | Reconf::InProgress => timing::INFO_REPOINT,
-            _ if self.is_misplaced(g, n) || is_idle(n) => timing::INFO_MISPLACED,
+            _ if self.is_misplaced(g, n) || n.is_idle() => timing::INFO_MISPLACED,
             _ if g.is_busy() => timing::INFO_BUSY.min(self.timing.info_period),
             _ => self.timing.info_period,
         };
-        n.info_asked + every
+        n.poll.asked + every
     }
 
     /// Sends `TANIST STATUS` to a Tanist node.
@@ -82,7 +85,7 @@ impl Sentinel {
     pub(crate) fn node_replied(&mut self, g: &mut Group, ix: NodeIx, what: Awaiting, value: &Value) {
         match what {
             Awaiting::Ignored | Awaiting::Published | Awaiting::IsDown | Awaiting::MayVote => {}
-            Awaiting::Auth => self.refused_by(g, ix, value),
+            Awaiting::Auth => self.refused_by(g, LinkRole::Command(ix), value),
             Awaiting::Ping => self.pong(g, ix, value),
             Awaiting::Info => self.info_arrived(g, ix, value),
             Awaiting::Status => self.status_arrived(g, ix, value),
@@ -97,18 +100,13 @@ impl Sentinel {
     }
 
     fn pong(&mut self, g: &mut Group, ix: NodeIx, value: &Value) {
-        let now = self.now.mono;
-        let good = is_sign_of_life(value);
         let Some(n) = g.nodes.get_mut(&ix) else { return };
-        n.detector.answered(now, good);
-        n.answers_busy = value.as_error().is_some_and(|e| e.starts_with(b"BUSY"));
-        if good {
-            n.script_kill = None;
-        }
+        n.detector.answered(self.now.mono, is_sign_of_life(value));
+        n.script.answered(value);
         if value.as_str() == Some("PONG") {
             n.detector.set_loading_until(None);
         }
-        self.check_node_access(g, ix, value);
+        self.check_access(g, LinkRole::Command(ix), value);
         self.update_node_state(g, ix);
         self.kill_busy_script(g, ix);
     }
@@ -131,8 +129,9 @@ impl Sentinel {
         let is_primary = ix == g.primary;
         let replica_timeout = down_after + self.timing.info_period * 2;
         let Some(n) = g.nodes.get_mut(&ix) else { return };
-        let replica =
-            is_primary && n.info.role == Some(Role::Replica) && now.since(n.role_since) > replica_timeout;
+        let replica = is_primary
+            && n.info.role == Some(Role::Replica)
+            && now.since(n.placement.role_since) > replica_timeout;
         let deposed = replica && !self.has_other_primary(g);
         let Some(n) = g.nodes.get_mut(&ix) else { return };
         let down = deposed || n.detector.is_down(now, down_after);
@@ -167,8 +166,8 @@ impl Sentinel {
         let info = NodeInfo::parse(text);
         let is_primary = ix == g.primary;
         let Some(n) = g.nodes.get_mut(&ix) else { return };
-        n.info_text = text.to_owned();
-        n.info_at = Some(now);
+        n.poll.text = text.to_owned();
+        n.poll.answered = Some(now);
         let before = std::mem::replace(&mut n.info, info);
         let configured = if is_primary { Role::Primary } else { Role::Replica };
         let (old_role, new_role) = (before.role.unwrap_or(configured), n.info.role.unwrap_or(configured));
@@ -183,9 +182,7 @@ impl Sentinel {
         }
         let Some(n) = g.nodes.get_mut(&ix) else { return };
         if old_role != new_role {
-            n.role_since = now;
-            n.changed_at = now;
-            n.promoted_while_up = new_role == Role::Primary && !rebooted && !n.detector.down();
+            n.placement.role_changed(now, new_role == Role::Primary && !rebooted && !n.detector.down());
         }
         let moved = match (&before.primary, &n.info.primary) {
             (Some(a), Some(b)) => !a.same(b),
@@ -193,10 +190,10 @@ impl Sentinel {
             _ => true,
         };
         if moved {
-            n.changed_at = now;
+            n.placement.changed_at = now;
         }
         let tanist = n.is_tanist();
-        let wants_push = tanist && !std::mem::replace(&mut n.state_subscribed, tanist);
+        let wants_push = tanist && !std::mem::replace(&mut n.sub.has_state, tanist);
         // The last status may be older than the failure, if it was on its way when that was published.
         let may_refuse_writes = tanist && is_primary && n.info.disk != DiskCondition::Working;
         if wants_push {
@@ -259,73 +256,19 @@ impl Sentinel {
         // During a failover, ours or that of the sentinel that has our vote, the old primary is expected to
         // be idle.
         let now = self.now.mono;
-        g.idle_since = if is_idle(g.primary()) { g.idle_since.or(Some(now)) } else { None };
-        let within = |at: Option<Mono>, time| at.is_some_and(|at| now.since(at) < time);
+        g.outage.idle_since = if g.primary().is_idle() { g.outage.idle_since.or(Some(now)) } else { None };
         // A switchover may wait for disks between the vote and the idle state.
-        let by_peer = within(g.idle_since, timing::PEER_LEADER_GRACE)
-            && within(g.vote_asked_at, timing::PREPARED_TIMEOUT);
+        let by_peer = g.outage.idle_since.is_some_and(|at| now.since(at) < timing::PEER_LEADER_GRACE)
+            && g.ballot.was_asked(now, timing::PREPARED_TIMEOUT);
         let expected = g.failover.is_some() || self.is_failed_over_elsewhere(g) || by_peer;
         let n = g.primary_mut();
         let is_primary = n.info.role == Some(Role::Primary);
-        match (is_idle(n), n.detector.evidence()) {
+        match (n.is_idle(), n.detector.evidence()) {
             (true, _) if expected => {}
             (true, _) => n.detector.set_evidence(Some(Evidence::Idle)),
             // If it follows another node now, we have not received the hello of that switch yet.
             (false, Some(Evidence::Idle)) if is_primary => n.detector.set_evidence(None),
             _ => {}
-        }
-    }
-
-    pub(crate) fn discover_replicas(&mut self, g: &mut Group) {
-        if g.primary().info.role != Some(Role::Primary) {
-            return;
-        }
-        let listed = g.primary().info.replicas.clone();
-        g.check_aliases(&listed, self.now.mono);
-        for addr in listed {
-            self.discover(g, addr);
-        }
-    }
-
-    /// Adds the members of quorum commit that a node lists. The primary may fail before it has listed them as replicas,
-    /// and then their votes are needed. While there is a primary, lists of other nodes may be older than its own.
-    fn discover_members(&mut self, g: &mut Group, ix: NodeIx) {
-        let Some(n) = g.nodes.get(&ix) else { return };
-        if ix != g.primary && !g.primary().detector.down() || is_foreign_member(g, n, self.me) {
-            return;
-        }
-        for (id, addr) in n.info.members.clone() {
-            if g.nodes.values().all(|n| n.node_id() != Some(id)) {
-                self.discover(g, addr);
-            }
-        }
-    }
-
-    /// Adds a replica at this address, unless it is known.
-    fn discover(&mut self, g: &mut Group, mut addr: Addr) {
-        if addr.is_name() && !self.globals.resolve_hostnames {
-            return;
-        }
-        if g.node_at(&addr).is_none() && self.locate(g, &mut addr) && g.node_at(&addr).is_none() {
-            self.add_replica(g, addr);
-        }
-    }
-
-    /// Adds a new replica.
-    pub(crate) fn add_replica(&mut self, g: &mut Group, addr: Addr) -> Option<NodeIx> {
-        let ix = g.add_node(addr, self.now.mono)?;
-        self.event(g, Level::Notice, "+slave", Subject::Node(ix), "");
-        self.disk.mark();
-        self.reset_backoff(g);
-        Some(ix)
-    }
-
-    /// Removes a replica and closes its connections.
-    pub(crate) fn remove_replica(&mut self, g: &mut Group, ix: NodeIx) {
-        self.event(g, Level::Warning, "-slave", Subject::Node(ix), "");
-        if let Some(n) = g.nodes.remove(&ix) {
-            self.close_link(&n.cmd);
-            self.close_link(&n.sub);
         }
     }
 
@@ -337,7 +280,7 @@ impl Sentinel {
         let Some(n) = g.nodes.get_mut(&ix) else { return };
         let votes_now = status.voting && n.report.as_ref().is_some_and(|r| !r.status.voting);
         let stale_info = n.run_id.is_some_and(|r| r != status.run_id)
-            || (n.info.tanist_role.is_some() && n.info.tanist_role.as_deref() != Some(role.word()));
+            || n.info.tanist_role.is_some_and(|other| other != role);
         if status.majority.is_some_and(|known| known != majority) {
             let policy = if majority { PickPolicy::Majority } else { PickPolicy::BestEffort };
             self.request(&mut n.cmd, &Request::Policy(g.name.clone(), policy), Awaiting::Ignored);
@@ -381,9 +324,7 @@ impl Sentinel {
         g.config_epoch = ConfigEpoch(epoch.0);
         self.disk.mark_switch(g);
         if epoch > self.epoch {
-            self.epoch = epoch;
-            self.disk.mark_critical();
-            self.event_text(Some(g), Level::Warning, "+new-epoch", &epoch.to_string());
+            self.enter_epoch(g, epoch);
         }
         g.hello_at = self.now.mono;
     }
@@ -392,9 +333,9 @@ impl Sentinel {
     pub(crate) fn channel_message(&mut self, g: &mut Group, ix: NodeIx, value: &Value) {
         let now = self.now.mono;
         let Some(n) = g.nodes.get_mut(&ix) else { return };
-        n.sub_last_message = now;
+        n.sub.last_message = now;
         if value.as_error().is_some() {
-            return self.refused_by(g, ix, value);
+            return self.refused_by(g, LinkRole::Command(ix), value);
         }
         let Some([kind, channel, payload]) = value.as_items() else { return };
         // Pushes begin now: request what has changed since the last reply.
@@ -428,15 +369,10 @@ impl Sentinel {
     fn request_status(&mut self, g: &mut Group, ix: NodeIx) {
         self.ask_status(g, ix);
         if let Some(n) = g.nodes.get_mut(&ix) {
-            n.info_requested = true;
+            n.poll.is_due = true;
         }
         self.ask_info(g, ix);
     }
-}
-
-/// Returns whether a Tanist node is idle: it has no role until one is assigned.
-pub(crate) fn is_idle(n: &DataNode) -> bool {
-    n.info.tanist_role.as_deref() == Some("idle")
 }
 
 /// Returns whether a reply to `PING` shows a working instance: also one that is loading, or a replica without

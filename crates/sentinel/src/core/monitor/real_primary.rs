@@ -5,7 +5,6 @@
 //! another sentinel's failover may be running, so the change must last for a while. An established primary
 //! that follows a node outside the group counts as down, as in Redis.
 
-use super::is_idle;
 use crate::core::failover::epoch_accepted;
 use crate::core::group::{DataNode, Group, NodeIx, Role};
 use crate::core::links::Addr;
@@ -27,7 +26,7 @@ enum End {
 }
 
 fn is_replica(n: &DataNode) -> bool {
-    n.info.role == Some(Role::Replica) && !is_idle(n)
+    n.info.role == Some(Role::Replica) && !n.is_idle()
 }
 
 /// Returns the chain of replicas from the configured primary on, and its end; `None` if the configured
@@ -65,7 +64,7 @@ fn is_established(g: &Group) -> bool {
 fn is_current(g: &Group, ix: NodeIx) -> bool {
     let n = &g.nodes[&ix];
     // With quorum commit a node without a role never resumes by itself.
-    let may_resume = is_idle(n) && !g.commits_by_quorum();
+    let may_resume = n.is_idle() && !g.commits_by_quorum();
     !n.is_tanist() || may_resume || epoch_accepted(n).is_some_and(|epoch| epoch >= Epoch(g.config_epoch.0))
 }
 
@@ -94,9 +93,9 @@ impl Sentinel {
         }
         let Some((chain, end)) = chain(g) else { return };
         let established = is_established(g);
-        let vote_requested = g.vote_asked_at.is_some_and(|at| now.since(at) < timing::REPAIR_DELAY);
-        let settled =
-            !established || !vote_requested && now.since(g.primary().role_since) >= timing::REPAIR_DELAY;
+        let vote_requested = g.ballot.was_asked(now, timing::REPAIR_DELAY);
+        let settled = !established
+            || !vote_requested && now.since(g.primary().placement.role_since) >= timing::REPAIR_DELAY;
         match end {
             End::Primary(ix) if settled && is_current(g, ix) => self.monitor_instead(g, ix, &chain),
             End::Silent(ix) if settled && self.is_lost(g, &chain, ix) => self.monitor_instead(g, ix, &chain),
@@ -111,14 +110,14 @@ impl Sentinel {
         let (now, limit) = (self.now.mono, g.settings.down_after);
         let Some(last) = chain.last().map(|ix| &g.nodes[ix]) else { return false };
         let seconds = u64::try_from(last.info.link_down_secs).ok().map(Duration::from_secs);
-        let without = seconds.unwrap_or_else(|| now.since(last.role_since));
+        let without = seconds.unwrap_or_else(|| now.since(last.placement.role_since));
         g.nodes[&ix].detector.down() && !last.info.link_up && without >= limit
     }
 
     /// Returns whether all other nodes have responded, and none of them follows the configured primary.
     fn is_alone(&self, g: &Group, chain: &[NodeIx]) -> bool {
         g.replicas().filter(|n| !chain.contains(&n.ix)).all(|n| {
-            let follows = n.info.primary.as_ref().is_some_and(|a| g.primary().is_at(a));
+            let follows = n.follows(g.primary());
             n.detector.down() || n.connected_run().is_some() && !follows
         })
     }
@@ -139,13 +138,12 @@ impl Sentinel {
         self.switch_to(g, &addr, false);
         // As in Redis, only direct replicas belong to a group; others would be reconfigured to follow the
         // primary.
-        let direct = |n: &DataNode| n.info.primary.as_ref().is_some_and(|a| g.primary().is_at(a));
-        let indirect = |n: &&DataNode| n.ix != g.primary && n.confirmed_run.is_none() && !direct(n);
+        let indirect =
+            |n: &&DataNode| n.ix != g.primary && n.confirmed_run.is_none() && !n.follows(g.primary());
         let in_chain = chain.iter().filter_map(|ix| g.nodes.get(ix));
         let indirect: Vec<NodeIx> = in_chain.filter(indirect).map(|n| n.ix).collect();
-        for n in indirect.iter().filter_map(|ix| g.nodes.remove(ix)) {
-            self.close_link(&n.cmd);
-            self.close_link(&n.sub);
+        for ix in indirect {
+            self.remove_node(g, ix);
         }
     }
 
@@ -156,11 +154,9 @@ impl Sentinel {
             return false;
         }
         let connected = || g.replicas().filter(|n| n.connected_run().is_some());
-        let follows = |n: &DataNode, p: &DataNode| {
-            n.info.link_up && is_replica(n) && n.info.primary.as_ref().is_some_and(|a| p.is_at(a))
-        };
+        let follows = |n: &DataNode, p: &DataNode| n.info.link_up && is_replica(n) && n.follows(p);
         let is_primary =
-            |n: &&DataNode| n.info.role == Some(Role::Primary) && !is_idle(n) && is_current(g, n.ix);
+            |n: &&DataNode| n.info.role == Some(Role::Primary) && !n.is_idle() && is_current(g, n.ix);
         let primaries: Vec<&DataNode> = connected().filter(is_primary).collect();
         let followed = primaries.iter().find(|p| connected().any(|n| follows(n, p)));
         let only = primaries.first().filter(|_| g.nodes.len() == 2);

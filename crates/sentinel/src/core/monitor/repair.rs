@@ -11,6 +11,39 @@ use crate::core::group::{DataNode, Group, NodeIx, Role};
 use crate::core::{Level, Sentinel, Subject, timing};
 use std::time::Duration;
 use tanist_protocol::NodeStatus;
+use tanist_types::Mono;
+
+/// The recent history of a node's place in the group. Repairs wait until it has lasted.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub(crate) struct Placement {
+    pub(crate) role_since: Mono,
+    /// Whether it became primary while it was up, so that another sentinel or an operator promoted it.
+    pub(crate) promoted_while_up: bool,
+    /// When its role or its primary last changed.
+    pub(crate) changed_at: Mono,
+    /// Since when it has promised a later epoch than its primary's.
+    stranded_since: Option<Mono>,
+    /// When it was last reconfigured by a repair.
+    fixed_at: Option<Mono>,
+    /// When it was last logged as a node of another group.
+    pub(super) foreign_logged: Option<Mono>,
+}
+
+impl Placement {
+    pub(crate) fn new(now: Mono) -> Placement {
+        Placement { role_since: now, changed_at: now, ..Placement::default() }
+    }
+
+    /// Records that the node has another role.
+    pub(crate) fn role_changed(&mut self, now: Mono, promoted_while_up: bool) {
+        (self.role_since, self.changed_at, self.promoted_while_up) = (now, now, promoted_while_up);
+    }
+
+    /// Records that the group has another primary.
+    pub(crate) fn switched(&mut self, now: Mono) {
+        (self.changed_at, self.fixed_at, self.stranded_since) = (now, None, None);
+    }
+}
 
 /// What is wrong with a node that should be a replica.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -25,16 +58,13 @@ enum Misplaced {
 
 fn misplaced(g: &Group, n: &DataNode) -> Option<Misplaced> {
     let role = n.info.role?;
-    if n.info.tanist_role.as_deref() == Some("idle")
-        || n.status_of_run().is_some_and(|s| s.has_foreign_primary)
-    {
+    if n.is_idle() || n.status_of_run().is_some_and(|s| s.has_foreign_primary) {
         return Some(Misplaced::Idle);
     }
     if role == Role::Primary {
         return Some(Misplaced::Primary);
     }
-    let right = n.info.primary.as_ref().is_some_and(|a| g.primary().is_at(a));
-    (!right).then_some(Misplaced::WrongPrimary)
+    (!n.follows(g.primary())).then_some(Misplaced::WrongPrimary)
 }
 
 impl Sentinel {
@@ -47,10 +77,10 @@ impl Sentinel {
         let Some(n) = g.nodes.get(&ix) else { return };
         let Some(what) = misplaced(g, n) else { return };
         let wait = self.repair_delay(g, n, what);
-        let settled = now.since(n.changed_at) >= wait && now.since(n.role_since) >= wait;
-        let again = n.fixed_at.is_none_or(|at| now.since(at) >= timing::HELLO_FRESH);
+        let settled = now.since(n.placement.changed_at) >= wait && now.since(n.placement.role_since) >= wait;
+        let again = n.placement.fixed_at.is_none_or(|at| now.since(at) >= timing::HELLO_FRESH);
         // The sentinel that has our vote may have just promoted this node.
-        let vote_requested = g.vote_asked_at.is_some_and(|at| now.since(at) < timing::REPAIR_DELAY);
+        let vote_requested = g.ballot.was_asked(now, timing::REPAIR_DELAY);
         if vote_requested || !g.primary_is_up(now) || !n.is_reachable() || !settled || !again {
             return;
         }
@@ -71,7 +101,7 @@ impl Sentinel {
             return;
         }
         if let Some(n) = g.nodes.get_mut(&ix) {
-            n.fixed_at = Some(now);
+            n.placement.fixed_at = Some(now);
         }
         let name = if what == Misplaced::Primary { "+convert-to-slave" } else { "+fix-slave-config" };
         self.event(g, Level::Notice, name, Subject::Node(ix), "");
@@ -80,12 +110,12 @@ impl Sentinel {
 
     fn repair_delay(&self, g: &Group, n: &DataNode, what: Misplaced) -> Duration {
         let confirmed = g.is_confirmed(self.now.mono);
-        let leader = g.vote.leader == Some(self.me) && g.vote.epoch.0 == g.config_epoch.0;
+        let leader = g.ballot.vote.leader == Some(self.me) && g.ballot.vote.epoch.0 == g.config_epoch.0;
         match what {
             // It waits for an assignment, and rejects one of an outdated epoch itself.
             Misplaced::Idle if leader => Duration::ZERO,
             // Another sentinel may be running a failover that we have not received a hello of yet.
-            Misplaced::Primary if n.promoted_while_up => timing::REPAIR_DELAY,
+            Misplaced::Primary if n.placement.promoted_while_up => timing::REPAIR_DELAY,
             Misplaced::Idle | Misplaced::Primary if confirmed => timing::REPAIR_DELAY_CONFIRMED,
             Misplaced::Idle | Misplaced::Primary => timing::REPAIR_DELAY,
             // The leader may be moving the replicas one by one; other sentinels must not interfere.
@@ -104,8 +134,9 @@ impl Sentinel {
     /// backup needs an election at once.
     pub(crate) fn needs_new_epoch(&self, g: &Group) -> bool {
         let now = self.now.mono;
-        let is_stranded =
-            |n: &DataNode| n.stranded_since.is_some_and(|at| now.since(at) >= timing::EPOCH_AHEAD_LIMIT);
+        let is_stranded = |n: &DataNode| {
+            n.placement.stranded_since.is_some_and(|at| now.since(at) >= timing::EPOCH_AHEAD_LIMIT)
+        };
         let is_restored = |n: &DataNode| {
             claim_of(g, n) == Some(Claim::Valid)
                 && n.may_respond()
@@ -115,37 +146,12 @@ impl Sentinel {
         g.nodes.values().any(|n| is_stranded(n) || is_restored(n))
     }
 
-    /// Updates the state that depends on the whole group. Called after every step. Returns whether an
-    /// election was planned.
-    pub(crate) fn after_step(&mut self, g: &mut Group) -> bool {
-        self.update_majority_seen(g);
-        g.update_node_majority(self.now.mono);
-        if !self.in_tilt() {
-            self.check_majority(g);
-        }
-        self.check_claims(g);
-        self.update_stranded(g);
-        // Another leader has completed an epoch after our fence. If it promoted the same primary, no switch shows that.
-        if g.failover.is_none() && g.config_epoch.0 >= g.vote.epoch.0 {
-            g.unfinished = false;
-        }
-        let reason = g.is_odown()
-            || g.unfinished
-            || self.needs_new_epoch(g)
-            || g.is_handover_due(self.now.mono)
-            || self.is_disk_switchover_due(g);
-        let free = g.failover.is_none() && g.repoint.is_none() && g.election_at.is_none() && !self.in_tilt();
-        if reason && free {
-            self.plan_election(g);
-        }
-        reason && free
-    }
-
-    fn update_stranded(&self, g: &mut Group) {
+    /// Records since when each node has been stranded, for [`Sentinel::needs_new_epoch`].
+    pub(crate) fn update_stranded(&self, g: &mut Group) {
         let now = self.now.mono;
         // A report from before the last change of role is outdated.
         fn fresh(n: &DataNode) -> Option<&NodeStatus> {
-            n.report.as_ref().filter(|r| r.at > n.changed_at).map(|r| &r.status)
+            n.report.as_ref().filter(|r| r.at > n.placement.changed_at).map(|r| &r.status)
         }
         let Some(ours) = fresh(g.primary()).map(|s| s.accepted) else { return };
         let quiet = g.failover.is_none() && !g.primary().detector.down();
@@ -158,7 +164,7 @@ impl Sentinel {
             let is_ours = !foreign.contains(&n.ix);
             let bound = quiet
                 && if n.ix == primary { is_isolated } else { is_ours && promised.is_some_and(|p| p > ours) };
-            n.stranded_since = if bound { n.stranded_since.or(Some(now)) } else { None };
+            n.placement.stranded_since = if bound { n.placement.stranded_since.or(Some(now)) } else { None };
         }
     }
 }

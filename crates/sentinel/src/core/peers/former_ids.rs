@@ -19,11 +19,9 @@ impl Sentinel {
         for ix in taken {
             self.event(g, Level::Notice, "+sentinel-invalid-addr", Subject::Peer(ix), "");
             if let Some(p) = g.peers.get_mut(&ix) {
-                let link = p.link.clone();
                 p.lost_addr = Some(p.addr.clone());
                 p.addr.invalidate();
-                p.link.retry(self.now.mono);
-                self.close_link(&link);
+                self.reopen_link(&mut p.link);
             }
         }
     }
@@ -46,9 +44,7 @@ impl Sentinel {
                 p.addr = addr;
             }
             self.event(g, Level::Notice, "-dup-sentinel", Subject::Peer(ix), "#another id has its address");
-            if let Some(p) = g.peers.remove(&ix) {
-                self.close_link(&p.link);
-            }
+            self.remove_peer(g, ix);
         }
         self.disk.mark();
         // Fewer votes are needed now.

@@ -6,9 +6,10 @@ mod majority;
 mod odown;
 
 pub(crate) use hello::{Hello, parse_hello};
+pub(crate) use majority::Majorities;
 
 use crate::core::group::{Group, PeerIx};
-use crate::core::links::{Addr, Awaiting};
+use crate::core::links::{Addr, Awaiting, LinkRole};
 use crate::core::monitor::is_sign_of_life;
 use crate::core::{Level, Sentinel, Subject};
 use tanist_protocol::HELLO_CHANNEL;
@@ -35,7 +36,7 @@ impl Sentinel {
                 if let Some(p) = g.peers.get_mut(&ix) {
                     p.detector.answered(now, is_sign_of_life(value));
                 }
-                self.check_peer_access(g, ix, value);
+                self.check_access(g, LinkRole::Peer(ix), value);
                 self.update_peer_state(g, ix);
             }
             Awaiting::IsDown => {
@@ -44,7 +45,7 @@ impl Sentinel {
             }
             Awaiting::MayVote => self.check_vote_access(g, ix, value),
             Awaiting::Published => self.test_vote_access(g, ix, value),
-            Awaiting::Auth => self.refused_by_peer(g, ix, value),
+            Awaiting::Auth => self.refused_by(g, LinkRole::Peer(ix), value),
             _ => {}
         }
     }
@@ -118,12 +119,7 @@ impl Sentinel {
             return self.report_foreign_hello(g, &hello);
         }
         let Some(ix) = self.find_or_add_peer(g, &hello) else { return };
-        if let Some(epoch) = hello.epoch.filter(|epoch| *epoch > self.epoch && self.epoch.may_jump_to(*epoch))
-        {
-            self.epoch = epoch;
-            self.disk.mark_critical();
-            self.event_text(Some(g), Level::Warning, "+new-epoch", &epoch.to_string());
-        }
+        self.adopt_epoch(g, hello.epoch.unwrap_or_default());
         if let Some(p) = g.peers.get_mut(&ix) {
             p.last_hello = self.now.mono;
             p.config_epoch = hello.config_epoch;
@@ -163,10 +159,8 @@ impl Sentinel {
         }
         p.addr = addr.clone();
         p.lost_addr = None;
-        let link = p.link.clone();
-        p.link.retry(self.now.mono);
+        self.reopen_link(&mut p.link);
         let more = format!("ip {} port {} for {}", addr.shown(true), addr.port(), p.run_id);
-        self.close_link(&link);
         self.event(g, Level::Notice, "+sentinel-address-switch", Subject::Group, &more);
         self.disk.mark();
     }

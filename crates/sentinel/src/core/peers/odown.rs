@@ -27,12 +27,12 @@ impl Sentinel {
             return None;
         }
         let every = if g.is_odown() { self.timing.ask_period } else { timing::ASK_INTERVAL };
-        Some(g.asked + every.min(self.timing.ask_period))
+        Some(g.peers_asked + every.min(self.timing.ask_period))
     }
 
     /// Asks all other sentinels whether the primary is down.
     pub(crate) fn ask_peers(&mut self, g: &mut Group) {
-        g.asked = self.now.mono;
+        g.peers_asked = self.now.mono;
         let peers: Vec<PeerIx> = g.peers.keys().copied().collect();
         for ix in peers {
             self.ask_peer(g, ix);
@@ -82,13 +82,13 @@ impl Sentinel {
                 None => s.reply_down(session, down),
             }
         });
-        let (vote, asked_at) = (self.groups[first].vote, self.groups[first].vote_asked_at);
+        let (vote, asked_at) = (self.groups[first].ballot.vote, self.groups[first].ballot.asked_at);
         let is_granted =
             candidate.is_some_and(|id| id != self.me && vote == Vote { epoch: *epoch, leader: Some(id) });
         for id in others {
             self.with_group(*id, |s, g| {
                 s.record_report(g, is_sender);
-                g.vote_asked_at = g.vote_asked_at.max(asked_at);
+                g.ballot.asked_at = g.ballot.asked_at.max(asked_at);
                 if is_granted {
                     s.defer_election(g);
                 }
@@ -122,16 +122,16 @@ impl Sentinel {
         let votes = 1 + reports.count();
         let odown = sdown && votes >= g.settings.quorum as usize;
         if odown && !g.is_odown() {
-            g.odown_since = Some(self.now.mono);
+            g.outage.odown_since = Some(self.now.mono);
             let more = format!("#quorum {votes}/{}", g.settings.quorum);
             self.event(g, Level::Warning, "+odown", Subject::Group, &more);
             self.plan_election(g);
         } else if !odown && g.is_odown() {
-            g.odown_since = None;
-            g.failed_attempts = 0;
+            g.outage.odown_since = None;
+            g.candidacy.failed_attempts = 0;
             self.event(g, Level::Warning, "-odown", Subject::Group, "");
             if g.failover.is_none() {
-                g.election_at = None;
+                g.candidacy.at = None;
             }
         }
     }

@@ -1,0 +1,59 @@
+//! Adds the nodes that the primary and the members of quorum commit list in `INFO`, and removes replicas.
+
+use super::is_foreign_member;
+use crate::core::group::{Group, NodeIx, Role};
+use crate::core::links::Addr;
+use crate::core::{Level, Sentinel, Subject};
+
+impl Sentinel {
+    /// Adds the replicas that the primary lists.
+    pub(crate) fn discover_replicas(&mut self, g: &mut Group) {
+        if g.primary().info.role != Some(Role::Primary) {
+            return;
+        }
+        let listed = g.primary().info.replicas.clone();
+        g.check_aliases(&listed, self.now.mono);
+        for addr in listed {
+            self.discover(g, addr);
+        }
+    }
+
+    /// Adds the members of quorum commit that a node lists. The primary may fail before it has listed them as replicas,
+    /// and then their votes are needed. While there is a primary, lists of other nodes may be older than its own.
+    pub(super) fn discover_members(&mut self, g: &mut Group, ix: NodeIx) {
+        let Some(n) = g.nodes.get(&ix) else { return };
+        if ix != g.primary && !g.primary().detector.down() || is_foreign_member(g, n, self.me) {
+            return;
+        }
+        for (id, addr) in n.info.members.clone() {
+            if g.nodes.values().all(|n| n.node_id() != Some(id)) {
+                self.discover(g, addr);
+            }
+        }
+    }
+
+    /// Adds a replica at this address, unless it is known.
+    fn discover(&mut self, g: &mut Group, mut addr: Addr) {
+        if addr.is_name() && !self.globals.resolve_hostnames {
+            return;
+        }
+        if g.node_at(&addr).is_none() && self.locate(g, &mut addr) && g.node_at(&addr).is_none() {
+            self.add_replica(g, addr);
+        }
+    }
+
+    /// Adds a new replica.
+    pub(crate) fn add_replica(&mut self, g: &mut Group, addr: Addr) -> Option<NodeIx> {
+        let ix = g.add_node(addr, self.now.mono)?;
+        self.event(g, Level::Notice, "+slave", Subject::Node(ix), "");
+        self.disk.mark();
+        self.reset_backoff(g);
+        Some(ix)
+    }
+
+    /// Removes a replica and closes its connections.
+    pub(crate) fn remove_replica(&mut self, g: &mut Group, ix: NodeIx) {
+        self.event(g, Level::Warning, "-slave", Subject::Node(ix), "");
+        self.remove_node(g, ix);
+    }
+}
