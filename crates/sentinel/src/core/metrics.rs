@@ -1,7 +1,7 @@
 //! Metrics of the groups, and the record of failovers that they need.
 
 use crate::core::Sentinel;
-use crate::core::failover::{Failover, Kind, Phase};
+use crate::core::failover::Failover;
 use crate::core::group::{DataNode, Group, NodeIx, Peer};
 use crate::core::links::Addr;
 use std::collections::BTreeMap;
@@ -9,35 +9,6 @@ use std::time::Duration;
 use tanist_metrics::QuorumStatus;
 use tanist_metrics::status::{GroupStatus, NodeStatus, PastFailover, SentinelStatus, Status};
 use tanist_protocol::DiskCondition;
-
-impl Kind {
-    /// Its name in metrics.
-    fn reason(self) -> &'static str {
-        match self {
-            Kind::Crash => "crash",
-            Kind::Planned | Kind::Handover => "planned",
-            Kind::DiskFailure => "disk",
-            Kind::Forced => "forced",
-            Kind::AcceptLoss => "accept-loss",
-            Kind::Repair => "repair",
-        }
-    }
-}
-
-impl Phase {
-    /// Its name in metrics.
-    pub(crate) fn step(&self) -> &'static str {
-        match self {
-            Phase::Electing(_) => "election",
-            Phase::Preparing { .. } => "preparation",
-            Phase::Pausing(_) => "pause",
-            Phase::Polling => "status",
-            Phase::Fencing { .. } => "fence",
-            Phase::Selecting => "selection",
-            Phase::Promoting => "promotion",
-        }
-    }
-}
 
 /// Number of failovers that are kept for the status page.
 const RECENT: usize = 20;

@@ -1,5 +1,6 @@
 //! All timers. The shell only wakes the core at the earliest; the core determines what is due.
 
+use crate::core::failover::Failover;
 use crate::core::group::{Group, NodeIx, PeerIx};
 use crate::core::links::{Awaiting, Link, LinkRole, connect_timeout};
 use crate::core::{Level, Sentinel};
@@ -141,7 +142,7 @@ impl Sentinel {
         if let Some(at) = g.candidacy.at {
             f(at, Due::Run);
         }
-        if let Some(at) = g.failover.as_ref().and_then(|x| x.deadline()) {
+        if let Some(at) = g.failover.as_ref().map(Failover::deadline) {
             f(at, Due::Failover);
         }
         if let Some(at) = self.repoint_due(g) {

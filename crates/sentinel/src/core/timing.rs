@@ -95,8 +95,8 @@ pub(crate) const INFO_BUSY: Duration = ms(1_000);
 pub(crate) const INFO_REPOINT: Duration = ms(50);
 /// Between two `INFO` commands to nodes that follow the wrong primary.
 pub(crate) const INFO_MISPLACED: Duration = ms(250);
-/// Between two status requests to nodes that a failover waits for.
-pub(crate) const POLL_INTERVAL: Duration = ms(5);
+/// Between two requests to nodes that a failover waits for.
+pub(crate) const RECHECK_INTERVAL: Duration = ms(5);
 /// How long a leader waits for replicas to process what a crashed primary had sent them.
 pub(crate) const REPLICA_DRAIN: Duration = ms(100);
 /// How long a leader waits for more nodes to respond once it has enough candidates.

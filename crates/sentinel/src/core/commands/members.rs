@@ -41,12 +41,7 @@ impl Sentinel {
             Some(_) => {
                 let id = g.id;
                 self.log(Level::Warning, format!("A client has requested a failover of '{}'", call.text(2)));
-                self.with_group(id, |s, g| {
-                    s.start_election(g, Kind::Planned);
-                    if let Some(f) = &mut g.failover {
-                        f.requested = target;
-                    }
-                });
+                self.with_group(id, |s, g| s.start_election(g, Kind::Planned(target)));
                 r.ok();
             }
         }

@@ -2,7 +2,7 @@
 
 use super::members::{ABSTAINS, IN_PROGRESS};
 use super::{Call, Done, show};
-use crate::core::failover::Kind;
+use crate::core::failover::{Abort, Kind};
 use crate::core::group::{DataNode, Group, GroupId, NodeIx, Peer, PeerIx};
 use crate::core::links::Addr;
 use crate::core::{Level, Sentinel, Subject, conf};
@@ -135,7 +135,7 @@ impl Sentinel {
     /// the responding node with the most data is promoted.
     pub(crate) fn cmd_failover(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Done {
         let kind = match (call.args.len(), call.word(3).as_str()) {
-            (3, _) | (4, "coordinated") => Kind::Planned,
+            (3, _) | (4, "coordinated") => Kind::Planned(None),
             (4, "force") => Kind::Forced,
             (4, "accept-loss") => Kind::AcceptLoss,
             (6, "to") => return self.cmd_failover_to(call, r),
@@ -163,7 +163,7 @@ impl Sentinel {
         } else {
             let down = g.primary().detector.down();
             // Do not wait for a primary that is down.
-            let kind = if down && kind == Kind::Planned { Kind::Forced } else { kind };
+            let kind = if down && kind == Kind::Planned(None) { Kind::Forced } else { kind };
             let id = g.id;
             self.log(Level::Warning, format!("A client has requested a failover of '{}'", call.text(2)));
             self.with_group(id, |s, g| s.start_election(g, kind));
@@ -258,7 +258,7 @@ impl Sentinel {
     /// primary is down or being replaced.
     fn reset_group(&mut self, g: &mut Group) {
         let keep = g.primary().detector.down() || g.failover.is_some();
-        self.abort_failover(g, "-failover-abort-reset");
+        self.abort_failover(g, Abort::Reset);
         let is_removed = |n: &&DataNode| !(keep && n.is_reachable());
         let replicas: Vec<NodeIx> = g.replicas().filter(is_removed).map(|n| n.ix).collect();
         for ix in replicas {

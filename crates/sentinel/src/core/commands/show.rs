@@ -32,7 +32,7 @@ impl Sentinel {
         fields.push(("link-pending-commands", link.pending().to_string()));
         fields.push(("link-refcount", "1".to_owned()));
         if let (Some(f), true) = (&g.failover, is_primary) {
-            fields.push(("failover-state", f.word().to_owned()));
+            fields.push(("failover-state", f.phase.names().1.to_owned()));
         }
         fields.push(("last-ping-sent", asked));
         fields.push(("last-ok-ping-reply", self.since(d.last_ok())));

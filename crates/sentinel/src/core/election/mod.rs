@@ -14,14 +14,14 @@ pub(crate) use schedule::Candidacy;
 pub(crate) use unwritable::VoteStore;
 pub(crate) use voter::Ballot;
 
-use crate::core::failover::{Electing, Failover, Kind, Phase};
+use crate::core::failover::{Abort, Failover, Kind, OwnVote, Phase};
 use crate::core::group::Group;
 use crate::core::monitor::is_foreign_member;
 use crate::core::{Level, Output, PersistId, Sentinel, Subject, timing};
 use epochs::{common_epoch, private_epoch};
 use std::time::Duration;
 use tanist_protocol::Vote;
-use tanist_types::Epoch;
+use tanist_types::{Epoch, Mono};
 
 impl Sentinel {
     /// Opens a new epoch and requests votes. Our own vote is neither sent nor counted before it is durable,
@@ -34,8 +34,7 @@ impl Sentinel {
         let floor = self.epoch.max(g.ballot.vote.epoch).max(Epoch(g.config_epoch.0)).max(promised);
         let Some(epoch) = common_epoch(floor) else { return self.out_of_epochs() };
         g.candidacy.at = None;
-        let electing = self.open_epoch(g, epoch, false);
-        g.failover = Some(Failover::new(epoch, kind, Phase::Electing(electing), self.now.mono));
+        g.failover = Some(self.open_epoch(g, epoch, kind, None));
         self.event(g, Level::Warning, "+try-failover", Subject::Group, "");
         self.cast_own_vote(g, epoch);
     }
@@ -45,18 +44,21 @@ impl Sentinel {
     fn proceed_without_majority(&mut self, g: &mut Group) {
         let Some(f) = &g.failover else { return };
         let Some(epoch) = private_epoch(f.epoch, self.me) else { return self.out_of_epochs() };
-        let electing = self.open_epoch(g, epoch, true);
-        if let Some(f) = &mut g.failover {
-            f.elect_again(epoch, electing);
-        }
+        g.failover = Some(self.open_epoch(g, epoch, f.kind, Some(f.since)));
         self.cast_own_vote(g, epoch);
     }
 
-    fn open_epoch(&mut self, g: &Group, epoch: Epoch, alone: bool) -> Electing {
+    /// Enters the epoch, and returns a failover with an election in it. `alone_since`: the start of an election without a
+    /// majority that this one continues.
+    fn open_epoch(&mut self, g: &Group, epoch: Epoch, kind: Kind, alone_since: Option<Mono>) -> Failover {
         self.enter_epoch(g, epoch);
-        let timeout = self.timing.election_timeout;
-        let until = self.now.mono + self.rng.between(timeout, timeout * 2);
-        Electing { after: self.disk.next_version(), durable: false, until, alone }
+        let (now, timeout) = (self.now.mono, self.timing.election_timeout);
+        let until = now + self.rng.between(timeout, timeout * 2);
+        let phase = Phase::Electing {
+            own_vote: OwnVote::Saving(self.disk.next_version()),
+            alone: alone_since.is_some(),
+        };
+        Failover::new(epoch, kind, phase, alone_since.unwrap_or(now)..until)
     }
 
     fn cast_own_vote(&mut self, g: &mut Group, epoch: Epoch) {
@@ -69,15 +71,15 @@ impl Sentinel {
     pub(crate) fn elections_persisted(&mut self, id: PersistId, ok: bool) {
         self.with_each_group(|s, g| {
             let Some(f) = &mut g.failover else { return };
-            let Phase::Electing(e) = &mut f.phase else { return };
-            if e.durable || e.after > id {
+            let Phase::Electing { own_vote, .. } = &mut f.phase else { return };
+            if !matches!(*own_vote, OwnVote::Saving(version) if version <= id) {
                 return;
             }
             if ok {
-                e.durable = true;
+                *own_vote = OwnVote::Durable;
                 s.count_votes(g);
             } else {
-                s.abort_failover(g, "-failover-abort-not-elected");
+                s.abort_failover(g, Abort::NotElected);
                 let timeout = s.timing.election_timeout;
                 s.retry_election(g, timeout, timeout * 2);
             }
@@ -88,10 +90,7 @@ impl Sentinel {
     pub(crate) fn count_votes(&mut self, g: &mut Group) {
         let Some(f) = &g.failover else { return };
         let (epoch, kind) = (f.epoch, f.kind);
-        let Phase::Electing(e) = &f.phase else { return };
-        if !e.durable {
-            return;
-        }
+        let Phase::Electing { own_vote: OwnVote::Durable, alone } = f.phase else { return };
         let votes = 1 + g.peers.values().filter(|p| p.vote == Vote { epoch, leader: Some(self.me) }).count();
         let answered = g.peers.values().filter(|p| p.vote.epoch >= epoch).count();
         let reachable = g.reachable_peers();
@@ -99,7 +98,7 @@ impl Sentinel {
         // As in Redis an operator's request needs no majority, but it must not override another leader of the
         // same epoch.
         let by_operator = kind.is_ordered() && !opposed && answered >= reachable;
-        if votes >= g.votes_needed() || by_operator && e.alone {
+        if votes >= g.votes_needed() || by_operator && alone {
             self.elected(g);
         } else if by_operator {
             self.proceed_without_majority(g);
@@ -120,13 +119,11 @@ impl Sentinel {
 
     /// Ends an election that took too long.
     pub(crate) fn election_timed_out(&mut self, g: &mut Group) {
-        let ordered = g.failover.as_ref().is_some_and(|f| f.kind.is_ordered());
-        let opposed = g.failover.as_ref().is_some_and(|f| {
-            g.peers.values().any(|p| p.vote.epoch >= f.epoch && p.vote.leader != Some(self.me))
-        });
-        let Some(Phase::Electing(e)) = g.failover.as_ref().map(|f| &f.phase) else { return };
-        if ordered && e.durable && !opposed {
-            return if e.alone { self.elected(g) } else { self.proceed_without_majority(g) };
+        let Some(f) = &g.failover else { return };
+        let Phase::Electing { own_vote, alone } = f.phase else { return };
+        let opposed = g.peers.values().any(|p| p.vote.epoch >= f.epoch && p.vote.leader != Some(self.me));
+        if f.kind.is_ordered() && own_vote == OwnVote::Durable && !opposed {
+            return if alone { self.elected(g) } else { self.proceed_without_majority(g) };
         }
         let (timeout, wait) = (self.timing.election_timeout, g.candidacy.back_off());
         if !g.has_enough_voters() {
@@ -137,9 +134,7 @@ impl Sentinel {
     }
 
     fn lose_election(&mut self, g: &mut Group, low: Duration, high: Duration) {
-        let kind = g.failover.as_ref().map(|f| f.kind);
-        self.abort_failover(g, "-failover-abort-not-elected");
-        if g.is_odown() || g.outage.unfinished || kind.is_some_and(Kind::is_repeated) {
+        if self.abort_attempt(g, Abort::NotElected) {
             self.retry_election(g, low, high);
         }
     }

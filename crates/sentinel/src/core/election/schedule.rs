@@ -5,7 +5,7 @@
 //! step longer and is usually asked for its vote before that. After a lost election the next one starts after
 //! a random time.
 
-use crate::core::failover::Kind;
+use crate::core::failover::{Abort, Kind};
 use crate::core::group::Group;
 use crate::core::{Sentinel, timing};
 use std::time::Duration;
@@ -95,6 +95,11 @@ impl Sentinel {
         g.candidacy.at = Some(g.candidacy.not_before);
     }
 
+    /// Schedules another election after a time that only keeps the candidates apart.
+    pub(crate) fn retry_election_soon(&mut self, g: &mut Group) {
+        self.retry_election(g, timing::RANK_STEP / 2, timing::RANK_STEP * 2);
+    }
+
     /// Starts an election if there is still a reason.
     pub(crate) fn run_for_leader(&mut self, g: &mut Group) {
         // A sentinel that abstains cannot vote for itself.
@@ -114,7 +119,7 @@ impl Sentinel {
     /// Delays our own election: another sentinel has our vote and may run its failover.
     pub(crate) fn defer_election(&mut self, g: &mut Group) {
         if g.failover.as_ref().is_some_and(|f| f.asks_votes().is_some()) {
-            self.abort_failover(g, "-failover-abort-not-elected");
+            self.abort_failover(g, Abort::NotElected);
         }
         let wait = (self.timing.election_timeout * 2).max(g.candidacy.back_off());
         self.retry_election(g, wait, wait * 2);
@@ -129,7 +134,7 @@ impl Sentinel {
             return;
         }
         if !g.ballot.was_asked(self.now.mono, self.timing.election_timeout * 2) {
-            self.retry_election(g, timing::RANK_STEP / 2, timing::RANK_STEP * 2);
+            self.retry_election_soon(g);
         }
     }
 }

@@ -3,20 +3,32 @@
 //! The offsets are read after the primary went down and, if its process is gone, after each replica has
 //! noticed that: only then has a replica processed everything that it received.
 
-use super::{Kind, Phase};
+use super::{Abort, Kind, Phase};
 use crate::core::group::{Group, NodeIx, Role};
 use crate::core::links::{Addr, Awaiting};
-use crate::core::{Level, Sentinel, Subject, timing};
+use crate::core::{Sentinel, timing};
 use std::cmp::Reverse;
 use std::time::Duration;
 use tanist_types::Mono;
 
 impl Sentinel {
+    /// Chooses the target of a switchover by the last `INFO` of the replicas, and pauses writes for it.
+    pub(super) fn begin_classic_switchover(&mut self, g: &mut Group) {
+        let is_for_disk = g.failover.as_ref().is_some_and(|f| f.kind == Kind::DiskFailure);
+        if is_for_disk && !g.has_failed_disk() {
+            return self.abort_failover(g, Abort::PrimaryIsBack);
+        }
+        let target = self.planned_target(g).filter(|target| !is_for_disk || g.can_write_at(*target));
+        if self.set_target(g, target) {
+            self.begin_pause(g);
+        }
+    }
+
     /// Requests fresh `INFO` from the replicas.
     pub(super) fn begin_selection(&mut self, g: &mut Group) {
         let now = self.now.mono;
         if let Some(f) = &mut g.failover {
-            f.enter(Phase::Selecting, now, timing::STATUS_GRACE, Some(timing::POLL_INTERVAL));
+            f.enter(Phase::Selecting, now, timing::STATUS_GRACE);
         }
         self.ask_replicas(g);
     }
@@ -28,34 +40,26 @@ impl Sentinel {
         }
     }
 
-    pub(super) fn check_selection(&mut self, g: &mut Group) {
-        self.selection_is_settled(g, false);
-    }
-
-    pub(super) fn select_again(&mut self, g: &mut Group, over: bool) {
-        if !self.selection_is_settled(g, over) {
+    /// Asks the replicas again, unless the selection has ended.
+    pub(super) fn repeat_selection(&mut self, g: &mut Group, over: bool) {
+        if !self.check_selection(g, over) {
             self.ask_replicas(g);
         }
     }
 
-    fn selection_is_settled(&mut self, g: &mut Group, over: bool) -> bool {
+    /// Chooses the target once all reachable replicas have replied, or the time is `over`. Returns whether the selection
+    /// has ended.
+    pub(super) fn check_selection(&mut self, g: &mut Group, over: bool) -> bool {
         let now = self.now.mono;
         let Some(f) = &g.failover else { return true };
         let since = f.since;
         let all = g.replicas().filter(|n| n.is_reachable()).all(|n| n.poll.is_fresh(since));
-        let draining = Self::primary_is_gone(g) && g.replicas().any(|n| n.is_reachable() && n.info.link_up);
+        let draining = g.primary().is_gone() && g.replicas().any(|n| n.is_reachable() && n.info.link_up);
         if !over && !(all && (!draining || now.since(since) >= timing::REPLICA_DRAIN)) {
             return false;
         }
-        match choose(g, since, now) {
-            Some(target) => {
-                if let Some(f) = &mut g.failover {
-                    f.target = Some(target);
-                }
-                self.event(g, Level::Warning, "+selected-slave", Subject::Node(target), "");
-                self.promote_target(g);
-            }
-            None => self.fail(g, "-failover-abort-no-good-slave", true),
+        if self.set_target(g, choose(g, since, now)) {
+            self.next_step(g);
         }
         true
     }
@@ -70,27 +74,22 @@ impl Sentinel {
         primary: Option<&Addr>,
         what: Awaiting,
     ) -> bool {
-        let name = |c: &str| g.settings.command(c).to_owned();
-        let (multi, exec, slaveof) = (name("MULTI"), name("EXEC"), name("SLAVEOF"));
-        let (config, client) = (name("CONFIG"), name("CLIENT"));
+        let [multi, exec, slaveof, config, client] =
+            ["MULTI", "EXEC", "SLAVEOF", "CONFIG", "CLIENT"].map(|c| g.settings.command(c));
         let (host, port) = match primary {
             Some(addr) => (addr.shown(self.globals.announce_hostnames), addr.port().to_string()),
             None => ("NO".to_owned(), "ONE".to_owned()),
         };
         let Some(n) = g.nodes.get_mut(&ix) else { return false };
-        let queued: [&[&[u8]]; 5] = [
-            &[multi.as_bytes()],
-            &[slaveof.as_bytes(), host.as_bytes(), port.as_bytes()],
-            &[config.as_bytes(), b"REWRITE"],
-            &[client.as_bytes(), b"KILL", b"TYPE", b"normal"],
-            &[client.as_bytes(), b"KILL", b"TYPE", b"pubsub"],
+        let queued: [&[&str]; 5] = [
+            &[multi],
+            &[slaveof, &host, &port],
+            &[config, "REWRITE"],
+            &[client, "KILL", "TYPE", "normal"],
+            &[client, "KILL", "TYPE", "pubsub"],
         ];
-        for args in queued {
-            if !self.send(&mut n.cmd, args, Awaiting::Ignored) {
-                return false;
-            }
-        }
-        self.send(&mut n.cmd, &[exec.as_bytes()], what)
+        queued.iter().all(|args| self.send(&mut n.cmd, args, Awaiting::Ignored))
+            && self.send(&mut n.cmd, &[exec], what)
     }
 }
 

@@ -7,7 +7,6 @@
 //! Rules (`docs/internals/invariants.md`): S-FO7, S-FO8.
 
 use super::Phase;
-use super::survey::best_responding_replica;
 use crate::core::group::{DataNode, Group, NodeIx};
 use crate::core::{Level, PersistId, Sentinel, Subject, timing};
 use tanist_protocol::{DiskCondition, NodeRole, PickPolicy};
@@ -78,7 +77,7 @@ impl Group {
     /// save its promise. That log is final, but the promise ends with the process and counts for no majority.
     pub(super) fn end_of_unsaved_primary(&self, leader: RunId) -> Option<LogEnd> {
         let f = self.failover.as_ref().filter(|f| f.kind.is_switchover())?;
-        let Phase::Fencing { answers } = &f.phase else { return None };
+        let Phase::Fencing { answers, .. } = &f.phase else { return None };
         let status = self.primary().report_since(f.since).filter(|_| !answers.contains_key(&self.primary))?;
         let is_fenced = (status.promised.epoch, status.promised.leader) == (f.epoch, Some(leader));
         (is_fenced && status.role == NodeRole::Idle).then_some(status.key)
@@ -105,13 +104,7 @@ impl Sentinel {
         if !can_lead || self.now.mono < failure.not_before || !g.primary().is_reachable() {
             return false;
         }
-        let target = if g.is_tanist() {
-            let replicas = g.replicas().filter(|n| n.is_reachable());
-            let reports: Vec<_> = replicas.filter_map(|n| Some((n.ix, n.status_of_run()?))).collect();
-            best_responding_replica(g, &reports)
-        } else {
-            self.planned_target(g)
-        };
+        let target = if g.is_tanist() { g.best_reported_replica() } else { self.planned_target(g) };
         target.is_some_and(|target| g.can_write_at(target))
     }
 }

@@ -1,8 +1,8 @@
 //! Fences a Tanist group for a new epoch: every reachable node promises to follow no primary of an earlier
 //! epoch, and reports the end of its log. The node to promote is chosen from these reports.
 
-use super::Phase;
 use super::pick::{Candidate, Rules, candidates, pick, pick_any};
+use super::{Abort, Failover, Kind, Phase};
 use crate::core::group::{DataNode, Group, NodeIx, Report};
 use crate::core::links::Awaiting;
 use crate::core::monitor::is_foreign_member;
@@ -15,15 +15,14 @@ use tanist_types::Epoch;
 impl Sentinel {
     /// Sends `FENCE` to all nodes.
     pub(super) fn begin_fence(&mut self, g: &mut Group) {
-        let now = self.now.mono;
-        let Some(f) = &mut g.failover else { return };
         g.outage.unfinished = true;
-        f.enter(Phase::Fencing { answers: BTreeMap::new() }, now, timing::STATUS_GRACE, None);
         let ours: Vec<NodeIx> =
             g.nodes.values().filter(|n| !is_foreign_member(g, n, self.me)).map(|n| n.ix).collect();
-        let asked = self.send_fence(g, &ours);
+        let answers = self.send_fence(g, &ours);
         if let Some(f) = &mut g.failover {
-            f.phase = Phase::Fencing { answers: asked };
+            f.enter(Phase::Fencing { answers, leased: BTreeMap::new() }, self.now.mono, timing::STATUS_GRACE);
+            // Only the end of a lease needs another request.
+            f.check_at = None;
         }
     }
 
@@ -44,10 +43,12 @@ impl Sentinel {
     /// Repeats `FENCE` for the nodes whose lease is over.
     pub(super) fn fence_again(&mut self, g: &mut Group) {
         let now = self.now.mono;
-        let Some(f) = &mut g.failover else { return };
-        let over: Vec<NodeIx> = f.leased.iter().filter(|(_, at)| **at <= now).map(|(ix, _)| *ix).collect();
-        f.leased.retain(|ix, _| !over.contains(ix));
-        f.check_at = f.leased.values().min().copied();
+        let Some(Failover { phase: Phase::Fencing { leased, .. }, check_at, .. }) = &mut g.failover else {
+            return;
+        };
+        let over: Vec<NodeIx> = leased.iter().filter(|(_, at)| **at <= now).map(|(ix, _)| *ix).collect();
+        leased.retain(|ix, _| !over.contains(ix));
+        *check_at = leased.values().min().copied();
         self.send_fence(g, &over);
     }
 
@@ -56,10 +57,12 @@ impl Sentinel {
         let now = self.now.mono;
         let Some(Refusal::Leased(left)) = Refusal::parse(error) else { return false };
         let Some(f) = g.failover.as_mut().filter(|_| left <= timing::MAX_LEASE) else { return false };
-        if f.epoch == epoch && matches!(f.phase, Phase::Fencing { .. }) {
+        if f.epoch == epoch
+            && let Phase::Fencing { leased, .. } = &mut f.phase
+        {
             let end = now + left;
-            f.leased.insert(ix, end);
-            f.check_at = f.leased.values().min().copied();
+            leased.insert(ix, end);
+            f.check_at = leased.values().min().copied();
             f.until = f.until.max(end + timing::STATUS_GRACE);
         }
         true
@@ -86,7 +89,7 @@ impl Sentinel {
         let is_unsaved = |s: &NodeStatus| s.majority == Some(false) && s.cannot_save();
         let status = status.filter(|s| g.pick_policy() == PickPolicy::BestEffort || !is_unsaved(s));
         let Some(f) = &mut g.failover else { return };
-        let Phase::Fencing { answers } = &mut f.phase else { return };
+        let Phase::Fencing { answers, .. } = &mut f.phase else { return };
         if f.epoch != epoch {
             return;
         }
@@ -108,16 +111,16 @@ impl Sentinel {
             return;
         }
         self.adopt_epoch(g, promised);
-        self.fail(g, "-failover-abort-fenced", false);
+        self.fail(g, Abort::Fenced);
     }
 
     /// Chooses the node to promote once all expected replies have arrived or timed out.
     pub(super) fn check_fence(&mut self, g: &mut Group, over: bool) {
         let Some(f) = &g.failover else { return };
-        let Phase::Fencing { answers } = &f.phase else { return };
+        let Phase::Fencing { answers, .. } = &f.phase else { return };
         // A repair while the primary seems healthy may be outdated: the nodes that have not replied may
         // include another leader's new primary. So it waits for all nodes that are up.
-        let repairs = f.kind == super::Kind::Repair && !g.primary().detector.down();
+        let repairs = f.kind == Kind::Repair && !g.primary().detector.down();
         // Do not wait for nodes that are down, or did not reply to the status request just before.
         let may_respond = |ix: &NodeIx| {
             (repairs || !f.silent.contains(ix)) && g.nodes.get(ix).is_some_and(DataNode::may_respond)
@@ -134,9 +137,9 @@ impl Sentinel {
         let unsaved = g.end_of_unsaved_primary(self.me);
         let promised = matches!(answers.get(&g.primary), Some(Some(_))) || unsaved.is_some();
         let needed = match f.kind {
-            super::Kind::Planned | super::Kind::Handover | super::Kind::DiskFailure => true,
-            super::Kind::Repair => repairs,
-            super::Kind::Crash | super::Kind::Forced | super::Kind::AcceptLoss => false,
+            Kind::Planned(_) | Kind::Handover | Kind::DiskFailure => true,
+            Kind::Repair => repairs,
+            Kind::Crash | Kind::Forced | Kind::AcceptLoss => false,
         };
         if needed && !promised {
             return self.await_answers(g);
@@ -148,7 +151,7 @@ impl Sentinel {
             candidates.retain(|c| keeps_all || c.status.is_restored || Some(c.status.key) == longest);
         }
         let prefer = match f.kind {
-            super::Kind::Repair => Some(g.primary),
+            Kind::Repair => Some(g.primary),
             _ => f.target,
         };
         let choice = self.choose(g, &candidates, prefer);
@@ -166,24 +169,16 @@ impl Sentinel {
         if is_slow && self.now.mono < f.since + timing::PROMOTION {
             return self.await_answers(g);
         }
-        let Some(choice) = choice else {
-            return self.fail(g, "-failover-abort-no-good-slave", true);
-        };
-        let news = f.target != Some(choice);
-        if let Some(f) = &mut g.failover {
-            f.target = Some(choice);
+        if self.set_target(g, choice) {
+            self.next_step(g);
         }
-        if news {
-            self.event(g, Level::Warning, "+selected-slave", Subject::Node(choice), "");
-        }
-        self.promote_target(g);
     }
 
     /// Returns whether a switchover can complete: the primary has promised, and the target has the whole log.
     /// The other nodes can follow later, unless one of them is known to have more data.
     fn switchover_ready(&self, g: &Group) -> bool {
         let Some(f) = g.failover.as_ref().filter(|f| f.kind.is_switchover()) else { return false };
-        let (Phase::Fencing { answers }, Some(target)) = (&f.phase, f.target) else { return false };
+        let (Phase::Fencing { answers, .. }, Some(target)) = (&f.phase, f.target) else { return false };
         let answer = |ix: &NodeIx| answers.get(ix).and_then(Option::as_ref);
         let end = answer(&g.primary).map(|primary| primary.key).or(g.end_of_unsaved_primary(self.me));
         let (Some(end), Some(has)) = (end, answer(&target)) else { return false };
@@ -205,7 +200,7 @@ impl Sentinel {
         // A primary that the members could not reach stays only if they cannot do without it.
         let connected: Vec<_> = candidates.iter().filter(|c| !c.status.is_isolated).copied().collect();
         let choice = [&connected, candidates].into_iter().find_map(|c| pick(c, &rules, preferred));
-        let accepts_loss = g.failover.as_ref().is_some_and(|f| f.kind == super::Kind::AcceptLoss);
+        let accepts_loss = g.failover.as_ref().is_some_and(|f| f.kind == Kind::AcceptLoss);
         let waited = g.last_resort().is_some_and(|at| self.now.mono >= at);
         let is_last_resort = rules.policy == PickPolicy::BestEffort && (rules.is_complete || waited);
         let is_allowed = |c: &Candidate<'_>| accepts_loss || is_last_resort && rules.admits(c);
@@ -231,7 +226,7 @@ impl Sentinel {
         let Some(f) = &mut g.failover else { return };
         let last = f.since + timing::PROMOTION;
         if now >= last {
-            return self.fail(g, "-failover-abort-slave-timeout", false);
+            return self.fail(g, Abort::NodeFailed);
         }
         f.until = last;
     }

@@ -2,7 +2,6 @@
 //!
 //! All sentinels see the request, so unlike an operator's it needs an election by majority.
 
-use super::survey::best_responding_replica;
 use crate::core::Sentinel;
 use crate::core::group::{Group, NodeIx};
 use tanist_types::Mono;
@@ -15,12 +14,11 @@ impl Group {
 
     /// Whether a requested switchover can begin.
     pub(crate) fn is_handover_due(&self, now: Mono) -> bool {
-        if !self.is_handover_requested() || now < self.handover_not_before || !self.primary().is_reachable() {
-            return false;
-        }
-        let replicas = self.replicas().filter(|n| n.is_reachable());
-        let reports: Vec<_> = replicas.filter_map(|n| Some((n.ix, n.status_of_run()?))).collect();
-        self.has_enough_voters() && best_responding_replica(self, &reports).is_some()
+        let is_due = self.is_handover_requested() && now >= self.handover_not_before;
+        is_due
+            && self.primary().is_reachable()
+            && self.has_enough_voters()
+            && self.best_reported_replica().is_some()
     }
 }
 

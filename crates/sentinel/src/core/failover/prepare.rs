@@ -3,7 +3,7 @@
 //! for a disk until clients write to the new primary. Slow or broken disks are found while writes continue.
 //! A switchover continues if the primary cannot save its promise (S-FO8).
 
-use super::{Failover, Kind, Phase};
+use super::{Abort, Failover, Kind, Phase};
 use crate::core::group::{Group, NodeIx};
 use crate::core::links::Awaiting;
 use crate::core::monitor::is_foreign_member;
@@ -15,18 +15,18 @@ use tanist_types::Epoch;
 
 impl Sentinel {
     /// Sends `PREPARE` to all nodes.
-    pub(super) fn begin_preparation(&mut self, g: &mut Group, target: Option<NodeIx>) {
+    pub(super) fn begin_preparation(&mut self, g: &mut Group) {
         let now = self.now.mono;
-        let Some(target) = self.set_target(g, target) else { return };
+        let Some(target) = g.failover.as_ref().and_then(|f| f.target) else { return };
         let ours =
             g.nodes.values().filter(|n| n.cmd.is_up() && !n.is_redis() && !is_foreign_member(g, n, self.me));
         let open: BTreeSet<NodeIx> = ours.map(|n| n.ix).collect();
         if !open.contains(&g.primary) || !open.contains(&target) {
-            return self.fail(g, "-failover-abort-slave-timeout", false);
+            return self.fail(g, Abort::NodeFailed);
         }
         if let Some(f) = &mut g.failover {
-            f.prepared = true;
-            f.enter(Phase::Preparing { open, ready: 0 }, now, timing::PREPARE, Some(timing::POLL_INTERVAL));
+            f.undo.preparation = true;
+            f.enter(Phase::Preparing { open, ready: 0 }, now, timing::PREPARE);
         }
         self.ask_to_prepare(g);
     }
@@ -92,7 +92,7 @@ impl Sentinel {
         let Some(f) = &g.failover else { return };
         let (Phase::Preparing { open, ready }, Some(target)) = (&f.phase, f.target) else { return };
         if *ready >= g.promises_needed() && !open.contains(&g.primary) && !open.contains(&target) {
-            self.pause_writes(g, target);
+            self.next_step(g);
         }
     }
 
@@ -106,8 +106,11 @@ impl Sentinel {
             return;
         }
         if f.target == Some(ix) || *ready + open.len() < needed {
-            self.log(Level::Warning, format!("Switchover cancelled: {node} cannot save the new epoch"));
-            return self.fail(g, "-failover-abort-slave-timeout", false);
+            return self.cancel_switchover(
+                g,
+                Abort::NodeFailed,
+                &format!("{node} cannot save the new epoch"),
+            );
         }
         self.log(Level::Warning, format!("{node} cannot save the new epoch: the switchover continues"));
         self.pause_if_prepared(g);
@@ -118,13 +121,8 @@ impl Sentinel {
         let Some(f) = &mut g.failover else { return };
         let (Phase::Preparing { open, .. }, target) = (&mut f.phase, f.target) else { return };
         if open.remove(&ix) && (ix == g.primary || Some(ix) == target) {
-            self.fail(g, "-failover-abort-slave-timeout", false);
+            self.fail(g, Abort::NodeFailed);
         }
-    }
-
-    pub(super) fn prepare_timed_out(&mut self, g: &mut Group) {
-        self.log(Level::Warning, "Switchover cancelled: the nodes did not save the new epoch in time");
-        self.fail(g, "-failover-abort-slave-timeout", false);
     }
 
     /// Cancels the preparation on all nodes; the primary accepts writes again.

@@ -1,36 +1,31 @@
 //! Sends the chosen node its promotion, once. If it does not reply, no other node is promoted in this epoch.
 
 use super::pick::{candidates, pick};
-use super::{Kind, Phase};
+use super::{Abort, Kind, Phase};
 use crate::core::group::{Group, NodeIx, Role};
 use crate::core::links::Awaiting;
-use crate::core::{Level, Output, Sentinel, Subject, timing};
+use crate::core::{Level, Sentinel, Subject, timing};
 use tanist_protocol::{PromoteRequest, Refusal, Request};
 use tanist_resp::Value;
-use tanist_types::{ConfigEpoch, Epoch, LogEnd};
+use tanist_types::{Epoch, LogEnd};
 
 impl Sentinel {
     /// Sends the promotion to the target.
-    pub(super) fn promote_target(&mut self, g: &mut Group) {
+    pub(super) fn begin_promotion(&mut self, g: &mut Group) {
         let now = self.now.mono;
         let tanist = g.is_tanist();
         let Some(f) = &g.failover else { return };
         let (Some(target), epoch) = (f.target, f.epoch) else { return };
-        let answer = match &f.phase {
-            Phase::Fencing { answers } => answers.get(&target).cloned().flatten(),
-            _ => None,
-        };
+        let answers =
+            if let Phase::Fencing { answers, .. } = &f.phase { candidates(answers) } else { Vec::new() };
+        let answer = answers.iter().find(|c| c.ix == target).map(|c| c.status.clone());
         // It may lack entries that others have acknowledged, which only an operator or the last resort accepts.
-        let is_forced = match &f.phase {
-            Phase::Fencing { answers } => {
-                let candidates = candidates(answers);
-                f.kind == Kind::AcceptLoss && pick(&candidates, &self.rules(g, &candidates), None).is_none()
-            }
-            _ => false,
-        };
-        let check_every = (!tanist).then_some(timing::POLL_INTERVAL);
+        let is_forced =
+            f.kind == Kind::AcceptLoss && pick(&answers, &self.rules(g, &answers), None).is_none();
         let Some(f) = &mut g.failover else { return };
-        f.enter(Phase::Promoting, now, timing::PROMOTION, check_every);
+        f.enter(Phase::Promoting, now, timing::PROMOTION);
+        // Only a classic node is asked for its role while its reply is missing.
+        f.check_at = f.check_at.filter(|_| !tanist);
         self.event(g, Level::Notice, "+failover-state-send-slaveof-noone", Subject::Node(target), "");
         let sent = match answer {
             Some(answer) => {
@@ -52,7 +47,7 @@ impl Sentinel {
         if sent {
             self.event(g, Level::Notice, "+failover-state-wait-promotion", Subject::Node(target), "");
         } else {
-            self.fail(g, "-failover-abort-slave-timeout", false);
+            self.fail(g, Abort::NodeFailed);
         }
     }
 
@@ -62,7 +57,7 @@ impl Sentinel {
             return;
         }
         if value.is_ok() {
-            return self.promoted(g, ix);
+            return self.next_step(g);
         }
         let error = String::from_utf8_lossy(value.as_error().unwrap_or_default()).into_owned();
         let line = format!("{} was not promoted: {error}", self.describe(g, Subject::Node(ix)));
@@ -70,7 +65,7 @@ impl Sentinel {
         if let Some(Refusal::Fenced(promised)) = Refusal::parse(error.as_bytes()) {
             return self.fence_rejected(g, epoch, promised.epoch);
         }
-        self.fail(g, "-failover-abort-slave-timeout", false);
+        self.fail(g, Abort::NodeFailed);
     }
 
     /// Handles a classic node's reply to the transaction that promotes it.
@@ -85,11 +80,11 @@ impl Sentinel {
             return;
         }
         if value.as_items().and_then(<[Value]>::first).is_some_and(Value::is_ok) {
-            return self.promoted(g, ix);
+            return self.next_step(g);
         }
         let line = format!("{} was not promoted: {value:?}", self.describe(g, Subject::Node(ix)));
         self.log(Level::Warning, line);
-        self.fail(g, "-failover-abort-slave-timeout", false);
+        self.fail(g, Abort::NodeFailed);
     }
 
     fn is_promoting(&self, g: &Group, ix: NodeIx, epoch: Epoch) -> bool {
@@ -107,60 +102,8 @@ impl Sentinel {
             return;
         }
         let Some(n) = g.nodes.get(&ix) else { return };
-        let fresh = n.poll.is_fresh(since);
-        if !n.is_tanist() && fresh && n.info.role == Some(Role::Primary) {
-            self.promoted(g, ix);
-        }
-    }
-
-    pub(super) fn poll_promotion(&mut self, g: &mut Group) {
-        if let Some(target) = g.failover.as_ref().and_then(|f| f.target) {
-            self.ask_info(g, target);
-        }
-    }
-
-    pub(super) fn promotion_timed_out(&mut self, g: &mut Group) {
-        self.fail(g, "-failover-abort-slave-timeout", false);
-    }
-
-    /// Switches the group to the promoted node.
-    fn promoted(&mut self, g: &mut Group, ix: NodeIx) {
-        let Some(mut f) = g.failover.take() else { return };
-        f.end_step(self.now.mono);
-        self.record_failover(g, &f, Some(ix));
-        self.event(g, Level::Warning, "+promoted-slave", Subject::Node(ix), "");
-        // The promotion has ended the claim of a restored node.
-        let report = g.nodes.get_mut(&ix).and_then(|n| n.report.as_mut());
-        if report.is_some_and(|report| std::mem::take(&mut report.status.is_restored)) {
-            self.event(
-                g,
-                Level::Warning,
-                "+restored",
-                Subject::Node(ix),
-                "its data replaces that of the group",
-            );
-        }
-        if self.crash_after_promotion {
-            self.log(Level::Warning, "Simulated failure: crash after promotion");
-            return self.out.push(Output::Exit { status: 99 });
-        }
-        self.event(g, Level::Warning, "+failover-state-reconf-slaves", Subject::Group, "");
-        g.config_epoch = ConfigEpoch(f.epoch.0);
-        self.disk.mark_switch(g);
-        let old = g.primary;
-        if ix == old {
-            self.same_primary_promoted(g);
-        } else if let Some(addr) = g.nodes.get(&ix).map(|n| n.addr.clone()) {
-            self.switch_to(g, &addr, true);
-        }
-        self.begin_repoint(g, old);
-        self.ask_status(g, ix);
-        if f.paused && ix != old && !g.nodes[&old].is_tanist() {
-            // The old primary is a replica now: clients that still write to it must get an error at once.
-            let client = g.settings.command("CLIENT").to_owned();
-            if let Some(n) = g.nodes.get_mut(&old) {
-                self.send(&mut n.cmd, &[client.as_bytes(), b"UNPAUSE"], Awaiting::Ignored);
-            }
+        if !n.is_tanist() && n.poll.is_fresh(since) && n.info.role == Some(Role::Primary) {
+            self.next_step(g);
         }
     }
 }

@@ -165,11 +165,6 @@ impl Sentinel {
     }
 }
 
-/// Returns the epoch that the current run of a Tanist node has accepted.
-pub(crate) fn epoch_accepted(n: &DataNode) -> Option<Epoch> {
-    n.status_of_run().map(|status| status.accepted)
-}
-
 /// Returns the primary's epoch: the later one of its own report since the last switch, and that of our
 /// configuration. They differ if another sentinel or an operator has promoted it again; members that have
 /// promised that epoch reject commands with an earlier one.

@@ -1,11 +1,11 @@
-//! The pre-vote (rule G4): requests the status of all Tanist nodes, which changes nothing. Only then are
+//! The survey (S-FO2): requests the status of all Tanist nodes, which changes nothing. Only then are
 //! nodes fenced that may be the only working ones, or writes paused for a replica that may not respond.
 //!
 //! The replicas of a crashed primary also get some time to apply what they have received, because a fence
 //! discards the rest.
 
 use super::pick::Candidate;
-use super::{Kind, Phase};
+use super::{Abort, Kind, Phase};
 use crate::core::group::{Group, NodeIx};
 use crate::core::monitor::is_foreign_member;
 use crate::core::{Sentinel, timing};
@@ -14,10 +14,10 @@ use tanist_protocol::{LinkState, NodeRole, NodeStatus};
 
 impl Sentinel {
     /// Requests the status of all nodes.
-    pub(super) fn begin_poll(&mut self, g: &mut Group) {
+    pub(super) fn begin_survey(&mut self, g: &mut Group) {
         let now = self.now.mono;
         if let Some(f) = &mut g.failover {
-            f.enter(Phase::Polling, now, timing::STATUS_GRACE, Some(timing::POLL_INTERVAL));
+            f.enter(Phase::Surveying, now, timing::STATUS_GRACE);
         }
         self.ask_all(g);
     }
@@ -29,22 +29,19 @@ impl Sentinel {
         }
     }
 
-    pub(super) fn poll_again(&mut self, g: &mut Group, over: bool) {
-        if !self.poll_is_settled(g, over) {
+    /// Asks the nodes again, unless the survey has ended.
+    pub(super) fn repeat_survey(&mut self, g: &mut Group, over: bool) {
+        if !self.check_survey(g, over) {
             self.ask_all(g);
         }
     }
 
-    /// Continues the failover once all reachable nodes have replied.
-    pub(super) fn check_poll(&mut self, g: &mut Group) {
-        self.poll_is_settled(g, false);
-    }
-
-    fn poll_is_settled(&mut self, g: &mut Group, over: bool) -> bool {
+    /// Ends the survey once all reachable nodes have replied, or its time is `over`. Returns whether it has ended.
+    pub(super) fn check_survey(&mut self, g: &mut Group, over: bool) -> bool {
         let now = self.now.mono;
         let Some(f) = &g.failover else { return true };
         let since = f.since;
-        let gone = Self::primary_is_gone(g);
+        let gone = g.primary().is_gone();
         let me = self.me;
         let ours = || g.nodes.values().filter(|n| !is_foreign_member(g, n, me) && !n.is_redis());
         let answers: Vec<(NodeIx, &NodeStatus)> =
@@ -70,7 +67,7 @@ impl Sentinel {
             _ => false,
         };
         if is_withdrawn {
-            self.abort_failover(g, "-failover-abort-primary-is-back");
+            self.abort_failover(g, Abort::PrimaryIsBack);
             return true;
         }
         let candidates: Vec<_> = answers.iter().map(|(ix, s)| Candidate::new(*ix, s)).collect();
@@ -82,10 +79,9 @@ impl Sentinel {
         if let Some(f) = &mut g.failover {
             f.silent = silent;
         }
-        match choice {
-            _ if planned => self.begin_preparation(g, choice),
-            Some(_) => self.begin_fence(g),
-            None => self.fail(g, "-failover-abort-no-good-slave", true),
+        // Only a switchover has its target now; otherwise the replies to the fence decide.
+        if choice.is_some() && !planned || self.set_target(g, choice) {
+            self.next_step(g);
         }
         true
     }
@@ -93,7 +89,7 @@ impl Sentinel {
 
 /// Returns the target of a planned switchover among the nodes that replied; like
 /// [`Sentinel::planned_target`], but by their current status.
-pub(super) fn best_responding_replica(g: &Group, answers: &[(NodeIx, &NodeStatus)]) -> Option<NodeIx> {
+fn best_responding_replica(g: &Group, answers: &[(NodeIx, &NodeStatus)]) -> Option<NodeIx> {
     answers
         .iter()
         .filter(|(ix, s)| *ix != g.primary && s.role == NodeRole::Replica && s.link == LinkState::Up)
@@ -102,4 +98,13 @@ pub(super) fn best_responding_replica(g: &Group, answers: &[(NodeIx, &NodeStatus
         .filter(|(_, s)| s.members.as_ref().is_none_or(|members| members.contains(&s.node_id)))
         .min_by_key(|(ix, s)| (g.nodes[ix].disk(), s.priority, Reverse(s.key), s.run_id))
         .map(|(ix, _)| *ix)
+}
+
+impl Group {
+    /// Returns the target that a survey would find, by the last reports of the reachable replicas.
+    pub(super) fn best_reported_replica(&self) -> Option<NodeIx> {
+        let replicas = self.replicas().filter(|n| n.is_reachable());
+        let reports: Vec<_> = replicas.filter_map(|n| Some((n.ix, n.status_of_run()?))).collect();
+        best_responding_replica(self, &reports)
+    }
 }

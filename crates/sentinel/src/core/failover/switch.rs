@@ -3,10 +3,46 @@
 
 use crate::core::group::{Group, NodeIx, Outage};
 use crate::core::links::Addr;
-use crate::core::{Level, Sentinel, Subject};
+use crate::core::{Level, Output, Sentinel, Subject};
 use tanist_protocol::NodeRole;
+use tanist_types::ConfigEpoch;
 
 impl Sentinel {
+    /// Switches the group to the promoted node.
+    pub(super) fn complete_failover(&mut self, g: &mut Group) {
+        let Some(mut f) = g.failover.take() else { return };
+        let Some(ix) = f.target else { return };
+        f.end_step(self.now.mono);
+        self.record_failover(g, &f, Some(ix));
+        self.event(g, Level::Warning, "+promoted-slave", Subject::Node(ix), "");
+        // The promotion has ended the claim of a restored node.
+        let report = g.nodes.get_mut(&ix).and_then(|n| n.report.as_mut());
+        if report.is_some_and(|report| std::mem::take(&mut report.status.is_restored)) {
+            let more = "its data replaces that of the group";
+            self.event(g, Level::Warning, "+restored", Subject::Node(ix), more);
+        }
+        if self.crash_after_promotion {
+            self.log(Level::Warning, "Simulated failure: crash after promotion");
+            return self.out.push(Output::Exit { status: 99 });
+        }
+        self.event(g, Level::Warning, "+failover-state-reconf-slaves", Subject::Group, "");
+        g.config_epoch = ConfigEpoch(f.epoch.0);
+        self.disk.mark_switch(g);
+        let old = g.primary;
+        if ix == old {
+            self.reset_after_switch(g);
+            self.update_node_state(g, ix);
+        } else if let Some(addr) = g.nodes.get(&ix).map(|n| n.addr.clone()) {
+            self.switch_to(g, &addr, true);
+        }
+        self.begin_repoint(g, old);
+        self.ask_status(g, ix);
+        if f.undo.pause && ix != old && !g.nodes[&old].is_tanist() {
+            // The old primary is a replica now: clients that still write to it must get an error at once.
+            self.unpause_classic(g, old);
+        }
+    }
+
     /// Makes the node at `addr` the primary, and adds it if it is new. `leading`: whether this was our own
     /// failover.
     pub(crate) fn switch_to(&mut self, g: &mut Group, addr: &Addr, leading: bool) {
@@ -38,16 +74,8 @@ impl Sentinel {
         for ix in replicas {
             self.update_node_state(g, ix);
         }
-        let primary = g.primary;
-        self.update_node_state(g, primary);
+        self.update_node_state(g, g.primary);
         self.switch_sharing(&sharing, addr, g.config_epoch);
-    }
-
-    /// Completes a failover that promoted the old primary again.
-    pub(super) fn same_primary_promoted(&mut self, g: &mut Group) {
-        self.reset_after_switch(g);
-        let primary = g.primary;
-        self.update_node_state(g, primary);
     }
 
     /// Clears state about the former primary: down reports, evidence, elections.

@@ -124,6 +124,11 @@ impl DataNode {
         self.cmd.is_usable() && !self.detector.down()
     }
 
+    /// Returns whether its process is gone, so that its replicas receive nothing more from it.
+    pub(crate) fn is_gone(&self) -> bool {
+        self.detector.evidence() == Some(Evidence::Refused)
+    }
+
     /// Returns whether a response can be expected. An idle or restarted primary counts as down but responds.
     pub(crate) fn may_respond(&self) -> bool {
         let speaks = matches!(

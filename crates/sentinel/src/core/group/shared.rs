@@ -5,6 +5,7 @@
 
 use super::{DataNode, Group, GroupId, NodeIx};
 use crate::core::Sentinel;
+use crate::core::failover::Abort;
 use crate::core::links::Addr;
 use std::collections::{BTreeMap, BTreeSet};
 use tanist_protocol::PickPolicy;
@@ -53,7 +54,7 @@ impl Sentinel {
                     return;
                 }
                 g.config_epoch = epoch;
-                s.abort_failover(g, "-failover-abort-superseded");
+                s.abort_failover(g, Abort::Superseded);
                 s.switch_to(g, addr, false);
             });
         }

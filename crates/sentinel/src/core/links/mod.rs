@@ -197,9 +197,9 @@ impl Sentinel {
 
     /// Subscribes to a channel of a node.
     pub(crate) fn subscribe_node(&mut self, g: &mut Group, ix: NodeIx, channel: &str) {
-        let command = g.settings.command("SUBSCRIBE").to_owned();
+        let command = g.settings.command("SUBSCRIBE");
         if let Some(n) = g.nodes.get_mut(&ix) {
-            self.send(&mut n.sub.link, &[command.as_bytes(), channel.as_bytes()], Awaiting::Ignored);
+            self.send(&mut n.sub.link, &[command, channel], Awaiting::Ignored);
         }
     }
 

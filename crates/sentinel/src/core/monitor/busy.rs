@@ -37,12 +37,12 @@ impl Sentinel {
     /// Sends `SCRIPT KILL` to a node that is down and answers `BUSY`, once per outage.
     pub(crate) fn kill_busy_script(&mut self, g: &mut Group, ix: NodeIx) {
         let until = self.now.mono + timing::SCRIPT_KILL;
-        let script = g.settings.command("SCRIPT").to_owned();
+        let script = g.settings.command("SCRIPT");
         let Some(n) = g.nodes.get_mut(&ix) else { return };
         if n.script != BusyScript::Running || !n.detector.down() {
             return;
         }
-        if !self.send(&mut n.cmd, &[&script, "KILL"], Awaiting::ScriptKill) {
+        if !self.send(&mut n.cmd, &[script, "KILL"], Awaiting::ScriptKill) {
             return;
         }
         n.script = BusyScript::Killed { until };

@@ -28,10 +28,10 @@ impl Sentinel {
     /// Sends `PING` to a node.
     pub(crate) fn ping_node(&mut self, g: &mut Group, ix: NodeIx) {
         let now = self.now.mono;
-        let ping = g.settings.command("PING").to_owned();
+        let ping = g.settings.command("PING");
         let every = g.ping_every(Some(ix), self.timing.ping_period);
         if let Some(n) = g.nodes.get_mut(&ix)
-            && self.send(&mut n.cmd, &[ping.as_bytes()], Awaiting::Ping)
+            && self.send(&mut n.cmd, &[ping], Awaiting::Ping)
         {
             n.detector.pinged(now, every);
         }
@@ -40,10 +40,10 @@ impl Sentinel {
     /// Sends `INFO` to a node.
     pub(crate) fn ask_info(&mut self, g: &mut Group, ix: NodeIx) {
         let now = self.now.mono;
-        let info = g.settings.command("INFO").to_owned();
+        let info = g.settings.command("INFO");
         if let Some(n) = g.nodes.get_mut(&ix)
             && !n.cmd.awaits(Awaiting::Info)
-            && self.send(&mut n.cmd, &[info.as_bytes()], Awaiting::Info)
+            && self.send(&mut n.cmd, &[info], Awaiting::Info)
         {
             n.poll.asked = now;
             n.poll.is_due = false;
@@ -202,9 +202,7 @@ impl Sentinel {
         if wants_push || may_refuse_writes && !g.has_failed_disk() {
             self.ask_status(g, ix);
         }
-        if let Some(n) = g.nodes.get_mut(&ix)
-            && n.detector.evidence() == Some(Evidence::Refused)
-        {
+        if let Some(n) = g.nodes.get_mut(&ix).filter(|n| n.is_gone()) {
             n.detector.set_evidence(None);
         }
         if rebooted {

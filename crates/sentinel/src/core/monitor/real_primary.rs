@@ -5,12 +5,10 @@
 //! another sentinel's failover may be running, so the change must last for a while. An established primary
 //! that follows a node outside the group counts as down, as in Redis.
 
-use crate::core::failover::epoch_accepted;
 use crate::core::group::{DataNode, Group, NodeIx, Role};
 use crate::core::links::Addr;
 use crate::core::{Level, Sentinel, Subject, timing};
 use std::time::Duration;
-use tanist_types::Epoch;
 
 /// The end of the chain of replicas that begins at the configured primary.
 #[derive(Clone, PartialEq, Debug)]
@@ -65,7 +63,7 @@ fn is_current(g: &Group, ix: NodeIx) -> bool {
     let n = &g.nodes[&ix];
     // With quorum commit a node without a role never resumes by itself.
     let may_resume = n.is_idle() && !g.commits_by_quorum();
-    !n.is_tanist() || may_resume || epoch_accepted(n).is_some_and(|epoch| epoch >= Epoch(g.config_epoch.0))
+    !n.is_tanist() || may_resume || n.status_of_run().is_some_and(|s| s.accepted.0 >= g.config_epoch.0)
 }
 
 impl Sentinel {

@@ -8,6 +8,7 @@ mod odown;
 pub(crate) use hello::{Hello, parse_hello};
 pub(crate) use majority::Majorities;
 
+use crate::core::failover::Abort;
 use crate::core::group::{Group, PeerIx};
 use crate::core::links::{Addr, Awaiting, LinkRole};
 use crate::core::monitor::is_sign_of_life;
@@ -80,12 +81,12 @@ impl Sentinel {
             config_epoch: g.config_epoch,
         };
         let text = hello.to_string();
-        let publish = g.settings.command("PUBLISH").to_owned();
+        let publish = g.settings.command("PUBLISH");
         for p in g.peers.values_mut() {
             self.send(&mut p.link, &["PUBLISH", HELLO_CHANNEL, &text], Awaiting::Published);
         }
         for n in g.nodes.values_mut() {
-            self.send(&mut n.cmd, &[&publish, HELLO_CHANNEL, &text], Awaiting::Published);
+            self.send(&mut n.cmd, &[publish, HELLO_CHANNEL, &text], Awaiting::Published);
         }
     }
 
@@ -131,7 +132,7 @@ impl Sentinel {
             self.disk.mark_switch(g);
             if !g.primary().is_at(&hello.primary) {
                 self.event(g, Level::Warning, "+config-update-from", Subject::Peer(ix), "");
-                self.abort_failover(g, "-failover-abort-superseded");
+                self.abort_failover(g, Abort::Superseded);
                 self.switch_to(g, &hello.primary, false);
             }
         }

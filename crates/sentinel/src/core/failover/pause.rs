@@ -1,10 +1,11 @@
-//! Planned switchover: the primary pauses writes, the target receives the rest, then the roles change. No
+//! The pause of a switchover (S-FO4): the primary pauses writes, the target receives the rest, then the roles change. No
 //! acknowledged write is lost. If the target does not catch up in time, the primary resumes writes.
 
-use super::{Pause, Phase};
+use super::state::Pause;
+use super::{Abort, Kind, Phase};
 use crate::core::group::{DataNode, Group, NodeIx, Role};
 use crate::core::links::Awaiting;
-use crate::core::{Level, Sentinel, Subject, timing};
+use crate::core::{Level, Sentinel, timing};
 use tanist_protocol::Request;
 use tanist_resp::Value;
 use tanist_types::Epoch;
@@ -20,7 +21,7 @@ impl DataNode {
 impl Group {
     /// Returns whether the running switchover, if any, may choose this node: the operator has named no other one.
     pub(super) fn may_switch_to(&self, ix: NodeIx) -> bool {
-        self.failover.as_ref().and_then(|f| f.requested).is_none_or(|requested| requested == ix)
+        !self.failover.as_ref().is_some_and(|f| matches!(f.kind, Kind::Planned(Some(named)) if named != ix))
     }
 }
 
@@ -35,46 +36,21 @@ impl Sentinel {
     }
 
     /// Asks the primary to pause writes for the target.
-    pub(super) fn begin_pause(&mut self, g: &mut Group, target: Option<NodeIx>) {
-        let Some(target) = self.set_target(g, target) else { return };
-        self.pause_writes(g, target);
-    }
-
-    /// Sets the target. Aborts the switchover if there is none.
-    pub(super) fn set_target(&mut self, g: &mut Group, target: Option<NodeIx>) -> Option<NodeIx> {
-        if target.is_none() {
-            self.fail(g, "-failover-abort-no-good-slave", true);
-        }
-        let target = target?;
-        self.event(g, Level::Warning, "+selected-slave", Subject::Node(target), "");
-        g.failover.as_mut()?.target = Some(target);
-        Some(target)
-    }
-
-    pub(super) fn pause_writes(&mut self, g: &mut Group, target: NodeIx) {
-        let now = self.now.mono;
+    pub(super) fn begin_pause(&mut self, g: &mut Group) {
         let Some(f) = &mut g.failover else { return };
-        f.paused = true;
-        f.enter(Phase::Pausing(Pause::Asked), now, timing::MAX_WRITE_PAUSE, Some(timing::POLL_INTERVAL));
-        let epoch = f.epoch;
-        let tanist = g.is_tanist();
-        let target = g.nodes[&target].addr.announced(false);
-        let name = self.names_for_nodes(g)[&g.primary].clone();
-        let client = g.settings.command("CLIENT").to_owned();
-        let link = &mut g.primary_mut().cmd;
-        let sent = if tanist {
-            self.request(
-                link,
-                &Request::Pause(name, timing::MAX_WRITE_PAUSE, Some(target)),
-                Awaiting::Pause(epoch),
-            )
+        f.undo.pause = true;
+        f.enter(Phase::Pausing(Pause::Asked), self.now.mono, timing::MAX_WRITE_PAUSE);
+        let (what, target) =
+            (Awaiting::Pause(f.epoch), f.target.map(|ix| g.nodes[&ix].addr.announced(false)));
+        let words = if g.is_tanist() {
+            Request::Pause(self.names_for_nodes(g)[&g.primary].clone(), timing::MAX_WRITE_PAUSE, target)
+                .words()
         } else {
             let ms = timing::MAX_WRITE_PAUSE.as_millis().to_string();
-            let args: [&[u8]; 4] = [client.as_bytes(), b"PAUSE", ms.as_bytes(), b"WRITE"];
-            self.send(link, &args, Awaiting::Pause(epoch))
+            [g.settings.command("CLIENT"), "PAUSE", &ms, "WRITE"].map(String::from).into()
         };
-        if !sent {
-            self.fail(g, "-failover-abort-slave-timeout", false);
+        if !self.send(&mut g.primary_mut().cmd, &words, what) {
+            self.fail(g, Abort::NodeFailed);
         }
     }
 
@@ -88,27 +64,24 @@ impl Sentinel {
         }
         if let Some(error) = value.as_error() {
             let error = String::from_utf8_lossy(error).into_owned();
-            f.paused = false;
+            f.undo.pause = false;
             if tanist {
-                self.log(
-                    Level::Warning,
-                    format!("Switchover cancelled: the primary did not pause writes: {error}"),
-                );
-                return self.fail(g, "-failover-abort-not-paused", false);
+                let detail = format!("the primary did not pause writes: {error}");
+                return self.cancel_switchover(g, Abort::NotPaused, &detail);
             }
             let line = format!(
                 "The primary rejects CLIENT PAUSE ({error}): its last writes may be lost. \
                  Grant +client|pause to avoid this"
             );
             self.log(Level::Warning, line);
-            return self.promote_target(g);
+            return self.next_step(g);
         }
         f.phase = Phase::Pausing(Pause::Holding { since: now, goal: None });
-        self.poll_pause(g);
+        self.ask_offsets(g);
     }
 
     /// Requests the offsets of the primary and the target.
-    pub(super) fn poll_pause(&mut self, g: &mut Group) {
+    pub(super) fn ask_offsets(&mut self, g: &mut Group) {
         let (tanist, primary) = (g.is_tanist(), g.primary);
         let Some(f) = &g.failover else { return };
         let Some(target) = f.target else { return };
@@ -125,7 +98,7 @@ impl Sentinel {
         let holding =
             matches!(g.failover.as_ref().map(|f| &f.phase), Some(Phase::Pausing(Pause::Holding { .. })));
         if holding && ix == g.primary {
-            self.commit_switchover(g);
+            self.next_step(g);
         }
     }
 
@@ -143,8 +116,7 @@ impl Sentinel {
             if tanist {
                 return n.report_since(since).filter(|_| n.status_asked >= since).map(|s| s.key.pos.0);
             }
-            let fresh = n.poll.is_fresh(since);
-            fresh.then(|| n.info.offset())
+            n.poll.is_fresh(since).then(|| n.info.offset())
         };
         let goal = goal.or_else(|| offset(g.primary));
         let reached = matches!((goal, offset(target)), (Some(goal), Some(have)) if have >= goal);
@@ -152,30 +124,23 @@ impl Sentinel {
             f.phase = Phase::Pausing(Pause::Holding { since, goal });
         }
         if reached {
-            self.commit_switchover(g);
+            self.next_step(g);
         }
-    }
-
-    /// Changes the roles now that the target has everything.
-    fn commit_switchover(&mut self, g: &mut Group) {
-        if g.is_tanist() { self.begin_fence(g) } else { self.promote_target(g) }
-    }
-
-    pub(super) fn pause_timed_out(&mut self, g: &mut Group) {
-        self.log(Level::Warning, "Switchover cancelled: the replica did not catch up in time");
-        self.fail(g, "-failover-abort-slave-timeout", false);
     }
 
     /// Lets the primary accept writes again.
     pub(super) fn end_pause(&mut self, g: &mut Group) {
-        let tanist = g.is_tanist();
-        let (name, client) =
-            (self.names_for_nodes(g)[&g.primary].clone(), g.settings.command("CLIENT").to_owned());
-        let link = &mut g.primary_mut().cmd;
-        if tanist {
-            self.request(link, &Request::Resume(name), Awaiting::Ignored);
-        } else {
-            self.send(link, &[client.as_bytes(), b"UNPAUSE"], Awaiting::Ignored);
+        if !g.is_tanist() {
+            return self.unpause_classic(g, g.primary);
+        }
+        let request = Request::Resume(self.names_for_nodes(g)[&g.primary].clone());
+        self.request(&mut g.primary_mut().cmd, &request, Awaiting::Ignored);
+    }
+
+    /// Ends `CLIENT PAUSE` on a node.
+    pub(super) fn unpause_classic(&mut self, g: &mut Group, ix: NodeIx) {
+        if let Some(n) = g.nodes.get_mut(&ix) {
+            self.send(&mut n.cmd, &[g.settings.command("CLIENT"), "UNPAUSE"], Awaiting::Ignored);
         }
     }
 }
