@@ -1,6 +1,6 @@
 //! `ACL`: users, their permissions, and the log of denied commands.
 
-use super::{Call, Done, rows};
+use super::{Call, Done, Outcome, rows};
 use crate::core::clients::Blocker;
 use crate::core::clients::acl::{check, object};
 use crate::core::{Level, Output, Sentinel, SessionId};
@@ -19,60 +19,52 @@ const SAVE_FAILED: &str =
 const LOG_ENTRIES: i64 = 10;
 
 impl Sentinel {
-    pub(crate) fn cmd_acl_whoami(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Done {
+    pub(crate) fn cmd_acl_whoami(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Outcome {
         if let Some(s) = self.sessions.all.get(&call.session) {
             r.bulk(&s.user.name);
         }
-        Done::Now
+        Ok(Done::Now)
     }
 
-    pub(crate) fn cmd_acl_users(&mut self, _: &Call<'_>, r: &mut Reply<'_>) -> Done {
+    pub(crate) fn cmd_acl_users(&mut self, _: &Call<'_>, r: &mut Reply<'_>) -> Outcome {
         r.array(self.acl.users.iter().len());
         self.acl.users.iter().for_each(|user| r.bulk(&user.name));
-        Done::Now
+        Ok(Done::Now)
     }
 
-    pub(crate) fn cmd_acl_list(&mut self, _: &Call<'_>, r: &mut Reply<'_>) -> Done {
+    pub(crate) fn cmd_acl_list(&mut self, _: &Call<'_>, r: &mut Reply<'_>) -> Outcome {
         r.array(self.acl.users.iter().len());
         self.acl.users.iter().for_each(|user| r.bulk(&user.line()));
-        Done::Now
+        Ok(Done::Now)
     }
 
-    pub(crate) fn cmd_acl_getuser(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Done {
+    pub(crate) fn cmd_acl_getuser(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Outcome {
         match self.acl.users.get(&call.args[2]) {
             Some(user) => user.write_to(r),
             None => r.null(),
         }
-        Done::Now
+        Ok(Done::Now)
     }
 
-    pub(crate) fn cmd_acl_setuser(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Done {
+    pub(crate) fn cmd_acl_setuser(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Outcome {
         let rules: Vec<&[u8]> = call.args[3..].iter().map(Vec::as_slice).collect();
-        match self.acl.users.edited(&call.args[2], &rules, self.acl_surroundings()) {
-            Ok(user) => {
-                self.acl.users.put(user);
-                r.ok();
-                self.users_changed(call.session)
-            }
-            Err(why) => {
-                r.error(&why);
-                Done::Now
-            }
-        }
+        let user = self.acl.users.edited(&call.args[2], &rules, self.acl_surroundings())?;
+        self.acl.users.put(user);
+        r.ok();
+        Ok(self.users_changed(call.session))
     }
 
-    pub(crate) fn cmd_acl_deluser(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Done {
+    pub(crate) fn cmd_acl_deluser(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Outcome {
         let names = &call.args[2..];
         if names.iter().any(|name| name == DEFAULT) {
-            r.error("ERR The 'default' user cannot be removed");
-            return Done::Now;
+            return Err("ERR The 'default' user cannot be removed".into());
         }
         let removed = names.iter().filter(|name| self.acl.users.remove(name)).count();
         r.int(removed as i64);
-        if removed > 0 { self.users_changed(call.session) } else { Done::Now }
+        Ok(if removed > 0 { self.users_changed(call.session) } else { Done::Now })
     }
 
-    pub(crate) fn cmd_acl_cat(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Done {
+    pub(crate) fn cmd_acl_cat(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Outcome {
         match call.args.len() {
             2 => {
                 r.array(CATEGORIES.len());
@@ -90,89 +82,61 @@ impl Sentinel {
             3 => r.error(&format!("ERR Unknown category '{}'", call.text(2))),
             _ => r.error(&too_many(call)),
         }
-        Done::Now
+        Ok(Done::Now)
     }
 
-    pub(crate) fn cmd_acl_genpass(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Done {
-        let bits = match call.args.len() {
-            2 => Some(256),
-            3 => Self::required_number(call, 2, r),
-            _ => {
-                r.error(&too_many(call));
-                None
-            }
-        };
-        match bits.map(|bits| random_password(bits, &mut self.rng)) {
-            Some(Ok(password)) => r.bulk_str(&password),
-            Some(Err(why)) => r.error(why),
-            None => {}
-        }
-        Done::Now
+    pub(crate) fn cmd_acl_genpass(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Outcome {
+        r.bulk_str(&random_password(optional_number(call, 256)?, &mut self.rng)?);
+        Ok(Done::Now)
     }
 
-    pub(crate) fn cmd_acl_dryrun(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Done {
-        let Some(user) = self.acl.users.get(&call.args[2]) else {
-            r.error(&format!("ERR User '{}' not found", call.text(2)));
-            return Done::Now;
-        };
+    pub(crate) fn cmd_acl_dryrun(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Outcome {
+        let user =
+            self.acl.users.get(&call.args[2]).ok_or(format!("ERR User '{}' not found", call.text(2)))?;
         let args = &call.args[3..];
         let Ok(command) = super::resolve(&Call { session: call.session, args }) else {
-            r.error(&format!("ERR Command '{}' not found", call.text(3)));
-            return Done::Now;
+            return Err(format!("ERR Command '{}' not found", call.text(3)));
         };
         let name = command.full_name();
-        if !super::arity_fits(command.spec.arity, args.len()) {
-            r.error(&format!("ERR wrong number of arguments for '{name}' command"));
-            return Done::Now;
-        }
+        super::check_arity(command.spec, &name, args)?;
         match check(user, &name, args) {
             Ok(()) => r.ok(),
             Err(denied) => r.bulk(&denied.sentence(user, object(denied, &name, args))),
         }
-        Done::Now
+        Ok(Done::Now)
     }
 
-    pub(crate) fn cmd_acl_log(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Done {
-        let max = match (call.args.len(), call.word(2).as_str()) {
-            (2, _) => Some(LOG_ENTRIES),
-            (3, "reset") => {
-                self.acl.log.entries.clear();
-                r.ok();
-                return Done::Now;
-            }
-            (3, _) => Self::required_number(call, 2, r),
-            _ => {
-                r.error(&too_many(call));
-                None
-            }
-        };
-        if let Some(max) = max {
+    pub(crate) fn cmd_acl_log(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Outcome {
+        if call.args.len() == 3 && call.word(2) == "reset" {
+            self.acl.log.entries.clear();
+            r.ok();
+        } else {
+            let max = optional_number(call, LOG_ENTRIES)?;
             self.acl.log.write_to(r, usize::try_from(max).unwrap_or(0), self.now.wall());
         }
-        Done::Now
+        Ok(Done::Now)
     }
 
-    pub(crate) fn cmd_acl_load(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Done {
+    pub(crate) fn cmd_acl_load(&mut self, call: &Call<'_>, _: &mut Reply<'_>) -> Outcome {
         let path = self.globals.acl_file.clone();
-        self.use_acl_file(call, r, Output::ReadUsers { session: call.session, path })
+        self.use_acl_file(call, Output::ReadUsers { session: call.session, path })
     }
 
-    pub(crate) fn cmd_acl_save(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Done {
+    pub(crate) fn cmd_acl_save(&mut self, call: &Call<'_>, _: &mut Reply<'_>) -> Outcome {
         let (path, bytes) = (self.globals.acl_file.clone(), self.acl.users.write());
-        self.use_acl_file(call, r, Output::WriteUsers { session: call.session, path, bytes })
+        self.use_acl_file(call, Output::WriteUsers { session: call.session, path, bytes })
     }
 
     /// Requests access to the ACL file. The session waits for the result.
-    fn use_acl_file(&mut self, call: &Call<'_>, r: &mut Reply<'_>, request: Output) -> Done {
+    fn use_acl_file(&mut self, call: &Call<'_>, request: Output) -> Outcome {
         if self.globals.acl_file.is_empty() {
-            r.error(NO_FILE);
-            return Done::Now;
+            return Err(NO_FILE.into());
         }
         if let Some(s) = self.sessions.all.get_mut(&call.session) {
             s.waiting = Some((Blocker::AclFile, call.args.to_vec()));
         }
         self.out.push(request);
-        Done::Later
+        Ok(Done::Later)
     }
 
     /// Handles the contents of the file for `ACL LOAD`. They replace all users, or none if one is invalid.
@@ -182,13 +146,8 @@ impl Sentinel {
         let users = result
             .map_err(|why| format!("Error loading ACLs, opening file '{path}': {why}"))
             .and_then(|bytes| Users::read(&bytes, path, self.acl_surroundings(), pass));
-        let reply = match users {
-            Ok(users) => {
-                self.acl.users = users;
-                Ok(())
-            }
-            Err(why) => Err(format!("ERR {}", why.replace(['\r', '\n'], " "))),
-        };
+        let reply = users.map(|users| self.acl.users = users);
+        let reply = reply.map_err(|why| format!("ERR {}", why.replace(['\r', '\n'], " ")));
         let changed = reply.is_ok();
         self.finish_acl_file(id, reply);
         if changed {
@@ -205,9 +164,14 @@ impl Sentinel {
         });
         self.finish_acl_file(id, reply);
     }
+}
 
-    pub(crate) fn cmd_acl_help(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Done {
-        super::command::help(call, r, "ACL")
+/// Returns the only argument of a subcommand as a number, or `default` without one.
+fn optional_number(call: &Call<'_>, default: i64) -> Result<i64, String> {
+    match call.args.len() {
+        2 => Ok(default),
+        3 => Ok(call.number(2).ok_or(super::NOT_A_NUMBER)?),
+        _ => Err(too_many(call)),
     }
 }
 

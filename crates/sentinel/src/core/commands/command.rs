@@ -1,24 +1,24 @@
 //! `COMMAND` and the help texts, generated from the table.
 
-use super::table::{Spec, TABLE, full_name};
-use super::{Call, Done};
+use super::table::{Spec, TABLE, full_name, rows};
+use super::{Call, Done, Outcome, SYNTAX};
 use crate::core::Sentinel;
 use tanist_resp::Reply;
 use tanist_text::glob;
 
 impl Sentinel {
-    pub(crate) fn cmd_command(&mut self, _: &Call<'_>, r: &mut Reply<'_>) -> Done {
+    pub(crate) fn cmd_command(&mut self, _: &Call<'_>, r: &mut Reply<'_>) -> Outcome {
         r.array(TABLE.len());
         TABLE.iter().for_each(|c| describe(c, None, r));
-        Done::Now
+        Ok(Done::Now)
     }
 
-    pub(crate) fn cmd_command_count(&mut self, _: &Call<'_>, r: &mut Reply<'_>) -> Done {
+    pub(crate) fn cmd_command_count(&mut self, _: &Call<'_>, r: &mut Reply<'_>) -> Outcome {
         r.int(TABLE.len() as i64);
-        Done::Now
+        Ok(Done::Now)
     }
 
-    pub(crate) fn cmd_command_info(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Done {
+    pub(crate) fn cmd_command_info(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Outcome {
         if call.args.len() == 2 {
             return self.cmd_command(call, r);
         }
@@ -29,15 +29,11 @@ impl Sentinel {
                 None => r.null(),
             }
         }
-        Done::Now
+        Ok(Done::Now)
     }
 
-    pub(crate) fn cmd_command_list(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Done {
-        let mut names = Vec::new();
-        for c in TABLE {
-            names.push(c.name.to_owned());
-            names.extend(c.subs.iter().map(|s| format!("{}|{}", c.name, s.name)));
-        }
+    pub(crate) fn cmd_command_list(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Outcome {
+        let mut names: Vec<String> = rows().map(|(spec, parent)| full_name(spec, parent)).collect();
         match (call.args.len(), call.word(2).as_str(), call.word(3).as_str()) {
             (2, _, _) => {}
             (5, "filterby", "pattern") => {
@@ -48,17 +44,14 @@ impl Sentinel {
                 names.retain(|n| find(n).is_some_and(|(s, _)| s.categories.contains(&category.as_str())));
             }
             (5, "filterby", "module") => names.clear(),
-            _ => {
-                r.error("ERR syntax error");
-                return Done::Now;
-            }
+            _ => return Err(SYNTAX.into()),
         }
         r.array(names.len());
         names.iter().for_each(|n| r.bulk_str(n));
-        Done::Now
+        Ok(Done::Now)
     }
 
-    pub(crate) fn cmd_command_docs(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Done {
+    pub(crate) fn cmd_command_docs(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Outcome {
         let asked: Vec<(&Spec, Option<&Spec>)> = match call.args.len() {
             2 => TABLE.iter().map(|c| (c, None)).collect(),
             n => (2..n).filter_map(|i| find(&call.word(i))).collect(),
@@ -68,42 +61,30 @@ impl Sentinel {
             r.bulk_str(&full_name(spec, parent));
             document(spec, r);
         }
-        Done::Now
+        Ok(Done::Now)
     }
 
     /// Always an error: no command of a sentinel has keys.
-    pub(crate) fn cmd_command_getkeys(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Done {
+    pub(crate) fn cmd_command_getkeys(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Outcome {
         match find(&call.word(2)) {
             Some(_) => r.error("ERR The command has no key arguments"),
             None => r.error("ERR Invalid command specified"),
         }
-        Done::Now
+        Ok(Done::Now)
     }
 
-    pub(crate) fn cmd_command_help(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Done {
-        help(call, r, "COMMAND")
+    /// Replies with the subcommands of a command and their summaries.
+    pub(crate) fn cmd_help(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Outcome {
+        let Some((spec, _)) = find(&call.word(0)) else { return Ok(Done::Now) };
+        let name = spec.name.to_ascii_uppercase();
+        r.array(1 + spec.subs.len() * 2);
+        r.simple(&format!("{name} <subcommand> [<arg> [value] [opt] ...]. Subcommands are:"));
+        for sub in spec.subs {
+            r.simple(&format!("{}{}", sub.name.to_ascii_uppercase(), usage(&name, sub.name)));
+            r.simple(&format!("    {}", sub.summary));
+        }
+        Ok(Done::Now)
     }
-
-    pub(crate) fn cmd_sentinel_help(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Done {
-        help(call, r, "SENTINEL")
-    }
-}
-
-/// Replies with the subcommands of a command and their summaries.
-pub(crate) fn help(call: &Call<'_>, r: &mut Reply<'_>, name: &str) -> Done {
-    let lower = name.to_ascii_lowercase();
-    let Some(spec) = TABLE.iter().find(|c| c.name == lower) else { return Done::Now };
-    if call.args.len() < 2 {
-        r.error(&format!("ERR wrong number of arguments for '{lower}' command"));
-        return Done::Now;
-    }
-    r.array(1 + spec.subs.len() * 2);
-    r.simple(&format!("{name} <subcommand> [<arg> [value] [opt] ...]. Subcommands are:"));
-    for sub in spec.subs {
-        r.simple(&format!("{}{}", sub.name.to_ascii_uppercase(), usage(name, sub.name)));
-        r.simple(&format!("    {}", sub.summary));
-    }
-    Done::Now
 }
 
 /// Returns the arguments of a subcommand.
@@ -134,13 +115,7 @@ fn usage(command: &str, sub: &str) -> &'static str {
 }
 
 fn find(name: &str) -> Option<(&'static Spec, Option<&'static Spec>)> {
-    match name.split_once('|') {
-        None => TABLE.iter().find(|c| c.name == name).map(|c| (c, None)),
-        Some((command, sub)) => {
-            let parent = TABLE.iter().find(|c| c.name == command)?;
-            parent.subs.iter().find(|s| s.name == sub).map(|s| (s, Some(parent)))
-        }
-    }
+    rows().find(|(spec, parent)| full_name(spec, *parent) == name)
 }
 
 fn describe(spec: &Spec, parent: Option<&Spec>, r: &mut Reply<'_>) {

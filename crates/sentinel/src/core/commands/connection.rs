@@ -1,19 +1,21 @@
 //! `PING`, `AUTH`, `HELLO`, `QUIT`, `RESET`, `ROLE` and `SHUTDOWN`.
 
-use super::{Call, Done, NOT_A_NUMBER};
+use super::{Call, Done, Outcome, SYNTAX};
 use crate::core::Sentinel;
 use crate::core::clients::ReplyMode;
-use tanist_acl::Reason;
+use tanist_acl::{DEFAULT, Reason};
 use tanist_resp::{Proto, Reply};
 
 /// The reported Redis version; clients detect features by it.
 pub(crate) const REDIS_VERSION: &str = "7.2.4";
 
+const NO_PASSWORD: &str = "ERR AUTH <password> called without any password configured for the default user. Are you \
+                           sure your configuration is correct?";
+
 impl Sentinel {
-    pub(crate) fn cmd_ping(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Done {
+    pub(crate) fn cmd_ping(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Outcome {
         if call.args.len() > 2 {
-            r.error("ERR wrong number of arguments for 'ping' command");
-            return Done::Now;
+            return Err(super::wrong_arity("ping"));
         }
         let listening = self.sessions.all.get(&call.session).is_some_and(|s| s.is_subscriber());
         match (listening, call.args.get(1)) {
@@ -25,62 +27,39 @@ impl Sentinel {
             (false, None) => r.simple("PONG"),
             (false, Some(text)) => r.bulk(text),
         }
-        Done::Now
+        Ok(Done::Now)
     }
 
-    pub(crate) fn cmd_auth(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Done {
-        if call.args.len() > 3 {
-            r.error("ERR syntax error");
-            return Done::Now;
+    pub(crate) fn cmd_auth(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Outcome {
+        match call.args {
+            [_, _] if self.acl.users.default().no_password => return Err(NO_PASSWORD.into()),
+            [_, pass] => self.log_in(call, DEFAULT, pass)?,
+            [_, user, pass] => self.log_in(call, user, pass)?,
+            _ => return Err(SYNTAX.into()),
         }
-        if call.args.len() == 2 && self.acl.users.default().no_password {
-            r.error(
-                "ERR AUTH <password> called without any password configured for the default user. Are you sure your \
-                 configuration is correct?",
-            );
-            return Done::Now;
-        }
-        let (user, pass) = match call.args {
-            [_, pass] => (b"default".as_slice(), pass),
-            [_, user, pass] => (user.as_slice(), pass),
-            _ => return Done::Now,
-        };
-        match self.log_in(call, user, pass) {
-            true => r.ok(),
-            false => r.error("WRONGPASS invalid username-password pair or user is disabled."),
-        }
-        Done::Now
+        r.ok();
+        Ok(Done::Now)
     }
 
-    fn log_in(&mut self, call: &Call<'_>, name: &[u8], pass: &[u8]) -> bool {
-        let user = self.acl.users.get(name).filter(|user| user.check_password(pass)).cloned();
-        let admitted = user.is_some();
-        if let (Some(user), Some(s)) = (user, self.sessions.all.get_mut(&call.session)) {
-            s.user = user;
-            s.authenticated = true;
-        }
-        if !admitted {
+    fn log_in(&mut self, call: &Call<'_>, name: &[u8], pass: &[u8]) -> Result<(), &'static str> {
+        let Some(user) = self.acl.users.get(name).filter(|user| user.check_password(pass)) else {
             self.record_refusal(call.session, Reason::Auth, &call.args[0], name);
+            return Err("WRONGPASS invalid username-password pair or user is disabled.");
+        };
+        if let Some(s) = self.sessions.all.get_mut(&call.session) {
+            (s.user, s.authenticated) = (user.clone(), true);
         }
-        admitted
+        Ok(())
     }
 
-    pub(crate) fn cmd_hello(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Done {
-        let mut proto = self.sessions.proto(call.session);
-        if call.args.len() > 1 {
-            proto = match call.number(1) {
-                None => {
-                    r.error("ERR Protocol version is not an integer or out of range");
-                    return Done::Now;
-                }
-                Some(2) => Proto::Resp2,
-                Some(3) => Proto::Resp3,
-                Some(_) => {
-                    r.error("NOPROTO unsupported protocol version");
-                    return Done::Now;
-                }
-            };
-        }
+    pub(crate) fn cmd_hello(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Outcome {
+        let proto = match call.number(1) {
+            _ if call.args.len() == 1 => self.sessions.proto(call.session),
+            None => return Err("ERR Protocol version is not an integer or out of range".into()),
+            Some(2) => Proto::Resp2,
+            Some(3) => Proto::Resp3,
+            Some(_) => return Err("NOPROTO unsupported protocol version".into()),
+        };
         // The last option of each kind counts.
         let (mut login, mut name) = (None, None);
         let mut i = 2;
@@ -95,30 +74,18 @@ impl Sentinel {
                     name = Some(call.text(i + 1));
                     i += 2;
                 }
-                _ => {
-                    r.error(&format!("ERR Syntax error in HELLO option '{}'", call.text(i)));
-                    return Done::Now;
-                }
+                _ => return Err(format!("ERR Syntax error in HELLO option '{}'", call.text(i))),
             }
         }
-        if name.as_deref().is_some_and(|name| !super::client::is_plain(name)) {
-            r.error("ERR Client names cannot contain spaces, newlines or special characters.");
-            return Done::Now;
-        }
-        if login.is_some_and(|(user, password)| !self.log_in(call, user, password)) {
-            r.error("WRONGPASS invalid username-password pair or user is disabled.");
-            return Done::Now;
-        }
+        super::client::check_plain(name.as_deref().unwrap_or_default(), "Client names")?;
+        login.map_or(Ok(()), |(user, password)| self.log_in(call, user, password))?;
         let open = self.acl.users.default().is_open();
         let is_public = self.acl.is_public("hello", call.args);
-        let Some(s) = self.sessions.all.get_mut(&call.session) else { return Done::Later };
+        let Some(s) = self.sessions.all.get_mut(&call.session) else { return Ok(Done::Later) };
         if !s.authenticated && !open && !is_public {
-            r.error(
-                "NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO <proto> AUTH \
+            return Err("NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO <proto> AUTH \
                  <user> <pass> option can be used to authenticate the client and select the RESP protocol version at \
-                 the same time",
-            );
-            return Done::Now;
+                 the same time".into());
         }
         if let Some(name) = name {
             s.name = name;
@@ -139,15 +106,15 @@ impl Sentinel {
         r.bulk_str("sentinel");
         r.bulk_str("modules");
         r.array(0);
-        Done::Now
+        Ok(Done::Now)
     }
 
-    pub(crate) fn cmd_quit(&mut self, _: &Call<'_>, r: &mut Reply<'_>) -> Done {
+    pub(crate) fn cmd_quit(&mut self, _: &Call<'_>, r: &mut Reply<'_>) -> Outcome {
         r.ok();
-        Done::Now
+        Ok(Done::Now)
     }
 
-    pub(crate) fn cmd_reset(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Done {
+    pub(crate) fn cmd_reset(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Outcome {
         let user = self.acl.users.default().clone();
         if let Some(s) = self.sessions.all.get_mut(&call.session) {
             s.channels.clear();
@@ -162,41 +129,30 @@ impl Sentinel {
         }
         r.set_proto(Proto::Resp2);
         r.simple("RESET");
-        Done::Now
+        Ok(Done::Now)
     }
 
-    pub(crate) fn cmd_role(&mut self, _: &Call<'_>, r: &mut Reply<'_>) -> Done {
+    pub(crate) fn cmd_role(&mut self, _: &Call<'_>, r: &mut Reply<'_>) -> Outcome {
         r.array(2);
         r.bulk(b"sentinel");
         r.array(self.groups.len());
         for g in self.groups.values() {
             r.bulk(g.name.as_bytes());
         }
-        Done::Now
+        Ok(Done::Now)
     }
 
-    pub(crate) fn cmd_shutdown(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Done {
+    pub(crate) fn cmd_shutdown(&mut self, call: &Call<'_>, _: &mut Reply<'_>) -> Outcome {
         let words: Vec<String> = (1..call.args.len()).map(|i| call.word(i)).collect();
         let known = |word: &String| matches!(word.as_str(), "nosave" | "save" | "now" | "force" | "safe");
         if words == ["abort"] {
-            r.error("ERR No shutdown in progress.");
-            return Done::Now;
+            return Err("ERR No shutdown in progress.".into());
         }
         let both = ["save", "nosave"].iter().all(|word| words.iter().any(|w| w == word));
         if both || !words.iter().all(known) {
-            r.error("ERR syntax error");
-            return Done::Now;
+            return Err(SYNTAX.into());
         }
         self.terminate();
-        Done::Later
-    }
-
-    /// Parses an argument as a number; replies with an error if it is not one.
-    pub(crate) fn required_number(call: &Call<'_>, i: usize, r: &mut Reply<'_>) -> Option<i64> {
-        let n = call.number(i);
-        if n.is_none() {
-            r.error(NOT_A_NUMBER);
-        }
-        n
+        Ok(Done::Later)
     }
 }

@@ -1,7 +1,7 @@
 //! `INFO`: Redis' fields in Redis' order, because programs parse them.
 
 use super::connection::REDIS_VERSION;
-use super::{Call, Done};
+use super::{Call, Done, Outcome};
 use crate::core::Sentinel;
 use crate::core::clients::Rate;
 use std::fmt::Write as _;
@@ -11,14 +11,14 @@ use tanist_text::line::{ListValue, OneLine};
 const SECTIONS: &[&str] = &["server", "clients", "stats", "cpu", "sentinel"];
 
 impl Sentinel {
-    pub(crate) fn cmd_info(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Done {
+    pub(crate) fn cmd_info(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Outcome {
         let asked: Vec<String> = (1..call.args.len()).map(|i| call.word(i)).collect();
         let all =
             asked.is_empty() || asked.iter().any(|s| matches!(s.as_str(), "all" | "default" | "everything"));
         let is_requested = |section: &str| all || asked.iter().any(|name| name == section);
         let text = self.info_sections(is_requested);
         r.verbatim(*b"txt", text.as_bytes());
-        Done::Now
+        Ok(Done::Now)
     }
 
     /// Returns all sections.

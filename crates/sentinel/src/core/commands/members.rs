@@ -1,58 +1,74 @@
-//! Operator commands that name one member of a group by its address: `SENTINEL FORGET` and `SENTINEL FAILOVER ... TO`.
+//! Operator commands that change the primary or the members of a group: `SENTINEL FAILOVER` and `SENTINEL FORGET`.
 
-use super::{Call, Done};
+use super::{Call, Done, Outcome};
 use crate::core::failover::Kind;
-use crate::core::group::{Group, PeerIx};
+use crate::core::group::{DataNode, Group, NodeIx, PeerIx};
 use crate::core::links::Addr;
 use crate::core::{Level, Sentinel, Subject};
 use tanist_resp::Reply;
 
-pub(super) const IN_PROGRESS: &str = "INPROG Failover already in progress";
-pub(super) const ABSTAINS: &str =
-    "ERR This sentinel has just started, cannot save its votes and does not vote yet";
+const IN_PROGRESS: &str = "INPROG Failover already in progress";
+const ABSTAINS: &str = "ERR This sentinel has just started, cannot save its votes and does not vote yet";
 
-/// Returns the address in the arguments from index `at`; replies with an error if it is invalid.
-fn address(call: &Call<'_>, at: usize, r: &mut Reply<'_>) -> Option<Addr> {
+/// Returns the address in the arguments from index `at`.
+fn address(call: &Call<'_>, at: usize) -> Result<Addr, &'static str> {
     let port = call.number(at + 1).and_then(|port| u16::try_from(port).ok());
-    if port.is_none() {
-        r.error("ERR Invalid port");
+    Ok(Addr::new(&call.text(at), port.ok_or("ERR Invalid port")?))
+}
+
+/// Returns the replica at this address, if a planned switchover to it can begin.
+fn named_target(g: &Group, addr: &Addr) -> Result<NodeIx, &'static str> {
+    match g.node_at(addr).filter(|ix| *ix != g.primary) {
+        None => Err("ERR No replica of this group has that address"),
+        _ if g.primary().detector.down() => {
+            Err("ERR The primary is down, so the replica with the most data must replace it")
+        }
+        Some(ix) if g.nodes[&ix].can_take_over() => Ok(ix),
+        _ => Err("NOGOODSLAVE That replica is not reachable, is not in sync, or has replica-priority 0"),
     }
-    Some(Addr::new(&call.text(at), port?))
 }
 
 impl Sentinel {
-    /// `SENTINEL FAILOVER <group> TO <host> <port>`: starts a planned switchover to this replica.
-    pub(super) fn cmd_failover_to(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Done {
-        let Some(g) = self.named(call, r) else { return Done::Now };
-        let Some(addr) = address(call, 4, r) else { return Done::Now };
-        let target = g.node_at(&addr).filter(|ix| *ix != g.primary);
-        match target {
-            _ if g.failover.is_some() || self.is_failed_over_elsewhere(g) => r.error(IN_PROGRESS),
-            _ if self.abstains() => r.error(ABSTAINS),
-            None => r.error("ERR No replica of this group has that address"),
-            _ if g.primary().detector.down() => {
-                r.error("ERR The primary is down, so the replica with the most data must replace it");
-            }
-            Some(ix) if !g.nodes[&ix].can_take_over() => {
-                r.error(
-                    "NOGOODSLAVE That replica is not reachable, is not in sync, or has replica-priority 0",
-                );
-            }
-            Some(_) => {
-                let id = g.id;
-                self.log(Level::Warning, format!("A client has requested a failover of '{}'", call.text(2)));
-                self.with_group(id, |s, g| s.start_election(g, Kind::Planned(target)));
-                r.ok();
-            }
-        }
-        Done::Now
+    /// Starts a failover. By default it is planned: the primary pauses writes until the replica has
+    /// everything. `FORCE` does not wait for the primary. `ACCEPT-LOSS` does not wait for a majority either:
+    /// the responding node with the most data is promoted. `TO <host> <port>` names the replica.
+    pub(crate) fn cmd_failover(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Outcome {
+        let kind = match (call.args.len(), call.word(3).as_str()) {
+            (3, _) | (4, "coordinated") | (6, "to") => Kind::Planned(None),
+            (4, "force") => Kind::Forced,
+            (4, "accept-loss") => Kind::AcceptLoss,
+            (4, _) => return Err("ERR Unknown failover option specified".into()),
+            _ => return Err(super::wrong_arity("sentinel|failover")),
+        };
+        let g = self.named(call)?;
+        let named = (call.args.len() == 6).then(|| address(call, 4)).transpose()?;
+        let is_possible = || match kind {
+            _ if self.planned_target(g).is_some() => true,
+            Kind::AcceptLoss => g.nodes.values().any(DataNode::may_respond),
+            Kind::Forced => g.replicas().any(|n| n.is_reachable() && n.info.priority != 0),
+            _ => false,
+        };
+        let kind = match named {
+            _ if g.failover.is_some() || self.is_failed_over_elsewhere(g) => return Err(IN_PROGRESS.into()),
+            _ if self.abstains() => return Err(ABSTAINS.into()),
+            Some(addr) => Kind::Planned(Some(named_target(g, &addr)?)),
+            None if !is_possible() => return Err("NOGOODSLAVE No suitable replica to promote".into()),
+            // Do not wait for a primary that is down.
+            None if g.primary().detector.down() && kind == Kind::Planned(None) => Kind::Forced,
+            None => kind,
+        };
+        let id = g.id;
+        self.log(Level::Warning, format!("A client has requested a failover of '{}'", call.text(2)));
+        self.with_group(id, |s, g| s.start_election(g, kind));
+        r.ok();
+        Ok(Done::Now)
     }
 
     /// `SENTINEL FORGET <group> <host> <port>`: removes the replica or the sentinels at this address, and replies with their
     /// number. A member that still takes part in the group is discovered again.
-    pub(crate) fn cmd_forget(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Done {
-        let Some(g) = self.named(call, r) else { return Done::Now };
-        let Some(addr) = address(call, 3, r) else { return Done::Now };
+    pub(crate) fn cmd_forget(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Outcome {
+        let g = self.named(call)?;
+        let addr = address(call, 3)?;
         if g.failover.is_some() {
             r.error(IN_PROGRESS);
         } else if g.node_at(&addr) == Some(g.primary) {
@@ -64,10 +80,10 @@ impl Sentinel {
             let removed = self.with_group(g.id, |s, g| s.forget(g, &addr)).unwrap_or(0);
             r.int(removed as i64);
             if removed > 0 {
-                return Done::Saving;
+                return Ok(Done::Saving);
             }
         }
-        Done::Now
+        Ok(Done::Now)
     }
 
     fn forget(&mut self, g: &mut Group, addr: &Addr) -> usize {

@@ -30,6 +30,9 @@ pub(crate) enum Done {
     Later,
 }
 
+/// The result of a command. An error is the text of the reply, which is sent at once.
+pub(crate) type Outcome = Result<Done, String>;
+
 /// A running command.
 pub(crate) struct Call<'a> {
     pub(crate) session: SessionId,
@@ -94,7 +97,8 @@ pub(crate) fn resolve(call: &Call<'_>) -> Result<Command, String> {
     Ok(Command { spec: sub, parent: Some(spec) })
 }
 
-pub(crate) const NOT_A_NUMBER: &str = "ERR value is not an integer or out of range";
+const NOT_A_NUMBER: &str = "ERR value is not an integer or out of range";
+const SYNTAX: &str = "ERR syntax error";
 
 impl Sentinel {
     /// Executes a command.
@@ -110,7 +114,11 @@ impl Sentinel {
         let proto = s.proto;
         let mut bytes = Vec::new();
         let call = Call { session, args: &args };
-        let done = self.dispatch(&call, &mut Reply::new(&mut bytes, proto));
+        let mut reply = Reply::new(&mut bytes, proto);
+        let done = self.dispatch(&call, &mut reply).unwrap_or_else(|error| {
+            reply.error(&error);
+            Done::Now
+        });
         // After the command: `INFO` does not count itself.
         self.sessions.counts.commands += 1;
         self.sessions.counts.rate.add(1, self.now.mono);
@@ -133,7 +141,7 @@ impl Sentinel {
         }
     }
 
-    fn dispatch(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Done {
+    fn dispatch(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Outcome {
         let name = call.word(0);
         let Some(spec) = TABLE.iter().find(|c| c.name == name) else {
             if tanist_resp::begins_http_line(name.as_bytes()) {
@@ -142,40 +150,22 @@ impl Sentinel {
                     "A client sent an HTTP request and was disconnected: check who can reach this port.",
                 );
                 self.close_after_output(call.session);
-                return Done::Later;
+                return Ok(Done::Later);
             }
-            r.error(&unknown(call));
-            return Done::Now;
+            return Err(unknown(call));
         };
-        let Some(s) = self.sessions.all.get(&call.session) else { return Done::Later };
-        if !arity_fits(spec.arity, call.args.len()) {
-            r.error(&format!("ERR wrong number of arguments for '{name}' command"));
-            return Done::Now;
-        }
+        let Some(s) = self.sessions.all.get(&call.session) else { return Ok(Done::Later) };
+        check_arity(spec, &name, call.args)?;
         let is_admitted = s.authenticated || self.acl.users.default().is_open();
         let is_public =
             || resolve(call).is_ok_and(|command| self.acl.is_public(&command.full_name(), call.args));
         if !is_admitted && !spec.flags.contains(&"no_auth") && !is_public() {
-            r.error("NOAUTH Authentication required.");
-            return Done::Now;
+            return Err("NOAUTH Authentication required.".into());
         }
-        let command = match resolve(call) {
-            Ok(command) => command,
-            Err(why) => {
-                r.error(&why);
-                return Done::Now;
-            }
-        };
+        let command = resolve(call)?;
         let full = command.full_name();
-        if !arity_fits(command.spec.arity, call.args.len()) {
-            r.error(&format!("ERR wrong number of arguments for '{full}' command"));
-            return Done::Now;
-        }
-        if let Some(error) = self.refusal(call, &full) {
-            r.error(&error);
-            return Done::Now;
-        }
-        (command.spec.handler)(self, call, r)
+        check_arity(command.spec, &full, call.args)?;
+        self.refusal(call, &full).map_or_else(|| (command.spec.handler)(self, call, r), Err)
     }
 
     /// Returns the error if the session may not run this command.
@@ -184,12 +174,8 @@ impl Sentinel {
         full_name.clone_into(&mut s.last_command);
         let (user, listens) = (s.user.clone(), s.is_subscriber());
         if let Err(denied) = check(&user, full_name, call.args) {
-            self.record_refusal(
-                call.session,
-                denied.reason,
-                object(denied, full_name, call.args),
-                &user.name,
-            );
+            let object = object(denied, full_name, call.args);
+            self.record_refusal(call.session, denied.reason, object, &user.name);
             return Some(denied.error(&user, full_name));
         }
         (listens && !table::FOR_LISTENERS.contains(&full_name)).then(|| {
@@ -208,10 +194,14 @@ impl Sentinel {
     }
 }
 
-/// Returns whether the number of arguments is valid: exactly `arity`, or at least `-arity`.
-fn arity_fits(arity: i32, n: usize) -> bool {
-    let n = i32::try_from(n).unwrap_or(i32::MAX);
-    if arity >= 0 { n == arity } else { n >= -arity }
+/// Checks the number of arguments: exactly `arity`, or at least `-arity`.
+fn check_arity(spec: &Spec, name: &str, args: &[Vec<u8>]) -> Result<(), String> {
+    let arity = spec.arity.unsigned_abs() as usize;
+    if args.len() == arity || spec.arity < 0 && args.len() > arity { Ok(()) } else { Err(wrong_arity(name)) }
+}
+
+fn wrong_arity(name: &str) -> String {
+    format!("ERR wrong number of arguments for '{name}' command")
 }
 
 /// Returns the error for a command that does not exist.

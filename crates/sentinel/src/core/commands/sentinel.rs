@@ -1,64 +1,52 @@
 //! `SENTINEL`: state of the groups, requests of other sentinels, and operator commands.
 
-use super::members::{ABSTAINS, IN_PROGRESS};
-use super::{Call, Done, show};
-use crate::core::failover::{Abort, Kind};
+use super::{Call, Done, Outcome, show};
+use crate::core::failover::Abort;
 use crate::core::group::{DataNode, Group, GroupId, NodeIx, Peer, PeerIx};
 use crate::core::links::Addr;
 use crate::core::{Level, Sentinel, Subject, conf};
 use tanist_protocol::{DownReply, DownRequest};
 use tanist_resp::Reply;
 use tanist_text::glob;
-use tanist_types::Epoch;
-
-/// Redis' error for an unknown group.
-pub(super) const NO_SUCH_GROUP: &str = "ERR No such master with that name";
 
 impl Sentinel {
-    /// Returns the group in the third argument; replies with an error if it is unknown.
-    pub(super) fn named(&self, call: &Call<'_>, r: &mut Reply<'_>) -> Option<&Group> {
-        let g = self.group_named(&call.text(2));
-        if g.is_none() {
-            r.error(NO_SUCH_GROUP);
-        }
-        g
+    /// Returns the group in the third argument.
+    pub(super) fn named(&self, call: &Call<'_>) -> Result<&Group, &'static str> {
+        self.group_named(&call.text(2)).ok_or("ERR No such master with that name")
     }
 
-    pub(crate) fn cmd_masters(&mut self, _: &Call<'_>, r: &mut Reply<'_>) -> Done {
+    pub(crate) fn cmd_masters(&mut self, _: &Call<'_>, r: &mut Reply<'_>) -> Outcome {
         r.array(self.groups.len());
         for g in self.groups.values() {
             show::write(&self.primary_fields(g), r);
         }
-        Done::Now
+        Ok(Done::Now)
     }
 
-    pub(crate) fn cmd_master(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Done {
-        if let Some(g) = self.named(call, r) {
-            show::write(&self.primary_fields(g), r);
-        }
-        Done::Now
+    pub(crate) fn cmd_master(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Outcome {
+        let g = self.named(call)?;
+        show::write(&self.primary_fields(g), r);
+        Ok(Done::Now)
     }
 
-    pub(crate) fn cmd_replicas(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Done {
-        if let Some(g) = self.named(call, r) {
-            let announced: Vec<_> = g.replicas().filter(|n| n.info.announced).collect();
-            r.array(announced.len());
-            announced.iter().for_each(|n| show::write(&self.replica_fields(g, n), r));
-        }
-        Done::Now
+    pub(crate) fn cmd_replicas(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Outcome {
+        let g = self.named(call)?;
+        let announced: Vec<_> = g.replicas().filter(|n| n.info.announced).collect();
+        r.array(announced.len());
+        announced.iter().for_each(|n| show::write(&self.replica_fields(g, n), r));
+        Ok(Done::Now)
     }
 
-    pub(crate) fn cmd_sentinels(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Done {
-        if let Some(g) = self.named(call, r) {
-            r.array(g.peers.len());
-            g.peers.values().for_each(|p| show::write(&self.peer_fields(g, p), r));
-        }
-        Done::Now
+    pub(crate) fn cmd_sentinels(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Outcome {
+        let g = self.named(call)?;
+        r.array(g.peers.len());
+        g.peers.values().for_each(|p| show::write(&self.peer_fields(g, p), r));
+        Ok(Done::Now)
     }
 
     /// Replies with the address of a primary. Replies with null if this sentinel has been without a majority
     /// for too long: another primary may have been elected.
-    pub(crate) fn cmd_get_addr(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Done {
+    pub(crate) fn cmd_get_addr(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Outcome {
         match self.group_named(&call.text(2)) {
             Some(g) if !self.is_view_stale(g) => {
                 let addr = &g.primary().addr;
@@ -68,19 +56,16 @@ impl Sentinel {
             }
             _ => r.null_array(),
         }
-        Done::Now
+        Ok(Done::Now)
     }
 
-    pub(crate) fn cmd_is_down(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Done {
-        let Some(request) = DownRequest::parse(&call.args[2..]) else {
-            r.error(super::NOT_A_NUMBER);
-            return Done::Now;
-        };
+    pub(crate) fn cmd_is_down(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Outcome {
+        let request = DownRequest::parse(&call.args[2..]).ok_or(super::NOT_A_NUMBER)?;
         if self.peer_asked(call.session, &request) {
-            return Done::Later;
+            return Ok(Done::Later);
         }
         DownReply::default().write(r);
-        Done::Now
+        Ok(Done::Now)
     }
 
     /// Returns how many sentinels can vote, and whether they reach the quorum and a majority.
@@ -94,14 +79,14 @@ impl Sentinel {
         matches!(self.usable_votes(g), (_, true, true))
     }
 
-    pub(crate) fn cmd_ckquorum(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Done {
-        let Some(g) = self.named(call, r) else { return Done::Now };
+    pub(crate) fn cmd_ckquorum(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Outcome {
+        let g = self.named(call)?;
         let (usable, quorum, majority) = self.usable_votes(g);
         if quorum && majority {
             r.simple(&format!(
                 "OK {usable} usable Sentinels. Quorum and failover authorization can be reached"
             ));
-            return Done::Now;
+            return Ok(Done::Now);
         }
         let mut text = format!("NOQUORUM {usable} usable Sentinels. ");
         if !quorum {
@@ -117,125 +102,61 @@ impl Sentinel {
             text.push_str(". This one cannot vote now, check its log");
         }
         r.error(&text);
-        Done::Now
+        Ok(Done::Now)
     }
 
-    pub(crate) fn cmd_myid(&mut self, _: &Call<'_>, r: &mut Reply<'_>) -> Done {
+    pub(crate) fn cmd_myid(&mut self, _: &Call<'_>, r: &mut Reply<'_>) -> Outcome {
         r.bulk(&self.me.hex());
-        Done::Now
+        Ok(Done::Now)
     }
 
-    pub(crate) fn cmd_flushconfig(&mut self, _: &Call<'_>, r: &mut Reply<'_>) -> Done {
+    pub(crate) fn cmd_flushconfig(&mut self, _: &Call<'_>, r: &mut Reply<'_>) -> Outcome {
         r.ok();
-        Done::Saving
+        Ok(Done::Saving)
     }
 
-    /// Starts a failover. By default it is planned: the primary pauses writes until the replica has
-    /// everything. `FORCE` does not wait for the primary. `ACCEPT-LOSS` does not wait for a majority either:
-    /// the responding node with the most data is promoted.
-    pub(crate) fn cmd_failover(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Done {
-        let kind = match (call.args.len(), call.word(3).as_str()) {
-            (3, _) | (4, "coordinated") => Kind::Planned(None),
-            (4, "force") => Kind::Forced,
-            (4, "accept-loss") => Kind::AcceptLoss,
-            (6, "to") => return self.cmd_failover_to(call, r),
-            (4, _) => {
-                r.error("ERR Unknown failover option specified");
-                return Done::Now;
-            }
-            _ => {
-                r.error("ERR wrong number of arguments for 'sentinel|failover' command");
-                return Done::Now;
-            }
-        };
-        let Some(g) = self.named(call, r) else { return Done::Now };
-        let able = match kind {
-            Kind::AcceptLoss => g.nodes.values().any(DataNode::may_respond),
-            Kind::Forced => g.replicas().any(|n| n.is_reachable() && n.info.priority != 0),
-            _ => false,
-        };
-        if g.failover.is_some() || self.is_failed_over_elsewhere(g) {
-            r.error(IN_PROGRESS);
-        } else if self.abstains() {
-            r.error(ABSTAINS);
-        } else if self.planned_target(g).is_none() && !able {
-            r.error("NOGOODSLAVE No suitable replica to promote");
-        } else {
-            let down = g.primary().detector.down();
-            // Do not wait for a primary that is down.
-            let kind = if down && kind == Kind::Planned(None) { Kind::Forced } else { kind };
-            let id = g.id;
-            self.log(Level::Warning, format!("A client has requested a failover of '{}'", call.text(2)));
-            self.with_group(id, |s, g| s.start_election(g, kind));
-            r.ok();
-        }
-        Done::Now
-    }
-
-    pub(crate) fn cmd_monitor(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Done {
-        let (Some(port), Some(quorum)) = (call.number(4), call.number(5)) else {
-            let bad_quorum = call.number(5).is_none();
-            r.error(if bad_quorum { "ERR Invalid quorum" } else { "ERR Invalid port" });
-            return Done::Now;
-        };
-        let (name, host) = (call.text(2), call.text(3));
-        let Some(quorum) = u32::try_from(quorum).ok().filter(|q| *q > 0) else {
-            r.error("ERR Quorum must be 1 or greater.");
-            return Done::Now;
-        };
+    pub(crate) fn cmd_monitor(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Outcome {
+        let quorum = call.number(5).ok_or("ERR Invalid quorum")?;
+        let (name, host, port) = (call.text(2), call.text(3), call.number(4).ok_or("ERR Invalid port")?);
+        let quorum =
+            u32::try_from(quorum).ok().filter(|q| *q > 0).ok_or("ERR Quorum must be 1 or greater.")?;
         // The name is a field of the hello, which is separated by commas.
         if !conf::is_valid_in_hello(&name) {
-            r.error("ERR Invalid name");
-            return Done::Now;
+            return Err("ERR Invalid name".into());
         }
         let mut addr = Addr::new(&host, u16::try_from(port).unwrap_or(0));
         if addr.is_name() {
-            if !self.globals.resolve_hostnames {
-                r.error("ERR Invalid IP address or hostname specified");
-                return Done::Now;
-            }
-            match self.look_up(call.session, &host, call.args) {
-                None => return Done::Later,
-                Some(None) => {
-                    r.error("ERR Invalid IP address or hostname specified");
-                    return Done::Now;
-                }
-                Some(Some(ip)) => addr.resolved(ip),
-            }
+            let found = if self.globals.resolve_hostnames {
+                self.look_up(call.session, &host, call.args)
+            } else {
+                Some(None)
+            };
+            let Some(ip) = found else { return Ok(Done::Later) };
+            addr.resolved(ip.ok_or("ERR Invalid IP address or hostname specified")?);
         }
         if self.group_named(&name).is_some() {
             r.error("ERR Duplicate master name.");
         } else if addr.port() == 0 {
             r.error("ERR Invalid port number.");
         } else {
-            let settings = self.default_settings(quorum);
-            self.adopt_group(conf::LoadedGroup {
-                name,
-                included: false,
-                addr,
-                settings,
-                config_epoch: Default::default(),
-                leader_epoch: Epoch::ZERO,
-                replicas: Vec::new(),
-                peers: Vec::new(),
-            });
+            self.adopt_group(conf::LoadedGroup::new(name, addr, quorum, &self.timing));
             r.ok();
-            return Done::Saving;
+            return Ok(Done::Saving);
         }
-        Done::Now
+        Ok(Done::Now)
     }
 
-    pub(crate) fn cmd_remove(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Done {
-        let Some(id) = self.named(call, r).map(|g| g.id) else { return Done::Now };
+    pub(crate) fn cmd_remove(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Outcome {
+        let id = self.named(call)?.id;
         if let Some(g) = self.groups.remove(&id) {
             self.event(&g, Level::Warning, "-monitor", Subject::Group, "");
             g.links().for_each(|link| self.close_link(link));
         }
         r.ok();
-        Done::Saving
+        Ok(Done::Saving)
     }
 
-    pub(crate) fn cmd_sentinel_reset(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Done {
+    pub(crate) fn cmd_sentinel_reset(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Outcome {
         let pattern = &call.args[2];
         let ids: Vec<GroupId> = self
             .groups
@@ -250,7 +171,7 @@ impl Sentinel {
             self.disk.mark_critical();
         }
         r.int(ids.len() as i64);
-        Done::Now
+        Ok(Done::Now)
     }
 
     /// Removes replicas and sentinels, which are then discovered again, and aborts a failover. Replicas are
@@ -274,7 +195,7 @@ impl Sentinel {
         self.event(g, Level::Warning, "+reset-master", Subject::Group, "");
     }
 
-    pub(crate) fn cmd_info_cache(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Done {
+    pub(crate) fn cmd_info_cache(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Outcome {
         let groups: Vec<&Group> =
             (2..call.args.len()).filter_map(|i| self.group_named(&call.text(i))).collect();
         // An array also in RESP3, as in Redis.
@@ -297,10 +218,10 @@ impl Sentinel {
                 }
             }
         }
-        Done::Now
+        Ok(Done::Now)
     }
 
-    pub(crate) fn cmd_pending_scripts(&mut self, _: &Call<'_>, r: &mut Reply<'_>) -> Done {
+    pub(crate) fn cmd_pending_scripts(&mut self, _: &Call<'_>, r: &mut Reply<'_>) -> Outcome {
         let pending = self.scripts.pending(self.now.mono);
         r.array(pending.len());
         for p in pending {
@@ -317,10 +238,10 @@ impl Sentinel {
             r.bulk(b"retry-num");
             r.bulk_str(&p.tries.to_string());
         }
-        Done::Now
+        Ok(Done::Now)
     }
 
-    pub(crate) fn cmd_simulate_failure(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Done {
+    pub(crate) fn cmd_simulate_failure(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Outcome {
         self.crash_after_election = false;
         self.crash_after_promotion = false;
         for i in 2..call.args.len() {
@@ -331,15 +252,12 @@ impl Sentinel {
                     r.array(2);
                     r.bulk(b"crash-after-election");
                     r.bulk(b"crash-after-promotion");
-                    return Done::Now;
+                    return Ok(Done::Now);
                 }
-                _ => {
-                    r.error("ERR Unknown failure simulation specified");
-                    return Done::Now;
-                }
+                _ => return Err("ERR Unknown failure simulation specified".into()),
             }
         }
         r.ok();
-        Done::Now
+        Ok(Done::Now)
     }
 }

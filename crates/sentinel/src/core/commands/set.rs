@@ -1,8 +1,7 @@
 //! `SENTINEL SET`, `CONFIG` and `DEBUG`: change settings at runtime.
 
-use super::sentinel::NO_SUCH_GROUP;
-use super::{Call, Done};
-use crate::core::conf::{canonical, is_valid_in_hello, set_option};
+use super::{Call, Done, Outcome};
+use crate::core::conf::{GROUP_OPTIONS, canonical, is_valid_in_hello, set_option, yes_or_no};
 use crate::core::group::Group;
 use crate::core::{Level, Sentinel, Subject, unusable_script};
 use std::time::Duration;
@@ -21,40 +20,29 @@ const GLOBAL: &[&str] = &[
 
 impl Sentinel {
     /// Applies options in order up to the first invalid one, as in Redis.
-    pub(crate) fn cmd_set(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Done {
-        let Some(id) = self.group_named(&call.text(2)).map(|g| g.id) else {
-            r.error(NO_SUCH_GROUP);
-            return Done::Now;
-        };
+    pub(crate) fn cmd_set(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Outcome {
+        let id = self.named(call)?.id;
         let scripts = scripts_of(call);
         if self.unusable.is_none() && !self.globals.deny_scripts_reconfig && !scripts.is_empty() {
             self.check_scripts(call.session, scripts, call.args);
-            return Done::Later;
+            return Ok(Done::Later);
         }
         let mut i = 3;
         while i < call.args.len() {
             let option = call.word(i);
             let takes = values_of(&option);
             if i + takes >= call.args.len() {
-                r.error(&format!(
+                return Err(format!(
                     "ERR Unknown option or number of arguments for SENTINEL SET '{}'",
                     call.text(i)
                 ));
-                return Done::Now;
             }
             let (value, second) = (call.value(i + 1), call.value(i + 2));
-            match self.with_group(id, |s, g| s.set_one(g, &option, &value, &second)) {
-                Some(Ok(())) => {}
-                Some(Err(why)) => {
-                    r.error(&why);
-                    return Done::Now;
-                }
-                None => return Done::Now,
-            }
+            self.with_group(id, |s, g| s.set_one(g, &option, &value, &second)).transpose()?;
             i += 1 + takes;
         }
         r.ok();
-        Done::Saving
+        Ok(Done::Saving)
     }
 
     fn set_one(&mut self, g: &mut Group, option: &str, value: &str, second: &str) -> Result<(), String> {
@@ -77,7 +65,7 @@ impl Sentinel {
             g.settings.renames.insert(value.to_ascii_uppercase(), second.to_owned());
         } else {
             let name = canonical(option);
-            let known = is_option(&name);
+            let known = GROUP_OPTIONS.contains(&name.as_str());
             if option == "parallel-syncs" && value.bytes().all(|b| b == b'0') {
                 // In Redis, zero would keep replicas from being moved to a new primary. Only the file may set
                 // it.
@@ -101,22 +89,20 @@ impl Sentinel {
         Ok(())
     }
 
-    pub(crate) fn cmd_config(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Done {
+    pub(crate) fn cmd_config(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Outcome {
         match call.word(2).as_str() {
             "get" => self.config_get(call, r),
-            "set" if call.args.len() >= 5 => match self.config_set(call) {
-                Ok(()) => {
-                    r.ok();
-                    return Done::Saving;
-                }
-                Err(why) => r.error(&why),
-            },
+            "set" if call.args.len() >= 5 => {
+                self.config_set(call)?;
+                r.ok();
+                return Ok(Done::Saving);
+            }
             _ => r.error(
                 "ERR Only SENTINEL CONFIG GET <param> [<param> <param> ...] / SET <param> <value> [<param> \
                           <value> ...] are supported.",
             ),
         }
-        Done::Now
+        Ok(Done::Now)
     }
 
     fn global(&self, name: &str) -> String {
@@ -158,11 +144,7 @@ impl Sentinel {
             }
             seen.push(name.clone());
             let bad = || format!("ERR Invalid value '{value}' to SENTINEL CONFIG SET '{name}'");
-            let yes = match value.to_ascii_lowercase().as_str() {
-                "yes" => Some(true),
-                "no" => Some(false),
-                _ => None,
-            };
+            let yes = yes_or_no(&value).ok();
             let optional = (!value.is_empty()).then(|| value.clone());
             let valid = match name.as_str() {
                 "resolve-hostnames" => yes.map(|b| next.resolve_hostnames = b).is_some(),
@@ -189,9 +171,7 @@ impl Sentinel {
                     next.loglevel = level;
                     known
                 }
-                _ => {
-                    return Err(format!("ERR Invalid argument '{}' to SENTINEL CONFIG SET", call.text(i)));
-                }
+                _ => return Err(format!("ERR Invalid argument '{}' to SENTINEL CONFIG SET", call.text(i))),
             };
             if !valid {
                 return Err(bad());
@@ -227,7 +207,7 @@ impl Sentinel {
         });
     }
 
-    pub(crate) fn cmd_debug(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Done {
+    pub(crate) fn cmd_debug(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Outcome {
         if call.args.len() == 2 {
             let fields = self.timing.fields();
             r.map(fields.len());
@@ -235,7 +215,7 @@ impl Sentinel {
                 r.bulk_str(&name.to_ascii_uppercase());
                 r.bulk_str(&value.as_millis().to_string());
             }
-            return Done::Now;
+            return Ok(Done::Now);
         }
         let mut next = self.timing.clone();
         let mut i = 2;
@@ -243,27 +223,19 @@ impl Sentinel {
             let name = call.word(i);
             let known = next.fields().into_iter().find(|(n, _)| *n == name);
             let (Some((_, slot)), true) = (known, i + 1 < call.args.len()) else {
-                r.error(&format!(
+                return Err(format!(
                     "ERR Unknown option or number of arguments for SENTINEL DEBUG '{}'",
                     call.text(i)
                 ));
-                return Done::Now;
             };
-            match call.number(i + 1).and_then(|n| u64::try_from(n).ok()).filter(|n| *n > 0) {
-                Some(ms) => *slot = Duration::from_millis(ms),
-                None => {
-                    r.error(&format!(
-                        "ERR Invalid argument '{}' for SENTINEL DEBUG '{name}'",
-                        call.text(i + 1)
-                    ));
-                    return Done::Now;
-                }
-            }
+            let ms = call.number(i + 1).and_then(|n| u64::try_from(n).ok()).filter(|n| *n > 0);
+            let invalid = format!("ERR Invalid argument '{}' for SENTINEL DEBUG '{name}'", call.text(i + 1));
+            *slot = Duration::from_millis(ms.ok_or(invalid)?);
             i += 2;
         }
         self.timing = next;
         r.ok();
-        Done::Now
+        Ok(Done::Now)
     }
 }
 
@@ -283,9 +255,4 @@ fn scripts_of(call: &Call<'_>) -> Vec<String> {
         i += 1 + values_of(&option);
     }
     scripts
-}
-
-/// Returns whether `SENTINEL SET` has this option.
-fn is_option(option: &str) -> bool {
-    crate::core::conf::GROUP_OPTIONS.contains(&option)
 }

@@ -4,11 +4,11 @@ use crate::core::Sentinel;
 use crate::core::conf::STALE_VIEW;
 use crate::core::failover::Reconf;
 use crate::core::group::{DataNode, Group, Peer, Role};
-use crate::core::links::Link;
+use crate::core::links::{Addr, Link};
 use crate::core::monitor::Detector;
 use tanist_protocol::PickPolicy;
 use tanist_resp::Reply;
-use tanist_types::Mono;
+use tanist_types::{Mono, RunId};
 
 type Fields = Vec<(&'static str, String)>;
 
@@ -24,6 +24,18 @@ pub(super) fn write(fields: &Fields, r: &mut Reply<'_>) {
 impl Sentinel {
     fn since(&self, at: Mono) -> String {
         self.now.mono.since(at).as_millis().to_string()
+    }
+
+    /// Returns the fields that identify an instance, and its flags.
+    fn first_fields(&self, name: String, addr: &Addr, run: Option<RunId>, flags: &[(bool, &str)]) -> Fields {
+        let flags: Vec<&str> = flags.iter().filter(|(is_set, _)| *is_set).map(|(_, flag)| *flag).collect();
+        vec![
+            ("name", name),
+            ("ip", addr.shown(self.globals.announce_hostnames)),
+            ("port", addr.port().to_string()),
+            ("runid", run.map_or_else(String::new, |id| id.to_string())),
+            ("flags", flags.join(",")),
+        ]
     }
 
     /// Adds the fields that all instances have, up to the times of the failure detector.
@@ -55,31 +67,15 @@ impl Sentinel {
     /// Returns the fields of a primary.
     pub(super) fn primary_fields(&self, g: &Group) -> Fields {
         let n = g.primary();
-        let mut flags = Vec::new();
-        if n.detector.down() {
-            flags.push("s_down");
-        }
-        if g.is_odown() {
-            flags.push("o_down");
-        }
-        flags.push("master");
-        if !n.cmd.is_usable() {
-            flags.push("disconnected");
-        }
-        if g.failover.is_some() {
-            flags.push("failover_in_progress");
-        }
-        if g.failover.as_ref().is_some_and(|f| f.kind.is_ordered()) {
-            flags.push("force_failover");
-        }
-        let names = self.globals.announce_hostnames;
-        let mut f: Fields = vec![
-            ("name", g.name.clone()),
-            ("ip", n.addr.shown(names)),
-            ("port", n.addr.port().to_string()),
-            ("runid", n.run_id.map_or_else(String::new, |id| id.to_string())),
-            ("flags", flags.join(",")),
+        let flags = [
+            (n.detector.down(), "s_down"),
+            (g.is_odown(), "o_down"),
+            (true, "master"),
+            (!n.cmd.is_usable(), "disconnected"),
+            (g.failover.is_some(), "failover_in_progress"),
+            (g.failover.as_ref().is_some_and(|f| f.kind.is_ordered()), "force_failover"),
         ];
+        let mut f = self.first_fields(g.name.clone(), &n.addr, n.run_id, &flags);
         self.common(g, &mut f, &n.cmd, &n.detector, true);
         self.reported(n, Role::Primary, &mut f);
         f.push(("config-epoch", g.config_epoch.to_string()));
@@ -109,31 +105,17 @@ impl Sentinel {
 
     /// Returns the fields of a replica.
     pub(super) fn replica_fields(&self, g: &Group, n: &DataNode) -> Fields {
-        let mut flags = Vec::new();
-        if n.detector.down() {
-            flags.push("s_down");
-        }
-        flags.push("slave");
-        if !n.cmd.is_usable() {
-            flags.push("disconnected");
-        }
-        if g.failover.as_ref().is_some_and(|f| f.target == Some(n.ix)) {
-            flags.push("promoted");
-        }
-        match g.reconf(n.ix) {
-            Reconf::Sent(_) => flags.push("reconf_sent"),
-            Reconf::InProgress => flags.push("reconf_inprog"),
-            Reconf::Done => flags.push("reconf_done"),
-            Reconf::None => {}
-        }
-        let names = self.globals.announce_hostnames;
-        let mut f: Fields = vec![
-            ("name", n.addr.name(names)),
-            ("ip", n.addr.shown(names)),
-            ("port", n.addr.port().to_string()),
-            ("runid", n.run_id.map_or_else(String::new, |id| id.to_string())),
-            ("flags", flags.join(",")),
+        let flags = [
+            (n.detector.down(), "s_down"),
+            (true, "slave"),
+            (!n.cmd.is_usable(), "disconnected"),
+            (g.failover.as_ref().is_some_and(|f| f.target == Some(n.ix)), "promoted"),
+            (matches!(g.reconf(n.ix), Reconf::Sent(_)), "reconf_sent"),
+            (g.reconf(n.ix) == Reconf::InProgress, "reconf_inprog"),
+            (g.reconf(n.ix) == Reconf::Done, "reconf_done"),
         ];
+        let mut f =
+            self.first_fields(n.addr.name(self.globals.announce_hostnames), &n.addr, n.run_id, &flags);
         self.common(g, &mut f, &n.cmd, &n.detector, false);
         self.reported(n, Role::Replica, &mut f);
         let (host, port) = match &n.info.primary {
@@ -153,24 +135,13 @@ impl Sentinel {
 
     /// Returns the fields of another sentinel.
     pub(super) fn peer_fields(&self, g: &Group, p: &Peer) -> Fields {
-        let mut flags = Vec::new();
-        if p.detector.down() {
-            flags.push("s_down");
-        }
-        flags.push("sentinel");
-        if !p.link.is_usable() {
-            flags.push("disconnected");
-        }
-        if p.down_reported_at.is_some() {
-            flags.push("master_down");
-        }
-        let mut f: Fields = vec![
-            ("name", p.run_id.to_string()),
-            ("ip", p.addr.shown(self.globals.announce_hostnames)),
-            ("port", p.addr.port().to_string()),
-            ("runid", p.run_id.to_string()),
-            ("flags", flags.join(",")),
+        let flags = [
+            (p.detector.down(), "s_down"),
+            (true, "sentinel"),
+            (!p.link.is_usable(), "disconnected"),
+            (p.down_reported_at.is_some(), "master_down"),
         ];
+        let mut f = self.first_fields(p.run_id.to_string(), &p.addr, Some(p.run_id), &flags);
         self.common(g, &mut f, &p.link, &p.detector, false);
         f.push(("last-hello-message", self.since(p.last_hello)));
         f.push(("voted-leader", p.vote.leader.map_or_else(|| "?".to_owned(), |id| id.to_string())));

@@ -101,17 +101,8 @@ fn monitor_statement(loaded: &mut Loaded, line: &Line, name: &str, args: &[Strin
         );
     }
     let addr = address(host, port, loaded.globals.resolve_hostnames)?;
-    let timing = Timing::default();
-    loaded.groups.push(LoadedGroup {
-        name: group.clone(),
-        included: line.included,
-        addr,
-        settings: GroupSettings::new(quorum, timing.default_down_after, timing.default_failover_timeout),
-        config_epoch: ConfigEpoch(0),
-        leader_epoch: Epoch(0),
-        replicas: Vec::new(),
-        peers: Vec::new(),
-    });
+    let new = LoadedGroup::new(group.clone(), addr, quorum, &Timing::default());
+    loaded.groups.push(LoadedGroup { included: line.included, ..new });
     Ok(true)
 }
 
@@ -224,7 +215,8 @@ fn number(text: &str) -> Result<u64, String> {
     text.parse().map_err(|_| "The value must be a number.".to_owned())
 }
 
-fn yes_or_no(word: &str) -> Result<bool, String> {
+/// Parses the value of a switch.
+pub(crate) fn yes_or_no(word: &str) -> Result<bool, String> {
     match word.to_ascii_lowercase().as_str() {
         "yes" => Ok(true),
         "no" => Ok(false),

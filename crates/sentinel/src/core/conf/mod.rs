@@ -9,7 +9,7 @@ mod server_directives;
 mod settings;
 mod users;
 
-pub(crate) use apply::{GROUP_OPTIONS, is_valid_in_hello, set as set_option};
+pub(crate) use apply::{GROUP_OPTIONS, is_valid_in_hello, set as set_option, yes_or_no};
 pub(crate) use disk::Disk;
 pub(crate) use file::{File, canonical};
 pub(crate) use settings::{Globals, GroupSettings, STALE_VIEW};
@@ -70,6 +70,15 @@ pub(crate) struct LoadedGroup {
     pub(crate) leader_epoch: Epoch,
     pub(crate) replicas: Vec<Addr>,
     pub(crate) peers: Vec<(RunId, Addr)>,
+}
+
+impl LoadedGroup {
+    /// Creates a group with only its primary, and the default settings.
+    pub(crate) fn new(name: String, addr: Addr, quorum: u32, timing: &Timing) -> LoadedGroup {
+        let settings = GroupSettings::new(quorum, timing.default_down_after, timing.default_failover_timeout);
+        let (config_epoch, leader_epoch, replicas, peers) = Default::default();
+        LoadedGroup { name, included: false, addr, settings, config_epoch, leader_epoch, replicas, peers }
+    }
 }
 
 /// The parsed file.
@@ -201,11 +210,5 @@ impl Sentinel {
         let more = format!("quorum {}", g.settings.quorum);
         self.event(&g, Level::Warning, "+monitor", Subject::Group, &more);
         self.groups.insert(id, Box::new(g));
-    }
-
-    /// Returns the settings of a new group.
-    pub(crate) fn default_settings(&self, quorum: u32) -> GroupSettings {
-        let Timing { default_down_after, default_failover_timeout, .. } = self.timing;
-        GroupSettings::new(quorum, default_down_after, default_failover_timeout)
     }
 }

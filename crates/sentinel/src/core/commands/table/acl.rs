@@ -17,7 +17,7 @@ pub(super) const SUBCOMMANDS: &[Spec] = &[
     manage("dryrun", -4, "Checks whether a user may run a command.", Sentinel::cmd_acl_dryrun),
     plain("genpass", -2, QUERY, ANYONE, "Generates a random password.", Sentinel::cmd_acl_genpass),
     manage("getuser", 3, "Returns the rules of a user.", Sentinel::cmd_acl_getuser),
-    plain("help", 2, &["loading", "stale"], ANYONE, "Lists the subcommands.", Sentinel::cmd_acl_help),
+    plain("help", 2, &["loading", "stale"], ANYONE, "Lists the subcommands.", Sentinel::cmd_help),
     manage("list", 2, "Lists the rules of all users.", Sentinel::cmd_acl_list),
     manage("load", 2, "Reloads the users from the ACL file.", Sentinel::cmd_acl_load),
     manage("log", -2, "Lists refused commands and logins, or clears the list.", Sentinel::cmd_acl_log),

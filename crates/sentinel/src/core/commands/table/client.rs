@@ -21,7 +21,7 @@ pub(super) const SUBCOMMANDS: &[Spec] = &[
         Sentinel::cmd_client_getname,
     ),
     plain("getredir", 2, ALWAYS, ANYONE, "Returns -1: nothing is tracked.", Sentinel::cmd_client_getredir),
-    plain("help", 2, &["loading", "stale"], ANYONE, "Lists the subcommands.", Sentinel::cmd_client_help),
+    plain("help", 2, &["loading", "stale"], ANYONE, "Lists the subcommands.", Sentinel::cmd_help),
     plain("id", 2, ALWAYS, ANYONE, "Returns the id of the connection.", Sentinel::cmd_client_id),
     plain(
         "info",

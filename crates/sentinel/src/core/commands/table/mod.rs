@@ -3,12 +3,12 @@
 mod acl;
 mod client;
 
-use super::{Call, Done};
+use super::{Call, Outcome};
 use crate::core::Sentinel;
 use tanist_resp::Reply;
 
 /// Executes a command.
-pub(crate) type Handler = fn(&mut Sentinel, &Call<'_>, &mut Reply<'_>) -> Done;
+pub(crate) type Handler = fn(&mut Sentinel, &Call<'_>, &mut Reply<'_>) -> Outcome;
 
 #[derive(Debug)]
 pub(crate) struct Spec {
@@ -28,6 +28,7 @@ pub(crate) const FOR_LISTENERS: &[&str] =
     &["subscribe", "unsubscribe", "psubscribe", "punsubscribe", "ping", "quit", "reset"];
 
 const ADMIN: &[&str] = &["admin", "only_sentinel"];
+const LISTEN: &[&str] = &["pubsub", "noscript", "loading", "stale"];
 const NO_FLAGS: &[&str] = &[];
 const SENTINEL: &[&str] = &["@admin", "@slow", "@dangerous"];
 const CONNECTION: &[&str] = &["@slow", "@connection"];
@@ -52,6 +53,11 @@ const fn part(name: &'static str, arity: i32, summary: &'static str, handler: Ha
     plain(name, arity, &["loading", "stale"], CONNECTION, summary, handler)
 }
 
+const fn before_login(name: &'static str, arity: i32, summary: &'static str, handler: Handler) -> Spec {
+    let flags = &["noscript", "loading", "stale", "fast", "no_auth", "allow_busy"];
+    plain(name, arity, flags, &["@fast", "@connection"], summary, handler)
+}
+
 /// All commands.
 pub(crate) const TABLE: &[Spec] = &[
     Spec {
@@ -64,38 +70,15 @@ pub(crate) const TABLE: &[Spec] = &[
         handler: Sentinel::cmd_ping,
         subs: &[],
     },
-    plain(
-        "auth",
-        -2,
-        &["noscript", "loading", "stale", "fast", "no_auth", "allow_busy"],
-        &["@fast", "@connection"],
-        "Logs the connection in as a user.",
-        Sentinel::cmd_auth,
-    ),
-    plain(
+    before_login("auth", -2, "Logs the connection in as a user.", Sentinel::cmd_auth),
+    before_login(
         "hello",
         -1,
-        &["noscript", "loading", "stale", "fast", "no_auth", "allow_busy"],
-        &["@fast", "@connection"],
         "Chooses the protocol version, and can log in and name the connection.",
         Sentinel::cmd_hello,
     ),
-    plain(
-        "quit",
-        -1,
-        &["noscript", "loading", "stale", "fast", "no_auth", "allow_busy"],
-        &["@fast", "@connection"],
-        "Replies OK and disconnects.",
-        Sentinel::cmd_quit,
-    ),
-    plain(
-        "reset",
-        1,
-        &["noscript", "loading", "stale", "fast", "no_auth", "allow_busy"],
-        &["@fast", "@connection"],
-        "Returns the connection to the state of a new one.",
-        Sentinel::cmd_reset,
-    ),
+    before_login("quit", -1, "Replies OK and disconnects.", Sentinel::cmd_quit),
+    before_login("reset", 1, "Returns the connection to the state of a new one.", Sentinel::cmd_reset),
     plain(
         "role",
         1,
@@ -120,38 +103,10 @@ pub(crate) const TABLE: &[Spec] = &[
         "Accepts the hello message of another sentinel.",
         Sentinel::cmd_publish,
     ),
-    plain(
-        "subscribe",
-        -2,
-        &["pubsub", "noscript", "loading", "stale"],
-        PUBSUB,
-        "Subscribes to events by name.",
-        Sentinel::cmd_subscribe,
-    ),
-    plain(
-        "unsubscribe",
-        -1,
-        &["pubsub", "noscript", "loading", "stale"],
-        PUBSUB,
-        "Ends subscriptions by name.",
-        Sentinel::cmd_unsubscribe,
-    ),
-    plain(
-        "psubscribe",
-        -2,
-        &["pubsub", "noscript", "loading", "stale"],
-        PUBSUB,
-        "Subscribes to events by pattern.",
-        Sentinel::cmd_psubscribe,
-    ),
-    plain(
-        "punsubscribe",
-        -1,
-        &["pubsub", "noscript", "loading", "stale"],
-        PUBSUB,
-        "Ends subscriptions by pattern.",
-        Sentinel::cmd_punsubscribe,
-    ),
+    plain("subscribe", -2, LISTEN, PUBSUB, "Subscribes to events by name.", Sentinel::cmd_subscribe),
+    plain("unsubscribe", -1, LISTEN, PUBSUB, "Ends subscriptions by name.", Sentinel::cmd_unsubscribe),
+    plain("psubscribe", -2, LISTEN, PUBSUB, "Subscribes to events by pattern.", Sentinel::cmd_psubscribe),
+    plain("punsubscribe", -1, LISTEN, PUBSUB, "Ends subscriptions by pattern.", Sentinel::cmd_punsubscribe),
     plain(
         "shutdown",
         -1,
@@ -167,7 +122,7 @@ pub(crate) const TABLE: &[Spec] = &[
         categories: &["@slow"],
         tips: &[],
         summary: "Inspects and controls connections.",
-        handler: Sentinel::cmd_client_help,
+        handler: Sentinel::cmd_help,
         subs: client::SUBCOMMANDS,
     },
     Spec {
@@ -182,7 +137,7 @@ pub(crate) const TABLE: &[Spec] = &[
             part("count", 2, "Returns the number of commands.", Sentinel::cmd_command_count),
             part("docs", -2, "Returns documentation of commands.", Sentinel::cmd_command_docs),
             part("getkeys", -3, "Refused: no command has keys.", Sentinel::cmd_command_getkeys),
-            part("help", 2, "Lists the subcommands.", Sentinel::cmd_command_help),
+            part("help", 2, "Lists the subcommands.", Sentinel::cmd_help),
             part("info", -2, "Returns information about commands.", Sentinel::cmd_command_info),
             part("list", -2, "Returns the names of commands.", Sentinel::cmd_command_list),
         ],
@@ -194,7 +149,7 @@ pub(crate) const TABLE: &[Spec] = &[
         categories: &["@slow"],
         tips: &[],
         summary: "Manages users and their permissions.",
-        handler: Sentinel::cmd_acl_help,
+        handler: Sentinel::cmd_help,
         subs: acl::SUBCOMMANDS,
     },
     Spec {
@@ -204,7 +159,7 @@ pub(crate) const TABLE: &[Spec] = &[
         categories: SENTINEL,
         tips: &[],
         summary: "Inspects and controls the monitored groups.",
-        handler: Sentinel::cmd_sentinel_help,
+        handler: Sentinel::cmd_help,
         subs: &[
             sub("ckquorum", 3, "Checks for a quorum.", Sentinel::cmd_ckquorum),
             sub("config", -4, "Configures the sentinel.", Sentinel::cmd_config),
@@ -220,7 +175,7 @@ pub(crate) const TABLE: &[Spec] = &[
                 &["loading", "stale", "only_sentinel"],
                 &["@slow"],
                 "Lists the subcommands.",
-                Sentinel::cmd_sentinel_help,
+                Sentinel::cmd_help,
             ),
             sub("info-cache", -3, "Returns the last INFO of the nodes.", Sentinel::cmd_info_cache),
             sub(
