@@ -4,7 +4,7 @@ use super::disk::Disk;
 use super::links::{self, Links};
 use super::metrics::MetricsRequest;
 use super::scripts::Scripts;
-use super::sessions::{Accepted, Sessions};
+use super::sessions::{Listeners, Sessions};
 use super::usage::{self, LoopStats};
 use super::users;
 use crate::core::{Input, Level, Output, Sentinel, needs_usage};
@@ -13,8 +13,9 @@ use tanist_runtime::{Clock, log};
 use tanist_types::Mono;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender};
 use tokio::time::Instant;
+use tokio_stream::StreamExt;
 
-/// Everything that executes outputs.
+/// Everything that executes outputs and produces inputs.
 pub(super) struct Shell {
     pub(super) clock: Clock,
     pub(super) log: log::Handle,
@@ -24,18 +25,16 @@ pub(super) struct Shell {
     pub(super) scripts: Scripts,
     pub(super) turns: LoopStats,
     pub(super) inputs: UnboundedSender<Input>,
+    /// The other end of `inputs`.
+    pub(super) received: UnboundedReceiver<Input>,
+    pub(super) listeners: Listeners,
     pub(super) metrics: UnboundedReceiver<MetricsRequest>,
+    pub(super) signals: Signals,
 }
 
 impl Shell {
     /// Runs until the core returns [`Output::Exit`]. Returns the exit status.
-    pub(super) async fn run(
-        mut self,
-        mut core: Sentinel,
-        mut inputs: UnboundedReceiver<Input>,
-        mut accepted: UnboundedReceiver<Accepted>,
-        mut signals: Signals,
-    ) -> u8 {
+    pub(super) async fn run(mut self, mut core: Sentinel) -> u8 {
         let mut outputs = Vec::new();
         let mut input = Some(Input::Tick);
         loop {
@@ -54,17 +53,12 @@ impl Shell {
                 return status;
             }
             self.turns.record(now.mono, self.clock.mono(), command);
-            input = self.next(&core, &mut inputs, &mut accepted, &mut signals).await;
+            input = self.next(&core).await;
         }
     }
 
-    async fn next(
-        &mut self,
-        core: &Sentinel,
-        inputs: &mut UnboundedReceiver<Input>,
-        accepted: &mut UnboundedReceiver<Accepted>,
-        signals: &mut Signals,
-    ) -> Option<Input> {
+    /// Waits for the next event. Their order is fixed: replies that have arrived come before a timeout.
+    async fn next(&mut self, core: &Sentinel) -> Option<Input> {
         let deadline = core.next_deadline().and_then(|at| self.clock.instant(at)).map(Instant::from_std);
         let sleep = async {
             match deadline {
@@ -74,14 +68,14 @@ impl Shell {
         };
         tokio::select! {
             biased;
-            Some(input) = inputs.recv() => Some(input),
-            Some(stream) = accepted.recv() => self.sessions.open(stream),
+            Some(input) = self.received.recv() => Some(input),
+            Some((_, stream)) = self.listeners.next() => self.sessions.open(stream),
             Some(request) = self.metrics.recv() => {
                 request.answer(core);
                 None
             }
             () = sleep => Some(Input::Tick),
-            stop = signals.stop() => {
+            stop = self.signals.stop() => {
                 tracing::warn!("Received {} scheduling shutdown...", stop.name());
                 Some(Input::Terminate)
             }

@@ -3,6 +3,8 @@
 use super::usage::RecentPeak;
 use crate::core::{Input, SessionId};
 use std::collections::HashMap;
+use std::net::SocketAddr;
+use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
@@ -13,8 +15,9 @@ use tanist_runtime::stream::Stream;
 use tanist_runtime::{tcp, tls};
 use tanist_types::Mono;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::{TcpListener, TcpStream, UnixListener, UnixStream};
+use tokio::net::{TcpStream, UnixStream};
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
+use tokio_stream::{StreamExt, StreamMap};
 
 /// Maximum output buffer of a session in bytes; beyond it the session is closed.
 const MAX_PENDING: usize = 8 * 1024 * 1024;
@@ -62,33 +65,24 @@ pub(super) enum Accepted {
     Unix(UnixStream, String),
 }
 
-/// A listening socket.
-pub(super) enum Listener {
-    Tcp(TcpListener),
-    Tls(TcpListener),
-    Unix(UnixListener, String),
-}
+/// The connections of one listening socket.
+type Connections = Pin<Box<dyn tokio_stream::Stream<Item = Accepted>>>;
 
-/// Accepts connections on a listener until the process ends.
-pub(super) async fn accept(listener: Listener, accepted: UnboundedSender<Accepted>) {
-    loop {
-        let connection = match &listener {
-            Listener::Tcp(socket) => socket.accept().await.map(|(stream, _)| Accepted::Tcp(stream)),
-            Listener::Tls(socket) => socket.accept().await.map(|(stream, _)| Accepted::Tls(stream)),
-            Listener::Unix(socket, path) => {
-                socket.accept().await.map(|(stream, _)| Accepted::Unix(stream, path.clone()))
-            }
-        };
-        match connection {
-            Ok(connection) => {
-                if accepted.send(connection).is_err() {
-                    return;
-                }
-            }
-            // Probably out of file descriptors: retry when some have been closed.
-            Err(_) => tokio::time::sleep(Duration::from_millis(100)).await,
+/// The connections of all listening sockets, by their address; the Unix socket has none.
+pub(super) type Listeners = StreamMap<Option<SocketAddr>, Connections>;
+
+/// Returns the connections of a socket. After an error it pauses: probably no file descriptors are left.
+pub(super) fn connections<S: 'static>(
+    socket: impl tokio_stream::Stream<Item = std::io::Result<S>> + 'static,
+    kind: impl Fn(S) -> Accepted + 'static,
+) -> Connections {
+    let accepted = socket.then(|result| async {
+        if result.is_err() {
+            tokio::time::sleep(Duration::from_millis(100)).await;
         }
-    }
+        result.ok()
+    });
+    Box::pin(accepted.filter_map(move |stream| stream.map(&kind)))
 }
 
 impl Sessions {

@@ -6,7 +6,7 @@ use super::event_loop::Shell;
 use super::links::Links;
 use super::metrics;
 use super::scripts::Scripts;
-use super::sessions::{self, Listener, Sessions};
+use super::sessions::{Accepted, Listeners, Sessions, connections};
 use super::usage::LoopStats;
 use crate::core::{BadConfig, Config, Input, ProcessInfo, Sentinel};
 use std::io::Write as _;
@@ -28,6 +28,7 @@ use tanist_runtime::{Clock, limits, listen, log, seed, title};
 use tanist_text::lossless;
 use tanist_text::plain::plain;
 use tokio::sync::mpsc::unbounded_channel;
+use tokio_stream::wrappers::{TcpListenerStream, UnixListenerStream};
 
 /// Maximum size of the configuration file in bytes.
 const MAX_CONFIG: u64 = 64 * 1024 * 1024;
@@ -107,8 +108,7 @@ fn start(args: &[String]) -> Result<u8, String> {
         .build()
         .map_err(|e| format!("Can't start the event loop: {e}"))?;
     let listeners = runtime.block_on(async { open_listeners(&server) })?;
-    let socket =
-        path(&server.unixsocket).filter(|_| listeners.iter().any(|l| matches!(l, Listener::Unix(..))));
+    let socket = path(&server.unixsocket).filter(|_| listeners.contains_key(&None));
     config.limit_clients(limits::clients_allowed(config.max_clients(), OTHER_FILES));
     let pidfile = path(&server.pidfile);
     if let Some(Err(error)) = pidfile.as_deref().map(daemon::write_pid_file) {
@@ -142,16 +142,12 @@ fn start(args: &[String]) -> Result<u8, String> {
 async fn run(
     config: Config,
     (path, unwritable): (&Path, Option<String>),
-    (listeners, certificates): (Vec<Listener>, Option<Arc<Tls>>),
+    (listeners, certificates): (Listeners, Option<Arc<Tls>>),
     log: log::Handle,
     (supervisor, startup): (&Supervisor, &Startup),
 ) -> Result<u8, String> {
     let clock = Clock::start();
-    let (inputs, receiver) = unbounded_channel();
-    let (accepting, accepted) = unbounded_channel();
-    for listener in listeners {
-        tokio::spawn(sessions::accept(listener, accepting.clone()));
-    }
+    let (inputs, received) = unbounded_channel();
     let current = Arc::new(tls::Current::default());
     current.set(certificates);
     tokio::spawn(follow_certificates(config.server().clone(), current.clone()));
@@ -168,13 +164,13 @@ async fn run(
         text => Some(text.parse().map_err(|_| format!("'bind-source-addr' is not an IP address: {text}"))?),
     };
     let binds: String = server.bind.iter().map(|b| format!("bind={b},")).collect();
-    let listeners = [("tcp", server.port), ("tls", server.tls_port)];
-    let listeners = listeners.iter().filter(|(_, port)| *port != 0);
+    let ports = [("tcp", server.port), ("tls", server.tls_port)];
+    let ports = ports.iter().filter(|(_, port)| *port != 0);
     let facts = ProcessInfo {
         pid: std::process::id(),
         port: port(server),
         supervised: supervisor.name().to_owned(),
-        listeners: listeners.map(|(name, port)| format!("name={name},{binds}port={port}")).collect(),
+        listeners: ports.map(|(name, port)| format!("name={name},{binds}port={port}")).collect(),
         hz: server.hz,
         availability_zone: server.availability_zone.clone(),
         executable: std::env::current_exe().map_or_else(|_| String::new(), |p| p.display().to_string()),
@@ -198,18 +194,21 @@ async fn run(
         scripts: Scripts::new(inputs.clone()),
         turns: LoopStats::default(),
         inputs,
+        received,
+        listeners,
         metrics,
+        signals,
     };
-    let status = shell.run(core, receiver, accepted, signals).await;
+    let status = shell.run(core).await;
     supervisor.stopping();
     Ok(status)
 }
 
 /// Opens the ports and the Unix socket. Needs a runtime.
-fn open_listeners(server: &ServerConfig) -> Result<Vec<Listener>, String> {
+fn open_listeners(server: &ServerConfig) -> Result<Listeners, String> {
     let backlog = i32::try_from(server.tcp_backlog).unwrap_or(i32::MAX);
-    let mut listeners = Vec::new();
-    for (port, with_tls) in [(server.port, false), (server.tls_port, true)] {
+    let mut listeners = Listeners::new();
+    for (port, kind) in [(server.port, Accepted::Tcp as fn(_) -> _), (server.tls_port, Accepted::Tls)] {
         if port == 0 {
             continue;
         }
@@ -219,14 +218,17 @@ fn open_listeners(server: &ServerConfig) -> Result<Vec<Listener>, String> {
         })?;
         for socket in opened {
             let socket = tokio::net::TcpListener::from_std(socket).map_err(|e| e.to_string())?;
-            listeners.push(if with_tls { Listener::Tls(socket) } else { Listener::Tcp(socket) });
+            let address = socket.local_addr().map_err(|e| e.to_string())?;
+            listeners.insert(Some(address), connections(TcpListenerStream::new(socket), kind));
         }
     }
     if !server.unixsocket.is_empty() {
         match listen::unix_of(server) {
             Ok(socket) => {
                 let socket = tokio::net::UnixListener::from_std(socket).map_err(|e| e.to_string())?;
-                listeners.push(Listener::Unix(socket, server.unixsocket.clone()));
+                let path = server.unixsocket.clone();
+                let kind = move |stream| Accepted::Unix(stream, path.clone());
+                listeners.insert(None, connections(UnixListenerStream::new(socket), kind));
             }
             // Failovers need only the ports.
             Err(error) => tracing::warn!("{error}"),
