@@ -1,4 +1,4 @@
-//! Checks the invariants of the cluster (`docs/internals/invariants.md`) from outside the processes.
+//! Checks the invariants of the group (`docs/internals/invariants.md`) from outside the processes.
 //!
 //! Each node is checked after each of its steps. The last status is stored, so a step without a change costs
 //! only a comparison.

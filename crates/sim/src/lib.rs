@@ -1,8 +1,8 @@
 //! Deterministic simulator that runs the node and sentinel cores of the release.
 //!
-//! One seed determines the whole run: cluster size, settings, network, faults and client operations
-//! ([`Plan`]). The cluster starts, faults are injected for a while, then everything is repaired and the
-//! cluster must recover within a time limit. Invariants are checked after every step; an oracle checks what
+//! One seed determines the whole run: group size, settings, network, faults and client operations
+//! ([`Plan`]). The group starts, faults are injected for a while, then everything is repaired and the
+//! group must recover within a time limit. Invariants are checked after every step; an oracle checks what
 //! clients read. The same seed gives the same trace, byte for byte.
 //!
 //! - `plan`: derives everything from the seed.

@@ -8,7 +8,7 @@ use tanist_sim::{Batch, Report, Stage, Tracing, run_plan};
 #[global_allocator]
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
-/// Run the cluster simulator for many seeds or for one
+/// Run the simulator for many seeds or for one
 #[derive(Parser)]
 #[command(name = "tanist-sim", version)]
 struct Options {

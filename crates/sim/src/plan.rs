@@ -1,4 +1,4 @@
-//! Derives a run from a seed: cluster size, network, faults, settings and client operations.
+//! Derives a run from a seed: group size, network, faults, settings and client operations.
 //!
 //! Each run uses only some kinds of faults ("swarm testing"): otherwise a fault that hides another one would
 //! hide it in every run. The seed is the only source of randomness.

@@ -1,4 +1,4 @@
-//! The phases of a run: start the cluster, inject faults, repair everything, wait for recovery, and compare
+//! The phases of a run: start the group, inject faults, repair everything, wait for recovery, and compare
 //! the data of the nodes with the clients' records.
 
 use crate::client::{GROUP, fill, is_pair, number_in, second_key};
@@ -89,7 +89,7 @@ impl World {
         self.finish()
     }
 
-    /// Many short schedules in the same cluster: a few faults in quick succession, repair, recovery. Starting a cluster
+    /// Many short schedules in the same group: a few faults in quick succession, repair, recovery. Starting a group
     /// takes longer than most of them.
     fn run_schedules(&mut self) -> Result<(), Failure> {
         while self.completed < self.plan.schedules && !self.loss_accepted {
@@ -116,7 +116,7 @@ impl World {
     fn recover_by_election(&mut self) -> Result<(), Failure> {
         // Links that were cut, and elections that have begun, get a moment.
         let (mut next, hopeless) = (self.now + ms(2), self.now + ms(100));
-        let recovered = self.wait_until("the cluster has recovered", ms(5_000), |w| {
+        let recovered = self.wait_until("the group has recovered", ms(5_000), |w| {
             if w.has_one_primary() {
                 w.outdated.clear();
                 return true;
@@ -138,7 +138,10 @@ impl World {
 
     /// Whether all nodes follow the latest primary.
     fn has_one_primary(&self) -> bool {
-        let Some(primary) = self.primary() else { return false };
+        self.primary().is_some_and(|primary| self.all_follow(primary))
+    }
+
+    fn all_follow(&self, primary: HostId) -> bool {
         let address = Address { host: primary.address(), port: NODE_PORT };
         let follows = |s: NodeStatus<'_>| {
             s.role == NodeRole::Replica && s.link == LinkState::Up && s.primary == Some(&address)
@@ -146,7 +149,7 @@ impl World {
         self.nodes().all(|id| id == primary || self.node_status(id).is_some_and(follows))
     }
 
-    /// Like [`World::finish`], but accepts a cluster that rightly waits for the operator.
+    /// Like [`World::finish`], but accepts a group that rightly waits for the operator.
     fn finish_unless_stuck(&mut self) -> Result<(), Failure> {
         // Late commands of leaders may still arrive.
         self.run_for(ms(10))?;
@@ -154,7 +157,7 @@ impl World {
         if self.needs_operator() { Ok(()) } else { self.finish() }
     }
 
-    /// Ends a run in a repaired cluster.
+    /// Ends a run in a repaired group.
     pub(crate) fn finish(&mut self) -> Result<(), Failure> {
         let done = self.oracle.tally.done;
         self.wait_until("clients can write again", ms(10_000), move |w| w.oracle.tally.done >= done + 3)?;
@@ -165,7 +168,7 @@ impl World {
         self.check_final_state()
     }
 
-    /// Starts the cluster in the usual order: nodes, sentinels, clients.
+    /// Starts the group in the usual order: nodes, sentinels, clients.
     pub(crate) fn boot(&mut self) -> Result<(), Failure> {
         if let Some(host) = self.hosts.get_mut(HostId::node(0)).filter(|_| self.plan.starts_from_snapshot) {
             let mut volume = host.disk.volume.borrow_mut();
@@ -192,21 +195,21 @@ impl World {
         for id in rest {
             self.start(id);
         }
-        self.wait_until("the new cluster is ready", ms(20_000), |w| w.is_settled())
+        self.wait_until("the new group is ready", ms(20_000), |w| w.is_settled())
     }
 
-    /// Waits for the repaired cluster to recover by itself. If it rightly waits for the operator, accepts the
+    /// Waits for the repaired group to recover by itself. If it rightly waits for the operator, accepts the
     /// loss.
     pub(crate) fn recover(&mut self) -> Result<(), Failure> {
         let timeout = self.recovery_timeout();
-        let result = self.wait_until("the cluster has recovered", timeout, |w| w.has_recovered());
+        let result = self.wait_until("the group has recovered", timeout, |w| w.has_recovered());
         if result.is_ok() || !self.needs_operator() {
             return result;
         }
         self.loss_accepted = true;
         self.allow_any_loss();
         let mut next = self.now;
-        self.wait_until("the cluster has recovered with the operator's help", timeout, move |w| {
+        self.wait_until("the group has recovered with the operator's help", timeout, move |w| {
             if w.has_recovered() {
                 return true;
             }
@@ -264,7 +267,7 @@ impl World {
         voting < needed && !primary
     }
 
-    /// Time limit for the recovery of a repaired cluster.
+    /// Time limit for the recovery of a repaired group.
     fn recovery_timeout(&self) -> Duration {
         let s = &self.plan.settings;
         // A replica that cannot apply an entry waits for up to a minute.
@@ -405,15 +408,9 @@ impl World {
     /// Whether all sentinels agree on one primary and all other nodes follow it.
     fn is_settled(&self) -> bool {
         let Some(primary) = self.primary() else { return false };
-        if (0..self.plan.sentinels).any(|i| self.view(HostId::sentinel(i)) != Some(primary)) {
-            return false;
-        }
-        let address = Address { host: primary.address(), port: NODE_PORT };
-        self.nodes().all(|id| match self.node_status(id) {
-            Some(s) if id == primary => s.role == NodeRole::Primary,
-            Some(s) => s.role == NodeRole::Replica && s.link == LinkState::Up && s.primary == Some(&address),
-            None => false,
-        })
+        (0..self.plan.sentinels).all(|i| self.view(HostId::sentinel(i)) == Some(primary))
+            && self.node_status(primary).is_some_and(|s| s.role == NodeRole::Primary)
+            && self.all_follow(primary)
     }
 
     /// With quorum commit, a primary that all nodes follow may still lack a majority of its members.
@@ -433,7 +430,7 @@ impl World {
         ends.windows(2).all(|w| w[0] == w[1])
     }
 
-    /// Describes the cluster for the report of a failure.
+    /// Describes the group for the report of a failure.
     fn views(&self) -> String {
         let mut text = String::new();
         for i in 0..self.plan.sentinels {
