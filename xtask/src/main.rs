@@ -11,6 +11,7 @@ mod failover_times;
 mod idle;
 mod links;
 mod package;
+mod rules;
 mod sabotage;
 mod verify;
 

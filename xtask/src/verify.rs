@@ -47,6 +47,7 @@ pub(crate) fn verify(lints: bool) -> Result<()> {
     components_are_separate()?;
     text_is_clean()?;
     crate::links::check()?;
+    crate::rules::check()?;
     crate::sabotage::check_list()?;
     println!("== all checks passed");
     Ok(())

@@ -13,7 +13,7 @@ words! {
     }
 }
 
-/// A promise to follow no primary of a lower epoch, and in this epoch only the decisions of this leader (F1).
+/// A promise to follow no primary of a lower epoch, and in this epoch only the decisions of this leader (G2).
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Promise {
     /// The epoch.
@@ -25,7 +25,7 @@ pub struct Promise {
 /// Why a request was refused. The text is the error reply.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum Refusal {
-    /// F1: this or a higher epoch has been promised.
+    /// F1, G2: this or a higher epoch has been promised.
     #[error("FENCED {} {}", .0.epoch, leader_text(.0))]
     Fenced(Promise),
     /// T1: the current promise is for another leader or epoch, or has been used.

@@ -26,7 +26,7 @@ struct Leader {
     /// The nodes that it can reach.
     nodes: Vec<HostId>,
     answers: Vec<(HostId, NodeStatus)>,
-    /// The node that it promotes. It never changes (G3).
+    /// The node that it promotes. It never changes (S-FO1).
     target: Option<(HostId, NodeId)>,
     /// Number of answers that it waits for, unless it promotes a node as soon as there is a majority.
     awaited: usize,

@@ -1,5 +1,4 @@
-//! Chooses the node to promote from the replies to a fence: rules S1 to S3 of the quorum-commit protocol,
-//! then Redis' order.
+//! Chooses the node to promote from the replies to a fence: rules S1 to S3, then Redis' order.
 
 use super::compare::{dominates, rules_out};
 use crate::core::group::NodeIx;
