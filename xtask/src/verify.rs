@@ -8,7 +8,7 @@ use anyhow::{Context, Result, bail};
 use xtask::shell::{cargo, output, root, step};
 
 /// Core crates: they make decisions and do no I/O.
-const CORES: [&str; 15] = [
+const CORES: [&str; 16] = [
     "text",
     "types",
     "acl",
@@ -24,6 +24,7 @@ const CORES: [&str; 15] = [
     "scripting",
     "commands",
     "node",
+    "sentinel",
 ];
 
 /// Crates for I/O, clocks and randomness. No core may depend on them, directly or indirectly.
@@ -86,15 +87,15 @@ fn tool(variable: &str, program: &str) -> Result<Command> {
 fn cores_are_pure() -> Result<()> {
     let lints = fs::read_to_string(root().join("xtask/core-clippy.toml"))?;
     for core in CORES {
-        tree_is_pure(&format!("tanist-{core}"), &[])?;
+        // The core of the sentinel is the crate without its default features.
+        let flags: &[&str] = if core == "sentinel" { &["--no-default-features"] } else { &[] };
+        tree_is_pure(&format!("tanist-{core}"), flags)?;
         let path = root().join("crates").join(core).join("clippy.toml");
         let own = fs::read_to_string(&path).unwrap_or_default();
         if own != lints {
             bail!("{} is not a copy of xtask/core-clippy.toml", path.display());
         }
     }
-    // The core of the sentinel is the crate without its default features.
-    tree_is_pure("tanist-sentinel", &["--no-default-features"])?;
     println!("== cores are pure");
     Ok(())
 }

@@ -7,6 +7,7 @@
 
 pub mod core;
 #[cfg(feature = "shell")]
+#[allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "the shell does the I/O")]
 mod shell;
 
 #[cfg(feature = "shell")]

@@ -3,6 +3,8 @@
 //! `TANIST_REWRITE_TRACES=1 cargo test -p tanist-sentinel --test traces` records the current output; review
 //! the diff.
 
+#![allow(clippy::disallowed_methods, reason = "the traces are files")]
+
 mod world;
 
 use std::path::PathBuf;
