@@ -285,6 +285,11 @@ impl Client {
         Ok(NodeStatus::parse(&self.call(&Request::Status.words())?))
     }
 
+    /// Returns the value of a directive; empty if the server does not report it.
+    pub fn setting(&mut self, name: &str) -> io::Result<String> {
+        Ok(fields(&self.call(&["CONFIG", "GET", name])?).remove(name).unwrap_or_default())
+    }
+
     /// Configures a running member.
     pub fn configure(&mut self, configuration: &Configuration) -> io::Result<()> {
         configuration.commands().iter().try_for_each(|command| self.request(command).map(drop))

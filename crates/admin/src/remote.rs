@@ -13,7 +13,7 @@ use tanist_metrics::status::{GroupStatus, NodeStatus, SentinelStatus};
 use tanist_topology::{Endpoint, Kind};
 
 use crate::account::{Account, Users};
-use crate::client::{Client, Fields, Lookup, TlsOptions, fields, items, text};
+use crate::client::{Client, Fields, Lookup, TlsOptions, fields, items};
 use crate::diagnosis::{Findings, Members};
 use crate::environment;
 use crate::sentinels::{self, PASSWORD_HINT, USER_HINT};
@@ -268,13 +268,10 @@ impl Group {
         let named = connect(address, None).and_then(|mut client| {
             sentinels::log_in(&mut client, &self.sentinel_account)?;
             let reply = client.call(&["SENTINEL", "GET-MASTER-ADDR-BY-NAME", &self.name])?;
-            match items(&reply) {
-                [host, port] => Ok(text(host).zip(text(port))),
-                _ => Ok(None),
-            }
+            Ok(sentinels::named(&reply))
         });
         let view = match &named {
-            Ok(Some((host, port))) => format!("names {host}:{port}"),
+            Ok(Some(primary)) => format!("names {primary}"),
             Ok(None) => "names no primary".to_owned(),
             Err(_) => "does not reply".to_owned(),
         };
@@ -285,9 +282,7 @@ impl Group {
     pub fn switch_over(&mut self, limit: Duration, request: Request<'_>) -> Result<(String, Duration)> {
         let question = ["SENTINEL", "GET-MASTER-ADDR-BY-NAME", &self.name];
         let primary = |sentinel: &mut Client| -> Result<Option<String>> {
-            let reply = sentinel.call(&question)?;
-            let [host, port] = items(&reply) else { return Ok(None) };
-            Ok(text(host).zip(text(port)).map(|(host, port)| format!("{host}:{port}")))
+            Ok(sentinels::named(&sentinel.call(&question)?).map(|primary| primary.to_string()))
         };
         let old = primary(&mut self.sentinel)?;
         let is_wanted = |new: &String| match request {

@@ -6,7 +6,7 @@ use anyhow::{Result, bail};
 use tanist_topology::Endpoint;
 
 use crate::account::Account;
-use crate::client::{Client, Fields, Lookup, fields, items};
+use crate::client::{Client, Fields, Lookup, Value, fields, items, text};
 
 /// How the password of the sentinels is given, as the end of an error.
 pub(crate) const PASSWORD_HINT: &str =
@@ -30,8 +30,14 @@ pub(crate) fn groups(sentinel: &mut Client) -> io::Result<Vec<Fields>> {
 }
 
 /// Returns the descriptions of the `REPLICAS` or the other `SENTINELS` of a group.
-pub(crate) fn members(sentinel: &mut Client, kind: &str, group: &str) -> io::Result<Vec<Fields>> {
+pub fn members(sentinel: &mut Client, kind: &str, group: &str) -> io::Result<Vec<Fields>> {
     Ok(items(&sentinel.request(&["SENTINEL", kind, group])?).iter().map(fields).collect())
+}
+
+/// Returns the address in a reply to `SENTINEL GET-MASTER-ADDR-BY-NAME`.
+pub(crate) fn named(reply: &Value) -> Option<Endpoint> {
+    let [host, port] = items(reply) else { return None };
+    Some(Endpoint { host: text(host)?, port: text(port)?.parse().ok()? })
 }
 
 /// Returns the address in the description of a member.

@@ -16,12 +16,14 @@ pub mod ports;
 pub mod process;
 mod server;
 mod wait;
+mod workers;
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
 pub use directory::Directory;
 pub use server::Server;
 pub use wait::{TIMEOUT, wait_until, within};
+pub use workers::{Stop, Workers};
 
 /// Returns a number that differs between drills on this host, from the time and the process id.
 pub fn unique() -> u32 {

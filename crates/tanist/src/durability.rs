@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use anyhow::Result;
 use clap::{Args, ValueEnum};
 use tanist_admin::output;
+use tanist_lab::clients::writers::Load;
 use tanist_lab::drill::durability::{Outcome, Report};
 use tanist_lab::drill::settings::ExtraDirectives;
 use tanist_lab::drill::{Fault, Options, PHASES};
@@ -13,7 +14,7 @@ use tanist_lab::group::temporary::abandon_on_stop;
 
 use crate::cli::at_least_one;
 use crate::drill::options::GroupOptions;
-use crate::drill::{FaultName, progress, rate};
+use crate::drill::{progress, rate};
 
 /// Show how many acknowledged writes a group with these settings can lose
 ///
@@ -23,7 +24,7 @@ use crate::drill::{FaultName, progress, rate};
 pub(crate) struct Durability {
     /// Fault to test; can be repeated [default: all but full-disk]
     #[arg(long, value_name = "FAULT")]
-    fault: Vec<FaultName>,
+    fault: Vec<Fault>,
     /// Number of clients that write
     #[arg(long, default_value_t = 8, value_parser = at_least_two)]
     writers: usize,
@@ -91,19 +92,21 @@ impl Durability {
     }
 
     fn faults(&self) -> Vec<Fault> {
-        let names = if self.fault.is_empty() { FaultName::value_variants() } else { &self.fault };
+        let names = if self.fault.is_empty() { Fault::value_variants() } else { &self.fault };
         // A full disk loses nothing with any setting, and cannot be caused for other servers.
         let is_chosen = |fault: &Fault| *fault != Fault::FullDisk || !self.fault.is_empty();
-        names.iter().map(|name| name.fault()).filter(is_chosen).collect()
+        names.iter().copied().filter(is_chosen).collect()
     }
 
     fn options(&self, fault: Fault) -> Options {
         Options {
             fault,
-            writers: self.writers,
-            confirming: 2,
-            pipeline: 1,
-            rate: self.rate.filter(|rate| *rate > 0.0),
+            load: Load {
+                writers: self.writers,
+                confirming: 2,
+                pipeline: 1,
+                rate: self.rate.filter(|rate| *rate > 0.0),
+            },
             warm_up: Duration::from_secs(1),
             down_for: fault.default_downtime(),
             patience: PATIENCE + Duration::from_millis(self.group.down_after()),

@@ -15,7 +15,7 @@ use tanist_admin::remote::Target;
 use tanist_admin::signals;
 use tanist_lab::clients::checker::Tally;
 use tanist_lab::clients::remote::{Clients, Findings};
-use tanist_lab::clients::writers::Log;
+use tanist_lab::clients::writers::{Load, Log};
 
 use crate::cli::at_least_one;
 
@@ -75,7 +75,9 @@ impl Watch {
     pub(crate) fn execute(&self) -> Result<bool> {
         let stop = signals::stop_flag()?;
         let mut group = self.target.group()?;
-        let clients = Clients::start(&mut group, self.writers, 0, 1, Some(f64::from(self.rate)))?;
+        let load =
+            Load { writers: self.writers, confirming: 0, pipeline: 1, rate: Some(f64::from(self.rate)) };
+        let clients = Clients::start(&mut group, load)?;
         print_stderr(format_args!("writing to {}; Ctrl-C ends and reports", group.name));
         let deadline = self.limit.map(|limit| Instant::now() + Duration::from_secs(limit));
         while !stop.load(Ordering::Relaxed) && deadline.is_none_or(|deadline| Instant::now() < deadline) {

@@ -52,18 +52,14 @@ fn drill_in(dir: &Path, args: &[&str]) -> Command {
 fn group_starts_stops_and_restarts() {
     let dir = GroupDir::new("up-down");
     let port = dir.port;
-    let up = dir.up(&[]);
-    assert!(up.status.success(), "{}", text(&up));
-    assert!(text(&up).contains(&format!("redis-cli -p {port}")), "{}", text(&up));
+    succeeds(dir.up(&[]), &format!("redis-cli -p {port}"));
 
     let status = dir.status();
     assert_eq!(status["agree"], true, "{status:#}");
     assert_eq!(status["primary"], format!("127.0.0.1:{port}"));
     assert_eq!(status["nodes"].as_array().unwrap().len(), 3);
 
-    let again = dir.up(&[]);
-    assert!(!again.status.success());
-    assert!(text(&again).contains("already running"), "{}", text(&again));
+    fails(dir.up(&[]), "already running");
 
     let other = dir.rival("up-other");
     let result = other.up(&[]);
@@ -73,8 +69,7 @@ fn group_starts_stops_and_restarts() {
     dir.down();
     let status = dir.status();
     assert!(status["reason"].as_str().unwrap().contains("the group is not running"), "{status:#}");
-    let drill = dir.run(&["drill", "planned"]);
-    assert!(text(&drill).contains(&format!("tanist up --dir {}` starts it", dir.arg())), "{}", text(&drill));
+    fails(dir.run(&["drill", "planned"]), &format!("tanist up --dir {}` starts it", dir.arg()));
     let up = dir.up(&[]);
     assert!(up.status.success(), "with the same directory again: {}", text(&up));
     assert_eq!(dir.status()["agree"], true);
@@ -83,8 +78,7 @@ fn group_starts_stops_and_restarts() {
 #[test]
 fn serve_shows_the_group_in_a_browser() {
     let dir = GroupDir::started("serve", &[]);
-    let mut serve =
-        spawn(command().args(["serve", "--dir", dir.arg(), "--listen", "127.0.0.1:0"]), Stdio::piped());
+    let mut serve = spawn(&mut dir.command(&["serve", "--listen", "127.0.0.1:0"]), Stdio::piped());
     let mut line = String::new();
     BufReader::new(serve.stdout.take().unwrap()).read_line(&mut line).unwrap();
     let addr = line.strip_prefix("http://").and_then(|rest| rest.split('/').next()).unwrap().to_owned();
@@ -155,10 +149,7 @@ fn up_without_a_primary_suggests_accept_loss() {
     let dir = GroupDir::started("up-leaderless", &[]);
     dir.down();
     let majority = ["--sentinel-directive", "sentinel pick-policy %name% majority"];
-    let mut up = spawn(
-        command().args([&["up", "--detach", "--dir", dir.arg()], &majority[..]].concat()),
-        Stdio::piped(),
-    );
+    let mut up = spawn(dir.up_command(&majority).arg("--detach"), Stdio::piped());
     let mut errors = BufReader::new(up.stderr.take().unwrap());
     let mut output = String::new();
     while !output.contains("accept-loss") {
@@ -183,9 +174,7 @@ fn down_does_not_kill_a_node_that_cannot_save() {
     let mut client = connect(port);
     assert_eq!(client.call_line("SET k v").unwrap(), "OK");
 
-    let down = dir.run(&["down"]);
-    assert!(!down.status.success(), "{}", text(&down));
-    assert!(text(&down).contains("node-1 cannot save its data and keeps running"), "{}", text(&down));
+    fails(dir.run(&["down"]), "node-1 cannot save its data and keeps running");
     assert_eq!(client.call_line("GET k").unwrap(), "v");
 
     std::fs::remove_dir_all(&snapshot).unwrap();
@@ -221,14 +210,12 @@ fn invalid_options_create_no_files() {
     dir.down();
     let conf = dir.path.join("node-1/tanist.conf");
     let before = std::fs::read(&conf).unwrap();
-    let result = up(&["--directive", "maxmemroy 1gb"]);
-    assert!(text(&result).contains("Unknown directive"), "{}", text(&result));
+    fails(up(&["--directive", "maxmemroy 1gb"]), "Unknown directive");
     assert_eq!(std::fs::read(&conf).unwrap(), before);
 
     // Without `cluster.json` a new group would make the first node the primary.
     std::fs::remove_file(dir.path.join("cluster.json")).unwrap();
-    let result = up(&[]);
-    assert!(text(&result).contains("belongs to an earlier group"), "{}", text(&result));
+    fails(up(&[]), "belongs to an earlier group");
     assert_eq!(std::fs::read(&conf).unwrap(), before);
 }
 
@@ -243,13 +230,10 @@ fn group_is_started_from_a_file() {
     );
     let up = |text: &str, options: &[&str]| {
         std::fs::write(&file, text).unwrap();
-        let args = ["up", "--detach", "--dir", dir.arg(), "--topology", file.to_str().unwrap()];
-        tanist(&[&args, options].concat())
+        dir.run(&[&["up", "--detach", "--topology", file.to_str().unwrap()], options].concat())
     };
     let value = |host: u8, name: &str| {
-        let mut client = Client::connect(([127, 0, 0, host], port).into(), TIMEOUT).unwrap();
-        let Reply::Array(reply) = client.call(&["CONFIG", "GET", name]).unwrap() else { panic!("no array") };
-        reply[1].clone()
+        Client::connect(([127, 0, 0, host], port).into(), TIMEOUT).unwrap().setting(name).unwrap()
     };
     for (line, options, expected) in [
         ("node-directive maxmemroy 1\n", &[][..], ".conf, line 7: 'maxmemroy 1': Unknown directive"),
@@ -267,27 +251,24 @@ fn group_is_started_from_a_file() {
     assert_eq!((&status["agree"], &status["name"]), (&true.into(), &"g".into()));
     assert_eq!(status["nodes"][1]["address"], format!("127.0.0.2:{port}"));
     assert_eq!(status["nodes"][0]["online_replicas"][0], format!("127.0.0.2:{port}"));
-    let bulk = |text: &str| Reply::Bulk(text.into());
-    assert_eq!([value(1, "maxclients"), value(2, "maxclients")], [bulk("100"), bulk("200")]);
-    assert_eq!([value(1, "hz"), value(1, "appendonly")], [bulk("50"), bulk("yes")]);
+    assert_eq!([value(1, "maxclients"), value(2, "maxclients")], ["100", "200"]);
+    assert_eq!([value(1, "hz"), value(1, "appendonly")], ["50", "yes"]);
 
     // A later start applies what has changed in the file, and only that.
     dir.down();
     let configuration =
         |node: &str| std::fs::read_to_string(dir.path.join(node).join("tanist.conf")).unwrap();
     let before = configuration("node-2");
-    let other = up(&members.replace("sentinel c", "sentinel d 1\nsentinel c"), &[]);
-    assert!(
-        text(&other).contains("was not created with the name and members of this file"),
-        "{}",
-        text(&other)
+    fails(
+        up(&members.replace("sentinel c", "sentinel d 1\nsentinel c"), &[]),
+        "was not created with the name and members of this file",
     );
     assert!(up(&format!("{members}{directives}"), &[]).status.success());
     dir.down();
     assert_eq!(configuration("node-2"), before);
     let changed = directives.replace("maxclients 100", "maxclients 150");
     succeeds(up(&format!("{members}{changed}"), &[]), "");
-    assert_eq!([value(1, "maxclients"), value(2, "maxclients")], [bulk("150"), bulk("200")]);
+    assert_eq!([value(1, "maxclients"), value(2, "maxclients")], ["150", "200"]);
     dir.down();
     assert_eq!(
         configuration("node-2").matches("maxclients").count(),
@@ -622,8 +603,7 @@ fn new_password_is_set_on_all_and_corrupted_files_start_nothing() {
         assert!(!node.contains("maxclients"), "the other files are not changed");
     }
     std::fs::write(&conf, &whole).unwrap();
-    let renamed = up(&["--name", "other"]);
-    assert!(text(&renamed).contains("is named tanist"), "{}", text(&renamed));
+    fails(up(&["--name", "other"]), "is named tanist");
 }
 
 /// Returns the command lines of running processes that contain `word`.
@@ -706,8 +686,7 @@ fn stopped_drill_undoes_the_fault_and_deletes_its_keys() {
                 .is_err(),
             _ => keys() != Reply::Int(0),
         });
-        let second = dir.run(&["drill", "planned"]);
-        assert!(text(&second).contains("another `tanist` command"), "{}", text(&second));
+        fails(dir.run(&["drill", "planned"]), "another `tanist` command");
         let ended = stop(drill, Signal::INT);
         assert_eq!(ended.status.code(), Some(2), "{}", text(&ended));
         assert!(text(&ended).contains("changes were undone"), "{}", text(&ended));
@@ -806,9 +785,7 @@ fn non_utf8_directory_names_work() {
     use std::os::unix::ffi::OsStrExt;
     let mut dir = GroupDir::new("bytes");
     dir.path.set_file_name(std::ffi::OsStr::from_bytes(b"caf\xe9"));
-    let up = dir.up(&SINGLE);
-    assert!(up.status.success(), "{}", text(&up));
-    assert!(text(&up).contains(r"/caf\xe9'"), "{}", text(&up));
+    succeeds(dir.up(&SINGLE), r"/caf\xe9'");
     assert!(dir.run(&["status"]).status.success());
     succeeds(dir.run(&["down"]), "stopped");
     assert!(dir.run(&["up", "--detach"]).status.success());
@@ -837,8 +814,7 @@ fn killed_and_manually_started_members_are_found() {
     let kept = pid("nodes", 0);
     kill("nodes", 1);
     kill("sentinels", 2);
-    let result = dir.run(&["up", "--detach", "--directive", "maxclients 100"]);
-    assert!(text(&result).contains("would not get these directives"), "{}", text(&result));
+    fails(dir.run(&["up", "--detach", "--directive", "maxclients 100"]), "would not get these directives");
     succeeds(dir.run(&["up", "--detach"]), "starting 2 of 6 processes");
     assert_eq!(dir.status()["agree"], true);
     assert_eq!(pid("nodes", 0), kept, "running members are not restarted");

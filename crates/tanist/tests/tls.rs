@@ -9,7 +9,7 @@ use tanist_admin::client::{self, Client, Value};
 use tanist_lab::{Server, TIMEOUT, ports, wait_until};
 use tanist_runtime::tls::{self, ClientFiles};
 
-use support::{GroupDir, command, connect, directory, succeeds, tanist, text};
+use support::{GroupDir, command, connect, directory, fails, succeeds, tanist, text};
 
 /// Connects with a configuration of its own.
 fn over_tls(port: u16, files: &ClientFiles) -> Client {
@@ -35,8 +35,7 @@ fn group_works_over_tls_alone() {
 
     let at = format!("127.0.0.1:{sentinel}");
     succeeds(tanist(&["status", "--sentinel", &at, "--tls", "--cacert", &authority]), "");
-    let unknown = tanist(&["status", "--sentinel", &at, "--tls"]);
-    assert!(text(&unknown).contains("not issued by an authority"), "{}", text(&unknown));
+    fails(tanist(&["status", "--sentinel", &at, "--tls"]), "not issued by an authority");
     succeeds(tanist(&["drill", "crash", "--dir", dir.arg(), "--rate", "300"]), "");
 
     // As in a container, whose health check knows no certificates.

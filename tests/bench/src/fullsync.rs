@@ -1,12 +1,11 @@
 //! Full sync of 3 M keys of 128 B: duration, longest wait of a writer, and additional memory.
 
 use std::net::SocketAddr;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::thread::{self, JoinHandle, sleep};
+use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use anyhow::{Result, bail};
+use anyhow::Result;
+use tanist_lab::{Stop, Workers};
 
 use super::load::{self, KEY, Load, Runner};
 use super::probe::{Probe, Prober};
@@ -62,8 +61,7 @@ pub(super) fn memory_under_writes(setting: &Setting, contender: &Contender) -> R
     let primary = setting.start(contender, 0, &[])?;
     Runner::fill(primary.addr, &load::SET, keys, VALUE_BYTES)?;
     let replica = setting.start(contender, 1, &[])?;
-    let stop = Arc::new(AtomicBool::new(false));
-    let writer = writer(primary.addr, keys, stop.clone());
+    let writer = Workers::start([move |stop: &Stop| write(primary.addr, keys, stop)]);
     sleep(Duration::from_secs(1));
     let before = primary.process.family_memory();
     replica.request(&format!("REPLICAOF 127.0.0.1 {}", primary.addr.port()))?;
@@ -79,8 +77,7 @@ pub(super) fn memory_under_writes(setting: &Setting, contender: &Contender) -> R
         }
         sleep(Duration::from_millis(50));
     };
-    stop.store(true, Ordering::Relaxed);
-    let written = writer.join().unwrap_or_else(|_| bail!("the writer failed"));
+    let written = writer.finish().remove(0);
     synced?;
     written?;
     let data = keys * (KEY + VALUE_BYTES) as u64;
@@ -88,14 +85,12 @@ pub(super) fn memory_under_writes(setting: &Setting, contender: &Contender) -> R
 }
 
 /// Sends about ten thousand writes per second to all keys.
-fn writer(addr: SocketAddr, keys: u64, stop: Arc<AtomicBool>) -> JoinHandle<Result<()>> {
-    thread::spawn(move || {
-        let load = Load { form: &load::SET, connections: 1, pipeline: 20, keys, value: VALUE_BYTES };
-        let mut runner = Runner::connect(addr, load)?;
-        while !stop.load(Ordering::Relaxed) {
-            runner.run(Duration::ZERO)?;
-            sleep(Duration::from_millis(2));
-        }
-        Ok(())
-    })
+fn write(addr: SocketAddr, keys: u64, stop: &Stop) -> Result<()> {
+    let load = Load { form: &load::SET, connections: 1, pipeline: 20, keys, value: VALUE_BYTES };
+    let mut runner = Runner::connect(addr, load)?;
+    while !stop.is_set() {
+        runner.run(Duration::ZERO)?;
+        sleep(Duration::from_millis(2));
+    }
+    Ok(())
 }

@@ -464,8 +464,7 @@ mod tests {
             disk.set_fault(Fault::None);
             run(then);
             disk.lose_power(&mut Rng::from_seed(1)).unwrap();
-            let content = fs::read_to_string(dir.join("a")).unwrap();
-            content
+            fs::read_to_string(dir.join("a")).unwrap()
         };
         assert_eq!(steps("printf 3 >>a; sync a"), "1\x003");
         assert_eq!(steps("truncate -s 1 a; printf 23 >>a; sync a"), "123");

@@ -149,7 +149,7 @@ impl Events {
 }
 
 fn count_messages(layout: &Layout) -> [u64; 3] {
-    let read = |node| fs::read(layout.member_dir(node).join("log")).unwrap_or_default();
+    let read = |node| fs::read(layout.log(node)).unwrap_or_default();
     let logs: Vec<u8> = layout.nodes().flat_map(read).collect();
     let logs = String::from_utf8_lossy(&logs);
     MESSAGES.map(|(_, messages)| messages.iter().map(|message| logs.matches(message).count() as u64).sum())

@@ -1,13 +1,13 @@
 //! The clients: one writer per register, and readers of all registers.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::thread::{self, JoinHandle, sleep};
+use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use tanist_admin::client::{Client, Value, text};
 use tanist_lab::clients::checker::Outcome;
 use tanist_lab::clients::finder::{Finder, PrimaryConnector};
+use tanist_lab::{Stop, Workers};
 
 use crate::checker::{Operation, What};
 
@@ -16,47 +16,22 @@ pub(crate) fn key(register: usize) -> String {
     format!("register:{register}")
 }
 
-/// The running clients.
-pub(crate) struct Clients {
-    stop: Arc<AtomicBool>,
-    threads: Vec<JoinHandle<Vec<Operation>>>,
-}
-
-impl Clients {
-    /// Starts one writer per register, and `readers` readers.
-    pub(crate) fn start(finder: &Arc<Finder>, start: Instant, registers: usize, readers: usize) -> Clients {
-        let stop = Arc::new(AtomicBool::new(false));
-        let client = |id: usize| RegisterClient {
-            id,
-            finder: finder.clone(),
-            stop: stop.clone(),
-            start,
-            registers,
-            history: Vec::new(),
-        };
-        let writers = (0..registers).map(|id| {
-            let client = client(id);
-            thread::spawn(move || client.write())
-        });
-        let readers = (registers..registers + readers).map(|id| {
-            let client = client(id);
-            thread::spawn(move || client.read())
-        });
-        let threads = writers.chain(readers).collect();
-        Clients { stop, threads }
-    }
-
-    /// Stops the clients and returns their history.
-    pub(crate) fn finish(self) -> Vec<Operation> {
-        self.stop.store(true, Ordering::Relaxed);
-        self.threads.into_iter().filter_map(|t| t.join().ok()).flatten().collect()
-    }
+/// Starts one writer per register, and `readers` readers. Each returns its history.
+pub(crate) fn start(
+    finder: &Arc<Finder>,
+    start: Instant,
+    registers: usize,
+    readers: usize,
+) -> Workers<Vec<Operation>> {
+    Workers::start((0..registers + readers).map(|id| {
+        let client = RegisterClient { id, finder: finder.clone(), start, registers, history: Vec::new() };
+        move |stop: &Stop| if id < registers { client.write(stop) } else { client.read(stop) }
+    }))
 }
 
 struct RegisterClient {
     id: usize,
     finder: Arc<Finder>,
-    stop: Arc<AtomicBool>,
     start: Instant,
     registers: usize,
     history: Vec<Operation>,
@@ -66,13 +41,13 @@ struct RegisterClient {
 const PACE: Duration = Duration::from_millis(1);
 
 impl RegisterClient {
-    fn write(mut self) -> Vec<Operation> {
+    fn write(mut self, stop: &Stop) -> Vec<Operation> {
         let finder = self.finder.clone();
         let mut pilot = PrimaryConnector::new(&finder, self.id, None);
         let mut value = 0;
-        while !self.stopped() {
+        while !stop.is_set() {
             let Some(mut link) = pilot.connect() else { continue };
-            while !self.stopped() {
+            while !stop.is_set() {
                 value += 1;
                 let begin = self.start.elapsed();
                 let outcome = set(&mut link.client, self.id, value);
@@ -90,13 +65,13 @@ impl RegisterClient {
         self.history
     }
 
-    fn read(mut self) -> Vec<Operation> {
+    fn read(mut self, stop: &Stop) -> Vec<Operation> {
         let finder = self.finder.clone();
         let mut pilot = PrimaryConnector::new(&finder, self.id, None);
         let mut counter = self.id;
-        while !self.stopped() {
+        while !stop.is_set() {
             let Some(mut link) = pilot.connect() else { continue };
-            while !self.stopped() {
+            while !stop.is_set() {
                 counter += 1;
                 let register = counter % self.registers;
                 let begin = self.start.elapsed();
@@ -108,10 +83,6 @@ impl RegisterClient {
             }
         }
         self.history
-    }
-
-    fn stopped(&self) -> bool {
-        self.stop.load(Ordering::Relaxed)
     }
 
     fn record(&mut self, register: usize, what: What, begin: Duration) {

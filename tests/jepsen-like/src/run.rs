@@ -25,7 +25,7 @@ use crate::Options;
 use crate::checker::{Findings, check};
 use crate::events::{Counts, Events, describe};
 use crate::faults::{self, GroupFault, Persistence, Rig, Schedule, connect};
-use crate::registers::{Clients, get};
+use crate::registers::{self, get};
 use crate::report::{Injected, Verdict, VerdictJson};
 
 /// The group of a test.
@@ -82,12 +82,12 @@ pub(crate) fn run(options: &Options) -> Result<bool> {
     let settings = active_settings(&group.layout);
     let events = Events::start(&group.layout, &log);
     let start_of_run = Instant::now();
-    let clients = Clients::start(&finder, start_of_run, options.registers, options.readers);
+    let clients = registers::start(&finder, start_of_run, options.registers, options.readers);
 
     let schedule = options.setting.schedule(possible.faults, options.seconds, options.seed);
     let rig = Rig { directives: &spec.topology.directives, disks: &disks, events: &events };
     let done = schedule.run(group, &rig, start_of_run, &mut ());
-    let history = clients.finish();
+    let history = clients.finish().concat();
     listeners.finish();
     throwaway.keep = done.is_err();
     let faults = done?;

@@ -11,7 +11,7 @@ use anyhow::{Context, Result, bail};
 use tanist_runtime::durable;
 use tanist_topology::{DEFAULT_NAME, Directives, Endpoint, Kind, TlsFiles, Topology};
 
-use crate::client::{self, Client, Login, items, text};
+use crate::client::{self, Client, Login};
 
 /// Time for all sentinels to answer, including name lookups.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
@@ -152,12 +152,7 @@ impl Group {
         if let Some(error) = reply.as_error() {
             bail!("{}", String::from_utf8_lossy(error));
         }
-        Ok(match items(&reply) {
-            [host, port] => text(host)
-                .zip(text(port))
-                .and_then(|(host, port)| Some(Endpoint { host, port: port.parse().ok()? })),
-            _ => None,
-        })
+        Ok(crate::sentinels::named(&reply))
     }
 }
 

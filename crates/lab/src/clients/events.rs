@@ -4,9 +4,8 @@
 //! different sentinels, the fault and the acknowledged writes can be compared.
 
 use std::net::SocketAddr;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
-use std::thread::{self, JoinHandle, sleep};
+use std::thread::sleep;
 use std::time::{Duration, Instant, SystemTime};
 
 use tanist_admin::client::{Client, Value, items, text};
@@ -15,6 +14,7 @@ use tanist_topology::Kind;
 use super::finder::Finder;
 use crate::group::view::parse_addr;
 use crate::group::{Layout, Member};
+use crate::{Stop, Workers};
 
 /// An event of a sentinel.
 #[derive(Clone, Debug)]
@@ -85,10 +85,7 @@ impl EventLog {
 
 /// Threads that subscribe to all sentinels.
 #[derive(Debug)]
-pub struct Listeners {
-    stop: Arc<AtomicBool>,
-    threads: Vec<JoinHandle<()>>,
-}
+pub struct Listeners(Workers<()>);
 
 impl Listeners {
     /// Subscribes to the sentinels of a group. Passes switches to `finder` too.
@@ -108,21 +105,15 @@ impl Listeners {
         log: &Arc<EventLog>,
         finder: Option<&Arc<Finder>>,
     ) -> Listeners {
-        let stop = Arc::new(AtomicBool::new(false));
-        let spawn = |(index, addr)| {
-            let password = password.map(str::to_owned);
-            let (log, finder, stop) = (log.clone(), finder.cloned(), stop.clone());
-            let listener = SentinelListener { index, addr, password, log, finder, stop };
-            thread::spawn(move || listener.run())
-        };
-        let threads = sentinels.enumerate().map(spawn).collect();
-        Listeners { stop, threads }
+        Listeners(Workers::start(sentinels.enumerate().map(|(index, addr)| {
+            let (password, log, finder) = (password.map(str::to_owned), log.clone(), finder.cloned());
+            move |stop: &Stop| SentinelListener { index, addr, password, log, finder }.run(stop)
+        })))
     }
 
     /// Stops the threads.
     pub fn finish(self) {
-        self.stop.store(true, Ordering::Relaxed);
-        self.threads.into_iter().for_each(|t| drop(t.join()));
+        self.0.finish();
     }
 }
 
@@ -132,19 +123,18 @@ struct SentinelListener {
     password: Option<String>,
     log: Arc<EventLog>,
     finder: Option<Arc<Finder>>,
-    stop: Arc<AtomicBool>,
 }
 
 impl SentinelListener {
-    fn run(&self) {
-        while !self.stop.load(Ordering::Relaxed) {
-            if self.listen().is_err() {
+    fn run(&self, stop: &Stop) {
+        while !stop.is_set() {
+            if self.listen(stop).is_err() {
                 sleep(Duration::from_millis(20));
             }
         }
     }
 
-    fn listen(&self) -> std::io::Result<()> {
+    fn listen(&self, stop: &Stop) -> std::io::Result<()> {
         let (timeout, password) = (Duration::from_millis(200), self.password.as_deref());
         let mut client = match &self.finder {
             Some(finder) => finder.connect(self.addr, timeout, password)?,
@@ -152,7 +142,7 @@ impl SentinelListener {
         };
         client.queue(&[b"PSUBSCRIBE", b"*"]);
         client.flush()?;
-        while !self.stop.load(Ordering::Relaxed) {
+        while !stop.is_set() {
             match client.read() {
                 Ok(message) => self.record(&message),
                 Err(e) if timed_out(&e) => {}

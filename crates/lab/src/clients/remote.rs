@@ -15,8 +15,7 @@ use super::checker::{self, Tally};
 use super::events::{EventLog, Listeners};
 use super::finder::Finder;
 use super::refusals::why_no_write;
-use super::writers::{Log, Plan, Writers, distinct_errors};
-use crate::unique;
+use super::writers::{Load, Log, Plan, Writers, distinct_errors};
 
 /// How long the clients may need for their first write, and the group to name a primary at the end.
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -44,22 +43,14 @@ pub struct Findings {
 }
 
 impl Clients {
-    /// Starts `writers` clients, of which `confirming` send `WAIT 1` after each write, and waits for the first write.
-    pub fn start(
-        group: &mut Group,
-        writers: usize,
-        confirming: usize,
-        pipeline: usize,
-        rate: Option<f64>,
-    ) -> Result<Clients> {
+    /// Starts the clients, and waits for the first write.
+    pub fn start(group: &mut Group, load: Load) -> Result<Clients> {
         let sentinels = group.sentinel_addresses()?;
         let password = group.sentinel_account.password.as_deref();
         let finder = Arc::new(Finder::new(sentinels.clone(), &group.name, password));
         let events = Arc::new(EventLog::default());
         let listeners = Listeners::subscribe(sentinels.iter().copied(), password, &events, Some(&finder));
-        let tag = format!("{:08x}", unique());
-        let password = group.node_account.password.clone();
-        let plan = Plan { tag, writers, confirming, pipeline, rate, password, start_time: Instant::now() };
+        let plan = Plan::new(load, group.node_account.password.clone());
         let writers = Writers::start(&plan, std::slice::from_ref(&finder));
         let clients = Clients { plan, writers, finder, listeners, events, sentinels: sentinels.len() };
         while clients.writers.acked() == 0 {

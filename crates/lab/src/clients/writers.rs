@@ -6,14 +6,15 @@
 
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::thread::{self, JoinHandle, sleep};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use tanist_admin::client::{Client, Value};
 
 use super::checker::Outcome;
 use super::finder::{Finder, PrimaryConnector};
+use crate::{Stop, Workers};
 
 /// The record of one writer.
 #[derive(Debug, Default)]
@@ -30,11 +31,9 @@ pub struct Log {
     pub errors: Vec<String>,
 }
 
-/// Settings of the writers.
-#[derive(Clone, Debug)]
-pub struct Plan {
-    /// Part of every key, different in each drill.
-    pub tag: String,
+/// How many clients write, and how.
+#[derive(Clone, Copy, Debug)]
+pub struct Load {
     /// Number of writers.
     pub writers: usize,
     /// How many of them send `WAIT 1` after each write.
@@ -43,10 +42,24 @@ pub struct Plan {
     pub pipeline: usize,
     /// Maximum number of writes per second and writer; `None`: no limit.
     pub rate: Option<f64>,
+}
+
+/// Settings of the writers.
+#[derive(Clone, Debug)]
+pub(crate) struct Plan {
+    load: Load,
+    /// Part of every key, different in each drill.
+    pub(crate) tag: String,
     /// Password for `AUTH`.
-    pub password: Option<String>,
+    pub(crate) password: Option<String>,
     /// Start of the drill.
-    pub start_time: Instant,
+    pub(crate) start_time: Instant,
+}
+
+impl Plan {
+    pub(crate) fn new(load: Load, password: Option<String>) -> Plan {
+        Plan { load, tag: format!("{:08x}", crate::unique()), password, start_time: Instant::now() }
+    }
 }
 
 /// Returns the key of a write.
@@ -61,42 +74,38 @@ pub fn value(writer: usize, seq: usize) -> String {
 
 /// Running writers.
 #[derive(Debug)]
-pub struct Writers {
-    stop: Arc<AtomicBool>,
+pub(crate) struct Writers {
     acked: Arc<AtomicU64>,
-    threads: Vec<JoinHandle<Log>>,
+    threads: Workers<Log>,
     finders: usize,
 }
 
 impl Writers {
     /// Starts all writers. They use the finders in turn.
-    pub fn start(plan: &Plan, finders: &[Arc<Finder>]) -> Writers {
-        let stop = Arc::new(AtomicBool::new(false));
+    pub(crate) fn start(plan: &Plan, finders: &[Arc<Finder>]) -> Writers {
         let acked = Arc::new(AtomicU64::new(0));
-        let spawn = |id: usize| {
+        let job = |id: usize| {
             let writer = Writer {
                 plan: plan.clone(),
                 finder: finders[id % finders.len()].clone(),
-                stop: stop.clone(),
                 acked: acked.clone(),
-                sends_wait: id < plan.confirming,
+                sends_wait: id < plan.load.confirming,
                 log: Log { id, ..Log::default() },
             };
-            thread::spawn(move || writer.run())
+            move |stop: &Stop| writer.run(stop)
         };
-        let threads = (0..plan.writers).map(spawn).collect();
-        Writers { stop, acked, threads, finders: finders.len() }
+        let threads = Workers::start((0..plan.load.writers).map(job));
+        Writers { acked, threads, finders: finders.len() }
     }
 
     /// Number of writes acknowledged so far.
-    pub fn acked(&self) -> u64 {
+    pub(crate) fn acked(&self) -> u64 {
         self.acked.load(Ordering::Relaxed)
     }
 
     /// Stops the writers and returns their records, those of the first finder's writers first.
-    pub fn finish(self) -> Vec<Log> {
-        self.stop.store(true, Ordering::Relaxed);
-        let mut logs: Vec<Log> = self.threads.into_iter().filter_map(|t| t.join().ok()).collect();
+    pub(crate) fn finish(self) -> Vec<Log> {
+        let mut logs = self.threads.finish();
         logs.sort_by_key(|log| log.id % self.finders);
         logs
     }
@@ -105,7 +114,6 @@ impl Writers {
 struct Writer {
     plan: Plan,
     finder: Arc<Finder>,
-    stop: Arc<AtomicBool>,
     acked: Arc<AtomicU64>,
     sends_wait: bool,
     log: Log,
@@ -122,17 +130,17 @@ enum DisconnectReason {
 }
 
 impl Writer {
-    fn run(mut self) -> Log {
+    fn run(mut self, stop: &Stop) -> Log {
         let finder = self.finder.clone();
         let mut connector = PrimaryConnector::new(&finder, self.log.id, self.plan.password.clone());
-        while !self.stopped() {
+        while !stop.is_set() {
             let Some(link) = connector.connect() else {
                 if let Some(error) = connector.take_refusal() {
                     self.record_error(error);
                 }
                 continue;
             };
-            match self.write_to(link.client, link.addr) {
+            match self.write_to(link.client, link.addr, stop) {
                 DisconnectReason::Done => break,
                 // Retry at once: the next sentinel may return the new primary.
                 DisconnectReason::Broken => {}
@@ -142,15 +150,11 @@ impl Writer {
         self.log
     }
 
-    fn stopped(&self) -> bool {
-        self.stop.load(Ordering::Relaxed)
-    }
-
-    fn write_to(&mut self, mut client: Client, addr: SocketAddr) -> DisconnectReason {
+    fn write_to(&mut self, mut client: Client, addr: SocketAddr, stop: &Stop) -> DisconnectReason {
         let mut next = Instant::now();
         let mut first = true;
         loop {
-            if self.stopped() {
+            if stop.is_set() {
                 return DisconnectReason::Done;
             }
             let before = self.log.acks.len();
@@ -162,8 +166,8 @@ impl Writer {
             if let Some(reason) = reason {
                 return reason;
             }
-            if let Some(rate) = self.plan.rate {
-                next += Duration::from_secs_f64(self.plan.pipeline as f64 / rate);
+            if let Some(rate) = self.plan.load.rate {
+                next += Duration::from_secs_f64(self.plan.load.pipeline as f64 / rate);
                 sleep(next.saturating_duration_since(Instant::now()));
             }
         }
@@ -172,7 +176,7 @@ impl Writer {
     /// Sends one pipeline of writes and records an outcome for each of them.
     fn batch(&mut self, client: &mut Client) -> Option<DisconnectReason> {
         let start = self.log.outcomes.len();
-        for seq in start..start + self.plan.pipeline {
+        for seq in start..start + self.plan.load.pipeline {
             let (k, v) = (key(&self.plan.tag, self.log.id, seq), value(self.log.id, seq));
             client.queue(&[b"SET", k.as_bytes(), v.as_bytes()]);
             if self.sends_wait {
@@ -181,7 +185,7 @@ impl Writer {
         }
         let mut broken = client.flush().is_err();
         let mut refused = false;
-        for _ in 0..self.plan.pipeline {
+        for _ in 0..self.plan.load.pipeline {
             let outcome = if broken { None } else { self.outcome(client) };
             broken |= outcome.is_none();
             refused |= outcome == Some(Outcome::Refused);

@@ -23,7 +23,7 @@ pub fn replace_primary(group: &mut Group, options: &Options, phase: &mut dyn FnM
         bail!("not ready for a drill: {}", status.trouble);
     };
     let settings = Settings::of_group(group, &status);
-    let clients = Clients::start(group, options.writers, options.confirming, options.pipeline, options.rate)?;
+    let clients = Clients::start(group, options.load)?;
     phase(0);
     let is_stopped = || options.stop.load(Ordering::Relaxed);
     let wait = |time: Duration| {

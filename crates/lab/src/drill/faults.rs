@@ -5,7 +5,8 @@ use std::io::ErrorKind;
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, bail};
-use tanist_admin::client::{Client, Value, shown, text};
+use clap::ValueEnum;
+use tanist_admin::client::{Value, shown, text};
 use tanist_admin::switchover::request;
 use tanist_config::ServerConfig;
 use tanist_text::lossless;
@@ -16,21 +17,21 @@ use crate::links::Links;
 use crate::process::{Identity, Signal};
 
 /// A fault of the primary.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum Fault {
-    /// `SIGKILL`; the process is started again after the failover.
+    /// Kill the primary (SIGKILL); start it again after the failover
     Crash,
-    /// `SIGSTOP`, and `SIGCONT` after the failover.
+    /// Stop the primary (SIGSTOP); continue it after the failover
     Hang,
-    /// `SIGKILL`, and an immediate restart without data.
+    /// Kill the primary, delete its data and start it again at once
     Reboot,
-    /// `SENTINEL FAILOVER`.
+    /// Replace the primary with SENTINEL FAILOVER; no write may be lost
     Planned,
-    /// The primary's host is separated from the others, and reconnected later. Needs a group with links.
+    /// Separate the primary and the clients on its host from the group; reconnect them later
     CutOff,
-    /// `SIGKILL` for all nodes at once; all are started again.
+    /// Kill all nodes at once and start them again
     Outage,
-    /// All writes of the primary to its files fail until the failover is complete.
+    /// Let all writes to the primary's files fail until the failover; no write may be lost
     FullDisk,
 }
 
@@ -84,34 +85,19 @@ impl Fault {
 
     /// Like [`Fault::inject`], but killed nodes stay down until [`Fault::heal`].
     pub fn strike(self, group: &mut LocalGroup, victim: usize, coordinated: bool) -> Result<Instant> {
+        let now = Instant::now();
         match self {
             Fault::Planned => planned(&group.layout, coordinated),
-            Fault::CutOff => cut_off(group, victim),
+            Fault::CutOff => group.cut_off(victim).map(|()| now),
             Fault::Outage => kill_nodes(group),
             Fault::FullDisk => full_disk::fill(&group.layout, &group.layout.members[victim]),
-            Fault::Crash | Fault::Hang | Fault::Reboot => self.signal(group, victim),
+            Fault::Hang => group.layout.members[victim].signal(Signal::STOP).map(|()| now),
+            Fault::Crash => group.end_members(&[victim], Signal::KILL).map(|()| now),
+            Fault::Reboot => {
+                group.end_members(&[victim], Signal::KILL)?;
+                delete_data(&group.layout, victim).map(|()| now)
+            }
         }
-    }
-
-    fn signal(self, group: &mut LocalGroup, victim: usize) -> Result<Instant> {
-        let Some(process) = group.layout.members[victim].process else {
-            bail!("{} is not running", group.layout.members[victim].label());
-        };
-        let at = Instant::now();
-        let signal = if self == Fault::Hang { Signal::STOP } else { Signal::KILL };
-        if !process.signal(signal) {
-            bail!("{} is not running any more", group.layout.members[victim].label());
-        }
-        if self == Fault::Hang {
-            return Ok(at);
-        }
-        process.wait_gone(Duration::from_secs(5));
-        group.reap();
-        group.layout.members[victim].process = None;
-        if self == Fault::Reboot {
-            delete_data(&group.layout, victim)?;
-        }
-        Ok(at)
     }
 
     /// Undoes the fault: starts or continues the member, unless it is running already, or reconnects its host.
@@ -132,20 +118,11 @@ impl Fault {
     }
 }
 
-fn cut_off(group: &LocalGroup, victim: usize) -> Result<Instant> {
-    let Some(links) = group.links() else {
-        bail!("the links between the members of this group cannot be cut");
-    };
-    let at = Instant::now();
-    links.separate(&[group.layout.host(&group.layout.members[victim])])?;
-    Ok(at)
-}
-
 /// Lets the sentinels replace silent connections that are older than a second instead of 15 seconds, so that a new group
 /// recovers from a partition like one that has run for a while.
 pub(super) fn age_links(layout: &Layout) {
     for sentinel in layout.sentinels() {
-        let client = Client::login(sentinel.addr(), Duration::from_secs(5), layout.password(sentinel.kind));
+        let client = layout.login(sentinel);
         // Redis has this command since version 7.0.
         let _ = client.and_then(|mut c| c.call(&["SENTINEL", "DEBUG", "MIN-LINK-RECONNECT-PERIOD", "1000"]));
     }
@@ -167,8 +144,7 @@ fn kill_nodes(group: &mut LocalGroup) -> Result<Instant> {
 fn planned(layout: &Layout, coordinated: bool) -> Result<Instant> {
     let mut error = String::from("no sentinel replies");
     for sentinel in layout.sentinels() {
-        let password = layout.password(sentinel.kind);
-        let Ok(mut client) = Client::login(sentinel.addr(), Duration::from_secs(5), password) else {
+        let Ok(mut client) = layout.login(sentinel) else {
             continue;
         };
         let at = Instant::now();

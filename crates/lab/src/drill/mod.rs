@@ -6,7 +6,7 @@ pub mod faults;
 mod full_disk;
 mod outage;
 pub mod own_data;
-pub mod probe;
+mod probe;
 mod promise;
 pub mod report;
 pub mod settings;
@@ -23,14 +23,13 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Error, Result, anyhow, bail};
 use tanist_admin::output::print_stderr;
 
+use crate::Workers;
 use crate::clients::checker::{self, Tally};
 use crate::clients::events::{Event, EventLog};
 use crate::clients::refusals;
-use crate::clients::writers::{Log, Plan, Writers, distinct_errors};
+use crate::clients::writers::{Load, Log, Plan, Writers, distinct_errors};
 use crate::group::{Layout, LocalGroup, View, Watcher, content};
-use crate::unique;
 pub use faults::Fault;
-use probe::RoleProbe;
 use report::{Run, SideTallies};
 use settings::{ExtraDirectives, Settings};
 use sides::{Sides, cut_off_writers};
@@ -41,14 +40,8 @@ use timeline::{Timeline, after};
 pub struct Options {
     /// The fault of the primary.
     pub fault: Fault,
-    /// Number of writers.
-    pub writers: usize,
-    /// How many of the writers send `WAIT 1` after each write.
-    pub confirming: usize,
-    /// Writes sent before the replies are read.
-    pub pipeline: usize,
-    /// Maximum number of writes per second and writer.
-    pub rate: Option<f64>,
+    /// What the clients write.
+    pub load: Load,
     /// Time of writing before the fault.
     pub warm_up: Duration,
     /// How long the primary stays down, stopped or cut off; `None`: until the failover is complete.
@@ -125,12 +118,11 @@ struct Drill<'a> {
     layout: Layout,
     victim: usize,
     old_primary: SocketAddr,
-    start_time: Instant,
-    tag: String,
+    plan: Plan,
     settings: Settings,
     log: Arc<EventLog>,
     sides: Sides,
-    probe: RoleProbe,
+    probe: Workers<Option<Instant>>,
 }
 
 /// Results collected during a run.
@@ -147,43 +139,18 @@ impl<'a> Drill<'a> {
         let layout = group.layout.clone();
         let view = Watcher::new(Duration::from_secs(1)).poll(&layout);
         let old_primary = view.agreement().map_err(|why| anyhow!("not ready for a drill: {why}"))?;
-        let victim = layout
-            .members
-            .iter()
-            .position(|m| m.addr() == old_primary)
-            .context("the primary is not a member of this group")?;
+        let victim = layout.index_of(old_primary)?;
         let settings = Settings::read(&layout, &options.extra_directives);
-        let start_time = Instant::now();
-        let tag = format!("{:08x}", unique());
-        let plan = Plan {
-            tag: tag.clone(),
-            writers: options.writers,
-            confirming: options.confirming,
-            pipeline: options.pipeline,
-            rate: options.rate,
-            password: layout.password.clone(),
-            start_time,
-        };
+        let plan = Plan::new(options.load, layout.password.clone());
         let log = Arc::new(EventLog::default());
         if options.fault == Fault::CutOff {
             faults::age_links(&layout);
         }
         let sides = Sides::start(group, options.fault, victim, &log)?;
         let writers = Writers::start(&plan, &sides.finders);
-        let replicas: Vec<SocketAddr> =
-            layout.nodes().map(|n| n.addr()).filter(|a| *a != old_primary).collect();
-        let drill = Drill {
-            options,
-            victim,
-            old_primary,
-            start_time,
-            tag,
-            settings,
-            sides,
-            probe: RoleProbe::start(&replicas, layout.password.as_deref()),
-            log,
-            layout,
-        };
+        let replicas = layout.nodes().map(|n| n.addr()).filter(|a| *a != old_primary);
+        let probe = probe::start(replicas, layout.password.as_deref());
+        let drill = Drill { options, victim, old_primary, plan, settings, sides, probe, log, layout };
         Ok((drill, writers))
     }
 
@@ -227,27 +194,24 @@ impl<'a> Drill<'a> {
         }
         let view = Watcher::new(Duration::from_secs(1)).poll(&self.layout);
         let primary = view.named_primary().unwrap_or(self.old_primary);
-        if let Err(e) = checker::clean_up(primary, self.layout.password.as_deref(), &self.tag, logs) {
+        if let Err(e) = checker::clean_up(primary, self.layout.password.as_deref(), &self.plan.tag, logs) {
             print_stderr(format_args!(
                 "cannot delete the drill's keys: {e}. Delete drill:{}:* on {primary}",
-                self.tag
+                self.plan.tag
             ));
         }
     }
 
     fn finish(self, group: &LocalGroup, fault: Instant, mut findings: Findings, logs: &[Log]) -> Result<Run> {
-        if let Some((at, _)) = self.probe.seen() {
-            findings.times.role = Some(after(fault, at));
-        }
-        self.probe.finish();
+        findings.times.role = self.probe.finish().into_iter().flatten().min().map(|at| after(fault, at));
         self.sides.finish();
         let sentinels = self.layout.sentinels().count();
         findings.times.read_events(&self.log.since(0), &self.layout.name, fault, sentinels);
         let cut_off = cut_off_writers(self.options.fault, logs);
-        findings.times.read_writers(&logs[cut_off..], fault - self.start_time, findings.new_primary);
+        findings.times.read_writers(&logs[cut_off..], fault - self.plan.start_time, findings.new_primary);
         let password = self.layout.password.as_deref();
         let writers =
-            checker::read_back(findings.new_primary, password, &self.tag, logs).with_context(|| {
+            checker::read_back(findings.new_primary, password, &self.plan.tag, logs).with_context(|| {
                 let before: String = findings.problems.iter().map(|problem| format!("{problem}; ")).collect();
                 format!("{before}cannot check the writes on {}", findings.new_primary)
             })?;
@@ -256,7 +220,7 @@ impl<'a> Drill<'a> {
             let same = content::same_content(&group.layout, Duration::from_secs(20));
             same.map_err(|e| findings.problems.push(format!("{e:#}"))).ok()
         } else {
-            checker::clean_up(findings.new_primary, password, &self.tag, logs)?;
+            checker::clean_up(findings.new_primary, password, &self.plan.tag, logs)?;
             None
         };
         let label = |addr| self.layout.at(addr).map_or_else(|| addr.to_string(), |m| m.label());

@@ -6,7 +6,7 @@
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use tanist_admin::client::{Client, Value};
+use tanist_admin::client::Value;
 
 use super::STABLE_TIME;
 use super::settings::Settings;
@@ -52,8 +52,9 @@ pub(super) fn accept_loss_if_needed(
 /// Returns whether a sentinel has begun the failover.
 fn accept_loss(layout: &Layout) -> bool {
     layout.sentinels().any(|sentinel| {
-        let client = Client::login(sentinel.addr(), Duration::from_secs(5), layout.password(sentinel.kind));
-        let reply = client.and_then(|mut c| c.call(&["SENTINEL", "FAILOVER", &layout.name, "ACCEPT-LOSS"]));
+        let reply = layout
+            .login(sentinel)
+            .and_then(|mut c| c.call(&["SENTINEL", "FAILOVER", &layout.name, "ACCEPT-LOSS"]));
         matches!(reply, Ok(Value::Simple(_)))
     })
 }

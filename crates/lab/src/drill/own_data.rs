@@ -1,10 +1,8 @@
 //! Protects the data that a running group had before a drill.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
-use tanist_admin::client::Client;
 
 use super::settings::{ExtraDirectives, Settings};
 use super::{Fault, Options};
@@ -20,8 +18,7 @@ struct Info {
 
 impl Info {
     fn read(layout: &Layout, node: &Member) -> Result<Info> {
-        let client = Client::login(node.addr(), Duration::from_secs(5), layout.password.as_deref());
-        let fields = client.and_then(|mut client| client.info("default"));
+        let fields = layout.login(node).and_then(|mut client| client.info("default"));
         let fields = fields.with_context(|| format!("cannot check the data of {}", node.label()))?;
         let loaded = config::read_node(layout, node, &std::fs::read(layout.conf(node))?);
         // The file of another program may be unreadable here.
@@ -74,8 +71,7 @@ pub fn require_safe(layout: &Layout, options: &Options) -> Result<()> {
 /// Refuses a fault after which the group would wait for an operator, because too few nodes could vote.
 pub fn require_majority(layout: &Layout, fault: Fault) -> Result<()> {
     let needs_majority = |node: &Member| {
-        let client = Client::login(node.addr(), Duration::from_secs(5), layout.password.as_deref());
-        let status = client.and_then(|mut client| client.status());
+        let status = layout.login(node).and_then(|mut client| client.status());
         status.ok().flatten().is_some_and(|status| status.quorum_commit || status.majority == Some(true))
     };
     let loses_vote = || match fault {

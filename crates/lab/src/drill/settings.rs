@@ -234,7 +234,7 @@ fn write_items(out: &mut String, title: &str, items: &[String]) {
 }
 
 fn login(layout: &Layout, member: &Member) -> io::Result<Client> {
-    Client::login(member.addr(), Duration::from_secs(2), layout.password(member.kind))
+    layout.login_within(member, Duration::from_secs(2))
 }
 
 fn is_tanist(layout: &Layout, node: &Member) -> bool {

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
 use serde::Serialize;
-use tanist_admin::client::{Client, Value, shown, text};
+use tanist_admin::client::{Value, shown, text};
 
 use super::{Layout, Member};
 
@@ -49,7 +49,7 @@ pub fn same_content(layout: &Layout, limit: Duration) -> Result<Content> {
 }
 
 fn keys(layout: &Layout, node: &Member) -> Result<i64> {
-    let mut client = Client::login(node.addr(), Duration::from_secs(20), layout.password.as_deref())?;
+    let mut client = layout.login_within(node, Duration::from_secs(20))?;
     match client.call(&["DBSIZE"])? {
         Value::Int(keys) => Ok(keys),
         other => bail!("DBSIZE on {} returned {}", node.label(), shown(&other)),
@@ -58,7 +58,7 @@ fn keys(layout: &Layout, node: &Member) -> Result<i64> {
 
 fn content(layout: &Layout, node: &Member) -> Result<Content> {
     let keys = keys(layout, node)?;
-    let mut client = Client::login(node.addr(), Duration::from_secs(60), layout.password.as_deref())?;
+    let mut client = layout.login_within(node, Duration::from_secs(60))?;
     let digest = match client.call(&["DEBUG", "DIGEST"])? {
         Value::Error(_) => None,
         reply => text(&reply),

@@ -4,13 +4,15 @@
 //! drills and a later `up`. A process is stored with its id and start time, since ids are reused.
 
 use std::fs;
-use std::io::ErrorKind;
+use std::io::{self, ErrorKind};
 use std::net::{Ipv4Addr, SocketAddr};
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
-use anyhow::{Context, Result, anyhow, bail};
-use tanist_admin::client;
+use anyhow::{Context, Result, anyhow, bail, ensure};
+use rustix::process::{Pid, Resource, Rlimit, getrlimit, prlimit};
+use tanist_admin::client::{self, Client};
 use tanist_admin::output::to_json;
 use tanist_admin::suggest::{command, for_shell};
 use tanist_runtime::durable;
@@ -21,7 +23,7 @@ use tanist_topology::{Host, Kind, Network};
 use super::ownership;
 use super::stored::Stored;
 use crate::certificates;
-use crate::process::{Identity, Program};
+use crate::process::{Identity, Program, Signal};
 
 /// One process of the group.
 #[derive(Clone, Debug)]
@@ -62,6 +64,26 @@ impl Member {
     /// Whether its process is running.
     pub fn alive(&self) -> bool {
         self.process.as_ref().is_some_and(Identity::alive)
+    }
+
+    /// Returns its process, which must be running.
+    pub fn running(&self) -> Result<Identity> {
+        self.process.filter(Identity::alive).with_context(|| format!("{} is not running", self.label()))
+    }
+
+    /// Sends a signal to its process, which must be running.
+    pub fn signal(&self, signal: Signal) -> Result<()> {
+        ensure!(self.running()?.signal(signal), "{} is not running any more", self.label());
+        Ok(())
+    }
+
+    /// Lets all writes of its process to files fail, or succeed again. That needs no privileges.
+    pub fn limit_files(&self, is_full: bool) -> Result<()> {
+        let own = getrlimit(Resource::Fsize);
+        let size = if is_full { Rlimit { current: Some(0), ..own } } else { own };
+        let limited =
+            prlimit(Some(Pid::from_raw(self.running()?.pid).context("no process")?), Resource::Fsize, size);
+        limited.map(drop).with_context(|| format!("cannot limit the size of the files of {}", self.label()))
     }
 }
 
@@ -156,14 +178,27 @@ impl Layout {
         self.members.iter().find(|m| m.addr() == addr)
     }
 
+    /// Returns the index of the primary, which listens at `addr`.
+    pub fn index_of(&self, addr: SocketAddr) -> Result<usize> {
+        self.members
+            .iter()
+            .position(|m| m.addr() == addr)
+            .context("the primary is not a member of this group")
+    }
+
+    /// Connects to a member, which has five seconds for each reply.
+    pub fn login(&self, member: &Member) -> io::Result<Client> {
+        self.login_within(member, Duration::from_secs(5))
+    }
+
+    /// Connects to a member. `timeout` also applies to each reply.
+    pub fn login_within(&self, member: &Member, timeout: Duration) -> io::Result<Client> {
+        Client::login(member.addr(), timeout, self.password(member.kind))
+    }
+
     /// The member that others report at `addr`.
     pub fn reported_at(&self, addr: SocketAddr) -> Option<&Member> {
         reported_at(&self.members, Member::addr, addr)
-    }
-
-    /// Position of the member called `label`.
-    pub fn position(&self, label: &str) -> Option<usize> {
-        self.members.iter().position(|m| m.label() == label)
     }
 
     /// Members whose process runs.

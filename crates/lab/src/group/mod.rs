@@ -165,6 +165,12 @@ impl LocalGroup {
         self.links.as_ref()
     }
 
+    /// Separates the host of the member at this index from the others.
+    pub fn cut_off(&self, i: usize) -> Result<()> {
+        let links = self.links().context("the links between the members of this group cannot be cut")?;
+        links.separate(&[self.layout.host(&self.layout.members[i])])
+    }
+
     /// Starts members with this launcher from now on.
     pub fn launch_with(&mut self, launcher: Box<dyn Launcher>) {
         self.launcher = Some(launcher);

@@ -5,7 +5,7 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, bail};
-use tanist_admin::client::{Client, items, text};
+use tanist_admin::client::Lookup;
 
 use super::{Layout, Member};
 
@@ -29,8 +29,8 @@ pub(super) fn begin(
 }
 
 fn begin_at(layout: &Layout, primary: &Member) -> Result<()> {
-    let mut client = connect(layout, primary)?;
-    if commits(&mut client)? {
+    let mut client = layout.login(primary)?;
+    if client.setting("quorum-commit")? == "yes" {
         client.call(&["CONFIG", "SET", "quorum-commit", "yes"])?;
     }
     Ok(())
@@ -59,20 +59,9 @@ pub(super) fn wait_members(
 
 /// Returns how many nodes do not count; 0 without quorum commit.
 fn missing_members(layout: &Layout, primary: &Member, all: usize) -> Result<usize> {
-    let mut client = connect(layout, primary)?;
-    if !commits(&mut client)? {
+    let mut client = layout.login(primary)?;
+    if client.setting("quorum-commit")? != "yes" {
         return Ok(0);
     }
-    let info = text(&client.call(&["INFO", "replication"])?).unwrap_or_default();
-    let members = tanist_protocol::info::fields(&info).find(|(name, _)| *name == "tanist_quorum_members");
-    Ok(all.saturating_sub(members.and_then(|(_, count)| count.parse().ok()).unwrap_or(0)))
-}
-
-fn connect(layout: &Layout, primary: &Member) -> Result<Client> {
-    Ok(Client::login(primary.addr(), Duration::from_secs(5), layout.password.as_deref())?)
-}
-
-fn commits(client: &mut Client) -> Result<bool> {
-    let value = client.call(&["CONFIG", "GET", "quorum-commit"])?;
-    Ok(items(&value).get(1).and_then(text).as_deref() == Some("yes"))
+    Ok(all.saturating_sub(client.info("replication")?.number("tanist_quorum_members")))
 }

@@ -5,7 +5,7 @@ use std::io::{self, ErrorKind};
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, bail};
-use tanist_admin::client::{Client, Lookup};
+use tanist_admin::client::Lookup;
 use tanist_admin::output::print_stderr;
 use tanist_admin::suggest::command;
 use tanist_topology::Kind;
@@ -36,6 +36,19 @@ impl LocalGroup {
     pub fn kill(&mut self) {
         self.layout.members.iter().filter_map(|member| member.process).for_each(|process| process.kill());
         self.reap();
+    }
+
+    /// Sends a signal to the members at these indexes at the same time, and waits until they have ended.
+    pub fn end_members(&mut self, members: &[usize], signal: Signal) -> Result<()> {
+        members.iter().try_for_each(|i| self.layout.members[*i].signal(signal))?;
+        for i in members {
+            let member = &mut self.layout.members[*i];
+            if member.process.take().is_some_and(|process| !process.wait_gone(crate::TIMEOUT)) {
+                bail!("{} does not end", member.label());
+            }
+        }
+        self.reap();
+        Ok(())
     }
 
     /// Stops only the members that this process has started.
@@ -119,7 +132,7 @@ impl LocalGroup {
         if member.kind != Kind::Node {
             return None;
         }
-        let client = Client::login(member.addr(), REPLY_TIMEOUT, self.layout.password.as_deref());
+        let client = self.layout.login_within(member, REPLY_TIMEOUT);
         match client.and_then(|mut client| client.info("persistence")) {
             Ok(info) => Some(info.get("rdb_bgsave_in_progress").is_some_and(|saves| saves == "1")),
             // Any reply counts, even that the password has changed.
@@ -131,7 +144,7 @@ impl LocalGroup {
     /// Ends a read-only replica that has given up its shutdown because it cannot save. On a signal it exits by itself
     /// only while it is connected to its primary, which has stopped before it. Returns whether that was requested.
     fn end_unsaved(&self, replica: &Member) -> io::Result<bool> {
-        let mut client = Client::login(replica.addr(), REPLY_TIMEOUT, self.layout.password.as_deref())?;
+        let mut client = self.layout.login_within(replica, REPLY_TIMEOUT)?;
         let info = client.info("default")?;
         if info.contains_key("shutdown_in_milliseconds") || info.text("slave_read_only") != "1" {
             return Ok(false);

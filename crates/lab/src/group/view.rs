@@ -343,7 +343,7 @@ impl Watcher {
     ) -> std::io::Result<T> {
         // A connection from before a restart fails once; retry with a new one.
         let existing = self.connections.remove(&member.addr());
-        let connect = || Client::login(member.addr(), self.timeout, layout.password(member.kind));
+        let connect = || layout.login_within(member, self.timeout);
         let mut may_retry = existing.is_some();
         let mut client = existing.map_or_else(connect, Ok)?;
         loop {

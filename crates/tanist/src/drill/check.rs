@@ -14,7 +14,7 @@ impl Drill {
         if let Some(down_for) = self.down_for {
             self.check_down_for(Duration::from_millis(down_for))?;
         }
-        if self.fault() == Fault::CutOff && self.writers < 2 {
+        if self.fault == Fault::CutOff && self.writers < 2 {
             bail!("cut-off needs --writers 2 or more: half of the clients are on the primary's host");
         }
         match (&self.dir, &self.remote.sentinel) {
@@ -27,7 +27,7 @@ impl Drill {
 
     fn check_temporary(&self) -> Result<()> {
         let down_after = Duration::from_millis(self.group.down_after());
-        let waits_for_failover = self.fault() == Fault::Hang && self.down_for.is_none();
+        let waits_for_failover = self.fault == Fault::Hang && self.down_for.is_none();
         if waits_for_failover && down_after >= Duration::from_secs(self.patience) {
             bail!(
                 "--down-after {} is too long for --patience {}: the sentinels would not detect the hang in time. Use \
@@ -37,12 +37,12 @@ impl Drill {
                 down_after.saturating_add(STABLE_TIME).as_millis().div_ceil(1000)
             );
         }
-        self.group.check(&[self.fault()])
+        self.group.check(&[self.fault])
     }
 
     /// `--patience` must leave time to see that a primary that returned before a failover stays the primary.
     fn check_down_for(&self, down_for: Duration) -> Result<()> {
-        if self.fault() == Fault::Planned {
+        if self.fault == Fault::Planned {
             bail!("--down-for does not work with planned: a planned switchover does not stop the primary");
         }
         let needed = down_for.saturating_add(STABLE_TIME);
@@ -61,7 +61,7 @@ impl Drill {
 
     /// A running group keeps its settings, so options for a temporary group have no effect on it.
     fn check_existing(&self, dir: &Path) -> Result<()> {
-        if self.fault() == Fault::CutOff {
+        if self.fault == Fault::CutOff {
             bail!("cut-off cannot be used with --dir: it needs a temporary group, whose links it can cut");
         }
         let restart = |option: &str| {
@@ -95,11 +95,11 @@ impl Drill {
 
     /// A group that others use must not lose their writes.
     fn check_group(&self) -> Result<()> {
-        if self.fault() != Fault::Planned {
+        if self.fault != Fault::Planned {
             bail!(
                 "{} cannot be used with --sentinel: the group's clients could lose writes. Use planned, or omit --sentinel to \
                  break a temporary group",
-                self.fault().name()
+                self.fault.name()
             );
         }
         match self.temporary_option() {

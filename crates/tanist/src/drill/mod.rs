@@ -10,10 +10,11 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use anyhow::{Result, bail};
-use clap::{Args, ValueEnum};
+use clap::Args;
 use indicatif::{ProgressBar, ProgressStyle};
 use tanist_admin::remote::{self, Remote};
 use tanist_admin::{output, signals};
+use tanist_lab::clients::writers::Load;
 use tanist_lab::drill::existing::replace_primary;
 use tanist_lab::drill::report::{Report, Run};
 use tanist_lab::drill::{Fault, Options, PHASES, own_data, run, stopped};
@@ -22,25 +23,6 @@ use tanist_lab::group::{LocalGroup, view};
 
 use crate::cli::at_least_one;
 use options::GroupOptions;
-
-/// Names of the faults on the command line.
-#[derive(Clone, Copy, Debug, ValueEnum)]
-pub(crate) enum FaultName {
-    /// Kill the primary (SIGKILL); start it again after the failover
-    Crash,
-    /// Stop the primary (SIGSTOP); continue it after the failover
-    Hang,
-    /// Kill the primary, delete its data and start it again at once
-    Reboot,
-    /// Replace the primary with SENTINEL FAILOVER; no write may be lost
-    Planned,
-    /// Separate the primary and the clients on its host from the group; reconnect them later
-    CutOff,
-    /// Kill all nodes at once and start them again
-    Outage,
-    /// Let all writes to the primary's files fail until the failover; no write may be lost
-    FullDisk,
-}
 
 /// Heading of the options that apply only to a temporary group.
 const TEMPORARY: &str = "Options for the temporary group (without --dir and --sentinel)";
@@ -52,7 +34,7 @@ const MAX_SECONDS: u64 = 365 * 24 * 3600;
 #[derive(Args, Debug)]
 pub(crate) struct Drill {
     /// What happens to the primary
-    fault: FaultName,
+    fault: Fault,
     /// Number of runs; with several, the report shows medians
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=1000))]
     runs: u32,
@@ -96,21 +78,6 @@ pub(crate) struct Drill {
     group: GroupOptions,
 }
 
-impl FaultName {
-    /// Returns the fault.
-    pub(crate) fn fault(self) -> Fault {
-        match self {
-            FaultName::Crash => Fault::Crash,
-            FaultName::Hang => Fault::Hang,
-            FaultName::Reboot => Fault::Reboot,
-            FaultName::Planned => Fault::Planned,
-            FaultName::CutOff => Fault::CutOff,
-            FaultName::Outage => Fault::Outage,
-            FaultName::FullDisk => Fault::FullDisk,
-        }
-    }
-}
-
 impl Drill {
     /// Runs the drill and prints the report. Returns whether every promise was kept.
     pub(crate) fn execute(&self) -> Result<bool> {
@@ -125,7 +92,7 @@ impl Drill {
             stop = signals::stop_flag()?;
         }
         let mut report = Report {
-            fault: self.fault(),
+            fault: self.fault,
             version: String::new(),
             coordinated: self.coordinated,
             setting: self.setting(),
@@ -156,13 +123,9 @@ impl Drill {
         self.dir.is_none() && self.remote.sentinel.is_none()
     }
 
-    fn fault(&self) -> Fault {
-        self.fault.fault()
-    }
-
     /// `None`: until the failover is complete.
     fn down_for(&self) -> Option<Duration> {
-        self.down_for.map(Duration::from_millis).or(self.fault().default_downtime())
+        self.down_for.map(Duration::from_millis).or(self.fault.default_downtime())
     }
 
     fn setting(&self) -> String {
@@ -176,11 +139,13 @@ impl Drill {
 
     fn options(&self, stop: &Arc<AtomicBool>) -> Options {
         Options {
-            fault: self.fault(),
-            writers: self.writers,
-            confirming: self.confirming,
-            pipeline: self.pipeline,
-            rate: self.rate.filter(|r| *r > 0.0),
+            fault: self.fault,
+            load: Load {
+                writers: self.writers,
+                confirming: self.confirming,
+                pipeline: self.pipeline,
+                rate: self.rate.filter(|r| *r > 0.0),
+            },
             warm_up: Duration::from_millis(self.warm_up),
             down_for: self.down_for(),
             patience: Duration::from_secs(self.patience),
@@ -204,7 +169,7 @@ impl Drill {
         }
         let check_stopped = || if stop.load(Ordering::Relaxed) { Err(stopped()) } else { Ok(()) };
         group.wait_agreement(Duration::from_secs(self.patience), check_stopped)?;
-        own_data::require_majority(&group.layout, self.fault())?;
+        own_data::require_majority(&group.layout, self.fault)?;
         if !self.accept_loss {
             own_data::require_safe(&group.layout, &self.options(stop))?;
         }

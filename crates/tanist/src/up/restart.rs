@@ -25,7 +25,7 @@ pub(super) fn prepare(group: &mut LocalGroup, directives: &Directives) -> Result
             layout.dir.display()
         );
     }
-    directives::warn(&directives::check(directives, &layout)?);
+    directives::warn(&directives::check(directives, layout)?);
     let dir = layout.dir.clone();
     let addition = |member: &Member| addition(layout, member, directives);
     let (up, down): (Vec<&Member>, Vec<&Member>) = layout.members.iter().partition(|m| m.alive());

@@ -99,8 +99,7 @@ impl Group {
     }
 
     fn kill(&mut self, i: usize) {
-        self.signal(i, Signal::KILL);
-        self.members.wait_member(i).unwrap();
+        self.members.end_members(&[i], Signal::KILL).unwrap();
     }
 
     fn await_log(&self, i: usize, part: &str) {
@@ -118,7 +117,7 @@ impl Group {
     }
 
     fn signal(&self, i: usize, signal: Signal) {
-        assert!(self.members.layout.members[i].process.unwrap().signal(signal));
+        self.members.layout.members[i].signal(signal).unwrap();
     }
 
     /// Sends a command. Returns the reply as text, or the error.

@@ -16,7 +16,7 @@ use tanist_types::Rng;
 use super::small_disk::SmallDisk;
 use super::{DiskFaults, Outcome, PROBE};
 use crate::disk::Disk;
-use crate::restarts::{History, Load, Policy, check, directives, read};
+use crate::restarts::{History, Load, Policy, check, directives, read, start_load};
 use crate::server::{Setup, copy_dir};
 
 /// Number of clients that write all the time.
@@ -71,7 +71,7 @@ impl Session {
         let mut server = setup.start(disk.as_ref())?;
         server.wait_ready(setup.addr(), TIMEOUT)?;
         let (start, mut rng) = (Instant::now(), Rng::from_seed(options.seed));
-        let load = Load::start(setup.addr(), start, &[1; CLIENTS], Duration::from_millis(2), &mut rng);
+        let load = start_load(setup.addr(), start, &[1; CLIENTS], Duration::from_millis(2), &mut rng);
         let data = small_disk.map_or(data, |disk| disk.data.clone());
         let (load, histories, next) = (Some(load), vec![History::default(); CLIENTS], [1; CLIENTS]);
         Ok(Session { policy, setup, data, server, disk, load, histories, next, refused: 0, start, rng })
@@ -136,8 +136,7 @@ impl Session {
     }
 
     pub(crate) fn log_contains(&self, text: &str) -> bool {
-        let log = fs::read(self.setup.log()).unwrap_or_default();
-        String::from_utf8_lossy(&log).contains(text)
+        self.server.log().contains(text)
     }
 
     /// Kills the server and starts it again. The clients continue.
@@ -145,7 +144,7 @@ impl Session {
         let ended = self.kill()?;
         self.start_and_check(ended, false, outcome)?;
         let pause = Duration::from_millis(2);
-        self.load = Some(Load::start(self.setup.addr(), self.start, &self.next, pause, &mut self.rng));
+        self.load = Some(start_load(self.setup.addr(), self.start, &self.next, pause, &mut self.rng));
         Ok(())
     }
 

@@ -4,16 +4,17 @@
 //! server restarts.
 
 use std::fs::{self, File};
-use std::io::{BufRead as _, BufReader, ErrorKind, Write as _};
+use std::io::{ErrorKind, Write as _};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Result, ensure};
+use tanist_lab::process::Process;
 
 /// A mounted file system. It disappears when this is dropped.
 #[derive(Debug)]
 pub(crate) struct SmallDisk {
-    keeper: Child,
+    keeper: Process,
     /// The server's data directory, as seen from outside.
     pub(super) data: PathBuf,
 }
@@ -27,21 +28,18 @@ impl SmallDisk {
         let script = "mount -t tmpfs -o size=8m,mode=755 small \"$0\" && echo mounted && exec sleep 3600";
         let mut command = Command::new("unshare");
         command.args(["--user", "--map-root-user", "--mount", "sh", "-c", script]).arg(&data);
-        let mut keeper = command.stdout(Stdio::piped()).spawn().context("cannot start unshare")?;
-        let mut line = String::new();
-        if let Some(output) = keeper.stdout.take() {
-            BufReader::new(output).read_line(&mut line)?;
-        }
-        let data =
-            Path::new("/proc").join(keeper.id().to_string()).join("root").join(data.strip_prefix("/")?);
-        let disk = SmallDisk { keeper, data };
-        ensure!(line == "mounted\n", "cannot mount a small file system in a user namespace");
-        Ok(disk)
+        let mut keeper = Process::spawn(command.stdout(Stdio::piped()))?;
+        ensure!(
+            keeper.lines().next().as_deref() == Some("mounted"),
+            "cannot mount a small file system in a user namespace"
+        );
+        let data = Path::new(&format!("/proc/{}/root", keeper.pid())).join(data.strip_prefix("/")?);
+        Ok(SmallDisk { keeper, data })
     }
 
     /// Returns the words before a command that runs it with this file system.
     pub(crate) fn enter(&self) -> Vec<String> {
-        let target = format!("--target={}", self.keeper.id());
+        let target = format!("--target={}", self.keeper.pid());
         ["nsenter", &target, "--user", "--mount", "--preserve-credentials"].map(str::to_owned).to_vec()
     }
 
@@ -64,12 +62,5 @@ impl SmallDisk {
     /// Removes that file.
     pub(crate) fn free(&self) -> Result<()> {
         Ok(fs::remove_file(self.data.join("filler"))?)
-    }
-}
-
-impl Drop for SmallDisk {
-    fn drop(&mut self) {
-        let _ = self.keeper.kill();
-        let _ = self.keeper.wait();
     }
 }

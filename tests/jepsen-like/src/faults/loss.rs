@@ -2,7 +2,7 @@
 
 use anyhow::Result;
 use histories::Loss;
-use tanist_admin::client::{Client, items, text};
+use tanist_admin::client::Client;
 use tanist_lab::drill::Fault;
 
 use super::GroupFault;
@@ -24,8 +24,7 @@ pub(crate) enum Persistence {
 impl Persistence {
     /// Reads the settings of a node.
     pub(crate) fn of(client: &mut Client) -> Result<Persistence> {
-        let mut is = |name, value| is_set(client, name, value);
-        Ok(match (is("appendonly", "yes")?, is("appendfsync", "always")?) {
+        Ok(match (client.setting("appendonly")? == "yes", client.setting("appendfsync")? == "always") {
             (false, _) => Persistence::None,
             (true, false) => Persistence::Delayed,
             (true, true) => Persistence::Immediate,
@@ -33,12 +32,8 @@ impl Persistence {
     }
 }
 
-fn is_set(client: &mut Client, name: &str, value: &str) -> Result<bool> {
-    Ok(items(&client.call(&["CONFIG", "GET", name])?).get(1).and_then(text).as_deref() == Some(value))
-}
-
 pub(super) fn commits_by_quorum(client: &mut Client) -> Result<bool> {
-    is_set(client, "quorum-commit", "yes")
+    Ok(client.setting("quorum-commit")? == "yes")
 }
 
 /// Returns the acknowledged writes that these faults may have lost in the group of this node. With quorum commit that is

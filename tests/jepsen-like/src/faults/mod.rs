@@ -10,16 +10,17 @@ mod schedule;
 mod strike;
 mod surroundings;
 
-use std::thread::sleep;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use anyhow::{Context, Result, bail, ensure};
-use tanist_admin::client::{Client, items};
+use anyhow::{Context, Result, ensure};
+use tanist_admin::client::Client;
+use tanist_admin::sentinels;
 use tanist_lab::drill::Fault;
 use tanist_lab::group::temporary::Throwaway;
 use tanist_lab::group::{GroupSpec, Layout, LocalGroup};
 use tanist_lab::links::{can_lose_packets, isolate};
-use tanist_topology::{Directives, Kind, Network};
+use tanist_lab::within;
+use tanist_topology::{Directives, Network};
 
 pub(crate) use self::disks::Disks;
 pub(crate) use self::loss::{Persistence, allowed_loss, may_be_empty};
@@ -313,55 +314,40 @@ pub(crate) struct Rig<'a> {
 
 /// Waits until the sentinels list only members that exist, not their former addresses.
 pub(crate) fn no_dead_entries(layout: &Layout) -> Result<()> {
-    let start = Instant::now();
-    for sentinel in layout.sentinels() {
-        let mut client =
-            Client::login(sentinel.addr(), Duration::from_secs(5), layout.password(Kind::Sentinel))?;
-        for (list, members) in
-            [("REPLICAS", layout.nodes().count()), ("SENTINELS", layout.sentinels().count())]
-        {
-            loop {
-                let listed = items(&client.call(&["SENTINEL", list, &layout.name])?).len();
+    let lists = [("REPLICAS", layout.nodes().count()), ("SENTINELS", layout.sentinels().count())];
+    within(RECOVERY_TIMEOUT, "the sentinels list only the members", || {
+        for sentinel in layout.sentinels() {
+            for (list, members) in lists {
                 // Without the primary, and without itself.
-                if listed + 1 == members {
-                    break;
-                }
-                if start.elapsed() > RECOVERY_TIMEOUT {
-                    bail!(
-                        "{} lists {listed} {} instead of {}",
-                        sentinel.label(),
-                        list.to_lowercase(),
-                        members - 1
-                    );
-                }
-                sleep(Duration::from_millis(100));
+                let (listed, expected) = (
+                    sentinels::members(&mut layout.login(sentinel)?, list, &layout.name)?.len(),
+                    members - 1,
+                );
+                ensure!(
+                    listed == expected,
+                    "{} lists {listed} {} instead of {expected}",
+                    sentinel.label(),
+                    list.to_lowercase()
+                );
             }
         }
-    }
-    Ok(())
+        Ok(true)
+    })
 }
 
 /// Connects to the primary once all members agree on it.
 pub(crate) fn connect(group: &mut LocalGroup) -> Result<Client> {
-    let view = group.wait_agreement(RECOVERY_TIMEOUT, || Ok(()))?;
-    let addr = view.named_primary().map_err(|why| anyhow::anyhow!(why))?;
-    Ok(Client::login(addr, Duration::from_secs(20), group.layout.password.as_deref())?)
+    let primary = primary(group)?;
+    Ok(group.layout.login_within(&group.layout.members[primary], Duration::from_secs(20))?)
 }
 
 /// Connects to the member at this index.
 pub(crate) fn login(layout: &Layout, member: usize) -> std::io::Result<Client> {
-    let member = &layout.members[member];
-    Client::login(member.addr(), Duration::from_secs(5), layout.password(member.kind))
+    layout.login(&layout.members[member])
 }
 
 /// Returns the index of the primary once all members agree on it. A busy host can cause a failover at any time.
 fn primary(group: &mut LocalGroup) -> Result<usize> {
     let view = group.wait_agreement(RECOVERY_TIMEOUT, || Ok(()))?;
-    let addr = view.named_primary().map_err(|why| anyhow::anyhow!(why))?;
-    group
-        .layout
-        .members
-        .iter()
-        .position(|m| m.addr() == addr)
-        .context("the primary is not a member of the group")
+    group.layout.index_of(view.named_primary().map_err(anyhow::Error::msg)?)
 }

@@ -10,7 +10,7 @@ use tanist_lab::group::{Layout, LocalGroup};
 use tanist_lab::process::Signal;
 use tanist_types::Rng;
 
-use super::strike::{power_outage, signal, stop};
+use super::strike::power_outage;
 use super::{RECOVERY_TIMEOUT, Rig, login, primary};
 use crate::disk;
 use crate::events::Event;
@@ -47,7 +47,7 @@ pub(super) fn inject(
     let delay = KEY_DELAYS[if is_promoted { 2 } else { rng.below(3) as usize }];
     configure(&group.layout, replica, delay, if is_promoted { "1" } else { "100" });
 
-    signal(group, replica, Signal::STOP)?;
+    group.layout.members[replica].signal(Signal::STOP)?;
     // It fails if the primary is replaced meanwhile.
     let _ = overflow_backlog(&mut writer);
     if !is_promoted && rng.chance(2, 3) {
@@ -57,7 +57,7 @@ pub(super) fn inject(
         let _ = operator.flush();
     }
     let resyncs = rig.events.count(Event::FullResync);
-    signal(group, replica, Signal::CONT)?;
+    group.layout.members[replica].signal(Signal::CONT)?;
     if sequel != Sequel::PowerCut || rng.chance(3, 4) {
         wait(|| rig.events.count(Event::FullResync) > resyncs);
     }
@@ -73,7 +73,7 @@ pub(super) fn inject(
         rig.repair_disk(replica)?;
     }
     if sequel == Sequel::PowerCut {
-        stop(group, &[replica], Signal::KILL)?;
+        group.end_members(&[replica], Signal::KILL)?;
         rig.lose_power(replica, rng)?;
         group.start_member(replica)?;
     }

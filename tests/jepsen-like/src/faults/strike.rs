@@ -4,11 +4,10 @@ use std::fs;
 use std::io::{ErrorKind, Write as _};
 use std::net::Ipv4Addr;
 use std::path::Path;
-use std::process::Command;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Result, bail};
 use tanist_lab::clients::events::EventLog;
 use tanist_lab::drill::Fault;
 use tanist_lab::group::{Layout, LocalGroup, Member, config};
@@ -97,8 +96,8 @@ impl GroupFault {
                 let home = group.layout.host(&group.layout.members[victim]);
                 partition.begin(group, home, rng)
             }
-            GroupFault::FullRestart => stop(group, &all(group), Signal::TERM),
-            GroupFault::Blackout => stop(group, &all(group), Signal::KILL),
+            GroupFault::FullRestart => group.end_members(&all(group), Signal::TERM),
+            GroupFault::Blackout => group.end_members(&all(group), Signal::KILL),
             GroupFault::PowerOutage => power_outage(group, rig, rng),
             GroupFault::Resync(sequel) => resync::inject(group, rig, (sequel, victim), rng),
             GroupFault::RollingRestart | GroupFault::NameServer => Ok(()),
@@ -123,8 +122,8 @@ impl GroupFault {
             GroupFault::Member(_, Action::CutOff) | GroupFault::Partition(_) => {
                 group.links().map_or(Ok(()), |links| links.heal())
             }
-            GroupFault::Member(_, Action::Hang) => signal(group, victim, Signal::CONT),
-            GroupFault::Member(_, Action::FullDisk) => limit_files(group, victim, "unlimited"),
+            GroupFault::Member(_, Action::Hang) => group.layout.members[victim].signal(Signal::CONT),
+            GroupFault::Member(_, Action::FullDisk) => group.layout.members[victim].limit_files(false),
             GroupFault::Member(_, Action::Disk(_)) => rig.repair_disk(victim),
             GroupFault::Member(_, Action::ReadOnlyDisk) => {
                 surroundings::set_writable(&group.layout, &group.layout.members[victim], true)
@@ -146,7 +145,7 @@ impl GroupFault {
             }
             GroupFault::RollingRestart => {
                 for i in 0..group.layout.nodes().count() {
-                    stop(group, &[i], Signal::TERM)?;
+                    group.end_members(&[i], Signal::TERM)?;
                     group.start_member(i)?;
                     group.wait_agreement(RECOVERY_TIMEOUT, || Ok(()))?;
                 }
@@ -159,19 +158,16 @@ impl GroupFault {
 impl Action {
     fn begin(self, group: &mut LocalGroup, rig: &Rig<'_>, victim: usize, rng: &mut Rng) -> Result<()> {
         match self {
-            Action::Crash | Action::OtherDeployment => stop(group, &[victim], Signal::KILL),
+            Action::Crash | Action::OtherDeployment => group.end_members(&[victim], Signal::KILL),
             Action::Disk(fault) => rig.break_disk(&group.layout, victim, fault, rng),
             Action::PowerCut => {
-                stop(group, &[victim], Signal::KILL)?;
+                group.end_members(&[victim], Signal::KILL)?;
                 rig.lose_power(victim, rng)
             }
-            Action::Restart => stop(group, &[victim], Signal::TERM),
-            Action::Hang => signal(group, victim, Signal::STOP),
-            Action::CutOff => {
-                let links = group.links().context("the links of this group cannot be cut")?;
-                links.separate(&[group.layout.host(&group.layout.members[victim])])
-            }
-            Action::FullDisk => limit_files(group, victim, "0"),
+            Action::Restart => group.end_members(&[victim], Signal::TERM),
+            Action::Hang => group.layout.members[victim].signal(Signal::STOP),
+            Action::CutOff => group.cut_off(victim),
+            Action::FullDisk => group.layout.members[victim].limit_files(true),
             Action::ReadOnlyDisk => {
                 surroundings::set_writable(&group.layout, &group.layout.members[victim], false)
             }
@@ -184,19 +180,19 @@ impl Action {
                 let copy = group.layout.dir.join("old-data");
                 copy_data(&dir, &copy)?;
                 sleep(AGE);
-                stop(group, &[victim], Signal::KILL)?;
+                group.end_members(&[victim], Signal::KILL)?;
                 remove_files(&dir, is_data)?;
                 copy_dir(&copy, &dir)?;
                 Ok(fs::remove_dir_all(copy)?)
             }
             Action::Replace => {
-                stop(group, &[victim], Signal::KILL)?;
+                group.end_members(&[victim], Signal::KILL)?;
                 let (layout, member) = (&group.layout, &group.layout.members[victim]);
                 remove_files(&layout.member_dir(member), |path| !path.ends_with("log"))?;
                 config::write(layout, member, config::first(layout, member, rig.directives).as_bytes())
             }
             Action::Move => {
-                stop(group, &[victim], Signal::KILL)?;
+                group.end_members(&[victim], Signal::KILL)?;
                 let ip = match group.links() {
                     Some(links) => {
                         let (layout, member) = (&group.layout, &group.layout.members[victim]);
@@ -225,7 +221,7 @@ impl Action {
 /// Returns the sentinel whose log has the last election that was won.
 fn leader(layout: &Layout) -> Option<usize> {
     let won = |member: &Member| {
-        let log = fs::read_to_string(layout.member_dir(member).join("log")).ok()?;
+        let log = fs::read_to_string(layout.log(member)).ok()?;
         let line = log.lines().rfind(|line| line.contains("+elected-leader"))?;
         // Its time comes after the process and the role.
         Some(line.split_once(' ')?.1.to_owned())
@@ -317,28 +313,9 @@ fn strike_primary(group: &mut LocalGroup, fault: Fault, victim: usize, log: &Eve
 
 /// Kills all members, lets the disks of the nodes lose power, and starts all again.
 pub(super) fn power_outage(group: &mut LocalGroup, rig: &Rig<'_>, rng: &mut Rng) -> Result<()> {
-    stop(group, &all(group), Signal::KILL)?;
+    group.end_members(&all(group), Signal::KILL)?;
     (0..group.layout.nodes().count()).try_for_each(|node| rig.lose_power(node, rng))?;
     all(group).into_iter().try_for_each(|member| group.start_member(member))
-}
-
-pub(super) fn signal(group: &LocalGroup, member: usize, signal: Signal) -> Result<()> {
-    let member = &group.layout.members[member];
-    if !member.process.is_some_and(|process| process.signal(signal)) {
-        bail!("{} is not running", member.label());
-    }
-    Ok(())
-}
-
-/// Sets the size up to which a member can write its files. Beyond that it gets an error, as [`ignore_file_limit`] was called.
-fn limit_files(group: &LocalGroup, member: usize, size: &str) -> Result<()> {
-    let member = &group.layout.members[member];
-    let pid = member.process.with_context(|| format!("{} is not running", member.label()))?.pid.to_string();
-    let limit = format!("--fsize={size}:");
-    let status =
-        Command::new("prlimit").args([&limit, "--pid", &pid]).status().context("cannot run prlimit")?;
-    ensure!(status.success(), "prlimit ended with {status}");
-    Ok(())
 }
 
 /// Lets members that are started later get an error instead of a signal when they reach the limit for the size of files.
@@ -350,19 +327,6 @@ pub(super) fn ignore_file_limit() {
 
 fn all(group: &LocalGroup) -> Vec<usize> {
     (0..group.layout.members.len()).collect()
-}
-
-/// Ends these members at the same time.
-pub(super) fn stop(group: &mut LocalGroup, members: &[usize], how: Signal) -> Result<()> {
-    members.iter().try_for_each(|member| signal(group, *member, how))?;
-    for member in members {
-        let member = &mut group.layout.members[*member];
-        if member.process.take().is_some_and(|process| !process.wait_gone(RECOVERY_TIMEOUT)) {
-            bail!("{} does not end", member.label());
-        }
-    }
-    group.reap();
-    Ok(())
 }
 
 fn is_data(path: &Path) -> bool {

@@ -3,12 +3,12 @@
 use std::fs;
 use std::path::PathBuf;
 use std::process::Command;
-use std::thread::sleep;
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use anyhow::{Context, Result, bail, ensure};
-use tanist_admin::client::{Client, items, text};
+use anyhow::{Context, Result, ensure};
+use tanist_admin::client::{items, text};
 use tanist_lab::group::{Layout, Member};
+use tanist_lab::within;
 use tanist_topology::Kind;
 
 /// Commands that a shell runs before it starts a member.
@@ -90,39 +90,25 @@ pub(super) fn set_clock(layout: &Layout, member: &Member, offset: i64) -> Result
     if member.kind == Kind::Sentinel {
         return Ok(());
     }
-    let start = Instant::now();
-    while start.elapsed() < CLOCK_TIMEOUT {
-        let mut client = Client::login(member.addr(), CLOCK_TIMEOUT, layout.password(member.kind))?;
+    within(CLOCK_TIMEOUT, &format!("the clock of {} has changed", member.label()), || {
+        let mut client = layout.login_within(member, CLOCK_TIMEOUT)?;
         let reply = client.call(&["TIME"])?;
         let time: i64 = items(&reply).first().and_then(text).context("no time")?.parse()?;
         let now = SystemTime::now().duration_since(UNIX_EPOCH)?.as_secs() as i64;
-        if (time - now - offset).abs() <= 1 {
-            return Ok(());
-        }
-        sleep(Duration::from_millis(50));
-    }
-    bail!("the clock of {} cannot be changed", member.label())
+        Ok((time - now - offset).abs() <= 1)
+    })
 }
 
 /// Makes the disk of a running member read-only, or writable again.
 pub(super) fn set_writable(layout: &Layout, member: &Member, is_writable: bool) -> Result<()> {
-    let process = member.process.with_context(|| format!("{} is not running", member.label()))?;
+    let process = member.running()?;
     let options = if is_writable { "remount,bind,rw" } else { "remount,bind,ro" };
-    let start = Instant::now();
-    loop {
+    // The member may be writing a file.
+    within(Duration::from_secs(5), &format!("the disk of {} is remounted", member.label()), || {
         let mut mount = Command::new("nsenter");
         mount.arg(format!("--target={}", process.pid)).args(["--mount", "mount", "-o", options]);
         let output = mount.arg(layout.member_dir(member)).output().context("cannot run nsenter")?;
-        if output.status.success() {
-            return Ok(());
-        }
-        // The member may be writing a file.
-        ensure!(
-            start.elapsed() < Duration::from_secs(5),
-            "cannot remount the disk of {}: {}",
-            member.label(),
-            String::from_utf8_lossy(&output.stderr).trim()
-        );
-        sleep(Duration::from_millis(10));
-    }
+        ensure!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr).trim());
+        Ok(true)
+    })
 }

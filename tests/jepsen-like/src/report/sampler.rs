@@ -1,13 +1,13 @@
 //! Records the states of the nodes.
 
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
-use std::thread::{self, JoinHandle, sleep};
+use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use serde::Serialize;
 use tanist_lab::group::view::NodeView;
 use tanist_lab::group::{Layout, Watcher};
+use tanist_lab::{Stop, Workers};
 use tanist_topology::Kind;
 
 /// Time between two requests, and how long to wait for a reply.
@@ -22,20 +22,18 @@ pub(crate) struct NodeStates {
 
 /// The running thread.
 pub(crate) struct Sampler {
-    stop: Arc<AtomicBool>,
     layout: Arc<Mutex<Layout>>,
-    thread: JoinHandle<Vec<NodeStates>>,
+    thread: Workers<Vec<NodeStates>>,
 }
 
 impl Sampler {
     pub(crate) fn start(layout: &Layout, start: Instant) -> Sampler {
-        let stop = Arc::new(AtomicBool::new(false));
         let layout = Arc::new(Mutex::new(layout.clone()));
-        let (current, stopped) = (layout.clone(), stop.clone());
-        let thread = thread::spawn(move || {
+        let current = layout.clone();
+        let thread = Workers::start([move |stop: &Stop| {
             let mut watcher = Watcher::new(PERIOD);
             let mut nodes: Vec<NodeStates> = Vec::new();
-            while !stopped.load(Ordering::Relaxed) {
+            while !stop.is_set() {
                 let mut layout = current.lock().unwrap_or_else(PoisonError::into_inner).clone();
                 layout.members.retain(|member| member.kind == Kind::Node);
                 let view = watcher.poll(&layout);
@@ -48,8 +46,8 @@ impl Sampler {
                 sleep(PERIOD);
             }
             nodes
-        });
-        Sampler { stop, layout, thread }
+        }]);
+        Sampler { layout, thread }
     }
 
     /// Finds the nodes at these addresses from now on.
@@ -59,8 +57,7 @@ impl Sampler {
 
     /// Stops the thread. Returns each node with its states.
     pub(crate) fn finish(self) -> Vec<NodeStates> {
-        self.stop.store(true, Ordering::Relaxed);
-        self.thread.join().unwrap_or_default()
+        self.thread.finish().remove(0)
     }
 }
 

@@ -13,7 +13,7 @@ use tanist_lab::process::Process;
 use tanist_types::Rng;
 
 use super::checker::{Findings, check};
-use super::load::{Load, Sent, write_once};
+use super::load::{Sent, start_load, write_once};
 use super::writes::History;
 use super::{Policy, Restarts, data};
 use crate::disk::Disk;
@@ -75,7 +75,7 @@ impl Lives<'_> {
         histories[self.options.clients].extend(once.writes);
         for _ in 0..RESTARTS_PER_DIRECTORY {
             let ending = self.draw_ending();
-            let load = Load::start(self.setup.addr(), self.start, &next, self.options.pause(), &mut self.rng);
+            let load = start_load(self.setup.addr(), self.start, &next, self.options.pause(), &mut self.rng);
             let (ended, during_rewrite) = self.end(&mut server, ending)?;
             let sent = load.finish();
             if let Some(error) = unexpected_error(&sent, ending) {

@@ -4,12 +4,12 @@
 //! and scripts, one by one or in pipelines. Some transactions also append to a list that all clients share.
 
 use std::net::SocketAddr;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::thread::{self, JoinHandle, sleep};
+use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use tanist_admin::client::{Client, Value, items, text};
+use tanist_lab::clients::events::timed_out;
+use tanist_lab::{Stop, Workers};
 use tanist_types::Rng;
 
 use super::writes::{Effect, Key, ORDER, Write};
@@ -118,42 +118,27 @@ pub(crate) struct Sent {
     pub(crate) error: Option<String>,
 }
 
-/// The running clients.
-pub(crate) struct Load {
-    stop: Arc<AtomicBool>,
-    threads: Vec<JoinHandle<Sent>>,
-}
+/// The running clients. They stop after their current pipelines.
+pub(crate) type Load = Workers<Sent>;
 
-impl Load {
-    /// Starts one thread per client. `next[i]` is the number of client `i`'s next write.
-    pub(crate) fn start(
-        addr: SocketAddr,
-        start: Instant,
-        next: &[u64],
-        pause: Duration,
-        rng: &mut Rng,
-    ) -> Load {
-        let stop = Arc::new(AtomicBool::new(false));
-        let threads = next.iter().enumerate().map(|(id, &next)| {
-            let rng = Rng::from_seed(rng.next_u64());
-            let writer = Writer { id, start, next, rng, pause, stop: stop.clone(), sent: Sent::default() };
-            thread::spawn(move || writer.run(addr))
-        });
-        let threads = threads.collect();
-        Load { stop, threads }
-    }
-
-    /// Stops the clients after their current pipelines. Returns what each has done.
-    pub(crate) fn finish(self) -> Vec<Sent> {
-        self.stop.store(true, Ordering::Relaxed);
-        self.threads.into_iter().map(|t| t.join().unwrap_or_default()).collect()
-    }
+/// Starts one thread per client. `next[i]` is the number of client `i`'s next write.
+pub(crate) fn start_load(
+    addr: SocketAddr,
+    start: Instant,
+    next: &[u64],
+    pause: Duration,
+    rng: &mut Rng,
+) -> Load {
+    Workers::start(next.iter().enumerate().map(|(id, &next)| {
+        let rng = Rng::from_seed(rng.next_u64());
+        move |stop: &Stop| Writer { id, start, next, rng, pause, sent: Sent::default() }.run(addr, stop)
+    }))
 }
 
 /// Writes `count` keys once, as client `id`.
 pub(crate) fn write_once(addr: SocketAddr, start: Instant, id: usize, count: u64) -> Sent {
-    let (stop, rng) = (Arc::default(), Rng::from_seed(0));
-    let mut writer = Writer { id, start, next: 1, rng, pause: Duration::ZERO, stop, sent: Sent::default() };
+    let rng = Rng::from_seed(0);
+    let mut writer = Writer { id, start, next: 1, rng, pause: Duration::ZERO, sent: Sent::default() };
     let done = writer.connect(addr).and_then(|mut link| {
         while writer.next <= count {
             let batch = (count + 1 - writer.next).min(100);
@@ -170,14 +155,13 @@ struct Writer {
     next: u64,
     rng: Rng,
     pause: Duration,
-    stop: Arc<AtomicBool>,
     sent: Sent,
 }
 
 impl Writer {
-    fn run(mut self, addr: SocketAddr) -> Sent {
+    fn run(mut self, addr: SocketAddr, stop: &Stop) -> Sent {
         let done = self.connect(addr).and_then(|mut link| {
-            while !self.stop.load(Ordering::Relaxed) {
+            while !stop.is_set() {
                 let batch = if self.rng.chance(2, 3) { 1 } else { 2 + self.rng.below(30) };
                 let kinds: Vec<Kind> =
                     (0..batch).map(|_| DRAWN[self.rng.below(DRAWN.len() as u64) as usize]).collect();
@@ -237,7 +221,7 @@ impl Writer {
     /// Returns what was sent. That the server ended is expected; that it did not reply is not.
     fn ended(mut self, result: std::io::Result<()>) -> Sent {
         if let Err(error) = result
-            && matches!(error.kind(), std::io::ErrorKind::WouldBlock | std::io::ErrorKind::TimedOut)
+            && timed_out(&error)
         {
             self.sent.error.get_or_insert(format!("no reply for {REPLY_TIMEOUT:?}"));
         }

@@ -24,7 +24,7 @@ use self::checker::Findings;
 pub(crate) use self::checker::check;
 pub(crate) use self::data::read;
 use self::lives::{Ending, Lives, Restart};
-pub(crate) use self::load::Load;
+pub(crate) use self::load::{Load, start_load};
 pub(crate) use self::writes::History;
 use crate::server::Setup;
 

@@ -1,13 +1,14 @@
 //! Clients that draw operations, run them on the primary, and record them.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::thread::{self, JoinHandle, sleep};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use histories::{Action, Operation, Outcome, Step, Workload};
 use tanist_admin::client::Client;
 use tanist_lab::clients::finder::{Finder, PrimaryConnector};
+use tanist_lab::{Stop, Workers};
 use tanist_types::Rng;
 
 use super::request::{self, ACCOUNTS};
@@ -89,37 +90,18 @@ impl Source {
     }
 }
 
-/// The clients of a workload.
-pub(super) struct Clients {
-    stop: Arc<AtomicBool>,
-    threads: Vec<JoinHandle<Vec<Operation>>>,
-}
-
-impl Clients {
-    pub(super) fn start(
-        finders: &[Arc<Finder>],
-        source: &Source,
-        count: u32,
-        start: Instant,
-        seed: u64,
-    ) -> Clients {
-        let stop = Arc::new(AtomicBool::new(false));
-        let client = |id| {
-            let finder = finders[id as usize % finders.len()].clone();
-            let (source, stop) = (source.clone(), stop.clone());
-            thread::spawn(move || {
-                run(&finder, &source, id, start, Rng::from_seed(seed + u64::from(id)), &stop)
-            })
-        };
-        let threads = (0..count).map(client).collect();
-        Clients { stop, threads }
-    }
-
-    /// Stops the clients and returns their history.
-    pub(super) fn finish(self) -> Vec<Operation> {
-        self.stop.store(true, Ordering::Relaxed);
-        self.threads.into_iter().filter_map(|thread| thread.join().ok()).flatten().collect()
-    }
+/// Starts the clients of a workload. Each returns its history.
+pub(super) fn start(
+    finders: &[Arc<Finder>],
+    source: &Source,
+    count: u32,
+    start: Instant,
+    seed: u64,
+) -> Workers<Vec<Operation>> {
+    Workers::start((0..count).map(|id| {
+        let (finder, source) = (finders[id as usize % finders.len()].clone(), source.clone());
+        move |stop: &Stop| run(&finder, &source, id, start, Rng::from_seed(seed + u64::from(id)), stop)
+    }))
 }
 
 fn run(
@@ -128,12 +110,12 @@ fn run(
     id: u32,
     start: Instant,
     mut rng: Rng,
-    stop: &AtomicBool,
+    stop: &Stop,
 ) -> Vec<Operation> {
     let mut history = Vec::new();
     let retry_pause = source.pace.max(MIN_RETRY_PAUSE);
     let mut pilot = PrimaryConnector::new(finder, id as usize, None);
-    while !stop.load(Ordering::Relaxed) {
+    while !stop.is_set() {
         let Some(mut link) = pilot.connect() else {
             finder.wait_switch(finder.generation(), source.pace);
             continue;
@@ -142,7 +124,7 @@ fn run(
             finder.wait_switch(link.generation, retry_pause);
             continue;
         }
-        while !stop.load(Ordering::Relaxed) {
+        while !stop.is_set() {
             let operation = record(&mut link.client, source.draw(&mut rng), id, start);
             let outcome = operation.outcome;
             history.push(operation);

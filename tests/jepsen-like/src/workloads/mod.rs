@@ -28,7 +28,7 @@ use tanist_types::Rng;
 
 pub(crate) use self::checked::Check;
 use self::checked::{Checked, CheckedJson, store, workload};
-use self::clients::{Clients, Source, record};
+use self::clients::{Source, record};
 use self::ledgers::{Ledger, Writer};
 use self::operator::Task;
 use self::replicas::ReplicaCheck;
@@ -209,11 +209,11 @@ impl Workloads {
         let pace = Duration::from_secs(1) / self.rate;
         let sources = self.workloads.iter().map(|name| Ok(Source::new(workload(name)?, self.keys, pace)));
         let sources: Vec<Source> = sources.collect::<Result<_>>()?;
-        let clients: Vec<Clients> = (0..)
+        let clients: Vec<_> = (0..)
             .zip(&sources)
             .map(|(i, source)| {
                 finders.rotate_left(1);
-                Clients::start(&finders, source, self.clients, start, self.seed * 1000 + i * 100)
+                clients::start(&finders, source, self.clients, start, self.seed * 1000 + i * 100)
             })
             .collect();
         let ledgers = self.ledgers(persistence);
@@ -235,7 +235,8 @@ impl Workloads {
             stop.store(true, Ordering::Relaxed);
             (faults, writers.into_iter().filter_map(|writer| writer.join().ok()).collect())
         });
-        let histories = sources.into_iter().zip(clients.into_iter().map(Clients::finish)).collect();
+        let histories =
+            sources.into_iter().zip(clients.into_iter().map(|clients| clients.finish().concat())).collect();
         listeners.into_iter().for_each(Listeners::finish);
         let difference = replica_check.difference;
         let states = sampler.finish();

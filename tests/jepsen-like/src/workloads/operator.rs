@@ -47,7 +47,7 @@ pub(super) fn run(
         sleep(rng.between(Duration::ZERO, MAX_PAUSE));
         let node = nodes[rng.below(nodes.len() as u64) as usize];
         let task = tasks[rng.below(tasks.len() as u64) as usize];
-        let Ok(mut client) = Client::login(node.addr(), REPLY_TIMEOUT, layout.password(node.kind)) else {
+        let Ok(mut client) = layout.login_within(node, REPLY_TIMEOUT) else {
             continue;
         };
         // The node may be down or refuse the command. Only what has happened is counted.
