@@ -24,6 +24,8 @@ pub struct KnownSentinel {
 pub struct Peers {
     sentinels: Vec<KnownSentinel>,
     replicas: Vec<Address>,
+    /// The replicas that have disconnected while this node continued as the primary.
+    departed: Vec<Address>,
     own_address: Option<Address>,
 }
 
@@ -37,7 +39,7 @@ impl Peers {
     ) -> Peers {
         sentinels.truncate(MAX_PEERS);
         replicas.truncate(MAX_PEERS);
-        Peers { sentinels, replicas, own_address }
+        Peers { sentinels, replicas, departed: Vec::new(), own_address }
     }
 
     /// The address under which sentinels last named this node as the primary.
@@ -65,6 +67,19 @@ impl Peers {
     #[must_use]
     pub fn replicas(&self) -> &[Address] {
         &self.replicas
+    }
+
+    pub(crate) fn departed(&self) -> &[Address] {
+        &self.departed
+    }
+
+    /// Records that a replica has disconnected, or is back. Returns whether that is new.
+    pub(crate) fn set_departed(&mut self, replica: &Address, has_departed: bool) -> bool {
+        let had_departed = self.departed.contains(replica);
+        self.departed.retain(|address| address != replica && self.replicas.contains(address));
+        let has_departed = has_departed && self.replicas.contains(replica);
+        self.departed.extend(has_departed.then(|| replica.clone()));
+        has_departed != had_departed
     }
 
     /// Records a sentinel. It replaces an entry with the same id or the same address: the sentinel has moved, or has

@@ -4,8 +4,8 @@
 //!    find it, because it has a new address, it follows the primary that a majority of them names.
 //! 2. Other sentinels are asked for the primary. If a majority names this node, it resumes as the primary; if a
 //!    majority names another node, it follows that one.
-//! 3. Before it resumes, it asks its former replicas. It follows one that was promoted. If one has a longer log, the
-//!    missing part is copied back first.
+//! 3. Before it resumes, it asks its former replicas. It follows one that was promoted, unless that had left it
+//!    while it was running. If one has a longer log, the missing part is copied back first.
 //! 4. If nothing is decided within the timeout, the node resumes with the data it has. Without a timeout it waits. It
 //!    also waits for a former replica that is loading or fails to send its data, and longer for one that refuses its
 //!    password.
@@ -20,7 +20,7 @@
 #[cfg(test)]
 mod tests;
 
-use crate::election::{Address, PersistentState, Restoration};
+use crate::election::{Address, DurableRole, PersistentState, Restoration};
 use crate::lineage::Lineage;
 use crate::peers::Peers;
 use std::time::Duration;
@@ -66,7 +66,7 @@ pub enum Answer {
     Identity(bool),
     /// The peer is a running sentinel or Tanist node, but does not accept this node's password.
     Refused,
-    /// The former replica is a Tanist node that is loading its data.
+    /// The former replica is running but cannot report yet: it loads its data, or has too many clients.
     Loading,
 }
 
@@ -197,7 +197,11 @@ pub struct Recovery {
     own_address: Option<Address>,
     /// The replication ids of the node's log before the restart, oldest first.
     histories: Vec<ReplId>,
+    /// The one under which it was the primary, if it was.
+    led: Option<ReplId>,
     peers: Vec<Peer>,
+    /// The replicas that had left it before the restart.
+    departed: Vec<Address>,
     /// Whether there are peers with unknown addresses, because an older version wrote the state file.
     unknown_peers: bool,
     /// Whether the first of `histories` began with a restore.
@@ -226,6 +230,8 @@ impl Recovery {
             timeout,
             own_address: peers.own_address().cloned(),
             histories: Vec::new(),
+            led: (stored.role == DurableRole::Primary).then(|| stored.lineage.current().id),
+            departed: peers.departed().to_vec(),
             peers: sentinels.chain(replicas).collect(),
             unknown_peers: stored.has_dependents()
                 && *peers == Peers::default()
@@ -473,6 +479,8 @@ impl Recovery {
     fn successor(&mut self, now: Mono) -> Option<Address> {
         self.reports().into_iter().find_map(|(address, report)| match report.role {
             ReplicaRole::Primary => Some(address),
+            // It receives this node's log through another replica.
+            ReplicaRole::Following(_) if Some(report.history) == self.led => None,
             // A replica may not have noticed yet that this node was down.
             ReplicaRole::Following(primary) if self.is_this(&primary, false, now) == Some(false) => {
                 Some(primary)
@@ -561,13 +569,18 @@ impl Recovery {
     }
 
     /// The reports of former replicas. Processes with another history are left out: they have taken over the address of
-    /// a replica.
+    /// a replica. So are those that have left this node and begun a history of their own.
     fn reports(&self) -> Vec<(Address, ReplicaReport)> {
         let reports = self.peers.iter().filter_map(|p| match &p.answer {
             Some(Answer::Position(Some(report))) => Some((p.address.clone(), report.clone())),
             _ => None,
         });
-        reports.filter(|(_, report)| self.rank(report).is_some()).collect()
+        let is_related = |(address, report): &(Address, ReplicaReport)| match self.departed.contains(address)
+        {
+            true => self.histories.contains(&report.history) && report.role != ReplicaRole::Primary,
+            false => self.rank(report).is_some(),
+        };
+        reports.filter(is_related).collect()
     }
 
     /// Orders positions by this node's lineage. A history that continues it is the latest; `None` for unrelated ones.

@@ -124,6 +124,12 @@ pub fn encode_state(state: &PersistentState) -> Vec<u8> {
     if let Some(primary) = state.followed {
         let _ = writeln!(text, "followed {primary}");
     }
+    if state.is_outsider {
+        text.push_str("outsider yes\n");
+    }
+    for replica in state.peers.departed() {
+        let _ = writeln!(text, "departed {}", encode_address(replica));
+    }
     let crc = crc(text.as_bytes());
     let _ = writeln!(text, "checksum {crc}");
     text.into_bytes()
@@ -182,11 +188,12 @@ pub fn decode_state(bytes: &[u8]) -> Result<PersistentState, StateFileError> {
         ports: Vec::new(),
         unlogged: None,
         followed: None,
+        is_outsider: false,
     };
     if head == HEADER_V1 {
         return Ok(durable);
     }
-    let peers = Peers::new(
+    let mut peers = Peers::new(
         parse_with(next("sentinels")?, |v| parse_list(v, parse_sentinel))?,
         parse_with(next("replicas")?, |v| parse_list(v, parse_address))?,
         parse_with(next("own-address")?, |v| if v == "-" { Some(None) } else { parse_address(v).map(Some) })?,
@@ -218,6 +225,10 @@ pub fn decode_state(bytes: &[u8]) -> Result<PersistentState, StateFileError> {
                 durable.unlogged = Some(UnloggedChanges::Until(end));
             }
             Some(("followed", id)) => durable.followed = Some(parse(("followed", id))?),
+            Some(("outsider", value)) => durable.is_outsider = value == "yes",
+            Some(("departed", value)) => {
+                _ = peers.set_departed(&parse_with(("departed", value), parse_address)?, true)
+            }
             Some(("port", port)) => durable.ports.push(parse(("port", port))?),
             Some(("restore", id)) => durable.restoration = Some(Restoration::Began(parse(("restore", id))?)),
             Some(("flushed-end", value)) => durable.file_end = Some(LogPos(parse(("flushed-end", value))?)),
@@ -368,6 +379,8 @@ mod tests {
         );
         durable.snapshots = OwnSnapshots::new(Some(vec![0, u64::MAX]));
         durable.majority = true;
+        durable.is_outsider = true;
+        durable.peers.set_departed(&address("a,b"), true);
         durable.followed = Some(tanist_types::NodeId::random(&mut rng));
         durable.closed = true;
         durable.lease = 900;
@@ -463,6 +476,7 @@ mod tests {
             ports: Vec::new(),
             unlogged: None,
             followed: None,
+            is_outsider: false,
             ..stored
         };
         assert_eq!(decode_state(old.as_bytes()), Ok(expected));

@@ -82,10 +82,14 @@ impl Repl {
             .retain(|(host, port), _| known.iter().any(|a| (&a.host, a.port) == (host, *port)));
     }
 
-    /// Records when a replica disconnected.
+    /// Records that a replica has disconnected.
     pub(super) fn note_replica_gone(&mut self, host: &str, port: u16, now: Now) {
         if let Some(last) = self.last_seen.replicas.get_mut(&(host.to_owned(), port)) {
             *last = now.mono;
+        }
+        // It may have reconnected before its old connection has ended.
+        if self.replicas.links.attached().all(|(_, link)| link.address() != (host, port)) {
+            self.election.note_departure(&Address { host: host.to_owned(), port });
         }
     }
 }

@@ -69,6 +69,19 @@ impl Repl {
         self.copy.is_outdated |= !self.is_replica() && (self.settings.wants_quorum || log.has_members());
         self.copy.is_outdated |= self.awaits_group(log);
         let was_primary = self.election.durable().role == DurableRole::Primary;
+        // B7: a full resync does not replace the old files at once, and files can be lost.
+        let is_lost =
+            self.copy.loaded_file == LoadedFile::None && (config.appendonly || !config.save.is_empty());
+        let is_loaded = self.copy.loaded_file != LoadedFile::None;
+        // With `pick-policy majority`, its floor already keeps such a node from being elected.
+        let stored = self.election.durable();
+        let is_counted = stored.majority && stored.lineage.members().is_none();
+        if !was_primary
+            && (is_loaded || is_lost && !is_counted)
+            && self.election.was_replaced(&log.lineage, log.end())
+        {
+            self.election.become_outsider();
+        }
         let closed_at = self.election.take_file_end().filter(|_| self.copy.loaded_file == LoadedFile::Log);
         let is_replaced = self.check_snapshot_file();
         let is_complete = self.return_vote(log);

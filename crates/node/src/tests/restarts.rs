@@ -384,3 +384,57 @@ fn loading_node_neither_connects_nor_is_promoted() {
     let promote = super::replication::promote_line(&mut c, 1, 4) + " FORCE";
     assert!(c.run(1, &promote).starts_with("-LOADING"));
 }
+
+#[test]
+fn restarted_primary_does_not_follow_a_replica_that_was_detached_before() {
+    let mut c = pair();
+    c.run(1, "REPLICAOF NO ONE");
+    ["SET b 1", "SAVE"].iter().for_each(|line| drop(c.run(0, line)));
+    c.restart(0);
+    c.advance_ms(1000);
+    assert_eq!((c.field(0, "role"), c.run(0, "GET b")), ("primary".into(), "1".into()));
+}
+
+#[test]
+fn restarted_primary_waits_for_a_replica_with_too_many_clients() {
+    let mut c = pair();
+    c.stop(0);
+    c.stop(1);
+    c.sentinels = [(7001, "-ERR max number of clients reached\r\n")].into();
+    c.start(0, 2);
+    (0..5).for_each(|_| c.advance_ms(1000));
+    assert_eq!(c.field(0, "role"), "idle");
+}
+
+#[test]
+fn node_of_another_group_is_a_newcomer_until_its_files_have_the_new_log() {
+    let mut c = Cluster::new(4);
+    c.follow(1, 0);
+    c.fill(0, "other", 10);
+    c.run(1, "SAVE");
+    c.follow(3, 2);
+    c.fill(2, "a", 2);
+    c.members[2].down = true;
+    assert_eq!(c.field(1, "newcomer"), "0");
+    c.run(1, "REPLICAOF h 7002");
+    assert_eq!(c.field(1, "newcomer"), "1");
+    let mut boot = 1;
+    let mut is_newcomer_after_restart = |c: &mut Cluster| {
+        c.stop(1);
+        c.members[2].down = true;
+        boot += 1;
+        c.start(1, boot);
+        let is_newcomer = c.field(1, "newcomer") == "1";
+        c.members[2].down = false;
+        (0..3).for_each(|_| c.advance_ms(1000));
+        assert_eq!((c.field(1, "newcomer"), c.run(1, "DBSIZE")), ("0".into(), ":2".into()));
+        is_newcomer
+    };
+    assert!(is_newcomer_after_restart(&mut c), "before its first sync");
+    assert!(is_newcomer_after_restart(&mut c), "with the snapshot from before");
+    assert!(!c.run(1, "INFO persistence").contains("rdb_changes_since_last_save:0"));
+    c.run(1, "SAVE");
+    assert!(!is_newcomer_after_restart(&mut c), "with a snapshot of the new log");
+    c.members[1].dump = None;
+    assert!(is_newcomer_after_restart(&mut c), "without its files");
+}

@@ -113,6 +113,8 @@ pub struct PersistentState {
     pub unlogged: Option<UnloggedChanges>,
     /// R8: the node whose log it has received from the address of its primary, if a Tanist sentinel monitors it.
     pub followed: Option<NodeId>,
+    /// B7: its log may be unrelated to that of its group.
+    pub is_outsider: bool,
 }
 
 /// The current role.
@@ -350,7 +352,9 @@ impl ElectionState {
 
     /// Records that this node has replicas, so that after a restart it does not simply continue as their primary.
     pub fn note_replicas(&mut self) {
-        self.origin = Origin::Group;
+        if self.is_primary() {
+            self.enter_group();
+        }
         if !self.durable.had_replicas {
             let was_known = self.durable.has_dependents();
             self.durable.had_replicas = true;

@@ -1,12 +1,14 @@
 //! B7: whether the log of a node has anything in common with that of another node.
 
-use super::ElectionState;
+use super::{ElectionState, Restoration};
+use crate::lineage::{Lineage, Relation};
+use tanist_types::LogPos;
 
 /// Where the log of a node comes from.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Origin {
     /// The process began without a record of other nodes, and has neither followed a primary, nor had replicas, nor
-    /// been elected. Its log says nothing about that of a group, however long it is.
+    /// been elected; or its log is from another life. That log says nothing about the group's, however long it is.
     Newcomer,
     /// The same, and a member of quorum commit has taken it for its primary: it has lost its files, or has the
     /// address of a node that is gone.
@@ -22,15 +24,85 @@ impl ElectionState {
         self.origin
     }
 
-    /// Records that this node has the log of a primary.
-    pub fn note_stream(&mut self) {
+    /// Records that this node shares its log with its group: it has that of a primary, has replicas, or is elected.
+    pub fn enter_group(&mut self) {
         self.origin = Origin::Group;
+        if std::mem::take(&mut self.durable.is_outsider) {
+            self.changed();
+        }
+    }
+
+    /// Records that the log may be unrelated to the group's, until this node has that of a primary. The next process may
+    /// load the same log, so this is stored.
+    pub fn become_outsider(&mut self) {
+        self.origin = Origin::Newcomer;
+        if !std::mem::replace(&mut self.durable.is_outsider, true) {
+            self.changed();
+        }
+    }
+
+    /// Records that a full resync has replaced the log. The state file gets its lineage, by which the next process
+    /// recognises older data files.
+    pub fn note_new_log(&mut self) {
+        self.changed();
+    }
+
+    /// Returns whether a loaded log, which ends at `end`, is one that the last process had replaced.
+    #[must_use]
+    pub fn was_replaced(&self, loaded: &Lineage, end: LogPos) -> bool {
+        let stored = &self.durable.lineage;
+        // The state file may lack the last promotions. A copy that was restored elsewhere has left the log earlier.
+        let is_newer = loaded.relation(stored.current().id, self.durable.end, end) == Relation::Prefix
+            && !Restoration::lies_between(stored.current().epoch, loaded.current().epoch);
+        // Earlier versions did not store the lineage of a first sync.
+        let is_stored = self.durable.end > LogPos::ZERO || self.durable.followed.is_some();
+        (is_stored || end == LogPos::ZERO) && !is_newer && !stored.continues(loaded, end, LogPos(u64::MAX))
     }
 
     /// Records that a member of quorum commit expects its primary at the address of this node.
     pub fn note_sought(&mut self) {
         if self.origin == Origin::Newcomer {
             self.origin = Origin::Sought;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::PersistentState;
+    use tanist_types::{Epoch, ReplId, Rng, RunId};
+
+    /// A lineage from the id, the epoch and the start of each segment.
+    fn lineage(segments: &[(u64, u64, u64)]) -> Lineage {
+        let segment = |&(id, epoch, start)| crate::lineage::Segment {
+            id: ReplId::random(&mut Rng::from_seed(id)),
+            epoch: Epoch(epoch),
+            start: LogPos(start),
+        };
+        Lineage::from_segments(segments.iter().map(segment).collect()).unwrap()
+    }
+
+    #[test]
+    fn only_an_earlier_or_later_state_of_the_stored_log_was_not_replaced() {
+        let (rng, first, second) = (&mut Rng::from_seed(1), (1, 0, 0), (2, 1, 50));
+        let stored = PersistentState {
+            lineage: lineage(&[first, second]),
+            end: LogPos(80),
+            ..PersistentState::fresh(rng)
+        };
+        let state = ElectionState::start(stored, RunId::random(rng));
+        for (segments, end, is_replaced, case) in [
+            (&[first][..], 50, false, "an old snapshot"),
+            (&[first, second], 200, false, "a newer one"),
+            (&[first, second, (3, 2, 90)], 200, false, "one after another promotion"),
+            (&[first], 60, true, "a tail that the group has discarded"),
+            (&[first, second, (3, 1, 70)], 200, true, "a copy that has continued alone"),
+            (&[first, second, (3, 1 << 21, 80)], 200, true, "a restored copy"),
+            (&[(4, 0, 0)], 200, true, "another group"),
+            (&[(4, 0, 0)], 0, true, "no files"),
+        ] {
+            assert_eq!(state.was_replaced(&lineage(segments), LogPos(end)), is_replaced, "{case}");
         }
     }
 }

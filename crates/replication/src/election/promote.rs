@@ -24,6 +24,10 @@ impl ElectionState {
         if self.durable.accepted >= request.epoch {
             return Err(Refusal::NoPromise(promised));
         }
+        // An operator has named a primary since the fence.
+        if self.role != Role::Idle {
+            return Err(Refusal::NoPromise(promised));
+        }
         if !request.force && !self.voting(key) {
             return Err(Refusal::NotVoting);
         }
@@ -45,7 +49,7 @@ impl ElectionState {
         }
         self.role = Role::Primary(epoch);
         self.resumed = false;
-        self.origin = super::Origin::Group;
+        self.enter_group();
         Granted::Promote { id, epoch, force }
     }
 

@@ -55,7 +55,7 @@ impl ElectionState {
             self.durable.promised = Promise { epoch: Epoch(last_skipped), leader: None };
         }
         self.role = Role::Idle;
-        self.origin = super::Origin::Group;
+        self.enter_group();
         self.stop_relying_on_disk();
         let had_replicas = self.durable.had_replicas;
         let epoch = self.promote_manually();
@@ -80,6 +80,7 @@ impl ElectionState {
         state.lineage.set_members(None);
         (state.roster, state.majority, state.restoration) = (Roster::default(), false, None);
         self.ex_primary = None;
+        self.become_outsider();
         self.renew_id(rng)
     }
 

@@ -95,9 +95,20 @@ impl ElectionState {
 
     /// Records a replica that has this node's data.
     pub fn note_replica(&mut self, replica: Address) {
+        if self.durable.peers.set_departed(&replica, false) {
+            self.changed();
+        }
         if self.durable.peers.add_replica(replica) {
             self.changed();
             self.replicas_since = self.newest;
+        }
+    }
+
+    /// Records that a replica has disconnected from this primary. If it is promoted later, it does not replace this node,
+    /// which may acknowledge more writes from now on.
+    pub fn note_departure(&mut self, replica: &Address) {
+        if self.is_primary() && self.durable.peers.set_departed(replica, true) {
+            self.changed();
         }
     }
 

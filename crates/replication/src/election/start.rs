@@ -40,6 +40,7 @@ impl PersistentState {
             ports: Vec::new(),
             unlogged: None,
             followed: None,
+            is_outsider: false,
         }
     }
 
@@ -88,7 +89,7 @@ impl ElectionState {
             && !durable.had_replicas
             && durable.peers.replicas().is_empty()
             && durable.lineage.members().is_some_and(|members| members.is_only(durable.node));
-        let is_new = !durable.has_dependents() || is_unassigned || is_founder;
+        let is_new = !durable.has_dependents() || is_unassigned || is_founder || durable.is_outsider;
         let origin = if is_new { Origin::Newcomer } else { Origin::Group };
         ElectionState {
             origin,

@@ -704,3 +704,12 @@ fn epoch_far_ahead_is_refused() {
     assert_eq!(w.fence(u64::MAX, w.run_a), Err(Refusal::Jump(Epoch(u64::MAX))));
     assert_eq!(w.election.durable().promised.epoch, Epoch(0));
 }
+
+#[test]
+fn t1_node_that_follows_a_primary_since_the_fence_is_not_promoted() {
+    let mut w = World::new();
+    w.fence(1, w.run_a).unwrap();
+    w.election.follow_manually(&Address { host: "h".into(), port: 1 });
+    assert!(matches!(w.promote(1, w.run_a), Err(Refusal::NoPromise(_))));
+    assert_eq!(w.election.durable().accepted, Epoch::ZERO);
+}

@@ -386,7 +386,7 @@ fn replica_of_another_primary_leads_to_it() {
     let ask = |primary: u16| {
         move |at: &Address, question: &Question| match question {
             Question::Identity => Some(Answer::Identity(at.port == OWN)),
-            _ => report(ReplicaRole::Following(address(primary)), 7, 100),
+            _ => report(ReplicaRole::Following(address(primary)), 6, 40),
         }
     };
     w.ask(0, ask(OTHER));
@@ -441,4 +441,16 @@ fn unanswered_question_is_sent_again() {
     assert_eq!(w.recovery.questions(at(0)).len(), 1);
     assert!(w.recovery.questions(at(999)).is_empty());
     assert_eq!(w.recovery.questions(at(1_000)).len(), 1);
+}
+
+#[test]
+fn replica_behind_another_replica_names_no_successor() {
+    let mut w = World::new(0, &[REPLICA]);
+    for ms in [0, 100] {
+        w.ask(ms, |_, question| match question {
+            Question::Identity => Some(Answer::Identity(false)),
+            _ => report(ReplicaRole::Following(address(OTHER)), 7, 100),
+        });
+        assert_eq!(w.verdict(ms), Verdict::Resume(Reason::Replicas));
+    }
 }

@@ -80,6 +80,10 @@ fn follow(ctx: &mut Ctx<'_>, primary: Address, membership: Membership) -> Outcom
         _ => node.prepare_for_new_primary(),
     };
     let starts_over = !ctx.session.is_sentinel() && node.repl.is_restored_alone(&node.log);
+    // B7: a sentinel moves a node within its group; an operator may add it to another one.
+    if source == Source::Any && !same && !ctx.session.is_sentinel() {
+        node.repl.election.become_outsider();
+    }
     node.repl.election.follow_manually(&primary);
     let mut reply = "OK";
     if starts_over {

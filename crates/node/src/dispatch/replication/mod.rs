@@ -53,7 +53,7 @@ impl Node {
         self.watch_restore(now, outs);
         self.repl.track_restore(now);
         if self.repl.is_fresh_replica() {
-            self.repl.election.note_stream();
+            self.repl.election.enter_group();
             self.repl.restrict_source();
         }
         self.repl.track_durability(&self.log, &self.config, now);

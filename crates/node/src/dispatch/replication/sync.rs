@@ -110,6 +110,7 @@ impl Node {
         }
         let had_members = self.repl.latest_members(&self.log).is_some();
         self.log.lineage = lineage;
+        self.repl.election.note_new_log();
         // A former replica may lack the members, and then the state file has the later list.
         let stays_bound = up.restore && self.repl.latest_members(&self.log).is_some();
         if self.log.has_members() || had_members && !stays_bound {
@@ -123,6 +124,8 @@ impl Node {
         self.repl.copy.stalls.end();
         self.log.selected = loaded.stream_db;
         self.restart_file(now, outs);
+        // The snapshot file has the old data until a save point is reached.
+        self.stats.dirty_since_save += loaded.keys.max(1);
         outs.log(LogLevel::Notice, format!("The full resync is complete ({} keys)", loaded.keys));
         let log =
             up.begin_stream(self.clients.sessions.next_id(), self.log.selected.unwrap_or(DbIndex(0)), now);

@@ -28,6 +28,7 @@ impl Node {
         // The files may have been edited, so they need not be what their replication id and position say. They are
         // written again, and no replica continues from that position.
         self.restart_file(now, outs);
+        self.stats.dirty_since_save += (keys as u64).max(1);
         let epoch = self.repl.election.restore(self.log.key().epoch, commits_by_quorum);
         self.change_role(NewRole::Primary(epoch), by, now, outs);
         self.repl.election.note_restored(self.log.lineage.current().id);

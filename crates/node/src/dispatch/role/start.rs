@@ -87,6 +87,9 @@ impl Node {
         let is_new = self.repl.election.durable().role != DurableRole::Replica(primary.clone());
         let starts_over = is_new && self.repl.is_restored_alone(&self.log);
         let source = is_new.then(|| self.prepare_for_new_primary());
+        if source == Some(Source::Any) {
+            self.repl.election.become_outsider();
+        }
         // A starting node has served no client as the primary.
         if !self.is_replica() {
             self.take_role(outs);

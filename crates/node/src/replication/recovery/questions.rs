@@ -99,6 +99,10 @@ impl Repl {
                 break parse_answer(&pending.question, &pending.received, run);
             }
             match pending.decoder.next() {
+                // The connection is closed after this error.
+                Ok(Some(Value::Error(text))) if is_full(&text) && pending.question == Question::Position => {
+                    break Some(Answer::Loading);
+                }
                 Ok(Some(reply)) => pending.received.push(reply),
                 Ok(None) => return false,
                 Err(_) => break None,
@@ -168,7 +172,11 @@ fn is_denied(reply: &Value) -> bool {
 }
 
 fn is_connection_refused(error: &[u8]) -> bool {
-    error.starts_with(b"DENIED") || error.starts_with(b"ERR max number of clients")
+    error.starts_with(b"DENIED") || is_full(error)
+}
+
+fn is_full(error: &[u8]) -> bool {
+    error.starts_with(b"ERR max number of clients")
 }
 
 fn parse_address(reply: &Value) -> Option<Address> {

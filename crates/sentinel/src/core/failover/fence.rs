@@ -146,7 +146,9 @@ impl Sentinel {
         }
         let mut candidates = candidates(answers);
         if needed {
-            let longest = candidates.iter().map(|c| c.status.key).max();
+            // B7: the log of a newcomer may be longer without containing anything.
+            let longest =
+                candidates.iter().map(|c| (!c.status.is_newcomer, c.status.key)).max().map(|(_, key)| key);
             let keeps_all = g.pick_policy() == PickPolicy::Majority;
             candidates.retain(|c| keeps_all || c.status.is_restored || Some(c.status.key) == longest);
         }
@@ -183,7 +185,7 @@ impl Sentinel {
         let end = answer(&g.primary).map(|primary| primary.key).or(g.end_of_unsaved_primary(self.me));
         let (Some(end), Some(has)) = (end, answer(&target)) else { return false };
         let reports = g.nodes.values().filter(|n| answer(&n.ix).is_none()).filter_map(|n| n.report.as_ref());
-        if has.key < end || reports.map(|r| r.status.key).any(|key| key > has.key) {
+        if has.key < end || reports.into_iter().any(|r| r.status.key > has.key && !r.status.is_newcomer) {
             return false;
         }
         self.choose(g, &candidates(answers), Some(target)) == Some(target)
