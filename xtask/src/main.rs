@@ -9,6 +9,7 @@ mod comparison;
 mod durability;
 mod failover_times;
 mod idle;
+mod layers;
 mod links;
 mod package;
 mod rules;

@@ -30,11 +30,6 @@ const CORES: [&str; 16] = [
 /// Crates for I/O, clocks and randomness. No core may depend on them, directly or indirectly.
 const IMPURE: [&str; 6] = ["tokio", "mio", "getrandom", "socket2", "rustix", "tracing"];
 
-/// Components of the data node, as folders or files of its sources. They get what they need as arguments; only the
-/// dispatch and what follows each step see the whole `Node`.
-const COMPONENTS: [&str; 9] =
-    ["clients", "log", "memory", "replication", "scripting", "shutdown.rs", "snapshot", "stats", "table"];
-
 /// Runs all checks and stops at the first failure. Clippy takes long and can be skipped.
 pub(crate) fn verify(lints: bool) -> Result<()> {
     step("format", cargo().args(["fmt", "--all", "--check"]))?;
@@ -45,7 +40,7 @@ pub(crate) fn verify(lints: bool) -> Result<()> {
         step("lints", cargo().args(clippy))?;
     }
     cores_are_pure()?;
-    components_are_separate()?;
+    crate::layers::check()?;
     text_is_clean()?;
     crate::links::check()?;
     crate::rules::check()?;
@@ -98,36 +93,6 @@ fn cores_are_pure() -> Result<()> {
     }
     println!("== cores are pure");
     Ok(())
-}
-
-/// Checks that no component names the whole node.
-fn components_are_separate() -> Result<()> {
-    let sources = root().join("crates/node/src");
-    for component in COMPONENTS {
-        let files = output(Command::new("git").current_dir(&sources).args(["ls-files", "-z", component]))?;
-        let mut files = files.split('\0').filter(|f| !f.is_empty()).peekable();
-        files.peek().with_context(|| format!("the node has no component {component}"))?;
-        for file in files {
-            if let Some(line) = names_node(&fs::read_to_string(sources.join(file))?) {
-                bail!("{file}:{line}: a component of the node must not know the whole node");
-            }
-        }
-    }
-    println!("== components are separate");
-    Ok(())
-}
-
-/// Returns the number of the first line that imports `Node` or names its path.
-fn names_node(code: &str) -> Option<usize> {
-    let is_word = |c: char| !c.is_alphanumeric() && c != '_';
-    let names = |line: &str| {
-        let line = line.trim_start();
-        let words: Vec<&str> = line.split(is_word).filter(|word| !word.is_empty()).collect();
-        let imports = line.starts_with("use crate::") && words.contains(&"Node");
-        let names_path = words.windows(2).any(|pair| matches!(pair, ["crate" | "node", "Node"]));
-        !line.starts_with("//") && (imports || names_path)
-    };
-    code.lines().position(names).map(|line| line + 1)
 }
 
 fn tree_is_pure(package: &str, flags: &[&str]) -> Result<()> {
@@ -190,13 +155,6 @@ fn check_text(file: &Path, text: &str, needles: &[&str], allowed: &[&str]) -> Re
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn only_uses_of_the_node_are_found() {
-        assert_eq!(names_node("/// [`crate::Node`]\nuse crate::node::NodeId;\nPart::Node(id)"), None);
-        assert_eq!(names_node("struct A;\nuse crate::node::{Node, Seeds};"), Some(2));
-        assert_eq!(names_node("fn f(node: &crate::Node)"), Some(1));
-    }
 
     #[test]
     fn machine_paths_are_found_except_examples() {

@@ -1,10 +1,13 @@
 //! Inputs of the node other than client commands.
 
-use crate::clients::session::SessionId;
 use crate::host::HostInfo;
 use tanist_config::ServerConfig;
 use tanist_resp::ProtocolError;
 use tanist_types::{Mono, NodeId, RunId};
+
+/// Id of a session, as printed by `CLIENT ID`. Unique within a run.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
+pub struct SessionId(pub u64);
 
 /// The two ends of a connection, as text for display and `CLIENT KILL`.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]

@@ -5,16 +5,16 @@
 //! node reads no clock, generates no random seeds and does no I/O: a shell (or the simulator) provides these
 //! and processes its [`Output`]s.
 //!
-//! Modules:
-//! - `node`: the state; `epilogue`: what follows every input.
-//! - `dispatch`: checks, queues and runs commands. `table/`: finds them by name.
-//! - `commands/`: the commands that need the node, each beside its table entry; the data commands are in
-//!   `tanist-commands`. `context`: what a handler can access. `environment`: what data commands can access of the node.
-//! - `config_changes`, `migration`: the state of `CONFIG SET` and `MIGRATE` while they wait.
-//! - `clients/`: sessions, users, blocked clients, pub/sub, client-side caching.
-//! - `log/`: the one log of all changes. `replication/`: its readers on other nodes, and the role of this one.
-//! - `memory/`: expiry and eviction. `snapshot/`: saving and loading. `stats/`: statistics.
-//! - `scripting/`: scripts, functions and suspended work.
+//! The modules form layers, from the bottom. Each one imports only from those before it, which `cargo xtask verify` checks.
+//! - `host`, `location`, `input`, `output`: the interface. `table`: finds commands by name.
+//! - `stats`: statistics. `clients`: sessions, users, blocked clients, pub/sub, client-side caching.
+//! - `config_changes`, `migration`, `shutdown`: the state of `CONFIG SET`, `MIGRATE` and `SHUTDOWN` while they wait.
+//! - `snapshot`: saving and loading. `log`: the replication log and the append-only file.
+//! - `commit`: when output may leave. `replication`: the role, and the links to other nodes.
+//! - `scripting`: scripts, functions and suspended work. `memory`: expiry and eviction.
+//! - `environment`: what the data commands of `tanist-commands` can access.
+//! - The top layer sees the whole [`Node`]: `dispatch` runs commands and directs what concerns several components,
+//!   `commands` has those that need the node, with their `context`, and `epilogue` follows every input.
 
 #![forbid(unsafe_code)]
 
@@ -29,8 +29,8 @@ mod epilogue;
 mod host;
 mod input;
 mod invariants;
+mod location;
 mod log;
-
 mod memory;
 mod migration;
 mod node;
@@ -48,13 +48,14 @@ mod tests;
 
 use tanist_commands::{command, error, keys, values};
 
-pub use clients::session::{SessionId, SessionKind};
+pub use clients::session::SessionKind;
 pub use commands::all::check_renames;
 pub use error::Error;
 pub use host::{Allocator, CertificateInfo, CpuTimes, HostInfo};
-pub use input::{BatchResult, DebugLink, Forked, Identity, Input, Next, Peer, Stopwatch};
+pub use input::{BatchResult, DebugLink, Forked, Identity, Input, Next, Peer, SessionId, Stopwatch};
+pub use location::Location;
 pub use log::load::{FileEnd, FileError};
-pub use log::location::{FoundFiles, Location};
+pub use log::location::FoundFiles;
 pub use log::written::SLOW_WRITE;
 pub use node::{Node, Seeds};
 pub use output::{Appender, Entries, FileTask, LogLevel, Output, Outputs};

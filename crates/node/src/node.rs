@@ -303,7 +303,7 @@ impl Node {
             let (mut text, mut bytes) = (b"ERR ".to_vec(), Vec::new());
             error.write_to(&mut text);
             Reply::new(&mut bytes, Proto::Resp2).error_bytes(&text);
-            outs.push(Output::Send { session: id, bytes });
+            outs.send(id, bytes);
         }
         outs.push(Output::Close { session: id, flush: true });
         self.send_in_order(id, first, now, outs);

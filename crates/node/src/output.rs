@@ -1,6 +1,8 @@
 //! Outputs of the node: plain data that the shell processes in order.
 
-use crate::clients::session::SessionId;
+use crate::input::SessionId;
+use crate::location::Location;
+use bytes::Bytes;
 
 /// Log levels of Redis.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -22,8 +24,8 @@ pub enum Output {
     Send {
         /// The session.
         session: SessionId,
-        /// RESP in the session's protocol.
-        bytes: Vec<u8>,
+        /// RESP in the session's protocol. The subscribers of a message share it.
+        bytes: Bytes,
     },
     /// Closes a session.
     Close {
@@ -227,7 +229,7 @@ pub enum FileTask {
     /// Close the current file.
     Close,
     /// Close the current file. The files of all later tasks are here.
-    Enter(crate::Location),
+    Enter(Location),
     /// Pass all files to the node (`DEBUG LOADAOF`), then [`crate::Input::FilesLoaded`].
     Load,
 }
@@ -272,6 +274,11 @@ impl Outputs {
     /// Adds an output.
     pub fn push(&mut self, output: Output) {
         self.items.push(output);
+    }
+
+    /// Adds bytes for a session.
+    pub(crate) fn send(&mut self, session: SessionId, bytes: impl Into<Bytes>) {
+        self.push(Output::Send { session, bytes: bytes.into() });
     }
 
     /// Adds a log line.

@@ -60,9 +60,15 @@ enum Closing {
 
 impl Handle {
     /// Appends to the connection's output.
-    pub(crate) fn send(&self, bytes: Vec<u8>) {
+    pub(crate) fn send(&self, bytes: bytes::Bytes) {
         if !self.is_aborted() {
-            append(&mut self.inbox.borrow_mut(), bytes);
+            let mut inbox = self.inbox.borrow_mut();
+            if inbox.is_empty() && inbox.capacity() < bytes.len() {
+                // This copies only bytes that other sessions share.
+                *inbox = bytes.into();
+            } else {
+                inbox.extend_from_slice(&bytes);
+            }
             self.wake();
         }
     }
@@ -574,9 +580,9 @@ mod tests {
     #[test]
     fn aborted_connection_gets_no_later_output() {
         let handle = Handle::default();
-        handle.send(b"+OK".to_vec());
+        handle.send("+OK".into());
         handle.close(false);
-        handle.send(b"-UNBLOCKED".to_vec());
+        handle.send("-UNBLOCKED".into());
         assert_eq!(handle.inbox.take(), b"+OK");
     }
 
@@ -586,7 +592,7 @@ mod tests {
         let waker = Waker::from(count.clone());
         let (handle, cx) = (Handle::default(), Context::from_waker(&waker));
         handle.register_waker(&cx);
-        handle.send(b"+OK".to_vec());
+        handle.send("+OK".into());
         assert_eq!(count.0.load(Ordering::Relaxed), 1);
         // A message arrives during the poll.
         handle.clear_notified();

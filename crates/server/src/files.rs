@@ -17,7 +17,7 @@ use tanist_config::ServerConfig;
 use tanist_node::{Appender, FileTask, Location, Node, Outputs};
 use tanist_runtime::KernelTimer;
 use tanist_runtime::durable::{FileSystem as _, Os, run_blocking};
-use tanist_storage::{Host, Job, LogFiles, StateFile, Turn};
+use tanist_storage::{AppendOnlyFiles, Host, Job, StateFile, Turn};
 use tanist_types::{Mono, Now};
 
 thread_local! {
@@ -27,7 +27,7 @@ thread_local! {
 
 /// The tasks on the append-only file and on the state file.
 pub(crate) struct Files {
-    log: LogFiles<Os>,
+    log: AppendOnlyFiles<Os>,
     threads: OnceLock<LogThreads>,
     states: Sender<State>,
     state_file: PathBuf,
@@ -46,7 +46,7 @@ impl Files {
         let (states, receiver) = channel();
         (
             Files {
-                log: LogFiles::default(),
+                log: AppendOnlyFiles::default(),
                 threads: OnceLock::new(),
                 states,
                 state_file: state_file.to_owned(),
@@ -89,7 +89,7 @@ impl Files {
     }
 
     /// The tasks on the append-only file.
-    pub(crate) fn log(&self) -> &LogFiles<Os> {
+    pub(crate) fn log(&self) -> &AppendOnlyFiles<Os> {
         &self.log
     }
 
@@ -195,7 +195,7 @@ impl Host for FileThread<'_> {
         &Os
     }
 
-    fn log_files(&self) -> &LogFiles<Os> {
+    fn log_files(&self) -> &AppendOnlyFiles<Os> {
         &self.shared.files().log
     }
 

@@ -4,6 +4,7 @@
 //! after the lock is released.
 
 use crate::stream::Arrival;
+use bytes::Bytes;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, PoisonError};
 use tanist_node::SessionId;
@@ -13,7 +14,7 @@ use tokio::sync::Notify;
 #[derive(Debug)]
 pub(crate) enum Mail {
     /// Append to the connection's output buffer.
-    Send(SessionId, Vec<u8>),
+    Send(SessionId, Bytes),
     /// Close the connection; with `flush`, send its output first.
     Close { session: SessionId, flush: bool },
     /// Notify the node when all output has been sent.

@@ -487,7 +487,7 @@ impl NodeProcess {
                     }
                 }
                 if let Some(&conn) = self.conns.get(&session) {
-                    self.reply(conn, bytes, ctx);
+                    self.reply(conn, bytes.into(), ctx);
                 }
             }
             Output::Close { session, .. } => {

@@ -11,7 +11,7 @@ use std::rc::Rc;
 use std::task::{Context, Waker};
 use std::time::Duration;
 use tanist_node::{Node, Outputs};
-use tanist_storage::{Host, Job, Jobs, LogFiles, Source, StateFile, Turn};
+use tanist_storage::{AppendOnlyFiles, Host, Job, Jobs, Source, StateFile, Turn};
 use tanist_types::{Mono, Now};
 
 /// A thread; see `tanist_storage`.
@@ -54,7 +54,7 @@ impl DerefMut for OwnNode {
 /// What the threads of a process share.
 pub(crate) struct Shared {
     pub(crate) calls: Calls,
-    pub(crate) log_files: LogFiles<Calls>,
+    pub(crate) log_files: AppendOnlyFiles<Calls>,
     /// States to write, with their numbers.
     pub(crate) states: RefCell<VecDeque<(u64, Vec<u8>)>>,
     jobs: RefCell<VecDeque<Job>>,
@@ -70,7 +70,7 @@ impl Shared {
     pub(crate) fn new(calls: Calls) -> Shared {
         Shared {
             calls,
-            log_files: LogFiles::default(),
+            log_files: AppendOnlyFiles::default(),
             states: RefCell::default(),
             jobs: RefCell::default(),
             loaded: Cell::new(None),
@@ -122,7 +122,7 @@ impl Host for Shared {
         &self.calls
     }
 
-    fn log_files(&self) -> &LogFiles<Calls> {
+    fn log_files(&self) -> &AppendOnlyFiles<Calls> {
         &self.log_files
     }
 

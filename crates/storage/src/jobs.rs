@@ -2,7 +2,7 @@
 //! `DEBUG RELOAD`, and deleting files. The jobs run in their order on one thread.
 
 use crate::start::feed_snapshot;
-use crate::{Host, LogFiles, create_directory};
+use crate::{AppendOnlyFiles, Host, create_directory};
 use std::io;
 use std::path::{Path, PathBuf};
 use tanist_durable::{Access, AtomicFile, FileSystem, describe, directory_of};
@@ -38,7 +38,7 @@ impl Job {
     /// received the tasks of all earlier outputs. `snapshot` returns the path of the snapshot file.
     pub fn of(
         output: Output,
-        log_files: &LogFiles<impl FileSystem>,
+        log_files: &AppendOnlyFiles<impl FileSystem>,
         snapshot: impl FnOnce() -> PathBuf,
     ) -> Option<Job> {
         Some(match output {

@@ -5,8 +5,8 @@
 //!
 //! | thread | runs |
 //! |---|---|
-//! | any number that append entries | [`LogFiles::write_entries`] |
-//! | one that syncs, creates and lists files | [`LogFiles::work`] |
+//! | any number that append entries | [`AppendOnlyFiles::write_entries`] |
+//! | one that syncs, creates and lists files | [`AppendOnlyFiles::work`] |
 //! | one for snapshots and deletions | [`Jobs::run`] |
 //! | one for the state file | [`StateFile::write`] |
 //! | one at the start | [`StateFile::find`], [`StateFile::read`], [`find`] and [`load`] |
@@ -19,7 +19,7 @@ mod start;
 mod state;
 
 pub use jobs::{Job, Jobs, temporary_files};
-pub use log_files::{LogFiles, Pending, Turn};
+pub use log_files::{AppendOnlyFiles, Pending, Turn};
 pub use start::{SkippedSnapshot, Source, existing_files, find, load};
 pub use state::StateFile;
 pub use tanist_node::Location;
@@ -41,7 +41,7 @@ pub trait Host {
     /// Returns the file system.
     fn fs(&self) -> &Self::Fs;
     /// Returns the tasks on the append-only file.
-    fn log_files(&self) -> &LogFiles<Self::Fs>;
+    fn log_files(&self) -> &AppendOnlyFiles<Self::Fs>;
     /// Runs `action` while no other thread uses the node. The shell performs the outputs.
     fn with_node<R>(&self, action: impl FnOnce(&mut Node, Now, &mut Outputs) -> R) -> R;
     /// Passes a job to the thread for snapshots and deletions.

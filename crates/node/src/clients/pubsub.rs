@@ -2,7 +2,8 @@
 
 use super::Clients;
 use crate::clients::session::{Session, SessionId};
-use crate::output::{Output, Outputs};
+use crate::output::Outputs;
+use bytes::Bytes;
 use hashbrown::HashMap;
 use tanist_resp::{Proto, Reply};
 
@@ -82,26 +83,32 @@ impl Clients {
 
     /// Sends a message to all subscribers except the running session. Returns how many there were.
     pub(crate) fn publish(&self, channel: &[u8], payload: &[u8], outs: &mut Outputs) -> usize {
-        let mut receivers = 0;
-        let mut send = |id: SessionId, pattern: Option<&[u8]>| {
-            if let Some(s) = self.sessions.get(id) {
-                let bytes = match pattern {
-                    None => message(s.proto, "message", channel, payload),
-                    Some(pattern) => pattern_message(s.proto, pattern, channel, payload),
-                };
-                outs.push(Output::Send { session: id, bytes });
-                receivers += 1;
-            }
-        };
-        for &id in self.pubsub.channels.get(channel).map_or(&[][..], Vec::as_slice) {
-            send(id, None);
-        }
+        let subscribers = self.pubsub.channels.get(channel).map_or(&[][..], Vec::as_slice);
+        let mut receivers =
+            self.send_to_all(subscribers, |proto| message(proto, "message", channel, payload), outs);
         for (pattern, ids) in &self.pubsub.patterns {
             if tanist_text::glob::matches(pattern, channel) {
-                ids.iter().for_each(|&id| send(id, Some(pattern)));
+                receivers +=
+                    self.send_to_all(ids, |proto| pattern_message(proto, pattern, channel, payload), outs);
             }
         }
         receivers
+    }
+
+    /// Sends a message to these sessions, except the running one. It is encoded once for each protocol. Returns the
+    /// number of receivers.
+    pub(crate) fn send_to_all(
+        &self,
+        ids: &[SessionId],
+        encode: impl Fn(Proto) -> Vec<u8>,
+        outs: &mut Outputs,
+    ) -> usize {
+        let (mut encoded, before) = ([None, None], outs.len());
+        for s in ids.iter().filter_map(|&id| self.sessions.get(id)) {
+            let bytes = &mut encoded[usize::from(s.proto == Proto::Resp3)];
+            outs.send(s.id, bytes.get_or_insert_with(|| Bytes::from(encode(s.proto))).clone());
+        }
+        outs.len() - before
     }
 }
 

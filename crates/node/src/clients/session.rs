@@ -7,6 +7,8 @@ use crate::clients::tracking::{Mode, Tracking};
 use crate::clients::watch::{Multi, WatchedKey};
 use crate::command::Command;
 use crate::input::Peer;
+pub(crate) use crate::input::SessionId;
+use crate::stats::command_log::Caller;
 use hashbrown::HashMap;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -19,10 +21,6 @@ const PREFIX_OVERHEAD: usize = 64;
 
 /// The channels to which sentinels subscribe.
 const SENTINEL_CHANNELS: [&[u8]; 2] = [HELLO_CHANNEL.as_bytes(), STATE_CHANNEL.as_bytes()];
-
-/// Id of a session, as printed by `CLIENT ID`. Unique within a run.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
-pub struct SessionId(pub u64);
 
 /// Class of a session in `client-output-buffer-limit`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -148,6 +146,11 @@ pub(crate) struct Session {
 }
 
 impl Session {
+    /// The client as the logs of slow and large commands show it.
+    pub(crate) fn as_caller(&self) -> Caller<'_> {
+        Caller { addr: &self.peer.addr, name: &self.name }
+    }
+
     pub(crate) fn new(id: SessionId, peer: Peer, now: tanist_types::Now, user: Arc<User>) -> Session {
         let mut session = Session {
             id,

@@ -23,7 +23,7 @@ impl Clients {
         if let Some(s) = self.sessions.get_mut(id)
             && s.waiting.take().is_some()
         {
-            outs.push(Output::Send { session: id, bytes: reply.to_vec() });
+            outs.send(id, reply.to_vec());
             outs.push(Output::Resume(id));
         }
     }

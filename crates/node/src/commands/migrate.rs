@@ -300,7 +300,7 @@ impl Node {
         {
             s.waiting = None;
             s.last_write = self.log.end();
-            outs.push(Output::Send { session: s.id, bytes: reply.as_bytes().to_vec() });
+            outs.send(s.id, reply.as_bytes().to_vec());
             outs.push(Output::Resume(s.id));
         }
         outs.release_paused();

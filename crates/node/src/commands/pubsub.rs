@@ -4,7 +4,6 @@ use crate::clients::pubsub::message;
 use crate::clients::session::{ReplyMode, SessionKind};
 use crate::context::{Ctx, TableEntry};
 use crate::error::Outcome;
-use crate::output::Output;
 use tanist_commands::entry::*;
 use tanist_protocol::HELLO_CHANNEL;
 use tanist_resp::Args;
@@ -252,11 +251,8 @@ fn spublish(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
         receivers += 1;
     }
     if let Some(ids) = ctx.node.clients.pubsub.shard_channels.get(channel) {
-        for s in ids.iter().filter_map(|&id| ctx.node.clients.sessions.get(id)) {
-            ctx.outs
-                .push(Output::Send { session: s.id, bytes: message(s.proto, "smessage", channel, payload) });
-            receivers += 1;
-        }
+        let encode = |proto| message(proto, "smessage", channel, payload);
+        receivers += ctx.node.clients.send_to_all(ids, encode, ctx.outs) as i64;
     }
     relay(ctx, args);
     ctx.reply().int(receivers);

@@ -113,7 +113,7 @@ impl Commit {
         let Some(condition) = condition.or(is_behind.then_some(commit)) else { return next };
         self.gate.held.hold(
             session,
-            Output::Send { session: id, bytes: out.split_off(begin) },
+            Output::Send { session: id, bytes: out.split_off(begin).into() },
             condition,
             now,
         );

@@ -119,10 +119,17 @@ impl Node {
                 stats.time += cost;
                 let args = args.as_args();
                 if self.stats.thresholds.time_all || self.table.is_timed(index) {
-                    self.stats.record_duration(&self.config, now, &session, (index, command), args, cost);
+                    self.stats.record_duration(
+                        &self.config,
+                        now,
+                        session.as_caller(),
+                        (index, command),
+                        args,
+                        cost,
+                    );
                 }
                 let sizes = (args.raw().map_or(0, <[u8]>::len), out.len());
-                self.stats.log_large(&self.config, now, &session, command, args, sizes);
+                self.stats.log_large(&self.config, now, session.as_caller(), command, args, sizes);
             }
         }
         self.clients.end_unblock(session, out, outs);

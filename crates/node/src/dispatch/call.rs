@@ -96,7 +96,7 @@ impl Node {
             if session.reply_mode == ReplyMode::On { run.out.len().saturating_sub(start) } else { 0 };
         let sizes = (args.raw().map_or(0, <[u8]>::len), replied);
         if !blocks && (sizes.0 > self.stats.thresholds.request || sizes.1 > self.stats.thresholds.reply) {
-            self.stats.log_large(&self.config, run.now, session, command, args, sizes);
+            self.stats.log_large(&self.config, run.now, session.as_caller(), command, args, sizes);
         }
         let cost = if timed {
             let cost = run.watch.read().since(before);
@@ -106,7 +106,14 @@ impl Node {
             // The duration of a blocked command or a suspended script is recorded when it ends; that of the
             // commands in a resumed script at once.
             if !blocks && (is_resumed || session.waiting != Some(Waiting::Suspended)) {
-                self.stats.record_duration(&self.config, run.now, session, (index, command), args, cost);
+                self.stats.record_duration(
+                    &self.config,
+                    run.now,
+                    session.as_caller(),
+                    (index, command),
+                    args,
+                    cost,
+                );
             }
             if !in_transaction && !self.stats.stalled.is_zero() {
                 // The shell blocks for this time after the batch; advance the clock for the following

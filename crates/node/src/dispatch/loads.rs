@@ -168,7 +168,7 @@ impl Node {
         let keys = self.data.total_keys() as u64;
         self.note_loaded(keys, now);
         if load.is_start() {
-            self.repl.copy.loaded_file = LoadedFile::Log;
+            self.repl.copy.loaded_file = LoadedFile::AppendOnly;
             self.repl.restore.log_size = load.progress.total.unwrap_or_default();
             self.repl.adopt_loaded_log(&mut self.log, &self.config, &mut self.rng);
         } else {

@@ -6,9 +6,10 @@
 //! removed and keys are evicted ([`memory`]), and blocked clients are served ([`blocked`]).
 //!
 //! Work on files that affects several components is directed here too: [`saves`], [`loads`] and [`file_check`] for snapshots,
-//! [`log_file`] for the append-only file, [`shutdown`] for the end of the process. [`apply`] runs the commands of a
+//! [`append_only`] for the append-only file, [`shutdown`] for the end of the process. [`apply`] runs the commands of a
 //! log, [`script`] those of scripts, and [`suspended`] continues scripts after a pause.
 
+mod append_only;
 mod apply;
 mod blocked;
 mod call;
@@ -16,7 +17,6 @@ mod call_traits;
 mod checks;
 mod file_check;
 mod loads;
-mod log_file;
 mod lookup;
 mod memory;
 mod monitors;

@@ -3,7 +3,7 @@
 use crate::clients::session::Session;
 use crate::command::Command;
 use crate::node::Node;
-use crate::output::{Output, Outputs};
+use crate::output::Outputs;
 use crate::stats::command_log::shown;
 use tanist_resp::Args;
 use tanist_types::Now;
@@ -40,11 +40,12 @@ impl Node {
             crate::commands::quote_into(&mut line, shown(command, args, i));
         }
         line.extend_from_slice(b"\r\n");
+        let line = bytes::Bytes::from(line);
         for &id in &self.clients.monitors {
             if id == session.id && !in_transaction && !session.in_script {
                 out.extend_from_slice(&line);
             } else {
-                outs.push(Output::Send { session: id, bytes: line.clone() });
+                outs.send(id, line.clone());
             }
         }
     }

@@ -45,7 +45,7 @@ impl Node {
             // A later command of the same transaction was suspended.
             (next.discard_reply, next.held) = (discard_reply, held);
             if !discard_reply && !is_closed {
-                outs.push(Output::Send { session: session.id, bytes: out });
+                outs.send(session.id, out);
             }
             if is_closed {
                 next.closed_session = Some(session);
@@ -116,7 +116,7 @@ impl Node {
         if !is_closed {
             self.clients.sessions.put_back(session);
             if let Some(bytes) = reply {
-                outs.push(Output::Send { session: id, bytes });
+                outs.send(id, bytes);
             }
             outs.push(Output::Resume(id));
         }
@@ -149,7 +149,7 @@ impl Node {
         let found = self.table.all().find(|(_, c)| std::ptr::eq(*c, command));
         if let Some((index, _)) = found {
             self.stats.commands[index.slot()].time += cost;
-            self.stats.record_duration(&self.config, now, session, (index, command), args, cost);
+            self.stats.record_duration(&self.config, now, session.as_caller(), (index, command), args, cost);
         }
     }
 }

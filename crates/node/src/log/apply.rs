@@ -5,9 +5,9 @@
 
 use super::Log;
 use super::failure::{Failure, Tolerance};
-use crate::Peer;
 use crate::clients::acl::{DEFAULT, User};
 use crate::clients::session::{Session, SessionId};
+use crate::input::Peer;
 use crate::output::{LogLevel, Outputs};
 use std::sync::Arc;
 use tanist_replication::{AckRequest, Marker};

@@ -56,7 +56,7 @@ pub(super) enum Gap {
 
 /// The state of the append-only file.
 #[derive(Debug, Default)]
-pub(crate) struct LogFile {
+pub(crate) struct AppendOnlyFile {
     pub(crate) stage: Stage,
     pub(crate) place: Place,
     /// The files in use after all tasks so far.
@@ -161,7 +161,7 @@ struct Failure {
     retry: Option<Mono>,
 }
 
-impl LogFile {
+impl AppendOnlyFile {
     /// Whether entries are written.
     pub(crate) fn is_on(&self) -> bool {
         matches!(self.stage, Stage::First | Stage::Complete)

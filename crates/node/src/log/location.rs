@@ -1,40 +1,8 @@
 //! Where the append-only file is, and what the shell has found there.
 
-use std::path::{Path, PathBuf};
-use tanist_aof::{FileNames, Manifest, manifest_name};
+use crate::location::Location;
+use tanist_aof::{FileNames, Manifest};
 use tanist_config::ServerConfig;
-use tanist_text::lossless;
-
-/// The paths of the directory of the append-only file and of its manifest.
-#[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub struct Location {
-    /// `appenddirname` in `dir`.
-    pub dir: PathBuf,
-    /// The manifest in that directory.
-    pub manifest: PathBuf,
-}
-
-impl Location {
-    /// Returns the paths for a configuration.
-    #[must_use]
-    pub fn of(config: &ServerConfig) -> Location {
-        Location::under(&lossless::path(&config.dir), config)
-    }
-
-    /// Like [`Location::of`], with `node_dir` instead of the configured `dir`.
-    #[must_use]
-    pub fn under(node_dir: &Path, config: &ServerConfig) -> Location {
-        let dir = node_dir.join(lossless::path(&config.appenddirname));
-        let manifest = dir.join(lossless::path(&manifest_name(&config.appendfilename)));
-        Location { dir, manifest }
-    }
-
-    /// Returns the path of a file that the manifest names.
-    #[must_use]
-    pub fn path(&self, name: &str) -> PathBuf {
-        self.dir.join(lossless::path(name))
-    }
-}
 
 /// The files in the directory of the append-only file, at the start or after `CONFIG SET dir`.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]

@@ -16,7 +16,7 @@ pub(crate) mod rewrite;
 pub(crate) mod written;
 
 use effects::Effects;
-use file::LogFile;
+use file::AppendOnlyFile;
 use load::FileLoad;
 use rewrite::Rewrites;
 use tanist_replication::{AckRequest, Backlog, Lineage, LogEnd};
@@ -38,7 +38,7 @@ pub(crate) struct Log {
     pub(crate) changes: u64,
     /// The running command has added its effects itself.
     pub(crate) rewritten: bool,
-    pub(crate) file: LogFile,
+    pub(crate) file: AppendOnlyFile,
     pub(crate) rewrites: Rewrites,
     /// Set while the append-only file is being loaded.
     pub(crate) load: Option<FileLoad>,
@@ -63,7 +63,7 @@ impl Log {
             dirty: 0,
             changes: 0,
             rewritten: false,
-            file: LogFile::default(),
+            file: AppendOnlyFile::default(),
             rewrites: Rewrites::default(),
             load: None,
             is_replaying: false,

@@ -12,7 +12,8 @@
 
 use super::Log;
 use super::file::{CurrentFile, Gap, Stage};
-use super::location::{FoundFiles, Location, Place};
+use super::location::{FoundFiles, Place};
+use crate::location::Location;
 use crate::output::{FileTask, LogLevel, Output, Outputs};
 use crate::snapshot::Saving;
 use std::time::Duration;

@@ -2,14 +2,13 @@
 //!
 //! - `expiry`, `field_expiry`: remove expired keys and hash fields in the background; `local_expiry`: those that
 //!   clients have written to a replica.
-//! - `limit`: `maxmemory`; `eviction`: chooses and removes keys; `usage`: what snapshots store of accesses.
+//! - `limit`: `maxmemory`; `eviction`: chooses and removes keys.
 
 pub(crate) mod eviction;
 pub(crate) mod expiry;
 pub(crate) mod field_expiry;
 pub(crate) mod limit;
 pub(crate) mod local_expiry;
-pub(crate) mod usage;
 
 use crate::clients::Clients;
 use crate::log::Log;

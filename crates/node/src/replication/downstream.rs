@@ -3,8 +3,8 @@
 use super::{Numbers, secs};
 use crate::clients::session::SessionId;
 use crate::log::Log;
-use crate::memory::usage::StoredUse;
 use crate::output::{LogLevel, Output, Outputs};
+use crate::snapshot::usage::StoredUse;
 use crate::snapshot::{Format, PIECE_THRESHOLD, Producer, RdbFormat, SnapshotInfo, empty_snapshot};
 use crate::stats::Stats;
 use std::collections::BTreeMap;
@@ -191,7 +191,7 @@ impl Downstream {
             let is_empty = bytes.is_empty();
             stats.net_repl_out += bytes.len() as u64;
             if !is_empty {
-                outs.push(Output::Send { session: SessionId(link.0), bytes });
+                outs.send(SessionId(link.0), bytes);
             }
             if let Err(fault) = result {
                 return self.drop_replica(link, fault, outs);
@@ -212,7 +212,7 @@ impl Downstream {
             match due {
                 ReplicaAction::Ping => log.append(b"*1\r\n$4\r\nPING\r\n"),
                 ReplicaAction::Keepalive(link) => {
-                    outs.push(Output::Send { session: SessionId(link.0), bytes: b"\n".to_vec() });
+                    outs.send(SessionId(link.0), b"\n".to_vec());
                 }
                 ReplicaAction::Drop(link, fault) => self.drop_replica(link, fault, outs),
             }
@@ -241,7 +241,7 @@ impl Downstream {
         let stream_db = log.selected.unwrap_or(DbIndex(0));
         let (filter, first_bytes) = self.links.begin_snapshot(served, expiring, rng);
         for (link, bytes) in first_bytes {
-            outs.push(Output::Send { session: SessionId(link.0), bytes });
+            outs.send(SessionId(link.0), bytes);
         }
         let head = SnapshotInfo {
             at: now.wall(),

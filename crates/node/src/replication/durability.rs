@@ -66,7 +66,8 @@ impl Repl {
     /// the whole log of a process that was shut down.
     pub(super) fn return_vote(&mut self, log: &Log) -> bool {
         let is_complete = self.election.return_vote(&log.lineage, log.end());
-        self.election.return_vote_of_disk((self.copy.loaded_file == LoadedFile::Log).then(|| log.key()));
+        self.election
+            .return_vote_of_disk((self.copy.loaded_file == LoadedFile::AppendOnly).then(|| log.key()));
         is_complete
     }
 }

@@ -45,7 +45,7 @@ pub(crate) enum LoadedFile {
     /// The snapshot file, and its checksum if it has one.
     Snapshot(Option<u64>),
     /// The append-only file. The snapshot file was not read.
-    Log,
+    AppendOnly,
 }
 
 impl Repl {
@@ -85,7 +85,7 @@ impl Repl {
             LoadedFile::None => None,
             LoadedFile::Snapshot(checksum) => Some(checksum),
             // The snapshot file may be read at the next start, so what is known about it must stay.
-            LoadedFile::Log => return false,
+            LoadedFile::AppendOnly => return false,
         };
         let restored = self.election.durable().snapshots.is_foreign(file.flatten());
         self.election.set_snapshot(file);

@@ -118,7 +118,7 @@ impl Repl {
     pub(super) fn may_lack_members(&self, log: &Log) -> bool {
         self.copy.is_outdated
             || !self.copy.is_inherited
-            || self.copy.loaded_file == super::LoadedFile::Log && log.end().0 == 0
+            || self.copy.loaded_file == super::LoadedFile::AppendOnly && log.end().0 == 0
     }
 
     /// B7: whether this node would found a second group beside one whose members take it for their primary.

@@ -82,7 +82,8 @@ impl Repl {
         {
             self.election.become_outsider();
         }
-        let closed_at = self.election.take_file_end().filter(|_| self.copy.loaded_file == LoadedFile::Log);
+        let closed_at =
+            self.election.take_file_end().filter(|_| self.copy.loaded_file == LoadedFile::AppendOnly);
         let is_replaced = self.check_snapshot_file();
         let is_complete = self.return_vote(log);
         self.election.check_loaded_changes(log.key());
@@ -136,7 +137,7 @@ impl Repl {
         let loaded = match self.copy.loaded_file {
             LoadedFile::None => None,
             LoadedFile::Snapshot(checksum) => Some(RestoreSource::Snapshot(checksum)),
-            LoadedFile::Log => Some(RestoreSource::Log(self.restore.log_size)),
+            LoadedFile::AppendOnly => Some(RestoreSource::Log(self.restore.log_size)),
         };
         if loaded.is_some() && (source.is_none() || source == loaded) {
             return true;

@@ -413,7 +413,7 @@ fn number(value: Str<'_>) -> Option<i64> {
 mod tests {
     use super::super::{Format, PIECE_THRESHOLD, Producer, RdbFormat, SnapshotInfo};
     use super::*;
-    use crate::memory::usage::StoredUse;
+    use crate::snapshot::usage::StoredUse;
     use tanist_keyspace::collections::{
         End, FieldExpiry, Hash, IGNORE_EXPIRY, List, NewId, Set, SortedSet, Stream,
     };

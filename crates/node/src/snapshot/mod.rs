@@ -10,6 +10,7 @@ mod loader;
 mod producer;
 mod rdb;
 mod statistics;
+pub(crate) mod usage;
 
 pub use census::{Census, DatabaseCensus};
 pub(crate) use file::{NewSave, Reload, ReloadKeep, SaveKind, Saving, key_delay};

@@ -1,7 +1,7 @@
 //! Encodes the keyspace slice by slice, as a snapshot file or as commands.
 
 use super::rdb::RdbEncoder;
-use crate::memory::usage::StoredUse;
+use crate::snapshot::usage::StoredUse;
 use crate::values::commands::{CommandEncoder, put_library};
 use tanist_aof::{Header, put_timestamp};
 use tanist_keyspace::Keyspace;

@@ -2,7 +2,7 @@
 
 use super::SnapshotInfo;
 use super::producer::RdbFormat;
-use crate::memory::usage::StoredUse;
+use crate::snapshot::usage::StoredUse;
 use crate::values::{self, pieces};
 use tanist_keyspace::{Entry, SnapshotPart, ValueRef};
 use tanist_rdb::{Attributes, Aux, RdbVersion, TypeCode, Writer};

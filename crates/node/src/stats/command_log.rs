@@ -1,6 +1,5 @@
 //! Logs of commands that were slow or had a large request or reply (`SLOWLOG`, `COMMANDLOG`).
 
-use crate::clients::session::Session;
 use crate::command::Command;
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -84,6 +83,13 @@ impl CommandLogs {
     }
 }
 
+/// The client that has sent a command.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Caller<'a> {
+    pub(crate) addr: &'a str,
+    pub(crate) name: &'a [u8],
+}
+
 impl Ring {
     /// Logs a command and trims the log to `max_len` entries; zero disables the log.
     pub(crate) fn add(
@@ -91,7 +97,7 @@ impl Ring {
         max_len: u64,
         at: UnixMs,
         measure: u64,
-        session: &Session,
+        client: Caller<'_>,
         command: &Command,
         args: Args<'_, '_>,
     ) {
@@ -103,8 +109,8 @@ impl Ring {
             at,
             measure,
             args: stored_args(command, args),
-            addr: session.peer.addr.as_str().into(),
-            client: session.name.clone(),
+            addr: client.addr.into(),
+            client: client.name.into(),
         };
         self.next_id += 1;
         self.entries.push_front(entry);

@@ -1,6 +1,6 @@
 //! Records the duration of commands, and the sizes of large requests and replies.
 
-use crate::clients::session::Session;
+use super::command_log::Caller;
 use crate::command::{Command, Flags};
 use crate::stats::Stats;
 use crate::stats::command_log::LogKind;
@@ -45,7 +45,7 @@ impl Stats {
         &mut self,
         config: &ServerConfig,
         now: Now,
-        session: &Session,
+        client: Caller<'_>,
         (index, command): (CommandIndex, &Command),
         args: Args<'_, '_>,
         cost: Duration,
@@ -59,7 +59,7 @@ impl Stats {
         let slow = u64::try_from(config.slowlog_log_slower_than).is_ok_and(|limit| micros >= limit);
         if slow && !command.flags.has(Flags::SKIP_SLOWLOG) {
             let max_len = config.slowlog_max_len;
-            self.command_logs.ring(LogKind::Slow).add(max_len, now.wall(), micros, session, command, args);
+            self.command_logs.ring(LogKind::Slow).add(max_len, now.wall(), micros, client, command, args);
         }
     }
 
@@ -69,7 +69,7 @@ impl Stats {
         &mut self,
         config: &ServerConfig,
         now: Now,
-        session: &Session,
+        client: Caller<'_>,
         command: &Command,
         args: Args<'_, '_>,
         (request, reply): (usize, usize),
@@ -88,7 +88,7 @@ impl Stats {
         ];
         for (kind, size, limit, max_len) in logs {
             if size > limit {
-                self.command_logs.ring(kind).add(max_len, now.wall(), size as u64, session, command, args);
+                self.command_logs.ring(kind).add(max_len, now.wall(), size as u64, client, command, args);
             }
         }
     }

@@ -1,11 +1,11 @@
 //! When a replica acknowledges the log: at once if `WAIT` or a switchover needs it, else once per several
 //! batches.
 
-use super::replication::Cluster;
+use super::replication::Group;
 
 /// Returns a primary and a replica that has acknowledged everything.
-fn pair() -> Cluster {
-    let mut c = Cluster::new(2);
+fn pair() -> Group {
+    let mut c = Group::new(2);
     c.follow(1, 0);
     c.run(0, "SET first 1");
     // Longer than the replica acknowledges promptly after a `GETACK`.
@@ -17,7 +17,7 @@ fn pair() -> Cluster {
 }
 
 /// Returns how many bytes the replica has applied but not acknowledged.
-fn unacknowledged(c: &mut Cluster) -> u64 {
+fn unacknowledged(c: &mut Group) -> u64 {
     let end = c.end(0);
     assert_eq!(c.end(1), end, "the replica has applied the whole log");
     let role = c.run(0, "ROLE");

@@ -131,7 +131,7 @@ fn debug_replicate_writes_only_to_the_log() {
 
 #[test]
 fn changed_replication_id_forces_full_resync() {
-    let mut c = super::replication::Cluster::new(2);
+    let mut c = super::replication::Group::new(2);
     c.fill(0, "a", 3);
     c.follow(1, 0);
     for member in &mut c.members {

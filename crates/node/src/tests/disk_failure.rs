@@ -1,11 +1,11 @@
 //! A node whose disk has failed: what it reports, its part in a switchover, and when a signal ends it.
 
-use super::replication::{Cluster, leader, promote_line};
+use super::replication::{Group, leader, promote_line};
 use crate::{Input, ShutdownRequest};
 
 /// Returns a primary with a replica. Both have save points.
-fn pair() -> Cluster {
-    let mut c = Cluster::new(2);
+fn pair() -> Group {
+    let mut c = Group::new(2);
     c.follow(1, 0);
     assert_eq!(c.run(0, "SET a 1"), "OK");
     c.advance_ms(100);
@@ -13,21 +13,21 @@ fn pair() -> Cluster {
 }
 
 /// Fills the disk of a node, which a snapshot then finds.
-fn fill_disk(c: &mut Cluster, i: usize) {
+fn fill_disk(c: &mut Group, i: usize) {
     c.members[i].broken_disk = true;
     c.run(i, "BGSAVE");
     c.advance_ms(100);
 }
 
 /// Sends SIGTERM to a node.
-fn terminate(c: &mut Cluster, i: usize) {
+fn terminate(c: &mut Group, i: usize) {
     let world = &mut c.members[i].world;
     world.node.shutdown_by_signal(world.now, ShutdownRequest::default(), &mut world.outs);
     c.advance_ms(100);
 }
 
 /// Promotes node 1, although node 0 cannot save its promise.
-fn switch_over(c: &mut Cluster) {
+fn switch_over(c: &mut Group) {
     let fence = format!("TANIST FENCE g 4 {} 0", leader("1"));
     assert!(c.run(0, &fence).contains("disk state-failed"), "F5");
     assert_eq!((c.field(0, "role"), c.field(0, "promised-epoch")), ("idle".into(), "4".into()));
@@ -41,7 +41,7 @@ fn switch_over(c: &mut Cluster) {
 #[test]
 fn failed_disk_is_reported_and_not_trusted_at_once_after_its_repair() {
     let mut c = pair();
-    let report = |c: &mut Cluster| format!("{} {}", c.field(0, "disk"), c.field(0, "misconf"));
+    let report = |c: &mut Group| format!("{} {}", c.field(0, "disk"), c.field(0, "misconf"));
     assert_eq!(report(&mut c), "ok 0");
     fill_disk(&mut c, 0);
     assert_eq!(report(&mut c), "snapshot-failed 1");
@@ -83,7 +83,7 @@ fn former_primary_follows_at_once_and_acknowledges_when_its_disk_works() {
     switch_over(&mut c);
     assert!(c.run(0, "SET b 1").starts_with("-READONLY"), "clients look for the new primary");
     assert_eq!((c.run(1, "SET b 1"), c.run(0, "GET b")), ("OK".into(), "1".into()));
-    let has_acknowledged = |c: &mut Cluster| {
+    let has_acknowledged = |c: &mut Group| {
         c.advance_ms(1_000);
         let world = &c.members[1].world;
         world.node.repl.replicas.have_all(&world.node.log)
@@ -95,7 +95,7 @@ fn former_primary_follows_at_once_and_acknowledges_when_its_disk_works() {
 
 #[test]
 fn signal_ends_a_node_that_cannot_save_only_if_its_primary_has_its_data() {
-    type Change = fn(&mut Cluster);
+    type Change = fn(&mut Group);
     let cases: [(usize, Change, bool); 7] = [
         (0, |_| {}, false),
         (1, |_| {}, true),
@@ -182,7 +182,7 @@ fn signal_ends_a_primary_after_the_switchover_that_its_final_write_causes() {
 
 #[test]
 fn replica_that_cannot_store_a_snapshot_pauses_longer_each_time_until_its_disk_works() {
-    let mut c = Cluster::new(2);
+    let mut c = Group::new(2);
     c.run(0, "SET a 1");
     c.run(1, "SET old 1");
     assert_eq!(c.run(1, "CONFIG SET repl-diskless-load disabled"), "OK");
@@ -205,7 +205,7 @@ fn replica_keeps_a_bounded_log_for_a_file_that_fails() {
     world.node.repl.replicas.scale = 4096;
     world.node.log.file.pretend_complete();
     world.node.step(world.now, Input::FileFailed("no space".into()), &mut world.outs);
-    let needs_log = |c: &mut Cluster, writes| {
+    let needs_log = |c: &mut Group, writes| {
         (0..writes).for_each(|_| drop(c.run(0, &format!("SET b {}", "x".repeat(1_000)))));
         c.advance_ms(100);
         c.members[1].world.node.log.file.needs_from().is_some()

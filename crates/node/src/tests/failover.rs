@@ -1,6 +1,6 @@
 //! `FAILOVER`: its effect on roles and clients, whether it succeeds or fails.
 
-use super::replication::{Cluster, leader, promote_line};
+use super::replication::{Group, leader, promote_line};
 use super::{decode, show};
 use crate::SessionId;
 
@@ -8,8 +8,8 @@ const NONE: &str = "-ERR No failover in progress.";
 const FORCE: &str = "FAILOVER TO 10.0.0.1 7001 FORCE TIMEOUT 10";
 
 /// Returns a cluster in which node 0 is failing over to node 1 and has begun to connect to it.
-fn started_failover() -> Cluster {
-    let mut c = Cluster::new(2);
+fn started_failover() -> Group {
+    let mut c = Group::new(2);
     c.follow(1, 0);
     c.fill(0, "a", 3);
     // Everything is acknowledged.
@@ -65,7 +65,7 @@ fn target_that_is_already_primary_is_followed() {
 }
 
 /// Node 1 is promoted, and its connection breaks before node 0 receives the reply.
-fn lose_reply(c: &mut Cluster) {
+fn lose_reply(c: &mut Group) {
     while c.members[1].world.node.is_replica() {
         c.handle_outputs(0);
         c.handle_outputs(1);
@@ -90,7 +90,7 @@ fn failover_succeeds_although_the_reply_is_lost() {
     assert!(c.run(0, "INFO replication").contains("master_failover_state:no-failover"));
 }
 
-impl Cluster {
+impl Group {
     /// Runs a command that is expected to block on a new connection of node `i`.
     fn blocked(&mut self, i: usize, line: &str) -> SessionId {
         let id = self.members[i].world.connect();
@@ -126,8 +126,8 @@ impl Cluster {
 
 /// Returns a cluster whose primary, node 0, is failing over to node 1, which is frozen. Node 0 either waits
 /// for it to catch up or, if `target_asked`, has asked it to take over.
-fn failing_over(target_asked: bool) -> Cluster {
-    let mut c = Cluster::new(3);
+fn failing_over(target_asked: bool) -> Group {
+    let mut c = Group::new(3);
     c.follow(1, 0);
     c.follow(2, 0);
     c.fill(0, "a", 3);
@@ -193,7 +193,7 @@ fn published_election_ends_a_failover() {
     for (port, epoch, ends) in [(7002, 6, true), (7000, 6, false), (7002, 5, false)] {
         let mut c = failing_over(false);
         let sentinel = c.members[0].world.connect();
-        let publish = |c: &mut Cluster, port: u16, epoch: u64| {
+        let publish = |c: &mut Group, port: u16, epoch: u64| {
             let hello = format!("10.0.0.9,26379,{},6,g,10.0.0.7,{port},{epoch}", leader("1"));
             c.members[0].world.run(sentinel, &format!("PUBLISH __sentinel__:hello {hello}"))
         };
@@ -230,7 +230,7 @@ fn fenced_target_refuses_failover() {
 
 #[test]
 fn transaction_with_failover_is_replicated() {
-    let mut c = Cluster::new(2);
+    let mut c = Group::new(2);
     c.follow(1, 0);
     c.advance_ms(1);
     let id = c.members[0].world.connect();
@@ -266,7 +266,7 @@ fn blocked_clients_are_served_after_failed_failover() {
         Shutdown,
     ];
     for end in ends {
-        let mut c = Cluster::new(3);
+        let mut c = Group::new(3);
         c.follow(1, 0);
         c.follow(2, 0);
         c.advance_ms(1);
@@ -348,7 +348,7 @@ fn demotion_closes_or_redirects_blocked_clients() {
         "XREADGROUP GROUP g me BLOCK 0 STREAMS t >",
     ];
     for (way, address) in WAYS {
-        let mut c = Cluster::new(2);
+        let mut c = Group::new(2);
         c.follow(1, 0);
         c.run(0, "XGROUP CREATE t g $ MKSTREAM");
         c.advance_ms(1);
@@ -382,7 +382,7 @@ fn demotion_ends_wait_with_an_error() {
     let text =
         "-UNBLOCKED force unblock from blocking operation, instance state changed (master -> replica?)";
     for (way, _) in WAYS {
-        let mut c = Cluster::new(2);
+        let mut c = Group::new(2);
         c.follow(1, 0);
         c.advance_ms(1);
         let id = c.members[0].world.connect();
@@ -399,7 +399,7 @@ fn demotion_ends_wait_with_an_error() {
 #[test]
 fn redirect_waits_until_new_primary_is_known() {
     for known in [true, false] {
-        let mut c = Cluster::new(2);
+        let mut c = Group::new(2);
         c.follow(1, 0);
         let (popping, writing, reading) = (c.redirected(0), c.redirected(0), c.redirected(0));
         c.block_on(0, popping, "BLPOP k 0");

@@ -1,14 +1,14 @@
 //! `repl-diskless-load`: what happens to the old data and to the snapshot if the stream or the disk fails.
 
-use super::replication::Cluster;
+use super::replication::Group;
 use super::show;
 use crate::Input;
 
 const LOADING: &str = "-LOADING Valkey is loading the dataset in memory";
 
 /// Returns a primary with new data and a node with the keys `old` that begins to follow it.
-fn cluster(setting: &str, old: &[&str]) -> Cluster {
-    let mut c = Cluster::new(2);
+fn cluster(setting: &str, old: &[&str]) -> Group {
+    let mut c = Group::new(2);
     c.fill(0, "new", 300);
     for key in old {
         c.run(1, &format!("SET {key} 1"));
@@ -20,7 +20,7 @@ fn cluster(setting: &str, old: &[&str]) -> Cluster {
 }
 
 /// Advances both nodes a little. Returns whether they are connected.
-fn step(c: &mut Cluster) -> bool {
+fn step(c: &mut Group) -> bool {
     for i in 0..2 {
         c.handle_outputs(i);
         let world = &mut c.members[i].world;
@@ -34,18 +34,18 @@ fn step(c: &mut Cluster) -> bool {
 }
 
 /// Runs a command on the replica without advancing anything else.
-fn query(c: &mut Cluster, line: &str) -> String {
+fn query(c: &mut Group, line: &str) -> String {
     query_node(c, 1, line)
 }
 
-fn query_node(c: &mut Cluster, member: usize, line: &str) -> String {
+fn query_node(c: &mut Group, member: usize, line: &str) -> String {
     let world = &mut c.members[member].world;
     let reader = world.connect();
     world.replies(reader, line).first().map_or_else(String::new, show)
 }
 
 /// Runs until a part of the snapshot is in the replica's file.
-fn run_until_partly_received(c: &mut Cluster) {
+fn run_until_partly_received(c: &mut Group) {
     for _ in 0..5000 {
         step(c);
         if c.members[1].spills.values().any(|file| file.len() > 1000) {
@@ -144,7 +144,7 @@ fn failed_snapshot_write_keeps_the_old_data() {
 
 #[test]
 fn slow_disk_stops_reading_from_the_primary() {
-    let mut c = Cluster::new(2);
+    let mut c = Group::new(2);
     let big = "x".repeat(100_000);
     for i in 0..30 {
         c.run(0, &format!("SET big:{i} {big}"));
@@ -236,7 +236,7 @@ fn suspended_script_delays_the_flush() {
     for _ in 0..5000 {
         step(&mut c);
     }
-    let waits = |c: &Cluster| c.members[1].world.node.repl.waits_to_flush();
+    let waits = |c: &Group| c.members[1].world.node.repl.waits_to_flush();
     assert!(waits(&c), "all is received, and the state file is being written");
     let replica = &mut c.members[1].world;
     let (client, other) = (replica.connect(), replica.connect());

@@ -148,7 +148,7 @@ fn migrate_deletes_only_confirmed_keys_on_error() {
     let outputs: Vec<Output> = w.outs.drain().collect();
     assert!(!outputs.iter().any(kept), "a late reply would be read as that of the next command");
     let timeout = b"-IOERR error or timeout writing to target instance\r\n";
-    assert!(outputs.iter().any(|o| matches!(o, Output::Send { bytes, .. } if bytes == timeout)));
+    assert!(outputs.iter().any(|o| matches!(o, Output::Send { bytes, .. } if bytes[..] == *timeout)));
     // A late reply has no effect.
     w.reply_from_target(number, b"+OK\r\n+OK\r\n");
     assert_eq!(w.run(c, "SET b 3"), "OK", "writes are no longer held");

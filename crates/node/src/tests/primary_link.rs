@@ -1,13 +1,13 @@
 //! The link to the primary, from the replica's side.
 
-use super::replication::Cluster;
+use super::replication::Group;
 use crate::table::CommandTable;
 use tanist_config::ServerConfig;
 use tanist_resp::encode_command;
 
 #[test]
 fn replica_uses_sync_if_psync_is_unknown() {
-    let mut c = Cluster::new(2);
+    let mut c = Group::new(2);
     let mut config = ServerConfig::default();
     config.lists.renames.push(tanist_config::Rename {
         old: "psync".into(),
@@ -29,7 +29,7 @@ fn replica_uses_sync_if_psync_is_unknown() {
 /// The rest of the log stays at the primary, and the link does not time out.
 #[test]
 fn suspended_script_stops_reading_from_the_primary() {
-    let mut c = Cluster::new(2);
+    let mut c = Group::new(2);
     c.follow(1, 0);
     let replica = &mut c.members[1].world;
     let (client, other) = (replica.connect(), replica.connect());

@@ -54,7 +54,7 @@ pub(super) struct Wire {
     batch: Batch,
 }
 
-pub(super) struct Cluster {
+pub(super) struct Group {
     pub(super) members: Vec<Member>,
     pub(super) wires: Vec<Wire>,
     /// Replies of each sentinel to a restarted node, by port.
@@ -86,11 +86,11 @@ impl Member {
     }
 }
 
-impl Cluster {
-    pub(super) fn new(n: usize) -> Cluster {
+impl Group {
+    pub(super) fn new(n: usize) -> Group {
         let member = |i: usize| {
             let durable = crate::PersistentState::fresh(&mut Rng::from_seed(100 + i as u64));
-            let world = Cluster::world(i, 1, durable);
+            let world = Group::world(i, 1, durable);
             let replies = BTreeMap::new();
             Member {
                 world,
@@ -111,7 +111,7 @@ impl Cluster {
             }
         };
         let (members, sentinels) = ((0..n).map(member).collect(), BTreeMap::new());
-        Cluster { members, wires: Vec::new(), sentinels, rng: Rng::from_seed(5) }
+        Group { members, wires: Vec::new(), sentinels, rng: Rng::from_seed(5) }
     }
 
     /// Returns node `i` with this state file, in its `boot`-th process.
@@ -161,7 +161,7 @@ impl Cluster {
                 return;
             }
         }
-        panic!("the cluster never becomes idle");
+        panic!("the group never becomes idle");
     }
 
     /// Advances the clocks of all nodes.
@@ -375,7 +375,7 @@ impl Cluster {
 
 #[test]
 fn replica_gets_a_snapshot_and_then_the_log() {
-    let mut c = Cluster::new(2);
+    let mut c = Group::new(2);
     c.fill(0, "a", 100);
     c.follow(1, 0);
     assert_eq!(c.run(1, "GET a:99"), "value-99");
@@ -389,7 +389,7 @@ fn replica_gets_a_snapshot_and_then_the_log() {
 /// `proto-max-bulk-len` limits clients, not the primary.
 #[test]
 fn replica_accepts_values_above_proto_max_bulk_len() {
-    let mut c = Cluster::new(2);
+    let mut c = Group::new(2);
     let long = "x".repeat(200);
     c.run(0, &format!("SET snapshot {long}"));
     c.members[1].world.node.config.proto_max_bulk_len = 100;
@@ -400,7 +400,7 @@ fn replica_accepts_values_above_proto_max_bulk_len() {
 
 #[test]
 fn pfcount_cache_is_replicated_and_not_written_locally() {
-    let mut c = Cluster::new(2);
+    let mut c = Group::new(2);
     c.follow(1, 0);
     c.run(0, "PFADD k a b");
     let outdated = c.run(0, "GET k");
@@ -413,7 +413,7 @@ fn pfcount_cache_is_replicated_and_not_written_locally() {
 
 #[test]
 fn broken_link_resumes_with_partial_resync() {
-    let mut c = Cluster::new(2);
+    let mut c = Group::new(2);
     c.follow(1, 0);
     c.fill(0, "a", 10);
     let end = c.end(0);
@@ -430,7 +430,7 @@ fn broken_link_resumes_with_partial_resync() {
 
 #[test]
 fn log_is_frozen_during_the_final_save() {
-    let mut c = Cluster::new(2);
+    let mut c = Group::new(2);
     c.follow(1, 0);
     c.run(0, "SET a 1 PX 50");
     let end = c.end(0);
@@ -447,7 +447,7 @@ fn log_is_frozen_during_the_final_save() {
 /// Otherwise it would never have everything on its disk.
 #[test]
 fn stopping_replica_receives_no_more_data() {
-    let mut c = Cluster::new(2);
+    let mut c = Group::new(2);
     c.follow(1, 0);
     let end = c.end(1);
     let world = &mut c.members[1].world;
@@ -463,7 +463,7 @@ fn stopping_replica_receives_no_more_data() {
 
 #[test]
 fn paused_primary_with_due_ping_stays_idle() {
-    let mut c = Cluster::new(2);
+    let mut c = Group::new(2);
     c.follow(1, 0);
     c.run(0, "CLIENT PAUSE 60000 WRITE");
     c.advance_ms(15_000);
@@ -473,7 +473,7 @@ fn paused_primary_with_due_ping_stays_idle() {
 /// The primary cannot remove keys that it never had.
 #[test]
 fn writable_replica_expires_keys_of_its_own_clients() {
-    let mut c = Cluster::new(2);
+    let mut c = Group::new(2);
     c.follow(1, 0);
     c.run(0, "SET theirs 1 PX 50");
     c.run(0, "SET taken-over 1");
@@ -485,7 +485,7 @@ fn writable_replica_expires_keys_of_its_own_clients() {
     // The replica receives no removals, so only keys written here can expire.
     c.members[1].held = true;
     c.advance_ms(200);
-    let key_count = |c: &Cluster| c.members[1].world.node.data.db(tanist_types::DbIndex(0)).len();
+    let key_count = |c: &Group| c.members[1].world.node.data.db(tanist_types::DbIndex(0)).len();
     assert_eq!(key_count(&c), 3);
     c.advance_ms(500);
     assert_eq!(key_count(&c), 2);
@@ -496,7 +496,7 @@ fn writable_replica_expires_keys_of_its_own_clients() {
 
 #[test]
 fn writable_replica_replaces_expired_keys_and_fields() {
-    let mut c = Cluster::new(2);
+    let mut c = Group::new(2);
     c.follow(1, 0);
     c.run(1, "CONFIG SET replica-read-only no");
     for line in [
@@ -538,7 +538,7 @@ fn writable_replica_replaces_expired_keys_and_fields() {
 
 #[test]
 fn client_list_and_kill_include_the_primary_link() {
-    let mut c = Cluster::new(2);
+    let mut c = Group::new(2);
     assert_eq!(c.run(0, "CLIENT LIST TYPE primary"), "");
     c.follow(1, 0);
     let line = c.run(1, "CLIENT LIST TYPE master");
@@ -558,7 +558,7 @@ fn client_list_and_kill_include_the_primary_link() {
 }
 
 /// Runs a command in database 3. The log contains a `SELECT` only when the database changes.
-fn in_database_3(c: &mut Cluster, i: usize, line: &str) -> String {
+fn in_database_3(c: &mut Group, i: usize, line: &str) -> String {
     let world = &mut c.members[i].world;
     let id = world.connect();
     world.replies(id, "SELECT 3");
@@ -569,7 +569,7 @@ fn in_database_3(c: &mut Cluster, i: usize, line: &str) -> String {
 
 #[test]
 fn sub_replica_starts_in_the_selected_database() {
-    let mut c = Cluster::new(3);
+    let mut c = Group::new(3);
     c.follow(1, 0);
     in_database_3(&mut c, 0, "SET a 1");
     c.follow(2, 1);
@@ -584,7 +584,7 @@ fn sub_replica_starts_in_the_selected_database() {
 
 #[test]
 fn new_primary_logs_select_first() {
-    let mut c = Cluster::new(3);
+    let mut c = Group::new(3);
     c.follow(1, 0);
     in_database_3(&mut c, 0, "SET a 1");
     // No write follows this snapshot, so the old primary has not logged a `SELECT` since.
@@ -598,7 +598,7 @@ fn new_primary_logs_select_first() {
 
 #[test]
 fn swapdb_load_serves_old_data_until_complete() {
-    let mut c = Cluster::new(2);
+    let mut c = Group::new(2);
     c.fill(0, "new", 200);
     c.run(1, "SET old 1");
     c.run(1, "CONFIG SET repl-diskless-load swapdb");
@@ -629,7 +629,7 @@ fn swapdb_load_serves_old_data_until_complete() {
 /// R5: before the flush, the state file says that this node cannot vote.
 #[test]
 fn flush_before_load_revokes_the_vote_first() {
-    let mut c = Cluster::new(2);
+    let mut c = Group::new(2);
     c.fill(0, "new", 200);
     c.run(1, "SET old 1");
     c.run(1, "CONFIG SET repl-diskless-load flush-before-load");
@@ -674,7 +674,7 @@ fn flush_before_load_revokes_the_vote_first() {
 
 #[test]
 fn offset_advances_by_whole_transactions() {
-    let mut c = Cluster::new(2);
+    let mut c = Group::new(2);
     c.follow(1, 0);
     let before = c.end(1);
     let attempt = c.wires[0].attempt;
@@ -712,7 +712,7 @@ fn sample_log() -> Vec<Vec<u8>> {
 
 /// Returns the state of a replica that received a log in these pieces.
 fn state_after(pieces: impl Iterator<Item = Vec<u8>>) -> Vec<String> {
-    let mut c = Cluster::new(2);
+    let mut c = Group::new(2);
     c.follow(1, 0);
     let (attempt, before) = (c.wires[0].attempt, c.end(1));
     let replica = &mut c.members[1].world;
@@ -775,7 +775,7 @@ fn failed_command_ends_the_log_and_the_link() {
         (set("a") + "\r\n" + &set("b"), 0),
         (set("a") + "PING\r\n" + &set("b"), 0),
     ] {
-        let mut c = Cluster::new(2);
+        let mut c = Group::new(2);
         c.follow(1, 0);
         let (attempt, before) = (c.wires[0].attempt, c.end(1));
         let replica = &mut c.members[1].world;
@@ -791,7 +791,7 @@ fn failed_command_ends_the_log_and_the_link() {
 /// R3: an unfinished transaction is discarded with its link.
 #[test]
 fn fence_discards_an_unfinished_transaction() {
-    let mut c = Cluster::new(2);
+    let mut c = Group::new(2);
     c.follow(1, 0);
     let (before, attempt) = (c.end(1), c.wires[0].attempt);
     let replica = &mut c.members[1].world;
@@ -809,8 +809,8 @@ fn fence_discards_an_unfinished_transaction() {
 /// current data.
 #[test]
 fn restarted_node_without_role_rejects_reads() {
-    let mut c = Cluster::new(2);
-    let restart = |c: &mut Cluster| {
+    let mut c = Group::new(2);
+    let restart = |c: &mut Group| {
         let fresh = crate::PersistentState::fresh(&mut Rng::from_seed(9));
         c.members[0].world.node.restore_state(crate::PersistentState { had_replicas: true, ..fresh });
     };
@@ -834,7 +834,7 @@ fn restarted_node_without_role_rejects_reads() {
 /// Such a client cannot take over, so the node must not wait for it after a restart.
 #[test]
 fn functions_only_sync_is_not_a_replica() {
-    let mut c = Cluster::new(2);
+    let mut c = Group::new(2);
     let listener = c.members[0].world.connect();
     for line in ["REPLCONF capa eof", "REPLCONF rdb-filter-only functions", "SYNC"] {
         c.members[0].world.replies(listener, line);
@@ -842,7 +842,7 @@ fn functions_only_sync_is_not_a_replica() {
     }
     assert!(c.run(0, "INFO replication").contains("connected_slaves:1"));
     let has_replicas =
-        |c: &Cluster| c.members[0].states.iter().any(|s| s.windows(16).any(|w| w == b"had-replicas yes"));
+        |c: &Group| c.members[0].states.iter().any(|s| s.windows(16).any(|w| w == b"had-replicas yes"));
     assert!(!has_replicas(&c));
     c.follow(1, 0);
     assert!(has_replicas(&c), "a replica may have more than this node after a restart");
@@ -850,7 +850,7 @@ fn functions_only_sync_is_not_a_replica() {
 
 #[test]
 fn wait_counts_acknowledgements_of_own_writes() {
-    let mut c = Cluster::new(3);
+    let mut c = Group::new(3);
     c.follow(1, 0);
     c.follow(2, 0);
     let id = c.members[0].world.connect();
@@ -871,14 +871,14 @@ pub(super) fn leader(digit: &str) -> String {
     digit.repeat(40)
 }
 
-pub(super) fn promote_line(c: &mut Cluster, i: usize, epoch: u64) -> String {
+pub(super) fn promote_line(c: &mut Group, i: usize, epoch: u64) -> String {
     let fields = ["node-id", "run-id", "last-epoch", "offset"].map(|f| c.field(i, f));
     format!("TANIST PROMOTE g {epoch} {} {}", leader("1"), fields.join(" "))
 }
 
 #[test]
 fn failover_keeps_log_and_avoids_full_resync() {
-    let mut c = Cluster::new(3);
+    let mut c = Group::new(3);
     c.follow(1, 0);
     c.follow(2, 0);
     c.fill(0, "a", 10);
@@ -902,7 +902,7 @@ fn failover_keeps_log_and_avoids_full_resync() {
 /// before it acknowledges anything of it; otherwise it would count in elections after a restart without that.
 #[test]
 fn replica_accepts_the_epoch_of_a_primary_that_is_elected_again() {
-    let mut c = Cluster::new(2);
+    let mut c = Group::new(2);
     c.follow(1, 0);
     c.run(0, &format!("TANIST FENCE g 4 {} 0", leader("1")));
     let promote = promote_line(&mut c, 0, 4);
@@ -918,7 +918,7 @@ fn replica_accepts_the_epoch_of_a_primary_that_is_elected_again() {
 /// F2: a promise that is not durable is not confirmed.
 #[test]
 fn fence_fails_if_state_file_cannot_be_written() {
-    let mut c = Cluster::new(1);
+    let mut c = Group::new(1);
     assert_eq!(c.run(0, "TANIST POLICY g majority"), "OK");
     c.members[0].broken_disk = true;
     let reply = c.run(0, &format!("TANIST FENCE g 4 {} 0", leader("1")));
@@ -932,7 +932,7 @@ fn fence_fails_if_state_file_cannot_be_written() {
 /// F5: it may have the only copy of the data.
 #[test]
 fn replica_with_a_failed_disk_is_elected_without_the_majority_policy() {
-    let mut c = Cluster::new(2);
+    let mut c = Group::new(2);
     c.follow(1, 0);
     c.run(0, "SET a 1");
     c.stop(0);
@@ -950,7 +950,7 @@ fn replica_with_a_failed_disk_is_elected_without_the_majority_policy() {
 /// When `TANIST FENCE` replies, the state file has the promise.
 #[test]
 fn fence_stores_the_promise_in_the_state_file() {
-    let mut c = Cluster::new(1);
+    let mut c = Group::new(1);
     c.run(0, &format!("TANIST FENCE g 4 {} 0", leader("1")));
     let state = crate::decode_state(c.members[0].states.last().expect("a state")).expect("a good state");
     assert_eq!(state.promised.epoch, tanist_types::Epoch(4));
@@ -960,7 +960,7 @@ fn fence_stores_the_promise_in_the_state_file() {
 /// After `TANIST PREPARE`, a switchover waits for no disk while writes are held.
 #[test]
 fn prepared_switchover_waits_for_no_disk() {
-    let mut c = Cluster::new(2);
+    let mut c = Group::new(2);
     c.follow(1, 0);
     c.run(0, "SET a 1");
     for (i, target) in [(0, ""), (1, " TARGET")] {
@@ -986,9 +986,9 @@ fn prepared_switchover_waits_for_no_disk() {
 #[test]
 fn preparation_ends_by_timeout_or_resume() {
     for resume in [false, true] {
-        let mut c = Cluster::new(2);
+        let mut c = Group::new(2);
         c.follow(1, 0);
-        let promised = |c: &Cluster| {
+        let promised = |c: &Group| {
             let state = c.members[1].states.last().expect("a state");
             crate::decode_state(state).expect("a good state").promised.epoch.0
         };
@@ -1009,7 +1009,7 @@ fn preparation_ends_by_timeout_or_resume() {
 /// resynced partially.
 #[test]
 fn partial_resync_waits_until_state_file_has_replicas() {
-    let mut c = Cluster::new(3);
+    let mut c = Group::new(3);
     c.follow(1, 0);
     c.follow(2, 0);
     c.run(0, "SET a 1");
@@ -1027,7 +1027,7 @@ fn partial_resync_waits_until_state_file_has_replicas() {
 
 #[test]
 fn fence_closes_clients_but_not_sentinels() {
-    let mut c = Cluster::new(1);
+    let mut c = Group::new(1);
     let world = &mut c.members[0].world;
     let (client, sentinel) = (world.connect(), world.connect());
     world.replies(sentinel, "SUBSCRIBE __tanist__:state");
@@ -1048,7 +1048,7 @@ fn fence_closes_clients_but_not_sentinels() {
 
 #[test]
 fn tanist_pause_holds_writes_until_target_caught_up() {
-    let mut c = Cluster::new(2);
+    let mut c = Group::new(2);
     c.follow(1, 0);
     let world = &mut c.members[0].world;
     let (sentinel, client) = (world.connect(), world.connect());
@@ -1072,7 +1072,7 @@ fn tanist_pause_holds_writes_until_target_caught_up() {
 /// ends the hold.
 #[test]
 fn held_writes_let_sentinels_publish_until_demotion() {
-    let mut c = Cluster::new(2);
+    let mut c = Group::new(2);
     c.follow(1, 0);
     let sentinel = c.members[0].world.connect();
     c.members[0].world.replies(sentinel, "SUBSCRIBE __sentinel__:hello");
@@ -1096,7 +1096,7 @@ fn held_writes_let_sentinels_publish_until_demotion() {
 /// R1: a node that promised a later epoch does not follow an earlier primary.
 #[test]
 fn fenced_replica_does_not_follow_the_old_primary() {
-    let mut c = Cluster::new(2);
+    let mut c = Group::new(2);
     c.follow(1, 0);
     c.run(1, &format!("TANIST FENCE g 9 {} 0", leader("1")));
     c.run(0, "SET a 1");
@@ -1109,7 +1109,7 @@ fn fenced_replica_does_not_follow_the_old_primary() {
 /// T1: a node that may have lost acknowledged writes is promoted only with `FORCE`. Others then follow it.
 #[test]
 fn node_without_vote_is_promoted_only_by_force() {
-    let mut c = Cluster::new(2);
+    let mut c = Group::new(2);
     let fresh = crate::PersistentState::fresh(&mut Rng::from_seed(9));
     c.members[0]
         .world

@@ -1,6 +1,6 @@
 //! Restarted nodes get their role from sentinels, former replicas or their configuration.
 
-use super::replication::{Cluster, leader, promote_line};
+use super::replication::{Group, leader, promote_line};
 use crate::Input;
 use std::collections::BTreeMap;
 use tanist_config::PrimaryAddr;
@@ -8,7 +8,7 @@ use tanist_resp::encode_command;
 
 const SENTINELS: [u16; 3] = [8000, 8001, 8002];
 
-impl Cluster {
+impl Group {
     /// Ends the process. Bytes sent to it are lost.
     pub(super) fn stop(&mut self, i: usize) {
         self.members[i].down = true;
@@ -28,7 +28,7 @@ impl Cluster {
         let member = &mut self.members[i];
         let state = crate::decode_state(member.states.last().expect("a state file")).expect("a good one");
         let now = member.world.now;
-        member.world = Cluster::world(i, boot, state);
+        member.world = Group::world(i, boot, state);
         (member.world.now, member.down) = (now, false);
         let (node, outs) = (&mut member.world.node, &mut member.world.outs);
         configure(node);
@@ -63,8 +63,8 @@ fn reports_of_primary(port: u16) -> BTreeMap<u16, &'static str> {
 }
 
 /// Returns a primary and a replica. Both have `a:0` to `a:9`; the primary's snapshot has five of them.
-fn pair() -> Cluster {
-    let mut c = Cluster::new(2);
+fn pair() -> Group {
+    let mut c = Group::new(2);
     c.follow(1, 0);
     c.fill(0, "a", 5);
     assert_eq!(c.run(0, "SAVE"), "OK");
@@ -204,7 +204,7 @@ fn hello_of_unprivileged_client_is_ignored() {
     c.members[0].world.run(id, "AUTH chat x");
     let hello = format!("PUBLISH __sentinel__:hello 10.0.0.9,8000,{},0,g,10.0.0.1,7000,0", leader("1"));
     c.members[0].world.run(id, &hello);
-    let sentinels = |c: &Cluster| c.members[0].world.node.repl.election.durable().peers.sentinels().len();
+    let sentinels = |c: &Group| c.members[0].world.node.repl.election.durable().peers.sentinels().len();
     assert_eq!(sentinels(&c), 0);
     c.members[0].world.run(id, "AUTH default x");
     c.run(0, &hello);
@@ -250,7 +250,7 @@ fn restarted_primary_does_not_follow_its_own_replica() {
 
 #[test]
 fn restarted_primary_waits_for_a_slow_replica_although_another_one_has_answered() {
-    let mut c = Cluster::new(3);
+    let mut c = Group::new(3);
     (1..3).for_each(|i| c.follow(i, 0));
     c.run(0, "SAVE");
     c.members[1].frozen = true;
@@ -322,7 +322,7 @@ fn snapshot_waits_for_the_state_file() {
 
 #[test]
 fn tanist_probe_needs_no_password() {
-    let mut c = Cluster::new(1);
+    let mut c = Group::new(1);
     let run = c.field(0, "run-id");
     c.run(0, "CONFIG SET requirepass secret");
     let id = c.members[0].world.connect();
@@ -342,7 +342,7 @@ fn tanist_probe_needs_no_password() {
 /// Tanist replaces `redis-server` and uses its files and configuration.
 #[test]
 fn replica_with_files_of_redis_resumes_partially() {
-    let mut c = Cluster::new(2);
+    let mut c = Group::new(2);
     c.follow(1, 0);
     c.fill(0, "a", 5);
     assert_eq!(c.run(1, "SAVE"), "OK");
@@ -360,7 +360,7 @@ fn replica_with_files_of_redis_resumes_partially() {
 /// T5: after a restart this node must ask it for newer data.
 #[test]
 fn new_replica_gets_nothing_before_its_primary_remembers_it() {
-    let mut c = Cluster::new(3);
+    let mut c = Group::new(3);
     c.follow(1, 0);
     c.run(0, "SET a 1");
     c.members[0].slow_state = true;
@@ -376,7 +376,7 @@ fn new_replica_gets_nothing_before_its_primary_remembers_it() {
 /// The rest of its files would be applied to the primary's data.
 #[test]
 fn loading_node_neither_connects_nor_is_promoted() {
-    let mut c = Cluster::new(2);
+    let mut c = Group::new(2);
     c.members[1].world.node.await_file();
     assert_eq!(c.run(1, "TANIST FOLLOW g 0 h 7000 -"), "OK");
     assert!(c.wires.is_empty());
@@ -408,7 +408,7 @@ fn restarted_primary_waits_for_a_replica_with_too_many_clients() {
 
 #[test]
 fn node_of_another_group_is_a_newcomer_until_its_files_have_the_new_log() {
-    let mut c = Cluster::new(4);
+    let mut c = Group::new(4);
     c.follow(1, 0);
     c.fill(0, "other", 10);
     c.run(1, "SAVE");
@@ -419,7 +419,7 @@ fn node_of_another_group_is_a_newcomer_until_its_files_have_the_new_log() {
     c.run(1, "REPLICAOF h 7002");
     assert_eq!(c.field(1, "newcomer"), "1");
     let mut boot = 1;
-    let mut is_newcomer_after_restart = |c: &mut Cluster| {
+    let mut is_newcomer_after_restart = |c: &mut Group| {
         c.stop(1);
         c.members[2].down = true;
         boot += 1;

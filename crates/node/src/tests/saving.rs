@@ -58,7 +58,7 @@ fn debug_reload_restores_data_and_holds_writes() {
     assert!(
         outputs
             .iter()
-            .any(|o| matches!(o, Output::Send { session, bytes } if *session == c && bytes == b"+OK\r\n"))
+            .any(|o| matches!(o, Output::Send { session, bytes } if *session == c && bytes == "+OK\r\n"))
     );
     assert!(outputs.iter().any(|o| matches!(o, Output::Resume(id) if *id == other)));
     assert_eq!(w.run(watcher, "MGET a b t"), "[1 2 3]");

@@ -1,12 +1,12 @@
 //! `SHUTDOWN` while a replica lags: how long the node waits, and the replies.
 
 use super::World;
-use super::replication::Cluster;
+use super::replication::Group;
 use crate::{Next, Output, SessionId, ShutdownRequest};
 
 /// Returns a primary whose replica has not received the last write.
-fn lagging() -> Cluster {
-    let mut c = Cluster::new(2);
+fn lagging() -> Group {
+    let mut c = Group::new(2);
     c.follow(1, 0);
     c.members[1].frozen = true;
     c.run(0, "SET a 1");
@@ -82,7 +82,7 @@ fn shutdown_abort_replies_to_every_client() {
     for client in waiting {
         let replied = |o: &Output| {
             matches!(o, Output::Send { session, bytes } if *session == client
-                && bytes == b"-ERR Errors trying to SHUTDOWN. Check logs.\r\n")
+                && bytes == "-ERR Errors trying to SHUTDOWN. Check logs.\r\n")
         };
         assert!(outputs.iter().any(replied), "{outputs:?}");
         assert!(outputs.iter().any(|o| matches!(o, Output::Resume(id) if *id == client)));

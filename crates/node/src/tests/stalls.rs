@@ -2,21 +2,21 @@
 
 use super::World;
 use super::replay::encode;
-use super::replication::{Cluster, leader, promote_line};
+use super::replication::{Group, leader, promote_line};
 use crate::{FileError, Output};
 
 const UNKNOWN_OPTION: [&str; 4] = ["MULTI", "SET a 1", "SET b 1 LATER", "EXEC"];
 
 /// Returns a primary with one key, and its replica.
-fn pair() -> Cluster {
-    let mut c = Cluster::new(2);
+fn pair() -> Group {
+    let mut c = Group::new(2);
     c.follow(1, 0);
     c.run(0, "SET old 1");
     c
 }
 
 /// Passes entries to the replica, whose primary accepts no further connection. Returns the replica's outputs.
-fn receive(c: &mut Cluster, lines: &[&str]) -> Vec<Output> {
+fn receive(c: &mut Group, lines: &[&str]) -> Vec<Output> {
     c.members[0].down = true;
     c.wires[0].down.extend(encode(lines));
     while !c.wires[0].down.is_empty() {
@@ -37,7 +37,7 @@ fn info(w: &mut World, name: &str) -> String {
     all.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(':')).unwrap_or_default().to_owned()
 }
 
-fn state(c: &mut Cluster) -> String {
+fn state(c: &mut Group) -> String {
     info(&mut c.members[1].world, "tanist_apply_state")
 }
 
@@ -117,7 +117,7 @@ fn full_resync_ends_the_stall() {
 #[test]
 fn pauses_between_full_resyncs_grow_and_end_after_a_calm_time() {
     let mut c = pair();
-    let pause = |c: &mut Cluster| {
+    let pause = |c: &mut Group| {
         c.wires[0].down.extend(encode(&["SET a 1 LATER"]));
         c.run_until_idle();
         let mut seconds = 0;
@@ -136,7 +136,7 @@ fn pauses_between_full_resyncs_grow_and_end_after_a_calm_time() {
 
 #[test]
 fn salvage_promotes_partial_data_and_replicas_copy_it() {
-    let mut c = Cluster::new(3);
+    let mut c = Group::new(3);
     c.follow(1, 0);
     c.follow(2, 0);
     c.run(0, "SET old 1");

@@ -2,7 +2,7 @@
 //!
 //! Any thread may append the entries that wait. Everything that can take long (syncing, creating and listing files) is
 //! done by one thread for the disk, while the others append. After each call the shell wakes the threads that
-//! [`LogFiles::pending`] names.
+//! [`AppendOnlyFiles::pending`] names.
 //!
 //! - `queue`: the tasks; `writer`: the current file; `claim`: the lock against other servers.
 
@@ -34,7 +34,7 @@ const SHORT_SYNC: Duration = Duration::from_millis(1);
 const MAX_SYNCS: usize = 5;
 
 /// The queue of tasks, and the files.
-pub struct LogFiles<F: FileSystem> {
+pub struct AppendOnlyFiles<F: FileSystem> {
     queue: Mutex<Queue<F>>,
     claim: Mutex<Claim<F>>,
 }
@@ -42,13 +42,13 @@ pub struct LogFiles<F: FileSystem> {
 /// What can be done next.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Pending {
-    /// [`LogFiles::write_entries`] has entries to write, which were meant for this thread.
+    /// [`AppendOnlyFiles::write_entries`] has entries to write, which were meant for this thread.
     pub entries: Option<Appender>,
-    /// [`LogFiles::work`] has something to do.
+    /// [`AppendOnlyFiles::work`] has something to do.
     pub work: bool,
 }
 
-/// The result of [`LogFiles::write_entries`].
+/// The result of [`AppendOnlyFiles::write_entries`].
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Turn {
     /// This thread has written the entries, or has reported why it could not.
@@ -59,13 +59,13 @@ pub enum Turn {
     Taken,
 }
 
-impl<F: FileSystem> Default for LogFiles<F> {
+impl<F: FileSystem> Default for AppendOnlyFiles<F> {
     fn default() -> Self {
-        LogFiles { queue: Mutex::new(Queue::new()), claim: Mutex::new(Claim::none()) }
+        AppendOnlyFiles { queue: Mutex::new(Queue::new()), claim: Mutex::new(Claim::none()) }
     }
 }
 
-impl<F: FileSystem> LogFiles<F> {
+impl<F: FileSystem> AppendOnlyFiles<F> {
     /// No thread holds this lock during a call of the file system, or while it waits for the node.
     fn queue(&self) -> MutexGuard<'_, Queue<F>> {
         self.queue.lock().unwrap_or_else(PoisonError::into_inner)

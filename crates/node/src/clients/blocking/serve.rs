@@ -112,7 +112,7 @@ impl Clients {
             self.end_tracked_command(session, &mut pushes, outs);
         }
         if !pushes.is_empty() {
-            outs.push(Output::Send { session: session.id, bytes: pushes });
+            outs.send(session.id, pushes);
         }
     }
 
@@ -143,6 +143,6 @@ fn send_reply(session: &mut Session, mut reply: Vec<u8>, outs: &mut Outputs) {
         apply_reply_mode(session, &mut reply, 0);
     }
     if !reply.is_empty() {
-        outs.push(Output::Send { session: session.id, bytes: reply });
+        outs.send(session.id, reply);
     }
 }

@@ -17,7 +17,7 @@ use crate::clients::Clients;
 use crate::clients::session::{Session, SessionId};
 use crate::command::{Command, Flags};
 use crate::keys;
-use crate::output::{Output, Outputs};
+use crate::output::Outputs;
 use std::collections::BTreeSet;
 use tanist_resp::{Args, Proto, Reply};
 
@@ -196,7 +196,7 @@ impl Clients {
             && let Some(s) = self.sessions.get_mut(id)
             && let Some(bytes) = broken(s, target)
         {
-            outs.push(Output::Send { session: id, bytes });
+            outs.send(id, bytes);
         }
     }
 
@@ -305,7 +305,7 @@ impl Clients {
 fn send(session: &Session, invalid: &InvalidKeys, redirected: bool, outs: &mut Outputs) {
     let bytes = invalid.message(session.proto, redirected, session.is_subscribed());
     if !bytes.is_empty() {
-        outs.push(Output::Send { session: session.id, bytes });
+        outs.send(session.id, bytes);
     }
 }
 

@@ -2,10 +2,10 @@
 
 use crate::clients::session::{Session, SessionId};
 use crate::commit::counted;
-use crate::memory::usage::StoredUse;
 use crate::node::Node;
 use crate::output::{LogLevel, Outputs};
 use crate::replication::{Hold, SnapshotSource};
+use crate::snapshot::usage::StoredUse;
 use tanist_replication::{Ack, Address, LinkId, ReplicaLink, SyncDecision, SyncRequest};
 use tanist_types::{LogPos, Mono, Now, ReplId};
 

@@ -1,11 +1,11 @@
 //! Q3: expired data that a client has found missing does not return with a primary whose clock is behind.
 
 use super::client::{Client, NOTHING, stall};
-use super::{Cluster, fail_over, freeze, leased_group};
+use super::{Group, fail_over, freeze, leased_group};
 
 /// Returns a group in which the key `x`, and the field `f` of the hashes `h` and `only`, have expired by the clock of the
 /// primary, but not by that of the replicas. The client has sent `before` in time.
-fn expired(before: &[&str]) -> (Cluster, Client) {
+fn expired(before: &[&str]) -> (Group, Client) {
     let mut c = leased_group();
     let data =
         ["SET x 1 EX 50", "HSET h g 2", "HSETEX h EX 50 FIELDS 1 f 1", "HSETEX only EX 50 FIELDS 1 f 1"];

@@ -1,14 +1,14 @@
 //! Data from outside of the group does not replace that of its members (R8).
 
-use super::{Cluster, fail_over, group};
+use super::{Group, fail_over, group};
 
 /// Replaces node 0 by an empty standalone node.
-fn replace_primary(c: &mut Cluster) {
+fn replace_primary(c: &mut Group) {
     while let Some(w) = c.wires.iter().position(|w| w.touches(0)) {
         c.cut(w);
     }
     let new = crate::PersistentState::fresh(&mut tanist_types::Rng::from_seed(9));
-    c.members[0].world = Cluster::world(0, 2, new);
+    c.members[0].world = Group::world(0, 2, new);
     (0..2).for_each(|_| c.advance_ms(1_000));
 }
 
@@ -55,7 +55,7 @@ fn primary_that_lost_its_files_founds_no_second_group() {
 
 #[test]
 fn node_is_a_newcomer_until_it_shares_its_log() {
-    let mut c = Cluster::new(3);
+    let mut c = Group::new(3);
     assert_eq!([0, 1, 2].map(|i| c.field(i, "newcomer")), ["1"; 3]);
     c.follow(1, 0);
     assert_eq!([0, 1, 2].map(|i| c.field(i, "newcomer")), ["0", "0", "1"]);
@@ -83,8 +83,8 @@ fn former_member_follows_any_node() {
 }
 
 /// Returns a pair without quorum commit whose replica has a key and a Tanist sentinel, after the primary lost its disk.
-fn watched_replica_of_a_lost_disk(restarts: bool) -> Cluster {
-    let mut c = Cluster::new(2);
+fn watched_replica_of_a_lost_disk(restarts: bool) -> Group {
+    let mut c = Group::new(2);
     c.follow(1, 0);
     c.run(0, "SET a 1");
     let replica = &mut c.members[1].world;

@@ -1,18 +1,18 @@
 //! A primary requests a switchover before it shuts down, and if it was elected despite `replica-priority 0`.
 
 use super::client::Client;
-use super::{Cluster, fail_over, group, leader, promote_line};
+use super::{Group, fail_over, group, leader, promote_line};
 use crate::Input;
 
 /// Returns a group, and the connection on which a sentinel receives the state of its primary.
-fn watched_group() -> (Cluster, Client) {
+fn watched_group() -> (Group, Client) {
     let mut c = group(3);
     let sentinel = Client::new(&mut c, &["TANIST STATUS", "SUBSCRIBE __tanist__:state"]);
     (c, sentinel)
 }
 
 /// Whether the shutdown of node 0 has come as far as its snapshot after a short time.
-fn has_saved(c: &mut Cluster) -> bool {
+fn has_saved(c: &mut Group) -> bool {
     c.advance_ms(100);
     c.members[0].dump.is_some()
 }
@@ -33,7 +33,7 @@ fn primary_serves_until_its_successor_is_promoted() {
 
 #[test]
 fn shutdown_continues_if_no_switchover_comes() {
-    let reasons: [fn(&mut Cluster, Client); 4] = [
+    let reasons: [fn(&mut Group, Client); 4] = [
         |c, _| (0..3).for_each(|_| c.advance_ms(1_000)),
         |c, _| drop(c.run(0, "SHUTDOWN NOW")),
         |c, _| (1..3).for_each(|i| c.stop(i)),

@@ -1,8 +1,8 @@
 //! Which nodes count: no copies of members (B4), and no replicas of Redis.
 
-use super::{Cluster, fail_over, freeze, group, members};
+use super::{Group, fail_over, freeze, group, members};
 
-fn counts(c: &mut Cluster, primary: usize, id: &str) -> bool {
+fn counts(c: &mut Group, primary: usize, id: &str) -> bool {
     c.field(primary, "members").contains(id)
 }
 
@@ -20,7 +20,7 @@ fn restarted_member_keeps_its_id() {
 #[test]
 fn copy_of_a_running_member_joins_as_another_one() {
     for original in [0, 1] {
-        let mut c = Cluster::new(4);
+        let mut c = Group::new(4);
         c.run(0, "CONFIG SET quorum-commit yes");
         (1..3).for_each(|i| c.follow(i, 0));
         c.members[3].states = c.members[original].states.clone();
@@ -52,7 +52,7 @@ fn member_with_files_of_an_earlier_start_is_replaced() {
 #[test]
 fn wiped_member_with_a_long_host_name_is_replaced() {
     let announce = format!("CONFIG SET replica-announce-ip {}.svc.cluster.local", "pod".repeat(30));
-    let mut c = Cluster::new(3);
+    let mut c = Group::new(3);
     c.run(0, "CONFIG SET quorum-commit yes");
     c.run(2, &announce);
     (1..3).for_each(|i| c.follow(i, 0));
@@ -60,7 +60,7 @@ fn wiped_member_with_a_long_host_name_is_replaced() {
     c.stop(2);
     fail_over(&mut c, 1, 4);
     let new = crate::PersistentState::fresh(&mut tanist_types::Rng::from_seed(9));
-    (c.members[2].world, c.members[2].down) = (Cluster::world(2, 2, new), false);
+    (c.members[2].world, c.members[2].down) = (Group::world(2, 2, new), false);
     c.run(2, &announce);
     c.follow(2, 1);
     c.advance_ms(1_000);
@@ -96,7 +96,7 @@ fn replica_of_redis_does_not_count() {
 
 #[test]
 fn wiped_replica_shows_no_empty_data() {
-    let mut c = Cluster::new(2);
+    let mut c = Group::new(2);
     c.members[0].down = true;
     let world = &mut c.members[1].world;
     world.node.config.quorum_commit = true;

@@ -10,11 +10,11 @@ mod silence;
 mod starts;
 mod unlogged;
 
-use super::replication::{Cluster, leader, promote_line};
+use super::replication::{Group, leader, promote_line};
 
 /// Returns a group of `n` nodes that uses quorum commit. Node 0 is the primary.
-fn group(n: usize) -> Cluster {
-    let mut c = Cluster::new(n);
+fn group(n: usize) -> Group {
+    let mut c = Group::new(n);
     assert_eq!(c.run(0, "CONFIG SET quorum-commit yes"), "OK");
     (1..n).for_each(|i| c.follow(i, 0));
     c.advance_ms(100);
@@ -22,11 +22,11 @@ fn group(n: usize) -> Cluster {
     c
 }
 
-fn members(c: &mut Cluster, i: usize) -> usize {
+fn members(c: &mut Group, i: usize) -> usize {
     c.members[i].world.node.node_status().members
 }
 
-fn freeze(c: &mut Cluster, nodes: &[usize], frozen: bool) {
+fn freeze(c: &mut Group, nodes: &[usize], frozen: bool) {
     nodes.iter().for_each(|i| c.members[*i].frozen = frozen);
 }
 
@@ -48,7 +48,7 @@ fn reply_waits_until_a_majority_has_the_write() {
 #[test]
 fn info_shows_why_writes_wait() {
     let mut c = group(3);
-    let reason = |c: &mut Cluster| {
+    let reason = |c: &mut Group| {
         let info = c.run(0, "INFO replication");
         info.lines().find_map(|line| Some(line.strip_prefix("tanist_writes_wait_for:")?.to_owned()))
     };
@@ -66,7 +66,7 @@ fn info_shows_why_writes_wait() {
 #[test]
 fn committed_offset_does_not_fall_when_members_are_lost() {
     let mut c = group(3);
-    let offset = |c: &mut Cluster| -> u64 {
+    let offset = |c: &mut Group| -> u64 {
         let info = c.run(0, "INFO replication");
         info.lines().find_map(|line| line.strip_prefix("tanist_committed_offset:")?.parse().ok()).unwrap()
     };
@@ -154,7 +154,7 @@ fn node_without_its_files_replaces_its_predecessor() {
             c.cut(w);
         }
         let new = crate::PersistentState::fresh(&mut tanist_types::Rng::from_seed(9));
-        c.members[last].world = Cluster::world(last, 2, new);
+        c.members[last].world = Group::world(last, 2, new);
         c.follow(last, 0);
         c.advance_ms(1_000);
         let after = c.field(0, "members");
@@ -200,7 +200,7 @@ fn lost_member_is_forgotten_on_request() {
 /// Its replicas have the data of its predecessor, so it must not begin a group of its own.
 #[test]
 fn primary_without_its_files_does_not_start_by_itself() {
-    let mut c = Cluster::new(1);
+    let mut c = Group::new(1);
     let world = &mut c.members[0].world;
     world.node.config.quorum_commit = true;
     world.node.repl.configure(&world.node.config, &mut world.node.log, world.now);
@@ -245,7 +245,7 @@ fn member_keeps_its_vote_if_it_saved_everything_before_it_ended() {
 /// The line was added to the files of a running group, whose nodes were then restarted.
 #[test]
 fn known_group_begins_quorum_commit_when_its_files_say_so() {
-    let mut c = Cluster::new(2);
+    let mut c = Group::new(2);
     c.follow(1, 0);
     c.run(0, "SET a 1");
     assert_eq!(c.run(0, "SAVE"), "OK");
@@ -272,7 +272,7 @@ fn read_of_another_key_does_not_wait_for_a_pending_write() {
 }
 
 /// Returns a group whose primary has leases of 500 ms.
-fn leased_group() -> Cluster {
+fn leased_group() -> Group {
     let mut c = group(3);
     c.run(0, "CONFIG SET quorum-commit-lease 500");
     c.run(0, "SET a 1");
@@ -353,7 +353,7 @@ fn node_that_restarts_twice_founds_no_new_group() {
 /// M2
 #[test]
 fn next_member_waits_until_the_last_change_is_committed() {
-    let mut c = Cluster::new(5);
+    let mut c = Group::new(5);
     assert_eq!(c.run(0, "CONFIG SET quorum-commit yes"), "OK");
     (1..3).for_each(|i| c.follow(i, 0));
     c.advance_ms(100);
@@ -377,7 +377,7 @@ fn setting_is_that_of_the_group_on_all_members() {
 }
 
 /// Fences all running nodes, and promotes one.
-fn fail_over(c: &mut Cluster, to: usize, epoch: u64) {
+fn fail_over(c: &mut Group, to: usize, epoch: u64) {
     let running: Vec<usize> = (0..c.members.len()).filter(|i| !c.members[*i].down).collect();
     for i in &running {
         c.run(*i, &format!("TANIST FENCE g {epoch} {} 0", leader("1")));

@@ -1,21 +1,21 @@
 //! Members whose host has failed: their connections stay open at the primary, but are silent.
 
-use super::{Cluster, freeze, group, members};
+use super::{Group, freeze, group, members};
 
 /// Ends node `i` without closing its connection.
-fn lose_host(c: &mut Cluster, i: usize) {
+fn lose_host(c: &mut Group, i: usize) {
     c.wires.retain(|wire| !wire.touches(i));
     freeze(c, &[i], true);
 }
 
-fn wait_seconds(c: &mut Cluster, seconds: u32) {
+fn wait_seconds(c: &mut Group, seconds: u32) {
     (0..seconds).for_each(|_| c.advance_ms(1_000));
 }
 
 #[test]
 fn silent_member_is_shown_as_lost() {
     let mut c = group(3);
-    let lost = |c: &mut Cluster| c.run(0, "INFO replication").matches("state=lost").count();
+    let lost = |c: &mut Group| c.run(0, "INFO replication").matches("state=lost").count();
     freeze(&mut c, &[2], true);
     wait_seconds(&mut c, 2);
     assert_eq!(lost(&mut c), 0);
@@ -45,7 +45,7 @@ fn silent_member_is_replaced_by_a_node_at_its_address() {
         lose_host(&mut c, 2);
         wait_seconds(&mut c, seconds_down);
         let new = crate::PersistentState::fresh(&mut tanist_types::Rng::from_seed(9));
-        c.members[2].world = Cluster::world(2, 2, new);
+        c.members[2].world = Group::world(2, 2, new);
         freeze(&mut c, &[2], false);
         c.follow(2, 0);
         wait_seconds(&mut c, 4);
@@ -57,7 +57,7 @@ fn silent_member_is_replaced_by_a_node_at_its_address() {
 /// As behind one address translation.
 #[test]
 fn running_nodes_with_the_same_address_both_count() {
-    let mut c = Cluster::new(3);
+    let mut c = Group::new(3);
     c.run(0, "CONFIG SET quorum-commit yes");
     for i in 1..3 {
         assert_eq!(c.run(i, "CONFIG SET replica-announce-ip 10.0.0.9 replica-announce-port 7009"), "OK");

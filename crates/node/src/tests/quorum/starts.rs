@@ -1,8 +1,8 @@
 //! Starts with missing or older files, `REPLICAOF` on restarted members, and restores (B5, B6, T6).
 
-use super::{Cluster, group, members};
+use super::{Group, group, members};
 
-fn wait(c: &mut Cluster) {
+fn wait(c: &mut Group) {
     (0..5).for_each(|_| c.advance_ms(1_000));
 }
 
@@ -51,7 +51,7 @@ fn new_replica_that_stopped_before_its_first_log_founds_no_group() {
 #[test]
 fn snapshot_from_before_quorum_commit_without_a_state_file_founds_no_group() {
     for replicaof in [None, Some(tanist_config::PrimaryAddr { host: "h".into(), port: 7001 })] {
-        let mut c = Cluster::new(2);
+        let mut c = Group::new(2);
         c.follow(1, 0);
         ["SET a old", "SAVE"].iter().for_each(|line| drop(c.run(0, line)));
         (0..2).for_each(|i| c.stop(i));
@@ -131,7 +131,7 @@ fn restored_replica_stays_the_primary_and_is_copied() {
 
 #[test]
 fn failover_before_the_first_entry_promotes_the_replica() {
-    let mut c = Cluster::new(2);
+    let mut c = Group::new(2);
     c.follow(1, 0);
     assert_eq!((c.field(0, "offset"), c.run(0, "FAILOVER")), ("0".into(), "OK".into()));
     c.advance_ms(1_000);
@@ -141,7 +141,7 @@ fn failover_before_the_first_entry_promotes_the_replica() {
 #[test]
 fn member_adopts_the_setting_from_its_files_and_from_a_full_resync() {
     let mut c = group(3);
-    let setting = |c: &Cluster| c.members[2].world.node.config.quorum_commit;
+    let setting = |c: &Group| c.members[2].world.node.config.quorum_commit;
     assert!(setting(&c), "it has joined by a full resync");
     c.run(2, "SAVE");
     c.stop(2);
@@ -157,7 +157,7 @@ fn member_keeps_its_vote_if_a_start_ends_while_it_loads() {
     (0..3).for_each(|i| c.stop(i));
     let (written, now) = (c.members[2].states.len(), c.members[2].world.now);
     let state = crate::decode_state(&c.members[2].states[written - 1]).unwrap();
-    c.members[2].world = Cluster::world(2, 2, state);
+    c.members[2].world = Group::world(2, 2, state);
     (c.members[2].world.now, c.members[2].down) = (now, false);
     c.members[2].world.node.await_file();
     c.advance_ms(1_000);
@@ -170,7 +170,7 @@ fn member_keeps_its_vote_if_a_start_ends_while_it_loads() {
 #[test]
 fn node_with_a_tested_backup_joins_a_group() {
     for restarts in [false, true] {
-        let mut c = Cluster::new(2);
+        let mut c = Group::new(2);
         (0..2).for_each(|i| drop(c.run(i, "CONFIG SET quorum-commit yes")));
         c.run(0, "SET a current");
         ["SET a backup", "TANIST RESTORE", "SAVE"].iter().for_each(|line| drop(c.run(1, line)));

@@ -1,18 +1,18 @@
 //! Only the log changes the data of a member (M3).
 
-use super::{Cluster, group, members};
+use super::{Group, group, members};
 
 const UNREPLICATED: &str = "EVAL redis.set_repl(0);return(redis.call('set','k','local')) 0";
 
 /// Returns a primary with the key `k` and a replica, without quorum commit.
-fn pair() -> Cluster {
-    let mut c = Cluster::new(2);
+fn pair() -> Group {
+    let mut c = Group::new(2);
     c.follow(1, 0);
     c.run(0, "SET k shared");
     c
 }
 
-fn begin_quorum_commit(c: &mut Cluster) {
+fn begin_quorum_commit(c: &mut Group) {
     c.run(0, "CONFIG SET quorum-commit yes");
     (0..3).for_each(|_| c.advance_ms(1_000));
     assert_eq!(members(c, 0), 2);

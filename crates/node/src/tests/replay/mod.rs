@@ -5,7 +5,7 @@
 
 mod commands;
 
-use super::replication::Cluster;
+use super::replication::Group;
 use super::{World, decode, show};
 use crate::command::Flags;
 use crate::table::CommandTable;
@@ -130,7 +130,7 @@ fn load(mut w: World, log: &[u8]) -> World {
 }
 
 fn replicate(mut w: World, log: &[u8]) -> World {
-    let mut c = Cluster::new(2);
+    let mut c = Group::new(2);
     w.node.config.port = 7001;
     c.members[1].world = w;
     c.follow(1, 0);
