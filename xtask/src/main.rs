@@ -118,9 +118,7 @@ fn run(task: Task) -> Result<()> {
         Task::Verify { no_lints } => verify::verify(!no_lints),
         Task::Sim { seeds, rest } => sim(seeds, &rest),
         Task::Sabotage { only } => sabotage::sabotage(only.as_deref()),
-        Task::Bench { rest } => {
-            step("bench", cargo().args(["run", "--quiet", "--package", "bench", "--"]).args(rest))
-        }
+        Task::Bench { rest } => step("bench", test_program("bench")?.args(rest)),
         Task::Durability(durability) => durability.run(),
         Task::FailoverTimes(times) => times.run(),
         Task::Drill { rest } => {
@@ -155,10 +153,14 @@ fn release_server() -> Result<PathBuf> {
 }
 
 pub(crate) fn interop() -> Result<()> {
+    step("interop", test_program("interop")?.env("TANIST_SERVER", release_server()?))
+}
+
+/// Builds a program of the directory `tests`, and returns the command that runs it.
+fn test_program(name: &str) -> Result<Command> {
     // Selected alone, the package has other features than in the tests, and its TLS library is built again.
-    step("build interop", cargo().args(["build", "--quiet", "--workspace", "--bin", "interop"]))?;
-    let mut run = Command::new(target_dir().join("debug/interop"));
-    step("interop", run.env("TANIST_SERVER", release_server()?))
+    step(&format!("build {name}"), cargo().args(["build", "--quiet", "--workspace", "--bin", name]))?;
+    Ok(Command::new(target_dir().join("debug").join(name)))
 }
 
 /// Sends random calls from the server's `COMMAND DOCS` to a primary and its replica.
