@@ -43,7 +43,7 @@ impl Sentinel {
     /// be elected in the same epoch elsewhere, so this continues in an epoch that only this sentinel uses.
     fn proceed_without_majority(&mut self, g: &mut Group) {
         let Some(f) = &g.failover else { return };
-        let Some(epoch) = private_epoch(f.epoch, self.me) else { return self.out_of_epochs() };
+        let Some(epoch) = private_epoch(self.epoch, self.me) else { return self.out_of_epochs() };
         g.failover = Some(self.open_epoch(g, epoch, f.kind, Some(f.since)));
         self.cast_own_vote(g, epoch);
     }
