@@ -290,6 +290,15 @@ fn redis_check_aof_prints_what_scripts_expect() {
     assert_eq!(run(&good, &until("9"), "", 1, &["has nothing before timestamp 9, aborting..."]), good);
     run(&good, &["--truncate-to-timestamp", "9", "a.manifest"], "", 1, &["aborting..."]);
     run(&good, &["--truncate-to-timestamp", "19", "a.manifest"], "", 1, &["because it is not the last file"]);
+    let rewritten = [&SNAPSHOT[..9], b"\xfa\x05ctime\xc0\x14", &SNAPSHOT[9..], good.as_bytes()].concat();
+    std::fs::write(dir.join("rewritten.aof"), rewritten).unwrap();
+    run(
+        "",
+        &["--truncate-to-timestamp", "19", "rewritten.aof"],
+        "",
+        1,
+        &["was rewritten after timestamp 19"],
+    );
     run("", &["a.manifest"], "", 0, &["INCR AOF a.2.incr.aof is empty\n"]);
     run("", &["none"], "", 1, &["Cannot open file none: No such file or directory\n"]);
     run("", &["--version"], "", 0, &["redis-check-aof v="]);

@@ -125,7 +125,11 @@ impl Check {
         let mut start = 0;
         if scan::begins_with_snapshot(&mut file).map_err(cannot)? {
             let end = redis_check_rdb::check(path);
-            start = end.ok_or("RDB preamble of AOF file is not sane, aborting.")?;
+            let (end, created) = end.ok_or("RDB preamble of AOF file is not sane, aborting.")?;
+            if let Some(until) = self.until.filter(|until| created > Some(*until)) {
+                return Err(format!("AOF {name} was rewritten after timestamp {until}, aborting..."));
+            }
+            start = end;
             print("RDB preamble is OK, proceeding with AOF tail...");
         }
         let (scanned, later) = self.scan(&mut file, start, name)?;

@@ -84,7 +84,7 @@ impl<'a> Options<'a> {
     /// Returns whether the file is good. Only a good one has statistics.
     fn run(&self) -> Result<bool, Mistake> {
         let Some(format) = self.statistics else { return Ok(check(self.path).is_some()) };
-        let census = check_with(self.path, tanist_server::measure_snapshot);
+        let census = check_with(self.path, tanist_server::measure_snapshot).map(|(census, _)| census);
         let Some(statistics) = census.and_then(|census| census.statistics) else { return Ok(false) };
         let text = format.render(&statistics);
         match self.output {
@@ -97,13 +97,13 @@ impl<'a> Options<'a> {
     }
 }
 
-/// Checks the snapshot at the beginning of a file. Returns its length if it is good.
-pub(super) fn check(path: &Path) -> Option<u64> {
-    check_with(path, tanist_server::check_snapshot).map(|census| census.bytes)
+/// Checks the snapshot at the beginning of a file. Returns its length and its time, if it is good.
+pub(super) fn check(path: &Path) -> Option<(u64, Option<u64>)> {
+    check_with(path, tanist_server::check_snapshot).map(|(census, created)| (census.bytes, created))
 }
 
 /// Prints the structure of a snapshot, and checks its values with `load`.
-fn check_with(path: &Path, load: fn(File) -> Result<Census, String>) -> Option<Census> {
+fn check_with(path: &Path, load: fn(File) -> Result<Census, String>) -> Option<(Census, Option<u64>)> {
     print(format_args!("[offset 0] Checking RDB file {}", path.display()));
     let mut counts = Counts::default();
     let result = File::open(path).map_err(|error| (0, listen::describe(&error))).and_then(|mut file| {
@@ -116,12 +116,12 @@ fn check_with(path: &Path, load: fn(File) -> Result<Census, String>) -> Option<C
         Ok(census) => print(format_args!("[offset {}] \\o/ RDB looks OK! \\o/", census.bytes)),
         Err((at, why)) => print(format_args!("--- RDB ERROR DETECTED ---\n[offset {at}] {why}")),
     }
-    let Counts { keys, expires, expired, functions } = counts;
+    let Counts { keys, expires, expired, functions, created } = counts;
     print(format_args!(
         "[info] {keys} keys read\n[info] {expires} expires\n[info] {expired} already expired"
     ));
     print(format_args!("[info] {functions} functions"));
-    result.ok()
+    Some((result.ok()?, created))
 }
 
 #[derive(Default)]
@@ -130,6 +130,8 @@ struct Counts {
     expires: u64,
     expired: u64,
     functions: u64,
+    /// When the snapshot began, in seconds since 1970.
+    created: Option<u64>,
 }
 
 /// Reads the structure of a snapshot and prints its fields. Returns its length, or the offset of a fault and the cause.
@@ -172,6 +174,9 @@ impl Counts {
             Item::Aux { key, value } => {
                 let value = value.to_vec();
                 let (key, value) = (String::from_utf8_lossy(key), String::from_utf8_lossy(&value));
+                if key == "ctime" {
+                    self.created = value.parse().ok();
+                }
                 return Some(format!("AUX FIELD {key} = '{value}'"));
             }
             Item::SelectDb(db) => return Some(format!("Selecting DB ID {}", db.0)),
