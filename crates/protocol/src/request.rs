@@ -76,7 +76,7 @@ pub struct PromoteRequest {
     /// Its run, from its reply to the fence.
     pub run: RunId,
     /// The end of its log, from its reply to the fence.
-    pub key: LogEnd,
+    pub log_end: LogEnd,
     /// Whether to promote it even if its log lacks entries that it has acknowledged: an operator accepts the loss.
     pub force: bool,
 }
@@ -124,7 +124,7 @@ impl Request {
             Request::Fence(r) => tanist!["FENCE", r.group, r.epoch, r.leader, 0],
             Request::Prepare(r) => tanist!["PREPARE", r.group, r.epoch, r.leader, r.time.as_millis()],
             Request::Promote(r) => {
-                tanist!["PROMOTE", r.group, r.epoch, r.leader, r.node, r.run, r.key.epoch, r.key.pos]
+                tanist!["PROMOTE", r.group, r.epoch, r.leader, r.node, r.run, r.log_end.epoch, r.log_end.pos]
             }
             Request::Follow(r) => {
                 tanist!["FOLLOW", r.group, r.epoch, r.primary.host, r.primary.port, id_or_dash(r.node)]
@@ -175,7 +175,7 @@ impl Request {
                 leader: run(l)?,
                 node: node(n)?,
                 run: run(r)?,
-                key: LogEnd { epoch: epoch(last)?, pos: LogPos(number(offset, "offset")?) },
+                log_end: LogEnd { epoch: epoch(last)?, pos: LogPos(number(offset, "offset")?) },
             }),
             (b"FOLLOW", [g, e, host, port, id]) => {
                 let (primary, node) = (Address::from_arguments(host, port)?, node(id).ok());

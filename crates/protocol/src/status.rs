@@ -51,7 +51,7 @@ pub struct NodeStatus {
     /// The highest epoch in which it followed a stream or was the primary.
     pub accepted: Epoch,
     /// The end of its log.
-    pub key: LogEnd,
+    pub log_end: LogEnd,
     /// Any log that reaches this position contains everything that the node acknowledged.
     pub floor: Option<LogEnd>,
     /// Whether its log may be counted in an election.
@@ -108,8 +108,8 @@ impl NodeStatus {
             ("promised-epoch", text(self.promised.epoch)),
             ("promised-leader", self.promised.leader.map_or(text(""), text)),
             ("accepted-epoch", text(self.accepted)),
-            ("last-epoch", text(self.key.epoch)),
-            ("offset", text(self.key.pos)),
+            ("last-epoch", text(self.log_end.epoch)),
+            ("offset", text(self.log_end.pos)),
             ("floor-epoch", self.floor.map_or(text(-1), |floor| text(floor.epoch))),
             ("floor-offset", self.floor.map_or(text(-1), |floor| text(floor.pos))),
             ("voting", flag(self.voting)),
@@ -160,7 +160,7 @@ impl NodeStatus {
             role: NodeRole::parse(text("role")?)?,
             promised: Promise { epoch: Epoch(number("promised-epoch")?), leader },
             accepted: Epoch(number("accepted-epoch")?),
-            key: LogEnd { epoch: Epoch(number("last-epoch")?), pos: LogPos(number("offset")?) },
+            log_end: LogEnd { epoch: Epoch(number("last-epoch")?), pos: LogPos(number("offset")?) },
             floor: number("floor-epoch").map(|epoch| LogEnd { epoch: Epoch(epoch), pos: floor_pos }),
             voting: number("voting")? == 1,
             ex_primary: number("ex-primary-epoch").map(Epoch),

@@ -71,7 +71,7 @@ fn released_status_is_parsed_and_new_fields_follow_its_fields() {
         role: NodeRole::Replica,
         promised: Promise { epoch: Epoch(7), leader: Some(id('c')) },
         accepted: Epoch(6),
-        key: end(5, 400),
+        log_end: end(5, 400),
         floor: Some(end(4, 300)),
         voting: true,
         ex_primary: None,
@@ -135,9 +135,9 @@ fn status_without_a_required_field_is_rejected() {
 fn requests_have_their_released_words() {
     let (g, epoch, leader, time) = (|| "g".to_owned(), Epoch(7), id('c'), Duration::from_millis(1500));
     let prepare = |target| Request::Prepare(PrepareRequest { group: g(), epoch, leader, time, target });
-    let (node, run, key) = (id('a'), id('b'), end(5, 400));
+    let (node, run, log_end) = (id('a'), id('b'), end(5, 400));
     let promote =
-        |force| Request::Promote(PromoteRequest { group: g(), epoch, leader, node, run, key, force });
+        |force| Request::Promote(PromoteRequest { group: g(), epoch, leader, node, run, log_end, force });
     let follow = |node| Request::Follow(FollowRequest { group: g(), epoch, primary: at("h", 1), node });
     for (line, request) in [
         ("STATUS", Request::Status),
@@ -332,7 +332,7 @@ proptest! {
     #[test]
     fn status_round_trips(
         (node_id, run_id, history, group) in (ids(), ids(), option::of(ids()), names()),
-        (promised, accepted, key, floor) in (promises(), epochs(), ends(), option::of(ends())),
+        (promised, accepted, log_end, floor) in (promises(), epochs(), ends(), option::of(ends())),
         (ex_primary, primary, members) in (option::of(epochs()), option::of(addresses()), option::of(vec(ids(), 1..4))),
         (boot, priority, majority, flags) in any::<(u64, u32, Option<bool>, [bool; 9])>(),
         processes in vec((ids(), any::<u64>(), ids(), epochs()), 0..3),
@@ -350,7 +350,7 @@ proptest! {
             disk: disk.map(|word| DiskCondition::parse(word).unwrap()),
             quorum_commit: commits || members.is_some(),
             processes: processes.into_iter().map(sighting).collect(),
-            node_id, run_id, group, promised, accepted, key, floor, voting, ex_primary, history, primary, priority,
+            node_id, run_id, group, promised, accepted, log_end, floor, voting, ex_primary, history, primary, priority,
             majority, members, is_isolated, requests_handover, has_foreign_primary, is_restored, is_misconf,
             is_newcomer, is_starting,
         };
@@ -361,7 +361,7 @@ proptest! {
 
     #[test]
     fn requests_round_trip(
-        (name, epoch, leader, node, run, key) in (names(), epochs(), ids(), ids(), ids(), ends()),
+        (name, epoch, leader, node, run, log_end) in (names(), epochs(), ids(), ids(), ids(), ends()),
         (primary, ms, flag) in (addresses(), any::<u64>(), any::<bool>()),
     ) {
         let (group, time, address) = (|| name.clone(), Duration::from_millis(ms), flag.then(|| primary.clone()));
@@ -371,7 +371,7 @@ proptest! {
             Request::Restore(address.clone()),
             Request::Fence(FenceRequest { group: group(), epoch, leader }),
             Request::Prepare(PrepareRequest { group: group(), epoch, leader, time, target: flag }),
-            Request::Promote(PromoteRequest { group: group(), epoch, leader, node, run, key, force: flag }),
+            Request::Promote(PromoteRequest { group: group(), epoch, leader, node, run, log_end, force: flag }),
             Request::Follow(FollowRequest { group: group(), epoch, primary, node: flag.then_some(node) }),
             Request::Pause(group(), time, address),
             Request::Resume(group()),
@@ -381,12 +381,12 @@ proptest! {
     }
 
     #[test]
-    fn refusals_round_trip(promise in promises(), run in ids(), key in ends(), group in names(), ms: u64) {
+    fn refusals_round_trip(promise in promises(), run in ids(), log_end in ends(), group in names(), ms: u64) {
         for refusal in [
             Refusal::Fenced(promise),
             Refusal::NoPromise(promise),
             Refusal::WrongRun(run),
-            Refusal::Stale(key),
+            Refusal::Stale(log_end),
             Refusal::WrongGroup(group),
             Refusal::Leased(Duration::from_millis(ms)),
             Refusal::Jump(promise.epoch),

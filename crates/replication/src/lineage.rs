@@ -86,7 +86,7 @@ impl Lineage {
 
     /// The [`LogEnd`] of a log with this lineage that ends at `end`.
     #[must_use]
-    pub fn key(&self, end: LogPos) -> LogEnd {
+    pub fn log_end(&self, end: LogPos) -> LogEnd {
         LogEnd { epoch: self.current().epoch, pos: end }
     }
 
@@ -238,7 +238,7 @@ mod tests {
     fn previous_id_and_log_end_are_reported() {
         let (lineage, ids) = three();
         assert_eq!(lineage.previous(), Some((ids[1], LogPos(250))));
-        assert_eq!(lineage.key(LogPos(300)), LogEnd { epoch: Epoch(5), pos: LogPos(300) });
+        assert_eq!(lineage.log_end(LogPos(300)), LogEnd { epoch: Epoch(5), pos: LogPos(300) });
         assert_eq!(Lineage::new(ids[0], Epoch(0), LogPos(5)).previous(), None);
     }
 

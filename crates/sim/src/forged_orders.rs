@@ -57,19 +57,19 @@ impl World {
         if !is_unfit && (s.role != NodeRole::Idle || s.accepted >= s.promised.epoch) {
             return;
         }
-        let (epoch, run, key) = (s.promised.epoch, s.run, s.key);
+        let (epoch, run, log_end) = (s.promised.epoch, s.run, s.log_end);
         let Some(leader) = s.promised.leader else { return };
         let status =
             self.observe(node, &Request::Status.words().iter().map(String::as_bytes).collect::<Vec<_>>());
         let Some(id) = status.as_ref().and_then(NodeStatus::parse).map(|s| s.node_id) else { return };
         let extra = ByteLen(1 + self.fault_rng.below(10_000));
         let mut request =
-            PromoteRequest { group: GROUP.into(), epoch, leader, node: id, run, key, force: false };
+            PromoteRequest { group: GROUP.into(), epoch, leader, node: id, run, log_end, force: false };
         match wrong {
             _ if is_unfit => {}
             3 => request.leader = other_run,
             4 => request.run = other_run,
-            _ => request.key.pos += extra,
+            _ => request.log_end.pos += extra,
         }
         self.order_as_impostor(node, &Request::Promote(request));
     }

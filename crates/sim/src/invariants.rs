@@ -45,7 +45,7 @@ impl Seen {
             promised: s.promised,
             accepted: s.accepted,
             history: s.history,
-            end: s.key,
+            end: s.log_end,
             votes: s.voting,
             claims: s.ex_primary,
             is_starting: s.is_starting,
@@ -425,7 +425,7 @@ mod tests {
             role,
             promised: Promise { epoch: Epoch(promised), leader: Some(run(leader)) },
             accepted: Epoch(accepted),
-            key: LogEnd { epoch: Epoch(accepted), pos: LogPos(0) },
+            log_end: LogEnd { epoch: Epoch(accepted), pos: LogPos(0) },
             voting: true,
             history: ReplId::random(&mut Rng::from_seed(accepted)),
             link: LinkState::None,
@@ -553,7 +553,7 @@ mod tests {
     fn replica_ahead_of_its_primary_is_detected() {
         let at = |role, of, pos| {
             let s = node_status(role, of, 0, 9, 0);
-            NodeStatus { key: LogEnd { pos: LogPos(pos), ..s.key }, ..s }
+            NodeStatus { log_end: LogEnd { pos: LogPos(pos), ..s.log_end }, ..s }
         };
         let found = |primary: &[u64], replica: u64| {
             let mut watch = InvariantChecker::default();
@@ -570,7 +570,7 @@ mod tests {
     fn write_while_stepping_down_belongs_to_the_history() {
         let at = |role, of, pos| {
             let s = node_status(role, of, 0, 9, 0);
-            NodeStatus { key: LogEnd { pos: LogPos(pos), ..s.key }, ..s }
+            NodeStatus { log_end: LogEnd { pos: LogPos(pos), ..s.log_end }, ..s }
         };
         let (n, other) = (HostId::node(0), HostId::node(1));
         let then = |seen: &[(HostId, NodeStatus<'_>)]| {
@@ -595,7 +595,7 @@ mod tests {
     /// A replica in epoch 1 at this position, in the first run.
     fn replica(pos: u64) -> NodeStatus<'static> {
         let s = NodeStatus { link: LinkState::Up, ..node_status(NodeRole::Replica, 1, 1, 9, 1) };
-        NodeStatus { key: LogEnd { pos: LogPos(pos), ..s.key }, ..s }
+        NodeStatus { log_end: LogEnd { pos: LogPos(pos), ..s.log_end }, ..s }
     }
 
     #[test]
@@ -666,8 +666,8 @@ mod tests {
         };
         assert_eq!(seen(replica(9)), "");
         assert!(seen(replica(0)).starts_with("W16"));
-        let key = LogEnd { epoch: Epoch(0), pos: LogPos(9) };
-        assert!(seen(NodeStatus { key, ..replica(9) }).starts_with("W16"));
+        let log_end = LogEnd { epoch: Epoch(0), pos: LogPos(9) };
+        assert!(seen(NodeStatus { log_end, ..replica(9) }).starts_with("W16"));
     }
 
     #[test]

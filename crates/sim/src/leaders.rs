@@ -118,10 +118,10 @@ impl World {
         let has_members = self.plan.settings.commits && !self.plan.has(FaultKind::ChangeQuorum);
         let nodes = (!has_members).then_some(self.plan.nodes);
         let Some(index) = pick_by_majority(&answers, nodes) else { return };
-        let (host, NodeStatus { node_id: node, run_id: run, key, .. }) = leader.answers[index];
+        let (host, NodeStatus { node_id: node, run_id: run, log_end, .. }) = leader.answers[index];
         leader.target = Some((host, node));
         let (group, epoch, leader) = (GROUP.into(), leader.epoch, leader.id);
-        let request = PromoteRequest { group, epoch, leader, node, run, key, force: false };
+        let request = PromoteRequest { group, epoch, leader, node, run, log_end, force: false };
         self.order_as_leader(host, &Request::Promote(request), number, Command::Promote);
     }
 

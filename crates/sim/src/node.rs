@@ -176,7 +176,7 @@ impl NodeProcess {
     /// Records the data at the end of the log.
     fn record_data(&mut self, ctx: &mut Ctx<'_>) {
         if let Some(history) = &mut ctx.watch.data {
-            history.record(ctx.world, self.node.node_status().key.pos, || self.node.digest());
+            history.record(ctx.world, self.node.node_status().log_end.pos, || self.node.digest());
         }
         if let Some(files) = &mut ctx.watch.files {
             files.record(&self.node);
@@ -262,9 +262,9 @@ impl NodeProcess {
             return;
         }
         self.is_loading = false;
-        ctx.watch.restarted(ctx.me, self.node.node_status().key);
+        ctx.watch.restarted(ctx.me, self.node.node_status().log_end);
         if ctx.watch.data.is_some() {
-            ctx.watch.loaded(self.node.node_status().key.pos, &self.node.digest());
+            ctx.watch.loaded(self.node.node_status().log_end.pos, &self.node.digest());
         }
         if let Some(Err(why)) = ctx.watch.files.as_ref().map(|files| files.check_data(&self.node)) {
             ctx.watch.fail(format!("W27: the files of {} {why}", ctx.me));
@@ -480,10 +480,13 @@ impl NodeProcess {
                 if is_promise(&bytes) && !(self.node.is_replica() && is_status_of_primary(&bytes)) {
                     let status = self.node.node_status();
                     ctx.watch.answered_fence(ctx.me, &status);
-                    if status.role == NodeRole::Idle && position_after(OFFSET, &bytes) != Some(status.key.pos)
+                    if status.role == NodeRole::Idle
+                        && position_after(OFFSET, &bytes) != Some(status.log_end.pos)
                     {
-                        ctx.watch
-                            .fail(format!("W23: {} does not report its log's end, {:?}", ctx.me, status.key));
+                        ctx.watch.fail(format!(
+                            "W23: {} does not report its log's end, {:?}",
+                            ctx.me, status.log_end
+                        ));
                     }
                 }
                 if let Some(&conn) = self.conns.get(&session) {

@@ -60,7 +60,7 @@ pub fn run_plan(plan: Plan, tracing: Tracing) -> Report {
 
 /// B7: whether a node has neither received a log nor had replicas, as after the loss of its disk.
 fn is_newcomer(s: &NodeStatus<'_>) -> bool {
-    let has_shared = if s.role == NodeRole::Primary { s.ex_primary.is_some() } else { s.key.pos.0 > 0 };
+    let has_shared = if s.role == NodeRole::Primary { s.ex_primary.is_some() } else { s.log_end.pos.0 > 0 };
     s.accepted.0 == 0 && !has_shared
 }
 
@@ -305,7 +305,7 @@ impl World {
             // E2: only a node without a vote may have a part of an entry.
             let is_whole = |s: &NodeStatus<'_>| s.voting || !self.plan.work.second_database;
             if let Some(s) = self.node_status(id).filter(|s| s.role != NodeRole::Loading && is_whole(s)) {
-                positions.entry((s.history, s.key.pos)).or_default().push(id);
+                positions.entry((s.history, s.log_end.pos)).or_default().push(id);
             }
         }
         if self.plan.work.second_database {
@@ -426,7 +426,7 @@ impl World {
     /// Whether all nodes have the same log position.
     fn has_equal_positions(&self) -> bool {
         let ends: Vec<_> =
-            self.nodes().filter_map(|id| self.node_status(id)).map(|s| (s.history, s.key.pos)).collect();
+            self.nodes().filter_map(|id| self.node_status(id)).map(|s| (s.history, s.log_end.pos)).collect();
         ends.windows(2).all(|w| w[0] == w[1])
     }
 

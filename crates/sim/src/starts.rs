@@ -59,7 +59,7 @@ impl World {
     /// Copies the files of a running data node. The next time, ends the node and puts back a part of the copy.
     pub(crate) fn put_back(&mut self, id: HostId) -> Option<ActiveFault> {
         let Some(copied_at) = self.copied_at.get(&id).copied() else {
-            let end = self.node_status(id).filter(|s| s.is_member)?.key;
+            let end = self.node_status(id).filter(|s| s.is_member)?.log_end;
             self.hosts.get_mut(id)?.disk.back_up();
             self.copied_at.insert(id, end);
             return None;

@@ -194,7 +194,7 @@ fn successor(facts: &Facts) -> Option<String> {
 /// Each of the `silent` nodes, which do not reply, may be a member.
 pub(super) fn lost_majority(name: &str, nodes: &[&Node], silent: usize) -> Option<String> {
     let statuses = || nodes.iter().filter_map(|node| Some((node, node.status.as_ref()?)));
-    let (best, newest) = statuses().max_by_key(|(_, status)| (status.key, status.members.is_some()))?;
+    let (best, newest) = statuses().max_by_key(|(_, status)| (status.log_end, status.members.is_some()))?;
     let members = newest.members.as_ref()?;
     let present = statuses().filter(|(_, status)| members.contains(&status.node_id)).count();
     let unknown = silent + nodes.len() - statuses().count();

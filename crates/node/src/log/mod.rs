@@ -81,8 +81,8 @@ impl Log {
     }
 
     /// The end with the epoch of the last entry.
-    pub(crate) fn key(&self) -> LogEnd {
-        self.lineage.key(self.end())
+    pub(crate) fn end_with_epoch(&self) -> LogEnd {
+        self.lineage.log_end(self.end())
     }
 
     /// Whether the group uses quorum commit at the end of the log.

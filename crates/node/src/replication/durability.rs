@@ -58,7 +58,7 @@ impl Repl {
         } else if let Some(pos) = log.file.durable()
             && let Some(segment) = log.lineage.segment_before(pos)
         {
-            self.election.rely_on_disk(log.key(), LogEnd { epoch: segment.epoch, pos }, now.mono);
+            self.election.rely_on_disk(log.end_with_epoch(), LogEnd { epoch: segment.epoch, pos }, now.mono);
         }
     }
 
@@ -66,8 +66,9 @@ impl Repl {
     /// the whole log of a process that was shut down.
     pub(super) fn return_vote(&mut self, log: &Log) -> bool {
         let is_complete = self.election.return_vote(&log.lineage, log.end());
-        self.election
-            .return_vote_of_disk((self.copy.loaded_file == LoadedFile::AppendOnly).then(|| log.key()));
+        self.election.return_vote_of_disk(
+            (self.copy.loaded_file == LoadedFile::AppendOnly).then(|| log.end_with_epoch()),
+        );
         is_complete
     }
 }

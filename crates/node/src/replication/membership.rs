@@ -137,7 +137,7 @@ impl Repl {
         let stored = self.election.durable();
         let is_alone = |members: &Members| members.is_only(stored.node);
         // A group with replicas has a single member only while it grows or replaces one, so that is no single server.
-        let may_decide = stored.peers.replicas().is_empty() || self.election.voting(log.key());
+        let may_decide = stored.peers.replicas().is_empty() || self.election.voting(log.end_with_epoch());
         match self.latest_members(log) {
             Some(latest) => may_decide && (is_alone(latest) || log.lineage.members().is_some_and(is_alone)),
             None => !self.awaits_group(log),

@@ -21,7 +21,7 @@ pub struct NodeStatus<'a> {
     /// The highest epoch in which it followed a stream or was the primary.
     pub accepted: Epoch,
     /// The end of its log, with the epoch of its last entry.
-    pub key: LogEnd,
+    pub log_end: LogEnd,
     /// Whether its log may be counted in an election.
     pub voting: bool,
     /// The replication id of its last entry.
@@ -64,14 +64,14 @@ pub struct QuorumStatus<'a> {
 impl Repl {
     /// Returns the current state.
     pub(crate) fn status<'a>(&'a self, log: &Log) -> NodeStatus<'a> {
-        let (durable, key) = (self.election.durable(), log.key());
+        let (durable, log_end) = (self.election.durable(), log.end_with_epoch());
         NodeStatus {
             run: self.election.run(),
             role: self.reported_role(),
             promised: durable.promised,
             accepted: durable.accepted,
-            key,
-            voting: self.election.voting(key)
+            log_end,
+            voting: self.election.voting(log_end)
                 && !self.awaits_group(log)
                 && !self.copy.stalls.has_partial_entry(),
             history: log.lineage.current().id,
@@ -106,7 +106,7 @@ impl Repl {
         config: &ServerConfig,
     ) -> tanist_protocol::NodeStatus {
         let s = self.status(log);
-        let key = s.key;
+        let log_end = s.log_end;
         let durable = self.election.durable();
         tanist_protocol::NodeStatus {
             node_id: durable.node,
@@ -116,7 +116,7 @@ impl Repl {
             role: s.role,
             promised: s.promised,
             accepted: s.accepted,
-            key,
+            log_end,
             floor: durable.floor.map(|floor| floor.0),
             voting: s.voting,
             ex_primary: s.ex_primary,

@@ -86,7 +86,7 @@ impl Repl {
             self.election.take_file_end().filter(|_| self.copy.loaded_file == LoadedFile::AppendOnly);
         let is_replaced = self.check_snapshot_file();
         let is_complete = self.return_vote(log);
-        self.election.check_loaded_changes(log.key());
+        self.election.check_loaded_changes(log.end_with_epoch());
         self.restore.dir.clone_from(&config.dir);
         self.restore.snapshot = SnapshotPath::Same(config.dbfilename.clone());
         self.follow_paths(config);

@@ -469,7 +469,7 @@ impl Repl {
             return Err(LinkFault::Foreign);
         }
         up.is_foreign = false;
-        let key = log.key();
+        let log_end = log.end_with_epoch();
         let id = attach_request(up.attempt.unwrap_or(0));
         let promised = self.election.durable().promised.epoch;
         up.primary_state = primary;
@@ -481,7 +481,7 @@ impl Repl {
             true => PrimaryState { end: LogPos(i64::MAX as u64), ..state },
             false => state,
         });
-        self.election.attach(state, kind, key, id).map_err(|_| LinkFault::Fenced(promised))?;
+        self.election.attach(state, kind, log_end, id).map_err(|_| LinkFault::Fenced(promised))?;
         up.grants += 1;
         Ok(())
     }

@@ -264,6 +264,6 @@ fn base_file_of_commands_has_the_log_position() {
     assert_eq!(restarted.node.load_files_end(w.now, &mut restarted.outs), 7);
     let d = restarted.connect();
     assert_eq!(digest(&mut restarted, d), digest(&mut w, c));
-    assert_eq!(restarted.node.log.key(), w.node.log.key());
+    assert_eq!(restarted.node.log.end_with_epoch(), w.node.log.end_with_epoch());
     assert_eq!(restarted.node.log.selected, w.node.log.selected);
 }

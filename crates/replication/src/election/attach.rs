@@ -17,7 +17,7 @@ pub enum AttachKind {
 }
 
 impl ElectionState {
-    /// Accepts the stream of a primary with this state; `None` for one that is not a Tanist node. `key` is the current
+    /// Accepts the stream of a primary with this state; `None` for one that is not a Tanist node. `log_end` is the current
     /// end of the log. Acknowledgements may be sent, and old data deleted, after
     /// [`Granted::Attach`](super::Granted::Attach).
     ///
@@ -27,7 +27,7 @@ impl ElectionState {
         &mut self,
         primary: Option<PrimaryState>,
         kind: AttachKind,
-        key: LogEnd,
+        log_end: LogEnd,
         id: RequestId,
     ) -> Result<(), Refusal> {
         if let Some(PrimaryState { epoch, end, .. }) = primary {
@@ -43,11 +43,11 @@ impl ElectionState {
                 self.durable.promised = super::Promise { epoch, leader: None };
             }
             self.durable.accepted = self.durable.accepted.max(epoch);
-            if !self.voting(key) || kind == AttachKind::FlushFirst {
+            if !self.voting(log_end) || kind == AttachKind::FlushFirst {
                 self.durable.floor = Some(AckFloor(LogEnd { epoch, pos: end }));
             } else if kind == AttachKind::LoadAside && epoch > Epoch::ZERO {
                 // The source may be a replica that lacks what this node has acknowledged.
-                self.durable.floor = Some(AckFloor(key));
+                self.durable.floor = Some(AckFloor(log_end));
             }
             if before != (self.durable.promised, self.durable.accepted, self.durable.floor) {
                 self.changed();

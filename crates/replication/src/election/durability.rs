@@ -30,9 +30,9 @@ impl ElectionState {
         self.durable.synced.is_some() || !self.is_written(self.durability.revoked)
     }
 
-    /// Records that only synced entries count. The log ends at `key`, its synced part at `synced`.
-    pub fn rely_on_disk(&mut self, key: LogEnd, synced: LogEnd, now: Mono) {
-        let since = *self.durability.since.get_or_insert(key);
+    /// Records that only synced entries count. The log ends at `log_end`, its synced part at `synced`.
+    pub fn rely_on_disk(&mut self, log_end: LogEnd, synced: LogEnd, now: Mono) {
+        let since = *self.durability.since.get_or_insert(log_end);
         if synced < since || !self.voting(synced) {
             return;
         }

@@ -21,7 +21,7 @@ pub struct FenceAnswer {
     /// The promised epoch.
     pub epoch: Epoch,
     /// The end of its log as applied in memory.
-    pub key: LogEnd,
+    pub log_end: LogEnd,
     /// The log end from which on its log may be counted.
     pub floor: Option<AckFloor>,
     /// X3: the uninterrupted epoch as the primary, see [`ElectionState::ex_primary`].
@@ -35,13 +35,13 @@ impl FenceGrant {
         self.epoch
     }
 
-    /// Builds the reply; `key` is the current end of the log.
+    /// Builds the reply; `log_end` is the current end of the log.
     #[must_use]
-    pub fn answer(self, election: &ElectionState, key: LogEnd) -> FenceAnswer {
+    pub fn answer(self, election: &ElectionState, log_end: LogEnd) -> FenceAnswer {
         FenceAnswer {
             id: self.id,
             epoch: self.epoch,
-            key,
+            log_end,
             floor: election.durable.floor,
             ex_primary: election.ex_primary(),
         }

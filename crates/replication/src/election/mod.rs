@@ -271,11 +271,11 @@ impl ElectionState {
         (!self.resumed && (epoch > Epoch::ZERO || self.durable.had_replicas)).then_some(epoch)
     }
 
-    /// Returns whether a log that ends at `key` may be counted: it contains everything that this node ever
+    /// Returns whether a log that ends at `log_end` may be counted: it contains everything that this node ever
     /// acknowledged.
     #[must_use]
-    pub fn voting(&self, key: LogEnd) -> bool {
-        self.durable.floor.is_none_or(|floor| key >= floor.0)
+    pub fn voting(&self, log_end: LogEnd) -> bool {
+        self.durable.floor.is_none_or(|floor| log_end >= floor.0)
     }
 
     /// Returns whether [`take_write`](Self::take_write) has a new state.

@@ -6,12 +6,17 @@ use tanist_protocol::PromoteRequest;
 use tanist_types::Epoch;
 
 impl ElectionState {
-    /// Accepts a promotion; `key` is the end of the log. It takes effect with [`Granted::Promote`], when the accepted
+    /// Accepts a promotion; `log_end` is the end of the log. It takes effect with [`Granted::Promote`], when the accepted
     /// epoch is durable.
     ///
     /// # Errors
     /// If the node cannot be the primary of that epoch (T1). Nothing has changed then.
-    pub fn promote(&mut self, request: &PromoteRequest, key: LogEnd, id: RequestId) -> Result<(), Refusal> {
+    pub fn promote(
+        &mut self,
+        request: &PromoteRequest,
+        log_end: LogEnd,
+        id: RequestId,
+    ) -> Result<(), Refusal> {
         self.check_group(&request.group)?;
         let promised = self.durable.promised;
         if request.node != self.durable.node || request.run != self.run {
@@ -28,11 +33,11 @@ impl ElectionState {
         if self.role != Role::Idle {
             return Err(Refusal::NoPromise(promised));
         }
-        if !request.force && !self.voting(key) {
+        if !request.force && !self.voting(log_end) {
             return Err(Refusal::NotVoting);
         }
-        if key != request.key {
-            return Err(Refusal::Stale(key));
+        if log_end != request.log_end {
+            return Err(Refusal::Stale(log_end));
         }
         self.durable.accepted = request.epoch;
         self.durable.group = Some(request.group.clone());

@@ -69,14 +69,14 @@ impl ElectionState {
         self.changed();
     }
 
-    /// Continues as a new node, without promises, members or a vote. Its log ends at `key`. Returns the new id.
+    /// Continues as a new node, without promises, members or a vote. Its log ends at `log_end`. Returns the new id.
     ///
     /// The former id never counts again, so its promises need not be kept (B2).
-    pub fn start_over(&mut self, key: LogEnd, rng: &mut Rng) -> NodeId {
+    pub fn start_over(&mut self, log_end: LogEnd, rng: &mut Rng) -> NodeId {
         self.stop_relying_on_disk();
         let state = &mut self.durable;
         (state.promised, state.accepted) = (Promise::default(), Epoch::ZERO);
-        state.floor = Some(AckFloor::after(key.epoch));
+        state.floor = Some(AckFloor::after(log_end.epoch));
         state.lineage.set_members(None);
         (state.roster, state.majority, state.restoration) = (Roster::default(), false, None);
         self.ex_primary = None;

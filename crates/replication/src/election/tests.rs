@@ -28,8 +28,8 @@ impl World {
         world
     }
 
-    fn key(&self) -> LogEnd {
-        self.lineage.key(self.end)
+    fn log_end(&self) -> LogEnd {
+        self.lineage.log_end(self.end)
     }
 
     /// Writes the current state to disk.
@@ -57,14 +57,14 @@ impl World {
             leader,
             node,
             run: self.election.run(),
-            key: self.key(),
+            log_end: self.log_end(),
             force: false,
         }
     }
 
     fn promote(&mut self, epoch: u64, leader: RunId) -> Result<(), Refusal> {
-        let (request, key) = (self.promote_request(epoch, leader), self.key());
-        self.election.promote(&request, key, RequestId(100 + epoch))
+        let (request, log_end) = (self.promote_request(epoch, leader), self.log_end());
+        self.election.promote(&request, log_end, RequestId(100 + epoch))
     }
 
     /// Fence, promotion and marker of epoch `epoch`.
@@ -97,14 +97,14 @@ impl World {
             epoch: Epoch(epoch),
             end: LogPos(end),
         });
-        let key = self.key();
-        self.election.attach(primary, kind, key, RequestId(7))
+        let log_end = self.log_end();
+        self.election.attach(primary, kind, log_end, RequestId(7))
     }
 }
 
 fn fence_answer(granted: Vec<Granted>, world: &World) -> Option<FenceAnswer> {
     granted.into_iter().find_map(|g| match g {
-        Granted::Fence(grant) => Some(grant.answer(&world.election, world.key())),
+        Granted::Fence(grant) => Some(grant.answer(&world.election, world.log_end())),
         _ => None,
     })
 }
@@ -339,7 +339,7 @@ fn prepared_promise_binds_a_restarted_node() {
     assert!(matches!(w.fence(6, w.run_a), Err(Refusal::Fenced(_))));
     w.lineage.start_segment(ReplId::random(&mut Rng::from_seed(6)), Epoch(6), LogPos(0));
     w.end = LogPos(1 << 20);
-    assert!(!w.election.voting(w.key()));
+    assert!(!w.election.voting(w.log_end()));
 }
 
 #[test]
@@ -348,7 +348,7 @@ fn f3_answer_has_the_current_log_end() {
     w.end = LogPos(1234);
     w.fence(5, w.run_a).unwrap();
     let answer = fence_answer(w.write(), &w).unwrap();
-    assert_eq!(answer.key, LogEnd { epoch: Epoch(0), pos: LogPos(1234) });
+    assert_eq!(answer.log_end, LogEnd { epoch: Epoch(0), pos: LogPos(1234) });
 }
 
 #[test]
@@ -369,8 +369,8 @@ fn t1_restarted_process_is_not_promoted() {
     let request = w.promote_request(5, w.run_a);
     let durable = w.on_disk();
     w.restart(durable);
-    let key = w.key();
-    assert!(matches!(w.election.promote(&request, key, RequestId(1)), Err(Refusal::WrongRun(_))));
+    let log_end = w.log_end();
+    assert!(matches!(w.election.promote(&request, log_end, RequestId(1)), Err(Refusal::WrongRun(_))));
 }
 
 #[test]
@@ -393,19 +393,19 @@ fn t1_forced_promotion_accepts_a_node_without_a_vote() {
     w.fence(6, w.run_a).unwrap();
     w.write();
     let forced = PromoteRequest { force: true, ..w.promote_request(6, w.run_a) };
-    let key = w.key();
+    let log_end = w.log_end();
     // The other conditions still apply.
     let stranger = PromoteRequest { leader: w.run_b, ..forced.clone() };
-    assert!(matches!(w.election.promote(&stranger, key, RequestId(1)), Err(Refusal::NoPromise(_))));
+    assert!(matches!(w.election.promote(&stranger, log_end, RequestId(1)), Err(Refusal::NoPromise(_))));
     let other_run = PromoteRequest { run: w.run_b, ..forced.clone() };
-    assert!(matches!(w.election.promote(&other_run, key, RequestId(1)), Err(Refusal::WrongRun(_))));
-    assert_eq!(w.election.promote(&forced, key, RequestId(1)), Ok(()));
+    assert!(matches!(w.election.promote(&other_run, log_end, RequestId(1)), Err(Refusal::WrongRun(_))));
+    assert_eq!(w.election.promote(&forced, log_end, RequestId(1)), Ok(()));
     assert_eq!(w.election.role(), Role::Idle, "not before it is durable");
     assert!(matches!(w.write()[..], [Granted::Promote { epoch: Epoch(6), .. }]));
     // From the marker on its log counts: the epoch is later than that of anything acknowledged before.
     w.lineage.start_segment(ReplId::random(&mut Rng::from_seed(6)), Epoch(6), w.end);
     w.end.0 += 80;
-    assert!(w.election.voting(w.key()));
+    assert!(w.election.voting(w.log_end()));
 }
 
 #[test]
@@ -434,8 +434,8 @@ fn t1_changed_log_is_not_promoted() {
     w.write();
     let request = w.promote_request(5, w.run_a);
     w.end.0 += 1;
-    let key = w.key();
-    assert_eq!(w.election.promote(&request, key, RequestId(1)), Err(Refusal::Stale(key)));
+    let log_end = w.log_end();
+    assert_eq!(w.election.promote(&request, log_end, RequestId(1)), Err(Refusal::Stale(log_end)));
 }
 
 #[test]
@@ -497,11 +497,11 @@ fn t4_restarted_manual_primary_with_replicas_has_no_role() {
     let durable = w.on_disk();
     w.restart(durable);
     assert_eq!(w.election.role(), Role::Idle);
-    assert!(!w.election.voting(w.key()));
+    assert!(!w.election.voting(w.log_end()));
     // A manual promotion ends that.
     w.election.promote_manually();
     assert_eq!(w.election.role(), Role::Primary(Epoch(0)));
-    assert!(w.election.voting(w.key()));
+    assert!(w.election.voting(w.log_end()));
 }
 
 #[test]
@@ -537,7 +537,7 @@ fn restarted_standalone_node_is_primary() {
     let durable = w.on_disk();
     w.restart(durable);
     assert_eq!(w.election.role(), Role::Primary(Epoch(0)));
-    assert!(w.election.voting(w.key()));
+    assert!(w.election.voting(w.log_end()));
 }
 
 #[test]
@@ -568,7 +568,7 @@ fn r5_node_keeps_its_vote_while_it_loads_aside() {
     let mut w = World::new();
     w.end = LogPos(100);
     w.attach(5, 900, AttachKind::LoadAside).unwrap();
-    assert!(w.election.voting(w.key()));
+    assert!(w.election.voting(w.log_end()));
 }
 
 #[test]
@@ -577,9 +577,9 @@ fn r5_vote_is_lost_if_the_new_data_lacks_what_was_acknowledged() {
     w.end = LogPos(100);
     w.attach(5, 60, AttachKind::LoadAside).unwrap();
     w.end = LogPos(60);
-    assert!(!w.election.voting(w.key()), "the source was a replica without the marker of epoch 5");
+    assert!(!w.election.voting(w.log_end()), "the source was a replica without the marker of epoch 5");
     w.lineage = Lineage::new(ReplId::random(&mut Rng::from_seed(1)), Epoch(5), LogPos(61));
-    assert!(w.election.voting(w.key()));
+    assert!(w.election.voting(w.log_end()));
 }
 
 #[test]
@@ -587,11 +587,11 @@ fn r5_vote_is_given_up_before_the_data_is_deleted() {
     let mut w = World::new();
     w.end = LogPos(100);
     w.attach(5, 900, AttachKind::FlushFirst).unwrap();
-    assert!(!w.election.voting(w.key()));
+    assert!(!w.election.voting(w.log_end()));
     assert!(w.election.granted_now().is_empty(), "nothing is deleted before that is durable");
     let durable = w.on_disk();
     w.restart(durable);
-    assert!(!w.election.voting(w.key()));
+    assert!(!w.election.voting(w.log_end()));
 }
 
 #[test]
@@ -604,7 +604,7 @@ fn r6_vote_returns_at_the_primarys_end_of_the_attach() {
     w.lineage = Lineage::new(ReplId::random(&mut Rng::from_seed(1)), Epoch(6), LogPos(0));
     for (end, voting) in [(0, false), (899, false), (900, true), (1000, true)] {
         w.end = LogPos(end);
-        assert_eq!(w.election.voting(w.key()), voting, "{end}");
+        assert_eq!(w.election.voting(w.log_end()), voting, "{end}");
     }
 }
 

@@ -29,17 +29,17 @@ impl ElectionState {
         }
     }
 
-    /// Records that the data is exactly that of the log which ends at `key`.
-    pub fn end_unlogged_changes(&mut self, key: LogEnd) {
+    /// Records that the data is exactly that of the log which ends at `log_end`.
+    pub fn end_unlogged_changes(&mut self, log_end: LogEnd) {
         if self.durable.unlogged.is_some() {
-            self.durable.unlogged = Some(UnloggedChanges::Until(key));
+            self.durable.unlogged = Some(UnloggedChanges::Until(log_end));
             self.changed();
         }
     }
 
-    /// Checks whether the loaded files, which end at `key`, may be from before the changes ended.
-    pub fn check_loaded_changes(&mut self, key: LogEnd) {
-        if matches!(self.durable.unlogged, Some(UnloggedChanges::Until(end)) if key <= end) {
+    /// Checks whether the loaded files, which end at `log_end`, may be from before the changes ended.
+    pub fn check_loaded_changes(&mut self, log_end: LogEnd) {
+        if matches!(self.durable.unlogged, Some(UnloggedChanges::Until(end)) if log_end <= end) {
             self.note_unlogged_change();
         }
     }

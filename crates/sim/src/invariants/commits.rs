@@ -56,20 +56,22 @@ impl Commits {
 
     /// W22: a log that would win an election against the committed one contains it.
     fn check_log(&mut self, id: HostId, s: &QuorumStatus<'_>) -> Result<(), String> {
-        let (key, segments) = (s.lineage.key(s.end), s.lineage.segments());
-        if let Some((end, history)) = self.last.filter(|(end, _)| key >= *end)
+        let (log_end, segments) = (s.lineage.log_end(s.end), s.lineage.segments());
+        if let Some((end, history)) = self.last.filter(|(end, _)| log_end >= *end)
             && history != s.lineage.current().id
             // The oldest segments may have been dropped.
 && segments[0].epoch <= end.epoch
             && s.lineage.relation(history, end.pos, s.end) != Relation::Prefix
         {
-            return Err(format!("W22: {id} has a log to {key:?} without the committed entries to {end:?}"));
+            return Err(format!(
+                "W22: {id} has a log to {log_end:?} without the committed entries to {end:?}"
+            ));
         }
         if let Some(pos) = s.committed
             && let Some(segment) = s.lineage.segment_before(pos)
         {
             // The log of a primary in between would win against it. Few schedules have one that lacks the entry.
-            if segment.epoch < key.epoch {
+            if segment.epoch < log_end.epoch {
                 return Err(format!(
                     "W22: {id} commits {pos} of epoch {} without its own marker",
                     segment.epoch

@@ -132,8 +132,8 @@ fn promote(ctx: &mut Ctx<'_>, request: &PromoteRequest) -> Outcome {
     if ctx.node.shutdown.holds_writes() && ctx.node.repl.shares_data(&ctx.node.log) {
         return Err(Error::new("ERR this node is shutting down"));
     }
-    let (key, id) = (ctx.node.log.key(), RequestId(ctx.session.id.0));
-    ctx.node.repl.election.promote(request, key, id).map_err(refused)?;
+    let (log_end, id) = (ctx.node.log.end_with_epoch(), RequestId(ctx.session.id.0));
+    ctx.node.repl.election.promote(request, log_end, id).map_err(refused)?;
     await_state_file(ctx);
     Ok(())
 }

@@ -42,7 +42,7 @@ impl Node {
             let id = ReplId::random(&mut self.rng);
             self.repl.rename_history(id, &mut self.log, outs);
             self.restart_file(now, outs);
-            self.repl.election.end_unlogged_changes(self.log.key());
+            self.repl.election.end_unlogged_changes(self.log.end_with_epoch());
         }
     }
 

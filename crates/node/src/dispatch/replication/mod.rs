@@ -220,7 +220,7 @@ impl Node {
 
     /// Replies to a fence whose promise is durable, with the current end of the log.
     fn answer_fence(&mut self, grant: FenceGrant, outs: &mut Outputs) {
-        let answer = grant.answer(&self.repl.election, self.log.key());
+        let answer = grant.answer(&self.repl.election, self.log.end_with_epoch());
         let session = SessionId(answer.id.0);
         let proto = self.clients.sessions.get(session).map_or(Proto::Resp2, |s| s.proto);
         let mut bytes = Vec::new();

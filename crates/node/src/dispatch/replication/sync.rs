@@ -116,7 +116,7 @@ impl Node {
         if self.log.has_members() || had_members && !stays_bound {
             self.adopt_group_setting();
         }
-        self.repl.election.end_unlogged_changes(self.log.key());
+        self.repl.election.end_unlogged_changes(self.log.end_with_epoch());
         self.memory.local_expiries = LocalExpiries::default();
         self.repl.copy.is_inherited = true;
         self.repl.copy.is_outdated = false;

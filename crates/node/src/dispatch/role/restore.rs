@@ -29,7 +29,7 @@ impl Node {
         // written again, and no replica continues from that position.
         self.restart_file(now, outs);
         self.stats.dirty_since_save += (keys as u64).max(1);
-        let epoch = self.repl.election.restore(self.log.key().epoch, commits_by_quorum);
+        let epoch = self.repl.election.restore(self.log.end_with_epoch().epoch, commits_by_quorum);
         self.change_role(NewRole::Primary(epoch), by, now, outs);
         self.repl.election.note_restored(self.log.lineage.current().id);
         if commits_by_quorum {
@@ -41,7 +41,7 @@ impl Node {
         }
         let end = self.log.end();
         self.log.backlog.reset(end);
-        self.repl.election.end_unlogged_changes(self.log.key());
+        self.repl.election.end_unlogged_changes(self.log.end_with_epoch());
     }
 
     /// Returns the end of the append-only file, if the next start is to restore a shorter one. Damage and its repair
@@ -55,7 +55,7 @@ impl Node {
     pub(crate) fn restore_from(&mut self, primary: Address, by: SessionId, now: Now, outs: &mut Outputs) {
         self.repl.election.follow_manually(&primary);
         self.change_role(NewRole::Replica(primary.clone()), Some(by), now, outs);
-        self.identity.node_id = self.repl.election.start_over(self.log.key(), &mut self.rng);
+        self.identity.node_id = self.repl.election.start_over(self.log.end_with_epoch(), &mut self.rng);
         let id = self.identity.node_id;
         outs.log(
             LogLevel::Warning,
@@ -70,7 +70,7 @@ impl Node {
         // Until the full resync ends, its log must not rank above that of the group.
         self.log.lineage.limit_epochs(Epoch::ZERO);
         self.repl.copy.needs_full_resync = true;
-        let id = self.repl.election.start_over(self.log.key(), &mut self.rng);
+        let id = self.repl.election.start_over(self.log.end_with_epoch(), &mut self.rng);
         self.identity.node_id = id;
         let text = format!("The restored data is given up: {why}. This node continues as the new node {id}");
         outs.log(LogLevel::Warning, text);

@@ -74,8 +74,8 @@ pub(crate) struct File {
 /// A statement to write.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct WantedStatement {
-    /// Identifies the setting: two statements with the same key replace each other.
-    pub(crate) key: Vec<String>,
+    /// Identifies the setting: two statements with the same identity replace each other.
+    pub(crate) identity: Vec<String>,
     pub(crate) text: String,
     /// Whether it is written even if the file does not have the setting yet.
     pub(crate) required: bool,
@@ -160,9 +160,9 @@ impl File {
                 out.push('\n');
                 continue;
             };
-            let key = key_of(statement);
-            let Some(i) = statements.iter().position(|w| w.key == key) else { continue };
-            if included.get(&key).is_some_and(|(place, _)| *place > at) {
+            let identity = identity_of(statement);
+            let Some(i) = statements.iter().position(|w| w.identity == identity) else { continue };
+            if included.get(&identity).is_some_and(|(place, _)| *place > at) {
                 continue;
             }
             let w = statements.remove(i);
@@ -171,7 +171,7 @@ impl File {
             out.push('\n');
         }
         for w in statements {
-            let current = included.get(&w.key).map(|(_, words)| *words);
+            let current = included.get(&w.identity).map(|(_, words)| *words);
             let needed = match current {
                 Some(words) => {
                     !split(&w.text).is_ok_and(|text| canonical_words(&text) == canonical_words(words))
@@ -198,7 +198,7 @@ impl File {
         for (at, line) in self.lines.iter().enumerate() {
             for included in self.included_lines(line) {
                 if let Some(statement) = included.rewritable_statement() {
-                    last.insert(key_of(statement), (at, included.words.as_slice()));
+                    last.insert(identity_of(statement), (at, included.words.as_slice()));
                 }
             }
         }
@@ -221,7 +221,7 @@ fn reject_truncated(text: &str, lines: &[Line]) -> Result<(), BadConfig> {
     let has_epoch = lines
         .iter()
         .filter_map(Line::sentinel_statement)
-        .any(|statement| key_of(statement) == ["current-epoch"]);
+        .any(|statement| identity_of(statement) == ["current-epoch"]);
     if has_epoch && text.ends_with('\n') {
         return Ok(());
     }
@@ -275,18 +275,18 @@ fn split(line: &str) -> Result<Vec<String>, words::UnbalancedQuotes> {
     Ok(words.iter().map(|word| lossless::text(word)).collect())
 }
 
-/// Returns the key of a statement: the words that identify its setting.
-pub(crate) fn key_of(words: &[String]) -> Vec<String> {
+/// Returns the identity of a statement: the words that identify its setting.
+pub(crate) fn identity_of(words: &[String]) -> Vec<String> {
     let Some((name, args)) = words.split_first() else { return Vec::new() };
     let name = canonical(name);
     let take = match name.as_str() {
         "known-replica" => 3,
         "rename-command" => 2,
         "known-sentinel" => {
-            let mut key = vec![name];
-            key.extend(args.first().cloned());
-            key.extend(args.get(3).cloned());
-            return key;
+            let mut identity = vec![name];
+            identity.extend(args.first().cloned());
+            identity.extend(args.get(3).cloned());
+            return identity;
         }
         "myid"
         | "current-epoch"
@@ -299,9 +299,9 @@ pub(crate) fn key_of(words: &[String]) -> Vec<String> {
         | "deny-scripts-reconfig" => 0,
         _ => 1,
     };
-    let mut key = vec![name];
-    key.extend(args.iter().take(take).cloned());
-    key
+    let mut identity = vec![name];
+    identity.extend(args.iter().take(take).cloned());
+    identity
 }
 
 /// Returns the current name of a setting.
@@ -323,9 +323,9 @@ mod tests {
         File::parse(text, &mut |_| Ok(Vec::new())).unwrap()
     }
 
-    fn statement(key: &[&str], text: &str, required: bool) -> WantedStatement {
+    fn statement(identity: &[&str], text: &str, required: bool) -> WantedStatement {
         WantedStatement {
-            key: key.iter().map(|s| (*s).to_owned()).collect(),
+            identity: identity.iter().map(|s| (*s).to_owned()).collect(),
             text: text.to_owned(),
             required,
         }

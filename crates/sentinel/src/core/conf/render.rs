@@ -14,15 +14,15 @@ use tanist_text::words::quote_if_needed;
 struct Statements(Vec<WantedStatement>);
 
 impl Statements {
-    /// Adds `sentinel <words>`. The first `key` words identify the setting.
-    fn add(&mut self, required: bool, key: usize, words: &[&str]) {
+    /// Adds `sentinel <words>`. The first `identity` words identify the setting.
+    fn add(&mut self, required: bool, identity: usize, words: &[&str]) {
         let text = words.iter().fold("sentinel".to_owned(), |mut text, w| {
             text.push(' ');
             text.push_str(&quote_if_needed(&lossless::bytes(w)));
             text
         });
-        let key = words.iter().take(key).map(|w| (*w).to_owned()).collect();
-        self.0.push(WantedStatement { key, text, required });
+        let identity = words.iter().take(identity).map(|w| (*w).to_owned()).collect();
+        self.0.push(WantedStatement { identity, text, required });
     }
 }
 
@@ -52,7 +52,8 @@ impl Sentinel {
         let ms = |d: std::time::Duration| d.as_millis().to_string();
         let (host, port) = self.written(&g.primary().addr);
         out.add(true, 2, &["monitor", name, &host, &port, &s.quorum.to_string()]);
-        let mut setting = |required: bool, key: &str, value: &str| out.add(required, 2, &[key, name, value]);
+        let mut setting =
+            |required: bool, option: &str, value: &str| out.add(required, 2, &[option, name, value]);
         setting(s.down_after != defaults.default_down_after, "down-after-milliseconds", &ms(s.down_after));
         setting(
             s.failover_timeout != defaults.default_failover_timeout,
@@ -60,14 +61,14 @@ impl Sentinel {
             &ms(s.failover_timeout),
         );
         setting(s.parallel_syncs != 1, "parallel-syncs", &s.parallel_syncs.to_string());
-        for (key, value) in [
+        for (option, value) in [
             ("notification-script", &s.notification_script),
             ("client-reconfig-script", &s.reconfig_script),
             ("auth-pass", &s.auth_pass),
             ("auth-user", &s.auth_user),
         ] {
             if let Some(value) = value {
-                setting(true, key, value);
+                setting(true, option, value);
             }
         }
         let reboot = !s.reboot_down_after.is_zero();
@@ -86,7 +87,7 @@ impl Sentinel {
             let id = p.run_id.to_string();
             out.add(true, 0, &["known-sentinel", name, &host, &port, &id]);
             if let Some(last) = out.0.last_mut() {
-                last.key = vec!["known-sentinel".to_owned(), name.to_owned(), id];
+                last.identity = vec!["known-sentinel".to_owned(), name.to_owned(), id];
             }
         }
         for (from, to) in &s.renames {

@@ -116,8 +116,8 @@ impl Sentinel {
         }
         let implied = Users::new(self.globals.requirepass.as_deref().unwrap_or_default());
         let statement = |name: &[u8], text: String, required: bool| {
-            let key = vec!["user".to_owned(), lossless::text(name)];
-            WantedStatement { key, text, required }
+            let identity = vec!["user".to_owned(), lossless::text(name)];
+            WantedStatement { identity, text, required }
         };
         let current = self.acl.users.iter().map(|user| {
             let unchanged = self.acl.sources.get(&user.name).filter(|source| source.user == *user);

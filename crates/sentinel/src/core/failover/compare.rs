@@ -12,13 +12,13 @@ pub(crate) fn rules_out(node: &NodeStatus, other: &NodeStatus) -> bool {
 
 /// Returns whether the log of `node` contains everything that `other` acknowledged (rules S1, X1, X3).
 pub(crate) fn dominates(node: &NodeStatus, other: &NodeStatus) -> bool {
-    node.key >= needs(other)
-        || (node.ex_primary.is_some_and(|e| needs(other).epoch <= e) && node.key >= other.key)
+    node.log_end >= needs(other)
+        || (node.ex_primary.is_some_and(|e| needs(other).epoch <= e) && node.log_end >= other.log_end)
 }
 
 /// Returns the position that another log must reach to contain everything that `node` acknowledged.
 fn needs(node: &NodeStatus) -> LogEnd {
-    node.floor.map_or(node.key, |f| f.max(node.key))
+    node.floor.map_or(node.log_end, |f| f.max(node.log_end))
 }
 
 #[cfg(test)]
@@ -36,7 +36,7 @@ pub(crate) mod tests {
             role: NodeRole::Replica,
             promised: Promise { epoch: Epoch(epoch), leader: None },
             accepted: Epoch(epoch),
-            key: LogEnd { epoch: Epoch(epoch), pos: LogPos(offset) },
+            log_end: LogEnd { epoch: Epoch(epoch), pos: LogPos(offset) },
             floor: None,
             voting: true,
             ex_primary: None,

@@ -80,7 +80,7 @@ impl Group {
         let Phase::Fencing { answers, .. } = &f.phase else { return None };
         let status = self.primary().report_since(f.since).filter(|_| !answers.contains_key(&self.primary))?;
         let is_fenced = (status.promised.epoch, status.promised.leader) == (f.epoch, Some(leader));
-        (is_fenced && status.role == NodeRole::Idle).then_some(status.key)
+        (is_fenced && status.role == NodeRole::Idle).then_some(status.log_end)
     }
 }
 

@@ -147,10 +147,13 @@ impl Sentinel {
         let mut candidates = candidates(answers);
         if needed {
             // B7: the log of a newcomer may be longer without containing anything.
-            let longest =
-                candidates.iter().map(|c| (!c.status.is_newcomer, c.status.key)).max().map(|(_, key)| key);
+            let longest = candidates
+                .iter()
+                .map(|c| (!c.status.is_newcomer, c.status.log_end))
+                .max()
+                .map(|(_, log_end)| log_end);
             let keeps_all = g.pick_policy() == PickPolicy::Majority;
-            candidates.retain(|c| keeps_all || c.status.is_restored || Some(c.status.key) == longest);
+            candidates.retain(|c| keeps_all || c.status.is_restored || Some(c.status.log_end) == longest);
         }
         let prefer = match f.kind {
             Kind::Repair => Some(g.primary),
@@ -158,13 +161,13 @@ impl Sentinel {
         };
         let choice = self.choose(g, &candidates, prefer);
         // Such a primary cannot be promoted again, so its successor must have all its data.
-        let chosen = candidates.iter().find(|c| Some(c.ix) == choice).map(|c| c.status.key);
+        let chosen = candidates.iter().find(|c| Some(c.ix) == choice).map(|c| c.status.log_end);
         if chosen < unsaved {
             return self.await_answers(g);
         }
         // S-FO9: a node may only be waiting for its disk.
         let is_needed = |ix: &NodeIx| {
-            let end = g.nodes.get(ix).and_then(|n| n.report.as_ref()).map(|report| report.status.key);
+            let end = g.nodes.get(ix).and_then(|n| n.report.as_ref()).map(|report| report.status.log_end);
             chosen.is_none() || g.pick_policy() == PickPolicy::BestEffort && end > chosen
         };
         let is_slow = answers.iter().any(|(ix, a)| a.is_none() && may_respond(ix) && is_needed(ix));
@@ -182,10 +185,12 @@ impl Sentinel {
         let Some(f) = g.failover.as_ref().filter(|f| f.kind.is_switchover()) else { return false };
         let (Phase::Fencing { answers, .. }, Some(target)) = (&f.phase, f.target) else { return false };
         let answer = |ix: &NodeIx| answers.get(ix).and_then(Option::as_ref);
-        let end = answer(&g.primary).map(|primary| primary.key).or(g.end_of_unsaved_primary(self.me));
+        let end = answer(&g.primary).map(|primary| primary.log_end).or(g.end_of_unsaved_primary(self.me));
         let (Some(end), Some(has)) = (end, answer(&target)) else { return false };
         let reports = g.nodes.values().filter(|n| answer(&n.ix).is_none()).filter_map(|n| n.report.as_ref());
-        if has.key < end || reports.into_iter().any(|r| r.status.key > has.key && !r.status.is_newcomer) {
+        if has.log_end < end
+            || reports.into_iter().any(|r| r.status.log_end > has.log_end && !r.status.is_newcomer)
+        {
             return false;
         }
         self.choose(g, &candidates(answers), Some(target)) == Some(target)

@@ -114,7 +114,7 @@ impl Sentinel {
         let offset = |ix: NodeIx| {
             let n = g.nodes.get(&ix)?;
             if tanist {
-                return n.report_since(since).filter(|_| n.status_asked >= since).map(|s| s.key.pos.0);
+                return n.report_since(since).filter(|_| n.status_asked >= since).map(|s| s.log_end.pos.0);
             }
             n.poll.is_fresh(since).then(|| n.info.offset())
         };

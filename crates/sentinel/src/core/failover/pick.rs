@@ -19,11 +19,11 @@ impl<'a> Candidate<'a> {
         Candidate { ix, status }
     }
 
-    /// Returns the sort key, as in Redis: not excluded by priority 0, priority, most data, lowest id. Among nodes
+    /// Returns the rank, as in Redis: not excluded by priority 0, priority, most data, lowest id. Among nodes
     /// with the same data, one whose disk has failed comes last.
     fn order(&self, preferred: Option<NodeIx>) -> impl Ord + use<> {
         let s = self.status;
-        let data = (Reverse(s.key), s.cannot_save());
+        let data = (Reverse(s.log_end), s.cannot_save());
         (preferred != Some(self.ix), s.priority == 0, s.priority, data, s.run_id, s.node_id)
     }
 
@@ -50,7 +50,7 @@ impl<'a> Candidate<'a> {
                 let lists = |members: &Vec<NodeId>| members.contains(&self.status.node_id);
                 // B7: nodes that have lost their disks may have copied each other. A member shows that they are no group.
                 let excludes = |s: &NodeStatus| {
-                    s.key.epoch >= self.status.key.epoch
+                    s.log_end.epoch >= self.status.log_end.epoch
                         && s.members.as_ref().is_some_and(|members| !lists(members))
                 };
                 if answers.iter().any(|other| excludes(other.status)) {
@@ -69,12 +69,12 @@ impl<'a> Candidate<'a> {
     fn is_superseded_by(&self, other: &NodeStatus, majority: &BTreeSet<NodeId>) -> bool {
         let (Some(own), Some(theirs)) = (&self.status.members, &other.members) else { return false };
         let can_do_without = theirs.iter().filter(|id| !majority.contains(id)).count() > theirs.len() / 2;
-        let is_later = other.key > self.status.key;
+        let is_later = other.log_end > self.status.log_end;
         let is_related = theirs.iter().any(|id| own.contains(id));
         can_do_without
             && match own.len() {
                 // A node that has lost its files founds a group in epoch zero, whose length says nothing.
-                1 => is_later || self.status.key.epoch == Epoch::ZERO && theirs.len() > 1 && !is_related,
+                1 => is_later || self.status.log_end.epoch == Epoch::ZERO && theirs.len() > 1 && !is_related,
                 // A stranger must not stop the elections of this group.
                 _ => is_later && is_related,
             }
@@ -125,7 +125,7 @@ pub(super) fn pick(
     let able = |c: &&Candidate<'_>| c.status.role != NodeRole::Loading && c.status.voting && rules.admits(c);
     let restored = answers.iter().filter(able).filter(|c| c.status.is_restored);
     // Of several nodes with the same backup, the one that clients have written to has the longest log.
-    if let Some(latest) = restored.max_by_key(|c| c.status.key) {
+    if let Some(latest) = restored.max_by_key(|c| c.status.log_end) {
         return Some(latest.ix);
     }
     // B7: a newcomer is a candidate only as a group of its own.
@@ -148,20 +148,21 @@ fn pick_best(
     answers: &[Candidate<'_>],
     preferred: Option<NodeIx>,
 ) -> Option<NodeIx> {
-    let longest = voters.iter().map(|c| c.status).max_by_key(|status| status.key)?;
+    let longest = voters.iter().map(|c| c.status).max_by_key(|status| status.log_end)?;
     let others = answers.iter().filter(|c| c.status.role != NodeRole::Loading && !c.status.is_newcomer);
     // A former primary that has resumed by itself votes, but restarted nodes may have a whole epoch more.
-    if others.clone().any(|c| c.status.key.epoch > longest.key.epoch) {
+    if others.clone().any(|c| c.status.log_end.epoch > longest.log_end.epoch) {
         return None;
     }
     let continues =
-        |s: &NodeStatus| s.key > longest.key && s.history.is_some() && s.history == longest.history;
+        |s: &NodeStatus| s.log_end > longest.log_end && s.history.is_some() && s.history == longest.history;
     let restarted = others.filter(|c| continues(c.status) && !c.status.is_starting && c.status.priority != 0);
-    if let Some(ahead) = restarted.min_by_key(|c| (Reverse(c.status.key), c.order(None))) {
+    if let Some(ahead) = restarted.min_by_key(|c| (Reverse(c.status.log_end), c.order(None))) {
         return Some(ahead.ix);
     }
-    let preferred = preferred.filter(|ix| voters.iter().any(|c| c.ix == *ix && c.status.key == longest.key));
-    let latest = voters.iter().filter(|c| c.status.key.epoch == longest.key.epoch);
+    let preferred =
+        preferred.filter(|ix| voters.iter().any(|c| c.ix == *ix && c.status.log_end == longest.log_end));
+    let latest = voters.iter().filter(|c| c.status.log_end.epoch == longest.log_end.epoch);
     latest.min_by_key(|c| c.order(preferred)).map(|c| c.ix)
 }
 
@@ -180,7 +181,7 @@ pub fn pick_by_majority(answers: &[&NodeStatus], nodes: Option<usize>) -> Option
 pub(super) fn pick_any<'a>(answers: &[Candidate<'a>]) -> Option<Candidate<'a>> {
     let rank = |c: &&Candidate<'_>| {
         let s = c.status;
-        (s.key.pos == LogPos::ZERO, s.is_newcomer, Reverse(s.key), s.priority == 0, s.run_id)
+        (s.log_end.pos == LogPos::ZERO, s.is_newcomer, Reverse(s.log_end), s.priority == 0, s.run_id)
     };
     let best = answers.iter().filter(|c| c.status.role != NodeRole::Loading).min_by_key(rank)?;
     answers.iter().all(|c| !c.status.is_starting).then_some(*best)
@@ -388,7 +389,7 @@ mod tests {
         s[0].priority = 0;
         assert_eq!(picked(&s, PickPolicy::BestEffort, 2, None), Some(1));
         assert_eq!(picked(&s, PickPolicy::Majority, 2, None), Some(1));
-        s[1].key.pos = LogPos(80);
+        s[1].log_end.pos = LogPos(80);
         assert_eq!(picked(&s, PickPolicy::Majority, 2, None), Some(0), "only it has everything");
     }
 

@@ -30,15 +30,15 @@ impl Sentinel {
         let sent = match answer {
             Some(answer) => {
                 if is_forced {
-                    let LogEnd { epoch, pos } = answer.key;
+                    let LogEnd { epoch, pos } = answer.log_end;
                     let loss = format!(
                         "gives up all writes after offset {pos} of epoch {epoch}, acknowledged ones too"
                     );
                     self.event(g, Level::Warning, "+accept-loss", Subject::Node(target), &loss);
                 }
                 let (group, force) = (self.names_for_nodes(g)[&target].clone(), is_forced || !answer.voting);
-                let (node, run, key) = (answer.node_id, answer.run_id, answer.key);
-                let request = PromoteRequest { group, epoch, leader: self.me, node, run, key, force };
+                let (node, run, log_end) = (answer.node_id, answer.run_id, answer.log_end);
+                let request = PromoteRequest { group, epoch, leader: self.me, node, run, log_end, force };
                 let Some(n) = g.nodes.get_mut(&target) else { return };
                 self.request(&mut n.cmd, &Request::Promote(request), Awaiting::Promote(epoch))
             }

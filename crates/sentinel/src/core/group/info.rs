@@ -63,8 +63,8 @@ impl NodeInfo {
         // Most lines can be skipped by their first byte.
         let may_matter =
             |line: &&str| matches!(line.bytes().next(), Some(b'a' | b'l' | b'm' | b'r' | b's' | b't'));
-        for (key, value) in text.split('\n').filter(may_matter).map(str::trim_end).filter_map(field) {
-            match key {
+        for (name, value) in text.split('\n').filter(may_matter).map(str::trim_end).filter_map(field) {
+            match name {
                 "run_id" => info.run_id = value.parse().ok(),
                 "role" => info.role = parse_role(value),
                 "master_host" => host = Some(value),
@@ -82,8 +82,8 @@ impl NodeInfo {
                 "aof_last_write_status" if value == "err" => info.disk = DiskCondition::AppendOnlyFailed,
                 "tanist_version" => info.tanist_version = Some(value.to_owned()),
                 "tanist_role" => info.tanist_role = NodeRole::parse(value),
-                _ if key.starts_with("tanist_member") => info.members.extend(parse_member(value)),
-                _ if is_replica(key) => info.replicas.extend(parse_replica(value)),
+                _ if name.starts_with("tanist_member") => info.members.extend(parse_member(value)),
+                _ if is_replica(name) => info.replicas.extend(parse_replica(value)),
                 _ => {}
             }
         }

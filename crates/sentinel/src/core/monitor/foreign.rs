@@ -48,7 +48,7 @@ pub(crate) fn is_foreign_member(g: &Group, n: &DataNode, me: RunId) -> bool {
 
 /// Returns whether a replica has received a log of a later epoch than that of our primary.
 fn has_later_log(g: &Group, n: &DataNode, status: &NodeStatus) -> bool {
-    n.ix != g.primary && n.info.primary.is_some() && status.key.epoch.0 > g.config_epoch.0
+    n.ix != g.primary && n.info.primary.is_some() && status.log_end.epoch.0 > g.config_epoch.0
 }
 
 /// Returns whether a node has promised its epoch to one of our sentinels.
