@@ -96,6 +96,13 @@ impl NodeStatus {
         self.disk >= Some(DiskCondition::AppendOnlyFailed)
     }
 
+    /// F5: whether this reply to a fence counts for no majority. A node that has not received the policy yet replies
+    /// although its promise is not durable.
+    #[must_use]
+    pub fn has_unsaved_promise(&self) -> bool {
+        self.majority == Some(false) && self.cannot_save()
+    }
+
     /// Writes the reply. A missing number is `-1`, a missing text is empty.
     pub fn write(&self, reply: &mut Reply<'_>) {
         let flag = |is_set: bool| text(u8::from(is_set));

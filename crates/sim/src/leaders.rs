@@ -102,7 +102,8 @@ impl World {
         match command {
             _ if reply.as_error().is_some() || stops => {}
             Command::Fence(node) => {
-                leader.answers.extend(NodeStatus::parse(&reply).map(|status| (node, status)));
+                let status = NodeStatus::parse(&reply).filter(|status| !status.has_unsaved_promise());
+                leader.answers.extend(status.map(|status| (node, status)));
                 if leader.target.is_none() && leader.answers.len() >= leader.awaited {
                     self.promote(number);
                 }

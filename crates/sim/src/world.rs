@@ -126,7 +126,8 @@ impl World {
             watch.allow_loss();
         }
         watch.may_resume = plan.settings.resumes;
-        watch.may_be_unsaved = !plan.settings.majority && !plan.settings.commits;
+        // Without sentinels no node receives the policy, and leaders discard its replies instead (F5).
+        watch.may_be_unsaved = (!plan.settings.majority || plan.sentinels == 0) && !plan.settings.commits;
         if plan.settings.commits {
             watch.expect_commits();
         }

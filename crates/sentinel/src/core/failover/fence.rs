@@ -85,9 +85,7 @@ impl Sentinel {
         if let (Some(n), Some(status)) = (g.nodes.get_mut(&ix), &status) {
             n.report = Some(Report { status: status.clone(), at });
         }
-        // F5: a node that has not received the policy yet replies although its promise is not durable.
-        let is_unsaved = |s: &NodeStatus| s.majority == Some(false) && s.cannot_save();
-        let status = status.filter(|s| g.pick_policy() == PickPolicy::BestEffort || !is_unsaved(s));
+        let status = status.filter(|s| g.pick_policy() == PickPolicy::BestEffort || !s.has_unsaved_promise());
         let Some(f) = &mut g.failover else { return };
         let Phase::Fencing { answers, .. } = &mut f.phase else { return };
         if f.epoch != epoch {
