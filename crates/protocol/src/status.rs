@@ -85,8 +85,10 @@ pub struct NodeStatus {
     pub is_misconf: bool,
     /// It has never shared a log with another node, as far as its files show.
     pub is_newcomer: bool,
-    /// It is loading its files, so the end of its log is not final.
+    /// It is loading its files or a received snapshot, so the end of its log is not final.
     pub is_starting: bool,
+    /// It has restarted, and one of its former replicas has or may have newer data.
+    pub is_incomplete: bool,
 }
 
 impl NodeStatus {
@@ -139,6 +141,7 @@ impl NodeStatus {
             ("misconf", flag(self.is_misconf)),
             ("newcomer", flag(self.is_newcomer)),
             ("starting", flag(self.is_starting)),
+            ("incomplete", flag(self.is_incomplete)),
         ];
         let present = || fields.iter().filter_map(|(name, value)| Some([*name, value.as_deref()?]));
         reply.map(present().count());
@@ -188,6 +191,7 @@ impl NodeStatus {
             is_misconf: flag("misconf"),
             is_newcomer: flag("newcomer"),
             is_starting: flag("starting"),
+            is_incomplete: flag("incomplete"),
         })
     }
 }

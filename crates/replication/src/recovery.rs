@@ -1,7 +1,8 @@
 //! Finds the role of a restarted node that was a primary or had no role (rule T5).
 //!
 //! 1. Tanist sentinels assign the role. While a majority of the known sentinels can do so, the node waits. If they do not
-//!    find it, because it has a new address, it follows the primary that a majority of them names.
+//!    find it, because it has a new address, it follows the primary that a majority of them names. If they assign no role
+//!    within a second, it copies back newer data as in step 3.
 //! 2. Other sentinels are asked for the primary. If a majority names this node, it resumes as the primary; if a
 //!    majority names another node, it follows that one.
 //! 3. Before it resumes, it asks its former replicas. It follows one that was promoted, unless that had left it
@@ -208,6 +209,10 @@ pub struct Recovery {
     is_restored: bool,
     /// The configured primary, until it turns out to be a replica of this node.
     configured: Option<Configured>,
+    /// Elections need a majority of the nodes, so they do not rely on this one alone.
+    needs_majority: bool,
+    /// No former replica has newer data, or the time for their answers is over.
+    has_all_data: bool,
     /// When a peer first gave an answer that allows a decision.
     informed: Option<Mono>,
     /// When [`verdict`](Self::verdict) was last called.
@@ -238,6 +243,8 @@ impl Recovery {
                 && stored.lineage.members().is_none(),
             is_restored: false,
             configured: None,
+            needs_majority: stored.majority,
+            has_all_data: false,
             informed: None,
             last_verdict: now,
         };
@@ -425,7 +432,12 @@ impl Recovery {
         // After the timeout only connected sentinels count: others monitor another node.
         let assigning = if over { observed.assigning } else { answering.max(observed.assigning) };
         if assigning >= majority {
-            return Verdict::Wait(Awaited::Assignment);
+            // They promote a replica with newer data at once, unless they do not know it or cannot reach it.
+            let may_copy = !self.needs_majority && now >= self.began + ASSIGNMENT_TIME;
+            return match self.consult_replicas(own, Reason::Sentinels, over, now) {
+                Verdict::Restore(from) if may_copy => Verdict::Restore(from),
+                _ => Verdict::Wait(Awaited::Assignment),
+            };
         }
         let mut reason = Reason::Alone;
         if sentinels > 0 {
@@ -523,7 +535,19 @@ impl Recovery {
         }
     }
 
+    /// Returns whether a former replica has or may have newer data, as of the last verdict.
+    #[must_use]
+    pub fn may_lack_data(&self) -> bool {
+        !self.has_all_data
+    }
+
     fn consult_replicas(&mut self, own: Position, reason: Reason, over: bool, now: Mono) -> Verdict {
+        let verdict = self.verdict_of_replicas(own, reason, over, now);
+        self.has_all_data = matches!(verdict, Verdict::Resume(_) | Verdict::Follow(..));
+        verdict
+    }
+
+    fn verdict_of_replicas(&mut self, own: Position, reason: Reason, over: bool, now: Mono) -> Verdict {
         if let Some(primary) = self.successor(now) {
             return Verdict::Follow(primary, Reason::Replicas);
         }

@@ -57,6 +57,8 @@ pub struct ReplicaInfo {
     pub epochs: Option<(Epoch, Epoch)>,
     /// It accepts only the log of a group with one of these nodes; any log if there are none.
     pub group_of: Vec<NodeId>,
+    /// It gives up entries only for a primary of a later epoch than this.
+    pub kept_epoch: Option<Epoch>,
 }
 
 /// Result of a `REPLCONF` command.
@@ -88,6 +90,7 @@ pub(crate) fn replconf_commands(h: &Handshake) -> Vec<Vec<String>> {
         Some(replconf!["tanist-id", h.group.as_deref().unwrap_or("-"), h.node, h.run, h.boot.0]),
         Some(replconf!["tanist-pos", h.epochs.0, h.epochs.1]),
         (!group_of.is_empty()).then(|| replconf!["tanist-group-of", group_of.join("+")]),
+        h.kept_epoch.map(|epoch| replconf!["tanist-keeps", epoch]),
         h.restore.then(|| replconf!["tanist-restore", 1]),
     ];
     commands.into_iter().flatten().collect()
@@ -122,6 +125,7 @@ impl ReplicaInfo {
                 b"rdb-filter-only" => info.filter = filter(value)?,
                 b"tanist-restore" => info.restores = number::<u8>(value)? == 1,
                 b"tanist-group-of" => info.group_of = node_ids(value)?,
+                b"tanist-keeps" => info.kept_epoch = Some(Epoch(number(value)?)),
                 b"getack" => return Ok(Replconf::GetAck),
                 b"ack" => return ack(value, more).map(Replconf::Ack),
                 b"tanist-id" => {
@@ -300,6 +304,7 @@ mod tests {
             request: crate::PsyncRequest::Full,
             restore: true,
             group_of: vec![node; 2],
+            kept_epoch: Some(Epoch(3)),
         };
         let mut info = ReplicaInfo::default();
         for words in replconf_commands(&sent) {
@@ -307,6 +312,7 @@ mod tests {
         }
         assert!(info.eof && info.psync2 && info.tanist && info.restores);
         assert_eq!((info.port, info.ip, info.version), (Some(6380), sent.announce_ip, Some([7, 2, 4])));
+        assert_eq!(info.kept_epoch, sent.kept_epoch);
         assert_eq!((info.id, info.epochs, info.group_of), (Some(id), Some(sent.epochs), sent.group_of));
     }
 

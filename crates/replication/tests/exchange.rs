@@ -298,6 +298,7 @@ fn handshake(r: &Replica) -> Handshake {
         request: PsyncRequest::From { id: r.store.lineage.current().id, pos: r.store.backlog.end() },
         restore: false,
         group_of: Vec::new(),
+        kept_epoch: None,
     }
 }
 

@@ -354,7 +354,19 @@ pub(crate) struct Sessions {
     next: u64,
 }
 
+/// The position of a write that a full resync has discarded. No replica reaches it.
+pub(crate) const DISCARDED: LogPos = LogPos(u64::MAX);
+
 impl Sessions {
+    /// Records that the log with the sessions' writes was replaced. Positions in the new one say nothing about them.
+    pub(crate) fn discard_writes(&mut self) {
+        for id in self.ids().collect::<Vec<_>>() {
+            if let Some(session) = self.get_mut(id).filter(|session| session.last_write > LogPos::ZERO) {
+                session.last_write = DISCARDED;
+            }
+        }
+    }
+
     /// Returns the id for the next connection.
     pub(crate) fn next_id(&mut self) -> SessionId {
         self.next += 1;

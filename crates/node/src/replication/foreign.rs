@@ -5,12 +5,12 @@
 //! removed. Any other replica recognises only the primary that it has followed, and only if a Tanist sentinel has
 //! monitored it: the sentinels then replace the stranger, or name it as their primary.
 //!
-//! Rule (`docs/internals/invariants.md`): R8.
+//! Rules (`docs/internals/invariants.md`): R8, R9.
 
 use super::Repl;
 use crate::log::Log;
-use tanist_replication::{LinkId, Members, Sender};
-use tanist_types::NodeId;
+use tanist_replication::{LinkId, Members, Origin, PsyncRequest, Relation, Sender};
+use tanist_types::{Epoch, NodeId};
 
 /// Whose log a replica accepts.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -67,9 +67,28 @@ impl Repl {
         }
     }
 
-    /// Whether the replica that requests the log belongs to another group.
-    pub(crate) fn is_foreign_replica(&self, link: LinkId, log: &Log) -> bool {
-        let expected = self.replicas.links.get(link).map_or(&[][..], |link| &link.info.group_of);
+    /// R9: the epoch of this member's last entry. The primary of that epoch has lost none of them, unless it runs with an
+    /// old copy of its files.
+    pub(super) fn kept_epoch(&self, log: &Log) -> Option<Epoch> {
+        let members = self.fellow_members(log).filter(|_| log.has_members())?;
+        let is_bound = match self.role.upstream()?.source {
+            Source::Group => true,
+            Source::Elected(primary) => members.contains(primary),
+            Source::Any => false,
+        };
+        (is_bound && self.election.origin() == Origin::Group).then(|| log.end_with_epoch().epoch)
+    }
+
+    /// Whether the replica that requests the log belongs to another group, or is a member that this node would roll back.
+    pub(crate) fn is_foreign_replica(&self, link: LinkId, request: PsyncRequest, log: &Log) -> bool {
+        let Some(info) = self.replicas.links.get(link).map(|link| &link.info) else { return false };
+        if let PsyncRequest::From { id, pos } = request
+            && info.kept_epoch >= Some(self.election.epoch())
+            && log.lineage.relation(id, pos, log.end()) != Relation::Prefix
+        {
+            return true;
+        }
+        let expected = &info.group_of;
         let is_ours = |id: &NodeId| {
             *id == self.election.durable().node
                 || self.is_former_member(*id)

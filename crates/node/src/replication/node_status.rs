@@ -2,6 +2,7 @@
 //! each step.
 
 use super::Repl;
+use super::recovery::Search;
 use crate::commit::Commit;
 use crate::log::Log;
 use tanist_config::ServerConfig;
@@ -135,7 +136,8 @@ impl Repl {
             disk: Some(self.disk.condition()),
             is_misconf: self.disk.refuses_writes,
             is_newcomer: self.election.origin() != tanist_replication::Origin::Group,
-            is_starting: s.is_starting,
+            is_starting: s.is_starting || self.loads_received_file(),
+            is_incomplete: self.role.search().is_some_and(Search::may_lack_data),
         }
     }
 

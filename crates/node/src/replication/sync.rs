@@ -326,6 +326,12 @@ impl Repl {
         sync.and_then(|sync| sync.file.as_ref()).is_some_and(|file| file.number == number)
     }
 
+    /// Returns whether a snapshot was received completely, and replaces the old data even if the primary fails.
+    pub(super) fn loads_received_file(&self) -> bool {
+        let file = self.role.upstream().and_then(Upstream::sync).and_then(|sync| sync.file.as_ref());
+        file.is_some_and(|file| !matches!(file.stage, Stage::Receive { complete: false, .. }))
+    }
+
     /// Returns whether old data is to be deleted as soon as the suspended script has ended.
     pub(crate) fn waits_for_script(&self) -> bool {
         let sync = self.role.upstream().and_then(Upstream::sync);

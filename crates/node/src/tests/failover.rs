@@ -440,3 +440,29 @@ fn clients_are_closed_if_target_never_replies() {
     }
     assert_eq!((c.run(1, "SET a 2"), c.run(0, "GET a")), ("OK".into(), "2".into()));
 }
+
+#[test]
+fn wait_confirms_no_write_that_a_full_resync_has_discarded() {
+    let mut c = Group::new(2);
+    c.fill(1, "other", 10);
+    let client = c.members[0].world.connect();
+    ["CLIENT CAPA redirect", "SET a 1"].iter().for_each(|line| drop(c.members[0].world.run(client, line)));
+    c.members[0].world.node.clients.sessions.get_mut(client).unwrap().last_write = tanist_types::LogPos(1);
+    c.follow(0, 1);
+    c.run(0, "REPLICAOF NO ONE");
+    c.follow(1, 0);
+    assert!(c.members[0].world.run(client, "WAIT 1 10").starts_with("-UNBLOCKED"));
+}
+
+#[test]
+fn replica_that_leaves_a_running_primary_is_a_newcomer() {
+    for (has_failed, expected) in [(false, "1"), (true, "0")] {
+        let mut c = Group::new(2);
+        c.follow(1, 0);
+        if has_failed {
+            c.stop(0);
+        }
+        c.run(1, "REPLICAOF NO ONE");
+        assert_eq!(c.field(1, "newcomer"), expected);
+    }
+}

@@ -7,7 +7,7 @@ use crate::Input;
 const LOADING: &str = "-LOADING Valkey is loading the dataset in memory";
 
 /// Returns a primary with new data and a node with the keys `old` that begins to follow it.
-fn cluster(setting: &str, old: &[&str]) -> Group {
+fn pair(setting: &str, old: &[&str]) -> Group {
     let mut c = Group::new(2);
     c.fill(0, "new", 300);
     for key in old {
@@ -58,7 +58,7 @@ fn run_until_partly_received(c: &mut Group) {
 /// R5: no data is dropped before the state file says that this node cannot vote.
 #[test]
 fn disabled_keeps_old_data_until_all_is_received() {
-    let mut c = cluster("disabled", &["old"]);
+    let mut c = pair("disabled", &["old"]);
     let (mut in_file, mut loading) = (0, 0);
     for round in 0.. {
         assert!(round < 5000, "the snapshot is never loaded");
@@ -99,7 +99,7 @@ fn disabled_keeps_old_data_until_all_is_received() {
 
 #[test]
 fn broken_stream_keeps_the_old_data() {
-    let mut c = cluster("disabled", &["old"]);
+    let mut c = pair("disabled", &["old"]);
     run_until_partly_received(&mut c);
     let end = c.end(1);
     c.cut(0);
@@ -115,7 +115,7 @@ fn broken_stream_keeps_the_old_data() {
 
 #[test]
 fn corrupted_snapshot_keeps_the_old_data() {
-    let mut c = cluster("disabled", &["old"]);
+    let mut c = pair("disabled", &["old"]);
     run_until_partly_received(&mut c);
     let at = c.wires[0].down.len() / 2;
     c.wires[0].down[at] ^= 0x55;
@@ -131,7 +131,7 @@ fn corrupted_snapshot_keeps_the_old_data() {
 
 #[test]
 fn failed_snapshot_write_keeps_the_old_data() {
-    let mut c = cluster("disabled", &["old"]);
+    let mut c = pair("disabled", &["old"]);
     c.members[1].broken_disk = true;
     for _ in 0..500 {
         step(&mut c);
@@ -173,7 +173,7 @@ fn slow_disk_stops_reading_from_the_primary() {
 #[test]
 fn on_empty_db_uses_a_file_only_if_data_exists() {
     for (old, expected) in [(&[][..], false), (&["old"], true)] {
-        let mut c = cluster("on-empty-db", old);
+        let mut c = pair("on-empty-db", old);
         let mut used_file = false;
         for round in 0.. {
             assert!(round < 5000, "the snapshot is never loaded");
@@ -189,7 +189,7 @@ fn on_empty_db_uses_a_file_only_if_data_exists() {
 
 #[test]
 fn partly_loaded_data_is_never_served() {
-    let mut c = cluster("flush-before-load", &["old"]);
+    let mut c = pair("flush-before-load", &["old"]);
     for round in 0.. {
         assert!(round < 5000, "the old data is never removed");
         step(&mut c);
@@ -207,7 +207,7 @@ fn partly_loaded_data_is_never_served() {
 /// A replica that is loading stores no writes yet.
 #[test]
 fn replica_is_online_only_after_loading() {
-    let mut c = cluster("disabled", &[]);
+    let mut c = pair("disabled", &[]);
     assert_eq!(query_node(&mut c, 0, "CONFIG SET min-replicas-to-write 1"), "OK");
     let mut before = 0;
     for round in 0.. {
@@ -231,7 +231,7 @@ fn replica_is_online_only_after_loading() {
 /// Otherwise the script would continue on an empty dataset.
 #[test]
 fn suspended_script_delays_the_flush() {
-    let mut c = cluster("disabled", &["old"]);
+    let mut c = pair("disabled", &["old"]);
     c.members[1].slow_state = true;
     for _ in 0..5000 {
         step(&mut c);

@@ -2,7 +2,7 @@
 
 use super::{Address, DurableRole, ElectionState, Pending, Refusal, RequestId, Role, RoleChange};
 use tanist_protocol::FollowRequest;
-use tanist_types::{Epoch, NodeId};
+use tanist_types::NodeId;
 
 impl ElectionState {
     /// Follows a primary. The caller may connect at once; the reply follows as
@@ -13,8 +13,8 @@ impl ElectionState {
     pub fn follow(&mut self, request: &FollowRequest, id: RequestId) -> Result<RoleChange, Refusal> {
         self.check_group(&request.group)?;
         let promised = self.durable.promised;
-        // Epoch zero has no election: operators may have promoted more than one node in it.
-        let is_its_primary = request.epoch != Epoch::ZERO && self.role == Role::Primary(request.epoch);
+        // Without an election, operators may have promoted more than one node in an epoch.
+        let is_its_primary = promised.leader.is_some() && self.role == Role::Primary(request.epoch);
         if request.epoch < promised.epoch || is_its_primary {
             return Err(Refusal::Fenced(promised));
         }

@@ -53,6 +53,8 @@ pub struct Handshake {
     pub restore: bool,
     /// The other node must be one of these, or have one of them as a member. Empty if any node may send the log.
     pub group_of: Vec<NodeId>,
+    /// A primary of this or an earlier epoch must have the whole log of this node (R9).
+    pub kept_epoch: Option<Epoch>,
 }
 
 /// State of the link, named after the event that it waits for.

@@ -25,6 +25,7 @@ fn handshake(password: &str) -> Handshake {
         request: PsyncRequest::From { id: id(), pos: LogPos(10) },
         restore: false,
         group_of: Vec::new(),
+        kept_epoch: None,
     }
 }
 

@@ -454,3 +454,20 @@ fn replica_behind_another_replica_names_no_successor() {
         assert_eq!(w.verdict(ms), Verdict::Resume(Reason::Replicas));
     }
 }
+
+#[test]
+fn newer_data_is_copied_back_if_tanist_sentinels_assign_no_role() {
+    let mut w = World::new(3, &[REPLICA]);
+    let ask = |end| {
+        move |at: &Address, question: &Question| match question {
+            Question::Primary { .. } => Some(Answer::Assigns(Some(address(OWN)))),
+            Question::Identity => Some(Answer::Identity(at.port == OWN)),
+            Question::Position => report(ReplicaRole::Waiting, 7, end),
+        }
+    };
+    w.ask(0, ask(100));
+    assert_eq!((w.verdict(0), w.recovery.may_lack_data()), (Verdict::Wait(Awaited::Assignment), false));
+    w.ask(100, ask(200));
+    assert_eq!((w.verdict(100), w.recovery.may_lack_data()), (Verdict::Wait(Awaited::Assignment), true));
+    assert_eq!(w.verdict(1_000), Verdict::Restore(address(REPLICA)));
+}

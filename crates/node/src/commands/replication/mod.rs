@@ -168,7 +168,7 @@ fn start_sync(ctx: &mut Ctx<'_>, request: SyncRequest) -> Outcome {
     if ctx.node.repl.copy.stalls.has_partial_entry() {
         return Err(Error::PARTIAL_ENTRY);
     }
-    if ctx.node.repl.is_foreign_replica(link, &ctx.node.log) {
+    if ctx.node.repl.is_foreign_replica(link, request.request, &ctx.node.log) {
         return Err(Error::fixed(PsyncReply::FOREIGN));
     }
     if ctx.node.repl.is_clone(link, &ctx.node.log, ctx.now) {

@@ -1,13 +1,13 @@
 //! `WAIT` and `WAITAOF`: clients that wait until replicas have acknowledged their writes.
 
-use crate::clients::session::{SessionId, Waiting};
+use crate::clients::session::{DISCARDED, SessionId, Waiting};
 use crate::context::Ctx;
 use crate::error::{Error, Outcome};
 use crate::log::file::Stage;
 use crate::replication::{Waiter, write_count};
 use tanist_replication::Rule;
 use tanist_resp::{Args, Reply};
-use tanist_types::Mono;
+use tanist_types::{LogPos, Mono};
 
 /// `WAIT numreplicas timeout`
 pub(super) fn wait(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
@@ -19,7 +19,7 @@ pub(super) fn wait(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     }
     let replicas = integer(args.at(1))?;
     let until = ctx.milliseconds(args.at(2))?;
-    let pos = ctx.session.last_write;
+    let pos = last_write(ctx)?;
     let replicas = u32::try_from(replicas.max(0)).unwrap_or(u32::MAX);
     block(ctx, Rule::Received { pos, replicas }, until);
     Ok(())
@@ -47,10 +47,15 @@ pub(super) fn waitaof(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
             "ERR WAITAOF cannot be used when numlocal is set but appendonly is disabled.",
         ));
     }
-    let pos = ctx.session.last_write;
+    let pos = last_write(ctx)?;
     let replicas = u32::try_from(replicas).unwrap_or(u32::MAX);
     block(ctx, Rule::Fsynced { pos, local: local > 0, replicas }, until);
     Ok(())
+}
+
+/// The end of the session's last write. Fails if this node has been a replica since, and has replaced that log.
+fn last_write(ctx: &Ctx<'_>) -> Result<LogPos, Error> {
+    Some(ctx.session.last_write).filter(|pos| *pos != DISCARDED).ok_or(Error::UNBLOCKED)
 }
 
 fn integer(text: &[u8]) -> Result<i64, Error> {

@@ -74,6 +74,7 @@ impl Node {
         self.repl.replicas.abort_snapshot(&mut self.data, outs);
         outs.push(Output::Discard(self.data.flush_all()));
         self.clients.mark_all_watchers();
+        self.clients.sessions.discard_writes();
         self.clients.invalidate_all(outs);
         let id = ReplId::random(&mut self.rng);
         self.log.lineage = Lineage::new(id, Epoch::ZERO, LogPos::ZERO);
@@ -101,6 +102,7 @@ impl Node {
         self.repl.replicas.abort_snapshot(&mut self.data, outs);
         outs.push(Output::Discard(self.data.replace(loaded.data)));
         self.clients.mark_all_watchers();
+        self.clients.sessions.discard_writes();
         self.clients.invalidate_all(outs);
         self.log.backlog.reset(pos);
         self.log.backlog.activate();

@@ -51,6 +51,10 @@ pub(crate) fn is_question(number: u64) -> bool {
 }
 
 impl Search {
+    pub(super) fn may_lack_data(&self) -> bool {
+        self.recovery.may_lack_data()
+    }
+
     /// When the search must continue.
     pub(super) fn deadline(&self) -> Mono {
         if self.restoring.is_some() { Mono::NEVER } else { self.recovery.deadline() }

@@ -134,3 +134,19 @@ fn primary_with_a_backup_waits_for_the_operator() {
     c.advance_ms(1_000);
     assert_eq!(c.run(1, "GET a"), "1");
 }
+
+#[test]
+fn members_do_not_copy_a_primary_with_an_old_copy_of_its_files() {
+    let mut c = Group::new(3);
+    ["CONFIG SET quorum-commit yes", "SAVE"].iter().for_each(|line| drop(c.run(0, line)));
+    let copy = (c.members[0].states.clone(), c.members[0].dump.clone());
+    (1..3).for_each(|i| c.follow(i, 0));
+    c.advance_ms(1_000);
+    c.run(0, "SET a 1");
+    c.stop(0);
+    (c.members[0].states, c.members[0].dump) = copy;
+    c.start(0, 2);
+    (0..5).for_each(|_| c.advance_ms(1_000));
+    assert_eq!(c.field(0, "role"), "primary");
+    assert_eq!((c.run(1, "EXISTS a"), c.field(1, "foreign-primary")), (":1".into(), "1".into()));
+}

@@ -53,6 +53,7 @@ pub(crate) mod tests {
             is_misconf: false,
             is_newcomer: false,
             is_starting: false,
+            is_incomplete: false,
             has_foreign_primary: false,
             is_restored: false,
             boot: BootCount(1),

@@ -28,6 +28,7 @@ mod survey;
 mod switch;
 
 pub(crate) use abort::Abort;
+pub(crate) use compare::rules_out;
 pub(crate) use disk_failure::DiskFailure;
 pub use pick::pick_by_majority;
 pub(crate) use repoint::{Reconf, Repoint, epoch_of_primary};

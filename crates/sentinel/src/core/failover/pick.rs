@@ -100,9 +100,10 @@ impl Rules<'_> {
     }
 
     /// B7: whether a node may be chosen without an operator. A newcomer would erase the data of a node that has not
-    /// replied.
+    /// replied, and a restarted primary that of a replica which this sentinel may not even know.
     pub(super) fn admits(&self, candidate: &Candidate<'_>) -> bool {
-        self.is_complete || !candidate.status.is_newcomer
+        (self.is_complete || !candidate.status.is_newcomer)
+            && (candidate.status.voting || !candidate.status.is_incomplete)
     }
 }
 
@@ -152,6 +153,11 @@ fn pick_best(
     let others = answers.iter().filter(|c| c.status.role != NodeRole::Loading && !c.status.is_newcomer);
     // A former primary that has resumed by itself votes, but restarted nodes may have a whole epoch more.
     if others.clone().any(|c| c.status.log_end.epoch > longest.log_end.epoch) {
+        return None;
+    }
+    // A fence would discard the snapshot of a replica that has deleted its old data for it.
+    let loads_more = |s: &NodeStatus| s.role == NodeRole::Loading && s.is_starting && !dominates(longest, s);
+    if answers.iter().any(|c| loads_more(c.status)) {
         return None;
     }
     let continues =
@@ -320,6 +326,30 @@ mod tests {
             is_picked(&[member(2, 0, 50, &[2])], former[0].clone()),
             "a member that has removed the others"
         );
+    }
+
+    #[test]
+    fn replica_that_loads_a_newer_snapshot_delays_the_choice() {
+        let floor = Some(LogEnd { epoch: Epoch(1), pos: LogPos(50) });
+        let loading = NodeStatus {
+            role: NodeRole::Loading,
+            is_starting: true,
+            voting: false,
+            floor,
+            ..status(2, 0, 0)
+        };
+        for (offset, expected) in [(49, None), (50, Some(0))] {
+            assert_eq!(
+                picked(&[status(1, 1, offset), loading.clone()], PickPolicy::BestEffort, 2, None),
+                expected
+            );
+        }
+    }
+
+    #[test]
+    fn restarted_primary_is_not_admitted_before_it_has_asked_its_replicas() {
+        let restarted = NodeStatus { is_incomplete: true, voting: false, ..status(1, 0, 10) };
+        assert!(!Rules::new(PickPolicy::BestEffort, 1).admits(&Candidate::new(NodeIx(0), &restarted)));
     }
 
     #[test]

@@ -9,6 +9,7 @@
 //! - a replica that has been given the later log of an unknown primary.
 
 use super::Evidence;
+use crate::core::failover::rules_out;
 use crate::core::group::{DataNode, Group, NodeIx, Role};
 use crate::core::peers::Hello;
 use crate::core::{Level, Sentinel, Subject, timing};
@@ -84,7 +85,10 @@ impl Sentinel {
         let Some(status) = primary.status_of_run() else { return };
         let is_refused = |n: &DataNode| n.status_of_run().is_some_and(|s| s.has_foreign_primary);
         let is_other = primary.confirmed_node.is_some_and(|id| id != status.node_id);
-        let is_replaced = status.is_newcomer && g.replicas().any(|n| is_other || is_refused(n));
+        // R9: so does an old copy of the primary.
+        let is_copy = |n: &DataNode| is_refused(n) && n.status_of_run().is_some_and(|s| rules_out(s, status));
+        let is_replaced =
+            g.replicas().any(|n| status.is_newcomer && (is_other || is_refused(n)) || is_copy(n));
         let evidence = match (is_replaced, primary.detector.evidence()) {
             (true, None | Some(Evidence::Rebooted { .. })) => Some(Evidence::Replaced),
             (false, Some(Evidence::Replaced)) => None,
