@@ -327,7 +327,7 @@ impl Repl {
     }
 
     /// Returns whether a snapshot was received completely, and replaces the old data even if the primary fails.
-    pub(super) fn loads_received_file(&self) -> bool {
+    pub(crate) fn loads_received_file(&self) -> bool {
         let file = self.role.upstream().and_then(Upstream::sync).and_then(|sync| sync.file.as_ref());
         file.is_some_and(|file| !matches!(file.stage, Stage::Receive { complete: false, .. }))
     }

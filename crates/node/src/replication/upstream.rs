@@ -74,6 +74,8 @@ pub(crate) struct Upstream {
     prompt_acks_until: Mono,
     /// Reasons for which reading from the primary is paused, indexed by [`HeldBy`].
     held: [bool; 2],
+    /// Why the connection has ended while its complete snapshot is still being loaded.
+    pub(crate) closed_early: Option<String>,
     /// Why the last connection failed.
     last_failure: String,
     /// No connection is opened before this time, even on request: after a stall (see [`super::Stalls`]), or a
@@ -124,6 +126,7 @@ impl Upstream {
             ack_now: false,
             prompt_acks_until: Mono::ZERO,
             held: [false; 2],
+            closed_early: None,
             last_failure: String::new(),
             not_before: Mono::ZERO,
             unstored: Backoff::default(),
@@ -203,6 +206,7 @@ impl Upstream {
         self.attempt = None;
         self.held = [false; 2];
         self.asking = false;
+        self.closed_early = None;
         self.end_sync(outs);
         self.read.clear();
         self.batch.0.reset();

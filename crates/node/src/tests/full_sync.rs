@@ -252,3 +252,16 @@ fn suspended_script_delays_the_flush() {
     c.run_until_idle();
     assert_eq!(c.run(1, "DBSIZE"), ":300");
 }
+
+#[test]
+fn complete_snapshot_is_loaded_although_the_primary_fails() {
+    let mut c = pair("disabled", &["old"]);
+    c.members[1].slow_state = true;
+    (0..5000).for_each(|_| _ = step(&mut c));
+    assert!(c.members[1].world.node.repl.waits_to_flush());
+    c.stop(0);
+    c.members[1].slow_state = false;
+    c.members[1].release_disk();
+    c.run_until_idle();
+    assert_eq!((c.run(1, "DBSIZE"), c.field(1, "link")), (":300".into(), "down".into()));
+}

@@ -438,3 +438,14 @@ fn node_of_another_group_is_a_newcomer_until_its_files_have_the_new_log() {
     c.members[1].dump = None;
     assert!(is_newcomer_after_restart(&mut c), "without its files");
 }
+
+#[test]
+fn node_that_is_moved_to_another_primary_forgets_its_sentinels() {
+    for line in ["REPLICAOF h 7002", "TANIST RESTORE FROM h 7002"] {
+        let mut c = Group::new(3);
+        c.follow(1, 0);
+        c.hello(1, 0);
+        c.run(1, line);
+        assert_eq!(c.members[1].world.node.repl.election.durable().peers.sentinels(), [], "{line}");
+    }
+}

@@ -41,6 +41,14 @@ impl ElectionState {
         }
     }
 
+    /// Records that an operator moves this node, perhaps to another group. The sentinels and replicas of the old one
+    /// must not decide about its role after a restart.
+    pub fn leave_group(&mut self) {
+        self.durable.peers = crate::peers::Peers::default();
+        self.changed();
+        self.become_outsider();
+    }
+
     /// Records that a full resync has replaced the log. The state file gets its lineage, by which the next process
     /// recognises older data files.
     pub fn note_new_log(&mut self) {

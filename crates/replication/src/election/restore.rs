@@ -80,7 +80,7 @@ impl ElectionState {
         state.lineage.set_members(None);
         (state.roster, state.majority, state.restoration) = (Roster::default(), false, None);
         self.ex_primary = None;
-        self.become_outsider();
+        self.leave_group();
         self.renew_id(rng)
     }
 

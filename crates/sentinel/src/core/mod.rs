@@ -40,6 +40,7 @@ pub use conf::{BadConfig, Config};
 pub use failover::pick_by_majority;
 pub use io::{Input, Level, LinkId, LinkLoss, Output, PersistId, ScriptEnd, ScriptId, SessionId, Usage};
 
+#[cfg(feature = "shell")]
 pub(crate) use clients::Rate;
 use clients::{Sessions, acl::Acl};
 use conf::{Disk, Globals};

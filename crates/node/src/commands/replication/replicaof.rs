@@ -86,7 +86,7 @@ fn follow(ctx: &mut Ctx<'_>, primary: Address, membership: Membership) -> Outcom
     let starts_over = !ctx.session.is_sentinel() && node.repl.is_restored_alone(&node.log);
     // B7: a sentinel moves a node within its group; an operator may add it to another one.
     if source == Source::Any && !same && !ctx.session.is_sentinel() {
-        node.repl.election.become_outsider();
+        node.repl.election.leave_group();
     }
     node.repl.election.follow_manually(&primary);
     let mut reply = "OK";

@@ -10,7 +10,11 @@ use tanist_types::{LogPos, Now, ReplId};
 impl Node {
     /// Handles a failed or closed connection to the primary.
     pub(crate) fn primary_closed(&mut self, attempt: u64, why: String, now: Now, outs: &mut Outputs) {
-        if self.repl.connected_upstream(attempt).is_none() {
+        let is_loading = self.repl.loads_received_file();
+        let Some(up) = self.repl.connected_upstream(attempt) else { return };
+        if is_loading {
+            // The snapshot may be the only copy of the data by now.
+            up.closed_early = Some(why);
             return;
         }
         self.repl.connection_closed(&why, now, outs);

@@ -54,10 +54,14 @@ impl Node {
             },
             Err(why) => Err(LinkFault::Storage(format!("temporary file: {why}"))),
         };
+        let closed =
+            up.connection().filter(|_| up.sync.is_none()).and_then(|at| Some((at, up.closed_early.take()?)));
         self.repl.role.put_upstream(up);
         if let Err(fault) = done {
             self.upstream_failed(fault, now, outs);
             self.upstream_tick(now, outs);
+        } else if let Some((attempt, why)) = closed {
+            self.primary_closed(attempt, why, now, outs);
         }
         self.repl.acknowledge(&self.log, false, now, outs);
         self.after_replication(now, outs);

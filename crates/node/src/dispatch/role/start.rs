@@ -88,7 +88,7 @@ impl Node {
         let starts_over = is_new && self.repl.is_restored_alone(&self.log);
         let source = is_new.then(|| self.prepare_for_new_primary());
         if source == Some(Source::Any) {
-            self.repl.election.become_outsider();
+            self.repl.election.leave_group();
         }
         // A starting node has served no client as the primary.
         if !self.is_replica() {

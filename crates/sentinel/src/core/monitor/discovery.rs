@@ -25,6 +25,10 @@ impl Sentinel {
         if ix != g.primary && !g.primary().detector.down() || is_foreign_member(g, n, self.me) {
             return;
         }
+        // A node that is not in its list has a backup or has left: the list is that of another group.
+        if !n.info.members.iter().any(|(id, _)| n.node_id() == Some(*id)) {
+            return;
+        }
         for (id, addr) in n.info.members.clone() {
             if g.nodes.values().all(|n| n.node_id() != Some(id)) {
                 self.discover(g, addr);
