@@ -338,6 +338,14 @@ CASES = [
         client="redis-cli -p 26379",
     ),
     Remedy(
+        # A new group begins with the backup of a group with quorum commit.
+        f"""group {SMALL} --quorum-commit; redis-cli SET key value; redis-cli --rdb dump.rdb; tanist down
+        node; touch sentinel.conf; tanist-sentinel sentinel.conf --daemonize yes --logfile sentinel.log""",
+        JOIN,
+        ["TANIST RESTORE"],
+        f"prints 'has the primary' {JOIN}; eventually prints value redis-cli -a secret GET key",
+    ),
+    Remedy(
         # Both replicas lose their disks.
         """group --quorum-commit; redis-cli SET key value; tanist down
         rm -r cluster/node-[23]/{appendonlydir,*.state}; rm -f cluster/node-[23]/*.rdb

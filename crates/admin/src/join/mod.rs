@@ -1,14 +1,15 @@
 //! `tanist join`: makes the node and the sentinel of this host members of a group.
 //!
 //! Everything is checked before the first change: `survey` asks the hosts, `plan` finds the group and its primary, `past`
-//! protects the data of this host, and `settings` compares the nodes. Then `service` starts the sentinel, and `node` and
-//! `sentinel` configure the two processes with commands. Those save the changes in their configuration files themselves. Each
-//! step can be repeated.
+//! protects the data of a replica, `primary` checks that a primary can take its role, and `settings` compares the nodes. Then
+//! `service` starts the sentinel, and `node` and `sentinel` configure the two processes with commands. Those save the changes in
+//! their configuration files themselves. Each step can be repeated.
 
 mod login;
 mod node;
 mod past;
 mod plan;
+mod primary;
 mod probe;
 #[cfg(test)]
 mod scene;
@@ -131,6 +132,8 @@ impl Join {
         if plan.follows() {
             node.require_no_other_group(&plan, &survey)?;
             node.check_data(&plan, &survey, self.discard_data)?;
+        } else if let Some(status) = node.client.status()? {
+            primary::require_able(&node.state, &status)?;
         }
         if let Some(primary) = survey.model(&plan).filter(|_| plan.is_primary_up) {
             node.check_membership(&plan, &mut primary.client)?;
@@ -172,6 +175,11 @@ impl Join {
         };
         Ok((group, logins))
     }
+}
+
+/// Returns the address of this host's sentinel, if the configuration file of the package can be read.
+pub(crate) fn configured_sentinel() -> Option<Endpoint> {
+    sentinel_file::SentinelFile::read().ok()??.address().ok()
 }
 
 /// Returns the node of this host in the list.

@@ -81,7 +81,11 @@ impl LocalNode {
         tanist_runtime::tls::note_host_name(address.ip(), &this.host);
         let mut client = match local_node::connect(*address) {
             Err(e) if e.kind() == ErrorKind::ConnectionRefused => {
-                bail!("the node on this host does not reply; start it with 'systemctl start tanist-server'")
+                bail!(
+                    "the node on this host does not reply on port {}. If it has another port, list the hosts as HOST:PORT; \
+                     otherwise start it with 'systemctl start tanist-server'",
+                    this.port
+                )
             }
             client => client.map_err(|e| explain(e.into()))?,
         };
@@ -186,6 +190,7 @@ impl LocalNode {
         let Endpoint { host, port } = &plan.primary;
         if self.past == Past::Data {
             node.request(&["FLUSHALL"]).context("FLUSHALL")?;
+            node.request(&["FUNCTION", "FLUSH"]).context("FUNCTION FLUSH")?;
         }
         if self.past != Past::Nothing {
             node.request(&Request::Restore(Some(Address { host: host.clone(), port: *port })).words())?;

@@ -48,7 +48,16 @@ impl Past {
                  not needed"
             );
         }
-        Ok(if *has_data && is_awaited && follows.is_none() && detached_from.is_none() && !has_replicas {
+        let must_flush =
+            *has_data && is_awaited && follows.is_none() && detached_from.is_none() && !has_replicas;
+        if must_flush && own.is_idle {
+            bail!(
+                "the node on this host has no role, so it can only discard its data by copying a primary. Run this command on \
+                 the host of {} first",
+                plan.primary
+            );
+        }
+        Ok(if must_flush {
             Past::Data
         } else if may_discard || detached_from.is_some() {
             Past::Identity
@@ -97,5 +106,18 @@ mod tests {
                 [false, true].map(|discard| Past::of(&scene.own, &plan, &scene.survey, discard).ok());
             assert_eq!(results, [plain, Some(discarding)], "{text}");
         }
+    }
+
+    #[test]
+    fn idle_node_discards_its_data_only_for_a_running_primary() {
+        let past = |text| {
+            let mut scene = Scene::of(text);
+            let plan = scene.plan().unwrap();
+            Past::of(&scene.own, &plan, &scene.survey, true).ok()
+        };
+        assert_eq!(
+            ["3 idle log=b", "3 idle log=b; 1 log=a replicas"].map(past),
+            [None, Some(Past::Identity)]
+        );
     }
 }

@@ -32,6 +32,7 @@ fn node(words: &[&str]) -> NodeState {
     for word in words {
         match setting(word) {
             ("open", _) => state.is_open = true,
+            ("idle", _) => state.is_idle = true,
             ("replicas", _) => state.has_replicas = true,
             ("linked", _) => state.is_linked = true,
             ("syncing", _) => state.is_syncing = true,

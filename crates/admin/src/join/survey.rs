@@ -32,6 +32,9 @@ pub(super) struct NodeState {
     pub(super) is_syncing: bool,
     /// After `tanist leave`: the host that had the primary of its former group.
     pub(super) detached_from: Option<String>,
+    /// Whether it has no role, and so refuses commands that read or change data.
+    pub(super) is_idle: bool,
+    /// Whether it has keys or functions.
     pub(super) has_data: bool,
     pub(super) has_replicas: bool,
     /// Whether it needs no password.
@@ -171,13 +174,16 @@ impl NodeState {
         let info = node.info("replication")?;
         let primary = Endpoint::new(info.text("master_host"), info.text("master_port").parse().unwrap_or(0));
         let is_loading = node.info("persistence")?.text("loading") == "1";
+        let has_keys = node.info("keyspace")?.keys().any(|name| name.starts_with("db"));
+        let has_functions = node.info("memory")?.number("number_of_libraries") > 0;
         let is_detached = info.text("tanist_role") == "replica" && primary.port == 0;
         Ok(NodeState {
             is_linked: info.text("master_link_status") == "up",
             is_syncing: info.text("master_sync_in_progress") == "1",
             detached_from: is_detached.then(|| primary.host.clone()),
             follows: (info.text("role") == "slave" && primary.port != 0).then_some(primary),
-            has_data: is_loading || node.info("keyspace")?.keys().any(|name| name.starts_with("db")),
+            is_idle: info.text("tanist_role") == "idle",
+            has_data: is_loading || has_keys || has_functions,
             has_replicas: info.number("connected_slaves") > 0,
             is_open: false,
             end: Position {
