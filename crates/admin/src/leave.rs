@@ -124,7 +124,7 @@ impl Leave {
             )
         })?;
         let others = group.listed("SENTINELS")?.iter().map(Endpoint::to_string).collect();
-        let mut remaining = connect_all(group, others)?;
+        let (mut remaining, silent) = connect_all(group, others)?;
         let mut departure = Departure::default();
         departure.find(&mut remaining, &group.name, |member| node.is(member) || sentinel.is(member))?;
         let is_primary = node.is(&group.describe()?);
@@ -139,6 +139,8 @@ impl Leave {
         departure.ids.extend(id.filter(|id| members.iter().any(|member| member.id == *id)));
         require_replicas(group, &mut node.client, is_primary)?;
         require_majority(group, &members, &departure.ids)?;
+        require_sentinels(remaining.len(), &silent, &group.access)?;
+        warn_of_silent(&silent, &group.access);
 
         if is_primary {
             let (primary, _) = group.switch_over(self.limit(), Request::Plain)?;
@@ -171,8 +173,9 @@ impl Leave {
         // This comes last, because the other sentinels would redirect a node that keeps running.
         if let Err(e) = node.detach(&primary) {
             print_stderr(format_args!(
-                "warning: the node may return to {} when it starts again: {e:#}",
-                group.name
+                "warning: the node may return to {} when it starts again: {e:#}. To prevent that, delete the .state file in \
+                 its dir before that start, and make `replicaof {} 0` the last line of its configuration file",
+                group.name, primary.host
             ));
         }
         node.stop()?;
@@ -198,7 +201,8 @@ impl Leave {
         }
         let others = group.listed("SENTINELS")?.into_iter().filter(|sentinel| !is_gone(sentinel));
         let addresses = [self.sentinel.clone()].into_iter().chain(others.map(|other| other.to_string()));
-        let mut remaining = connect_all(group, addresses.collect())?;
+        let (mut remaining, silent) = connect_all(group, addresses.collect())?;
+        warn_of_silent(&silent, &group.access);
         let mut departure = Departure::default();
         departure.find(&mut remaining, &group.name, |member| {
             sentinels::endpoint(member).is_some_and(|at| is_gone(&at))
@@ -346,6 +350,10 @@ impl Local {
         if !self.client.info("server")?.text("config_file").is_empty() {
             self.client.request(&["CONFIG", "REWRITE"]).context("CONFIG REWRITE")?;
         }
+        // The node accepts the new role even if it cannot store it, and its state file overrides the configuration.
+        if has_disk_fault(&self.client.info("default")?) {
+            bail!("its disk is full or has failed, so its state file may still name the primary");
+        }
         Ok(())
     }
 
@@ -406,16 +414,12 @@ impl Departure {
     }
 }
 
-/// Connects to the sentinels that stay. Those that do not reply are reported and left out.
-fn connect_all(group: &Group, addresses: Vec<String>) -> Result<Vec<Remaining>> {
-    let mut all = Vec::new();
+/// Connects to the sentinels that stay. Also returns the addresses of those that do not reply.
+fn connect_all(group: &Group, addresses: Vec<String>) -> Result<(Vec<Remaining>, Vec<String>)> {
+    let (mut all, mut silent) = (Vec::new(), Vec::new());
     for address in addresses {
         let Ok(mut client) = connect(&address, None) else {
-            print_stderr(format_args!(
-                "warning: the sentinel {address} does not reply and will keep its list; when it is back, run \
-                 `{}` with the address of the host that has left",
-                Access { sentinel: address.clone(), ..group.access.clone() }.suggest("leave HOST")
-            ));
+            silent.push(address);
             continue;
         };
         group.sentinel_account.log_in(&mut client).with_context(|| format!("sentinel {address}"))?;
@@ -425,7 +429,33 @@ fn connect_all(group: &Group, addresses: Vec<String>) -> Result<Vec<Remaining>> 
     if all.is_empty() {
         bail!("no other sentinel of {} replies, so there is no group to leave", group.name);
     }
-    Ok(all)
+    Ok((all, silent))
+}
+
+fn warn_of_silent(silent: &[String], access: &Access) {
+    for address in silent {
+        print_stderr(format_args!(
+            "warning: the sentinel {address} does not reply and will keep its list; when it is back, run \
+             `{}` with the address of the host that has left",
+            Access { sentinel: address.clone(), ..access.clone() }.suggest("leave HOST")
+        ));
+    }
+}
+
+/// Fails unless the sentinels that stay and reply are a majority of all that stay. They then also reach the quorum, because
+/// [`lower_quorum`] limits it to that majority.
+fn require_sentinels(replying: usize, silent: &[String], access: &Access) -> Result<()> {
+    let all = replying + silent.len();
+    if replying <= all / 2 {
+        bail!(
+            "without this host, only {replying} of the {all} remaining sentinels would reply, which is no majority: clients \
+             could not find the primary, and no failover would be possible. First start {}, or remove a host that is gone \
+             for good with `{}`",
+            silent.join(" and "),
+            access.suggest("leave HOST")
+        );
+    }
+    Ok(())
 }
 
 /// Fails if the sentinel would refuse to change its lists.
@@ -528,4 +558,22 @@ fn lower_quorum(sentinel: &mut Remaining, name: &str) -> Result<()> {
         print_progress(format_args!("the quorum of the sentinel {} is {majority} now", sentinel.address));
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn sentinels_that_stay_and_reply_must_be_a_majority() {
+        let check = |replying, silent| {
+            require_sentinels(replying, &vec!["h:1".to_owned(); silent], &Access::default())
+        };
+        for (replying, silent, may_leave) in
+            [(1, 0, true), (2, 1, true), (3, 1, true), (1, 1, false), (2, 2, false)]
+        {
+            assert_eq!(check(replying, silent).is_ok(), may_leave, "{replying} reply, {silent} do not");
+        }
+        assert!(check(1, 1).unwrap_err().to_string().contains("First start h:1,"));
+    }
 }
