@@ -185,6 +185,7 @@ impl Members<'_> {
         let mut info = client.info("replication")?;
         info.append(&mut client.info("persistence")?);
         info.append(&mut client.info("server")?);
+        info.append(&mut client.info("memory")?);
         let is_tanist = info.contains_key("tanist_role");
         let status = if is_tanist { client.status()? } else { None };
         let mut min_replicas = 0;

@@ -28,6 +28,7 @@ pub(super) fn missing(facts: &Facts) -> Vec<String> {
         all.extend(writes(&facts.primary, facts.refusal.as_deref(), &facts.access));
         all.extend(of_nodes(&nodes));
         all.extend(successor(facts));
+        all.extend(facts.replicas.iter().filter_map(memory));
         all.extend(quorum_commit(facts));
     }
     all.extend(facts.sentinels.iter().filter_map(sentinel_disk));
@@ -148,6 +149,20 @@ fn disk(node: &Node) -> Option<String> {
         "{} cannot write its files ({field}:{state}). Repair its disk, and check the result with `BGSAVE`",
         node.address
     ))
+}
+
+/// Checks that a replica that may be promoted would have memory for writes. It ignores `maxmemory` until then.
+fn memory(replica: &Node) -> Option<String> {
+    let Node { address, info, .. } = replica;
+    let used = info.number("used_memory").saturating_sub(info.number("mem_not_counted_for_evict"));
+    let limit = info.number("maxmemory");
+    let is_full = limit > 0 && used > limit && info.text("maxmemory_policy") == "noeviction";
+    (is_full && replica.may_lead()).then(|| {
+        format!(
+            "{address} would refuse writes after a failover (OOM): it uses {used} bytes, its maxmemory is {limit}, and it \
+             evicts no keys. Raise its limit with `CONFIG SET maxmemory`"
+        )
+    })
 }
 
 /// Checks that a replica can replace the primary and accept writes.

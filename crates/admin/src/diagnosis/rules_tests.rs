@@ -120,6 +120,26 @@ fn harmless_differences_are_healthy() {
 }
 
 #[test]
+fn replica_that_would_lack_memory_as_the_primary_is_not_healthy() {
+    let findings = |(name, value)| {
+        let mut facts = group(&[1, 2, 3]);
+        let full = [("used_memory", "2000"), ("maxmemory", "1000"), ("maxmemory_policy", "noeviction")];
+        for (name, value) in full.into_iter().chain([(name, value)]) {
+            set(&mut facts.replicas[1].info, name, value);
+        }
+        missing(&facts).join("\n")
+    };
+    assert!(findings(("slave_priority", "100")).starts_with("10.0.0.3:6379 would refuse writes"));
+    let harmless = [
+        ("maxmemory", "0"),
+        ("maxmemory_policy", "allkeys-lru"),
+        ("mem_not_counted_for_evict", "1500"),
+        ("slave_priority", "0"),
+    ];
+    assert_eq!(harmless.map(findings), [""; 4]);
+}
+
+#[test]
 fn differences_between_nodes_are_warnings() {
     let warnings = |users: [&str; 2], change: fn(&mut Facts)| {
         let mut facts = group(&[1, 2, 3]);
