@@ -37,7 +37,7 @@ pub use backlog::{Backlog, BacklogConfig};
 pub use blocks::BLOCK;
 pub use election::{
     AckFloor, Address, AttachKind, DurableRole, ElectionState, FenceAnswer, FenceGrant, Granted, Origin,
-    PersistId, PersistentState, Promise, Refusal, RequestId, Restoration, RestoreSource, Role, RoleChange,
+    PersistId, PersistentState, Promise, Refusal, RequestId, Restoration, RestoreSource, Role,
     UnloggedChanges,
 };
 pub use lease::Leases;

@@ -53,12 +53,6 @@ impl<'a> Reply<'a> {
         self.out.truncate(position);
     }
 
-    /// Returns what was written after `position`.
-    #[must_use]
-    pub fn written_since(&self, position: usize) -> &[u8] {
-        self.out.get(position..).unwrap_or_default()
-    }
-
     /// Writes `+OK`.
     #[inline]
     pub fn ok(&mut self) {

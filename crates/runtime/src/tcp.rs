@@ -27,14 +27,6 @@ pub fn configure(socket: &impl AsFd, keepalive: Duration) -> io::Result<()> {
         .set_tcp_keepalive(&TcpKeepalive::new().with_time(keepalive).with_interval(interval).with_retries(3))
 }
 
-/// Limits how long sent data may stay unacknowledged before the connection is closed.
-///
-/// # Errors
-/// If the peer has disconnected.
-pub fn set_user_timeout(socket: &impl AsFd, timeout: Duration) -> io::Result<()> {
-    SockRef::from(socket).set_tcp_user_timeout(Some(timeout))
-}
-
 /// Whether the peer is on this host, for protected mode: a loopback address or a unix socket.
 #[must_use]
 pub fn is_local(peer: Option<std::net::IpAddr>) -> bool {

@@ -13,15 +13,6 @@ pub struct LogPos(pub u64);
 impl LogPos {
     /// The beginning of the log.
     pub const ZERO: LogPos = LogPos(0);
-
-    /// Returns the number of bytes from `earlier` to `self`, or `None` if `earlier` is the later one.
-    #[must_use]
-    pub const fn checked_since(self, earlier: LogPos) -> Option<ByteLen> {
-        match self.0.checked_sub(earlier.0) {
-            Some(n) => Some(ByteLen(n)),
-            None => None,
-        }
-    }
 }
 
 /// The end of a log: epoch and position. Ordered by epoch first, as a log of a later epoch contains more of what was

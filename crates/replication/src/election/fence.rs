@@ -1,6 +1,6 @@
 //! F1 to F3: the leader of an election requests a promise.
 
-use super::{ElectionState, Granted, Pending, Promise, Refusal, RequestId, RoleChange};
+use super::{ElectionState, Granted, Pending, Promise, Refusal, RequestId};
 use crate::election::{AckFloor, DurableRole, Role};
 use crate::lineage::LogEnd;
 use tanist_protocol::FenceRequest;
@@ -54,13 +54,13 @@ impl ElectionState {
     ///
     /// # Errors
     /// If the promise cannot be given (F1). Nothing has changed then.
-    pub fn fence(&mut self, request: &FenceRequest, id: RequestId) -> Result<RoleChange, Refusal> {
+    pub fn fence(&mut self, request: &FenceRequest, id: RequestId) -> Result<(), Refusal> {
         self.check_group(&request.group)?;
         let new = Promise { epoch: request.epoch, leader: Some(request.leader) };
         let promised = self.durable.promised;
         if new == promised && self.durable.accepted < request.epoch {
             self.wait(Pending::Fence { id, epoch: request.epoch });
-            return Ok(RoleChange::None);
+            return Ok(());
         }
         if request.epoch <= promised.epoch {
             return Err(Refusal::Fenced(promised));
@@ -71,14 +71,14 @@ impl ElectionState {
         self.durable.promised = new;
         self.durable.group = Some(request.group.clone());
         self.durable.role = DurableRole::Idle;
-        let change = self.leave_role();
+        self.leave_role();
         let state = self.prepared_promise(&request.group, new).unwrap_or_else(|| {
             self.prepared = None;
             self.changed();
             self.newest
         });
         self.wait_for(state, Pending::Fence { id, epoch: request.epoch });
-        Ok(change)
+        Ok(())
     }
 
     pub(super) fn grant_fence(&self, id: RequestId, epoch: Epoch) -> Granted {

@@ -1,6 +1,6 @@
 //! A sentinel or an operator names the primary to follow.
 
-use super::{Address, DurableRole, ElectionState, Pending, Refusal, RequestId, Role, RoleChange};
+use super::{Address, DurableRole, ElectionState, Pending, Refusal, RequestId, Role};
 use tanist_protocol::FollowRequest;
 use tanist_types::NodeId;
 
@@ -10,7 +10,7 @@ impl ElectionState {
     ///
     /// # Errors
     /// If a higher epoch is promised, or this node was elected as the primary of that epoch. Nothing has changed then.
-    pub fn follow(&mut self, request: &FollowRequest, id: RequestId) -> Result<RoleChange, Refusal> {
+    pub fn follow(&mut self, request: &FollowRequest, id: RequestId) -> Result<(), Refusal> {
         self.check_group(&request.group)?;
         let promised = self.durable.promised;
         // Without an election, operators may have promoted more than one node in an epoch.
@@ -22,25 +22,20 @@ impl ElectionState {
             return Err(Refusal::Jump(request.epoch));
         }
         self.durable.group = Some(request.group.clone());
-        let change = self.set_primary(&request.primary);
+        self.set_primary(&request.primary);
         self.wait(Pending::Follow { id });
-        Ok(change)
+        Ok(())
     }
 
     /// Follows this primary on an operator's command. Leaves the group.
-    pub fn follow_manually(&mut self, primary: &Address) -> RoleChange {
+    pub fn follow_manually(&mut self, primary: &Address) {
         self.durable.group = None;
-        self.set_primary(primary)
+        self.set_primary(primary);
     }
 
-    fn set_primary(&mut self, primary: &Address) -> RoleChange {
+    fn set_primary(&mut self, primary: &Address) {
         let role = DurableRole::Replica(primary.clone());
-        if self.role == Role::Replica && self.durable.role == role {
-            self.prepared = None;
-            self.changed();
-            return RoleChange::None;
-        }
-        let change = self.leave_role();
+        self.leave_role();
         self.prepared = None;
         self.role = Role::Replica;
         if self.durable.role != role {
@@ -48,7 +43,6 @@ impl ElectionState {
         }
         self.durable.role = role;
         self.changed();
-        change
     }
 
     /// R8: records the node whose log this one receives from the address of its primary.

@@ -136,17 +136,6 @@ pub struct PersistId(pub u64);
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct RequestId(pub u64);
 
-/// What the node must do at once after a transition, before the new state is durable.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum RoleChange {
-    /// Nothing changes.
-    None,
-    /// Disconnect from the primary and discard bytes that are not applied.
-    CutStream,
-    /// Stop being the primary: refuse writes and close the clients.
-    StepDown,
-}
-
 /// A reply that waits for the disk.
 #[derive(Clone, PartialEq, Eq, Debug)]
 enum Pending {
@@ -413,15 +402,10 @@ impl ElectionState {
         }
     }
 
-    /// Leaves the current role.
-    fn leave_role(&mut self) -> RoleChange {
-        match std::mem::replace(&mut self.role, Role::Idle) {
-            Role::Idle => RoleChange::None,
-            Role::Replica => RoleChange::CutStream,
-            Role::Primary(epoch) => {
-                self.ex_primary = self.uninterrupted(epoch);
-                RoleChange::StepDown
-            }
+    /// Leaves the current role. The node must do so at once too, before the new state is durable.
+    fn leave_role(&mut self) {
+        if let Role::Primary(epoch) = std::mem::replace(&mut self.role, Role::Idle) {
+            self.ex_primary = self.uninterrupted(epoch);
         }
     }
 

@@ -44,7 +44,7 @@ impl World {
         FenceRequest { group: GROUP.into(), epoch: Epoch(epoch), leader }
     }
 
-    fn fence(&mut self, epoch: u64, leader: RunId) -> Result<RoleChange, Refusal> {
+    fn fence(&mut self, epoch: u64, leader: RunId) -> Result<(), Refusal> {
         let request = self.request(epoch, leader);
         self.election.fence(&request, RequestId(epoch))
     }
@@ -118,7 +118,7 @@ fn f1_epoch_is_promised_once_and_never_lowered() {
         assert_eq!(w.fence(epoch, leader), Err(Refusal::Fenced(promised)));
         assert_eq!(w.election.durable().promised, promised);
     }
-    assert_eq!(w.fence(6, w.run_b), Ok(RoleChange::None));
+    assert_eq!((w.fence(6, w.run_b), w.election.role()), (Ok(()), Role::Idle));
 }
 
 #[test]
@@ -182,12 +182,12 @@ fn f2_fence_ends_the_role_at_once() {
     let mut w = World::new();
     w.elect(5);
     assert_eq!(w.election.role(), Role::Primary(Epoch(5)));
-    assert_eq!(w.fence(6, w.run_b), Ok(RoleChange::StepDown));
+    assert_eq!((w.fence(6, w.run_b), w.election.role()), (Ok(()), Role::Idle));
     assert_eq!(w.election.role(), Role::Idle);
     let primary = Address { host: "h".into(), port: 1 };
     let follow = FollowRequest { group: GROUP.into(), epoch: Epoch(6), primary, node: None };
     w.election.follow(&follow, RequestId(1)).unwrap();
-    assert_eq!(w.fence(7, w.run_a), Ok(RoleChange::CutStream));
+    assert_eq!((w.fence(7, w.run_a), w.election.role()), (Ok(()), Role::Idle));
 }
 
 /// Writes the state. Returns it and the grants.
@@ -221,7 +221,7 @@ fn f2_prepared_promise_is_answered_at_once() {
     // The state in memory is unchanged.
     assert_eq!(w.election.role(), Role::Primary(Epoch(5)));
     assert_eq!(w.election.durable().promised.epoch, Epoch(5));
-    assert_eq!(w.fence(6, w.run_b), Ok(RoleChange::StepDown));
+    assert_eq!((w.fence(6, w.run_b), w.election.role()), (Ok(()), Role::Idle));
     let answer = fence_answer(w.election.granted_now(), &w).expect("it is durable");
     assert_eq!(answer.epoch, Epoch(6));
     assert!(matches!(w.promote(6, w.run_b), Ok(())));
@@ -662,7 +662,7 @@ fn follow_is_refused_below_the_promise_and_by_the_primary() {
     assert!(matches!(w.election.follow(&request, RequestId(1)), Err(Refusal::Fenced(_))));
     assert_eq!(w.election.role(), Role::Primary(Epoch(5)));
     request.epoch = Epoch(6);
-    assert_eq!(w.election.follow(&request, RequestId(1)), Ok(RoleChange::StepDown));
+    assert_eq!((w.election.follow(&request, RequestId(1)), w.election.role()), (Ok(()), Role::Replica));
     assert!(matches!(w.write()[..], [Granted::Follow(RequestId(1))]));
 }
 
@@ -674,7 +674,7 @@ fn manual_primary_in_epoch_zero_can_follow_again() {
     w.election.follow_manually(&primary);
     assert_eq!(w.election.promote_manually(), Epoch::ZERO);
     let request = FollowRequest { group: GROUP.into(), epoch: Epoch::ZERO, primary, node: None };
-    assert_eq!(w.election.follow(&request, RequestId(1)), Ok(RoleChange::StepDown));
+    assert_eq!((w.election.follow(&request, RequestId(1)), w.election.role()), (Ok(()), Role::Replica));
     assert_eq!(w.election.role(), Role::Replica);
 }
 
