@@ -436,6 +436,10 @@ impl Recovery {
             let may_copy = !self.needs_majority && now >= self.began + ASSIGNMENT_TIME;
             return match self.consult_replicas(own, Reason::Sentinels, over, now) {
                 Verdict::Restore(from) if may_copy => Verdict::Restore(from),
+                // Operators must see which replica keeps the sentinels from promoting this node.
+                Verdict::Wait(awaited) if may_copy && (over || self.timeout.is_none()) => {
+                    Verdict::Wait(awaited)
+                }
                 _ => Verdict::Wait(Awaited::Assignment),
             };
         }

@@ -76,8 +76,7 @@ impl Repl {
         // With `pick-policy majority`, its floor already keeps such a node from being elected.
         let stored = self.election.durable();
         let is_counted = stored.majority && stored.lineage.members().is_none();
-        if !was_primary
-            && (is_loaded || is_lost && !is_counted)
+        if (is_loaded && !was_primary || is_lost && !is_counted)
             && self.election.was_replaced(&log.lineage, log.end())
         {
             self.election.become_outsider();

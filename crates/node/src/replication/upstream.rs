@@ -309,13 +309,6 @@ impl Repl {
         self.role.upstream_mut().filter(|up| up.attempt == Some(attempt))
     }
 
-    /// Returns whether the primary has sent something within the period of its pings.
-    pub(crate) fn has_running_primary(&self, config: &ServerConfig, now: Now) -> bool {
-        let period = super::secs(config.repl_ping_replica_period) + ACK_PERIOD;
-        let streaming = self.role.upstream().filter(|up| up.link.is_streaming());
-        streaming.is_some_and(|up| now.mono.since(up.link.last_seen()) <= period)
-    }
-
     /// Handles an established connection to the primary.
     pub(crate) fn primary_connected(
         &mut self,

@@ -453,16 +453,3 @@ fn wait_confirms_no_write_that_a_full_resync_has_discarded() {
     c.follow(1, 0);
     assert!(c.members[0].world.run(client, "WAIT 1 10").starts_with("-UNBLOCKED"));
 }
-
-#[test]
-fn replica_that_leaves_a_running_primary_is_a_newcomer() {
-    for (has_failed, expected) in [(false, "1"), (true, "0")] {
-        let mut c = Group::new(2);
-        c.follow(1, 0);
-        if has_failed {
-            c.stop(0);
-        }
-        c.run(1, "REPLICAOF NO ONE");
-        assert_eq!(c.field(1, "newcomer"), expected);
-    }
-}

@@ -449,3 +449,14 @@ fn node_that_is_moved_to_another_primary_forgets_its_sentinels() {
         assert_eq!(c.members[1].world.node.repl.election.durable().peers.sentinels(), [], "{line}");
     }
 }
+
+#[test]
+fn primary_without_its_data_files_is_a_newcomer_until_it_has_copied_them_back() {
+    let mut c = pair();
+    (c.members[0].dump, c.members[1].down) = (None, true);
+    c.restart(0);
+    assert_eq!(c.field(0, "newcomer"), "1");
+    c.members[1].down = false;
+    c.advance_ms(1000);
+    assert_eq!((c.field(0, "newcomer"), c.run(0, "DBSIZE")), ("0".into(), ":10".into()));
+}

@@ -141,3 +141,16 @@ fn member_with_the_files_of_another_group_is_a_new_node() {
     assert_ne!(status(&group, 2, "node-id"), before);
     group.await_value(&[0, 1, 2], "k", "committed");
 }
+
+#[test]
+fn replica_that_was_promoted_beside_the_primary_is_not_elected() {
+    let mut group = Group::new("fork", 3, "save \"\"");
+    group.start_sentinels();
+    assert_eq!(group.call(2, "REPLICAOF NO ONE"), "OK");
+    assert_eq!(group.call(2, &format!("SET longer {}", "x".repeat(100_000))), "OK");
+    group.set(&[0, 1], "k", "v");
+    // The sentinels demote it only after eight seconds, and need no such time to see both nodes.
+    std::thread::sleep(std::time::Duration::from_secs(2));
+    group.kill(0);
+    group.await_value(&[1, 2], "k", "v");
+}

@@ -48,10 +48,6 @@ fn no_one(ctx: &mut Ctx<'_>, membership: Membership) -> Outcome {
             node.end_failover("this node stays the primary", ctx.now, ctx.outs)
         }
         _ if is_free => {
-            // B7: its primary continues without it, so its log must not win an election by a later epoch.
-            if node.repl.has_running_primary(&node.config, ctx.now) && !ctx.session.is_sentinel() {
-                node.repl.election.become_outsider();
-            }
             node.promote_manually(ctx.now, ctx.outs);
             node.found_again(ctx.outs);
         }

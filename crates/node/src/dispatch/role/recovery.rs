@@ -95,6 +95,7 @@ impl Node {
     /// Ends copying once nothing is missing.
     pub(crate) fn watch_restore(&mut self, now: Now, outs: &mut Outputs) {
         if self.repl.is_restore_complete(&self.log) {
+            self.repl.election.enter_group();
             self.restore_ended(true, now, outs);
         }
     }

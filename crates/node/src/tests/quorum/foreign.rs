@@ -59,6 +59,7 @@ fn node_is_a_newcomer_until_it_shares_its_log() {
     assert_eq!([0, 1, 2].map(|i| c.field(i, "newcomer")), ["1"; 3]);
     c.follow(1, 0);
     assert_eq!([0, 1, 2].map(|i| c.field(i, "newcomer")), ["0", "0", "1"]);
+    c.run(0, "SAVE");
     c.stop(0);
     c.start(0, 2);
     assert_eq!(c.field(0, "newcomer"), "0");
@@ -68,6 +69,7 @@ fn node_is_a_newcomer_until_it_shares_its_log() {
 fn founder_without_replicas_is_a_newcomer_after_a_restart() {
     for (nodes, expected) in [(1, "1"), (2, "0")] {
         let mut c = group(nodes);
+        c.run(0, "SAVE");
         c.stop(0);
         c.start(0, 2);
         assert_eq!(c.field(0, "newcomer"), expected);

@@ -33,6 +33,8 @@ pub(crate) struct DataNode {
     pub(crate) poll: InfoPoll,
     pub(crate) report: Option<Report>,
     pub(crate) status_asked: Mono,
+    /// The replication id under which it was a primary beside the real one.
+    pub(crate) fork: Option<tanist_types::ReplId>,
     pub(crate) placement: Placement,
 }
 
@@ -89,6 +91,7 @@ impl DataNode {
             poll: InfoPoll { asked: now, is_due: true, answered: None, text: String::new() },
             report: None,
             status_asked: now,
+            fork: None,
             placement: Placement::new(now),
         }
     }

@@ -5,6 +5,7 @@ mod claims;
 mod detector;
 mod discovery;
 mod foreign;
+mod forks;
 mod real_primary;
 mod repair;
 
@@ -301,6 +302,7 @@ impl Sentinel {
         }
         record_place(g, ix);
         self.check_replaced_primary(g);
+        self.check_forks(g, ix);
         if ix == g.primary {
             self.adopt_epoch_of_primary(g);
             self.note_disk_of_primary(g);
