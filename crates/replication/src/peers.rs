@@ -24,7 +24,7 @@ pub struct KnownSentinel {
 pub struct Peers {
     sentinels: Vec<KnownSentinel>,
     replicas: Vec<Address>,
-    /// The replicas that have disconnected while this node continued as the primary.
+    /// The replicas that have disconnected while this node continued to accept writes.
     departed: Vec<Address>,
     own_address: Option<Address>,
 }

@@ -57,7 +57,7 @@ impl Repl {
     ) -> bool {
         let Some(gone) = self.replicas.links.remove(link) else { return false };
         self.replicas.credits.remove(&link);
-        self.note_replica_gone(gone.address().0, gone.address().1, now);
+        self.note_replica_gone(gone.address().0, gone.address().1, log, now);
         if gone.phase().is_some() {
             outs.log(
                 LogLevel::Notice,

@@ -1,6 +1,7 @@
 //! Records the sentinels and replicas of this node, for the time after a restart.
 
 use super::Repl;
+use crate::log::Log;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tanist_replication::{Address, KnownSentinel, LinkId};
@@ -22,6 +23,8 @@ pub(crate) struct LastSeen {
     pub(super) hello: Option<tanist_protocol::Hello>,
     sentinels: BTreeMap<RunId, Mono>,
     replicas: BTreeMap<(String, u16), Mono>,
+    /// The replicas that have disconnected since the last change of the data, and [`Log::changes`] at that time.
+    leaving: Vec<(Address, u64)>,
     /// A Tanist sentinel has sent a request to this process.
     pub(super) has_tanist_sentinel: bool,
 }
@@ -83,13 +86,26 @@ impl Repl {
     }
 
     /// Records that a replica has disconnected.
-    pub(super) fn note_replica_gone(&mut self, host: &str, port: u16, now: Now) {
+    pub(super) fn note_replica_gone(&mut self, host: &str, port: u16, log: &Log, now: Now) {
         if let Some(last) = self.last_seen.replicas.get_mut(&(host.to_owned(), port)) {
             *last = now.mono;
+            let address = Address { host: host.to_owned(), port };
+            self.last_seen.leaving.retain(|(other, _)| *other != address);
+            self.last_seen.leaving.push((address, log.changes));
         }
-        // It may have reconnected before its old connection has ended.
-        if self.replicas.links.attached().all(|(_, link)| link.address() != (host, port)) {
-            self.election.note_departure(&Address { host: host.to_owned(), port });
+    }
+
+    /// Stores which replicas have missed a change. If one of them is promoted, it does not replace this node.
+    pub(crate) fn note_departures(&mut self, log: &Log) {
+        for (address, _) in self.last_seen.leaving.extract_if(.., |(_, changes)| *changes != log.changes) {
+            if self
+                .replicas
+                .links
+                .attached()
+                .all(|(_, link)| link.address() != (&*address.host, address.port))
+            {
+                self.election.note_departure(&address);
+            }
         }
     }
 }

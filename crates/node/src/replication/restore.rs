@@ -75,6 +75,10 @@ impl Repl {
         let is_loaded = self.copy.loaded_file != LoadedFile::None;
         // With `pick-policy majority`, its floor already keeps such a node from being elected.
         let stored = self.election.durable();
+        // A primary that has never saved has lost nothing that a replica can be expected to have on its disk.
+        let had_files =
+            config.appendonly || stored.snapshots.checksums().is_some_and(|sums| !sums.is_empty());
+        let is_lost = is_lost && (had_files || !was_primary);
         let is_counted = stored.majority && stored.lineage.members().is_none();
         if (is_loaded && !was_primary || is_lost && !is_counted)
             && self.election.was_replaced(&log.lineage, log.end())

@@ -460,3 +460,14 @@ fn primary_without_its_data_files_is_a_newcomer_until_it_has_copied_them_back() 
     c.advance_ms(1000);
     assert_eq!((c.field(0, "newcomer"), c.run(0, "DBSIZE")), ("0".into(), ":10".into()));
 }
+
+#[test]
+fn restarted_primary_follows_a_promoted_replica_that_has_missed_no_write() {
+    let mut c = pair();
+    c.run(1, "REPLICAOF NO ONE");
+    c.run(1, "SET b 1");
+    c.advance_ms(1000);
+    c.restart(0);
+    c.advance_ms(1000);
+    assert_eq!((c.field(0, "role"), c.run(0, "GET b")), ("replica".into(), "1".into()));
+}

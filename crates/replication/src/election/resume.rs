@@ -104,8 +104,7 @@ impl ElectionState {
         }
     }
 
-    /// Records that a replica has disconnected from this primary. If it is promoted later, it does not replace this node,
-    /// which may acknowledge more writes from now on.
+    /// Records that a replica has missed writes of this primary, because it had disconnected.
     pub fn note_departure(&mut self, replica: &Address) {
         if self.is_primary() && self.durable.peers.set_departed(replica, true) {
             self.changed();

@@ -52,6 +52,7 @@ impl Node {
         self.repl.settle();
         self.watch_restore(now, outs);
         self.repl.track_restore(now);
+        self.repl.note_departures(&self.log);
         if self.repl.is_fresh_replica() {
             self.repl.election.enter_group();
             self.repl.restrict_source();

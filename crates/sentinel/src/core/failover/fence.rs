@@ -143,9 +143,8 @@ impl Sentinel {
             return self.await_answers(g);
         }
         let mut candidates = candidates(answers);
-        // B8: a fork wins only if no other node has a vote. A majority has nothing that the winner lacks anyway.
-        let is_sound = |c: &Candidate<'_>| c.status.voting && !c.status.is_newcomer && !g.is_fork(c.status);
-        if g.pick_policy() == PickPolicy::BestEffort && candidates.iter().any(is_sound) {
+        // B8: a fork wins only if no other node has data of the group.
+        if candidates.iter().any(|c| !c.status.is_newcomer && !g.is_fork(c.status)) {
             candidates.retain(|c| c.status.is_restored || !g.is_fork(c.status));
         }
         if needed {

@@ -4,34 +4,44 @@
 //! can tell this from the promotion after a failure, because it sees both nodes.
 
 use crate::core::Sentinel;
-use crate::core::group::{Group, NodeIx};
+use crate::core::group::{DataNode, Group, NodeIx};
 use tanist_protocol::{NodeRole, NodeStatus};
 
 /// A restore skips more epochs than this, and wins even after its claim has ended (B6).
 const RESTORE_GAP: u64 = 1 << 16;
 
-fn leads_unelected(status: &NodeStatus) -> bool {
-    status.role == NodeRole::Primary && status.promised.leader.is_none() && !status.is_restored
+/// Returns whether an operator has promoted the node, although the `primary` has kept its role.
+fn is_stray(n: &DataNode, primary: &NodeStatus) -> bool {
+    let Some(status) = n.status_of_run() else { return false };
+    let ahead = status.accepted.0.saturating_sub(primary.accepted.0);
+    // After a restart, only its epoch shows the promotion.
+    let has_led = status.role == NodeRole::Primary || status.role == NodeRole::Idle && ahead > 0;
+    // A primary that has restarted may have been down at that time.
+    let has_continued = primary.ex_primary.is_some() || n.placement.promoted_while_up;
+    let is_unelected = status.promised.leader.is_none() && !status.is_restored && ahead < RESTORE_GAP;
+    has_led && is_unelected && has_continued && primary.role == NodeRole::Primary && !primary.is_newcomer
 }
 
 impl Sentinel {
     /// Called when the status of a node has arrived.
     pub(super) fn check_forks(&mut self, g: &mut Group, ix: NodeIx) {
-        let Some((n, status)) = g.nodes.get(&ix).and_then(|n| Some((n, n.status_of_run()?))) else { return };
-        if ix != g.primary {
-            if leads_unelected(status) && status.history != n.fork {
-                self.ask_status(g, g.primary);
-            }
-            return;
-        }
-        // The primary has replied to a request from after the other node's promotion.
-        let (continues, asked) = (status.role == NodeRole::Primary && !status.is_newcomer, n.status_asked);
-        let (history, restores_from) = (status.history, status.accepted.0.saturating_add(RESTORE_GAP));
+        let Some(primary) = g.primary().status_of_run().cloned() else { return };
+        // Only a reply to a request from after the other node's report shows that the primary is still running.
+        let asked = (ix == g.primary).then(|| g.primary().status_asked);
+        let mut is_open = false;
         for n in g.nodes.values_mut() {
-            let stray =
-                n.report.as_ref().filter(|r| continues && r.at <= asked && leads_unelected(&r.status));
-            let stray = stray.filter(|r| r.status.accepted.0 < restores_from);
-            n.fork = stray.map_or(n.fork, |r| r.status.history).filter(|fork| Some(*fork) != history);
+            n.fork.take_if(|fork| Some(*fork) == primary.history);
+            let Some(report) = n.report.as_ref().filter(|_| n.ix != g.primary && is_stray(n, &primary))
+            else {
+                continue;
+            };
+            if Some(report.at) <= asked {
+                n.fork = report.status.history;
+            }
+            is_open |= n.fork != report.status.history;
+        }
+        if is_open {
+            self.ask_status(g, g.primary);
         }
     }
 }
