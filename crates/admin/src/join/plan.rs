@@ -178,7 +178,7 @@ impl Plan {
                 "this host begins a NEW group {}, because no node replies on {}. That is correct for a first installation. If \
                  those hosts have the data of an earlier group, do not start their services yet: they could replace that data \
                  with this node's. First stop tanist-sentinel and tanist-server on this host and on any other that has joined \
-                 since. Then start the hosts with the data, wait until one has the primary, start tanist-server here, and \
+                 since, and move everything in /var/lib/tanist away there. Then start the hosts with the data, wait until one has the primary, start tanist-server here, and \
                  repeat this command with --existing --discard-data",
                 self.name,
                 silent.join(", ")

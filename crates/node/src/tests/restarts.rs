@@ -471,3 +471,18 @@ fn restarted_primary_follows_a_promoted_replica_that_has_missed_no_write() {
     c.advance_ms(1000);
     assert_eq!((c.field(0, "role"), c.run(0, "GET b")), ("replica".into(), "1".into()));
 }
+
+#[test]
+fn elected_primary_does_not_follow_the_stranger_that_its_configuration_names() {
+    let mut c = Group::new(3);
+    c.follow(1, 0);
+    c.run(0, "SET a 1");
+    c.stop(0);
+    c.run(1, &format!("TANIST FENCE g 1 {} 0", leader("1")));
+    let promotion = promote_line(&mut c, 1, 1);
+    assert_eq!([c.run(1, &promotion), c.run(1, "SAVE")], ["OK"; 2]);
+    c.stop(1);
+    c.start_with(1, 2, |node| node.config.replicaof = Some(PrimaryAddr { host: "h".into(), port: 7002 }));
+    (0..5).for_each(|_| c.advance_ms(1000));
+    assert_eq!((c.field(1, "role"), c.run(1, "GET a")), ("primary".into(), "1".into()));
+}

@@ -155,9 +155,17 @@ impl Repl {
     /// Returns the configured primary, once, unless it is a replica of this node.
     pub(crate) fn take_configured_primary(&mut self, now: Now, outs: &mut Outputs) -> Option<Address> {
         // Without sentinels the search gets here only if it is one.
-        let is_watched = self.is_watched();
+        let (is_watched, was_elected) = (self.is_watched(), self.belongs_to_group());
         let search = self.role.search_mut()?;
         let primary = search.configured.take()?;
+        // An election does not rewrite the configuration file, and that address may belong to another group by now.
+        if was_elected {
+            outs.log(
+                LogLevel::Notice,
+                format!("The configured primary {primary} is from before the last election"),
+            );
+            return None;
+        }
         if is_watched && search.recovery.is_own_replica(&primary, now.mono) != Some(true) {
             return Some(primary);
         }
