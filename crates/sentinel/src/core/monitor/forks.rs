@@ -12,8 +12,9 @@ const RESTORE_GAP: u64 = 1 << 16;
 
 /// Returns whether an operator has promoted the node, although the `primary` has kept its role.
 fn is_stray(n: &DataNode, primary: &NodeStatus) -> bool {
-    let Some(status) = n.status_of_run() else { return false };
-    let ahead = status.accepted.0.saturating_sub(primary.accepted.0);
+    // A newcomer or a former primary cannot win anyway, and the latter may be needed for a majority.
+    let Some(status) = n.status_of_run().filter(|status| !status.is_newcomer) else { return false };
+    let Some(ahead) = status.accepted.0.checked_sub(primary.accepted.0) else { return false };
     // After a restart, only its epoch shows the promotion.
     let has_led = status.role == NodeRole::Primary || status.role == NodeRole::Idle && ahead > 0;
     // A primary that has restarted may have been down at that time.
