@@ -6,7 +6,7 @@
 //! 2. Other sentinels are asked for the primary. If a majority names this node, it resumes as the primary; if a
 //!    majority names another node, it follows that one.
 //! 3. Before it resumes, it asks its former replicas. It follows one that was promoted, unless that had left it
-//!    while it was running. If one has a longer log, the missing part is copied back first.
+//!    and missed a write. If one has a longer log, the missing part is copied back first.
 //! 4. If nothing is decided within the timeout, the node resumes with the data it has. Without a timeout it waits. It
 //!    also waits for a former replica that is loading or fails to send its data, and longer for one that refuses its
 //!    password.

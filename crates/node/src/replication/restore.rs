@@ -69,20 +69,7 @@ impl Repl {
         self.copy.is_outdated |= !self.is_replica() && (self.settings.wants_quorum || log.has_members());
         self.copy.is_outdated |= self.awaits_group(log);
         let was_primary = self.election.durable().role == DurableRole::Primary;
-        // B7: a full resync does not replace the old files at once, and files can be lost.
-        let is_lost =
-            self.copy.loaded_file == LoadedFile::None && (config.appendonly || !config.save.is_empty());
-        let is_loaded = self.copy.loaded_file != LoadedFile::None;
-        // With `pick-policy majority`, its floor already keeps such a node from being elected.
-        let stored = self.election.durable();
-        // A primary that has never saved has lost nothing that a replica can be expected to have on its disk.
-        let had_files =
-            config.appendonly || stored.snapshots.checksums().is_some_and(|sums| !sums.is_empty());
-        let is_lost = is_lost && (had_files || !was_primary);
-        let is_counted = stored.majority && stored.lineage.members().is_none();
-        if (is_loaded && !was_primary || is_lost && !is_counted)
-            && self.election.was_replaced(&log.lineage, log.end())
-        {
+        if self.may_have_other_log(config) && self.election.was_replaced(&log.lineage, log.end()) {
             self.election.become_outsider();
         }
         let closed_at =
@@ -100,6 +87,23 @@ impl Repl {
             true if is_complete => Files::Complete,
             _ => Files::Own,
         };
+    }
+
+    /// B7: whether this start may have found another log than the last process had. A full resync does not replace the
+    /// files of a replica at once, and any node can lose its files.
+    fn may_have_other_log(&self, config: &ServerConfig) -> bool {
+        let stored = self.election.durable();
+        let was_primary = stored.role == DurableRole::Primary;
+        if self.copy.loaded_file != LoadedFile::None {
+            return !was_primary;
+        }
+        // With `pick-policy majority`, the floor of a node without files already keeps it from being elected.
+        if stored.majority && stored.lineage.members().is_none() {
+            return false;
+        }
+        // A primary that has never saved has lost nothing that a replica can be expected to have on its disk.
+        let has_saved = stored.snapshots.checksums().is_some_and(|sums| !sums.is_empty());
+        config.appendonly || !config.save.is_empty() && (has_saved || !was_primary)
     }
 
     /// Whether this is one of several members, and the loaded log has no history in common with the one that it had,

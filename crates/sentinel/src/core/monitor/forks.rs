@@ -7,7 +7,8 @@ use crate::core::Sentinel;
 use crate::core::group::{DataNode, Group, NodeIx};
 use tanist_protocol::{NodeRole, NodeStatus};
 
-/// A restore skips more epochs than this, and wins even after its claim has ended (B6).
+/// A restored node is ahead of the primary by more epochs than this, and wins even after its claim has ended (B6). It
+/// skips sixteen times as many, but counts them from its own epoch, which may be an old one.
 const RESTORE_GAP: u64 = 1 << 16;
 
 /// Returns whether an operator has promoted the node, although the `primary` has kept its role.
@@ -26,14 +27,15 @@ fn is_stray(n: &DataNode, primary: &NodeStatus) -> bool {
 impl Sentinel {
     /// Called when the status of a node has arrived.
     pub(super) fn check_forks(&mut self, g: &mut Group, ix: NodeIx) {
-        let Some(primary) = g.primary().status_of_run().cloned() else { return };
+        let Some(primary) = g.primary().status_of_run() else { return };
+        let strays: Vec<NodeIx> = g.replicas().filter(|n| is_stray(n, primary)).map(|n| n.ix).collect();
+        let history = primary.history;
         // Only a reply to a request from after the other node's report shows that the primary is still running.
         let asked = (ix == g.primary).then(|| g.primary().status_asked);
         let mut is_open = false;
         for n in g.nodes.values_mut() {
-            n.fork.take_if(|fork| Some(*fork) == primary.history);
-            let Some(report) = n.report.as_ref().filter(|_| n.ix != g.primary && is_stray(n, &primary))
-            else {
+            n.fork.take_if(|fork| Some(*fork) == history);
+            let Some(report) = n.report.as_ref().filter(|_| strays.contains(&n.ix)) else {
                 continue;
             };
             if Some(report.at) <= asked {
