@@ -139,6 +139,8 @@ pub enum Input {
     },
     /// A [`crate::FileTask`] failed, for this reason.
     FileFailed(String),
+    /// [`crate::FileTask::Find`] has not found the file with this path.
+    FileMissing(String),
     /// Reply to [`crate::FileTask::Load`].
     FilesLoaded(Result<(), String>),
     /// Current information about process and host.

@@ -197,6 +197,7 @@ impl Node {
             Input::FilePrepared { number, result } => self.file_prepared(number, result, now, outs),
             Input::FileWritten { end, took } => self.log.file.written(end, took, now.mono),
             Input::FileConfirmed(number) => self.file_confirmed(number, now, outs),
+            Input::FileMissing(path) => self.file_missing(&path, now, outs),
             Input::FileFailed(why) => self.file_failed(why, now, outs),
             Input::FilesLoaded(result) => self.files_reloaded(result, now, outs),
             Input::SnapshotLoaded(result) => self.snapshot_loaded(now, result, outs),

@@ -23,6 +23,14 @@ impl Node {
         !self.repl.election.relies_on_disk()
     }
 
+    /// Records that this start has not loaded the snapshot file, which has this checksum. If it is a backup, it must not
+    /// count as a restore when a later start loads it because the append-only file is lost.
+    pub fn skip_snapshot(&mut self, checksum: Option<u64>) {
+        if self.repl.election.durable().snapshots.is_foreign(checksum) {
+            self.repl.election.set_snapshot(Some(None));
+        }
+    }
+
     /// Returns a base file without data, for a new append-only file.
     #[must_use]
     pub fn empty_base(&mut self, now: Now) -> Vec<u8> {
@@ -133,6 +141,15 @@ impl Node {
             self.log.refuse_writes(why, now, outs);
             self.after_replication(now, outs);
             self.shutdown_step(now, outs);
+        }
+    }
+
+    /// A11: begins new files if one of those in use is gone.
+    pub(crate) fn file_missing(&mut self, path: &str, now: Now, outs: &mut Outputs) {
+        if self.log.file_missing(path, outs) {
+            self.restart_file(now, outs);
+            self.rewrite_if_due(now, outs);
+            self.after_replication(now, outs);
         }
     }
 

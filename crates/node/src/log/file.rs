@@ -10,6 +10,7 @@
 
 use super::Log;
 use super::location::Place;
+use super::presence::Presence;
 use super::written::Writes;
 use crate::output::{Appender, Entries, FileTask, LogLevel, Output, Outputs};
 use crate::snapshot::Saving;
@@ -59,6 +60,7 @@ pub(super) enum Gap {
 pub(crate) struct AppendOnlyFile {
     pub(crate) stage: Stage,
     pub(crate) place: Place,
+    pub(super) presence: Presence,
     /// The files in use after all tasks so far.
     pub(crate) manifest: Manifest,
     pub(super) names: FileNames,
@@ -387,6 +389,7 @@ impl Log {
             self.confirm_file(config, saving, now, outs);
         }
         self.note_slow_disk(now.mono);
+        self.check_presence(now.mono, outs);
     }
 
     /// Makes writes wait while the disk is too slow: what a crash can lose and what the log keeps must stay small.

@@ -4,7 +4,8 @@
 //! - `effects`: builds the entry of a command or transaction; `apply`: applies the entries of another log;
 //!   `failure`: decides whether that log continues after an error.
 //! - `file`: writes the append-only file; `rewrite`: replaces its beginning by a snapshot; `load`: loads it;
-//!   `location`: where it is; `written`: which of its entries replies wait for, if not for a sync.
+//!   `location`: where it is; `presence`: whether it is still there; `written`: which of its entries replies wait for,
+//!   if not for a sync.
 
 pub(crate) mod apply;
 pub(crate) mod effects;
@@ -12,6 +13,7 @@ pub(crate) mod failure;
 pub(crate) mod file;
 pub(crate) mod load;
 pub(crate) mod location;
+mod presence;
 pub(crate) mod rewrite;
 pub(crate) mod written;
 

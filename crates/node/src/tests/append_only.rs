@@ -125,7 +125,7 @@ impl Files {
                 self.confirmed_length = file.len();
                 self.current = name;
             }
-            FileTask::Open { .. } | FileTask::Load => {}
+            FileTask::Open { .. } | FileTask::Load | FileTask::Find(_) => {}
             FileTask::Manifest(bytes) => self.manifest = bytes,
             FileTask::Delete(names) => names.iter().for_each(|name| _ = self.files.remove(name)),
         }

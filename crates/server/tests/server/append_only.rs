@@ -174,3 +174,26 @@ fn file_is_loaded_although_its_commands_are_removed() {
     server.connect().command("EXPIRE a 1000");
     assert_eq!(Server::start_in(server.stop(), &args).connect().command("GET a"), "1");
 }
+
+#[test]
+fn files_that_are_deleted_under_a_running_node_are_written_again() {
+    let args = ["--appendonly", "yes", "--appendfsync", "always"];
+    for deleted in ["manifest", "base", "incr", "appendonlydir"] {
+        let mut server = Server::start_in(directory(deleted, &[]), &args);
+        let mut client = server.connect();
+        assert_eq!(client.command("INCR n"), "1");
+        let dir = server.dir.join("appendonlydir");
+        for file in fs::read_dir(&dir).unwrap().map(|file| file.unwrap()) {
+            if deleted == "appendonlydir" || file.file_name().to_string_lossy().contains(deleted) {
+                fs::remove_file(file.path()).unwrap();
+            }
+        }
+        _ = fs::remove_dir(&dir);
+        server.wait_for_log("was deleted or moved");
+        assert_eq!(client.command("INCR n"), "2");
+        server.process.kill();
+        let mut server = Server::start_in(server.dir.clone(), &args);
+        assert_eq!(server.connect().command("GET n"), "2", "{deleted}");
+        server.stop();
+    }
+}

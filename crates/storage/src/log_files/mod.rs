@@ -19,7 +19,7 @@ use std::io;
 use std::path::PathBuf;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
-use tanist_durable::{FileSystem, describe};
+use tanist_durable::{FileSystem, describe, if_found};
 use tanist_node::{Appender, FileTask, Input, Location, SLOW_WRITE};
 
 /// Share of a sync's duration, up to a maximum, for which the next one waits for more entries.
@@ -196,6 +196,7 @@ impl<F: FileSystem> AppendOnlyFiles<F> {
                     host.submit(Job::Delete(names.iter().map(|name| location.path(name)).collect()));
                 }
             }
+            DiskTask::Find(names) => self.find(host, &names).await,
             DiskTask::Prepare { number, name, manifest, current } => {
                 let result = self.prepare(host.fs(), name, manifest).await;
                 if let Some(file) = current.filter(|_| result.is_ok()) {
@@ -206,6 +207,16 @@ impl<F: FileSystem> AppendOnlyFiles<F> {
             }
         }
         Ok(())
+    }
+
+    /// A11: reports the first of the manifest and these files that does not exist. Other errors do not show that.
+    async fn find(&self, host: &impl Host<Fs = F>, names: &[String]) {
+        let location = self.queue().location.clone();
+        for path in names.iter().map(|name| location.path(name)).chain([location.manifest.clone()]) {
+            if matches!(if_found(host.fs().metadata(&path).await), Ok(None)) {
+                return host.report(Input::FileMissing(path.display().to_string()));
+            }
+        }
     }
 
     /// Creates and lists the next file.

@@ -42,6 +42,7 @@ pub(super) enum DiskTask<F: FileSystem> {
     Prepare { number: u64, name: String, manifest: Vec<u8>, current: Option<Arc<F::File>> },
     Manifest(Vec<u8>),
     Delete(Vec<String>),
+    Find(Vec<String>),
     Confirm(Confirm<F>),
 }
 
@@ -156,6 +157,7 @@ impl<F: FileSystem> Queue<F> {
                 }
                 FileTask::Manifest(bytes) => DiskTask::Manifest(bytes),
                 FileTask::Delete(names) => DiskTask::Delete(names),
+                FileTask::Find(names) => DiskTask::Find(names),
                 // See `changes_file`.
                 _ => continue,
             };

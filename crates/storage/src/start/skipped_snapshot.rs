@@ -79,7 +79,12 @@ impl SkippedSnapshot {
 
     /// Keeps the file and logs a warning, unless the next save may replace it. Call it before the node serves.
     pub async fn keep_if_needed(self, host: &impl Host) {
-        if host.with_node(|node, _, _| self.is_dispensable(node)) {
+        let is_dispensable = host.with_node(|node, _, _| {
+            let is_dispensable = self.is_dispensable(node);
+            node.skip_snapshot(self.head.checksum);
+            is_dispensable
+        });
+        if is_dispensable {
             return;
         }
         let skipped = format!(

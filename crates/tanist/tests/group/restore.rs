@@ -194,6 +194,23 @@ fn primary_copies_back_the_writes_that_its_file_has_lost() {
 }
 
 #[test]
+fn backup_that_a_start_has_ignored_is_no_restore_when_the_append_only_file_is_lost() {
+    let mut group = Group::new("ignored", 2, "appendonly yes\nsave \"\"");
+    let backup = group.back_up(&[0, 1]);
+    assert_eq!(group.call(0, "SAVE"), "OK");
+    group.stop(0);
+    fs::copy(backup, group.file(0, "dump.rdb")).unwrap();
+    group.start(0);
+    group.await_primary(0, 2);
+    group.set(&[0, 1], "k", "latest");
+    group.stop(0);
+    fs::remove_dir_all(group.file(0, "appendonlydir")).unwrap();
+    group.start(0);
+    group.await_primary(0, 2);
+    group.await_value(&[0, 1], "k", "latest");
+}
+
+#[test]
 fn mistakes_change_nothing() {
     let mut group = Group::new("mistakes", 1, "appendonly yes");
     let backup = group.back_up(&[0]);
