@@ -117,7 +117,7 @@ impl LocalNode {
         // The link of a node that has just started is not up yet.
         let is_live =
             |at| own.is_linked || own.has_data && matches!(survey::connect(at), Ok(Presence::Found(_)));
-        let mut monitored = survey.is_temporarys.iter().filter_map(sentinels::endpoint);
+        let mut monitored = survey.own_groups.iter().filter_map(sentinels::endpoint);
         match &own.follows {
             Some(at) if !plan.is_in_group(at, survey) && is_live(at) => bail!(
                 "the node on this host is a replica of {at}, which runs and is not in the group of {}. {remedy}. If no \

@@ -90,7 +90,7 @@ impl Plan {
             let replicas: BTreeSet<Endpoint> =
                 lists.flatten().filter_map(|replica| sentinels::endpoint(&replica)).collect();
             let is_member = own.has_replicas
-                || survey.is_temporarys.iter().filter_map(sentinels::endpoint).any(|at| is_this(&at));
+                || survey.own_groups.iter().filter_map(sentinels::endpoint).any(|at| is_this(&at));
             if !is_member {
                 replicas.iter().filter(|at| !is_this(at)).try_for_each(|at| survey.include(at, login))?;
             }

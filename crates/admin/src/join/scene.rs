@@ -71,7 +71,7 @@ impl Scene {
                 ["view", primary, ..] => survey.groups.push(view(primary, &part[2..])),
                 ["own-view", primary, ..] => {
                     survey.groups.push(view(primary, &part[2..]));
-                    survey.is_temporarys.push(view(primary, &part[2..]));
+                    survey.own_groups.push(view(primary, &part[2..]));
                 }
                 [host, "lost"] => survey.unknown.push((at(host), "cannot be reached".into())),
                 _ => survey.nodes.push(OtherNode {

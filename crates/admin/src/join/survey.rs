@@ -85,7 +85,7 @@ pub(super) struct Survey {
     /// The groups of all sentinels, once for each sentinel.
     pub(super) groups: Vec<Fields>,
     /// The groups of this host's sentinel.
-    pub(super) is_temporarys: Vec<Fields>,
+    pub(super) own_groups: Vec<Fields>,
     /// Members that cannot be reached or do not reply, each with the rest of a sentence about it.
     pub(super) unknown: Vec<(Endpoint, String)>,
     /// Members whose hosts refuse the connection.
@@ -247,8 +247,8 @@ impl Survey {
                 sentinels.into_iter().filter_map(|(at, thread)| Some((at, thread.join().ok()?))).collect();
             (nodes, sentinels)
         });
-        let is_temporarys = own.groups().to_vec();
-        let mut survey = Survey { groups: is_temporarys.clone(), is_temporarys, ..Survey::default() };
+        let own_groups = own.groups().to_vec();
+        let mut survey = Survey { groups: own_groups.clone(), own_groups, ..Survey::default() };
         for (address, node) in nodes {
             survey.add_node(address, node?);
         }
@@ -311,7 +311,7 @@ impl Survey {
         }
         let counts =
             self.nodes.iter_mut().map(|node| (probe::count_sentinels(&mut node.client), &node.address));
-        let own = usize::from(!self.is_temporarys.is_empty());
+        let own = usize::from(!self.own_groups.is_empty());
         let Some((count, address)) = counts.max().filter(|(count, _)| *count > own) else { return Ok(()) };
         let Presence::Found(node) = ask_node(address, &logins.node)? else { return Ok(()) };
         let mut announced = probe::announced_sentinels(node.client, count);
