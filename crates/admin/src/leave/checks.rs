@@ -1,0 +1,120 @@
+//! The conditions under which a host may leave. They are checked before the first change.
+
+use std::io::ErrorKind;
+
+use anyhow::{Context, Result, bail};
+use tanist_topology::Endpoint;
+
+use crate::client::{Client, Lookup, fields};
+use crate::diagnosis::{QuorumMember, has_disk_fault};
+use crate::remote::Group;
+use crate::sentinels::{PASSWORD_HINT, USER_HINT};
+use crate::suggest::Access;
+
+/// Fails unless the sentinels that stay and reply are a majority of all that stay. They then also reach the quorum, because
+/// the removal limits it to that majority.
+pub(super) fn require_sentinels(replying: usize, silent: &[String], access: &Access) -> Result<()> {
+    let all = replying + silent.len();
+    if replying <= all / 2 {
+        bail!(
+            "without this host, only {replying} of the {all} remaining sentinels would reply, which is no majority: clients \
+             could not find the primary, and no failover would be possible. First start {}, or remove a host that is gone \
+             for good with `{}`",
+            silent.join(" and "),
+            access.suggest("leave HOST")
+        );
+    }
+    Ok(())
+}
+
+/// Fails if the sentinel would refuse to change its lists.
+pub(super) fn require_permission(sentinel: &mut Client, address: &str) -> Result<()> {
+    // No group has a comma in its name.
+    match sentinel.request(&["SENTINEL", "RESET", ","]) {
+        Err(e) if e.kind() == ErrorKind::PermissionDenied => {
+            bail!("sentinel {address}: {e} {PASSWORD_HINT}{USER_HINT}")
+        }
+        result => result.map(drop).with_context(|| format!("sentinel {address}")),
+    }
+}
+
+/// Returns the members of quorum commit; none if the group does not use it.
+pub(super) fn quorum_members(group: &mut Group) -> Result<Vec<QuorumMember>> {
+    let primary = group.primary()?.to_string();
+    let info = group.node_account.connect(&primary)?.info("replication");
+    Ok(QuorumMember::all(&info.with_context(|| format!("the primary {primary}"))?))
+}
+
+/// Fails if the primary would have fewer replicas than `min-replicas-to-write` without this node.
+pub(super) fn require_replicas(group: &mut Group, node: &mut Client, is_primary: bool) -> Result<()> {
+    if !is_primary && node.info("replication")?.text("master_link_status") != "up" {
+        return Ok(());
+    }
+    let primary = group.primary()?;
+    let info = group.node_account.connect(&primary.to_string())?.info("replication")?;
+    let left = info.values().filter(|line| line.contains(",state=online,offset=")).count().saturating_sub(1);
+    // Any replica can replace a primary that leaves.
+    for address in if is_primary { group.listed("REPLICAS")? } else { vec![primary] } {
+        let Ok(mut client) = group.node_account.connect(&address.to_string()) else { continue };
+        let config = fields(&client.call(&["CONFIG", "GET", "min-replicas-*"])?);
+        let needed = config.number("min-replicas-to-write");
+        if needed > left && config.number("min-replicas-max-lag") > 0 {
+            bail!(
+                "without this node, the primary would refuse all writes: {address} has `min-replicas-to-write {needed}`, and the \
+                 number of replicas would be {left}. First add a host, or send `CONFIG SET min-replicas-to-write {left}` to each \
+                 node"
+            );
+        }
+    }
+    Ok(())
+}
+
+/// Fails if writes would stop as soon as these nodes do.
+pub(super) fn require_majority(group: &Group, members: &[QuorumMember], leaving: &[String]) -> Result<()> {
+    if leaving.is_empty() {
+        return Ok(());
+    }
+    let connected = || members.iter().filter(|member| !member.is_lost && !leaving.contains(&member.id));
+    let staying = connected().count();
+    if staying <= members.len() / 2 {
+        bail!(
+            "without this node, only {staying} of the {} members of quorum commit would be connected, which is no majority. \
+             First add a host, bring back or remove a lost one, or send `CONFIG SET quorum-commit no` to the primary",
+            members.len()
+        );
+    }
+    let is_faulty = |address: &String| {
+        let info = group.node_account.connect(address).and_then(|mut node| Ok(node.info("default")?));
+        info.is_ok_and(|info| has_disk_fault(&info))
+    };
+    let addresses = connected().filter_map(|member| member.address.as_ref().map(Endpoint::to_string));
+    let faulty: Vec<String> = addresses.filter(is_faulty).collect();
+    let working = staying - faulty.len();
+    if working <= members.len() / 2 {
+        bail!(
+            "without this node, only {working} of the {} members of quorum commit could write their files, which is no \
+             majority. First repair the disk of {}, or add a host",
+            members.len(),
+            faulty.join(" and ")
+        );
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn sentinels_that_stay_and_reply_must_be_a_majority() {
+        let check = |replying, silent| {
+            require_sentinels(replying, &vec!["h:1".to_owned(); silent], &Access::default())
+        };
+        for (replying, silent, may_leave) in
+            [(1, 0, true), (2, 1, true), (3, 1, true), (1, 1, false), (2, 2, false)]
+        {
+            assert_eq!(check(replying, silent).is_ok(), may_leave, "{replying} reply, {silent} do not");
+        }
+        assert!(check(1, 1).unwrap_err().to_string().contains("First start h:1,"));
+    }
+}

@@ -1,0 +1,259 @@
+//! `tanist leave`: removes a host from its group for good.
+//!
+//! The order matters. The members stop first, or they would be added again. Then the primary stops counting the node, and
+//! only then the sentinels, which would otherwise find it again in the primary's list of members.
+
+mod checks;
+mod local;
+mod removal;
+
+use std::thread::sleep;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, bail};
+use clap::Args;
+use tanist_topology::{Endpoint, Kind};
+
+use self::checks::{
+    quorum_members, require_majority, require_permission, require_replicas, require_sentinels,
+};
+use self::local::Local;
+use self::removal::{Departure, Remaining};
+use crate::account::Users;
+use crate::client::{TlsOptions, fields};
+use crate::output::{print_progress, print_result, print_stderr};
+use crate::remote::{Group, Target, connect, resolve, with_sentinel_port};
+use crate::suggest::Access;
+use crate::switchover::Request;
+use crate::{environment, host, local_node, sentinels};
+
+/// Pause between two attempts.
+const RETRY: Duration = Duration::from_millis(100);
+
+/// Remove a host from its group for good
+///
+/// On the host that leaves, run it without arguments: it moves the primary away, and stops and disables the node and the
+/// sentinel. The data files stay. For a host that is gone, run it with that host on any other one. Afterwards the host does not
+/// count for quorum commit, and no sentinel lists its node or its sentinel.
+#[derive(Args, Debug)]
+pub struct Leave {
+    /// Hosts that are gone, or single members that have stopped [default: this host]
+    #[arg(value_name = "HOST[:PORT]")]
+    gone: Vec<String>,
+    /// A sentinel of the group; without HOST, the one that leaves. Passwords are read as for 'tanist status'
+    #[arg(long, value_name = "HOST:PORT", default_value = "127.0.0.1:26379", value_parser = with_sentinel_port)]
+    sentinel: String,
+    /// Name of the group, if the sentinel has several
+    #[arg(long)]
+    name: Option<String>,
+    /// Port of the node that leaves [default: that in TANIST_TOPOLOGY, or 6379]
+    #[arg(long, conflicts_with = "gone")]
+    port: Option<u16>,
+    /// How long to wait for each step, in seconds
+    #[arg(long, default_value_t = 60)]
+    timeout: u64,
+    #[command(flatten)]
+    users: Users,
+    #[command(flatten)]
+    tls: TlsOptions,
+}
+
+impl Leave {
+    /// Returns when no member counts the host any more.
+    pub fn execute(&self) -> Result<()> {
+        let mut group =
+            Target::new(&self.sentinel, self.name.clone(), self.tls.clone()).group_as(&self.users)?;
+        let (mut remaining, departure) =
+            if self.gone.is_empty() { self.stop_this_host(&mut group)? } else { self.find_gone(&mut group)? };
+        let all = departure.addresses.iter().map(Endpoint::to_string).collect::<Vec<_>>().join(" ");
+        // The sentinel of this host may have stopped.
+        if let Some(other) = remaining.first() {
+            group.access.sentinel.clone_from(&other.address);
+        }
+        self.remove(&group, &mut remaining, &departure).with_context(|| {
+            format!("not finished; run `{}`", group.access.suggest(&format!("leave {all}")))
+        })?;
+        print_result(format_args!("removed from {}: {all}", group.name))?;
+        if remaining.len() < 3 {
+            print_stderr(format_args!(
+                "warning: with fewer than three hosts, no failover is possible when one is lost. {}",
+                group.access.add_host()
+            ));
+        }
+        Ok(())
+    }
+
+    /// Checks that the host can leave, and then stops its members.
+    fn stop_this_host(&self, group: &mut Group) -> Result<(Vec<Remaining>, Departure)> {
+        let own = resolve(&self.sentinel)?;
+        if !host::is_local(&own.ip().to_string()) {
+            bail!(
+                "{own} is not on this host. Run `{}` on the host that leaves, or name a host that is gone",
+                group.access.suggest_local("leave")
+            );
+        }
+        let port =
+            self.port.map_or_else(|| environment::Group::for_client().map(|g| g.port(Kind::Node)), Ok)?;
+        let mut sentinel = Local::new(group.sentinel_account.connect(&self.sentinel)?, own.port())?;
+        require_permission(&mut sentinel.client, &self.sentinel)?;
+        let node =
+            local_node::find(port, &group.node_account).and_then(|(_, client)| Local::new(client, port));
+        let mut node = node.with_context(|| {
+            let leave = group.access.suggest_local("leave HOST");
+            format!(
+                "if the node cannot run any more, stop the sentinel and run `{leave}` on a host that stays"
+            )
+        })?;
+        let others = group.listed("SENTINELS")?.iter().map(Endpoint::to_string).collect();
+        let (mut remaining, silent) = connect_all(group, others)?;
+        let mut departure = Departure::default();
+        departure.find(&mut remaining, &group.name, |member| node.is(member) || sentinel.is(member))?;
+        let is_primary = node.is(&group.describe()?);
+        if !is_primary && !departure.addresses.iter().any(|address| address.port == port) {
+            bail!(
+                "the node on port {port} does not belong to {}; choose another one with --port",
+                group.name
+            );
+        }
+        let id = node.client.status()?.map(|status| status.node_id.to_string());
+        let members = quorum_members(group)?;
+        departure.ids.extend(id.filter(|id| members.iter().any(|member| member.id == *id)));
+        require_replicas(group, &mut node.client, is_primary)?;
+        require_majority(group, &members, &departure.ids)?;
+        require_sentinels(remaining.len(), &silent, &group.access)?;
+        warn_of_silent(&silent, &group.access);
+
+        if is_primary {
+            let (primary, _) = group.switch_over(self.limit(), Request::Plain)?;
+            print_progress(format_args!("{primary} is the primary now"));
+            // This host's sentinel has led the switchover, and must stay until the replicas have moved.
+            self.retry(|| {
+                let moving =
+                    group.status()?.nodes.into_iter().find(|node| node.is_up && !node.note.is_empty());
+                Ok(moving.map(|node| format!("{}: {}; nothing was stopped", node.address, node.note)))
+            })?;
+        }
+        let has_other_groups = sentinels::groups(&mut sentinel.client)?.len() > 1;
+        node.disable()?;
+        if !has_other_groups {
+            sentinel.disable()?;
+        }
+        // The others must have the new primary from this sentinel before it stops sending it.
+        let primary = group.primary()?;
+        for other in &mut remaining {
+            self.retry(|| {
+                let named = fields(&other.client.request(&["SENTINEL", "MASTER", &group.name])?);
+                let is_old = node.is(&named);
+                Ok(is_old.then(|| format!("the sentinel {} does not name {primary} yet", other.address)))
+            })?;
+        }
+        sentinel.client.request(&["SENTINEL", "REMOVE", &group.name])?;
+        if !has_other_groups {
+            sentinel.stop()?;
+        }
+        // This comes last, because the other sentinels would redirect a node that keeps running.
+        if let Err(e) = node.detach(&primary) {
+            print_stderr(format_args!(
+                "warning: the node may return to {} when it starts again: {e:#}. To prevent that, delete the .state file in \
+                 its dir before that start, and make `replicaof {} 0` the last line of its configuration file",
+                group.name, primary.host
+            ));
+        }
+        node.stop()?;
+        Ok((remaining, departure))
+    }
+
+    /// Finds the members on the hosts that are gone, and checks that they are.
+    fn find_gone(&self, group: &mut Group) -> Result<(Vec<Remaining>, Departure)> {
+        let gone: Vec<Endpoint> =
+            self.gone.iter().map(|gone| Endpoint::parse(gone, 0)).collect::<Result<_>>()?;
+        let is_at = |gone: &Endpoint, member: &Endpoint| {
+            [0, member.port].contains(&gone.port) && host::is_same(&gone.host, &member.host)
+        };
+        let is_gone = |member: &Endpoint| gone.iter().any(|gone| is_at(gone, member));
+        let primary = group.primary()?;
+        if is_gone(&primary) {
+            bail!(
+                "{primary} is the primary. If its host runs, run `{}` there; otherwise wait for the failover. If that \
+                 address was mistyped, repeat `{}` on every host with the right ones",
+                group.access.suggest_local("leave"),
+                group.access.suggest_local("join HOST...")
+            );
+        }
+        let others = group.listed("SENTINELS")?.into_iter().filter(|sentinel| !is_gone(sentinel));
+        let addresses = [self.sentinel.clone()].into_iter().chain(others.map(|other| other.to_string()));
+        let (mut remaining, silent) = connect_all(group, addresses.collect())?;
+        warn_of_silent(&silent, &group.access);
+        let mut departure = Departure::default();
+        departure.find(&mut remaining, &group.name, |member| {
+            sentinels::endpoint(member).is_some_and(|at| is_gone(&at))
+        })?;
+        for member in quorum_members(group)? {
+            if let Some(address) = member.address.filter(is_gone) {
+                departure.ids.push(member.id);
+                departure.add(address);
+            }
+        }
+        if departure.addresses.is_empty() {
+            bail!(
+                "{} has no member at {}; `{}` lists the members",
+                group.name,
+                self.gone.join(" "),
+                group.access.suggest("status")
+            );
+        }
+        for address in &departure.addresses {
+            if connect(&address.to_string(), None).is_ok_and(|mut client| client.call(&["PING"]).is_ok()) {
+                bail!(
+                    "{address} still runs, and would be added again. Run `{}` on that host, or stop it first",
+                    group.access.suggest_local("leave")
+                );
+            }
+        }
+        Ok((remaining, departure))
+    }
+
+    fn limit(&self) -> Duration {
+        Duration::from_secs(self.timeout)
+    }
+
+    /// Repeats a step while it returns a reason to wait. At the time limit, that is the error.
+    fn retry(&self, mut step: impl FnMut() -> Result<Option<String>>) -> Result<()> {
+        let start = Instant::now();
+        while let Some(reason) = step()? {
+            if start.elapsed() > self.limit() {
+                bail!(reason);
+            }
+            sleep(RETRY);
+        }
+        Ok(())
+    }
+}
+
+/// Connects to the sentinels that stay. Also returns the addresses of those that do not reply.
+fn connect_all(group: &Group, addresses: Vec<String>) -> Result<(Vec<Remaining>, Vec<String>)> {
+    let (mut all, mut silent) = (Vec::new(), Vec::new());
+    for address in addresses {
+        let Ok(mut client) = connect(&address, None) else {
+            silent.push(address);
+            continue;
+        };
+        group.sentinel_account.log_in(&mut client).with_context(|| format!("sentinel {address}"))?;
+        require_permission(&mut client, &address)?;
+        all.push(Remaining { address, client });
+    }
+    if all.is_empty() {
+        bail!("no other sentinel of {} replies, so there is no group to leave", group.name);
+    }
+    Ok((all, silent))
+}
+
+fn warn_of_silent(silent: &[String], access: &Access) {
+    for address in silent {
+        print_stderr(format_args!(
+            "warning: the sentinel {address} does not reply and will keep its list; when it is back, run \
+             `{}` with the address of the host that has left",
+            Access { sentinel: address.clone(), ..access.clone() }.suggest("leave HOST")
+        ));
+    }
+}

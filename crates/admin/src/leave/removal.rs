@@ -1,0 +1,168 @@
+//! Removes members that have stopped from quorum commit and from the lists of the sentinels.
+
+use anyhow::{Context, Result};
+use tanist_topology::Endpoint;
+
+use super::Leave;
+use crate::client::{Client, Fields, Lookup, fields};
+use crate::diagnosis::QuorumMember;
+use crate::output::print_progress;
+use crate::remote::Group;
+use crate::{host, sentinels};
+
+/// A sentinel that stays.
+pub(super) struct Remaining {
+    pub(super) address: String,
+    pub(super) client: Client,
+}
+
+/// The members that leave.
+#[derive(Default)]
+pub(super) struct Departure {
+    /// Nodes and sentinels, at the addresses under which sentinels list them.
+    pub(super) addresses: Vec<Endpoint>,
+    /// Their ids in quorum commit.
+    pub(super) ids: Vec<String>,
+}
+
+impl Leave {
+    /// Removes stopped members from quorum commit and from the lists of the sentinels.
+    pub(super) fn remove(
+        &self,
+        group: &Group,
+        remaining: &mut [Remaining],
+        departure: &Departure,
+    ) -> Result<()> {
+        let name = &group.name;
+        for id in &departure.ids {
+            self.retry(|| {
+                let named = fields(&remaining[0].client.request(&["SENTINEL", "MASTER", name])?);
+                let primary = sentinels::endpoint(&named).context("the sentinel names no primary")?;
+                Ok(forget_member(group, &primary, id).unwrap_or_else(|e| Some(format!("{e:#}"))))
+            })?;
+        }
+        // A message that was on its way can add a member again, so the lists must be clean twice in a row.
+        let mut was_clean = false;
+        self.retry(|| {
+            let mut open = None;
+            for sentinel in &mut *remaining {
+                open = self.forget(sentinel, name, departure)?.or(open);
+            }
+            let is_settled = std::mem::replace(&mut was_clean, open.is_none());
+            Ok(open.or_else(|| (!is_settled).then(|| "the sentinels have not settled".to_owned())))
+        })?;
+        remaining.iter_mut().try_for_each(|sentinel| lower_quorum(sentinel, name))
+    }
+
+    /// Removes the members from one sentinel. Returns what was left to do, if anything.
+    fn forget(&self, sentinel: &mut Remaining, name: &str, departure: &Departure) -> Result<Option<String>> {
+        let listed = sentinel.listed(name)?;
+        let listed: Vec<Endpoint> = listed.iter().filter_map(sentinels::endpoint).collect();
+        let mut open = None;
+        for member in listed.iter().filter(|member| departure.contains(member)) {
+            let reply = sentinel.client.call(&[
+                "SENTINEL",
+                "FORGET",
+                name,
+                &member.host,
+                &member.port.to_string(),
+            ])?;
+            let error = reply.as_error().map(String::from_utf8_lossy).unwrap_or_default();
+            open = Some(format!("the sentinel {} still lists {member}. {error}", sentinel.address));
+            if error.to_ascii_lowercase().contains("unknown") {
+                self.reset(sentinel, name, departure)?;
+                break;
+            }
+        }
+        Ok(open)
+    }
+
+    /// For sentinels without `FORGET`: removes all members, and waits until those that stay are back. Until then, the sentinel
+    /// would take too few votes for a majority, so only one at a time may be in that state.
+    fn reset(&self, sentinel: &mut Remaining, name: &str, departure: &Departure) -> Result<()> {
+        let count = |sentinel: &mut Remaining| -> Result<usize> {
+            let stays = |member: &Fields| {
+                !member.text("flags").contains("disconnected")
+                    && !member.text("flags").contains("s_down")
+                    && sentinels::endpoint(member).is_some_and(|at| !departure.contains(&at))
+            };
+            Ok(sentinel.listed(name)?.into_iter().filter(stays).count())
+        };
+        let before = count(sentinel)?;
+        // The argument is a pattern.
+        let pattern: String = name.chars().flat_map(|c| ['\\', c]).collect();
+        sentinel.client.request(&["SENTINEL", "RESET", &pattern])?;
+        self.retry(|| {
+            let is_waiting = count(sentinel)? < before;
+            Ok(is_waiting
+                .then(|| format!("the sentinel {} has not found the others again", sentinel.address)))
+        })
+    }
+}
+
+impl Remaining {
+    /// Returns the descriptions of the replicas and of the other sentinels.
+    fn listed(&mut self, name: &str) -> Result<Vec<Fields>> {
+        let mut list = |kind| {
+            sentinels::members(&mut self.client, kind, name)
+                .with_context(|| format!("sentinel {}", self.address))
+        };
+        Ok([list("REPLICAS")?, list("SENTINELS")?].concat())
+    }
+}
+
+impl Departure {
+    /// Adds the members that any sentinel lists and that leave.
+    pub(super) fn find(
+        &mut self,
+        remaining: &mut [Remaining],
+        name: &str,
+        leaves: impl Fn(&Fields) -> bool,
+    ) -> Result<()> {
+        for sentinel in remaining {
+            let mut listed = sentinel.listed(name)?;
+            listed.insert(0, fields(&sentinel.client.request(&["SENTINEL", "MASTER", name])?));
+            let leaving = listed.iter().filter(|member| leaves(member));
+            leaving.filter_map(sentinels::endpoint).for_each(|address| self.add(address));
+        }
+        Ok(())
+    }
+
+    pub(super) fn add(&mut self, address: Endpoint) {
+        if !self.contains(&address) {
+            self.addresses.push(address);
+        }
+    }
+
+    fn contains(&self, member: &Endpoint) -> bool {
+        self.addresses.iter().any(|address| host::is_same_member(address, member))
+    }
+}
+
+/// Removes a member of quorum commit. Returns why that is not complete yet, if so.
+fn forget_member(group: &Group, primary: &Endpoint, id: &str) -> Result<Option<String>> {
+    let mut client = group.node_account.connect(&primary.to_string())?;
+    let info = client.info("replication")?;
+    if info.text("role") != "master" {
+        return Ok(Some(format!("{primary} is not the primary")));
+    }
+    if QuorumMember::all(&info).iter().any(|member| member.id == id) {
+        client.request(&tanist_protocol::Request::Forget(id.parse()?).words())?;
+        return Ok(Some(format!("{primary} still counts the node {id}")));
+    }
+    // With quorum commit, this reply waits until the whole log is committed, and with it the change.
+    client.request(&["DBSIZE"])?;
+    Ok(None)
+}
+
+/// Lowers a quorum that is more than the majority of the remaining sentinels.
+fn lower_quorum(sentinel: &mut Remaining, name: &str) -> Result<()> {
+    let group = fields(&sentinel.client.request(&["SENTINEL", "MASTER", name])?);
+    let all = group.number("num-other-sentinels") + 1;
+    let majority = all / 2 + 1;
+    if group.number("quorum") > majority {
+        sentinel.client.request(&["SENTINEL", "SET", name, "quorum", &majority.to_string()])?;
+        print_progress(format_args!("the quorum of the sentinel {} is {majority} now", sentinel.address));
+    }
+    Ok(())
+}
