@@ -155,7 +155,10 @@ def change_hosts(group):
         for host in group.hosts:
             group.status(host)
     with group.writing("let that host come back, and remove one that is gone"):
-        group.run(second, f"systemctl enable --now tanist-server\n{join}")
+        # It has the id of another sentinel, like a clone of that host.
+        other_id = group.run(new, "redis-cli -p 26379 SENTINEL MYID").strip()
+        second.run(f"sed -i 's/^sentinel myid .*/sentinel myid {other_id}/' /etc/tanist/sentinel.conf")
+        expect("a new id", group.run(second, f"systemctl enable --now tanist-server\n{join}"))
         group.hosts.append(second)
         group.status(second)
         group.run(second, move)

@@ -34,6 +34,11 @@ pub fn members(sentinel: &mut Client, kind: &str, group: &str) -> io::Result<Vec
     Ok(items(&sentinel.request(&["SENTINEL", kind, group])?).iter().map(fields).collect())
 }
 
+/// Returns the id under which other sentinels list this one. Those before Redis 6.2 do not report it.
+pub(crate) fn id(sentinel: &mut Client) -> Option<String> {
+    text(&sentinel.request(&["SENTINEL", "MYID"]).ok()?)
+}
+
 /// Returns the address in a reply to `SENTINEL GET-MASTER-ADDR-BY-NAME`.
 pub(crate) fn named(reply: &Value) -> Option<Endpoint> {
     let [host, port] = items(reply) else { return None };

@@ -130,7 +130,7 @@ impl Join {
             );
         }
         if plan.follows() {
-            node.require_no_other_group(&plan, &survey)?;
+            past::require_no_other_group(&node.state, &plan, &survey)?;
             node.check_data(&plan, &survey, self.discard_data)?;
         } else if let Some(status) = node.client.status()? {
             primary::require_able(&node.state, &status)?;

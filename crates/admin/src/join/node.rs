@@ -15,12 +15,12 @@ use super::login::{self, Login, Logins};
 use super::past::Past;
 use super::plan::Plan;
 use super::settings::Settings;
-use super::survey::{self, NodeState, Presence, Survey};
+use super::survey::{self, NodeState, Survey};
 use super::warn;
 use crate::client::{self, Client, Fields, Lookup, fields};
 use crate::diagnosis::QuorumMember;
 use crate::output::print_result;
-use crate::{host, local_node, sentinels};
+use crate::{host, local_node};
 
 /// Time limit of a reply; some wait for the disk.
 pub(super) const REPLY_TIMEOUT: Duration = Duration::from_secs(30);
@@ -105,34 +105,6 @@ impl LocalNode {
     pub(super) fn read_state(&mut self) -> Result<()> {
         self.state = NodeState { is_open: self.state.is_open, ..NodeState::read(&mut self.client)? };
         Ok(())
-    }
-
-    /// Fails if the node is part of another running group. That group would follow it to the data and the epoch of this one.
-    pub(super) fn require_no_other_group(&self, plan: &Plan, survey: &Survey) -> Result<()> {
-        let own = &self.state;
-        if survey.node(&plan.primary).is_some_and(|primary| own.shares_log_with(&primary.state)) {
-            return Ok(());
-        }
-        let remedy = "Run `tanist leave` on this host, start tanist-server again, and repeat this command";
-        // The link of a node that has just started is not up yet.
-        let is_live =
-            |at| own.is_linked || own.has_data && matches!(survey::connect(at), Ok(Presence::Found(_)));
-        let mut monitored = survey.own_groups.iter().filter_map(sentinels::endpoint);
-        match &own.follows {
-            Some(at) if !plan.is_in_group(at, survey) && is_live(at) => bail!(
-                "the node on this host is a replica of {at}, which runs and is not in the group of {}. {remedy}. If no \
-                 sentinel monitors {at}, send `TANIST RESTORE FROM {} 0` to the node \
-                 instead, which detaches it",
-                plan.primary,
-                at.host
-            ),
-            None if own.has_replicas && monitored.any(|at| host::is_same_member(&at, &plan.this)) => bail!(
-                "the node on this host is the primary of another group than that of {}, and its replicas would lose their \
-                 data. {remedy}",
-                plan.primary
-            ),
-            _ => Ok(()),
-        }
     }
 
     /// Fails if the node has data that is not the group's and may not be discarded; a replica loses its own.

@@ -4,7 +4,8 @@ use anyhow::{Result, bail};
 use tanist_topology::Endpoint;
 
 use super::plan::{Origin, Plan};
-use super::survey::{NodeState, Survey};
+use super::survey::{self, NodeState, Presence, Survey};
+use crate::{host, sentinels};
 
 /// What the node must discard before it follows the primary.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -67,6 +68,32 @@ impl Past {
     }
 }
 
+/// Fails if the node is part of another running group. That group would follow it to the data and the epoch of this one.
+pub(super) fn require_no_other_group(own: &NodeState, plan: &Plan, survey: &Survey) -> Result<()> {
+    if survey.node(&plan.primary).is_some_and(|primary| own.shares_log_with(&primary.state)) {
+        return Ok(());
+    }
+    let remedy = "Run `tanist leave` on this host while its sentinel runs, start tanist-server again, and repeat this command";
+    // The link of a node that has just started is not up yet.
+    let is_live = |at| own.is_linked || own.has_data && matches!(survey::connect(at), Ok(Presence::Found(_)));
+    let mut monitored = survey.own_groups.iter().filter_map(sentinels::endpoint);
+    match &own.follows {
+        Some(at) if !plan.is_in_group(at, survey) && is_live(at) => bail!(
+            "the node on this host is a replica of {at}, which runs and is not in the group of {}. {remedy}. If no \
+             sentinel monitors {at}, send `TANIST RESTORE FROM {} 0` to the node \
+             instead, which detaches it",
+            plan.primary,
+            at.host
+        ),
+        None if own.has_replicas && monitored.any(|at| host::is_same_member(&at, &plan.this)) => bail!(
+            "the node on this host is the primary of another group than that of {}, and its replicas would lose their \
+             data. {remedy}",
+            plan.primary
+        ),
+        _ => Ok(()),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::super::scene::Scene;
@@ -105,6 +132,20 @@ mod tests {
             let results =
                 [false, true].map(|discard| Past::of(&scene.own, &plan, &scene.survey, discard).ok());
             assert_eq!(results, [plain, Some(discarding)], "{text}");
+        }
+    }
+
+    #[test]
+    fn primary_of_another_group_is_refused_also_while_its_sentinel_is_stopped() {
+        for (own, is_refused) in [("; own-view 3", true), ("; stored-view 3 epoch=9", true), ("", false)] {
+            let mut scene = Scene::of(&format!("3 log=b replicas; 1 log=a replicas; view 1 epoch=1{own}"));
+            let plan = scene.plan().unwrap();
+            assert!(plan.follows(), "{own}");
+            assert_eq!(
+                require_no_other_group(&scene.own, &plan, &scene.survey).is_err(),
+                is_refused,
+                "{own}"
+            );
         }
     }
 

@@ -6,7 +6,7 @@ use anyhow::{Result, bail};
 use tanist_topology::{DEFAULT_NAME, Endpoint};
 
 use super::login::Login;
-use super::survey::{NodeState, Survey, is_unconfirmed};
+use super::survey::{NodeState, OtherNode, Survey, is_unconfirmed};
 use crate::client::{Fields, Lookup};
 use crate::environment::Group;
 use crate::host::{self, is_same_member};
@@ -82,6 +82,12 @@ impl Plan {
         let is_named = named.is_some();
         let mut primary = named.map_or_else(|| primary_without_sentinels(listed, &nodes(survey)), Ok)?;
         let mut origin = Origin::Existing;
+        let names_it = |view: &&Fields| {
+            sentinels::endpoint(view)
+                .is_some_and(|at| is_same_member(&at, &primary) || is_this(&at) && is_this(&primary))
+        };
+        let known_replicas =
+            views.iter().filter(names_it).map(|view| view.number("num-slaves")).max().unwrap_or(0);
         if is_this(&primary) {
             primary = this.clone();
             let members = survey.sentinels.iter_mut().filter(|sentinel| sentinel.group(&name).is_some());
@@ -106,14 +112,13 @@ impl Plan {
             if !is_member {
                 require_replies(&survey.unknown)?;
             }
-            // A node without a password has not joined, even if the sentinel beside it has.
-            let has_joined = own.has_replicas || is_member && !own.is_open;
+            // The sentinel may be a member although the node beside it is new, or has lost its files.
+            let is_replaced = own.is_open || own.is_newcomer && known_replicas > 0;
+            let has_joined = own.has_replicas || is_member && !is_replaced;
             // If a replica has data, the node here has its writes.
             if !has_joined && !others.iter().any(|(_, state)| state.has_data && state.follows.is_some()) {
                 let replying = others.iter().filter(|(_, state)| state.follows.is_some()).count();
-                let of_this =
-                    views.iter().filter(|view| sentinels::endpoint(view).is_some_and(|at| is_this(&at)));
-                require_known_replicas(&name, of_this, replying)?;
+                require_known_replicas(&name, "this host", known_replicas, replying)?;
                 let silent = listed.iter().filter(|at| *at != this && survey.node(at).is_none());
                 origin = Origin::Founded { silent: silent.map(|at| at.host.clone()).collect() };
             }
@@ -124,6 +129,9 @@ impl Plan {
                     "a sentinel names {primary} as the primary of {name}, but that node is a replica of this host's. Try again \
                      when the sentinels agree"
                 );
+            }
+            if let Some(node) = survey.node(&primary).filter(|node| node.state.is_newcomer) {
+                require_kept_files(&name, node, &nodes(survey), known_replicas)?;
             }
             if !is_named && survey.node(&primary).is_none_or(|node| !node.state.has_replicas) {
                 require_replies(&survey.unknown)?;
@@ -176,10 +184,11 @@ impl Plan {
         (!silent.is_empty()).then(|| {
             format!(
                 "this host begins a NEW group {}, because no node replies on {}. That is correct for a first installation. If \
-                 those hosts have the data of an earlier group, do not start their services yet: they could replace that data \
-                 with this node's. First stop tanist-sentinel and tanist-server on this host and on any other that has joined \
-                 since, and move everything in /var/lib/tanist away there. Then start the hosts with the data, wait until one has the primary, start tanist-server here, and \
-                 repeat this command with --existing --discard-data",
+                 those hosts have the data of an earlier group, do not start their services yet, and let no other host join: they \
+                 could replace that data with this node's. First stop tanist-sentinel and tanist-server on this host and on any \
+                 other that has joined since, and move everything in /var/lib/tanist away there. Then start the hosts with the \
+                 data, wait until one has the primary, start tanist-server here, and repeat this command with --existing \
+                 --discard-data",
                 self.name,
                 silent.join(", ")
             )
@@ -221,20 +230,37 @@ fn require_replies(unknown: &[(Endpoint, String)]) -> Result<()> {
     )
 }
 
-/// Fails if a sentinel lists more replicas of this host's node than reply. They are stopped, and would copy the new node.
-fn require_known_replicas<'a>(
-    name: &str,
-    mut views: impl Iterator<Item = &'a Fields>,
-    replying: usize,
-) -> Result<()> {
-    if views.any(|view| view.number("num-slaves") > replying) {
+/// Fails if a sentinel lists more replicas than reply. They are stopped, and would copy the new node on `host`.
+fn require_known_replicas(name: &str, host: &str, known: usize, replying: usize) -> Result<()> {
+    if known > replying {
         bail!(
-            "this host had the primary of {name}, and replicas that may have its data do not reply. They would replace that \
-             data with this node's. Start them, wait for the failover, and try again. If they are gone for good, send \
-             `SENTINEL RESET {name}` to each sentinel first"
+            "{host} had the primary of {name}, and replicas that may have its data do not reply. They would replace that \
+             data with that of the new node there. Start them, wait for the failover, and try again. If they are gone for \
+             good, send `SENTINEL RESET {name}` to each sentinel first"
         );
     }
     Ok(())
+}
+
+/// Fails if this newcomer has replaced a primary whose replicas may have data. The sentinels protect that data only until the
+/// newcomer has a replica.
+fn require_kept_files(
+    name: &str,
+    primary: &OtherNode,
+    nodes: &[(Endpoint, NodeState)],
+    known: usize,
+) -> Result<()> {
+    let OtherNode { address, state, .. } = primary;
+    let others = nodes.iter().filter(|(at, _)| at != address);
+    let mut with_data = others.clone().filter(|(_, other)| other.has_data && other.is_replica_of(address));
+    match with_data.clone().find(|(_, replica)| !state.has_writes_of(replica)) {
+        Some((replica, _)) if known > 0 => bail!(
+            "the primary {address} has lost its files, and lacks writes that {replica} has. Wait for the failover, and try again"
+        ),
+        // It has the files of the former primary, as after replacing Redis.
+        _ if with_data.next().is_some() => Ok(()),
+        _ => require_known_replicas(name, &address.host, known, others.count()),
+    }
 }
 
 /// Returns the name of the group: the given one, that under which sentinels monitor the listed nodes, or the default.
@@ -307,6 +333,13 @@ fn require_fit_primary(
 ) -> Result<()> {
     let ahead = nodes.iter().filter(|(_, state)| state.has_data && !own.has_writes_of(state));
     let ahead = ahead.max_by_key(|(_, state)| (state.end.offset, state.follows.is_none()));
+    let refusing = nodes.iter().find(|(_, state)| state.has_data && state.has_foreign_primary);
+    if let Some((replica, _)) = refusing.filter(|_| own.has_replicas && own.follows.is_none()) {
+        bail!(
+            "the node on this host has begun a new group, and {replica} has the data of an earlier one. To keep that data, stop \
+             the nodes and sentinels of the new group now"
+        );
+    }
     match (&own.follows, ahead) {
         (Some(primary), _) => bail!(
             "this host should have the primary of {name}, but its node is a replica of {primary}. If a failover is running, try \

@@ -146,6 +146,23 @@ fn hosts_decide_between_founding_joining_and_refusing() {
             "when the sentinels agree",
         ),
         ("1 open; 2 of=1 log=a; view 2 epoch=1", "is a replica of this host's"),
+        // Only its node has lost its files, or its sentinel is stopped.
+        ("1 new; own-view 1 replicas=2", "this host had the primary"),
+        ("1 new; stored-view 1 replicas=2", "this host had the primary"),
+        ("1 new; 2 of=1; 3 of=1; own-view 1 replicas=2", "founds without "),
+        ("1 new; own-view 1 seen", "joins 1"),
+        ("1 open; stored-view 3 replicas=2", "joins 3"),
+        ("1 open; 2 log=a replicas; view 2 seen; stored-view 3 epoch=9", "joins 2"),
+        // A replica would make such a node look like the former primary.
+        ("2 open; 1 new; view 1 replicas=2", "10.0.0.1 had the primary"),
+        ("2 open; 1 new; 3 of=1 log=a; view 1 replicas=2", "lacks writes that 10.0.0.3:6379 has"),
+        ("2 open; 1 new log=a; 3 of=1 log=a; view 1 replicas=3", "joins 1"),
+        ("2 open; 1 new; 3 of=1; view 1 replicas=2", "joins 1"),
+        ("2 open; 1 new log=a; view 1 seen", "joins 1"),
+        (
+            "1 log=b replicas; 3 of=1 log=a refuses; view 1 replicas=2",
+            "10.0.0.3:6379 has the data of an earlier",
+        ),
         // It has the files of the former primary, or has only lost its replicas.
         ("1 open log=a; 2 of=1 log=a; view 1 replicas=2", "joins 1"),
         ("1 log=a; own-view 1 replicas=2", "joins 1"),

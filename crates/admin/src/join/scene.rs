@@ -32,6 +32,8 @@ fn node(words: &[&str]) -> NodeState {
     for word in words {
         match setting(word) {
             ("open", _) => state.is_open = true,
+            ("new", _) => state.is_newcomer = true,
+            ("refuses", _) => state.has_foreign_primary = true,
             ("idle", _) => state.is_idle = true,
             ("replicas", _) => state.has_replicas = true,
             ("linked", _) => state.is_linked = true,
@@ -62,6 +64,7 @@ impl Scene {
     /// Parses parts that are separated by semicolons. `2 of=1 log=a` is the node on 10.0.0.2, a replica of 10.0.0.1 with data
     /// of the replication id `a`; `2 lost` cannot be reached. The first node is that of this host, and nodes without a part
     /// refuse the connection. `view 1` is another host's sentinel that names 10.0.0.1, and `own-view 1` is this host's.
+    /// `stored-view 1` is the file of this host's stopped sentinel, and comes last.
     pub(super) fn of(text: &str) -> Scene {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let parts: Vec<Vec<&str>> = text.split("; ").map(|part| part.split(' ').collect()).collect();
@@ -73,6 +76,7 @@ impl Scene {
                     survey.groups.push(view(primary, &part[2..]));
                     survey.own_groups.push(view(primary, &part[2..]));
                 }
+                ["stored-view", primary, ..] => survey.add_stored(vec![view(primary, &part[2..])]),
                 [host, "lost"] => survey.unknown.push((at(host), "cannot be reached".into())),
                 _ => survey.nodes.push(OtherNode {
                     address: at(part[0]),

@@ -64,6 +64,7 @@ impl LocalSentinel {
             picks_by_majority = status.is_some_and(|s| s.majority == Some(true) && !s.quorum_commit);
         }
         let mut others = std::mem::take(&mut survey.sentinels);
+        service.separate_from(&mut others)?;
         others.retain(|other| other.group(&plan.name).is_some());
         let is_listed = |at: &&Endpoint| listed.iter().any(|node| host::is_same(&node.host, &at.host));
         let mut ports = others.iter().map(|other| &other.address).filter(is_listed).map(|at| at.port);

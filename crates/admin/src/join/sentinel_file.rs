@@ -12,7 +12,9 @@ use tanist_sentinel::core::Config;
 use tanist_text::lossless;
 use tanist_topology::Endpoint;
 
-use crate::{client, host};
+use super::survey::is_example;
+use crate::client::{self, Fields};
+use crate::host;
 
 /// The file of the Debian package and the release archive.
 pub(super) const PATH: &str = "/etc/tanist/sentinel.conf";
@@ -36,6 +38,14 @@ const FOR_CLIENTS: [&str; 10] = [
 pub(super) struct SentinelFile {
     text: Vec<u8>,
     pub(super) config: ServerConfig,
+}
+
+/// A change of the file.
+pub(super) enum Change {
+    /// Gives a directive this value.
+    Set(&'static str, String),
+    /// Removes the id, so that the sentinel generates one at its start.
+    NewId,
 }
 
 /// Returns the directive with the port to which this command connects.
@@ -78,6 +88,45 @@ impl SentinelFile {
         Ok(Endpoint::new(if ["::*", "::"].contains(&first) { "::1" } else { first }, port))
     }
 
+    /// Returns the words after `sentinel` of each line that has this option.
+    fn lines(&self, option: &str) -> Vec<Vec<String>> {
+        let file = ConfigFile::parse(&self.text).unwrap_or_default();
+        file.statements().filter(|line| is_option(line, option)).map(Statement::text_args).collect()
+    }
+
+    /// Returns the id that the sentinel has stored.
+    pub(super) fn id(&self) -> Option<String> {
+        self.lines("myid").pop()?.pop()
+    }
+
+    /// Returns the groups as the sentinel would describe them after its start.
+    pub(super) fn groups(&self) -> Vec<Fields> {
+        let describe = |words: Vec<String>| -> Option<Fields> {
+            let [_, name, ip, port, quorum] = <[String; 5]>::try_from(words).ok()?;
+            let of_group =
+                |option| self.lines(option).into_iter().filter(|words| words.get(1) == Some(&name));
+            let fields = [
+                ("config-epoch", of_group("config-epoch").flatten().last().unwrap_or_default()),
+                ("num-slaves", of_group("known-replica").chain(of_group("known-slave")).count().to_string()),
+                ("num-other-sentinels", of_group("known-sentinel").count().to_string()),
+                ("name", name),
+                ("ip", ip),
+                ("port", port),
+                ("quorum", quorum),
+            ];
+            Some(fields.into_iter().map(|(field, value)| (field.to_owned(), value)).collect())
+        };
+        self.lines("monitor").into_iter().filter_map(describe).filter(|group| !is_example(group)).collect()
+    }
+
+    fn remove_id(&mut self) -> Result<()> {
+        let file = ConfigFile::parse(&self.text)?;
+        let is_id = |number| file.statements().any(|line| line.line == number && is_option(line, "myid"));
+        let lines = self.text.split_inclusive(|byte| *byte == b'\n').zip(1..);
+        self.text = lines.filter(|(_, number)| !is_id(*number)).flat_map(|(line, _)| line).copied().collect();
+        Ok(())
+    }
+
     /// Gives a directive this value: in the line that has set it, or else in a new last line.
     fn set(&mut self, name: &str, value: &str) -> Result<()> {
         let line = format!("{name} {value}");
@@ -95,12 +144,15 @@ impl SentinelFile {
     }
 
     /// Changes directives in the file. The sentinel must not run, because it would overwrite them.
-    pub(super) fn change(values: &[(&str, String)]) -> Result<()> {
-        if values.is_empty() {
+    pub(super) fn change(changes: &[Change]) -> Result<()> {
+        if changes.is_empty() {
             return Ok(());
         }
         let mut file = SentinelFile::read()?.with_context(|| format!("cannot read {PATH}"))?;
-        values.iter().try_for_each(|(name, value)| file.set(name, value))?;
+        changes.iter().try_for_each(|change| match change {
+            Change::Set(name, value) => file.set(name, value),
+            Change::NewId => file.remove_id(),
+        })?;
         durable::write_secret(Path::new(PATH), &file.text).context(PATH)
     }
 
@@ -136,6 +188,11 @@ impl SentinelFile {
         };
         Some(former.statements().filter(is_lacking).map(|line| lossless::text(&line.raw)).collect())
     }
+}
+
+fn is_option(line: &Statement, option: &str) -> bool {
+    line.name == "sentinel"
+        && line.args.first().is_some_and(|word| word.eq_ignore_ascii_case(option.as_bytes()))
 }
 
 /// Returns the replicas that a former Redis or Valkey sentinel of this host has recorded.
@@ -187,6 +244,19 @@ mod tests {
         file.set("port", "5000").unwrap();
         file.set("tls-auth-clients", "no").unwrap();
         assert_eq!(file.text, b"# port 1\nport 5000\ndir /tmp\ntls-auth-clients no\n");
+    }
+
+    #[test]
+    fn stored_groups_and_id_are_read() {
+        let groups = "sentinel monitor mymaster 127.0.0.1 6379 2\nsentinel monitor shop 10.0.0.2 6379 2\n\
+            sentinel config-epoch shop 7\nsentinel known-replica shop 10.0.0.1 6379\n";
+        let mut file = file(&format!("sentinel myid {}\n{groups}", "a".repeat(40)));
+        let [shop] = &file.groups()[..] else { panic!("the example is no group") };
+        let fields = ["name", "ip", "config-epoch", "num-slaves", "num-other-sentinels"];
+        assert_eq!(fields.map(|field| &shop[field]), ["shop", "10.0.0.2", "7", "1", "0"]);
+        assert_eq!(file.id(), Some("a".repeat(40)));
+        file.remove_id().unwrap();
+        assert_eq!(file.text, groups.as_bytes());
     }
 
     #[test]

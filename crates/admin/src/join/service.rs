@@ -9,12 +9,12 @@ use tanist_topology::{Endpoint, Kind};
 
 use super::login::Logins;
 use super::node::{REPLY_TIMEOUT, require_tanist};
-use super::sentinel_file::{PATH, SentinelFile, port_directive};
+use super::sentinel_file::{Change, PATH, SentinelFile, port_directive};
 use super::survey::{self, OtherSentinel, Presence};
 use super::{probe, warn};
 use crate::client::{Fields, Lookup};
-use crate::host;
 use crate::output::print_result;
+use crate::{host, sentinels};
 
 /// Unit of the Debian package and the release archive.
 const UNIT: &str = "tanist-sentinel.service";
@@ -31,8 +31,7 @@ pub(super) struct Service {
     running: Option<Running>,
     /// Whether the operator has named the port.
     has_given_port: bool,
-    /// New values for the file.
-    changes: Vec<(&'static str, String)>,
+    changes: Vec<Change>,
 }
 
 struct Running {
@@ -90,9 +89,37 @@ impl Service {
         Ok(service)
     }
 
-    /// Returns the groups that it monitors.
+    /// Returns the groups that it monitors now.
     pub(super) fn groups(&self) -> &[Fields] {
         self.running.as_ref().map_or(&[], |running| &running.sentinel.groups)
+    }
+
+    /// Returns the groups in its file if it is stopped. It monitors them again after its start.
+    pub(super) fn stored_groups(&self) -> Vec<Fields> {
+        self.file.iter().filter(|_| self.running.is_none()).flat_map(SentinelFile::groups).collect()
+    }
+
+    /// Plans a new id if the sentinel of another host has the same one, as after cloning. The group would count both as one.
+    pub(super) fn separate_from(&mut self, others: &mut [OtherSentinel]) -> Result<()> {
+        let id = match &mut self.running {
+            Some(running) => sentinels::id(&mut running.sentinel.client),
+            None => self.file.as_ref().and_then(SentinelFile::id),
+        };
+        for other in others.iter_mut().filter(|other| id.is_some() && !host::is_local(&other.address.host)) {
+            if sentinels::id(&mut other.client) != id {
+                continue;
+            }
+            if !self.can_restart() {
+                bail!(
+                    "the sentinel on this host has the id of the sentinel {}. Stop it, delete the line with myid from its \
+                     configuration, and start it again",
+                    other.address
+                );
+            }
+            self.changes.push(Change::NewId);
+            break;
+        }
+        Ok(())
     }
 
     fn can_restart(&self) -> bool {
@@ -105,7 +132,7 @@ impl Service {
             format!("the sentinel cannot use port {port}. Stop the program that has it, or choose another one with --sentinel-port")
         })?;
         self.address.port = port;
-        self.changes.push((port_directive(), port.to_string()));
+        self.changes.push(Change::Set(port_directive(), port.to_string()));
         Ok(())
     }
 
@@ -141,13 +168,13 @@ impl Service {
             } else if let Some(port) = port.filter(|_| name == port_directive()) {
                 self.move_to(port)?;
             } else {
-                self.changes.push((name, value));
+                self.changes.push(Change::Set(name, value));
             }
         }
         Ok(warnings)
     }
 
-    /// Starts and enables the service. If the sentinel turns out to be unusable, the service and its file are as before.
+    /// Starts and enables the service. If the sentinel turns out to be unusable, the service and its settings are as before.
     pub(super) fn start(mut self, logins: &Logins) -> Result<OtherSentinel> {
         let was_running = self.running.is_some();
         let running = match self.running.take().filter(|_| self.changes.is_empty()) {
@@ -165,8 +192,11 @@ impl Service {
             warn(format_args!("make sure that the sentinel starts with the host: {e:#}"));
         }
         if !self.changes.is_empty() {
-            let lines: Vec<String> =
-                self.changes.iter().map(|(name, value)| format!("{name} {value}")).collect();
+            let describe = |change: &Change| match change {
+                Change::Set(name, value) => format!("{name} {value}"),
+                Change::NewId => "a new id, because another sentinel has the same one".to_owned(),
+            };
+            let lines: Vec<String> = self.changes.iter().map(describe).collect();
             print_result(format_args!("set in {PATH}: {}", lines.join(", ")))?;
         }
         Ok(running.sentinel)
@@ -189,8 +219,11 @@ impl Service {
     fn undo(&self, was_running: bool) -> Result<()> {
         // This fails if there is no such service, and then nothing was started.
         let _ = host::systemctl(&["stop", UNIT]);
-        let before = |name| Some((name, self.file.as_ref()?.config.get(name)?));
-        SentinelFile::change(&self.changes.iter().filter_map(|(name, _)| before(*name)).collect::<Vec<_>>())?;
+        let before = |change: &Change| {
+            let Change::Set(name, _) = change else { return None };
+            Some(Change::Set(name, self.file.as_ref()?.config.get(name)?))
+        };
+        SentinelFile::change(&self.changes.iter().filter_map(before).collect::<Vec<_>>())?;
         if was_running { host::systemctl(&["start", UNIT]) } else { Ok(()) }
     }
 }

@@ -39,6 +39,10 @@ pub(super) struct NodeState {
     pub(super) has_replicas: bool,
     /// Whether it needs no password.
     pub(super) is_open: bool,
+    /// Whether it has never shared a log with another node, as far as its files show.
+    pub(super) is_newcomer: bool,
+    /// Whether it refuses to copy the node at the address of its primary, which is not the one that it has followed.
+    pub(super) has_foreign_primary: bool,
     /// The end of its replication log.
     pub(super) end: Position,
     /// Where its log left the previous replication id, as after a promotion.
@@ -84,7 +88,7 @@ pub(super) struct Survey {
     pub(super) sentinels: Vec<OtherSentinel>,
     /// The groups of all sentinels, once for each sentinel.
     pub(super) groups: Vec<Fields>,
-    /// The groups of this host's sentinel.
+    /// The groups of this host's sentinel, also if it is stopped.
     pub(super) own_groups: Vec<Fields>,
     /// Members that cannot be reached or do not reply, each with the rest of a sentence about it.
     pub(super) unknown: Vec<(Endpoint, String)>,
@@ -177,6 +181,7 @@ impl NodeState {
         let has_keys = node.info("keyspace")?.keys().any(|name| name.starts_with("db"));
         let has_functions = node.info("memory")?.number("number_of_libraries") > 0;
         let is_detached = info.text("tanist_role") == "replica" && primary.port == 0;
+        let status = node.status()?;
         Ok(NodeState {
             is_linked: info.text("master_link_status") == "up",
             is_syncing: info.text("master_sync_in_progress") == "1",
@@ -186,6 +191,8 @@ impl NodeState {
             has_data: is_loading || has_keys || has_functions,
             has_replicas: info.number("connected_slaves") > 0,
             is_open: false,
+            is_newcomer: status.as_ref().is_some_and(|status| status.is_newcomer),
+            has_foreign_primary: status.is_some_and(|status| status.has_foreign_primary),
             end: Position {
                 id: info.text("master_replid").to_owned(),
                 offset: info.number("master_repl_offset"),
@@ -259,7 +266,16 @@ impl Survey {
             survey.discover_replicas(this, &logins.node);
         }
         survey.discover_sentinels(listed, logins)?;
+        survey.add_stored(own.stored_groups());
         Ok(survey)
+    }
+
+    /// Adds the groups of this host's stopped sentinel. Its file may be old, so it names the primary only if no sentinel does.
+    pub(super) fn add_stored(&mut self, groups: Vec<Fields>) {
+        if self.groups.is_empty() {
+            self.groups.clone_from(&groups);
+        }
+        self.own_groups.extend(groups);
     }
 
     fn found<T>(&mut self, address: &Endpoint, presence: Presence<T>) -> Option<T> {
