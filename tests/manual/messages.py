@@ -356,6 +356,21 @@ CASES = [
         client="eventually redis-cli -p 26379",
     ),
     Remedy(
+        "group --quorum-commit; redis-cli SET key value; crash node-1 node-2",
+        "tanist status --sentinel 127.0.0.1",
+        ["SENTINEL FAILOVER mymaster ACCEPT-LOSS"],
+        "eventually redis-cli -p 6381 SET other value",
+        client="eventually redis-cli -p 26379",
+    ),
+    Remedy(
+        # The primary is left without a majority.
+        "group --quorum-commit; redis-cli SET key value; crash node-2 node-3",
+        "tanist status --sentinel 127.0.0.1",
+        ["SENTINEL FAILOVER mymaster ACCEPT-LOSS"],
+        f"{ACCEPTS_WRITES}; prints value redis-cli GET key",
+        client="eventually redis-cli -p 26379",
+    ),
+    Remedy(
         "group --nodes 2 --quorum-commit",
         "tanist leave --port 6380",
         ["CONFIG SET quorum-commit no"],

@@ -192,15 +192,21 @@ impl Group {
             return members.diagnose();
         }
         let nodes = status.nodes.iter().map(|node| (&node.address, node.is_up));
-        let mut all =
-            nodes.chain(status.sentinels.iter().map(|sentinel| (&sentinel.address, sentinel.is_up)));
+        let all = nodes.chain(status.sentinels.iter().map(|sentinel| (&sentinel.address, sentinel.is_up)));
+        let silent: Vec<&str> =
+            all.filter(|(_, is_up)| !is_up).map(|(address, _)| address.as_str()).collect();
         let is_denied =
             |node: &NodeStatus| ["NOAUTH", "WRONGPASS"].iter().any(|word| node.note.contains(word));
-        let remedy = match all.find(|(_, is_up)| !is_up) {
+        let remedy = match silent.first() {
             _ if status.nodes.iter().any(is_denied) => {
                 "Set REDISCLI_AUTH to the password of the nodes; for a named user, add --user".to_owned()
             }
-            Some((address, _)) => {
+            // No member can be removed while the primary is down.
+            Some(_) if status.nodes.first().is_some_and(|primary| !primary.is_up) => format!(
+                "Start {}. If a majority of the sentinels runs, `--wait` waits for their failover",
+                silent.join(", ")
+            ),
+            Some(address) => {
                 let leave = self.access.suggest(&format!("leave {address}"));
                 format!("Start {address}, or remove it with `{leave}` if it is gone for good")
             }
@@ -213,7 +219,7 @@ impl Group {
     }
 
     /// Returns the addresses of all sentinels, beginning with the one that is asked.
-    fn sentinels(&mut self) -> Result<Vec<String>> {
+    pub(crate) fn sentinels(&mut self) -> Result<Vec<String>> {
         let others = self.listed("SENTINELS")?.into_iter().map(|sentinel| sentinel.to_string());
         Ok([self.access.sentinel.clone()].into_iter().chain(others).collect())
     }

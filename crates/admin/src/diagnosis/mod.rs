@@ -146,7 +146,7 @@ impl Members<'_> {
         test_logins(&mut nodes);
         let all: Vec<&Node> = nodes.iter().collect();
         let silent = self.silent_nodes + self.nodes.len() - nodes.len();
-        if let Some(lost) = rules::lost_majority(self.name, &all, silent) {
+        if let Some(lost) = rules::no_election(self.name, &all, silent) {
             let missing = [vec![disagreement, lost], rules::of_nodes(&all)].concat();
             return Findings { missing, ..Findings::default() };
         }

@@ -5,6 +5,8 @@
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
+use tanist_protocol::{NodeRole, NodeStatus};
+
 use super::{Facts, Node, QuorumMember, Sentinel};
 use crate::client::{Fields, Lookup};
 use crate::sentinels::{self, is_usable};
@@ -12,6 +14,8 @@ use crate::suggest::Access;
 
 /// The refusal of a primary that does not reply to a write.
 pub(super) const HELD: &str = "no reply in time";
+/// The refusal of a primary that has restarted.
+const IDLE: &str = "it has no role yet";
 
 /// With fewer free bytes, a disk counts as full. Some file systems refuse writes before they report 0.
 const MIN_FREE_SPACE: u64 = 64 * 1024;
@@ -20,8 +24,8 @@ const MIN_FREE_SPACE: u64 = 64 * 1024;
 pub(super) fn missing(facts: &Facts) -> Vec<String> {
     let mut all = Vec::new();
     let nodes: Vec<&Node> = nodes(facts).collect();
-    // The remedies for the consequences of a lost majority all need a majority.
-    if let Some(lost) = lost_majority(&facts.name, &nodes, 0) {
+    // The other remedies all need a primary that commits, or an election.
+    if let Some(lost) = no_election(&facts.name, &nodes, 0) {
         all.push(lost);
         all.extend(of_nodes(&nodes));
     } else {
@@ -74,7 +78,7 @@ pub(super) fn writes(primary: &Node, refusal: Option<&str>, access: &Access) -> 
     let Node { address, info, .. } = primary;
     let refusal = match refusal {
         _ if info.text("tanist_quorum_reached") == "0" => "NOQUORUM",
-        _ if info.text("tanist_role") == "idle" => "it has no role yet",
+        _ if info.text("tanist_role") == "idle" => IDLE,
         refusal => refusal?,
     };
     let move_primary = format!("move the primary with `{}`", access.suggest("failover"));
@@ -85,6 +89,7 @@ pub(super) fn writes(primary: &Node, refusal: Option<&str>, access: &Access) -> 
         "NOQUORUM" => {
             "Start the missing members of quorum commit, or correct what keeps them from connecting"
         }
+        _ if refusal == IDLE => "A majority of the sentinels assigns the roles; `--wait` waits for that",
         _ if refusal == HELD => "If writes are paused, `CLIENT UNPAUSE` resumes them",
         _ => &format!("If that lasts, {move_primary}"),
     };
@@ -205,9 +210,57 @@ fn successor(facts: &Facts) -> Option<String> {
     })
 }
 
+/// Checks that the group has a working primary, or a node that the sentinels may elect. `silent` nodes do not reply.
+pub(super) fn no_election(name: &str, nodes: &[&Node], silent: usize) -> Option<String> {
+    lost_majority(name, nodes, silent).or_else(|| {
+        let cause = lack_of_voters(nodes, silent)?;
+        let (first, lost) = match silent {
+            0 => ("To continue with the node that has the most data", "are in the files of no node"),
+            _ => ("Start the nodes that do not reply. If they are gone for good", "only those nodes have"),
+        };
+        Some(format!(
+            "no node may be elected: {cause}. {first}, send `SENTINEL FAILOVER {name} ACCEPT-LOSS` to a sentinel. That gives up \
+             the acknowledged writes that {lost}"
+        ))
+    })
+}
+
+/// Returns why the sentinels promote none of the nodes that reply, unless one is a working primary.
+fn lack_of_voters(nodes: &[&Node], silent: usize) -> Option<String> {
+    // Beside Redis or Valkey nodes, the sentinels choose by the offsets alone.
+    let all: Vec<&NodeStatus> = nodes.iter().map(|node| node.status.as_ref()).collect::<Option<_>>()?;
+    let works = |(node, status): (&&Node, &&NodeStatus)| {
+        let is_replaced = status.is_newcomer && silent > 0;
+        status.role == NodeRole::Primary && !is_replaced && node.info.text("tanist_quorum_reached") != "0"
+    };
+    let may_change = |status: &&NodeStatus| status.is_starting || status.is_restored;
+    if nodes.iter().zip(&all).any(works) || all.iter().any(may_change) {
+        return None;
+    }
+    let members =
+        all.iter().max_by_key(|status| (status.log_end, status.members.is_some()))?.members.as_ref();
+    if !all.iter().any(|status| status.quorum_commit || status.majority == Some(true)) {
+        let has_data = |status: &&NodeStatus| !status.is_newcomer && (status.voting || !status.is_incomplete);
+        return (silent > 0 && !all.iter().any(has_data))
+            .then(|| "those that reply may lack data that the others have".to_owned());
+    }
+    let is_member =
+        |status: &NodeStatus| members.map_or(!status.is_newcomer, |ids| ids.contains(&status.node_id));
+    // The log of a restarted node is known to be part of that of its running primary, or of one with a later epoch.
+    let covers = |voter: &NodeStatus, other: &NodeStatus| {
+        voter.voting && (voter.ex_primary >= Some(other.accepted) || voter.log_end.epoch > other.accepted)
+    };
+    let counts = |status: &NodeStatus| status.voting || all.iter().any(|voter| covers(voter, status));
+    let voters = all.iter().filter(|status| is_member(status) && counts(status)).count();
+    let size = members.map_or(all.len() + silent, Vec::len);
+    (voters <= size / 2).then(|| {
+        format!("only {voters} of the {size} nodes reply and can prove which writes they have acknowledged, which is no majority")
+    })
+}
+
 /// Checks that a majority of the members of quorum commit still exists: a node that has lost its disk returns with another id.
 /// Each of the `silent` nodes, which do not reply, may be a member.
-pub(super) fn lost_majority(name: &str, nodes: &[&Node], silent: usize) -> Option<String> {
+fn lost_majority(name: &str, nodes: &[&Node], silent: usize) -> Option<String> {
     let statuses = || nodes.iter().filter_map(|node| Some((node, node.status.as_ref()?)));
     let (best, newest) = statuses().max_by_key(|(_, status)| (status.log_end, status.members.is_some()))?;
     let members = newest.members.as_ref()?;

@@ -105,6 +105,37 @@ fn lost_majority_has_only_the_remedy_that_works() {
 }
 
 #[test]
+fn group_without_an_electable_node_has_only_remedies_that_work() {
+    // One letter for each node that replies, of three: a primary, one that is cut off, a voter, a restarted node, a restarted
+    // primary that waits for its replicas, a node that loads its files, and a new one.
+    let finding = |letters: &str, needs_majority| {
+        let mut nodes = vec![Node::default(); letters.len()];
+        for (node, letter) in nodes.iter_mut().zip(letters.chars()) {
+            set(&mut node.info, "tanist_quorum_reached", if letter == 'c' { "0" } else { "" });
+            let status = status(node);
+            status.role = if "pcn".contains(letter) { NodeRole::Primary } else { NodeRole::Idle };
+            (status.voting, status.majority) = ("pcvn".contains(letter), Some(needs_majority));
+            (status.is_incomplete, status.is_starting) = (letter == 'w', letter == 'l');
+            (status.is_newcomer, status.ex_primary) =
+                (letter == 'n', (letter == 'c').then_some(status.accepted));
+        }
+        no_election("shop", &nodes.iter().collect::<Vec<_>>(), 3 - letters.len()).unwrap_or_default()
+    };
+    for (letters, needs_majority) in
+        [("v", true), ("c", true), ("vr", true), ("vn", true), ("w", false), ("n", false)]
+    {
+        let finding = finding(letters, needs_majority);
+        assert!(
+            finding.contains("Start the nodes") && finding.contains("shop ACCEPT-LOSS`"),
+            "{letters}: {finding}"
+        );
+    }
+    assert!(finding("rrr", true).contains("most data, send `SENTINEL FAILOVER shop ACCEPT-LOSS`"));
+    assert_eq!(["", "p", "vv", "cv", "cr", "vvr", "vl"].map(|letters| finding(letters, true)), [""; 7]);
+    assert_eq!(["v", "r", "nv", "wrr"].map(|letters| finding(letters, false)), [""; 4]);
+}
+
+#[test]
 fn harmless_differences_are_healthy() {
     let mut facts = group(&[1, 2, 3]);
     rename(&mut facts);
@@ -181,10 +212,11 @@ fn groups_that_survive_a_failure_are_healthy() {
 #[test]
 fn each_lack_is_named_with_its_remedy() {
     type Change = fn(&mut Facts);
-    let cases: [(&str, Change); 27] = [
+    let cases: [(&str, Change); 28] = [
         ("Repair its disk, or move", |f| f.refusal = Some("MISCONF Errors writing".into())),
         ("`tanist failover --sentinel s:1 ", |f| f.refusal = Some("BUSY".into())),
         ("CONFIG SET maxmemory", |f| f.refusal = Some("OOM command not allowed".into())),
+        ("no role yet). A majority", |f| set(&mut f.primary.info, "tanist_role", "idle")),
         ("CLIENT UNPAUSE", |f| f.refusal = Some(HELD.into())),
         ("Start the missing members", |f| set(&mut f.primary.info, "tanist_quorum_reached", "0")),
         ("10.0.0.3:6379 cannot write its files", |f| {
