@@ -181,6 +181,54 @@ fn members_that_leave_stop_counting() {
 }
 
 #[test]
+fn hosts_that_leave_at_once_take_turns() {
+    let group = Group::start(3, "--quorum-commit");
+    group.healthy(0);
+    let words = |i: u16| format!("leave --port {} --sentinel {}", group.port + i, group.sentinel(i));
+    let mut rival = support::connect(group.dir.sentinel_port);
+    rival.request_line("CLIENT SETNAME tanist-leave-1").unwrap();
+    group.expect(&format!("{} --timeout 0", words(1)), 2, "another host is still leaving");
+    drop(rival);
+    let leave = |i| group.command(&words(i)).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+    let mut outputs = [1, 2].map(leave).map(|child| child.wait_with_output().unwrap());
+    outputs.sort_by_key(|output| output.status.code());
+    let [first, second] = outputs;
+    support::succeeds(first, "removed from shop");
+    support::fails(second, "1 of the 2 members of quorum commit would be connected");
+    assert_eq!(call(&group.node(0), "SET k v"), "OK");
+}
+
+#[test]
+fn cloned_host_leaves_without_the_original() {
+    let group = Group::start(3, "");
+    group.healthy(0);
+    let (port, original) = (group.port + 3, group.sentinel(2));
+    let clone = original.replace("127.0.0.1", "127.0.0.2");
+    let node = format!("port {port}\nbind 127.0.0.1\nreplicaof 127.0.0.1 {}\n", group.port);
+    let sentinel = format!(
+        "port {}\nbind 127.0.0.2\nsentinel announce-ip 127.0.0.2\nsentinel myid {}\nsentinel monitor shop 127.0.0.1 {} 2\n",
+        group.dir.sentinel_port + 2,
+        call(&original, "SENTINEL MYID"),
+        group.port
+    );
+    let _processes = [("server", node), ("sentinel", sentinel)].map(|(kind, config)| {
+        let file = group.dir.parent.join(format!("{kind}.conf"));
+        std::fs::write(&file, config).unwrap();
+        Process::spawn(group.command(kind).arg(file).stdout(Stdio::null())).unwrap()
+    });
+    let lists_node = |sentinel: &str| call(sentinel, "SENTINEL REPLICAS shop").contains(&group.node(3));
+    let is_known = || {
+        let peers = text(&group.command(&format!("status --sentinel {clone}")).output().unwrap());
+        (0..2).all(|i| peers.contains(&group.sentinel(i))) && (0..3).all(|i| lists_node(&group.sentinel(i)))
+    };
+    tanist_lab::wait_until("the clone is a member", is_known);
+    let removed = format!("removed from shop: {}\n", group.node(3));
+    group.expect(&format!("leave --port {port} --sentinel {clone}"), 0, &removed);
+    assert!(!lists_node(&original));
+    assert_eq!(group.healthy(0)["sentinels"].as_array().unwrap().len(), 3);
+}
+
+#[test]
 fn named_users_maintain_a_group_whose_default_user_is_off() {
     let group = Group::start(3, "");
     let admin = "ACL SETUSER admin on nopass ~* &* +@all";

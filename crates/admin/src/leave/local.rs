@@ -1,12 +1,17 @@
 //! Recognizes, detaches and stops the node and the sentinel of the host that leaves.
 
+use std::collections::BTreeSet;
+
 use anyhow::{Context, Result, bail};
 use tanist_protocol::Address;
 use tanist_topology::Endpoint;
 
-use crate::client::{Client, Fields, Lookup, Value, text};
+use super::removal::Remaining;
+use crate::account::Account;
+use crate::client::{Client, Fields, Lookup, Value};
 use crate::diagnosis::has_disk_fault;
 use crate::output::print_progress;
+use crate::remote::Group;
 use crate::{host, sentinels};
 
 /// A running process on this host.
@@ -14,6 +19,8 @@ pub(super) struct Local {
     pub(super) client: Client,
     port: u16,
     run_id: String,
+    /// The id under which sentinels list it. That of a sentinel is in its file, so a clone has the same one.
+    listed_id: String,
     /// The systemd service that runs it.
     service: Option<String>,
 }
@@ -22,17 +29,41 @@ impl Local {
     pub(super) fn new(mut client: Client, port: u16) -> Result<Local> {
         let info = client.info("server").with_context(|| format!("the process on port {port}"))?;
         let service = info.text("process_id").parse().ok().and_then(host::service_of);
-        // Sentinels list each other by the id in their files.
-        let own_id = client.request(&["SENTINEL", "MYID"]).ok().as_ref().and_then(text);
-        let run_id = own_id.unwrap_or_else(|| info.text("run_id").to_owned());
-        Ok(Local { client, port, run_id, service })
+        let run_id = info.text("run_id").to_owned();
+        let listed_id = sentinels::id(&mut client).unwrap_or_else(|| run_id.clone());
+        Ok(Local { client, port, run_id, listed_id, service })
+    }
+
+    /// Connects to the address, if a process other than this one replies there.
+    pub(super) fn other_at(&self, address: &Endpoint, account: &Account) -> Option<Client> {
+        let mut client = account.connect(&address.to_string()).ok()?;
+        (client.info("server").ok()?.text("run_id") != self.run_id).then_some(client)
+    }
+
+    /// Returns the sentinels that have the id of this one, because a host was cloned. The others list only one of them at a
+    /// time, so they are also sought beside each node.
+    pub(super) fn twins(&self, group: &mut Group, remaining: &mut [Remaining]) -> Result<Vec<Remaining>> {
+        let nodes = [vec![group.primary()?], group.listed("REPLICAS")?].concat();
+        let mut addresses: BTreeSet<Endpoint> =
+            nodes.iter().map(|node| Endpoint::new(&node.host, self.port)).collect();
+        for sentinel in remaining {
+            let listed = sentinel.listed(&group.name)?;
+            let same = listed.iter().filter(|member| member.text("runid") == self.listed_id);
+            addresses.extend(same.filter_map(sentinels::endpoint));
+        }
+        let twin = |address: &Endpoint| {
+            let mut client = self.other_at(address, &group.sentinel_account)?;
+            (sentinels::id(&mut client)? == self.listed_id)
+                .then(|| Remaining { address: address.to_string(), client })
+        };
+        Ok(addresses.iter().filter_map(twin).collect())
     }
 
     /// Whether a sentinel's description is that of this process.
     pub(super) fn is(&self, member: &Fields) -> bool {
         let is_here = |at: Endpoint| at.port == self.port && host::is_local(&at.host);
         match member.text("runid") {
-            id if id == self.run_id => true,
+            id if id == self.listed_id => true,
             // Members on loopback addresses can share a host and a port.
             id if !id.is_empty() && host::is_loopback(member.text("ip")) => false,
             _ => sentinels::endpoint(member).is_some_and(is_here),

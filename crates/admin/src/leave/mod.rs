@@ -6,6 +6,7 @@
 mod checks;
 mod local;
 mod removal;
+mod turn;
 
 use std::thread::sleep;
 use std::time::{Duration, Instant};
@@ -19,8 +20,10 @@ use self::checks::{
 };
 use self::local::Local;
 use self::removal::{Departure, Remaining};
+use self::turn::Turn;
 use crate::account::Users;
 use crate::client::{TlsOptions, fields};
+use crate::diagnosis::QuorumMember;
 use crate::output::{print_progress, print_result, print_stderr};
 use crate::remote::{Group, Target, connect, resolve, with_sentinel_port};
 use crate::suggest::Access;
@@ -63,6 +66,7 @@ impl Leave {
     pub fn execute(&self) -> Result<()> {
         let mut group =
             Target::new(&self.sentinel, self.name.clone(), self.tls.clone()).group_as(&self.users)?;
+        let _turn = self.await_turn(&mut group)?;
         let (mut remaining, departure) =
             if self.gone.is_empty() { self.stop_this_host(&mut group)? } else { self.find_gone(&mut group)? };
         let all = departure.addresses.iter().map(Endpoint::to_string).collect::<Vec<_>>().join(" ");
@@ -81,6 +85,18 @@ impl Leave {
             ));
         }
         Ok(())
+    }
+
+    fn await_turn(&self, group: &mut Group) -> Result<Option<Turn>> {
+        let mut turn = Turn::take(group)?;
+        if turn.is_none() {
+            print_progress(format_args!("waiting for another host that is leaving {}", group.name));
+            self.retry(|| {
+                turn = Turn::take(group)?;
+                Ok(turn.is_none().then(|| "nothing was changed: another host is still leaving".to_owned()))
+            })?;
+        }
+        Ok(turn)
     }
 
     /// Checks that the host can leave, and then stops its members.
@@ -106,8 +122,12 @@ impl Leave {
         })?;
         let others = group.listed("SENTINELS")?.iter().map(Endpoint::to_string).collect();
         let (mut remaining, silent) = connect_all(group, others)?;
+        // The entry of a shared id stays, and gets the address of the twin from its next message.
+        let twins = sentinel.twins(group, &mut remaining)?;
+        let leaves = |member: &_| node.is(member) || twins.is_empty() && sentinel.is(member);
         let mut departure = Departure::default();
-        departure.find(&mut remaining, &group.name, |member| node.is(member) || sentinel.is(member))?;
+        departure.find(&mut remaining, &group.name, leaves)?;
+        remaining.extend(twins);
         let is_primary = node.is(&group.describe()?);
         if !is_primary && !departure.addresses.iter().any(|address| address.port == port) {
             bail!(
@@ -117,7 +137,12 @@ impl Leave {
         }
         let id = node.client.status()?.map(|status| status.node_id.to_string());
         let members = quorum_members(group)?;
-        departure.ids.extend(id.filter(|id| members.iter().any(|member| member.id == *id)));
+        let is_twin = |at: &Endpoint| node.other_at(at, &group.node_account).is_some();
+        let is_own = |member: &&QuorumMember| {
+            Some(&member.id) == id.as_ref()
+                && (member.is_lost || !member.address.as_ref().is_some_and(is_twin))
+        };
+        departure.ids.extend(members.iter().find(is_own).map(|member| member.id.clone()));
         require_replicas(group, &mut node.client, is_primary)?;
         require_majority(group, &members, &departure.ids)?;
         require_sentinels(remaining.len(), &silent, &group.access)?;
@@ -133,11 +158,6 @@ impl Leave {
                 Ok(moving.map(|node| format!("{}: {}; nothing was stopped", node.address, node.note)))
             })?;
         }
-        let has_other_groups = sentinels::groups(&mut sentinel.client)?.len() > 1;
-        node.disable()?;
-        if !has_other_groups {
-            sentinel.disable()?;
-        }
         // The others must have the new primary from this sentinel before it stops sending it.
         let primary = group.primary()?;
         for other in &mut remaining {
@@ -146,6 +166,11 @@ impl Leave {
                 let is_old = node.is(&named);
                 Ok(is_old.then(|| format!("the sentinel {} does not name {primary} yet", other.address)))
             })?;
+        }
+        let has_other_groups = sentinels::groups(&mut sentinel.client)?.len() > 1;
+        node.disable()?;
+        if !has_other_groups {
+            sentinel.disable()?;
         }
         sentinel.client.request(&["SENTINEL", "REMOVE", &group.name])?;
         if !has_other_groups {

@@ -102,7 +102,7 @@ impl Leave {
 
 impl Remaining {
     /// Returns the descriptions of the replicas and of the other sentinels.
-    fn listed(&mut self, name: &str) -> Result<Vec<Fields>> {
+    pub(super) fn listed(&mut self, name: &str) -> Result<Vec<Fields>> {
         let mut list = |kind| {
             sentinels::members(&mut self.client, kind, name)
                 .with_context(|| format!("sentinel {}", self.address))
