@@ -1,12 +1,11 @@
 //! When a replica acknowledges the log: at once if `WAIT` or a switchover needs it, else once per several
 //! batches.
 
-use super::replication::Group;
+use super::*;
 
 /// Returns a primary and a replica that has acknowledged everything.
 fn pair() -> Group {
-    let mut c = Group::new(2);
-    c.follow(1, 0);
+    let mut c = Group::replicated(2);
     c.run(0, "SET first 1");
     // Longer than the replica acknowledges promptly after a `GETACK`.
     c.advance_ms(2000);

@@ -1,13 +1,10 @@
 //! Users and permissions: what is allowed, denied and logged, and which clients are closed.
 
-use super::World;
-use crate::{Input, Output, SessionId};
-use tanist_config::ServerConfig;
+use super::*;
 
 /// Returns a world, an administrator's session, and a session of user `t` with these rules.
 fn world(rules: &str) -> (World, SessionId, SessionId) {
-    let mut w = World::new();
-    let (admin, t) = (w.connect(), w.connect());
+    let (mut w, [admin, t]) = World::new().with_clients();
     assert_eq!(w.run(admin, &format!("ACL SETUSER t on nopass {rules}")), "OK");
     assert_eq!(w.run(t, "AUTH t x"), "OK");
     (w, admin, t)
@@ -27,8 +24,7 @@ const NO_DATABASE: &str = "-NOPERM No permissions to access database";
 
 #[test]
 fn acl_list_and_getuser_show_normalized_rules() {
-    let mut w = World::new();
-    let c = w.connect();
+    let (mut w, c) = World::new().with_client();
     w.run(c, "ACL SETUSER t >a %R~r* %W~w* ~both %r~both &c db=3,1,3 +@read -get +client|id (+set ~x) (+get allkeys)");
     let hash = "ca978112ca1bbdcafac231b39a23dc4da786eff8147c4e72b9807785afee48bb";
     assert_eq!(
@@ -198,12 +194,7 @@ fn permissions_are_checked_when_queued_and_at_exec() {
 #[test]
 fn scripts_have_the_permissions_of_their_caller() {
     let (mut w, admin, t) = world("+@all -set ~a");
-    let mut eval = |body: &str| {
-        let mut bytes = Vec::new();
-        tanist_resp::encode_command(&mut bytes, &[b"EVAL", body.as_bytes(), b"0"]);
-        let (out, _) = w.raw(t, &bytes);
-        super::show(&super::decode(&out)[0])
-    };
+    let mut eval = |body: &str| show(&w.call(t, &[b"EVAL", body.as_bytes(), b"0"]));
     assert_eq!(
         eval("return redis.pcall('set','a','1')"),
         "-ERR ACL failure in script: User t has no permissions to run the 'set' command"
@@ -238,13 +229,12 @@ fn deluser_of_own_user_replies_then_closes() {
     let (mut w, _, t) = world("+@all");
     let (out, next) = w.raw(t, b"ACL DELUSER t\r\nPING\r\n");
     assert_eq!(out, b":1\r\n");
-    assert_eq!(next, crate::Next::Close);
+    assert_eq!(next, Next::Close);
 }
 
 #[test]
 fn auth_checks_user_password_and_enabled_flag() {
-    let mut w = World::new();
-    let (admin, c) = (w.connect(), w.connect());
+    let (mut w, [admin, c]) = World::new().with_clients();
     w.run(admin, "ACL SETUSER t on >one >two +@all");
     assert!(w.run(c, "AUTH t three").starts_with("-WRONGPASS"));
     assert_eq!(w.run(c, "AUTH t two"), "OK");
@@ -266,8 +256,7 @@ fn auth_checks_user_password_and_enabled_flag() {
 
 #[test]
 fn requirepass_sets_password_of_default_user() {
-    let mut w = World::new();
-    let c = w.connect();
+    let (mut w, c) = World::new().with_client();
     w.run(c, "CONFIG SET requirepass abc");
     let stranger = w.connect();
     assert_eq!(w.run(stranger, "PING"), "-NOAUTH Authentication required.");
@@ -290,7 +279,7 @@ fn acl_log_counts_denials_and_merges_similar_ones() {
     w.run(t, "GET b");
     w.run(t, "AUTH t2 x");
     let log = w.replies(admin, "ACL LOG");
-    let shown = super::show(&log[0]);
+    let shown = show(&log[0]);
     assert_eq!(shown.matches("count").count(), 3);
     assert!(shown.starts_with(
         "[[count :1 reason auth context toplevel object AUTH username t2 age-seconds 0 client-info id=2 "
@@ -330,9 +319,7 @@ fn migrate_needs_permission_for_every_key() {
         let line = format!("ACL DRYRUN t MIGRATE h 1 {rest}");
         let words: Vec<&[u8]> =
             line.split(' ').map(|w| if w == "-" { b"".as_slice() } else { w.as_bytes() }).collect();
-        let mut bytes = Vec::new();
-        tanist_resp::encode_command(&mut bytes, &words);
-        super::show(&super::decode(&w.raw(admin, &bytes).0)[0])
+        show(&w.call(admin, &words))
     };
     let refused = |key: &str| format!("User t has no permissions to access the '{key}' key");
     assert_eq!(dry("b 0 9"), "OK");
@@ -380,12 +367,12 @@ fn acl_dryrun_reports_without_running() {
 
 #[test]
 fn acl_load_with_an_error_changes_no_user() {
-    let mut w = World::with(ServerConfig { aclfile: "users.acl".into(), ..ServerConfig::default() });
-    let c = w.connect();
+    let (mut w, c) =
+        World::with(ServerConfig { aclfile: "users.acl".into(), ..ServerConfig::default() }).with_client();
     w.replies(c, "ACL LOAD");
     assert!(matches!(w.outs.drain().next(), Some(Output::ReadUsers { session }) if session == c));
     let bad = b"user a on\nusr\nuser a on\nuser b +nope what\nuser c (+get\n".to_vec();
-    w.node.step(w.now, Input::UsersRead { session: c, result: Ok(bad) }, &mut w.outs);
+    w.step(Input::UsersRead { session: c, result: Ok(bad) });
     assert_eq!(
         w.pushed(c),
         [
@@ -399,7 +386,7 @@ fn acl_load_with_an_error_changes_no_user() {
     w.replies(c, "ACL LOAD");
     let good =
         b"\n  user bob on nopass ~a (+get ~b) \nuser default on nopass ~* &* +@all -flushall\n".to_vec();
-    w.node.step(w.now, Input::UsersRead { session: c, result: Ok(good) }, &mut w.outs);
+    w.step(Input::UsersRead { session: c, result: Ok(good) });
     assert_eq!(w.pushed(c), ["OK"]);
     assert!(w.run(c, "FLUSHALL").starts_with("-NOPERM"), "connected clients get the new permissions");
     w.replies(c, "ACL SAVE");
@@ -412,11 +399,7 @@ fn acl_load_with_an_error_changes_no_user() {
         "user bob on nopass ~a resetchannels -@all (~b resetchannels -@all +get)\n\
          user default on nopass ~* &* +@all -flushall\n"
     );
-    w.node.step(
-        w.now,
-        Input::UsersWritten { session: Some(c), result: Err("disk full".into()) },
-        &mut w.outs,
-    );
+    w.step(Input::UsersWritten { session: Some(c), result: Err("disk full".into()) });
     assert!(w.pushed(c)[0].starts_with("-ERR There was an error trying to save the ACLs."));
 }
 
@@ -469,16 +452,15 @@ fn invalid_user_in_config_file_prevents_startup() {
 
 #[test]
 fn slowlog_redacts_passwords_in_acl_rules() {
-    let mut w = World::with(ServerConfig { slowlog_log_slower_than: 0, ..ServerConfig::default() });
-    let c = w.connect();
+    let (mut w, c) =
+        World::with(ServerConfig { slowlog_log_slower_than: 0, ..ServerConfig::default() }).with_client();
     w.run(c, "ACL SETUSER t >secret");
     assert!(w.run(c, "SLOWLOG GET 1").contains("[ACL SETUSER (redacted) (redacted)]"));
 }
 
 #[test]
 fn bitfield_get_needs_only_read_permission() {
-    let mut w = World::new();
-    let c = w.connect();
+    let (mut w, c) = World::new().with_client();
     w.run(c, "ACL SETUSER reader on nopass %R~k +@all");
     let dry = |w: &mut World, words: &str| w.run(c, &format!("ACL DRYRUN reader BITFIELD k {words}"));
     for words in ["GET u4 0", "OVERFLOW FAIL GET u4 0 get u8 1"] {
@@ -517,17 +499,16 @@ fn slaveof_permission_allows_tanist_status() {
 
 #[test]
 fn command_forbidden_in_scripts_is_not_an_acl_denial() {
-    let mut w = World::new();
-    let c = w.connect();
+    let (mut w, c) = World::new().with_client();
     w.run(c, "ACL SETUSER u on nopass +@all ~* resetchannels");
     w.run(c, "AUTH u x");
     let mut bytes = Vec::new();
     for code in ["return redis.pcall('SUBSCRIBE', 'x')", "return redis.pcall('PUBLISH', 'x', 'y')"] {
-        tanist_resp::encode_command(&mut bytes, &[b"EVAL", code.as_bytes(), b"0"]);
+        encode_command(&mut bytes, &[b"EVAL", code.as_bytes(), b"0"]);
     }
     let (out, _) = w.raw(c, &bytes);
-    let replies = super::decode(&out);
-    assert!(super::show(&replies[0]).starts_with("-ERR This command is not allowed from script"));
-    assert!(super::show(&replies[1]).starts_with("-ERR ACL failure in script"));
+    let replies = decode(&out);
+    assert!(show(&replies[0]).starts_with("-ERR This command is not allowed from script"));
+    assert!(show(&replies[1]).starts_with("-ERR ACL failure in script"));
     assert_eq!(w.node.stats.denied.channel, 1, "only PUBLISH is denied by the ACL");
 }

@@ -2,14 +2,11 @@
 
 mod gaps;
 
-use super::World;
-use crate::{Entries, FileTask, FoundFiles, Input, Manifest, Next, Output, SessionId};
-use std::collections::{BTreeMap, VecDeque};
-use std::time::Duration;
+use super::*;
+use crate::{Entries, FileTask, FoundFiles, Manifest};
+use std::collections::VecDeque;
 use tanist_aof::FileNames;
-use tanist_config::ServerConfig;
 use tanist_config::choice::AppendFsync;
-use tanist_resp::Value;
 
 /// The files, and what the shell has not done yet.
 #[derive(Default)]
@@ -51,8 +48,8 @@ impl Files {
                             let (name, bytes) = std::mem::take(&mut self.base);
                             self.files.insert(name, bytes);
                         }
-                        w.node.step(w.now, Input::SaveWritten(Ok(())), &mut w.outs);
-                        w.node.step(w.now, Input::Tick, &mut w.outs);
+                        w.step(Input::SaveWritten(Ok(())));
+                        w.step(Input::Tick);
                     }
                     _ => {}
                 }
@@ -61,9 +58,17 @@ impl Files {
                 && let Some(task) = self.tasks.pop_front()
             {
                 if let Some(input) = self.do_task(task) {
-                    w.node.step(w.now, input, &mut w.outs);
+                    w.step(input);
                 }
             }
+        }
+    }
+
+    /// Lets time pass, and settles after each 100 ms.
+    fn run_for(&mut self, w: &mut World, millis: u64) {
+        for _ in 0..millis / 100 {
+            w.advance_ms(100);
+            self.settle(w);
         }
     }
 
@@ -228,8 +233,7 @@ fn files_load_equally_and_continue_the_log() {
     for round in 0..3 {
         let digest = w.run(c, "DEBUG DIGEST");
         let mut copy = files.load(config(AppendFsync::EverySec));
-        let d = copy.connect();
-        assert_eq!(copy.run(d, "DEBUG DIGEST"), digest, "round {round}");
+        assert_eq!(copy.ask("DEBUG DIGEST"), digest, "round {round}");
         assert_eq!(copy.node.log.end(), w.node.log.end());
         assert!(copy.node.log.backlog.holds(w.node.log.end()));
         let ids = |w: &World| w.node.log.lineage.segments().iter().map(|s| s.id).collect::<Vec<_>>();
@@ -349,23 +353,16 @@ fn writes_are_refused_while_the_disk_is_full() {
         assert_eq!(w.run(other, "SET x 1"), refusal);
         assert_eq!(w.run(other, "GET before"), "1");
         assert!(w.run(other, "INFO persistence").contains("aof_last_write_status:err"));
-        for _ in 0..30 {
-            w.advance_ms(100);
-            files.settle(&mut w);
-        }
+        files.run_for(&mut w, 3000);
         assert_eq!(w.run(other, "SET x 1"), refusal, "it is still full");
         files.is_full = false;
-        for _ in 0..11 {
-            w.advance_ms(100);
-            files.settle(&mut w);
-        }
+        files.run_for(&mut w, 1100);
         if appendfsync == AppendFsync::Always {
             assert_eq!(files.take_sent(c), "+OK\r\n", "the write was repeated");
         }
         w.run_settled(&mut files, other, "SET after 1");
         let mut copy = files.load(config(appendfsync));
-        let d = copy.connect();
-        assert_eq!(copy.run(d, "EXISTS before during after x"), ":3");
+        assert_eq!(copy.ask("EXISTS before during after x"), ":3");
         assert_eq!(copy.node.log.end(), w.node.log.end());
     }
 }
@@ -378,14 +375,9 @@ fn entries_are_written_once_if_a_new_file_cannot_be_listed() {
     files.is_manifest_fixed = true;
     w.run_settled(&mut files, c, "BGREWRITEAOF");
     files.is_manifest_fixed = false;
-    for _ in 0..11 {
-        w.advance_ms(100);
-        files.settle(&mut w);
-    }
+    files.run_for(&mut w, 1100);
     w.run_settled(&mut files, c, "INCR n");
-    let mut copy = files.load(config(AppendFsync::EverySec));
-    let d = copy.connect();
-    assert_eq!(copy.run(d, "GET n"), "2");
+    assert_eq!(files.load(config(AppendFsync::EverySec)).ask("GET n"), "2");
 }
 
 /// A crash of the process loses what was acknowledged and not written yet. Writing must not have to wait until the disk has
@@ -418,16 +410,14 @@ fn writes_do_not_wait_for_a_new_file(write: &str) {
         assert!(last.is_none_or(|last| last < other), "entries wait for the disk: {:?}", files.tasks);
         has_switched |= matches!(task, FileTask::Open { .. });
         if let Some(input) = files.do_task(task) {
-            w.node.step(w.now, input, &mut w.outs);
+            w.step(input);
         }
         files.take_tasks(&mut w);
         is_waiting &= !w.outs.from(0).iter().any(|output| matches!(output, Output::Resume(_)));
     }
     assert!(acknowledged > 0, "writes continue before the switch");
     files.settle(&mut w);
-    let mut copy = files.load(config(AppendFsync::EverySec));
-    let d = copy.connect();
-    assert_eq!(copy.run(d, "GET n"), w.run(c, "GET n"));
+    assert_eq!(files.load(config(AppendFsync::EverySec)).ask("GET n"), w.run(c, "GET n"));
 }
 
 #[test]
@@ -445,14 +435,10 @@ fn rewrite_that_cannot_begin_does_not_stop_writes() {
         assert!(info.contains("aof_last_write_status:ok"), "{info}");
         assert!(info.contains("aof_last_bgrewrite_status:err"), "{info}");
         let mut copy = files.load(config(appendfsync));
-        let d = copy.connect();
-        assert_eq!(copy.run(d, "GET n"), "2");
+        assert_eq!(copy.ask("GET n"), "2");
         files.is_manifest_fixed = false;
         w.run_settled(&mut files, c, "BGREWRITEAOF");
-        for _ in 0..11 {
-            w.advance_ms(100);
-            files.settle(&mut w);
-        }
+        files.run_for(&mut w, 1100);
         let info = w.run(c, "INFO persistence");
         assert!(info.contains("aof_last_bgrewrite_status:ok"), "{info}");
     }
@@ -463,14 +449,12 @@ fn rewrite_that_cannot_begin_does_not_stop_writes() {
 fn messages_in_the_file_are_not_published_again() {
     let (mut w, mut files, c) = start(AppendFsync::EverySec);
     w.run_settled(&mut files, c, "PUBLISH news old");
-    let mut copy = World::with(config(AppendFsync::EverySec));
-    let subscriber = copy.connect();
+    let (mut copy, subscriber) = World::with(config(AppendFsync::EverySec)).with_client();
     copy.run(subscriber, "SUBSCRIBE news");
     files.load_into(&mut copy, 0);
     assert_eq!(copy.node.log.end(), w.node.log.end());
     assert!(copy.pushed(subscriber).is_empty());
-    let d = copy.connect();
-    copy.run(d, "PUBLISH news new");
+    copy.ask("PUBLISH news new");
     assert_eq!(copy.pushed(subscriber), ["[message news new]"]);
 }
 
@@ -479,12 +463,9 @@ fn writes_wait_for_a_slow_disk() {
     let (mut w, mut files, c) = start(AppendFsync::EverySec);
     assert_eq!(w.run(c, "SET a 1"), "OK");
     files.is_stuck = true;
-    for _ in 0..15 {
-        w.advance_ms(100);
-        files.settle(&mut w);
-    }
+    files.run_for(&mut w, 1500);
     assert_eq!(w.run(c, "SET a 2"), "OK", "a sync of less than two seconds delays nothing");
-    (0..10).for_each(|_| w.advance_ms(100));
+    w.advance_times(10, 100);
     let other = w.connect();
     assert_eq!(w.run(other, "GET a"), "2");
     assert!(w.replies(c, "SET a 3").is_empty());
@@ -507,10 +488,7 @@ fn waitaof_triggers_a_sync() {
 fn waitaof_does_not_count_written_entries_as_durable() {
     let (mut w, mut files, c) = start(AppendFsync::No);
     assert_eq!(w.run(c, "SET a 1"), "OK");
-    for _ in 0..11 {
-        w.advance_ms(100);
-        files.settle(&mut w);
-    }
+    files.run_for(&mut w, 1100);
     assert!(w.run(c, "INFO persistence").contains("aof_buffer_length:0"));
     assert!(w.replies(c, "WAITAOF 1 0 0").is_empty());
     files.settle(&mut w);
@@ -535,10 +513,10 @@ fn fail_rewrite(w: &mut World, files: &mut Files, c: SessionId) {
     files.take_tasks(w);
     while let Some(task) = files.tasks.pop_front() {
         if let Some(input) = files.do_task(task) {
-            w.node.step(w.now, input, &mut w.outs);
+            w.step(input);
         }
     }
-    w.node.step(w.now, Input::SaveWritten(Err("No space left on device".into())), &mut w.outs);
+    w.step(Input::SaveWritten(Err("No space left on device".into())));
     files.base = Default::default();
     let outputs: Vec<Output> = w.outs.drain().filter(|o| !matches!(o, Output::SaveBytes { .. })).collect();
     outputs.into_iter().for_each(|output| w.outs.push(output));
@@ -564,9 +542,7 @@ fn failed_rewrite_keeps_the_old_files() {
     work(&mut w, &mut files, c);
     assert!(w.run(c, "INFO persistence").contains("aof_last_bgrewrite_status:err"));
     let digest = w.run(c, "DEBUG DIGEST");
-    let mut copy = files.load(config(AppendFsync::EverySec));
-    let d = copy.connect();
-    assert_eq!(copy.run(d, "DEBUG DIGEST"), digest);
+    assert_eq!(files.load(config(AppendFsync::EverySec)).ask("DEBUG DIGEST"), digest);
 }
 
 #[test]
@@ -578,14 +554,9 @@ fn turning_the_file_on_saves_existing_data() {
     assert_eq!(w.run(c, "CONFIG SET appendonly yes"), "OK");
     assert_eq!(w.run(c, "SET during 1"), "OK");
     files.settle(&mut w);
-    for _ in 0..5 {
-        w.advance_ms(100);
-        files.settle(&mut w);
-    }
+    files.run_for(&mut w, 500);
     w.run_settled(&mut files, c, "SET after 1");
-    let mut copy = files.load(config(AppendFsync::Always));
-    let d = copy.connect();
-    assert_eq!(copy.run(d, "DEBUG DIGEST"), w.run(c, "DEBUG DIGEST"));
+    assert_eq!(files.load(config(AppendFsync::Always)).ask("DEBUG DIGEST"), w.run(c, "DEBUG DIGEST"));
 }
 
 #[test]
@@ -601,7 +572,7 @@ fn shutdown_syncs_the_file() {
     let tasks = std::mem::take(&mut files.tasks);
     for task in tasks {
         if let Some(input) = files.do_task(task) {
-            w.node.step(w.now, input, &mut w.outs);
+            w.step(input);
         }
     }
     assert!(exits(&mut w));
@@ -621,16 +592,14 @@ fn shutdown_waits_for_the_first_rewrite() {
         for _ in 0..5 {
             exits |= w.outs.from(0).iter().any(|output| matches!(output, Output::Exit(_)));
             if fails {
-                w.node.step(w.now, Input::SaveWritten(Err("No space left on device".into())), &mut w.outs);
+                w.step(Input::SaveWritten(Err("No space left on device".into())));
             }
             files.settle(&mut w);
             w.advance_ms(100);
         }
         assert_eq!((exits, w.node.is_ending()), (!fails, !fails));
         if exits {
-            let mut copy = files.load(self::config(AppendFsync::EverySec));
-            let d = copy.connect();
-            assert_eq!(copy.run(d, "GET a"), "1");
+            assert_eq!(files.load(self::config(AppendFsync::EverySec)).ask("GET a"), "1");
         }
     }
 }

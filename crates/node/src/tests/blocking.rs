@@ -1,7 +1,6 @@
 //! Commands that block until a key is ready.
 
-use super::{World, decode, show};
-use crate::{Next, Output, SessionId};
+use super::*;
 
 impl World {
     /// Sends a command that is expected to block.
@@ -19,18 +18,11 @@ impl World {
         }
         sent
     }
-
-    fn info(&mut self, id: SessionId, field: &str) -> String {
-        let info = self.run(id, "INFO everything");
-        let line = info.lines().find_map(|l| l.strip_prefix(field)?.strip_prefix(':').map(str::to_owned));
-        line.unwrap_or_else(|| panic!("no field {field}"))
-    }
 }
 
 #[test]
 fn blocked_clients_are_served_fifo_and_logged() {
-    let mut w = World::new();
-    let (a, b, c) = (w.connect(), w.connect(), w.connect());
+    let (mut w, [a, b, c]) = World::new().with_clients();
     w.record();
     w.wait(a, "BLPOP x k 0");
     w.wait(b, "BRPOP k 0");
@@ -55,18 +47,13 @@ fn blocked_clients_are_served_fifo_and_logged() {
 
 #[test]
 fn blpop_serves_first_key_argument_after_exec() {
-    let mut w = World::new();
-    let (a, b) = (w.connect(), w.connect());
+    let (mut w, [a, b]) = World::new().with_clients();
     w.wait(a, "BLPOP k1 k2 0");
-    for line in ["MULTI", "RPUSH k2 x", "RPUSH k1 y", "EXEC"] {
-        w.run(b, line);
-    }
+    w.run_all(b, &["MULTI", "RPUSH k2 x", "RPUSH k1 y", "EXEC"]);
     assert_eq!(w.sent(), [(a, "[k1 y]".into())]);
     w.run(b, "DEL k2");
     w.wait(a, "BLPOP k1 k2 0");
-    for line in ["MULTI", "RPUSH k1 x", "DEL k1", "EXEC"] {
-        w.run(b, line);
-    }
+    w.run_all(b, &["MULTI", "RPUSH k1 x", "DEL k1", "EXEC"]);
     assert!(w.sent().is_empty(), "the list is gone after EXEC");
     w.run(b, "SET k1 text");
     assert!(w.sent().is_empty(), "a key of another type wakes no client");
@@ -76,8 +63,7 @@ fn blpop_serves_first_key_argument_after_exec() {
 
 #[test]
 fn blpop_in_transaction_returns_null_at_once() {
-    let mut w = World::new();
-    let a = w.connect();
+    let (mut w, a) = World::new().with_client();
     for line in ["MULTI", "BLPOP k 0", "EXEC"] {
         w.replies(a, line);
     }
@@ -86,12 +72,11 @@ fn blpop_in_transaction_returns_null_at_once() {
 
 #[test]
 fn blpop_times_out_and_rejects_invalid_timeouts() {
-    let mut w = World::new();
-    let (a, b) = (w.connect(), w.connect());
+    let (mut w, [a, b]) = World::new().with_clients();
     let before = w.now.mono;
     w.wait(a, "BLPOP k 0.0205");
     w.wait(b, "BLPOP k 0");
-    assert_eq!(w.node.next_deadline(), before + std::time::Duration::from_millis(21));
+    assert_eq!(w.node.next_deadline(), before + Duration::from_millis(21));
     w.advance_ms(20);
     assert!(w.sent().is_empty());
     w.advance_ms(1);
@@ -114,14 +99,11 @@ fn blpop_times_out_and_rejects_invalid_timeouts() {
 
 #[test]
 fn list_that_expires_during_exec_wakes_no_client() {
-    let mut w = World::new();
-    let (a, b) = (w.connect(), w.connect());
+    let (mut w, [a, b]) = World::new().with_clients();
     w.node.config.set("enable-debug-command", &["yes"]).expect("a directive");
     w.wait(a, "BRPOP k 0");
     w.record();
-    for line in ["MULTI", "RPUSH k hello", "PEXPIRE k 100", "DEBUG SLEEP 0.2", "EXEC"] {
-        w.run(b, line);
-    }
+    w.run_all(b, &["MULTI", "RPUSH k hello", "PEXPIRE k 100", "DEBUG SLEEP 0.2", "EXEC"]);
     assert!(w.sent().is_empty());
     let log = w.recorded();
     assert!(log[3].starts_with("PEXPIREAT k "), "{log:?}");
@@ -132,8 +114,7 @@ fn list_that_expires_during_exec_wakes_no_client() {
 
 #[test]
 fn client_unblock_returns_null_or_error() {
-    let mut w = World::new();
-    let (a, b) = (w.connect(), w.connect());
+    let (mut w, [a, b]) = World::new().with_clients();
     let unblocked = "-UNBLOCKED client unblocked via CLIENT UNBLOCK";
     for (word, expected) in [("", "(nil)"), (" TIMEOUT", "(nil)"), (" ERROR", unblocked)] {
         w.wait(a, "BLPOP k 10");
@@ -153,8 +134,7 @@ fn client_unblock_returns_null_or_error() {
 
 #[test]
 fn blocked_client_resumes_pipeline_and_skips_reply() {
-    let mut w = World::new();
-    let (a, b) = (w.connect(), w.connect());
+    let (mut w, [a, b]) = World::new().with_clients();
     assert_eq!(w.raw(a, b"BLPOP k 0\r\nPING\r\n"), (Vec::new(), Next::Wait));
     w.run(b, "RPUSH k 1");
     assert_eq!(w.sent(), [(a, "[k 1]".into())]);
@@ -176,8 +156,7 @@ fn every_command_that_creates_a_list_wakes_blpop() {
         &["SELECT 1", "RPUSH l a", "COPY l k DB 0", "SELECT 0"],
     ];
     for way in ways {
-        let mut w = World::new();
-        let (a, b) = (w.connect(), w.connect());
+        let (mut w, [a, b]) = World::new().with_clients();
         w.run(b, "RPUSH l a");
         w.wait(a, "BLPOP k 0");
         for line in way {
@@ -189,24 +168,20 @@ fn every_command_that_creates_a_list_wakes_blpop() {
 
 #[test]
 fn restored_list_wakes_blpop() {
-    let mut w = World::new();
-    let (a, b) = (w.connect(), w.connect());
+    let (mut w, [a, b]) = World::new().with_clients();
     w.run(b, "RPUSH l a");
     let payload = w.replies(b, "DUMP l")[0].as_bytes().expect("a payload").to_vec();
     w.wait(a, "BLPOP k 0");
-    let mut bytes = Vec::new();
-    tanist_resp::encode_command(&mut bytes, &[b"RESTORE", b"k", b"0", &payload]);
-    assert_eq!(w.raw(b, &bytes).0, b"+OK\r\n");
+    assert_eq!(w.send(b, &[b"RESTORE", b"k", b"0", &payload]).0, b"+OK\r\n");
     assert_eq!(w.sent(), [(a, "[k a]".into())]);
 }
 
 #[test]
 fn closed_client_is_not_served() {
-    let mut w = World::new();
-    let (a, b, c) = (w.connect(), w.connect(), w.connect());
+    let (mut w, [a, b, c]) = World::new().with_clients();
     w.wait(a, "BLPOP k k k 5");
     w.wait(b, "BLPOP k 5");
-    w.node.step(w.now, crate::Input::Closed(a), &mut w.outs);
+    w.step(Input::Closed(a));
     w.run(c, "RPUSH k 1");
     assert_eq!(w.sent(), [(b, "[k 1]".into())]);
     w.wait(b, "BLPOP k 5");
@@ -217,12 +192,9 @@ fn closed_client_is_not_served() {
 
 #[test]
 fn client_pause_write_delays_blocked_clients() {
-    let mut w = World::new();
-    let (a, b) = (w.connect(), w.connect());
+    let (mut w, [a, b]) = World::new().with_clients();
     w.wait(a, "BLPOP k 0");
-    for line in ["MULTI", "RPUSH k 5", "CLIENT PAUSE 300 WRITE", "EXEC"] {
-        w.run(b, line);
-    }
+    w.run_all(b, &["MULTI", "RPUSH k 5", "CLIENT PAUSE 300 WRITE", "EXEC"]);
     assert!(w.sent().is_empty());
     assert_eq!(w.run(b, "LLEN k"), ":1");
     w.advance_ms(300);
@@ -231,8 +203,7 @@ fn client_pause_write_delays_blocked_clients() {
 
 #[test]
 fn monitor_shows_blocked_command_once() {
-    let mut w = World::new();
-    let (a, b, m) = (w.connect(), w.connect(), w.connect());
+    let (mut w, [a, b, m]) = World::new().with_clients();
     w.run(m, "MONITOR");
     w.wait(a, "BLPOP k 0");
     assert_eq!(w.sent().len(), 1);
@@ -244,16 +215,13 @@ fn monitor_shows_blocked_command_once() {
 
 #[test]
 fn xread_block_returns_entries_after_given_id() {
-    let mut w = World::new();
-    let (a, b, c) = (w.connect(), w.connect(), w.connect());
+    let (mut w, [a, b, c]) = World::new().with_clients();
     w.run(c, "XADD s 1-1 f v");
     w.wait(a, "XREAD BLOCK 0 STREAMS none s $ $");
     w.wait(b, "XREAD COUNT 1 BLOCK 5000 STREAMS s 2-0");
     w.run(c, "XADD s 1-2 f v");
     assert_eq!(w.sent(), [(a, "[[s [[1-2 [f v]]]]]".into())], "the other client waits for ids above 2-0");
-    for line in ["MULTI", "XADD s 3-1 f v", "XADD s 4-1 f v", "EXEC"] {
-        w.run(c, line);
-    }
+    w.run_all(c, &["MULTI", "XADD s 3-1 f v", "XADD s 4-1 f v", "EXEC"]);
     assert_eq!(w.sent(), [(b, "[[s [[3-1 [f v]]]]]".into())]);
     w.wait(b, "XREAD BLOCK 5000 STREAMS s $");
     w.run(c, "DEL s");
@@ -267,8 +235,7 @@ fn xread_block_returns_entries_after_given_id() {
 
 #[test]
 fn blocked_consumers_get_new_entries_fifo() {
-    let mut w = World::new();
-    let (a, b, c) = (w.connect(), w.connect(), w.connect());
+    let (mut w, [a, b, c]) = World::new().with_clients();
     w.run(c, "XGROUP CREATE s g $ MKSTREAM");
     w.record();
     w.wait(a, "XREADGROUP GROUP g alice COUNT 1 BLOCK 0 STREAMS s >");
@@ -277,9 +244,7 @@ fn blocked_consumers_get_new_entries_fifo() {
         w.recorded(),
         ["SELECT 0", "XGROUP CREATECONSUMER s g alice", "XGROUP CREATECONSUMER s g bob"]
     );
-    for line in ["MULTI", "XADD s 1-1 f v", "XADD s 2-1 f v", "EXEC"] {
-        w.run(c, line);
-    }
+    w.run_all(c, &["MULTI", "XADD s 1-1 f v", "XADD s 2-1 f v", "EXEC"]);
     assert_eq!(w.sent(), [(a, "[[s [[1-1 [f v]]]]]".into()), (b, "[[s [[2-1 [f v]]]]]".into())]);
     let claim = |who: &str, id: &str| {
         format!("XCLAIM s g {who} 0 {id} TIME 1700000000000 RETRYCOUNT 1 FORCE JUSTID LASTID {id}")
@@ -315,8 +280,7 @@ fn xreadgroup_unblocks_with_error_if_group_is_gone() {
         ("SET s text", other),
         ("RENAME t s", missing),
     ] {
-        let mut w = World::new();
-        let (a, b, c) = (w.connect(), w.connect(), w.connect());
+        let (mut w, [a, b, c]) = World::new().with_clients();
         w.run(c, "XADD t 1-1 f v");
         w.run(c, "XGROUP CREATE s g $ MKSTREAM");
         w.wait(a, "XREADGROUP GROUP g alice BLOCK 0 STREAMS s >");
@@ -330,8 +294,7 @@ fn xreadgroup_unblocks_with_error_if_group_is_gone() {
 
 #[test]
 fn xread_in_transaction_or_script_never_blocks() {
-    let mut w = World::new();
-    let a = w.connect();
+    let (mut w, a) = World::new().with_client();
     w.run(a, "XGROUP CREATE s g $ MKSTREAM");
     for line in ["XREAD BLOCK 0 STREAMS s $", "XREADGROUP GROUP g alice BLOCK 0 STREAMS s >"] {
         assert_eq!(w.run(a, "MULTI"), "OK");
@@ -345,8 +308,7 @@ fn xread_in_transaction_or_script_never_blocks() {
 
 #[test]
 fn blocked_zpop_clients_are_served_fifo_and_logged() {
-    let mut w = World::new();
-    let (a, b, c, d) = (w.connect(), w.connect(), w.connect(), w.connect());
+    let (mut w, [a, b, c, d]) = World::new().with_clients();
     w.record();
     w.wait(a, "BZPOPMIN x z 0");
     w.wait(b, "BZPOPMAX z 0.5");
@@ -379,8 +341,7 @@ fn every_command_that_creates_a_zset_wakes_bzpopmin() {
         "ZINCRBY k 1 a",
         "SORT z STORE k",
     ] {
-        let mut w = World::new();
-        let (a, b) = (w.connect(), w.connect());
+        let (mut w, [a, b]) = World::new().with_clients();
         w.run(b, "ZADD z 1 a");
         w.wait(a, "BZPOPMIN k 0");
         let other = line == "SORT z STORE k";
@@ -392,8 +353,7 @@ fn every_command_that_creates_a_zset_wakes_bzpopmin() {
 
 #[test]
 fn bzpop_returns_at_once_in_transaction_or_on_error() {
-    let mut w = World::new();
-    let a = w.connect();
+    let (mut w, a) = World::new().with_client();
     for line in ["BZPOPMIN k 0", "BZMPOP 0 1 k MIN"] {
         w.run(a, "MULTI");
         w.run(a, line);
@@ -413,8 +373,7 @@ fn bzpop_returns_at_once_in_transaction_or_on_error() {
 
 #[test]
 fn expired_key_is_deleted_and_wakes_no_client() {
-    let mut w = World::new();
-    let (a, b) = (w.connect(), w.connect());
+    let (mut w, [a, b]) = World::new().with_clients();
     w.record();
     w.run(b, "SELECT 1");
     w.run(b, "RPUSH k v");

@@ -1,15 +1,11 @@
 //! Clients' query and output buffers: what is reported, and their limits.
 
-use super::{World, decode, show};
-use crate::{Input, Next, Output, SessionId};
-use tanist_config::ServerConfig;
-use tanist_resp::encode_command;
+use super::*;
 
 impl World {
     /// Sets the size in bytes of a client's pending output.
     fn set_unsent(&mut self, session: SessionId, unsent: usize) {
-        let input = Input::Buffered { session, unread: 0, spare: 0, unsent };
-        self.node.step(self.now, input, &mut self.outs);
+        self.step(Input::Buffered { session, unread: 0, spare: 0, unsent });
     }
 
     /// Returns the sessions closed since the last call.
@@ -30,10 +26,8 @@ fn with_output_limit(limits: &[&str]) -> World {
 
 #[test]
 fn client_list_and_info_show_buffer_sizes() {
-    let mut w = World::new();
-    let (c, slow) = (w.connect(), w.connect());
-    let input = Input::Buffered { session: slow, unread: 70_000, spare: 5000, unsent: 300_000 };
-    w.node.step(w.now, input, &mut w.outs);
+    let (mut w, [c, slow]) = World::new().with_clients();
+    w.step(Input::Buffered { session: slow, unread: 70_000, spare: 5000, unsent: 300_000 });
     let list = w.run(c, "CLIENT LIST");
     let line = list.lines().find(|l| l.starts_with("id=2 ")).expect("a line of the slow client");
     assert!(line.contains(" fd=8 ") && line.contains(" qbuf=70000 qbuf-free=5000 "), "{line}");
@@ -61,8 +55,7 @@ fn client_list_and_info_show_buffer_sizes() {
 
 #[test]
 fn published_messages_count_in_tot_net_out() {
-    let mut w = World::new();
-    let (c, listener) = (w.connect(), w.connect());
+    let (mut w, [c, listener]) = World::new().with_clients();
     w.run(listener, "SUBSCRIBE news");
     let sent = |w: &mut World| {
         let line = w.run(c, "CLIENT LIST ID 2");
@@ -76,8 +69,7 @@ fn published_messages_count_in_tot_net_out() {
 
 #[test]
 fn hard_output_limit_closes_at_once() {
-    let mut w = with_output_limit(&["pubsub", "1000", "0", "0"]);
-    let (c, listener) = (w.connect(), w.connect());
+    let (mut w, [c, listener]) = with_output_limit(&["pubsub", "1000", "0", "0"]).with_clients();
     w.run(listener, "SUBSCRIBE news");
     w.set_unsent(c, 1_000_000);
     w.set_unsent(listener, 999);
@@ -90,14 +82,11 @@ fn hard_output_limit_closes_at_once() {
 
 #[test]
 fn soft_output_limit_closes_idle_client_after_timeout() {
-    let mut w = with_output_limit(&["normal", "0", "500", "3"]);
-    let (a, b) = (w.connect(), w.connect());
+    let (mut w, [a, b]) = with_output_limit(&["normal", "0", "500", "3"]).with_clients();
     w.set_unsent(a, 500);
     w.set_unsent(b, 500);
     let began = w.now.mono;
-    assert!(
-        w.node.clients.slow_readers_deadline(&w.node.config) == began + std::time::Duration::from_secs(3)
-    );
+    assert!(w.node.clients.slow_readers_deadline(&w.node.config) == began + Duration::from_secs(3));
     w.advance_ms(1000);
     w.set_unsent(b, 499);
     w.set_unsent(b, 500);
@@ -113,8 +102,7 @@ fn soft_output_limit_closes_idle_client_after_timeout() {
 /// As in Redis, which closes the client once more than 0 whole seconds have passed.
 #[test]
 fn soft_limit_of_0_seconds_allows_short_peaks() {
-    let mut w = with_output_limit(&["normal", "0", "500", "0"]);
-    let slow = w.connect();
+    let (mut w, slow) = with_output_limit(&["normal", "0", "500", "0"]).with_client();
     w.set_unsent(slow, 5000);
     w.advance_ms(999);
     assert!(w.closed().is_empty());
@@ -124,13 +112,10 @@ fn soft_limit_of_0_seconds_allows_short_peaks() {
 
 #[test]
 fn new_output_limit_applies_to_pending_output() {
-    let mut w = World::new();
-    let (c, slow) = (w.connect(), w.connect());
+    let (mut w, [c, slow]) = World::new().with_clients();
     w.set_unsent(slow, 5000);
-    let mut bytes = Vec::new();
     let words: [&[u8]; 4] = [b"CONFIG", b"SET", b"client-output-buffer-limit", b"normal 4000 0 0"];
-    tanist_resp::encode_command(&mut bytes, &words);
-    assert_eq!(w.raw(c, &bytes).0, b"+OK\r\n");
+    assert_eq!(w.send(c, &words).0, b"+OK\r\n");
     assert!(w.node.next_deadline() <= w.now.mono);
     w.advance_ms(0);
     assert_eq!(w.closed(), [slow]);
@@ -138,9 +123,8 @@ fn new_output_limit_applies_to_pending_output() {
 
 #[test]
 fn query_buffer_limit_is_logged_and_counted() {
-    let mut w = World::new();
-    let (c, large) = (w.connect(), w.connect());
-    w.node.step(w.now, Input::QueryBufferExceeded(large), &mut w.outs);
+    let (mut w, [c, large]) = World::new().with_clients();
+    w.step(Input::QueryBufferExceeded(large));
     let logged = |o| matches!(o, Output::Log(_, text) if text.contains("client-query-buffer-limit: id=2 "));
     assert!(w.outs.drain().any(logged));
     assert!(w.run(c, "INFO stats").contains("client_query_buffer_limit_disconnections:1\r"));
@@ -148,13 +132,11 @@ fn query_buffer_limit_is_logged_and_counted() {
 
 #[test]
 fn maxmemory_clients_closes_largest_client_first() {
-    let mut w = World::new();
-    let (c, exempt, large, small) = (w.connect(), w.connect(), w.connect(), w.connect());
+    let (mut w, [c, exempt, large, small]) = World::new().with_clients();
     assert_eq!(w.run(exempt, "CLIENT NO-EVICT ON"), "OK");
     assert_eq!(w.run(c, "CONFIG SET maxmemory-clients 600kb"), "OK");
     let unread = |w: &mut World, session, unread| {
-        let input = Input::Buffered { session, unread, spare: 0, unsent: 0 };
-        w.node.step(w.now, input, &mut w.outs);
+        w.step(Input::Buffered { session, unread, spare: 0, unsent: 0 });
     };
     unread(&mut w, exempt, 300_000);
     unread(&mut w, large, 200_000);
@@ -164,12 +146,12 @@ fn maxmemory_clients_closes_largest_client_first() {
     assert_eq!(w.run(c, &format!("CLIENT LIST ID {}", large.0)), "");
     assert!(w.run(c, "INFO stats").contains("evicted_clients:1\r"));
     // The remaining clients are within the limit. A client with `NO-EVICT` counts towards it but is never closed.
-    w.node.step(w.now, Input::Closed(large), &mut w.outs);
+    w.step(Input::Closed(large));
     unread(&mut w, exempt, 900_000);
     let mut closed = w.closed();
     closed.sort();
     assert_eq!(closed, [c, small]);
-    w.node.step(w.now, Input::Closed(c), &mut w.outs);
+    w.step(Input::Closed(c));
     // A percentage of `maxmemory`; no limit if that is 0.
     let d = w.connect();
     w.run(d, "CONFIG SET maxmemory-clients 1%");
@@ -184,25 +166,20 @@ fn maxmemory_clients_closes_largest_client_first() {
 /// An operator who set the limit too low must be able to connect and raise it.
 #[test]
 fn tiny_maxmemory_clients_still_allows_small_clients() {
-    let mut w = World::new();
-    let (c, large) = (w.connect(), w.connect());
+    let (mut w, [c, large]) = World::new().with_clients();
     for limit in ["maxmemory-clients 1", "maxmemory-clients 1% maxmemory 50"] {
         assert_eq!(w.run(c, &format!("CONFIG SET {limit}")), "OK");
         w.run(c, "PING");
         w.advance_ms(1000);
         assert_eq!(w.closed(), [], "{limit}");
     }
-    let input = Input::Buffered { session: large, unread: 128 << 10, spare: 0, unsent: 0 };
-    w.node.step(w.now, input, &mut w.outs);
+    w.step(Input::Buffered { session: large, unread: 128 << 10, spare: 0, unsent: 0 });
     assert_eq!(w.closed(), [large]);
 }
 
 #[test]
 fn unauthenticated_client_has_small_output_limit() {
-    let mut config = ServerConfig::default();
-    config.set("requirepass", &["secret"]).expect("a directive");
-    let mut w = World::with(config);
-    let (authenticated, stranger) = (w.connect(), w.connect());
+    let (mut w, [authenticated, stranger]) = World::configured(&[("requirepass", "secret")]).with_clients();
     assert_eq!(w.run(authenticated, "AUTH secret"), "OK");
     w.set_unsent(authenticated, 100_000);
     w.set_unsent(stranger, 1023);
@@ -213,8 +190,7 @@ fn unauthenticated_client_has_small_output_limit() {
 
 #[test]
 fn batch_beyond_hard_limit_gets_no_replies() {
-    let mut w = with_output_limit(&["normal", "100000", "0", "0"]);
-    let (c, other) = (w.connect(), w.connect());
+    let (mut w, [c, other]) = with_output_limit(&["normal", "100000", "0", "0"]).with_clients();
     w.run(other, &format!("SET k {}", "x".repeat(40_000)));
     assert_eq!(w.raw(c, b"GET k\r\nGET k\r\n").1, Next::Continue);
     // The whole transaction runs; the rest of the batch does not.
@@ -226,8 +202,7 @@ fn batch_beyond_hard_limit_gets_no_replies() {
 
 #[test]
 fn replies_stop_at_the_output_limit() {
-    let mut w = with_output_limit(&["normal", "100000", "0", "0"]);
-    let c = w.connect();
+    let (mut w, c) = with_output_limit(&["normal", "100000", "0", "0"]).with_client();
     w.run(c, "HSET h a 1");
     w.run(c, "SADD s a");
     w.run(c, "ZADD z 1 a");
@@ -240,14 +215,14 @@ fn replies_stop_at_the_output_limit() {
         // Without an output limit, and in scripts, a fixed maximum protects the memory.
         let (name, key) = command.split_once(' ').expect("two words");
         let script = format!("return redis.call('{name}','{key}',-67108865)");
-        let mut bytes = Vec::new();
-        encode_command(&mut bytes, &[b"EVAL", script.as_bytes(), b"0"]);
         let other = w.connect();
-        let (out, _) = w.raw(other, &bytes);
-        assert!(show(&decode(&out)[0]).starts_with("-ERR value is out of range"), "{command}");
+        assert!(
+            show(&w.call(other, &[b"EVAL", script.as_bytes(), b"0"]))
+                .starts_with("-ERR value is out of range"),
+            "{command}"
+        );
         let refused = "-ERR value is out of range";
-        let mut unlimited = with_output_limit(&["normal", "0", "0", "0"]);
-        let other = unlimited.connect();
+        let (mut unlimited, other) = with_output_limit(&["normal", "0", "0", "0"]).with_client();
         for count in ["-67108865", "-9223372036854775807"] {
             assert_eq!(unlimited.run(other, &format!("{command} {count}")), refused, "{command} {count}");
         }
@@ -258,8 +233,7 @@ fn replies_stop_at_the_output_limit() {
 /// class: a client would wait forever for the rest of an array.
 #[test]
 fn truncated_reply_is_never_sent() {
-    let mut w = with_output_limit(&["pubsub", "100000", "0", "0"]);
-    let c = w.connect();
+    let (mut w, c) = with_output_limit(&["pubsub", "100000", "0", "0"]).with_client();
     w.run(c, "SADD s a");
     let endless = "SRANDMEMBER s -999999999999\r\n";
     for after in ["", "RESET\r\n"] {
@@ -285,8 +259,7 @@ fn truncated_reply_is_never_sent() {
 
 #[test]
 fn tracking_prefixes_count_as_client_memory() {
-    let mut w = World::new();
-    let c = w.connect();
+    let (mut w, c) = World::new().with_client();
     w.run(c, "CLIENT NO-EVICT ON");
     w.run(c, "CONFIG SET maxmemory-clients 128kb");
     let many = w.connect();
@@ -298,8 +271,7 @@ fn tracking_prefixes_count_as_client_memory() {
 
 #[test]
 fn request_above_maxmemory_clients_is_not_run() {
-    let mut w = World::new();
-    let (c, large) = (w.connect(), w.connect());
+    let (mut w, [c, large]) = World::new().with_clients();
     w.run(c, "CLIENT NO-EVICT ON");
     w.run(c, "CONFIG SET maxmemory-clients 128kb");
     let request = format!("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$131072\r\n{}\r\n", "x".repeat(131_072));

@@ -1,12 +1,10 @@
 //! `CLIENT`.
 
-use super::World;
-use crate::Next;
+use super::*;
 
 #[test]
 fn client_list_shows_all_connections_and_filters() {
-    let mut w = World::new();
-    let (a, b) = (w.connect(), w.connect());
+    let (mut w, [a, b]) = World::new().with_clients();
     w.run(a, "CLIENT SETNAME alice");
     w.run(a, "CLIENT SETINFO LIB-NAME lib");
     w.run(b, "SUBSCRIBE news");
@@ -66,8 +64,7 @@ fn client_list_shows_all_connections_and_filters() {
 
 #[test]
 fn client_list_shows_last_command_even_if_rejected() {
-    let mut w = World::new();
-    let (a, b) = (w.connect(), w.connect());
+    let (mut w, [a, b]) = World::new().with_clients();
     w.run(a, "ACL SETUSER t on nopass ~* +@all -set");
     w.run(b, "AUTH t x");
     let shown = |w: &mut World| {
@@ -102,8 +99,7 @@ fn client_list_shows_last_command_even_if_rejected() {
 
 #[test]
 fn client_kill_of_own_connection_replies_first() {
-    let mut w = World::new();
-    let (a, b, c) = (w.connect(), w.connect(), w.connect());
+    let (mut w, [a, b, c]) = World::new().with_clients();
     w.run(b, "SUBSCRIBE news");
     assert_eq!(w.run(a, "CLIENT KILL TYPE pubsub"), ":1");
     assert_eq!(w.run(a, "PUBLISH news hello"), ":0");
@@ -116,8 +112,7 @@ fn client_kill_of_own_connection_replies_first() {
 
 #[test]
 fn client_pause_holds_writes_or_all_until_it_ends() {
-    let mut w = World::new();
-    let (a, b) = (w.connect(), w.connect());
+    let (mut w, [a, b]) = World::new().with_clients();
     assert_eq!(w.run(a, "CLIENT PAUSE 9223372036854775807"), "-ERR timeout is out of range");
     assert_eq!(w.run(a, "CLIENT PAUSE 1000 WRITE"), "OK");
     assert_eq!(w.run(b, "GET k"), "(nil)");
@@ -127,13 +122,11 @@ fn client_pause_holds_writes_or_all_until_it_ends() {
     w.advance_ms(500);
     assert!(w.outs.is_empty());
     assert_eq!(w.run(a, "CLIENT UNPAUSE"), "OK");
-    assert!(matches!(w.outs.drain().next(), Some(crate::Output::Resume(id)) if id == b));
+    assert!(matches!(w.outs.drain().next(), Some(Output::Resume(id)) if id == b));
     assert_eq!(w.run(b, "SET k 1"), "OK");
 
     // Commands that may write to the log are held like writes, also in a transaction.
-    for line in ["MULTI", "PFCOUNT h"] {
-        w.run(b, line);
-    }
+    w.run_all(b, &["MULTI", "PFCOUNT h"]);
     w.run(a, "CLIENT PAUSE 100 WRITE");
     assert_eq!(w.raw(b, b"EXEC\r\n"), (Vec::new(), Next::Wait));
     let counter = w.connect();
@@ -152,16 +145,14 @@ fn client_pause_holds_writes_or_all_until_it_ends() {
 
 #[test]
 fn client_reply_off_and_skip_suppress_replies() {
-    let mut w = World::new();
-    let c = w.connect();
+    let (mut w, c) = World::new().with_client();
     let batch = b"CLIENT REPLY OFF\r\nPING\r\nCLIENT REPLY ON\r\nCLIENT REPLY SKIP\r\nPING\r\nPING\r\n";
     assert_eq!(w.raw(c, batch).0, b"+OK\r\n+PONG\r\n");
 }
 
 #[test]
 fn subscription_confirmations_ignore_client_reply_off() {
-    let mut w = World::new();
-    let c = w.connect();
+    let (mut w, c) = World::new().with_client();
     let batch = b"CLIENT REPLY OFF\r\nSUBSCRIBE a\r\nUNSUBSCRIBE a\r\nPING\r\n";
     let expected = "*3\r\n$9\r\nsubscribe\r\n$1\r\na\r\n:1\r\n*3\r\n$11\r\nunsubscribe\r\n$1\r\na\r\n:0\r\n";
     assert_eq!(String::from_utf8(w.raw(c, batch).0).unwrap(), expected);
@@ -173,8 +164,7 @@ fn subscription_confirmations_ignore_client_reply_off() {
 
 #[test]
 fn unknown_client_subcommand_keeps_the_connection() {
-    let mut w = World::new();
-    let c = w.connect();
+    let (mut w, c) = World::new().with_client();
     let (out, next) = w.raw(c, b"CLIENT MAINT_NOTIFICATIONS ON\r\nPING\r\n");
     assert_eq!(next, Next::Continue);
     assert_eq!(out, b"-ERR unknown subcommand 'MAINT_NOTIFICATIONS'. Try CLIENT HELP.\r\n+PONG\r\n");
@@ -182,8 +172,7 @@ fn unknown_client_subcommand_keeps_the_connection() {
 
 #[test]
 fn replica_redirects_clients_with_redirect_capability() {
-    let mut w = World::new();
-    let (a, b) = (w.connect(), w.connect());
+    let (mut w, [a, b]) = World::new().with_clients();
     w.run(a, "CLIENT CAPA redirect");
     w.run(a, "SET k 1");
     assert_eq!(w.run(a, "REPLICAOF 10.0.0.1 7000"), "OK");
@@ -201,8 +190,7 @@ fn replica_redirects_clients_with_redirect_capability() {
 
 #[test]
 fn client_unblock_works_only_if_command_has_timeout() {
-    let mut w = World::new();
-    let (a, b) = (w.connect(), w.connect());
+    let (mut w, [a, b]) = World::new().with_clients();
     let unblock = format!("CLIENT UNBLOCK {}", b.0);
     assert_eq!(w.run(a, &unblock), ":0", "not blocked");
     for (word, reply) in
@@ -226,17 +214,14 @@ fn client_unblock_works_only_if_command_has_timeout() {
     }
     assert!(w.run(a, "INFO clients").contains("blocked_clients:1\r"));
     w.advance_ms(0);
-    w.node.step(w.now, crate::Input::SaveWritten(Ok(())), &mut w.outs);
+    w.step(Input::SaveWritten(Ok(())));
     assert_eq!(w.pushed(b), ["OK"]);
 }
 
 #[test]
 fn exec_on_a_new_replica_is_redirected_and_ends_the_transaction() {
-    let mut w = World::new();
-    let (a, admin) = (w.connect(), w.connect());
-    for line in ["CLIENT CAPA redirect", "MULTI", "INCR k"] {
-        w.run(a, line);
-    }
+    let (mut w, [a, admin]) = World::new().with_clients();
+    w.run_all(a, &["CLIENT CAPA redirect", "MULTI", "INCR k"]);
     w.run(admin, "REPLICAOF 10.0.0.1 7000");
     assert_eq!(w.run(a, "EXEC"), "-REDIRECT 10.0.0.1:7000");
     assert_eq!(w.run(a, "EXEC"), "-ERR EXEC without MULTI");
@@ -247,8 +232,7 @@ fn exec_on_a_new_replica_is_redirected_and_ends_the_transaction() {
 
 #[test]
 fn hello_checks_only_its_last_login_and_only_after_all_options() {
-    let mut w = World::new();
-    let c = w.connect();
+    let (mut w, c) = World::new().with_client();
     w.run(c, "ACL SETUSER app on >new +@all");
     for line in
         ["HELLO 2 AUTH app new AUTH app old", "HELLO 2 AUTH app new NOSUCH", "HELLO 2 AUTH app new SETNAME é"]

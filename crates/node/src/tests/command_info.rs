@@ -1,11 +1,10 @@
 //! `COMMAND` and `ACL`.
 
-use super::World;
+use super::*;
 
 #[test]
 fn command_getkeys_returns_keys_or_error() {
-    let mut w = World::new();
-    let c = w.connect();
+    let (mut w, c) = World::new().with_client();
     for (line, keys) in [
         ("GET a", "[a]"),
         ("MSET a 1 b 2", "[a b]"),
@@ -47,8 +46,7 @@ fn command_getkeys_returns_keys_or_error() {
 
 #[test]
 fn command_info_count_list_and_docs() {
-    let mut w = World::new();
-    let c = w.connect();
+    let (mut w, c) = World::new().with_client();
     let get = "[get :2 [readonly fast] :1 :1 :1 [@read @string @fast] [] \
                [[flags [RO access] begin_search [type index spec [index :1]] \
                find_keys [type range spec [lastkey :0 keystep :1 limit :0]]]] []]";
@@ -71,8 +69,7 @@ fn command_info_count_list_and_docs() {
 
 #[test]
 fn acl_list_shows_only_the_password_hash() {
-    let mut w = World::new();
-    let c = w.connect();
+    let (mut w, c) = World::new().with_client();
     assert_eq!(w.run(c, "ACL LIST"), "[user default on nopass ~* &* +@all]");
     w.run(c, "CONFIG SET requirepass abc");
     let hash = "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad";

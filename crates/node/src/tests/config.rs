@@ -1,12 +1,11 @@
 //! `CONFIG`, and the directives that the shell applies.
 
-use super::World;
-use crate::{HostInfo, Input, Next, Output};
+use super::*;
+use crate::HostInfo;
 
 #[test]
 fn config_get_matches_patterns_and_set_is_atomic() {
-    let mut w = World::new();
-    let c = w.connect();
+    let (mut w, c) = World::new().with_client();
     assert_eq!(w.run(c, "CONFIG GET MAXMEMORY"), "[MAXMEMORY 0]");
     assert_eq!(w.run(c, "CONFIG GET slave-p* replica-pr*"), "[replica-priority 100 slave-priority 100]");
     assert_eq!(w.run(c, "CONFIG GET nothing"), "[]");
@@ -22,8 +21,7 @@ fn config_get_matches_patterns_and_set_is_atomic() {
 /// A write before the next periodic check would be acknowledged without a replica.
 #[test]
 fn min_replicas_to_write_applies_at_once() {
-    let mut w = World::new();
-    let c = w.connect();
+    let (mut w, c) = World::new().with_client();
     let refused = "-NOREPLICAS Not enough good replicas to write.";
     for round in 0..3 {
         w.run(c, "CONFIG SET min-replicas-to-write 1");
@@ -40,8 +38,7 @@ fn min_replicas_to_write_applies_at_once() {
 /// `CONFIG SET` logs the same warning as a start.
 #[test]
 fn directive_without_effect_logs_a_warning() {
-    let mut w = World::new();
-    let c = w.connect();
+    let (mut w, c) = World::new().with_client();
     let mut warnings_of = |line: &str| {
         assert_eq!(w.run(c, line), "OK");
         let texts = w.outs.drain().filter_map(|o| match o {
@@ -60,8 +57,7 @@ fn directive_without_effect_logs_a_warning() {
 
 #[test]
 fn new_port_applies_after_the_shell_confirms() {
-    let mut w = World::new();
-    let c = w.connect();
+    let (mut w, c) = World::new().with_client();
     assert_eq!(w.raw(c, b"CONFIG SET port 7000\r\n"), (Vec::new(), Next::Wait));
     let Some(Output::Reconfigure { session, config }) = w.outs.drain().next() else {
         panic!("no request to the shell")
@@ -69,7 +65,7 @@ fn new_port_applies_after_the_shell_confirms() {
     assert_eq!((session, config.port, w.node.config.port), (c, 7000, 6379));
 
     let refused = Err(("port".to_owned(), "Unable to listen on this port. Check server logs.".to_owned()));
-    w.node.step(w.now, Input::Reconfigured { session, result: refused }, &mut w.outs);
+    w.step(Input::Reconfigured { session, result: refused });
     assert_eq!(
         w.pushed(c),
         [
@@ -81,7 +77,7 @@ fn new_port_applies_after_the_shell_confirms() {
 
     w.raw(c, b"CONFIG SET port 7000\r\n");
     w.outs.drain();
-    w.node.step(w.now, Input::Reconfigured { session, result: Ok(config) }, &mut w.outs);
+    w.step(Input::Reconfigured { session, result: Ok(config) });
     assert_eq!(w.pushed(c), ["OK"]);
     assert_eq!(w.node.config.port, 7000);
 }
@@ -89,8 +85,7 @@ fn new_port_applies_after_the_shell_confirms() {
 /// More connections need more file descriptors, so the shell decides; fewer do not.
 #[test]
 fn raising_maxclients_waits_for_the_shell() {
-    let mut w = World::new();
-    let c = w.connect();
+    let (mut w, c) = World::new().with_client();
     assert_eq!(w.run(c, "CONFIG SET maxclients 100"), "OK");
     w.outs.drain();
     assert_eq!(w.raw(c, b"CONFIG SET maxclients 101\r\n"), (Vec::new(), Next::Wait));
@@ -102,15 +97,14 @@ fn raising_maxclients_waits_for_the_shell() {
 
 #[test]
 fn config_rewrite_waits_for_file_except_in_exec() {
-    let mut w = World::new();
-    let c = w.connect();
+    let (mut w, c) = World::new().with_client();
     assert_eq!(w.run(c, "CONFIG REWRITE"), "-ERR The server is running without a config file");
     let host = HostInfo { config_file: "/x.conf".into(), ..HostInfo::default() };
-    w.node.step(w.now, Input::Host(Box::new(host)), &mut w.outs);
+    w.step(Input::Host(Box::new(host)));
     assert_eq!(w.raw(c, b"CONFIG REWRITE\r\n"), (Vec::new(), Next::Wait));
     w.outs.drain();
     let failed = Input::Rewritten { session: Some(c), result: Err("No space left on device".into()) };
-    w.node.step(w.now, failed, &mut w.outs);
+    w.step(failed);
     assert_eq!(w.pushed(c), ["-ERR Rewriting config file: No space left on device"]);
 
     w.run(c, "MULTI");
@@ -121,8 +115,7 @@ fn config_rewrite_waits_for_file_except_in_exec() {
 
 #[test]
 fn config_set_dir_is_rejected_while_loading() {
-    let mut w = World::new();
-    let c = w.connect();
+    let (mut w, c) = World::new().with_client();
     w.node.load_begin(w.now, None);
     assert_eq!(w.run(c, "CONFIG SET dir /elsewhere"), "-LOADING Valkey is loading the dataset in memory");
     assert_eq!(w.run(c, "CONFIG SET loglevel debug"), "OK");

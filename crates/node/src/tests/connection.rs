@@ -1,13 +1,10 @@
 //! `AUTH`, `HELLO`, `PING`, `SELECT`, `QUIT`, `RESET`; unknown commands; limits on clients.
 
-use super::World;
-use crate::{Next, Peer};
-use tanist_config::ServerConfig;
+use super::*;
 
 #[test]
 fn ping_echo_and_unknown_commands() {
-    let mut w = World::new();
-    let c = w.connect();
+    let (mut w, c) = World::new().with_client();
     assert_eq!(w.run(c, "PING"), "PONG");
     assert_eq!(w.run(c, "pInG hi"), "hi");
     assert_eq!(w.run(c, "PING a b"), "-ERR wrong number of arguments for 'ping' command");
@@ -20,8 +17,7 @@ fn ping_echo_and_unknown_commands() {
 
 #[test]
 fn select_separates_keys_of_databases() {
-    let mut w = World::new();
-    let c = w.connect();
+    let (mut w, c) = World::new().with_client();
     assert_eq!(w.run(c, "SET k v"), "OK");
     assert_eq!(w.run(c, "SELECT 15"), "OK");
     assert_eq!(w.run(c, "GET k"), "(nil)");
@@ -33,8 +29,8 @@ fn select_separates_keys_of_databases() {
 
 #[test]
 fn commands_need_auth_if_password_is_set() {
-    let mut w = World::with(ServerConfig { requirepass: "secret".into(), ..ServerConfig::default() });
-    let c = w.connect();
+    let (mut w, c) =
+        World::with(ServerConfig { requirepass: "secret".into(), ..ServerConfig::default() }).with_client();
     assert_eq!(w.run(c, "GET k"), "-NOAUTH Authentication required.");
     assert!(w.run(c, "HELLO 3").starts_with("-NOAUTH HELLO must be called"));
     assert!(w.run(c, "AUTH wrong").starts_with("-WRONGPASS"));
@@ -50,8 +46,8 @@ fn commands_need_auth_if_password_is_set() {
 
 #[test]
 fn unknown_command_before_auth_returns_noauth() {
-    let mut w = World::with(ServerConfig { requirepass: "secret".into(), ..ServerConfig::default() });
-    let c = w.connect();
+    let (mut w, c) =
+        World::with(ServerConfig { requirepass: "secret".into(), ..ServerConfig::default() }).with_client();
     for line in ["GET", "NOSUCH", "CONFIG", "CONFIG NOSUCH", "CONFIG SET x", "WATCH"] {
         assert_eq!(w.run(c, line), "-NOAUTH Authentication required.", "{line}");
     }
@@ -63,8 +59,7 @@ fn unknown_command_before_auth_returns_noauth() {
 
 #[test]
 fn hello_includes_availability_zone_if_set() {
-    let mut w = World::new();
-    let c = w.connect();
+    let (mut w, c) = World::new().with_client();
     assert!(w.run(c, "HELLO 2").ends_with(" modules []]"));
     w.run(c, "CONFIG SET availability-zone north-1");
     assert!(w.run(c, "HELLO 2").ends_with(" modules [] availability_zone north-1]"));
@@ -74,8 +69,7 @@ fn hello_includes_availability_zone_if_set() {
 /// Scripts get the same errors in the same order. Commands that add no data can be queued without memory.
 #[test]
 fn oom_rejects_only_commands_that_may_add_data() {
-    let mut w = World::new();
-    let c = w.connect();
+    let (mut w, c) = World::new().with_client();
     w.run(c, "CONFIG SET maxmemory 1 min-replicas-to-write 1");
     let (reply, _) = w.raw(c, b"EVAL \"return redis.call('SET',KEYS[1],'x')\" 1 k\r\n");
     assert!(String::from_utf8_lossy(&reply).starts_with("-OOM command not allowed"));
@@ -88,8 +82,7 @@ fn oom_rejects_only_commands_that_may_add_data() {
 /// The order of checks in Valkey 9.1.
 #[test]
 fn first_failed_check_decides_the_error() {
-    let mut w = World::new();
-    let (admin, c) = (w.connect(), w.connect());
+    let (mut w, [admin, c]) = World::new().with_clients();
     w.run(c, "SUBSCRIBE x");
     let subscribed = "-ERR Can't execute 'set': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are \
                       allowed in this context";
@@ -117,20 +110,17 @@ fn first_failed_check_decides_the_error() {
 #[test]
 fn http_request_closes_the_connection() {
     for head in ["POST / HTTP/1.1", "GET / HTTP/1.1\r\nhost: localhost"] {
-        let mut w = World::new();
-        let c = w.connect();
+        let (mut w, c) = World::new().with_client();
         let (out, next) = w.raw(c, format!("{head}\r\n\r\nSET k v\r\n").as_bytes());
         assert_eq!(next, Next::Close, "{head}");
         assert!(!String::from_utf8_lossy(&out).contains("OK"), "{head}");
-        let c = w.connect();
-        assert_eq!(w.run(c, "GET k"), "(nil)");
+        assert_eq!(w.ask("GET k"), "(nil)");
     }
 }
 
 #[test]
 fn quit_replies_closes_and_drops_later_commands() {
-    let mut w = World::new();
-    let c = w.connect();
+    let (mut w, c) = World::new().with_client();
     let (out, next) = w.raw(c, b"PING\r\nQUIT\r\nPING\r\n");
     assert_eq!(out, b"+PONG\r\n+OK\r\n");
     assert_eq!(next, Next::Close);

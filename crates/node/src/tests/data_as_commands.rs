@@ -1,11 +1,8 @@
 //! Data that is written as commands: a node that runs them must have the same data.
 
-use super::World;
 use super::model::apply;
-use crate::SessionId;
+use super::*;
 use crate::snapshot::{Format, PIECE_THRESHOLD, Producer};
-use tanist_config::ServerConfig;
-use tanist_resp::encode_command;
 
 /// Writes all data as commands. Calls `between` after each slice.
 fn as_commands(w: &mut World, piece_threshold: usize, mut between: impl FnMut(&mut World)) -> Vec<u8> {
@@ -43,8 +40,7 @@ fn config() -> ServerConfig {
 /// Runs the commands and then compares the replies to `reads` with those of a rebuilt node.
 #[track_caller]
 fn check(commands: &[&str], reads: &[&str]) {
-    let mut w = World::with(config());
-    let c = w.connect();
+    let (mut w, c) = World::with(config()).with_client();
     for line in commands {
         let reply = w.run(c, line);
         assert!(!reply.starts_with('-'), "{line}: {reply}");
@@ -141,11 +137,9 @@ fn empty_streams_keep_ids_and_groups() {
 
 #[test]
 fn libraries_are_loaded_first() {
-    let mut w = World::with(config());
-    let c = w.connect();
+    let (mut w, c) = World::with(config()).with_client();
     let code = "#!lua name=lib\nredis.register_function('f', function() return 1 end)";
-    let mut load = Vec::new();
-    encode_command(&mut load, &[b"FUNCTION", b"LOAD", code.as_bytes()]);
+    let load = request::<&[u8]>(&[b"FUNCTION", b"LOAD", code.as_bytes()]);
     assert_eq!(w.raw(c, &load).0, b"$3\r\nlib\r\n");
     w.run(c, "SET a 1");
     let mut expected = load;
@@ -157,12 +151,9 @@ fn libraries_are_loaded_first() {
 /// Keys and elements with CR, LF and bytes that are not UTF-8, and elements above the length limit of a command.
 #[test]
 fn long_and_binary_elements_are_exact() {
-    let mut w = World::with(config());
-    let c = w.connect();
+    let (mut w, c) = World::with(config()).with_client();
     let mut run = |args: &[&[u8]]| {
-        let mut bytes = Vec::new();
-        encode_command(&mut bytes, args);
-        assert!(!w.raw(c, &bytes).0.starts_with(b"-"));
+        assert!(!w.send(c, args).0.starts_with(b"-"));
     };
     let (key, long) = (b"\r\n\x00\xff*3", vec![b'x'; 100_000]);
     for i in 0..200u8 {
@@ -171,8 +162,7 @@ fn long_and_binary_elements_are_exact() {
     }
     let commands = as_commands(&mut w, PIECE_THRESHOLD, |_| {});
     let mut rebuilt = rebuild_from(&commands, &w, config());
-    let d = rebuilt.connect();
-    assert_eq!(rebuilt.run(d, "DEBUG DIGEST"), w.run(c, "DEBUG DIGEST"));
+    assert_eq!(rebuilt.ask("DEBUG DIGEST"), w.run(c, "DEBUG DIGEST"));
 }
 
 /// Returns the reply to `DEBUG DIGEST` of a node.
@@ -182,8 +172,7 @@ fn digest(w: &mut World, c: SessionId) -> String {
 
 #[test]
 fn changes_meanwhile_are_not_included() {
-    let mut w = World::with(config());
-    let c = w.connect();
+    let (mut w, c) = World::with(config()).with_client();
     let mut id = 0;
     let mut change = |w: &mut World, rounds: u32| {
         for _ in 0..rounds {

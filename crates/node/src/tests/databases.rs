@@ -1,13 +1,11 @@
 //! `FLUSHALL`, `FLUSHDB` and `SWAPDB`, and their effect on `WATCH`.
 
-use super::World;
-use crate::Output;
+use super::*;
 
 #[test]
 fn flushed_data_is_output_for_lazyfree() {
     for line in ["FLUSHALL", "FLUSHDB ASYNC", "FLUSHALL SYNC"] {
-        let mut w = World::new();
-        let c = w.connect();
+        let (mut w, c) = World::new().with_client();
         w.run(c, "SET k v");
         w.outs.drain();
         w.run(c, line);
@@ -18,8 +16,7 @@ fn flushed_data_is_output_for_lazyfree() {
 
 #[test]
 fn swapdb_keeps_keys_and_ttls() {
-    let mut w = World::new();
-    let c = w.connect();
+    let (mut w, c) = World::new().with_client();
     w.run(c, "SET a zero EX 100");
     w.run(c, "SELECT 1");
     w.run(c, "SET b one");
@@ -33,8 +30,7 @@ fn swapdb_keeps_keys_and_ttls() {
 /// Returns whether a transaction that watches `k` of database 0 still runs after another client sent
 /// `change`.
 fn exec_succeeds(before: &str, change: &str) -> bool {
-    let mut w = World::new();
-    let (a, b) = (w.connect(), w.connect());
+    let (mut w, [a, b]) = World::new().with_clients();
     for line in before.split("; ").filter(|l| !l.is_empty()) {
         w.run(b, line);
     }
@@ -112,8 +108,7 @@ fn every_change_of_a_watched_key_aborts_exec() {
 
 #[test]
 fn own_flush_of_watched_key_aborts_exec() {
-    let mut w = World::new();
-    let a = w.connect();
+    let (mut w, a) = World::new().with_client();
     w.run(a, "SET k v");
     w.run(a, "WATCH k");
     w.run(a, "FLUSHALL");

@@ -1,24 +1,12 @@
 //! `DEBUG`, as far as test suites use it.
 
-use super::World;
-use tanist_config::ServerConfig;
-
-fn with_debug_command() -> (World, crate::SessionId) {
-    let mut config = ServerConfig::default();
-    config.set("enable-debug-command", &["yes"]).expect("a directive");
-    let mut w = World::with(config);
-    let c = w.connect();
-    (w, c)
-}
+use super::*;
 
 #[test]
 fn restore_accepts_bad_checksum_if_validation_is_off() {
-    let (mut w, c) = with_debug_command();
-    let restore = |w: &mut World, payload: &[u8]| {
-        let mut bytes = Vec::new();
-        tanist_resp::encode_command(&mut bytes, &[b"RESTORE", b"k", b"0", payload, b"REPLACE"]);
-        super::show(&super::decode(&w.raw(c, &bytes).0)[0])
-    };
+    let (mut w, c) = World::configured(&[DEBUG_ON]).with_client();
+    let restore =
+        |w: &mut World, payload: &[u8]| show(&w.call(c, &[b"RESTORE", b"k", b"0", payload, b"REPLACE"]));
     // A string of two bytes, RDB version 11, wrong checksum. The later payloads are truncated.
     let payload = b"\x00\x02hi\x0b\x00checksum";
     let wrong = "-ERR DUMP payload version or checksum are wrong";
@@ -35,7 +23,7 @@ fn restore_accepts_bad_checksum_if_validation_is_off() {
 /// Replies of Valkey 9.1.
 #[test]
 fn debug_replies_match_valkey() {
-    let (mut w, c) = with_debug_command();
+    let (mut w, c) = World::configured(&[DEBUG_ON]).with_client();
     w.run(c, "SET k hello");
     w.run(c, "SET n 12");
     let unknown = |name: &str| {
@@ -88,7 +76,7 @@ fn debug_replies_match_valkey() {
 /// Digests of Valkey 9.1, and of Redis 8.
 #[test]
 fn debug_digest_of_scores_matches_valkey() {
-    let (mut w, c) = with_debug_command();
+    let (mut w, c) = World::configured(&[DEBUG_ON]).with_client();
     let members =
         "0.1 a -9.2 b 4611686018427387904 c 1e21 d 5 e inf f -inf g 1e-7 h 100000000000000000 i -0.0 j 3 k";
     w.run(c, &format!("ZADD z {members}"));
@@ -102,23 +90,19 @@ fn debug_digest_of_scores_matches_valkey() {
 
 #[test]
 fn debug_pause_cron_stops_active_expiry() {
-    let (mut w, c) = with_debug_command();
+    let (mut w, c) = World::configured(&[DEBUG_ON]).with_client();
     w.run(c, "SET k v PX 10");
     w.run(c, "DEBUG PAUSE-CRON 1");
-    for _ in 0..20 {
-        w.advance_ms(100);
-    }
+    w.advance_times(20, 100);
     assert_eq!(w.run(c, "DBSIZE"), ":1");
     w.run(c, "DEBUG PAUSE-CRON 0");
-    for _ in 0..20 {
-        w.advance_ms(100);
-    }
+    w.advance_times(20, 100);
     assert_eq!(w.run(c, "DBSIZE"), ":0");
 }
 
 #[test]
 fn debug_replicate_writes_only_to_the_log() {
-    let (mut w, c) = with_debug_command();
+    let (mut w, c) = World::configured(&[DEBUG_ON]).with_client();
     w.record();
     assert_eq!(w.run(c, "DEBUG REPLICATE SET a 1"), "OK");
     assert_eq!(w.recorded(), ["SELECT 0", "SET a 1"]);
@@ -149,7 +133,7 @@ fn changed_replication_id_forces_full_resync() {
 
 #[test]
 fn debug_shows_expired_key_until_it_is_removed() {
-    let (mut w, c) = with_debug_command();
+    let (mut w, c) = World::configured(&[DEBUG_ON]).with_client();
     w.run(c, "DEBUG SET-ACTIVE-EXPIRE 0");
     w.run(c, "SET k hello PX 10");
     let digest = w.run(c, "DEBUG DIGEST-VALUE k");
@@ -164,15 +148,13 @@ fn debug_shows_expired_key_until_it_is_removed() {
 /// Redis before version 7 stored small collections as ziplists, in snapshots and payloads too.
 #[test]
 fn restore_reads_ziplists() {
-    let (mut w, c) = with_debug_command();
+    let (mut w, c) = World::configured(&[DEBUG_ON]).with_client();
     w.run(c, "DEBUG SET-SKIP-CHECKSUM-VALIDATION 1");
     let mut restore = |kind: u8, shown: &str| {
         // "a", 1, "b", "2.5"
         let ziplist = b"\x18\0\0\0\x12\0\0\0\x04\0\0\x01a\x03\xf2\x02\x01b\x03\x032.5\xff";
         let payload = [&[kind, 24], ziplist.as_slice(), b"\x09\0checksum"].concat();
-        let mut bytes = Vec::new();
-        tanist_resp::encode_command(&mut bytes, &[b"RESTORE", b"k", b"0", &payload, b"REPLACE"]);
-        assert_eq!(super::show(&super::decode(&w.raw(c, &bytes).0)[0]), "OK", "{kind}");
+        assert_eq!(show(&w.call(c, &[b"RESTORE", b"k", b"0", &payload, b"REPLACE"])), "OK", "{kind}");
         assert_eq!(w.run(c, shown), "[a 1 b 2.5]", "{kind}");
     };
     restore(10, "LRANGE k 0 -1");

@@ -1,11 +1,9 @@
 //! The Lua debugger: its session, the script's changes, and how it ends.
 
-use super::{TestStopwatch, World, decode, show};
-use crate::{DebugLink, Forked, Next, SessionId, Stopwatch};
+use super::*;
+use crate::{DebugLink, Forked, Stopwatch};
 use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
-use tanist_resp::{Batch, Limits, encode_command};
-use tanist_types::Mono;
 
 /// A debugger client: the commands that it will send and the output that it received.
 struct Debugger {
@@ -18,9 +16,9 @@ struct Debugger {
 impl Debugger {
     fn new(world: &World, commands: &[&str]) -> Debugger {
         Debugger {
-            watch: TestStopwatch::new(world.now.mono, std::time::Duration::ZERO),
+            watch: TestStopwatch::new(world.now.mono, Duration::ZERO),
             commands: RefCell::new(
-                commands.iter().map(|line| words(&line.split(' ').collect::<Vec<_>>())).collect(),
+                commands.iter().map(|line| request(&line.split(' ').collect::<Vec<_>>())).collect(),
             ),
             output: RefCell::default(),
             forks: Cell::new(0),
@@ -66,13 +64,6 @@ impl DebugLink for Debugger {
     }
 }
 
-fn words(words: &[&str]) -> Vec<u8> {
-    let mut bytes = Vec::new();
-    let words: Vec<&[u8]> = words.iter().map(|w| w.as_bytes()).collect();
-    encode_command(&mut bytes, &words);
-    bytes
-}
-
 /// Sends commands over a connection that supports debugging. Returns the replies and what to do next.
 fn send(world: &mut World, id: SessionId, debugger: &Debugger, bytes: &[u8]) -> (Vec<String>, Next) {
     let mut batch = Batch::new();
@@ -83,7 +74,7 @@ fn send(world: &mut World, id: SessionId, debugger: &Debugger, bytes: &[u8]) -> 
 }
 
 fn call(world: &mut World, id: SessionId, debugger: &Debugger, command: &[&str]) -> (String, Next) {
-    let (replies, next) = send(world, id, debugger, &words(command));
+    let (replies, next) = send(world, id, debugger, &request(command));
     (replies.join(" "), next)
 }
 
@@ -91,8 +82,7 @@ const CODE: &str = "redis.call('set', 'a', '1')\nredis.call('incr', 'a')\nreturn
 
 #[test]
 fn sync_debug_session_keeps_changes_and_closes() {
-    let mut world = World::new();
-    let id = world.connect();
+    let (mut world, id) = World::new().with_client();
     let debugger = Debugger::new(&world, &["s", "r get a", "c"]);
     assert_eq!(
         call(&mut world, id, &debugger, &["script", "debug", "sync", "LUA"]),
@@ -121,11 +111,10 @@ fn sync_debug_session_keeps_changes_and_closes() {
 
 #[test]
 fn forked_debug_session_changes_nothing_here() {
-    let mut world = World::new();
-    let id = world.connect();
+    let (mut world, id) = World::new().with_client();
     let debugger = Debugger::new(&world, &[]);
     call(&mut world, id, &debugger, &["script", "debug", "yes"]);
-    let both = [words(&["eval", CODE, "0"]), words(&["set", "b", "1"])].concat();
+    let both = [request(&["eval", CODE, "0"]), request(&["set", "b", "1"])].concat();
     assert_eq!(send(&mut world, id, &debugger, &both), (vec![], Next::Close));
     assert_eq!(debugger.output(), [""; 0]);
     let other = world.connect();
@@ -160,8 +149,7 @@ fn script_that_cannot_start_ends_debug_session() {
 
 #[test]
 fn script_debug_rejects_unsupported_calls() {
-    let mut world = World::new();
-    let id = world.connect();
+    let (mut world, id) = World::new().with_client();
     let refused = "-ERR scripts cannot be debugged over this connection";
     assert_eq!(world.run(id, "script debug yes"), refused, "this connection has no debug link");
     assert_eq!(world.run(id, "script debug no"), "OK");
@@ -183,7 +171,7 @@ fn script_debug_rejects_unsupported_calls() {
         assert_eq!(call(&mut world, id, &debugger, &command), (reply.into(), Next::Continue), "{command:?}");
     }
     let other = world.connect();
-    let both = [words(&["ping"]), words(&["script", "debug", "sync"])].concat();
+    let both = [request(&["ping"]), request(&["script", "debug", "sync"])].concat();
     let pipeline = "-ERR SCRIPT DEBUG must be called outside a pipeline";
     assert_eq!(
         send(&mut world, other, &debugger, &both),
@@ -198,8 +186,7 @@ fn script_debug_rejects_unsupported_calls() {
 
 #[test]
 fn debugged_script_cannot_run_migrate() {
-    let mut world = World::new();
-    let id = world.connect();
+    let (mut world, id) = World::new().with_client();
     let debugger = Debugger::new(&world, &["s", "c"]);
     call(&mut world, id, &debugger, &["set", "k", "v"]);
     call(&mut world, id, &debugger, &["script", "debug", "sync"]);

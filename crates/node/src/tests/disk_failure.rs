@@ -1,12 +1,12 @@
 //! A node whose disk has failed: what it reports, its part in a switchover, and when a signal ends it.
 
-use super::replication::{Group, leader, promote_line};
-use crate::{Input, ShutdownRequest};
+use super::replication::{leader, promote_line};
+use super::*;
+use crate::ShutdownRequest;
 
 /// Returns a primary with a replica. Both have save points.
 fn pair() -> Group {
-    let mut c = Group::new(2);
-    c.follow(1, 0);
+    let mut c = Group::replicated(2);
     assert_eq!(c.run(0, "SET a 1"), "OK");
     c.advance_ms(100);
     c
@@ -117,7 +117,7 @@ fn signal_ends_a_node_that_cannot_save_only_if_its_primary_has_its_data() {
         change(&mut c);
         c.members[i].broken_disk = true;
         terminate(&mut c, i);
-        (0..12).for_each(|_| c.advance_ms(1_000));
+        c.advance_times(12, 1_000);
         assert_eq!(c.members[i].has_exited, ends, "case {case}");
         assert_eq!(c.members[i].world.node.is_ending(), ends, "case {case}");
     }
@@ -135,7 +135,7 @@ fn shutdown_command_still_reports_that_it_cannot_save() {
     // With a failed append-only file it fails at once.
     let world = &mut c.members[1].world;
     world.node.log.file.pretend_complete();
-    world.node.step(world.now, Input::FileFailed("no space".into()), &mut world.outs);
+    world.step(Input::FileFailed("no space".into()));
     c.advance_ms(1);
     assert!(c.run(1, "SHUTDOWN").starts_with("-ERR Errors trying to SHUTDOWN"));
     assert!(!c.members[1].has_exited);
@@ -149,7 +149,7 @@ fn signal_lets_a_primary_with_a_failed_disk_wait_for_its_successor() {
     terminate(&mut c, 0);
     assert!(!c.members[0].has_exited);
     switch_over(&mut c);
-    (0..2).for_each(|_| c.advance_ms(1_000));
+    c.advance_times(2, 1_000);
     assert!(c.members[0].has_exited);
     assert_eq!(c.run(1, "GET a"), "1");
 }
@@ -166,15 +166,15 @@ fn signal_ends_a_primary_after_the_switchover_that_its_final_write_causes() {
         }
         world.node.shutdown_by_signal(world.now, ShutdownRequest::default(), &mut world.outs);
         if has_log_file {
-            world.node.step(world.now, Input::FileFailed("no space".into()), &mut world.outs);
+            world.step(Input::FileFailed("no space".into()));
         }
-        (0..2).for_each(|_| c.advance_ms(100));
+        c.advance_times(2, 100);
         assert!(c.members[0].world.node.is_ending() && !c.members[0].has_exited, "{has_log_file}");
         assert!(c.run(0, "SET b 1").starts_with("-MISCONF"));
         if is_replaced {
             switch_over(&mut c);
         }
-        (0..5).for_each(|_| c.advance_ms(1_000));
+        c.advance_times(5, 1_000);
         let ends = (c.members[0].has_exited, c.members[0].world.node.is_ending());
         assert_eq!(ends, (is_replaced, is_replaced), "{has_log_file}");
     }
@@ -188,11 +188,11 @@ fn replica_that_cannot_store_a_snapshot_pauses_longer_each_time_until_its_disk_w
     assert_eq!(c.run(1, "CONFIG SET repl-diskless-load disabled"), "OK");
     c.members[1].broken_disk = true;
     assert_eq!(c.run(1, "REPLICAOF h 7000"), "OK");
-    (0..160).for_each(|_| c.advance_ms(250));
+    c.advance_times(160, 250);
     let attempts = c.members[0].world.node.stats.sync_full;
     assert!((3..=8).contains(&attempts), "{attempts}");
     c.members[1].broken_disk = false;
-    (0..12).for_each(|_| c.advance_ms(250));
+    c.advance_times(12, 250);
     assert_eq!(c.run(1, "GET a"), "1");
 }
 
@@ -204,7 +204,7 @@ fn replica_keeps_a_bounded_log_for_a_file_that_fails() {
     world.node.repl.configure(&world.node.config, &mut world.node.log, world.now);
     world.node.repl.replicas.scale = 4096;
     world.node.log.file.pretend_complete();
-    world.node.step(world.now, Input::FileFailed("no space".into()), &mut world.outs);
+    world.step(Input::FileFailed("no space".into()));
     let needs_log = |c: &mut Group, writes| {
         (0..writes).for_each(|_| drop(c.run(0, &format!("SET b {}", "x".repeat(1_000)))));
         c.advance_ms(100);

@@ -1,6 +1,6 @@
 //! What is logged of each command: effects that are the same on every replica, at any time.
 
-use super::World;
+use super::*;
 
 /// The test clock, in milliseconds.
 const NOW: i64 = 1_700_000_000_000;
@@ -8,7 +8,11 @@ const NOW: i64 = 1_700_000_000_000;
 /// Runs the commands, separated by `; `, and compares what is logged of the last one.
 #[track_caller]
 fn check(commands: &str, effects: &str) {
-    let mut w = World::new();
+    check_in(World::new(), commands, effects);
+}
+
+/// Like [`check`]. The command `wait N` advances the clock by `N` milliseconds.
+pub(super) fn check_in(mut w: World, commands: &str, effects: &str) {
     let c = w.connect();
     w.record();
     // The first entry selects its database.
@@ -16,7 +20,10 @@ fn check(commands: &str, effects: &str) {
     let mut last = Vec::new();
     for line in commands.split("; ") {
         w.recorded();
-        w.run(c, line);
+        match line.strip_prefix("wait ") {
+            Some(millis) => w.advance_ms(millis.parse().expect("a number")),
+            None => _ = w.run(c, line),
+        }
         last = w.recorded();
     }
     assert_eq!(last.join("; "), effects, "{commands}");
@@ -119,16 +126,13 @@ fn commands_without_effect_are_not_logged() {
 
 #[test]
 fn restore_is_logged_with_absolute_expiry() {
-    let mut w = World::new();
-    let c = w.connect();
+    let (mut w, c) = World::new().with_client();
     w.record();
     w.run(c, "SET first v");
     w.recorded();
     let payload = b"\x00\x05hello\x0a\x00\x63\x72\xdf\x76\x65\x34\x20\x0a";
     let mut restore = |words: &[&[u8]]| {
-        let mut bytes = Vec::new();
-        tanist_resp::encode_command(&mut bytes, words);
-        assert_eq!(w.raw(c, &bytes).0, b"+OK\r\n");
+        assert_eq!(w.send(c, words).0, b"+OK\r\n");
         w.recorded().join("; ")
     };
     let text = String::from_utf8_lossy(payload).into_owned();
@@ -142,8 +146,7 @@ fn restore_is_logged_with_absolute_expiry() {
 
 #[test]
 fn log_has_select_and_whole_transactions() {
-    let mut w = World::new();
-    let c = w.connect();
+    let (mut w, c) = World::new().with_client();
     w.record();
     w.run(c, "SELECT 2");
     w.run(c, "SET a 1");

@@ -1,6 +1,6 @@
 //! Encodings of strings after commands that write, or could have written, as in Valkey.
 
-use super::World;
+use super::*;
 
 /// Setup, command, and the encoding after it. A space at the end of a command stands for an empty argument.
 const CASES: &[(&str, &str, &str)] = &[
@@ -45,8 +45,7 @@ const CASES: &[(&str, &str, &str)] = &[
 #[test]
 fn string_encodings_match_valkey() {
     for (setup, command, encoding) in CASES {
-        let mut w = World::new();
-        let c = w.connect();
+        let (mut w, c) = World::new().with_client();
         w.run(c, setup);
         w.run(c, command);
         assert_eq!(w.run(c, "OBJECT ENCODING k"), *encoding, "{setup}, {command}");
@@ -55,8 +54,7 @@ fn string_encodings_match_valkey() {
 
 #[test]
 fn change_of_encoding_alone_does_not_abort_exec() {
-    let mut w = World::new();
-    let (c, other) = (w.connect(), w.connect());
+    let (mut w, [c, other]) = World::new().with_clients();
     w.run(c, "SET k 123 EX 100");
     w.run(c, "WATCH k");
     w.run(other, "SETBIT k 0 0");

@@ -1,14 +1,10 @@
 //! Keyspace events.
 
-use super::World;
-use tanist_config::ServerConfig;
+use super::*;
 
 /// Returns the events of the last of these commands, as received by a client that subscribes to all channels.
 fn events(flags: &str, commands: &str) -> String {
-    let mut config = ServerConfig::default();
-    config.set("notify-keyspace-events", &[flags]).expect("a directive");
-    let mut w = World::with(config);
-    let (c, listener) = (w.connect(), w.connect());
+    let (mut w, [c, listener]) = World::configured(&[("notify-keyspace-events", flags)]).with_clients();
     w.run(listener, "PSUBSCRIBE *");
     let mut last = Vec::new();
     for line in commands.split("; ") {
@@ -105,10 +101,7 @@ fn every_write_command_publishes_its_events() {
 
 #[test]
 fn lazy_and_active_expiry_publish_expired() {
-    let mut config = ServerConfig::default();
-    config.set("notify-keyspace-events", &["Ex"]).expect("a directive");
-    let mut w = World::with(config);
-    let (c, listener) = (w.connect(), w.connect());
+    let (mut w, [c, listener]) = World::configured(&[("notify-keyspace-events", "Ex")]).with_clients();
     w.run(listener, "SUBSCRIBE __keyevent@0__:expired");
     w.run(c, "SET lazy v PX 1");
     w.now.wall_us += 1000;

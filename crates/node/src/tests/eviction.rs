@@ -1,8 +1,6 @@
 //! Eviction at `maxmemory`.
 
-use super::World;
-use crate::SessionId;
-use tanist_config::ServerConfig;
+use super::*;
 
 const OOM: &str = "-OOM command not allowed when used memory > 'maxmemory'.";
 /// Number of keys with [`VALUE`] bytes that fit into `maxmemory`.
@@ -10,13 +8,8 @@ const FIT: usize = 18;
 const VALUE: usize = 10_000;
 
 fn world(policy: &str) -> (World, SessionId) {
-    let mut config = ServerConfig::default();
-    for (name, value) in [("maxmemory", "200kb"), ("maxmemory-policy", policy), ("maxmemory-samples", "64")] {
-        config.set(name, &[value]).expect("a directive");
-    }
-    let mut w = World::with(config);
-    let c = w.connect();
-    (w, c)
+    World::configured(&[("maxmemory", "200kb"), ("maxmemory-policy", policy), ("maxmemory-samples", "64")])
+        .with_client()
 }
 
 fn set(w: &mut World, c: SessionId, key: &str) -> String {
@@ -146,10 +139,7 @@ fn eviction_is_logged_published_and_aborts_exec() {
 
 #[test]
 fn lowered_maxmemory_is_reached_in_slices() {
-    let mut config = ServerConfig::default();
-    config.set("maxmemory-policy", &["allkeys-random"]).expect("a directive");
-    let mut w = World::with(config);
-    let c = w.connect();
+    let (mut w, c) = World::configured(&[("maxmemory-policy", "allkeys-random")]).with_client();
     for i in 0..3000 {
         w.run(c, &format!("SET k{i} v"));
     }
@@ -168,25 +158,22 @@ fn lowered_maxmemory_is_reached_in_slices() {
 
 #[test]
 fn eviction_slice_ends_at_its_time_limit() {
-    let mut config = ServerConfig::default();
-    for (name, value) in [("maxmemory-policy", "allkeys-random"), ("latency-monitor-threshold", "1")] {
-        config.set(name, &[value]).expect("a directive");
-    }
-    let mut w = World::with(config);
-    let c = w.connect();
+    let (mut w, c) =
+        World::configured(&[("maxmemory-policy", "allkeys-random"), ("latency-monitor-threshold", "1")])
+            .with_client();
     for i in 0..100 {
         w.run(c, &format!("SET k{i} v"));
     }
     w.run(c, "CONFIG SET maxmemory 1");
     // Each key takes two clock readings; a slice takes half a millisecond.
-    w.watch_step = std::time::Duration::from_micros(100);
+    w.watch_step = Duration::from_micros(100);
     assert_eq!(w.run(c, "SET k0 v"), "OK");
     assert!(w.run(c, "INFO stats").contains("evicted_keys:3\r"));
     assert!(!w.run(c, "LATENCY LATEST").contains("eviction-del"));
-    w.watch_step = std::time::Duration::from_millis(3);
+    w.watch_step = Duration::from_millis(3);
     assert_eq!(w.run(c, "SET k0 v"), "OK");
     assert!(w.run(c, "INFO stats").contains("evicted_keys:4\r"));
-    w.watch_step = std::time::Duration::ZERO;
+    w.watch_step = Duration::ZERO;
     let latest = w.run(c, "LATENCY LATEST");
     assert!(latest.contains("[eviction-cycle :1700000000 :12 :12"), "{latest}");
     assert!(latest.contains("[eviction-del :1700000000 :3 :3"), "{latest}");
@@ -221,14 +208,14 @@ fn client_buffers_count_toward_maxmemory() {
             figure("used_memory:") - figure("mem_not_counted_for_evict:")
         };
         assert!(counted(&mut w) < 200 << 10);
-        let buffered = crate::Input::Buffered { session: other, unread, spare: 0, unsent };
-        w.node.step(w.now, buffered, &mut w.outs);
+        let buffered = Input::Buffered { session: other, unread, spare: 0, unsent };
+        w.step(buffered);
         assert!(counted(&mut w) > 200 << 10);
         assert!(w.node.next_deadline() <= w.now.mono, "eviction does not wait for a command");
         w.advance_ms(1);
         assert!(counted(&mut w) <= 200 << 10);
         assert!(remaining(&mut w, c, &key_names(FIT)).len() < FIT);
-        w.node.step(w.now, crate::Input::Closed(other), &mut w.outs);
+        w.step(Input::Closed(other));
         assert!(counted(&mut w) < 110_000);
     }
 }
@@ -248,8 +235,7 @@ fn tracking_table_counts_toward_maxmemory() {
 
 #[test]
 fn node_sleeps_while_nothing_can_be_evicted() {
-    let mut w = World::new();
-    let id = w.connect();
+    let (mut w, id) = World::new().with_client();
     w.run(id, "SET a 1");
     w.run(id, "CONFIG SET maxmemory 1 maxmemory-policy volatile-lru");
     w.advance_ms(1);

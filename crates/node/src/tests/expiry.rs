@@ -1,12 +1,10 @@
 //! Expiry of keys: lazy on access, active in slices, always logged.
 
-use super::World;
-use tanist_config::ServerConfig;
+use super::*;
 
 #[test]
 fn key_expires_exactly_at_its_ttl() {
-    let mut w = World::new();
-    let c = w.connect();
+    let (mut w, c) = World::new().with_client();
     w.record();
     w.run(c, "SET k v PX 100");
     w.now.wall_us += 99_999;
@@ -60,8 +58,7 @@ fn every_command_treats_expired_key_as_missing() {
         ("LCS k other", ""),
         ("SORT k", "[]"),
     ] {
-        let mut w = World::new();
-        let c = w.connect();
+        let (mut w, c) = World::new().with_client();
         w.run(c, "SET other o");
         w.run(c, "SET k 5 PX 1");
         w.now.wall_us += 1000;
@@ -72,8 +69,7 @@ fn every_command_treats_expired_key_as_missing() {
 #[test]
 fn overwriting_an_expired_key_clears_its_ttl() {
     for line in ["SET k w KEEPTTL", "APPEND k x", "INCR k", "MSETEX 1 k w KEEPTTL", "SET k w"] {
-        let mut w = World::new();
-        let c = w.connect();
+        let (mut w, c) = World::new().with_client();
         w.run(c, "SET k 5 PX 1");
         w.now.wall_us += 1000;
         w.run(c, line);
@@ -83,8 +79,7 @@ fn overwriting_an_expired_key_clears_its_ttl() {
 
 #[test]
 fn active_expiry_removes_all_expired_keys_in_slices() {
-    let mut w = World::new();
-    let c = w.connect();
+    let (mut w, c) = World::new().with_client();
     for i in 0..1000 {
         w.run(c, &format!("SET short{i} v PX {}", 1 + i % 50));
         w.run(c, &format!("SET long{i} v EX 1000"));
@@ -111,16 +106,13 @@ fn active_expiry_removes_all_expired_keys_in_slices() {
 
 #[test]
 fn active_expiry_continues_at_once_if_keys_remain() {
-    let mut w = World::new();
-    let c = w.connect();
+    let (mut w, c) = World::new().with_client();
     for i in 0..1000 {
         w.run(c, &format!("SET k{i} v PX 1"));
     }
     w.advance_ms(100);
     assert!(w.node.next_deadline() <= w.now.mono, "the next slice is due at once");
-    for _ in 0..50 {
-        w.advance_ms(1);
-    }
+    w.advance_times(50, 1);
     assert_eq!(w.run(c, "DBSIZE"), ":0");
     assert!(w.node.next_deadline() > w.now.mono);
     assert!(w.node.memory.expiry.cut_short > 0);
@@ -128,10 +120,7 @@ fn active_expiry_continues_at_once_if_keys_remain() {
 
 #[test]
 fn lazyfree_lazy_expire_off_logs_del() {
-    let mut config = ServerConfig::default();
-    config.set("lazyfree-lazy-expire", &["no"]).expect("a directive");
-    let mut w = World::with(config);
-    let c = w.connect();
+    let (mut w, c) = World::configured(&[("lazyfree-lazy-expire", "no")]).with_client();
     w.run(c, "SET k v PX 1");
     w.record();
     w.advance_ms(200);
@@ -140,8 +129,7 @@ fn lazyfree_lazy_expire_off_logs_del() {
 
 #[test]
 fn removal_of_key_expired_before_watch_keeps_exec() {
-    let mut w = World::new();
-    let (a, b) = (w.connect(), w.connect());
+    let (mut w, [a, b]) = World::new().with_clients();
     w.run(a, "SET k v PX 1");
     w.now.wall_us += 1000;
     w.run(a, "WATCH k");
@@ -161,8 +149,7 @@ fn removal_of_key_expired_before_watch_keeps_exec() {
 
 #[test]
 fn read_removes_no_expired_key_during_pause_write() {
-    let mut w = World::new();
-    let c = w.connect();
+    let (mut w, c) = World::new().with_client();
     w.run(c, "SET k 1 PX 10");
     w.run(c, "CLIENT PAUSE 1000 WRITE");
     w.now.wall_us += 20_000;
@@ -177,8 +164,7 @@ fn read_removes_no_expired_key_during_pause_write() {
 #[test]
 fn scan_and_randomkey_remove_expired_keys() {
     for (line, reply) in [("SCAN 0", "[0 [stays]]"), ("RANDOMKEY", "(nil)")] {
-        let mut w = World::new();
-        let c = w.connect();
+        let (mut w, c) = World::new().with_client();
         w.record();
         if line == "SCAN 0" {
             w.run(c, "SET stays 1");

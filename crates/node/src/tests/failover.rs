@@ -1,16 +1,14 @@
 //! `FAILOVER`: its effect on roles and clients, whether it succeeds or fails.
 
-use super::replication::{Group, leader, promote_line};
-use super::{decode, show};
-use crate::SessionId;
+use super::replication::{leader, promote_line};
+use super::*;
 
 const NONE: &str = "-ERR No failover in progress.";
 const FORCE: &str = "FAILOVER TO 10.0.0.1 7001 FORCE TIMEOUT 10";
 
 /// Returns a cluster in which node 0 is failing over to node 1 and has begun to connect to it.
 fn started_failover() -> Group {
-    let mut c = Group::new(2);
-    c.follow(1, 0);
+    let mut c = Group::replicated(2);
     c.fill(0, "a", 3);
     // Everything is acknowledged.
     c.advance_ms(1);
@@ -56,9 +54,7 @@ fn target_that_is_already_primary_is_followed() {
     let mut c = started_failover();
     let id = c.members[1].world.connect();
     c.members[1].world.replies(id, "REPLICAOF NO ONE");
-    for _ in 0..4 {
-        c.advance_ms(1000);
-    }
+    c.advance_times(4, 1000);
     assert!(c.is_primary(1) && !c.is_primary(0));
     assert_eq!((c.run(1, "SET b 1"), c.run(0, "GET b")), ("OK".into(), "1".into()));
     assert!(c.run(0, "INFO replication").contains("master_failover_state:no-failover"));
@@ -82,9 +78,7 @@ fn failover_succeeds_although_the_reply_is_lost() {
     let mut c = started_failover();
     lose_reply(&mut c);
     // It reconnects, is rejected, and connects once more.
-    for _ in 0..4 {
-        c.advance_ms(1000);
-    }
+    c.advance_times(4, 1000);
     assert_eq!(c.run(1, "SET b 1"), "OK");
     assert_eq!(c.run(0, "GET b"), "1");
     assert!(c.run(0, "INFO replication").contains("master_failover_state:no-failover"));
@@ -127,9 +121,7 @@ impl Group {
 /// Returns a cluster whose primary, node 0, is failing over to node 1, which is frozen. Node 0 either waits
 /// for it to catch up or, if `target_asked`, has asked it to take over.
 fn failing_over(target_asked: bool) -> Group {
-    let mut c = Group::new(3);
-    c.follow(1, 0);
-    c.follow(2, 0);
+    let mut c = Group::replicated(3);
     c.fill(0, "a", 3);
     c.advance_ms(1);
     c.members[1].frozen = true;
@@ -160,9 +152,7 @@ fn assigning_a_role_ends_a_failover_for_good() {
         assert!(!c.is_primary(0), "{way:?}");
         // Neither a timeout nor a late reply changes the role.
         c.members[1].frozen = false;
-        for _ in 0..8 {
-            c.advance_ms(10_000);
-        }
+        c.advance_times(8, 10_000);
         assert!(!c.is_primary(0) && !c.is_primary(1), "{way:?} {target_asked}");
     }
 }
@@ -180,9 +170,7 @@ fn old_primary_that_follows_its_target_stays_replica() {
     let promote = promote_line(&mut c, 1, 4);
     assert_eq!(c.run(1, &promote), "OK");
     assert_eq!(c.run(0, "TANIST FOLLOW g 4 10.0.0.1 7001 -"), "OK");
-    for _ in 0..8 {
-        c.advance_ms(10_000);
-    }
+    c.advance_times(8, 10_000);
     assert!(c.is_primary(1) && !c.is_primary(0));
     assert_eq!((c.run(1, "SET c 1"), c.run(0, "GET c")), ("OK".into(), "1".into()));
 }
@@ -230,8 +218,7 @@ fn fenced_target_refuses_failover() {
 
 #[test]
 fn transaction_with_failover_is_replicated() {
-    let mut c = Group::new(2);
-    c.follow(1, 0);
+    let mut c = Group::replicated(2);
     c.advance_ms(1);
     let id = c.members[0].world.connect();
     for line in ["MULTI", "SET a 1", "FAILOVER", "SET b 2", "EXEC"] {
@@ -266,9 +253,7 @@ fn blocked_clients_are_served_after_failed_failover() {
         Shutdown,
     ];
     for end in ends {
-        let mut c = Group::new(3);
-        c.follow(1, 0);
-        c.follow(2, 0);
+        let mut c = Group::replicated(3);
         c.advance_ms(1);
         let popping = [c.blocked(0, "BLPOP k 0"), c.blocked(0, "BLPOP k 0"), c.blocked(0, "BRPOP k 0")];
         let reading = c.blocked(0, "XREAD BLOCK 0 STREAMS s $");
@@ -348,8 +333,7 @@ fn demotion_closes_or_redirects_blocked_clients() {
         "XREADGROUP GROUP g me BLOCK 0 STREAMS t >",
     ];
     for (way, address) in WAYS {
-        let mut c = Group::new(2);
-        c.follow(1, 0);
+        let mut c = Group::replicated(2);
         c.run(0, "XGROUP CREATE t g $ MKSTREAM");
         c.advance_ms(1);
         let closed = BLOCKING.map(|line| c.blocked(0, line));
@@ -382,8 +366,7 @@ fn demotion_ends_wait_with_an_error() {
     let text =
         "-UNBLOCKED force unblock from blocking operation, instance state changed (master -> replica?)";
     for (way, _) in WAYS {
-        let mut c = Group::new(2);
-        c.follow(1, 0);
+        let mut c = Group::replicated(2);
         c.advance_ms(1);
         let id = c.members[0].world.connect();
         c.members[0].world.run(id, "SET a 1");
@@ -399,8 +382,7 @@ fn demotion_ends_wait_with_an_error() {
 #[test]
 fn redirect_waits_until_new_primary_is_known() {
     for known in [true, false] {
-        let mut c = Group::new(2);
-        c.follow(1, 0);
+        let mut c = Group::replicated(2);
         let (popping, writing, reading) = (c.redirected(0), c.redirected(0), c.redirected(0));
         c.block_on(0, popping, "BLPOP k 0");
         c.run(0, &format!("TANIST FENCE g 4 {} 0", leader("1")));
@@ -435,9 +417,7 @@ fn clients_are_closed_if_target_never_replies() {
     assert!(!c.is_open(0, writing) && !c.is_open(0, popping));
     assert!(c.run(0, "SET a 1").starts_with("-READONLY"));
     c.members[1].frozen = false;
-    for _ in 0..4 {
-        c.advance_ms(20_000);
-    }
+    c.advance_times(4, 20_000);
     assert_eq!((c.run(1, "SET a 2"), c.run(0, "GET a")), ("OK".into(), "2".into()));
 }
 

@@ -1,8 +1,6 @@
 //! `repl-diskless-load`: what happens to the old data and to the snapshot if the stream or the disk fails.
 
-use super::replication::Group;
-use super::show;
-use crate::Input;
+use super::*;
 
 const LOADING: &str = "-LOADING Valkey is loading the dataset in memory";
 
@@ -23,8 +21,7 @@ fn pair(setting: &str, old: &[&str]) -> Group {
 fn step(c: &mut Group) -> bool {
     for i in 0..2 {
         c.handle_outputs(i);
-        let world = &mut c.members[i].world;
-        world.node.step(world.now, Input::Tick, &mut world.outs);
+        c.members[i].world.step(Input::Tick);
     }
     if c.wires.is_empty() {
         return false;
@@ -240,9 +237,11 @@ fn suspended_script_delays_the_flush() {
     assert!(waits(&c), "all is received, and the state file is being written");
     let replica = &mut c.members[1].world;
     let (client, other) = (replica.connect(), replica.connect());
-    let mut script = Vec::new();
-    tanist_resp::encode_command(&mut script, &[b"EVAL", b"while true do end", b"0"]);
-    assert!(replica.raw(client, &script).0.is_empty(), "the script is suspended");
+
+    assert!(
+        replica.send(client, &[b"EVAL", b"while true do end", b"0"]).0.is_empty(),
+        "the script is suspended"
+    );
     c.members[1].slow_state = false;
     c.members[1].release_disk();
     step(&mut c);

@@ -1,11 +1,8 @@
 //! The reply gate of a single node with `appendfsync always`, whose disk the test controls.
 
-use super::{TestStopwatch, World, decode, show};
-use crate::{Input, Next, Output, SessionId};
-use std::collections::BTreeMap;
-use tanist_config::ServerConfig;
+use super::*;
 use tanist_config::choice::AppendFsync;
-use tanist_resp::{Batch, Limits, ProtocolError};
+use tanist_resp::ProtocolError;
 
 const NOTHING: [&str; 0] = [];
 const CLOSED: &str = "(closed)";
@@ -96,7 +93,7 @@ impl Shell {
     }
 
     fn step(&mut self, input: Input) {
-        self.w.node.step(self.w.now, input, &mut self.w.outs);
+        self.w.step(input);
         self.deliver();
     }
 

@@ -1,10 +1,9 @@
 //! Geospatial commands: what is logged and stored, and extreme arguments.
 
-use super::World;
+use super::*;
 
-fn sicily() -> (World, crate::SessionId) {
-    let mut w = World::new();
-    let c = w.connect();
+fn sicily() -> (World, SessionId) {
+    let (mut w, c) = World::new().with_client();
     assert_eq!(w.run(c, "GEOADD g 13.361389 38.115556 Palermo 15.087269 37.502669 Catania"), ":2");
     (w, c)
 }
@@ -60,9 +59,9 @@ fn geosearch_applies_order_count_and_with_options() {
     w.run(c, "HELLO 3");
     assert_eq!(
         w.replies(c, "GEOPOS g Palermo")[0],
-        tanist_resp::Value::Array(vec![tanist_resp::Value::Array(vec![
-            tanist_resp::Value::Double(13.361_389_338_970_184),
-            tanist_resp::Value::Double(38.115_556_395_496_3),
+        Value::Array(vec![Value::Array(vec![
+            Value::Double(13.361_389_338_970_184),
+            Value::Double(38.115_556_395_496_3),
         ])])
     );
 }

@@ -1,12 +1,17 @@
 //! Hashes: commands, field expiry, what is logged, payloads.
 
-use super::World;
-use super::sets::{check_replies, restore_all, send_args};
-use std::collections::BTreeMap;
-use tanist_types::Rng;
+use super::sets::{check_replies, restore_all};
+use super::*;
 
 /// The test clock, in milliseconds.
 const NOW: i64 = 1_700_000_000_000;
+
+/// Checks the effects of the last command. Only commands remove expired fields.
+fn logged(commands: &str, effects: &str) {
+    let mut w = World::new();
+    w.node.debug.active_expire = false;
+    super::effects::check_in(w, commands, effects);
+}
 
 #[test]
 fn hash_commands_set_read_and_delete_fields() {
@@ -38,8 +43,7 @@ fn hash_commands_set_read_and_delete_fields() {
 #[test]
 fn long_value_converts_listpack_to_hashtable() {
     let (short, long) = ("v".repeat(64), "v".repeat(65));
-    let mut w = World::new();
-    let c = w.connect();
+    let (mut w, c) = World::new().with_client();
     w.run(c, &format!("HSET h a {short}"));
     assert_eq!(w.run(c, "OBJECT ENCODING h"), "listpack");
     w.run(c, &format!("HSET h a {long}"));
@@ -77,8 +81,7 @@ fn hexpire_checks_its_conditions() {
 
 #[test]
 fn expired_fields_are_hidden_before_removal() {
-    let mut w = World::new();
-    let c = w.connect();
+    let (mut w, c) = World::new().with_client();
     w.node.debug.active_expire = false;
     w.run(c, "HSET h a 1 b 2 c 3");
     w.run(c, "HPEXPIRE h 10 FIELDS 2 a b");
@@ -103,8 +106,7 @@ fn expired_fields_are_hidden_before_removal() {
 
 #[test]
 fn expired_fields_are_removed_and_logged() {
-    let mut w = World::new();
-    let c = w.connect();
+    let (mut w, c) = World::new().with_client();
     for n in 0..2_000 {
         w.run(c, &format!("HSETEX h{} PX 10 FIELDS 1 f{n} v", n % 7));
     }
@@ -131,30 +133,9 @@ fn expired_fields_are_removed_and_logged() {
     w.node.data.check();
 }
 
-/// Runs the commands, separated by `; `, and compares what is logged of the last one.
-#[track_caller]
-fn logged(commands: &str, effects: &str) {
-    let mut w = World::new();
-    let c = w.connect();
-    w.node.debug.active_expire = false;
-    w.record();
-    w.run(c, "SET first v");
-    let mut last = Vec::new();
-    for line in commands.split("; ") {
-        w.recorded();
-        match line.strip_prefix("wait ") {
-            Some(millis) => w.advance_ms(millis.parse().expect("a number")),
-            None => _ = w.run(c, line),
-        }
-        last = w.recorded();
-    }
-    assert_eq!(last.join("; "), effects, "{commands}");
-}
-
 #[test]
 fn hsetex_checks_key_then_expiry_then_fields() {
-    let mut w = World::new();
-    let c = w.connect();
+    let (mut w, c) = World::new().with_client();
     w.run(c, "HSET h a 1");
     let refused = "-ERR value is not an integer or out of range";
     for (line, reply) in [
@@ -260,8 +241,7 @@ fn replaying_the_log_gives_the_same_hashes() {
 
 #[test]
 fn hash_payloads_restore_and_damaged_ones_are_safe() {
-    let mut w = World::new();
-    let c = w.connect();
+    let (mut w, c) = World::new().with_client();
     let long = "x".repeat(70);
     w.run(c, "HSET packed a 1 b xy");
     w.run(c, &format!("HSET table a 1 b {long}"));
@@ -285,14 +265,13 @@ fn foreign_payloads_keep_field_expiry() {
     let table: &[u8] =
         b"\x18{P\\\x18\xa3\x01\x00\x00\x03\x00\x01c\xc0\x03\x02\x01b\xc0\x02\x01\x01a\xc0\x01\x0c\x00\
         \x96I9\xf0\xb2/\xfce";
-    let mut w = World::new();
-    let c = w.connect();
+    let (mut w, c) = World::new().with_client();
     for (payload, expiries) in [
         (valkey, "[:1800000000123 :-1 :-2]"),
         (packed, "[:1800000000123 :-1 :-2]"),
         (table, "[:1800000000123 :1800000000124 :-1]"),
     ] {
-        send_args(&mut w, c, &[b"RESTORE", b"h", b"0", payload, b"REPLACE"]);
+        w.call(c, &[b"RESTORE", b"h", b"0", payload, b"REPLACE"]);
         assert_eq!(w.run(c, "HPEXPIRETIME h FIELDS 3 a b c"), expiries);
         assert_eq!(w.run(c, "HMGET h a b"), "[1 2]");
     }
@@ -301,8 +280,7 @@ fn foreign_payloads_keep_field_expiry() {
 /// As in Valkey, new fields count too.
 #[test]
 fn hsetex_in_the_past_counts_fields_as_expired() {
-    let mut w = World::new();
-    let c = w.connect();
+    let (mut w, c) = World::new().with_client();
     w.run(c, "HSET h a 0");
     w.run(c, "HSETEX h PXAT 1 FIELDS 3 a 1 b 2 c 3");
     assert_eq!(w.node.stats.keys.expired_fields, 3);

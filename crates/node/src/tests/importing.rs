@@ -1,21 +1,17 @@
 //! `import-mode`: the source of the data decides what expires.
 
-use super::World;
-use crate::SessionId;
-use tanist_config::ServerConfig;
+use super::*;
 
 /// Returns a node in import mode, the source's session, and another client's. The key `old` and the field `f`
 /// of `h` have expired.
 fn importing() -> (World, SessionId, SessionId) {
-    let mut w = World::with(ServerConfig { import_mode: true, ..ServerConfig::default() });
-    let (source, other) = (w.connect(), w.connect());
+    let (mut w, [source, other]) =
+        World::with(ServerConfig { import_mode: true, ..ServerConfig::default() }).with_clients();
     assert_eq!(w.run(source, "CLIENT IMPORT-SOURCE ON"), "OK");
     for line in ["SET old 1 PX 10", "SET new 2", "HSET h f 1 g 2", "HPEXPIRE h 10 FIELDS 1 f"] {
         w.replies(source, line);
     }
-    for _ in 0..20 {
-        w.advance_ms(100);
-    }
+    w.advance_times(20, 100);
     w.record();
     (w, source, other)
 }

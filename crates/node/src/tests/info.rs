@@ -1,20 +1,13 @@
 //! `INFO`: users' text in it, error statistics, and the figures of load and traffic.
 
-use super::World;
-use crate::SessionId;
-use std::time::Duration;
-use tanist_config::ServerConfig;
-use tanist_resp::encode_command;
+use super::*;
 
 fn fail_with(w: &mut World, c: SessionId, text: &str) {
-    let mut bytes = Vec::new();
-    encode_command(&mut bytes, &[&b"EVAL"[..], b"return {err=ARGV[1]}", b"0", text.as_bytes()]);
-    assert!(w.raw(c, &bytes).0.starts_with(b"-"));
+    assert!(w.send(c, &[&b"EVAL"[..], b"return {err=ARGV[1]}", b"0", text.as_bytes()]).0.starts_with(b"-"));
 }
 
 fn field(w: &World, name: &str) -> String {
-    let (info, start) = (w.node.info(w.now), format!("{name}:"));
-    info.lines().find_map(|line| line.strip_prefix(&start)).unwrap_or("absent").to_owned()
+    super::field(&w.node.info(w.now), name).unwrap_or("absent".into())
 }
 
 fn number(w: &World, name: &str) -> f64 {
@@ -23,8 +16,7 @@ fn number(w: &World, name: &str) -> f64 {
 
 #[test]
 fn error_of_a_script_adds_one_field() {
-    let mut w = World::new();
-    let c = w.connect();
+    let (mut w, c) = World::new().with_client();
     for text in ["a\r\nrole:slave x", "b:count=7#\x0bc\u{2028} x", &"long".repeat(1000), "\nx"] {
         fail_with(&mut w, c, text);
     }
@@ -36,8 +28,7 @@ fn error_of_a_script_adds_one_field() {
 
 #[test]
 fn codes_of_scripts_do_not_displace_those_of_the_node() {
-    let mut w = World::new();
-    let c = w.connect();
+    let (mut w, c) = World::new().with_client();
     for i in (0..200).chain([0]) {
         fail_with(&mut w, c, &format!("order{i} is locked"));
     }
@@ -58,15 +49,13 @@ fn settings_and_paths_add_no_line() {
     for name in ["availability_zone", "config_file", "listener0"] {
         assert_eq!(field(&w, name), "a  role:slave");
     }
-    let c = w.connect();
-    assert_eq!(w.run(c, "REPLICAOF a\u{2028}b 1"), "OK");
+    assert_eq!(w.ask("REPLICAOF a\u{2028}b 1"), "OK");
     assert_eq!(field(&w, "master_host"), "a b");
 }
 
 #[test]
 fn announced_address_of_a_replica_adds_no_value() {
-    let mut w = World::new();
-    let c = w.connect();
+    let (mut w, c) = World::new().with_client();
     w.run(c, "REPLCONF listening-port 7000");
     assert_eq!(w.run(c, "REPLCONF ip-address h,port=1,state=online"), "OK");
     w.raw(c, b"PSYNC ? -1\r\n");
@@ -77,8 +66,7 @@ fn announced_address_of_a_replica_adds_no_value() {
 #[test]
 fn reply_of_a_blocked_command_is_counted_once() {
     for ends_by_timeout in [false, true] {
-        let mut w = World::new();
-        let (worker, other) = (w.connect(), w.connect());
+        let (mut w, [worker, other]) = World::new().with_clients();
         w.replies(worker, "BLPOP jobs 1");
         let reply = if ends_by_timeout {
             w.advance_ms(2000);
@@ -94,8 +82,7 @@ fn reply_of_a_blocked_command_is_counted_once() {
 
 #[test]
 fn load_figures_grow_with_commands_and_events() {
-    let mut w = World::new();
-    let c = w.connect();
+    let (mut w, c) = World::new().with_client();
     w.watch_step = Duration::from_micros(50);
     for _ in 0..20 {
         w.raw(c, b"INCR a\r\nINCR a\r\nINCR a\r\n");

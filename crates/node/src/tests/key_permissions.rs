@@ -6,13 +6,11 @@
 //! sent bytes and written values must be the same, the other keys must not change, and no event may name
 //! them.
 
-use super::World;
+use super::*;
 use crate::command::{Arg, Command, Flags, KeyAccess};
-use crate::{Input, Output, SessionId, keys};
-use std::collections::BTreeMap;
-use tanist_resp::{Args, encode_command};
+use crate::keys;
+use tanist_resp::Args;
 use tanist_scripting::sha1;
-use tanist_types::Rng;
 
 type Words = Vec<Vec<u8>>;
 
@@ -232,8 +230,7 @@ fn tokens(args: &[Arg], found: &mut Vec<&'static str>) {
 
 /// Returns the `DUMP` payload of a string.
 fn payload() -> Vec<u8> {
-    let mut w = World::new();
-    let c = w.connect();
+    let (mut w, c) = World::new().with_client();
     w.run(c, "SET k 7");
     match w.replies(c, "DUMP k").remove(0).as_bytes() {
         Some(payload) => payload.to_vec(),
@@ -319,12 +316,6 @@ fn pattern(key: &[u8]) -> Vec<u8> {
     key.iter().flat_map(part).collect()
 }
 
-fn send(w: &mut World, c: SessionId, words: &[&[u8]]) -> Vec<u8> {
-    let mut bytes = Vec::new();
-    encode_command(&mut bytes, words);
-    w.raw(c, &bytes).0
-}
-
 fn create(w: &mut World, c: SessionId, key: &[u8], kind: usize, secret: &[u8]) {
     for line in KINDS.get(kind).copied().unwrap_or_default() {
         let words: Vec<&[u8]> = line
@@ -335,7 +326,7 @@ fn create(w: &mut World, c: SessionId, key: &[u8], kind: usize, secret: &[u8]) {
                 word => word.as_bytes(),
             })
             .collect();
-        let reply = send(w, c, &words);
+        let reply = w.send(c, &words).0;
         assert!(!reply.starts_with(b"-"), "{line}: {}", String::from_utf8_lossy(&reply));
     }
 }
@@ -346,10 +337,10 @@ fn contents(w: &mut World, c: SessionId) -> Contents {
     for db in 0..3 {
         w.run(c, &format!("SELECT {db}"));
         let names = w.replies(c, "KEYS *").remove(0);
-        let tanist_resp::Value::Array(names) = names else { panic!("KEYS returns an array") };
+        let Value::Array(names) = names else { panic!("KEYS returns an array") };
         for name in names.iter().filter_map(|name| name.as_bytes()) {
-            let dump = send(w, c, &[b"DUMP", name]);
-            let until = send(w, c, &[b"PEXPIRETIME", name]);
+            let dump = w.send(c, &[b"DUMP", name]).0;
+            let until = w.send(c, &[b"PEXPIRETIME", name]).0;
             data.insert((db, name.to_vec()), [dump, until].concat());
         }
     }
@@ -359,8 +350,7 @@ fn contents(w: &mut World, c: SessionId) -> Contents {
 
 /// Runs a command on its data. With `change_others`, keys that were not found have other values.
 fn run(case: &Case, found: &Found, change_others: bool) -> Effects {
-    let mut w = World::new();
-    let (admin, user, listener) = (w.connect(), w.connect(), w.connect());
+    let (mut w, [admin, user, listener]) = World::new().with_clients();
     for (n, (key, kind)) in case.data.iter().enumerate() {
         if change_others && !found.contains_key(key) {
             // Every third key gets another type too, or none.
@@ -371,8 +361,8 @@ fn run(case: &Case, found: &Found, change_others: bool) -> Effects {
         }
     }
     if case.command.family.name() == "scripting" {
-        SCRIPTS.iter().for_each(|script| drop(send(&mut w, admin, &[b"SCRIPT", b"LOAD", script.as_bytes()])));
-        send(&mut w, admin, &[b"FUNCTION", b"LOAD", FUNCTIONS.as_bytes()]);
+        SCRIPTS.iter().for_each(|script| drop(w.send(admin, &[b"SCRIPT", b"LOAD", script.as_bytes()])));
+        w.send(admin, &[b"FUNCTION", b"LOAD", FUNCTIONS.as_bytes()]);
     }
     let mut rules: Words = ["ACL", "SETUSER", "u", "on", "nopass", "+@all", "&*", "db=0,1"]
         .map(|w| w.as_bytes().to_vec())
@@ -386,14 +376,14 @@ fn run(case: &Case, found: &Found, change_others: bool) -> Effects {
         }
     }
     let rules: Vec<&[u8]> = rules.iter().map(Vec::as_slice).collect();
-    assert_eq!(send(&mut w, admin, &rules), b"+OK\r\n");
+    assert_eq!(w.send(admin, &rules).0, b"+OK\r\n");
     w.run(user, "AUTH u x");
     let before = contents(&mut w, admin);
     w.run(admin, "CONFIG SET notify-keyspace-events EAmn");
     w.run(listener, "PSUBSCRIBE __keyevent*");
     w.outs.drain().for_each(drop);
     let words: Vec<&[u8]> = case.words.iter().map(Vec::as_slice).collect();
-    let replies = send(&mut w, user, &words);
+    let replies = w.send(user, &words).0;
     let mut effects =
         Effects { replies, sent: Vec::new(), event_keys: Vec::new(), before, after: BTreeMap::new() };
     let mut messages = Vec::new();
@@ -408,7 +398,7 @@ fn run(case: &Case, found: &Found, change_others: bool) -> Effects {
                     effects.sent.extend(bytes);
                     // More replies than any command here waits for.
                     let bytes = b"+OK\r\n".repeat(20);
-                    w.node.step(w.now, Input::Exchanged { number, bytes }, &mut w.outs);
+                    w.step(Input::Exchanged { number, bytes });
                 }
                 Output::Send { session, bytes } if session == listener => messages.extend(bytes),
                 Output::Send { session, bytes } if session == user => effects.replies.extend(bytes),
@@ -416,8 +406,8 @@ fn run(case: &Case, found: &Found, change_others: bool) -> Effects {
             }
         }
     }
-    for message in super::decode(&messages) {
-        if let tanist_resp::Value::Array(parts) = message {
+    for message in decode(&messages) {
+        if let Value::Array(parts) = message {
             effects.event_keys.extend(parts.last().and_then(|part| part.as_bytes()).map(<[u8]>::to_vec));
         }
     }

@@ -1,9 +1,7 @@
 //! A replica that needs the snapshot's length first (`SYNC` without `capa eof`) gets it through a temporary
 //! file.
 
-use super::World;
-use crate::{Input, Output, SessionId};
-use tanist_config::ServerConfig;
+use super::*;
 
 /// A node with data, a client that sent `SYNC`, and the temporary file.
 struct LengthFirstSync {
@@ -23,8 +21,8 @@ const VALUE: usize = 10_000;
 
 impl LengthFirstSync {
     fn new() -> LengthFirstSync {
-        let mut w = World::with(ServerConfig { repl_diskless_sync_delay: 0, ..ServerConfig::default() });
-        let c = w.connect();
+        let (mut w, c) = World::with(ServerConfig { repl_diskless_sync_delay: 0, ..ServerConfig::default() })
+            .with_client();
         for i in 0..KEYS {
             w.run(c, &format!("SET k{i} {}", "v".repeat(VALUE)));
         }
@@ -43,7 +41,7 @@ impl LengthFirstSync {
         let results: Vec<Input> =
             self.w.outs.drain().collect::<Vec<_>>().into_iter().filter_map(|o| self.handle(o)).collect();
         for result in results {
-            self.w.node.step(self.w.now, result, &mut self.w.outs);
+            self.w.step(result);
         }
         self.held = self.held.max(self.w.node.repl.replicas.links.held());
         self.w.advance_ms(0);
@@ -87,8 +85,7 @@ fn spilled_snapshot_uses_little_memory_and_log_follows() {
     // The snapshot begins once the state file records that there is a replica.
     s.step();
     assert!(s.w.node.snapshot_running());
-    let other = s.w.connect();
-    s.w.run(other, "SET late 1");
+    s.w.ask("SET late 1");
     s.run();
     assert!(s.held <= 1 << 19, "{} bytes of the snapshot in memory", s.held);
     let head = s.sent.iter().position(|&b| b == b'\n' && s.sent[0] == b'$').expect("a length");

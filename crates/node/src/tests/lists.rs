@@ -1,31 +1,22 @@
 //! Lists: what is logged, payloads, and the same data on a replica.
 
-use super::World;
 use super::model::replica_of;
-use tanist_config::ServerConfig;
-use tanist_resp::encode_command;
-use tanist_types::Rng;
+use super::*;
 
 /// Returns a world with this `list-max-listpack-size` and with `DEBUG DIGEST`.
 fn world(listpack_size: i32) -> World {
-    let mut config = ServerConfig::default();
-    config.set("enable-debug-command", &["yes"]).expect("a known value");
-    let mut w = World::with(config);
-    let c = w.connect();
+    let (mut w, c) = World::configured(&[DEBUG_ON]).with_client();
     assert_eq!(w.run(c, &format!("CONFIG SET list-max-listpack-size {listpack_size}")), "OK");
     w
 }
 
 #[test]
 fn dump_payloads_follow_rdbcompression() {
-    let mut w = World::new();
-    let c = w.connect();
+    let (mut w, c) = World::new().with_client();
     w.run(c, &format!("RPUSH l {0} {0} {0}", "x".repeat(90)));
     let code =
         format!("#!lua name=lib\nserver.register_function('f', function() return '{}' end)", "y".repeat(90));
-    let mut load = Vec::new();
-    encode_command(&mut load, &[b"FUNCTION", b"LOAD", code.as_bytes()]);
-    w.raw(c, &load);
+    w.send(c, &[b"FUNCTION", b"LOAD", code.as_bytes()]);
     for (setting, short) in [("no", false), ("yes", true)] {
         assert_eq!(w.run(c, &format!("CONFIG SET rdbcompression {setting}")), "OK");
         for (command, plain) in [("DUMP l", 3 * 90), ("FUNCTION DUMP", code.len())] {
@@ -45,8 +36,7 @@ fn dump_payloads_follow_rdbcompression() {
 
 #[test]
 fn pops_and_moves_are_logged_with_the_actual_key() {
-    let mut w = World::new();
-    let c = w.connect();
+    let (mut w, c) = World::new().with_client();
     w.record();
     w.run(c, "RPUSH l 1 2 3 4 5 6 7 8");
     for (line, logged) in [
@@ -80,14 +70,12 @@ fn emptied_list_is_deleted() {
         "LMPOP 1 l RIGHT",
         "BLPOP l 0",
     ] {
-        let mut w = World::new();
-        let c = w.connect();
+        let (mut w, c) = World::new().with_client();
         w.run(c, "RPUSH l x");
         w.run(c, line);
         assert_eq!(w.run(c, "EXISTS l"), ":0", "{line}");
     }
-    let mut w = World::new();
-    let c = w.connect();
+    let (mut w, c) = World::new().with_client();
     w.run(c, "RPUSH l x");
     assert_eq!(w.run(c, "LMOVE l l LEFT RIGHT"), "x");
     assert_eq!(w.run(c, "LRANGE l 0 -1"), "[x]");
@@ -145,16 +133,13 @@ fn replaying_the_log_gives_the_same_lists() {
 
 fn restore(w: &mut World, payload: &[u8]) -> Vec<u8> {
     let c = w.connect();
-    let mut bytes = Vec::new();
-    encode_command(&mut bytes, &[b"RESTORE", b"copy", b"0", payload, b"REPLACE"]);
-    w.raw(c, &bytes).0
+    w.send(c, &[b"RESTORE", b"copy", b"0", payload, b"REPLACE"]).0
 }
 
 #[test]
 fn list_payload_restores_and_damaged_one_is_safe() {
     for size in [3, -1] {
-        let mut w = world(size);
-        let c = w.connect();
+        let (mut w, c) = world(size).with_client();
         for n in 0..40 {
             w.run(c, &format!("RPUSH l {n} text{n}"));
         }

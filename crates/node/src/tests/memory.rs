@@ -1,16 +1,12 @@
 //! `maxmemory` under `noeviction`.
 
-use super::World;
-use tanist_config::ServerConfig;
+use super::*;
 
 const OOM: &str = "-OOM command not allowed when used memory > 'maxmemory'.";
 
 /// Returns a world at its memory limit, and a client.
-fn full() -> (World, crate::SessionId) {
-    let mut config = ServerConfig { save: Vec::new(), ..ServerConfig::default() };
-    config.set("maxmemory", &["200kb"]).expect("a directive");
-    let mut w = World::with(config);
-    let c = w.connect();
+fn full() -> (World, SessionId) {
+    let (mut w, c) = World::configured(&[NO_SAVES, ("maxmemory", "200kb")]).with_client();
     let value = "x".repeat(10_000);
     for i in 0.. {
         if w.run(c, &format!("SET k{i} {value}")) == OOM {
@@ -46,8 +42,8 @@ fn oom_rejects_whole_transaction() {
     w.run(c, "FLUSHALL");
     w.run(c, "MULTI");
     assert_eq!(w.run(c, "SET a 1"), "QUEUED");
-    let filler = w.connect();
-    while w.run(filler, &format!("APPEND big {}", "x".repeat(50_000))) != OOM {}
+    let other = w.connect();
+    while w.run(other, &format!("APPEND big {}", "x".repeat(50_000))) != OOM {}
     assert_eq!(
         w.run(c, "EXEC"),
         "-EXECABORT Transaction discarded because of: OOM command not allowed when used memory > 'maxmemory'."

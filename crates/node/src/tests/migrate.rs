@@ -1,8 +1,6 @@
 //! `MIGRATE`: what is sent and removed, and that no key is lost.
 
-use super::{World, show};
-use crate::{Input, Output, SessionId};
-use tanist_resp::{Batch, Limits};
+use super::*;
 
 impl World {
     /// Starts a migration. Returns its number and the commands sent, with payloads shown as `...`.
@@ -32,22 +30,17 @@ impl World {
     fn migrate(&mut self, c: SessionId, line: &str) -> Vec<String> {
         let words: Vec<&[u8]> =
             line.split(' ').map(|w| if w == "-" { b"".as_slice() } else { w.as_bytes() }).collect();
-        let mut bytes = Vec::new();
-        tanist_resp::encode_command(&mut bytes, &words);
-        let (out, _) = self.raw(c, &bytes);
-        super::decode(&out).iter().map(show).collect()
+        decode(&self.send(c, &words).0).iter().map(show).collect()
     }
 
     fn reply_from_target(&mut self, number: u64, bytes: &[u8]) {
-        let input = Input::Exchanged { number, bytes: bytes.to_vec() };
-        self.node.step(self.now, input, &mut self.outs);
+        self.step(Input::Exchanged { number, bytes: bytes.to_vec() });
     }
 }
 
 #[test]
 fn migrated_keys_are_deleted_after_target_confirms() {
-    let mut w = World::new();
-    let (c, listener) = (w.connect(), w.connect());
+    let (mut w, [c, listener]) = World::new().with_clients();
     w.run(c, "CONFIG SET notify-keyspace-events Eg");
     w.run(listener, "SUBSCRIBE __keyevent@0__:del");
     w.run(c, "SET a 1");
@@ -83,17 +76,14 @@ fn migrated_keys_are_deleted_after_target_confirms() {
 
 #[test]
 fn writes_wait_for_migrate_and_reads_do_not() {
-    let mut w = World::new();
-    let (c, other) = (w.connect(), w.connect());
+    let (mut w, [c, other]) = World::new().with_clients();
     w.run(c, "SET a 1");
     w.run(c, "SET b 1");
     let (number, _) = w.begin(c, "MIGRATE 10.0.0.9 7000 a 0 2000");
     assert_eq!(w.run(other, "GET a"), "1");
     assert_eq!(w.run(other, "PUBLISH x y"), ":0");
-    let mut bytes = Vec::new();
-    tanist_resp::encode_command(&mut bytes, &[b"INCR", b"a"]);
-    let (out, next) = w.raw(other, &bytes);
-    assert!(out.is_empty() && next == crate::Next::Wait);
+    let (out, next) = w.send(other, &[b"INCR", b"a"]);
+    assert!(out.is_empty() && next == Next::Wait);
     w.reply_from_target(number, b"+OK\r\n+OK\r\n");
     assert!(w.outs.drain().any(|o| matches!(o, Output::Resume(id) if id == other)));
     assert_eq!(w.run(other, "INCR a"), ":1", "held commands run after the key is deleted");
@@ -101,8 +91,7 @@ fn writes_wait_for_migrate_and_reads_do_not() {
 
 #[test]
 fn migrate_keeps_copied_and_rejected_keys() {
-    let mut w = World::new();
-    let c = w.connect();
+    let (mut w, c) = World::new().with_client();
     w.run(c, "MSET a 1 b 2");
     let (number, sent) = w.begin(c, "MIGRATE 10.0.0.9 7000 a 0 2000 COPY");
     assert_eq!(sent, ["SELECT 0", "RESTORE a 0 ..."]);
@@ -125,15 +114,14 @@ fn migrate_keeps_copied_and_rejected_keys() {
 
 #[test]
 fn migrate_deletes_only_confirmed_keys_on_error() {
-    let mut w = World::new();
-    let c = w.connect();
+    let (mut w, c) = World::new().with_client();
     w.run(c, "MSET a 1 b 2");
     let (number, _) = w.begin(c, "MIGRATE 10.0.0.9 7000 - 0 2000 KEYS a b");
-    w.node.step(w.now, Input::ExchangeEnded { number, sent: false }, &mut w.outs);
+    w.step(Input::ExchangeEnded { number, sent: false });
     assert_eq!(w.pushed(c), ["-IOERR error or timeout writing to target instance"]);
     let (number, _) = w.begin(c, "MIGRATE 10.0.0.9 7000 - 0 2000 KEYS a b");
     w.reply_from_target(number, b"+OK\r\n+OK\r\n");
-    w.node.step(w.now, Input::ExchangeEnded { number, sent: true }, &mut w.outs);
+    w.step(Input::ExchangeEnded { number, sent: true });
     assert_eq!(w.pushed(c), ["-IOERR error or timeout reading to target instance"]);
     assert_eq!(
         (w.run(c, "EXISTS a"), w.run(c, "EXISTS b")),
@@ -156,8 +144,7 @@ fn migrate_deletes_only_confirmed_keys_on_error() {
 
 #[test]
 fn migrate_rejects_invalid_arguments() {
-    let mut w = World::new();
-    let c = w.connect();
+    let (mut w, c) = World::new().with_client();
     w.run(c, "SET a 1");
     for (line, reply) in [
         ("MIGRATE 10.0.0.9 7000 none 0 2000", "NOKEY"),
@@ -187,7 +174,7 @@ impl World {
             assert_eq!(self.migrate(c, line), ["QUEUED"]);
         }
         let (out, next) = self.raw(c, b"*1\r\n$4\r\nEXEC\r\n");
-        assert_eq!(next, crate::Next::Wait);
+        assert_eq!(next, Next::Wait);
         (self.next_exchange(), out)
     }
 
@@ -202,8 +189,7 @@ impl World {
 
 #[test]
 fn exec_with_migrate_stays_atomic() {
-    let mut w = World::new();
-    let c = w.connect();
+    let (mut w, c) = World::new().with_client();
     w.run(c, "MSET a 1 stays 3");
     w.record();
     let lines = ["SET x 1", "MIGRATE 10.0.0.9 7000 - 0 2000 KEYS a stays", "EXISTS a stays", "INCR x"];
@@ -225,7 +211,7 @@ fn exec_with_migrate_stays_atomic() {
             out.extend(bytes);
         }
     }
-    let replies: Vec<_> = super::decode(&out).iter().map(show).collect();
+    let replies: Vec<_> = decode(&out).iter().map(show).collect();
     assert_eq!(replies, ["[OK -ERR Target instance replied with error: BUSYKEY it is there :1 :2]"]);
     let other = w.connect();
     assert_eq!(w.run(other, "GET x"), "2");
@@ -233,8 +219,7 @@ fn exec_with_migrate_stays_atomic() {
 
 #[test]
 fn migrations_in_a_transaction_run_one_by_one() {
-    let mut w = World::new();
-    let c = w.connect();
+    let (mut w, c) = World::new().with_client();
     w.run(c, "MSET a 1 b 2");
     w.record();
     let lines = ["a", "none", "b"].map(|key| format!("MIGRATE 10.0.0.9 7000 {key} 0 2000"));
@@ -244,7 +229,7 @@ fn migrations_in_a_transaction_run_one_by_one() {
     w.advance_ms(0);
     let number = w.next_exchange();
     // The client disconnects; its transaction still runs to the end.
-    w.node.step(w.now, Input::Closed(c), &mut w.outs);
+    w.step(Input::Closed(c));
     w.advance_ms(2000);
     w.advance_ms(0);
     w.reply_from_target(number, b"+OK\r\n+OK\r\n");
@@ -255,23 +240,20 @@ fn migrations_in_a_transaction_run_one_by_one() {
 
 #[test]
 fn script_waits_for_its_migrate() {
-    let mut w = World::new();
-    let (c, other) = (w.connect(), w.connect());
+    let (mut w, [c, other]) = World::new().with_clients();
     w.run(c, "MSET a 1 b 2");
     w.record();
     let code = "redis.call('incr', 'x') \
                 local one = redis.call('migrate', '10.0.0.9', '7000', 'a', '0', '2000') \
                 local two = redis.pcall('migrate', '10.0.0.9', '7000', 'b', '0', '2000') \
                 return {one, two.err, redis.call('exists', 'a', 'b')}";
-    let mut bytes = Vec::new();
-    tanist_resp::encode_command(&mut bytes, &[b"EVAL", code.as_bytes(), b"0"]);
-    assert!(w.raw(c, &bytes).0.is_empty());
+    assert!(w.send(c, &[b"EVAL", code.as_bytes(), b"0"]).0.is_empty());
     let number = w.next_exchange();
     assert!(w.replies(other, "GET x").is_empty());
     w.reply_from_target(number, b"+OK\r\n+OK\r\n");
     w.advance_ms(0);
     let number = w.next_exchange();
-    w.node.step(w.now, Input::ExchangeEnded { number, sent: false }, &mut w.outs);
+    w.step(Input::ExchangeEnded { number, sent: false });
     w.advance_ms(0);
     assert_eq!(w.pushed(c), ["[OK IOERR error or timeout writing to target instance :1]"]);
     assert_eq!(w.recorded(), ["SELECT 0", "MULTI", "incr x", "DEL a", "EXEC"]);
@@ -280,19 +262,14 @@ fn script_waits_for_its_migrate() {
 
 #[test]
 fn only_read_only_scripts_run_during_migrate() {
-    let mut w = World::new();
-    let (c, other) = (w.connect(), w.connect());
+    let (mut w, [c, other]) = World::new().with_clients();
     w.run(c, "SET a 1");
     let (number, _) = w.begin(c, "MIGRATE 10.0.0.9 7000 a 0 2000");
-    let eval = |w: &mut World, code: &str| {
-        let mut bytes = Vec::new();
-        tanist_resp::encode_command(&mut bytes, &[b"EVAL", code.as_bytes(), b"0"]);
-        w.raw(other, &bytes)
-    };
+    let eval = |w: &mut World, code: &str| w.send(other, &[b"EVAL", code.as_bytes(), b"0"]);
     let reads = "#!lua flags=no-writes\nreturn redis.call('get', 'a')";
     assert_eq!(eval(&mut w, reads).0, b"$1\r\n1\r\n");
     let (out, next) = eval(&mut w, "return redis.call('incr', 'a')");
-    assert!(out.is_empty() && next == crate::Next::Wait, "its write would be lost");
+    assert!(out.is_empty() && next == Next::Wait, "its write would be lost");
     w.reply_from_target(number, b"+OK\r\n+OK\r\n");
     assert_eq!(eval(&mut w, "return redis.call('incr', 'a')").0, b":1\r\n");
 }

@@ -57,18 +57,26 @@ mod transactions;
 mod usage;
 
 use crate::{Identity, Input, Next, Node, Output, Outputs, Peer, Seeds, SessionId, Stopwatch};
+use replication::Group;
+use std::collections::BTreeMap;
+use std::time::Duration;
 use tanist_config::ServerConfig;
 use tanist_resp::{Batch, Decoder, Limits, Value, encode_command};
 use tanist_types::{Mono, NodeId, Now, Rng, RunId};
 
+/// The directive that allows `DEBUG`.
+const DEBUG_ON: (&str, &str) = ("enable-debug-command", "yes");
+/// The directive that removes the save points.
+const NO_SAVES: (&str, &str) = ("save", "");
+
 /// A stopwatch that advances by `step` with each reading.
 pub(crate) struct TestStopwatch {
     at: std::cell::Cell<Mono>,
-    step: std::time::Duration,
+    step: Duration,
 }
 
 impl TestStopwatch {
-    pub(crate) fn new(at: Mono, step: std::time::Duration) -> TestStopwatch {
+    pub(crate) fn new(at: Mono, step: Duration) -> TestStopwatch {
         TestStopwatch { at: std::cell::Cell::new(at), step }
     }
 }
@@ -86,13 +94,22 @@ pub(crate) struct World {
     pub(crate) now: Now,
     pub(crate) outs: Outputs,
     /// How far the stopwatch advances with each reading; zero unless a test sets it.
-    pub(crate) watch_step: std::time::Duration,
+    pub(crate) watch_step: Duration,
 }
 
 impl World {
     /// Without save points.
     pub(crate) fn new() -> World {
         World::with(ServerConfig { save: Vec::new(), ..ServerConfig::default() })
+    }
+
+    /// With the default configuration and these directives.
+    pub(crate) fn configured(directives: &[(&str, &str)]) -> World {
+        let mut config = ServerConfig::default();
+        for (name, value) in directives {
+            config.set(name, &[*value]).expect("a directive");
+        }
+        World::with(config)
     }
 
     pub(crate) fn with(config: ServerConfig) -> World {
@@ -102,7 +119,7 @@ impl World {
             Identity { run_id: RunId::random(&mut rng), node_id: NodeId::random(&mut rng), pid: 1 };
         let seeds = Seeds { hash: [1, 2], rng: 3 };
         let node = Node::new(config, identity, seeds, now);
-        World { node, now, outs: Outputs::new(), watch_step: std::time::Duration::ZERO }
+        World { node, now, outs: Outputs::new(), watch_step: Duration::ZERO }
     }
 
     pub(crate) fn connect(&mut self) -> SessionId {
@@ -111,11 +128,32 @@ impl World {
         self.node.connect(self.now, peer).expect("a local client is accepted")
     }
 
+    /// Returns this world with a new client.
+    pub(crate) fn with_client(mut self) -> (World, SessionId) {
+        let id = self.connect();
+        (self, id)
+    }
+
+    /// Returns this world with new clients.
+    pub(crate) fn with_clients<const N: usize>(mut self) -> (World, [SessionId; N]) {
+        let ids = std::array::from_fn(|_| self.connect());
+        (self, ids)
+    }
+
+    pub(crate) fn step(&mut self, input: Input) {
+        self.node.step(self.now, input, &mut self.outs);
+    }
+
+    /// Advances the clock `count` times by `millis`.
+    pub(crate) fn advance_times(&mut self, count: u32, millis: u64) {
+        (0..count).for_each(|_| self.advance_ms(millis));
+    }
+
     /// Advances the clock and runs the timers that are due.
     pub(crate) fn advance_ms(&mut self, millis: u64) {
-        self.now.mono = self.now.mono + std::time::Duration::from_millis(millis);
+        self.now.mono = self.now.mono + Duration::from_millis(millis);
         self.now.wall_us += millis as i64 * 1000;
-        self.node.step(self.now, Input::Tick, &mut self.outs);
+        self.step(Input::Tick);
     }
 
     /// Sends raw bytes. Returns the bytes of the replies and what to do next.
@@ -128,12 +166,19 @@ impl World {
         (out, result.next)
     }
 
+    /// Sends one command whose arguments can be any bytes. Returns like [`World::raw`].
+    pub(crate) fn send(&mut self, id: SessionId, words: &[&[u8]]) -> (Vec<u8>, Next) {
+        self.raw(id, &request(words))
+    }
+
+    /// Like [`World::send`], but returns the first reply.
+    pub(crate) fn call(&mut self, id: SessionId, words: &[&[u8]]) -> Value {
+        decode(&self.send(id, words).0).remove(0)
+    }
+
     /// Sends one command, its arguments separated by spaces. Returns all replies.
     pub(crate) fn replies(&mut self, id: SessionId, line: &str) -> Vec<Value> {
-        let words: Vec<&[u8]> = line.split(' ').map(str::as_bytes).collect();
-        let mut bytes = Vec::new();
-        encode_command(&mut bytes, &words);
-        let (mut out, _) = self.raw(id, &bytes);
+        let (mut out, _) = self.raw(id, &encode(&[line]));
         self.report_written(id, &mut out);
         decode(&out)
     }
@@ -146,8 +191,8 @@ impl World {
             _ => None,
         });
         if end.is_some() {
-            let (first, took) = (self.outs.len(), std::time::Duration::ZERO);
-            self.node.step(self.now, crate::Input::FileWritten { end, took }, &mut self.outs);
+            let (first, took) = (self.outs.len(), Duration::ZERO);
+            self.step(Input::FileWritten { end, took });
             for output in self.outs.split_off(first) {
                 match output {
                     Output::Send { session, bytes } if session == id => out.extend(bytes),
@@ -162,6 +207,35 @@ impl World {
         let replies = self.replies(id, line);
         assert_eq!(replies.len(), 1, "{line}: {replies:?}");
         show(&replies[0])
+    }
+
+    /// Like [`World::replies`], as text.
+    pub(crate) fn shown(&mut self, id: SessionId, line: &str) -> Vec<String> {
+        self.replies(id, line).iter().map(show).collect()
+    }
+
+    /// Like [`World::run`], on a new connection.
+    pub(crate) fn ask(&mut self, line: &str) -> String {
+        let id = self.connect();
+        self.run(id, line)
+    }
+
+    /// Runs commands that each have one reply.
+    pub(crate) fn run_all(&mut self, id: SessionId, lines: &[&str]) {
+        lines.iter().for_each(|line| drop(self.run(id, line)));
+    }
+
+    /// Runs commands, and checks the reply to each.
+    #[track_caller]
+    pub(crate) fn assert_replies(&mut self, id: SessionId, lines: &[(&str, &str)]) {
+        for (line, reply) in lines {
+            assert_eq!(self.run(id, line), *reply, "{line}");
+        }
+    }
+
+    /// Returns a field of `INFO`.
+    pub(crate) fn info(&mut self, id: SessionId, name: &str) -> String {
+        field(&self.run(id, "INFO everything"), name).unwrap_or_else(|| panic!("no field {name}"))
     }
 
     /// Starts to record what is appended to the log.
@@ -201,6 +275,23 @@ impl World {
         }
         decode(&bytes).iter().map(show).collect()
     }
+}
+
+/// Returns a field of a reply to `INFO`.
+fn field(info: &str, name: &str) -> Option<String> {
+    tanist_protocol::info::fields(info).find(|(found, _)| *found == name).map(|(_, value)| value.to_owned())
+}
+
+/// Encodes a command.
+fn request<A: AsRef<[u8]>>(words: &[A]) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    encode_command(&mut bytes, &words.iter().map(A::as_ref).collect::<Vec<_>>());
+    bytes
+}
+
+/// Encodes commands whose arguments are separated by spaces.
+fn encode(lines: &[&str]) -> Vec<u8> {
+    lines.iter().flat_map(|line| request(&line.split(' ').collect::<Vec<_>>())).collect()
 }
 
 fn decode(bytes: &[u8]) -> Vec<Value> {

@@ -4,11 +4,9 @@
 //! Replies must match after each command. At the end the replica, whose clock is stopped, must have the
 //! primary's data, expiry times included.
 
-use super::World;
-use std::collections::BTreeMap;
+use super::*;
 use tanist_keyspace::Cursor;
-use tanist_resp::{Batch, Limits};
-use tanist_types::{DbIndex, Rng};
+use tanist_types::DbIndex;
 
 const KEYS: [&str; 5] = ["a", "b", "c", "dd", "e:5"];
 const VALUES: [&str; 8] = [
@@ -344,8 +342,7 @@ pub(super) fn apply(w: &mut World, log: &[u8]) {
 
 fn run(seed: u64) {
     let mut rng = Rng::from_seed(seed);
-    let mut w = World::new();
-    let c = w.connect();
+    let (mut w, c) = World::new().with_client();
     w.record();
     let mut model = Model { data: Data::new(), db: 0, now: w.now.wall().0 };
     let mut history = Vec::new();

@@ -5,13 +5,9 @@
 //! `RESTORE` and must keep their digest. After a run, a replica that applied the log must have the same data.
 //! A failed run is reduced to the steps that it needs (see `runs`).
 
-use super::{World, decode, show};
-use crate::SessionId;
+use super::*;
 use runs::check_model;
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use tanist_config::ServerConfig;
-use tanist_resp::encode_command;
-use tanist_types::Rng;
+use std::collections::{BTreeSet, VecDeque};
 
 mod bitmaps;
 mod geo;

@@ -1,12 +1,10 @@
 //! Command logs, latency, counters, `INFO`, `MONITOR`, `DEBUG`.
 
-use super::World;
-use tanist_config::ServerConfig;
+use super::*;
 
 #[test]
 fn slowlog_redacts_secrets_and_truncates_arguments() {
-    let mut w = World::new();
-    let c = w.connect();
+    let (mut w, c) = World::new().with_client();
     w.run(c, "CONFIG SET slowlog-log-slower-than 0 slowlog-max-len 4");
     w.run(c, "CONFIG SET masterauth secret");
     w.run(c, "AUTH secret");
@@ -28,20 +26,16 @@ fn slowlog_redacts_secrets_and_truncates_arguments() {
 
 #[test]
 fn slowlog_redacts_user_names() {
-    let mut w = World::new();
-    let c = w.connect();
+    let (mut w, c) = World::new().with_client();
     w.run(c, "CONFIG SET slowlog-log-slower-than 0");
-    for line in ["ACL SETUSER bob on", "ACL GETUSER bob", "ACL DELUSER bob carol"] {
-        w.run(c, line);
-    }
+    w.run_all(c, &["ACL SETUSER bob on", "ACL GETUSER bob", "ACL DELUSER bob carol"]);
     let log = w.run(c, "SLOWLOG GET");
     assert!(log.contains("[ACL DELUSER (redacted) (redacted)]") && !log.contains("bob"), "{log}");
 }
 
 #[test]
 fn blocked_command_enters_slowlog_once_when_done() {
-    let mut w = World::new();
-    let (a, b) = (w.connect(), w.connect());
+    let (mut w, [a, b]) = World::new().with_clients();
     w.run(b, "CONFIG SET slowlog-log-slower-than 0");
     let logged = |w: &mut World, line: &str, ending: &dyn Fn(&mut World)| {
         w.run(b, "SLOWLOG RESET");
@@ -61,8 +55,7 @@ fn blocked_command_enters_slowlog_once_when_done() {
 
 #[test]
 fn blocked_command_enters_large_request_log_once() {
-    let mut w = World::new();
-    let (a, b) = (w.connect(), w.connect());
+    let (mut w, [a, b]) = World::new().with_clients();
     w.run(b, "CONFIG SET commandlog-request-larger-than 20");
     let logged = |w: &mut World| w.run(b, "COMMANDLOG GET -1 large-request").matches("BLPOP").count();
     w.replies(a, "BLPOP list 0");
@@ -76,8 +69,7 @@ fn blocked_command_enters_large_request_log_once() {
 
 #[test]
 fn memory_stats_lists_databases_with_keys() {
-    let mut w = World::new();
-    let c = w.connect();
+    let (mut w, c) = World::new().with_client();
     w.run(c, "HELLO 3");
     assert!(!w.run(c, "MEMORY STATS").contains("db.0"));
     w.run(c, "SELECT 3");
@@ -89,20 +81,15 @@ fn memory_stats_lists_databases_with_keys() {
 
 #[test]
 fn commands_in_exec_are_logged_and_timed_one_by_one() {
-    let mut config = ServerConfig::default();
-    config.set("enable-debug-command", &["yes"]).expect("a directive");
-    let mut w = World::with(config);
-    let c = w.connect();
-    w.watch_step = std::time::Duration::from_millis(2);
+    let (mut w, c) = World::configured(&[DEBUG_ON]).with_client();
+    w.watch_step = Duration::from_millis(2);
     w.run(
         c,
         "CONFIG SET slowlog-log-slower-than 1000 latency-monitor-threshold 1 commandlog-reply-larger-than 20",
     );
     w.run(c, "SLOWLOG RESET");
     w.run(c, "LATENCY RESET");
-    for line in ["MULTI", "SET k xxxxxxxxxxxxxxxxxxxx", "GET k", "DEBUG SLEEP 0.05"] {
-        w.run(c, line);
-    }
+    w.run_all(c, &["MULTI", "SET k xxxxxxxxxxxxxxxxxxxx", "GET k", "DEBUG SLEEP 0.05"]);
     w.run(c, "EXEC");
     let log = w.run(c, "SLOWLOG GET");
     assert!(!log.contains("EXEC"), "{log}");
@@ -118,8 +105,7 @@ fn commands_in_exec_are_logged_and_timed_one_by_one() {
 
 #[test]
 fn commandlog_has_large_requests_and_replies() {
-    let mut w = World::new();
-    let c = w.connect();
+    let (mut w, c) = World::new().with_client();
     w.run(c, "CONFIG SET commandlog-request-larger-than 100 commandlog-reply-larger-than 208");
     let big = "x".repeat(200);
     w.run(c, &format!("SET k {big}"));
@@ -131,8 +117,7 @@ fn commandlog_has_large_requests_and_replies() {
 
 #[test]
 fn lowered_commandlog_max_len_trims_enabled_log() {
-    let mut w = World::new();
-    let c = w.connect();
+    let (mut w, c) = World::new().with_client();
     w.run(c, "CONFIG SET commandlog-request-larger-than 0");
     for _ in 0..5 {
         w.run(c, "PING");
@@ -149,8 +134,7 @@ fn lowered_commandlog_max_len_trims_enabled_log() {
 
 #[test]
 fn latency_histogram_stops_if_tracking_is_off() {
-    let mut w = World::new();
-    let c = w.connect();
+    let (mut w, c) = World::new().with_client();
     let mut histogram_after = |setting: &str| {
         w.run(c, &format!("CONFIG SET latency-tracking {setting}"));
         let histogram = w.run(c, "LATENCY HISTOGRAM get");
@@ -171,8 +155,7 @@ fn latency_histogram_stops_if_tracking_is_off() {
 
 #[test]
 fn config_resetstat_resets_counters() {
-    let mut w = World::new();
-    let c = w.connect();
+    let (mut w, c) = World::new().with_client();
     w.run(c, "SET k 1");
     w.run(c, "GET k");
     w.run(c, "GET none");
@@ -198,8 +181,7 @@ fn config_resetstat_resets_counters() {
 /// Keyspace hits, misses and changes per command, as in Valkey.
 #[test]
 fn hits_misses_and_changes_match_valkey() {
-    let mut w = World::new();
-    let c = w.connect();
+    let (mut w, c) = World::new().with_client();
     let mut counted = |line: &str| {
         let counters =
             |w: &World| (w.node.stats.keys.hits, w.node.stats.keys.misses, w.node.stats.dirty_since_save);
@@ -253,8 +235,7 @@ fn hits_misses_and_changes_match_valkey() {
 /// As in Valkey: event counters are reset; values that describe a log or the data are not.
 #[test]
 fn config_resetstat_keeps_acl_and_load_statistics() {
-    let mut w = World::new();
-    let c = w.connect();
+    let (mut w, c) = World::new().with_client();
     w.run(c, "AUTH nobody x");
     for i in 0..600 {
         w.raw(c, format!("EVAL 'return {i}' 0\r\n").as_bytes());
@@ -283,8 +264,7 @@ fn config_resetstat_keeps_acl_and_load_statistics() {
 
 #[test]
 fn info_returns_requested_sections_in_order() {
-    let mut w = World::new();
-    let c = w.connect();
+    let (mut w, c) = World::new().with_client();
     w.run(c, "SET k 1");
     let titles = |w: &mut World, sections: &str| -> Vec<String> {
         let text = w.run(c, &format!("INFO{sections}"));
@@ -321,8 +301,7 @@ fn info_returns_requested_sections_in_order() {
 
 #[test]
 fn debug_needs_permission_and_digest_matches_valkey() {
-    let mut w = World::new();
-    let c = w.connect();
+    let (mut w, c) = World::new().with_client();
     assert!(w.run(c, "DEBUG DIGEST").starts_with("-ERR DEBUG command not allowed."));
     assert!(w.run(c, "MODULE LOAD x").starts_with("-ERR MODULE command not allowed."));
     assert_eq!(w.run(c, "MODULE LIST"), "[]");
@@ -335,10 +314,7 @@ fn debug_needs_permission_and_digest_matches_valkey() {
     w.run(c, "MULTI");
     assert!(w.run(c, "DEBUG DIGEST").starts_with("-ERR DEBUG command not allowed."));
     assert!(w.run(c, "EXEC").starts_with("-EXECABORT"), "a rejected command is not queued");
-    let mut config = ServerConfig::default();
-    config.set("enable-debug-command", &["local"]).expect("a known value");
-    let mut w = World::with(config);
-    let c = w.connect();
+    let (mut w, c) = World::configured(&[("enable-debug-command", "local")]).with_client();
     assert_eq!(w.run(c, "DEBUG DIGEST"), "0".repeat(40));
     w.run(c, "SET a b");
     w.run(c, "SET n 12");
@@ -356,8 +332,7 @@ fn debug_needs_permission_and_digest_matches_valkey() {
 
 #[test]
 fn monitor_omits_secrets_and_admin_commands() {
-    let mut w = World::new();
-    let (m, c) = (w.connect(), w.connect());
+    let (mut w, [m, c]) = World::new().with_clients();
     assert_eq!(w.run(m, "MONITOR"), "OK");
     w.run(c, "SET k a\nb");
     w.run(c, "AUTH secret");
@@ -373,8 +348,7 @@ fn monitor_omits_secrets_and_admin_commands() {
 
 #[test]
 fn monitor_shows_own_command_before_its_reply() {
-    let mut w = World::new();
-    let m = w.connect();
+    let (mut w, m) = World::new().with_client();
     w.run(m, "MONITOR");
     let (out, _) = w.raw(m, b"GET k\r\nRESET\r\nPING\r\n");
     let line = |word: &str| format!("+1700000000.000000 [0 127.0.0.1:1] {word}\r\n");
@@ -385,8 +359,7 @@ fn monitor_shows_own_command_before_its_reply() {
 
 #[test]
 fn monitor_and_slowlog_redact_migrate_passwords() {
-    let mut w = World::new();
-    let (m, c) = (w.connect(), w.connect());
+    let (mut w, [m, c]) = World::new().with_clients();
     w.run(c, "CONFIG SET slowlog-log-slower-than 0");
     w.run(m, "MONITOR");
     w.run(c, "MIGRATE 127.0.0.1 1 auth 9 50 AUTH secret");
@@ -408,12 +381,9 @@ fn monitor_and_slowlog_redact_migrate_passwords() {
 
 #[test]
 fn monitor_shows_queued_commands_before_exec() {
-    let mut w = World::new();
-    let (m, c) = (w.connect(), w.connect());
+    let (mut w, [m, c]) = World::new().with_clients();
     w.run(m, "MONITOR");
-    for line in ["MULTI", "SET k 1", "EXEC"] {
-        w.run(c, line);
-    }
+    w.run_all(c, &["MULTI", "SET k 1", "EXEC"]);
     let seen = w.pushed(m);
     let words: Vec<&str> = seen.iter().filter_map(|line| line.split('"').nth(1)).collect();
     assert_eq!(words, ["MULTI", "SET", "EXEC"]);
@@ -421,13 +391,12 @@ fn monitor_shows_queued_commands_before_exec() {
 
 #[test]
 fn used_memory_adds_data_to_the_measured_memory() {
-    let mut w = World::new();
-    let c = w.connect();
+    let (mut w, c) = World::new().with_client();
     let host = crate::HostInfo {
         allocator: crate::Allocator { allocated: 5_000_000, ..crate::Allocator::default() },
         ..crate::HostInfo::default()
     };
-    w.node.step(w.now, crate::Input::Host(Box::new(host)), &mut w.outs);
+    w.step(Input::Host(Box::new(host)));
     let used = |w: &mut World| -> u64 {
         let info = w.run(c, "INFO memory");
         let line = info.lines().find_map(|l| l.strip_prefix("used_memory:")).expect("a field");
@@ -443,8 +412,7 @@ fn used_memory_adds_data_to_the_measured_memory() {
 
 #[test]
 fn lazyfreed_objects_counts_large_values_only() {
-    let mut w = World::new();
-    let c = w.connect();
+    let (mut w, c) = World::new().with_client();
     let freed = |w: &mut World| {
         let info = w.run(c, "INFO memory");
         info.lines().find_map(|l| l.strip_prefix("lazyfreed_objects:")).expect("a field").to_owned()

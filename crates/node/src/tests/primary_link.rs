@@ -1,9 +1,7 @@
 //! The link to the primary, from the replica's side.
 
-use super::replication::Group;
+use super::*;
 use crate::table::CommandTable;
-use tanist_config::ServerConfig;
-use tanist_resp::encode_command;
 
 #[test]
 fn replica_uses_sync_if_psync_is_unknown() {
@@ -29,13 +27,14 @@ fn replica_uses_sync_if_psync_is_unknown() {
 /// The rest of the log stays at the primary, and the link does not time out.
 #[test]
 fn suspended_script_stops_reading_from_the_primary() {
-    let mut c = Group::new(2);
-    c.follow(1, 0);
+    let mut c = Group::replicated(2);
     let replica = &mut c.members[1].world;
     let (client, other) = (replica.connect(), replica.connect());
-    let mut script = Vec::new();
-    encode_command(&mut script, &[b"EVAL", b"while true do end", b"0"]);
-    assert!(replica.raw(client, &script).0.is_empty(), "the script is suspended");
+
+    assert!(
+        replica.send(client, &[b"EVAL", b"while true do end", b"0"]).0.is_empty(),
+        "the script is suspended"
+    );
 
     let writer = c.members[0].world.connect();
     let value = "x".repeat(500_000);

@@ -1,11 +1,10 @@
 //! Publish and subscribe.
 
-use super::{World, show};
+use super::*;
 
 #[test]
 fn publish_reaches_channels_and_patterns() {
-    let mut w = World::new();
-    let (a, b, p) = (w.connect(), w.connect(), w.connect());
+    let (mut w, [a, b, p]) = World::new().with_clients();
     assert_eq!(w.run(a, "SUBSCRIBE news"), "[subscribe news :1]");
     assert_eq!(w.run(b, "PSUBSCRIBE n*"), "[psubscribe n* :1]");
     assert_eq!(w.run(p, "PUBLISH news hi"), ":2");
@@ -22,8 +21,7 @@ fn publish_reaches_channels_and_patterns() {
 
 #[test]
 fn resp2_subscriber_may_run_few_commands() {
-    let mut w = World::new();
-    let a = w.connect();
+    let (mut w, a) = World::new().with_client();
     w.run(a, "SUBSCRIBE x");
     assert!(w.run(a, "GET k").starts_with("-ERR Can't execute 'get'"));
     assert_eq!(w.run(a, "PING"), "[pong ]");
@@ -34,22 +32,20 @@ fn resp2_subscriber_may_run_few_commands() {
 
 #[test]
 fn resp3_subscriber_may_run_all_and_gets_own_messages() {
-    let mut w = World::new();
-    let a = w.connect();
+    let (mut w, a) = World::new().with_client();
     w.run(a, "HELLO 3");
     w.run(a, "SUBSCRIBE x");
     let replies: Vec<_> = w.replies(a, "PUBLISH x hello").iter().map(show).collect();
     assert_eq!(replies, [":1", ">[message x hello]"]);
     let (out, _) = w.raw(a, b"MULTI\r\nPUBLISH x y\r\nPING\r\nEXEC\r\n");
-    let replies: Vec<_> = super::decode(&out).iter().map(show).collect();
+    let replies: Vec<_> = decode(&out).iter().map(show).collect();
     assert_eq!(replies[3..], ["[:1 PONG]", ">[message x y]"]);
     assert_eq!(w.run(a, "GET k"), "(nil)");
 }
 
 #[test]
 fn closed_client_is_unsubscribed() {
-    let mut w = World::new();
-    let (a, p) = (w.connect(), w.connect());
+    let (mut w, [a, p]) = World::new().with_clients();
     w.replies(a, "SUBSCRIBE x y");
     w.replies(a, "SSUBSCRIBE s");
     w.node.closed(a);

@@ -1,11 +1,8 @@
 //! Errors of commands in every state in which the node may reject some, compared with Valkey's
 //! (`refusals.txt`, written by `tests/compat/refusals.py`, which describes the format).
 
-use super::{World, decode, show};
-use crate::SessionId;
-use std::collections::BTreeMap;
-use tanist_config::{SavePoint, ServerConfig};
-use tanist_resp::{Value, encode_command};
+use super::*;
+use tanist_config::SavePoint;
 
 const WRITE: &str = "return redis.call('set', 'k', 'v')";
 const READ: &str = "return redis.call('get', 'k')";
@@ -73,8 +70,8 @@ impl Tester {
     /// Returns a node whose last snapshot failed.
     fn new() -> Tester {
         let save = vec![SavePoint { seconds: 3600, changes: 1_000_000 }];
-        let mut world = World::with(ServerConfig { save, ..ServerConfig::default() });
-        let (own, other) = (world.connect(), world.connect());
+        let (world, [own, other]) =
+            World::with(ServerConfig { save, ..ServerConfig::default() }).with_clients();
         let mut tester = Tester { world, own, other };
         assert_eq!(tester.run(&["FUNCTION".into(), "LOAD".into(), library()]), "ok");
         tester.world.node.saving.last_ok = false;
@@ -82,9 +79,7 @@ impl Tester {
     }
 
     fn run(&mut self, arguments: &[String]) -> String {
-        let mut bytes = Vec::new();
-        let arguments: Vec<&[u8]> = arguments.iter().map(String::as_bytes).collect();
-        encode_command(&mut bytes, &arguments);
+        let bytes = request(arguments);
         let (out, _) = self.world.raw(self.own, &bytes);
         code(&decode(&out)[0])
     }

@@ -1,9 +1,6 @@
 //! The connection of a replica, from the primary's side: what is sent to it, and when it is closed.
 
-use super::World;
-use crate::{Input, Next, Output, SessionId};
-use tanist_config::ServerConfig;
-use tanist_resp::encode_command;
+use super::*;
 
 fn primary(limit: &[&str]) -> World {
     let mut config =
@@ -12,12 +9,6 @@ fn primary(limit: &[&str]) -> World {
         config.set("client-output-buffer-limit", limit).expect("a directive");
     }
     World::with(config)
-}
-
-fn command(line: &str) -> Vec<u8> {
-    let mut bytes = Vec::new();
-    encode_command(&mut bytes, &line.split(' ').map(str::as_bytes).collect::<Vec<_>>());
-    bytes
 }
 
 impl World {
@@ -34,16 +25,16 @@ impl World {
                 match output {
                     Output::Send { session, bytes: more } if session == id => bytes.extend(more),
                     Output::NotifyDrained(session) => {
-                        self.node.step(self.now, Input::Drained(session), &mut self.outs);
+                        self.step(Input::Drained(session));
                     }
                     Output::Persist { id, .. } => {
                         let written = Input::Persisted { id, result: Ok(()) };
-                        self.node.step(self.now, written, &mut self.outs);
+                        self.step(written);
                     }
                     _ => {}
                 }
             }
-            self.node.step(self.now, Input::Tick, &mut self.outs);
+            self.step(Input::Tick);
         }
         bytes
     }
@@ -51,10 +42,10 @@ impl World {
     /// Connects a replica and completes its full sync.
     fn replica(&mut self) -> SessionId {
         let link = self.connect();
-        self.raw(link, &[command("REPLCONF capa eof capa psync2"), command("PSYNC ? -1")].concat());
+        self.raw(link, &encode(&["REPLCONF capa eof capa psync2", "PSYNC ? -1"]));
         assert!(self.received_by(link).starts_with(b"+FULLRESYNC "));
         let end = self.node.log.end();
-        assert_eq!(self.raw(link, &command(&format!("REPLCONF ACK {end}"))), (Vec::new(), Next::Continue));
+        assert_eq!(self.raw(link, &encode(&[&format!("REPLCONF ACK {end}")])), (Vec::new(), Next::Continue));
         link
     }
 }
@@ -85,19 +76,19 @@ fn commands_on_a_replica_link_get_no_reply() {
     w.run(client, "SET a 1");
     for stray in STRAY {
         let link = w.replica();
-        assert_eq!(w.raw(link, &command(stray)), (Vec::new(), Next::Continue), "{stray}");
+        assert_eq!(w.raw(link, &encode(&[stray])), (Vec::new(), Next::Continue), "{stray}");
         assert!(w.received_by(link).is_empty(), "{stray}");
         assert_eq!(w.run(client, "GET a"), "1", "{stray}");
         let end = w.node.log.end();
         w.run(client, "PUBLISH ch hello");
         let log = w.received_by(link);
-        assert!(log.ends_with(&command("PUBLISH ch hello")), "{stray}: {}", log.escape_ascii());
+        assert!(log.ends_with(&encode(&["PUBLISH ch hello"])), "{stray}: {}", log.escape_ascii());
         assert_eq!(log.len() as u64, w.node.log.end().0 - end.0, "{stray}");
         // Its acknowledgements still count.
         let end = w.node.log.end();
-        w.raw(link, &command(&format!("REPLCONF ACK {end}")));
+        w.raw(link, &encode(&[&format!("REPLCONF ACK {end}")]));
         assert!(w.node.repl.replicas.have_all(&w.node.log), "{stray}");
-        w.node.step(w.now, Input::Closed(link), &mut w.outs);
+        w.step(Input::Closed(link));
     }
 }
 
@@ -107,7 +98,7 @@ fn commands_pipelined_with_psync_get_no_reply() {
         let mut w = primary(&[]);
         let link = w.connect();
         let lines = ["PING", "REPLCONF capa eof", "PSYNC ? -1", stray, "PING"];
-        let (replies, next) = w.raw(link, &lines.map(command).concat());
+        let (replies, next) = w.raw(link, &encode(&lines));
         assert_eq!((replies.as_slice(), next), (&b"+PONG\r\n+OK\r\n"[..], Next::Continue), "{stray}");
         let sent = w.received_by(link);
         assert!(sent.starts_with(b"+FULLRESYNC "), "{stray}");
@@ -124,13 +115,11 @@ fn psync_ends_subscriptions_tracking_and_monitor() {
     for line in ["SUBSCRIBE ch", "CLIENT TRACKING ON BCAST", "MONITOR", "REPLCONF capa eof"] {
         w.replies(link, line);
     }
-    w.raw(link, &command("PSYNC ? -1"));
+    w.raw(link, &encode(&["PSYNC ? -1"]));
     w.received_by(link);
-    w.raw(link, &command("REPLCONF ACK 0"));
+    w.raw(link, &encode(&["REPLCONF ACK 0"]));
     let end = w.node.log.end();
-    for line in ["SET a 1", "PUBLISH ch hello", "GET a"] {
-        w.run(client, line);
-    }
+    w.run_all(client, &["SET a 1", "PUBLISH ch hello", "GET a"]);
     let log = w.received_by(link);
     assert_eq!(log.len() as u64, w.node.log.end().0 - end.0, "{}", log.escape_ascii());
 }
@@ -143,12 +132,12 @@ fn soft_limit_spares_replica_within_backlog() {
     w.node.repl.configure(&w.node.config, &mut w.node.log, w.now);
     let (client, first) = (w.connect(), w.replica());
     let (id, end) = (w.node.log.lineage.current().id, w.node.log.end().0);
-    w.node.step(w.now, Input::Closed(first), &mut w.outs);
+    w.step(Input::Closed(first));
     w.run(client, &format!("SET a {}", "x".repeat(20 << 20)));
     w.outs.drain();
 
     let link = w.connect();
-    let (reply, _) = w.raw(link, &command(&format!("PSYNC {id} {}", end + 1)));
+    let (reply, _) = w.raw(link, &encode(&[&format!("PSYNC {id} {}", end + 1)]));
     assert!(reply.starts_with(b"+CONTINUE"));
     // The replica reads nothing for a while.
     w.advance_ms(5000);

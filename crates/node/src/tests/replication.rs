@@ -1,12 +1,6 @@
 //! Replication between nodes that are connected in memory: bytes arrive in random pieces.
 
-use super::{TestStopwatch, World, show};
-use crate::{Input, Output, Peer, SessionId};
-use std::collections::BTreeMap;
-use std::time::Duration;
-use tanist_config::ServerConfig;
-use tanist_resp::{Batch, Limits};
-use tanist_types::{Mono, Rng};
+use super::*;
 
 /// Maximum number of bytes delivered at a time.
 const PIECE: u64 = 700;
@@ -81,7 +75,7 @@ impl Member {
     /// Delivers the delayed results.
     pub(super) fn release_disk(&mut self) {
         for input in std::mem::take(&mut self.delayed) {
-            self.world.node.step(self.world.now, input, &mut self.world.outs);
+            self.world.step(input);
         }
     }
 }
@@ -114,6 +108,18 @@ impl Group {
         Group { members, wires: Vec::new(), sentinels, rng: Rng::from_seed(5) }
     }
 
+    /// Returns a primary with `n - 1` replicas.
+    pub(super) fn replicated(n: usize) -> Group {
+        let mut c = Group::new(n);
+        (1..n).for_each(|i| c.follow(i, 0));
+        c
+    }
+
+    /// Advances the clocks `count` times by `millis`.
+    pub(super) fn advance_times(&mut self, count: u32, millis: u64) {
+        (0..count).for_each(|_| self.advance_ms(millis));
+    }
+
     /// Returns node `i` with this state file, in its `boot`-th process.
     pub(super) fn world(i: usize, boot: u64, durable: crate::PersistentState) -> World {
         let config =
@@ -134,7 +140,7 @@ impl Group {
             [reply] => show(reply),
             _ => {
                 let bytes = self.members[i].replies.remove(&id).unwrap_or_default();
-                super::decode(&bytes).first().map_or("(none)".into(), show)
+                decode(&bytes).first().map_or("(none)".into(), show)
             }
         }
     }
@@ -150,7 +156,7 @@ impl Group {
                 busy |= self.handle_outputs(i);
                 let member = &mut self.members[i].world;
                 if member.node.next_deadline() <= member.now.mono {
-                    member.node.step(member.now, Input::Tick, &mut member.outs);
+                    member.step(Input::Tick);
                     busy = true;
                 }
             }
@@ -189,7 +195,7 @@ impl Group {
                 }
                 Output::Close { session, .. } => {
                     let member = &mut self.members[i].world;
-                    member.node.step(member.now, Input::Closed(session), &mut member.outs);
+                    member.step(Input::Closed(session));
                     if let Some(w) = self.wires.iter().position(|w| w.to == i && w.session == session) {
                         self.cut(w);
                     }
@@ -203,8 +209,7 @@ impl Group {
                 Output::PrimaryClose { attempt } => {
                     if let Some(w) = self.wires.iter().position(|w| w.from == i && w.attempt == attempt) {
                         let wire = self.wires.remove(w);
-                        let member = &mut self.members[wire.to].world;
-                        member.node.step(member.now, Input::Closed(wire.session), &mut member.outs);
+                        self.members[wire.to].world.step(Input::Closed(wire.session));
                     }
                 }
                 Output::Persist { id, bytes } => {
@@ -217,20 +222,18 @@ impl Group {
                     if member.slow_state {
                         member.delayed.push(written);
                     } else {
-                        world.node.step(world.now, written, &mut world.outs);
+                        world.step(written);
                     }
                 }
                 Output::NotifyDrained(session) => {
-                    let member = &mut self.members[i].world;
-                    member.node.step(member.now, Input::Drained(session), &mut member.outs);
+                    self.members[i].world.step(Input::Drained(session));
                 }
                 Output::Exit(_) => self.members[i].has_exited = true,
                 Output::PrimaryHold { hold, .. } => self.members[i].held = hold,
                 Output::Exchange { number, port, bytes, .. } => self.exchange(i, number, port, &bytes),
                 Output::SaveBegin { .. } => self.members[i].dump_in_progress.clear(),
                 Output::SaveBytes { .. } if self.members[i].broken_disk => {
-                    let world = &mut self.members[i].world;
-                    world.node.step(world.now, Input::SaveWritten(Err("no space".into())), &mut world.outs);
+                    self.members[i].world.step(Input::SaveWritten(Err("no space".into())));
                 }
                 Output::SaveBytes { bytes, last } => {
                     let member = &mut self.members[i];
@@ -238,8 +241,7 @@ impl Group {
                     if last {
                         member.dump = Some(std::mem::take(&mut member.dump_in_progress));
                     }
-                    let world = &mut member.world;
-                    world.node.step(world.now, Input::SaveWritten(Ok(())), &mut world.outs);
+                    member.world.step(Input::SaveWritten(Ok(())));
                 }
                 Output::SpillWrite { file, bytes } => {
                     let member = &mut self.members[i];
@@ -277,8 +279,7 @@ impl Group {
             Some(bytes) => Input::Exchanged { number, bytes },
             None => Input::ExchangeRefused { number },
         };
-        let world = &mut self.members[from].world;
-        world.node.step(world.now, input, &mut world.outs);
+        self.members[from].world.step(input);
     }
 
     fn connect(&mut self, from: usize, attempt: u64, port: u16) {
@@ -288,7 +289,7 @@ impl Group {
         if self.members[to].down {
             let closed = Input::PrimaryClosed { attempt, why: "refused".into() };
             let member = &mut self.members[from].world;
-            return member.node.step(member.now, closed, &mut member.outs);
+            return member.step(closed);
         }
         let peer = Peer { addr: format!("10.0.0.{from}:5000"), local: true, ..Peer::default() };
         let target = &mut self.members[to].world;
@@ -304,22 +305,17 @@ impl Group {
             batch: Batch::new(),
         };
         self.wires.push(wire);
-        let member = &mut self.members[from].world;
-        member.node.step(
-            member.now,
-            Input::PrimaryConnected { attempt, peer: Peer::default() },
-            &mut member.outs,
-        );
+        self.members[from].world.step(Input::PrimaryConnected { attempt, peer: Peer::default() });
     }
 
     /// Closes a connection for both sides.
     pub(super) fn cut(&mut self, w: usize) {
         let wire = self.wires.remove(w);
         let primary = &mut self.members[wire.to].world;
-        primary.node.step(primary.now, Input::Closed(wire.session), &mut primary.outs);
+        primary.step(Input::Closed(wire.session));
         let replica = &mut self.members[wire.from].world;
         let closed = Input::PrimaryClosed { attempt: wire.attempt, why: "cut".into() };
-        replica.node.step(replica.now, closed, &mut replica.outs);
+        replica.step(closed);
     }
 
     pub(super) fn deliver(&mut self, w: usize) -> bool {
@@ -400,8 +396,7 @@ fn replica_accepts_values_above_proto_max_bulk_len() {
 
 #[test]
 fn pfcount_cache_is_replicated_and_not_written_locally() {
-    let mut c = Group::new(2);
-    c.follow(1, 0);
+    let mut c = Group::replicated(2);
     c.run(0, "PFADD k a b");
     let outdated = c.run(0, "GET k");
     assert_eq!(c.run(1, "PFCOUNT k"), ":2");
@@ -413,14 +408,12 @@ fn pfcount_cache_is_replicated_and_not_written_locally() {
 
 #[test]
 fn broken_link_resumes_with_partial_resync() {
-    let mut c = Group::new(2);
-    c.follow(1, 0);
+    let mut c = Group::replicated(2);
     c.fill(0, "a", 10);
     let end = c.end(0);
     assert_eq!(c.run(1, "ROLE"), format!("[slave h :7000 connected :{end}]"));
     c.cut(0);
-    let id = c.members[1].world.connect();
-    assert_eq!(c.members[1].world.run(id, "ROLE"), "[slave h :7000 connecting :-1]");
+    assert_eq!(c.members[1].world.ask("ROLE"), "[slave h :7000 connecting :-1]");
     c.fill(0, "b", 10);
     c.advance_ms(2000);
     assert_eq!(c.run(1, "GET b:9"), "value-9");
@@ -430,8 +423,7 @@ fn broken_link_resumes_with_partial_resync() {
 
 #[test]
 fn log_is_frozen_during_the_final_save() {
-    let mut c = Group::new(2);
-    c.follow(1, 0);
+    let mut c = Group::replicated(2);
     c.run(0, "SET a 1 PX 50");
     let end = c.end(0);
     let world = &mut c.members[0].world;
@@ -447,8 +439,7 @@ fn log_is_frozen_during_the_final_save() {
 /// Otherwise it would never have everything on its disk.
 #[test]
 fn stopping_replica_receives_no_more_data() {
-    let mut c = Group::new(2);
-    c.follow(1, 0);
+    let mut c = Group::replicated(2);
     let end = c.end(1);
     let world = &mut c.members[1].world;
     let request = crate::ShutdownRequest { save: Some(true), ..Default::default() };
@@ -463,8 +454,7 @@ fn stopping_replica_receives_no_more_data() {
 
 #[test]
 fn paused_primary_with_due_ping_stays_idle() {
-    let mut c = Group::new(2);
-    c.follow(1, 0);
+    let mut c = Group::replicated(2);
     c.run(0, "CLIENT PAUSE 60000 WRITE");
     c.advance_ms(15_000);
     assert!(c.members[0].world.node.next_deadline() > c.members[0].world.now.mono);
@@ -473,8 +463,7 @@ fn paused_primary_with_due_ping_stays_idle() {
 /// The primary cannot remove keys that it never had.
 #[test]
 fn writable_replica_expires_keys_of_its_own_clients() {
-    let mut c = Group::new(2);
-    c.follow(1, 0);
+    let mut c = Group::replicated(2);
     c.run(0, "SET theirs 1 PX 50");
     c.run(0, "SET taken-over 1");
     c.run(1, "CONFIG SET replica-read-only no");
@@ -496,8 +485,7 @@ fn writable_replica_expires_keys_of_its_own_clients() {
 
 #[test]
 fn writable_replica_replaces_expired_keys_and_fields() {
-    let mut c = Group::new(2);
-    c.follow(1, 0);
+    let mut c = Group::replicated(2);
     c.run(1, "CONFIG SET replica-read-only no");
     for line in [
         "SET count 5 PX 50",
@@ -608,8 +596,7 @@ fn swapdb_load_serves_old_data_until_complete() {
     loop {
         for i in 0..2 {
             c.handle_outputs(i);
-            let world = &mut c.members[i].world;
-            world.node.step(world.now, Input::Tick, &mut world.outs);
+            c.members[i].world.step(Input::Tick);
         }
         if !c.wires.is_empty() {
             c.deliver(0);
@@ -640,8 +627,7 @@ fn flush_before_load_revokes_the_vote_first() {
         assert!(round < 5000, "the snapshot is never loaded");
         for i in 0..2 {
             c.handle_outputs(i);
-            let world = &mut c.members[i].world;
-            world.node.step(world.now, Input::Tick, &mut world.outs);
+            c.members[i].world.step(Input::Tick);
         }
         if c.wires.is_empty() {
             c.advance_ms(1000);
@@ -674,15 +660,13 @@ fn flush_before_load_revokes_the_vote_first() {
 
 #[test]
 fn offset_advances_by_whole_transactions() {
-    let mut c = Group::new(2);
-    c.follow(1, 0);
+    let mut c = Group::replicated(2);
     let before = c.end(1);
     let attempt = c.wires[0].attempt;
     let replica = &mut c.members[1].world;
     let mut feed = |bytes: &[u8]| {
         replica.node.primary_bytes(replica.now, attempt, bytes, &mut replica.outs);
-        let reader = replica.connect();
-        (replica.node.log.end().0, replica.run(reader, "GET a"))
+        (replica.node.log.end().0, replica.ask("GET a"))
     };
     assert_eq!(feed(b"*1\r\n$5\r\nMULTI\r\n"), (before, "(nil)".into()));
     assert_eq!(feed(b"*3\r\n$3\r\nSET\r\n$1\r\na\r\n$1\r\n1\r\n"), (before, "(nil)".into()));
@@ -698,7 +682,7 @@ fn sample_log() -> Vec<Vec<u8>> {
     let parse = |line: &str| {
         let mut command = Vec::new();
         let words: Vec<&[u8]> = line.split(' ').map(str::as_bytes).collect();
-        tanist_resp::encode_command(&mut command, &words);
+        encode_command(&mut command, &words);
         command
     };
     let first = "SELECT 0|SET a 1|set b 2 PXAT 99999999999999|SET c 3 EX 100|INCR a|PING|LPUSH l x y|MULTI|SET a 5|\
@@ -712,8 +696,7 @@ fn sample_log() -> Vec<Vec<u8>> {
 
 /// Returns the state of a replica that received a log in these pieces.
 fn state_after(pieces: impl Iterator<Item = Vec<u8>>) -> Vec<String> {
-    let mut c = Group::new(2);
-    c.follow(1, 0);
+    let mut c = Group::replicated(2);
     let (attempt, before) = (c.wires[0].attempt, c.end(1));
     let replica = &mut c.members[1].world;
     for piece in pieces {
@@ -775,24 +758,21 @@ fn failed_command_ends_the_log_and_the_link() {
         (set("a") + "\r\n" + &set("b"), 0),
         (set("a") + "PING\r\n" + &set("b"), 0),
     ] {
-        let mut c = Group::new(2);
-        c.follow(1, 0);
+        let mut c = Group::replicated(2);
         let (attempt, before) = (c.wires[0].attempt, c.end(1));
         let replica = &mut c.members[1].world;
         replica.node.primary_bytes(replica.now, attempt, log.as_bytes(), &mut replica.outs);
         assert_eq!(replica.node.log.end().0, before + (applied * set("a").len()) as u64, "{log:?}");
         let closed = |out: &Output| matches!(out, Output::PrimaryClose { attempt: of } if *of == attempt);
         assert!(replica.outs.drain().any(|out| closed(&out)), "{log:?}");
-        let reader = replica.connect();
-        assert_eq!(replica.run(reader, "DBSIZE"), format!(":{applied}"), "{log:?}");
+        assert_eq!(replica.ask("DBSIZE"), format!(":{applied}"), "{log:?}");
     }
 }
 
 /// R3: an unfinished transaction is discarded with its link.
 #[test]
 fn fence_discards_an_unfinished_transaction() {
-    let mut c = Group::new(2);
-    c.follow(1, 0);
+    let mut c = Group::replicated(2);
     let (before, attempt) = (c.end(1), c.wires[0].attempt);
     let replica = &mut c.members[1].world;
     let bytes = b"*1\r\n$5\r\nMULTI\r\n*3\r\n$3\r\nSET\r\n$1\r\na\r\n$1\r\n1\r\n";
@@ -850,9 +830,7 @@ fn functions_only_sync_is_not_a_replica() {
 
 #[test]
 fn wait_counts_acknowledgements_of_own_writes() {
-    let mut c = Group::new(3);
-    c.follow(1, 0);
-    c.follow(2, 0);
+    let mut c = Group::replicated(3);
     let id = c.members[0].world.connect();
     c.members[0].world.replies(id, "SET a 1");
     assert!(c.members[0].world.replies(id, "WAIT 2 1000").is_empty(), "WAIT blocks");
@@ -878,9 +856,7 @@ pub(super) fn promote_line(c: &mut Group, i: usize, epoch: u64) -> String {
 
 #[test]
 fn failover_keeps_log_and_avoids_full_resync() {
-    let mut c = Group::new(3);
-    c.follow(1, 0);
-    c.follow(2, 0);
+    let mut c = Group::replicated(3);
     c.fill(0, "a", 10);
     for i in 0..3 {
         assert!(c.run(i, &format!("TANIST FENCE g 4 {} 0", leader("1"))).contains("promised-epoch 4"));
@@ -902,8 +878,7 @@ fn failover_keeps_log_and_avoids_full_resync() {
 /// before it acknowledges anything of it; otherwise it would count in elections after a restart without that.
 #[test]
 fn replica_accepts_the_epoch_of_a_primary_that_is_elected_again() {
-    let mut c = Group::new(2);
-    c.follow(1, 0);
+    let mut c = Group::replicated(2);
     c.run(0, &format!("TANIST FENCE g 4 {} 0", leader("1")));
     let promote = promote_line(&mut c, 0, 4);
     assert_eq!(c.run(0, &promote), "OK");
@@ -932,8 +907,7 @@ fn fence_fails_if_state_file_cannot_be_written() {
 /// F5: it may have the only copy of the data.
 #[test]
 fn replica_with_a_failed_disk_is_elected_without_the_majority_policy() {
-    let mut c = Group::new(2);
-    c.follow(1, 0);
+    let mut c = Group::replicated(2);
     c.run(0, "SET a 1");
     c.stop(0);
     c.members[1].broken_disk = true;
@@ -960,8 +934,7 @@ fn fence_stores_the_promise_in_the_state_file() {
 /// After `TANIST PREPARE`, a switchover waits for no disk while writes are held.
 #[test]
 fn prepared_switchover_waits_for_no_disk() {
-    let mut c = Group::new(2);
-    c.follow(1, 0);
+    let mut c = Group::replicated(2);
     c.run(0, "SET a 1");
     for (i, target) in [(0, ""), (1, " TARGET")] {
         let prepare = format!("TANIST PREPARE g 4 {} 9000{target}", leader("1"));
@@ -986,8 +959,7 @@ fn prepared_switchover_waits_for_no_disk() {
 #[test]
 fn preparation_ends_by_timeout_or_resume() {
     for resume in [false, true] {
-        let mut c = Group::new(2);
-        c.follow(1, 0);
+        let mut c = Group::replicated(2);
         let promised = |c: &Group| {
             let state = c.members[1].states.last().expect("a state");
             crate::decode_state(state).expect("a good state").promised.epoch.0
@@ -1009,9 +981,7 @@ fn preparation_ends_by_timeout_or_resume() {
 /// resynced partially.
 #[test]
 fn partial_resync_waits_until_state_file_has_replicas() {
-    let mut c = Group::new(3);
-    c.follow(1, 0);
-    c.follow(2, 0);
+    let mut c = Group::replicated(3);
     c.run(0, "SET a 1");
     c.run(1, "REPLICAOF NO ONE");
     c.run(1, "SET a 2");
@@ -1048,8 +1018,7 @@ fn fence_closes_clients_but_not_sentinels() {
 
 #[test]
 fn tanist_pause_holds_writes_until_target_caught_up() {
-    let mut c = Group::new(2);
-    c.follow(1, 0);
+    let mut c = Group::replicated(2);
     let world = &mut c.members[0].world;
     let (sentinel, client) = (world.connect(), world.connect());
     world.replies(sentinel, "SUBSCRIBE __tanist__:state");
@@ -1072,8 +1041,7 @@ fn tanist_pause_holds_writes_until_target_caught_up() {
 /// ends the hold.
 #[test]
 fn held_writes_let_sentinels_publish_until_demotion() {
-    let mut c = Group::new(2);
-    c.follow(1, 0);
+    let mut c = Group::replicated(2);
     let sentinel = c.members[0].world.connect();
     c.members[0].world.replies(sentinel, "SUBSCRIBE __sentinel__:hello");
     let client = c.members[0].world.connect();
@@ -1096,8 +1064,7 @@ fn held_writes_let_sentinels_publish_until_demotion() {
 /// R1: a node that promised a later epoch does not follow an earlier primary.
 #[test]
 fn fenced_replica_does_not_follow_the_old_primary() {
-    let mut c = Group::new(2);
-    c.follow(1, 0);
+    let mut c = Group::replicated(2);
     c.run(1, &format!("TANIST FENCE g 9 {} 0", leader("1")));
     c.run(0, "SET a 1");
     c.run(1, "REPLICAOF h 7000");
@@ -1130,8 +1097,7 @@ fn node_without_vote_is_promoted_only_by_force() {
 /// If several errors apply, the reply is the one that Valkey returns.
 #[test]
 fn invalid_replication_commands_return_valkey_errors() {
-    let mut w = World::new();
-    let c = w.connect();
+    let (mut w, c) = World::new().with_client();
     let none = "-ERR FAILOVER requires connected replicas.";
     for (command, reply) in [
         ("FAILOVER", none),

@@ -1,10 +1,8 @@
 //! Restarted nodes get their role from sentinels, former replicas or their configuration.
 
-use super::replication::{Group, leader, promote_line};
-use crate::Input;
-use std::collections::BTreeMap;
+use super::replication::{leader, promote_line};
+use super::*;
 use tanist_config::PrimaryAddr;
-use tanist_resp::encode_command;
 
 const SENTINELS: [u16; 3] = [8000, 8001, 8002];
 
@@ -64,8 +62,7 @@ fn reports_of_primary(port: u16) -> BTreeMap<u16, &'static str> {
 
 /// Returns a primary and a replica. Both have `a:0` to `a:9`; the primary's snapshot has five of them.
 fn pair() -> Group {
-    let mut c = Group::new(2);
-    c.follow(1, 0);
+    let mut c = Group::replicated(2);
     c.fill(0, "a", 5);
     assert_eq!(c.run(0, "SAVE"), "OK");
     c.fill(0, "a", 10);
@@ -106,9 +103,8 @@ fn masterauth_with_non_utf8_bytes_is_accepted() {
     let mut c = pair();
     let password = b"caf\xe9";
     let replica = &mut c.members[1].world;
-    let (id, mut bytes) = (replica.connect(), Vec::new());
-    encode_command(&mut bytes, &[b"CONFIG", b"SET", b"requirepass", password]);
-    assert_eq!(replica.raw(id, &bytes).0, b"+OK\r\n");
+    let id = replica.connect();
+    assert_eq!(replica.send(id, &[b"CONFIG", b"SET", b"requirepass", password]).0, b"+OK\r\n");
     c.stop(0);
     c.start_with(0, 2, |node| node.config.masterauth = tanist_text::lossless::text(password));
     assert_eq!((c.field(0, "role"), c.run(0, "DBSIZE")), ("primary".into(), ":10".into()));
@@ -250,8 +246,7 @@ fn restarted_primary_does_not_follow_its_own_replica() {
 
 #[test]
 fn restarted_primary_waits_for_a_slow_replica_although_another_one_has_answered() {
-    let mut c = Group::new(3);
-    (1..3).for_each(|i| c.follow(i, 0));
+    let mut c = Group::replicated(3);
     c.run(0, "SAVE");
     c.members[1].frozen = true;
     c.run(0, "SET a 1");
@@ -326,24 +321,18 @@ fn tanist_probe_needs_no_password() {
     let run = c.field(0, "run-id");
     c.run(0, "CONFIG SET requirepass secret");
     let id = c.members[0].world.connect();
-    let mut probe = |run: &str| {
-        let mut bytes = Vec::new();
-        encode_command(&mut bytes, &[b"TANIST", b"PROBE", run.as_bytes()]);
-        c.members[0].world.raw(id, &bytes).0
-    };
+    let mut probe = |run: &str| c.members[0].world.send(id, &[b"TANIST", b"PROBE", run.as_bytes()]).0;
     assert_eq!(
         (probe(&run), probe(&leader("1")), probe("x")),
         (b":1\r\n".into(), b":0\r\n".into(), b":0\r\n".into())
     );
-    let world = &mut c.members[0].world;
-    world.node.step(world.now, Input::Tick, &mut world.outs);
+    c.members[0].world.step(Input::Tick);
 }
 
 /// Tanist replaces `redis-server` and uses its files and configuration.
 #[test]
 fn replica_with_files_of_redis_resumes_partially() {
-    let mut c = Group::new(2);
-    c.follow(1, 0);
+    let mut c = Group::replicated(2);
     c.fill(0, "a", 5);
     assert_eq!(c.run(1, "SAVE"), "OK");
     c.stop(1);
@@ -402,7 +391,7 @@ fn restarted_primary_waits_for_a_replica_with_too_many_clients() {
     c.stop(1);
     c.sentinels = [(7001, "-ERR max number of clients reached\r\n")].into();
     c.start(0, 2);
-    (0..5).for_each(|_| c.advance_ms(1000));
+    c.advance_times(5, 1000);
     assert_eq!(c.field(0, "role"), "idle");
 }
 
@@ -426,7 +415,7 @@ fn node_of_another_group_is_a_newcomer_until_its_files_have_the_new_log() {
         c.start(1, boot);
         let is_newcomer = c.field(1, "newcomer") == "1";
         c.members[2].down = false;
-        (0..3).for_each(|_| c.advance_ms(1000));
+        c.advance_times(3, 1000);
         assert_eq!((c.field(1, "newcomer"), c.run(1, "DBSIZE")), ("0".into(), ":2".into()));
         is_newcomer
     };
@@ -483,6 +472,6 @@ fn elected_primary_does_not_follow_the_stranger_that_its_configuration_names() {
     assert_eq!([c.run(1, &promotion), c.run(1, "SAVE")], ["OK"; 2]);
     c.stop(1);
     c.start_with(1, 2, |node| node.config.replicaof = Some(PrimaryAddr { host: "h".into(), port: 7002 }));
-    (0..5).for_each(|_| c.advance_ms(1000));
+    c.advance_times(5, 1000);
     assert_eq!((c.field(1, "role"), c.run(1, "GET a")), ("primary".into(), "1".into()));
 }

@@ -1,9 +1,8 @@
 //! The snapshot file: save points, disk errors, loading, and the final save.
 
-use super::World;
-use crate::{Input, Output, ShutdownRequest};
-use std::time::Duration;
-use tanist_config::{SavePoint, ServerConfig};
+use super::*;
+use crate::ShutdownRequest;
+use tanist_config::SavePoint;
 
 /// Writes the snapshot as the shell would. Returns the file if it was completed.
 pub(super) fn save_all(w: &mut World) -> Option<Vec<u8>> {
@@ -16,7 +15,7 @@ pub(super) fn save_all(w: &mut World) -> Option<Vec<u8>> {
                 Output::SaveBegin { .. } => file = Some(Vec::new()),
                 Output::SaveBytes { bytes, last } => {
                     file.as_mut().expect("begun before").extend(bytes);
-                    w.node.step(w.now, Input::SaveWritten(Ok(())), &mut w.outs);
+                    w.step(Input::SaveWritten(Ok(())));
                     if last {
                         return file;
                     }
@@ -28,18 +27,9 @@ pub(super) fn save_all(w: &mut World) -> Option<Vec<u8>> {
     None
 }
 
-/// Returns a node without save points and with `DEBUG`, and a client.
-fn with_debug_command() -> (World, crate::SessionId) {
-    let mut config = ServerConfig { save: Vec::new(), ..ServerConfig::default() };
-    config.set("enable-debug-command", &["yes"]).expect("a directive");
-    let mut w = World::with(config);
-    let c = w.connect();
-    (w, c)
-}
-
 #[test]
 fn debug_reload_restores_data_and_holds_writes() {
-    let (mut w, c) = with_debug_command();
+    let (mut w, c) = World::configured(&[NO_SAVES, DEBUG_ON]).with_client();
     let (other, watcher) = (w.connect(), w.connect());
     w.run(c, "MSET a 1 b 2");
     w.run(c, "SET t 3 EX 100");
@@ -53,7 +43,7 @@ fn debug_reload_restores_data_and_holds_writes() {
     w.node.load_begin(w.now, None);
     w.node.load_bytes(w.now, &file).expect("a good file");
     assert!(w.run(watcher, "GET a").starts_with("-LOADING"));
-    w.node.step(w.now, Input::SnapshotLoaded(Ok(())), &mut w.outs);
+    w.step(Input::SnapshotLoaded(Ok(())));
     let outputs: Vec<Output> = w.outs.drain().collect();
     assert!(
         outputs
@@ -71,11 +61,9 @@ fn debug_reload_restores_data_and_holds_writes() {
 /// A replica that continues from this snapshot has the expired keys too, and only the log removes them there.
 #[test]
 fn expired_keys_in_snapshot_are_removed_and_logged() {
-    let (mut w, c) = with_debug_command();
+    let (mut w, c) = World::configured(&[NO_SAVES, DEBUG_ON]).with_client();
     w.node.log.backlog.activate();
-    for line in ["DEBUG SET-ACTIVE-EXPIRE 0", "SET a 1 PX 5", "RPUSH l 1", "PEXPIRE l 5"] {
-        w.run(c, line);
-    }
+    w.run_all(c, &["DEBUG SET-ACTIVE-EXPIRE 0", "SET a 1 PX 5", "RPUSH l 1", "PEXPIRE l 5"]);
     w.advance_ms(10);
     w.node.save_begin(w.now, crate::snapshot::SaveKind::Background, &mut w.outs);
     let file = save_all(&mut w).expect("a file");
@@ -95,12 +83,12 @@ fn expired_keys_in_snapshot_are_removed_and_logged() {
 
 #[test]
 fn failed_debug_reload_keeps_the_data() {
-    let (mut w, c) = with_debug_command();
+    let (mut w, c) = World::configured(&[NO_SAVES, DEBUG_ON]).with_client();
     w.run(c, "SET a 1");
     assert!(w.replies(c, "DEBUG RELOAD NOSAVE").is_empty());
     assert!(w.outs.drain().any(|o| matches!(o, Output::LoadSnapshot)));
     w.node.load_begin(w.now, None);
-    w.node.step(w.now, Input::SnapshotLoaded(Err("No such file or directory".into())), &mut w.outs);
+    w.step(Input::SnapshotLoaded(Err("No such file or directory".into())));
     assert_eq!(w.pushed(c), ["-ERR Error trying to load the RDB dump, check server logs."]);
     assert_eq!(w.run(c, "GET a"), "1");
     assert_eq!(w.run(c, "SET a 2"), "OK");
@@ -109,7 +97,7 @@ fn failed_debug_reload_keeps_the_data() {
 
 #[test]
 fn debug_reload_noflush_merges_or_detects_conflicts() {
-    let (mut w, c) = with_debug_command();
+    let (mut w, c) = World::configured(&[NO_SAVES, DEBUG_ON]).with_client();
     w.run(c, "MSET a file b file");
     w.run(c, "SET t file EX 100");
     w.node.save_begin(w.now, crate::snapshot::SaveKind::Background, &mut w.outs);
@@ -119,7 +107,7 @@ fn debug_reload_noflush_merges_or_detects_conflicts() {
         w.outs.drain();
         w.node.load_begin(w.now, None);
         w.node.load_bytes(w.now, &file).expect("a good file");
-        w.node.step(w.now, Input::SnapshotLoaded(Ok(())), &mut w.outs);
+        w.step(Input::SnapshotLoaded(Ok(())));
         let replies = w.pushed(c);
         assert_eq!(replies.len(), 1);
         replies[0].clone()
@@ -146,8 +134,7 @@ fn with_save_point(seconds: u64, changes: u64) -> World {
 
 #[test]
 fn save_point_writes_a_snapshot_that_loads() {
-    let mut w = with_save_point(10, 2);
-    let c = w.connect();
+    let (mut w, c) = with_save_point(10, 2).with_client();
     w.run(c, "SET a 1");
     w.advance_ms(20_000);
     assert_eq!(save_all(&mut w), None, "one change is too few");
@@ -156,8 +143,7 @@ fn save_point_writes_a_snapshot_that_loads() {
     let file = save_all(&mut w).expect("two changes are enough");
     assert_eq!(w.node.stats.dirty_since_save, 0);
 
-    let mut fresh = World::new();
-    let d = fresh.connect();
+    let (mut fresh, d) = World::new().with_client();
     fresh.node.load_begin(fresh.now, None);
     assert!(fresh.run(d, "GET a").starts_with("-LOADING"));
     assert_eq!(fresh.run(d, "PING"), "-LOADING Valkey is loading the dataset in memory");
@@ -171,13 +157,11 @@ fn save_point_writes_a_snapshot_that_loads() {
 
 #[test]
 fn info_persistence_shows_loading_progress() {
-    let mut w = World::new();
-    let c = w.connect();
+    let (mut w, c) = World::new().with_client();
     w.run(c, "MSET a 1 b 2");
     w.node.save_begin(w.now, crate::snapshot::SaveKind::Background, &mut w.outs);
     let file = save_all(&mut w).expect("a file");
-    let mut fresh = World::new();
-    let d = fresh.connect();
+    let (mut fresh, d) = World::new().with_client();
     let fields = |w: &mut World| -> Vec<String> {
         let text = w.run(d, "INFO persistence");
         text.lines().filter(|l| l.starts_with("loading")).map(str::to_owned).collect()
@@ -206,8 +190,7 @@ fn info_persistence_shows_loading_progress() {
 
 #[test]
 fn snapshot_has_the_data_of_its_start() {
-    let mut w = with_save_point(0, 1);
-    let c = w.connect();
+    let (mut w, c) = with_save_point(0, 1).with_client();
     for i in 0..3000 {
         w.run(c, &format!("SET key:{i} {}", "x".repeat(100)));
     }
@@ -227,12 +210,11 @@ fn snapshot_has_the_data_of_its_start() {
 
 #[test]
 fn failed_save_stops_writes_and_is_retried() {
-    let mut w = with_save_point(0, 1);
-    let c = w.connect();
+    let (mut w, c) = with_save_point(0, 1).with_client();
     w.run(c, "SET a 1");
     w.advance_ms(1500);
     w.advance_ms(0);
-    w.node.step(w.now, Input::SaveWritten(Err("No space left on device".into())), &mut w.outs);
+    w.step(Input::SaveWritten(Err("No space left on device".into())));
     assert!(!w.node.saving.last_ok && !w.node.saving.is_running() && !w.node.data.snapshot_active());
     w.outs.drain();
     w.advance_ms(1000);
@@ -250,8 +232,7 @@ fn failed_save_stops_writes_and_is_retried() {
 
 #[test]
 fn clock_set_back_does_not_delay_a_save() {
-    let mut w = with_save_point(1, 1);
-    let c = w.connect();
+    let (mut w, c) = with_save_point(1, 1).with_client();
     w.run(c, "SET a 1");
     w.now.wall_us -= 3_600_000_000;
     w.advance_ms(2000);
@@ -262,8 +243,7 @@ fn clock_set_back_does_not_delay_a_save() {
 
 #[test]
 fn bgsave_save_and_cancel() {
-    let mut w = World::new();
-    let c = w.connect();
+    let (mut w, c) = World::new().with_client();
     w.run(c, "SET a 1");
     assert_eq!(w.run(c, "BGSAVE"), "Background saving started");
     assert_eq!(w.run(c, "BGSAVE"), "-ERR Background save already in progress");
@@ -274,8 +254,8 @@ fn bgsave_save_and_cancel() {
     assert_eq!(w.run(c, "BGSAVE CANCEL"), "-ERR Background saving is currently not in progress or scheduled");
     // The late result of the cancelled save does not affect the next one.
     w.outs.drain();
-    assert_eq!(w.raw(c, b"SAVE\r\n"), (Vec::new(), crate::Next::Wait));
-    w.node.step(w.now, Input::SaveWritten(Err("late".into())), &mut w.outs);
+    assert_eq!(w.raw(c, b"SAVE\r\n"), (Vec::new(), Next::Wait));
+    w.step(Input::SaveWritten(Err("late".into())));
     assert!(w.node.saving.is_running());
     assert!(save_all(&mut w).is_some());
     assert_eq!(w.run(c, "LASTSAVE"), ":1700000000");
@@ -283,8 +263,7 @@ fn bgsave_save_and_cancel() {
 
 #[test]
 fn flushall_replies_after_saving_an_empty_file() {
-    let mut w = with_save_point(3600, 1000);
-    let (c, other) = (w.connect(), w.connect());
+    let (mut w, [c, other]) = with_save_point(3600, 1000).with_clients();
     w.run(c, "SET a 1");
     w.run(c, "BGSAVE");
     assert!(w.replies(c, "FLUSHALL").is_empty(), "blocked until the file is written");
@@ -302,7 +281,7 @@ fn flushall_replies_after_saving_an_empty_file() {
     else {
         panic!("a short file: {outputs:?}")
     };
-    w.node.step(w.now, Input::SaveWritten(Ok(())), &mut w.outs);
+    w.step(Input::SaveWritten(Ok(())));
     assert_eq!(w.pushed(c), ["OK"]);
     assert!(w.run(other, "INFO persistence").contains("rdb_changes_since_last_save:0\r"));
     let mut fresh = World::new();
@@ -313,8 +292,7 @@ fn flushall_replies_after_saving_an_empty_file() {
 
 #[test]
 fn flushall_in_exec_or_without_reply_does_not_block() {
-    let mut w = with_save_point(3600, 1000);
-    let (c, quiet) = (w.connect(), w.connect());
+    let (mut w, [c, quiet]) = with_save_point(3600, 1000).with_clients();
     w.run(c, "SET a 1");
     w.run(c, "MULTI");
     w.run(c, "FLUSHALL");
@@ -333,15 +311,14 @@ fn flushall_in_exec_or_without_reply_does_not_block() {
 
 #[test]
 fn rdb_key_save_delay_slows_the_save() {
-    let mut w = with_save_point(3600, 1000);
-    let c = w.connect();
+    let (mut w, c) = with_save_point(3600, 1000).with_client();
     w.run(c, "MSET a 1 b 2 c 3");
     w.run(c, "CONFIG SET rdb-key-save-delay 100000");
     w.run(c, "BGSAVE");
     assert_eq!(save_all(&mut w), None);
-    assert_eq!(w.node.next_deadline(), w.now.mono + std::time::Duration::from_millis(100), "the next tick");
+    assert_eq!(w.node.next_deadline(), w.now.mono + Duration::from_millis(100), "the next tick");
     w.advance_ms(299);
-    assert_eq!(w.node.next_deadline(), w.now.mono + std::time::Duration::from_millis(1));
+    assert_eq!(w.node.next_deadline(), w.now.mono + Duration::from_millis(1));
     w.advance_ms(1);
     let last = |o: Output| matches!(o, Output::SaveBytes { last: true, .. });
     assert!(w.outs.drain().any(last), "three keys are written");
@@ -349,8 +326,7 @@ fn rdb_key_save_delay_slows_the_save() {
 
 #[test]
 fn changed_rdb_key_save_delay_applies_to_the_running_save() {
-    let mut w = with_save_point(3600, 1000);
-    let c = w.connect();
+    let (mut w, c) = with_save_point(3600, 1000).with_client();
     w.run(c, "SET a 1");
     w.run(c, "CONFIG SET rdb-key-save-delay 2000000000");
     w.run(c, "BGSAVE");
@@ -362,7 +338,7 @@ fn changed_rdb_key_save_delay_applies_to_the_running_save() {
 
 #[test]
 fn debug_pause_cron_delays_shutdown_by_signal() {
-    let (mut w, c) = with_debug_command();
+    let (mut w, c) = World::configured(&[NO_SAVES, DEBUG_ON]).with_client();
     let signal = |w: &mut World| w.node.shutdown_by_signal(w.now, ShutdownRequest::default(), &mut w.outs);
     w.run(c, "DEBUG PAUSE-CRON 1");
     signal(&mut w);
@@ -379,25 +355,23 @@ fn debug_pause_cron_delays_shutdown_by_signal() {
 
 #[test]
 fn shutdown_saves_if_save_points_exist() {
-    let mut w = with_save_point(3600, 1);
-    let c = w.connect();
+    let (mut w, c) = with_save_point(3600, 1).with_client();
     w.run(c, "SET a 1");
     w.node.shutdown(w.now, ShutdownRequest::default(), None, &mut w.outs);
     let (out, next) = w.raw(c, b"SET b 2\r\n");
-    assert!(out.is_empty() && next == crate::Next::Wait, "writes are held during the shutdown");
+    assert!(out.is_empty() && next == Next::Wait, "writes are held during the shutdown");
     assert!(save_all(&mut w).is_some());
     assert!(w.outs.drain().any(|o| matches!(o, Output::Exit(0))));
 }
 
 #[test]
 fn failed_final_save_aborts_shutdown() {
-    let mut w = with_save_point(3600, 1);
-    let c = w.connect();
+    let (mut w, c) = with_save_point(3600, 1).with_client();
     w.run(c, "SET a 1");
     w.node.shutdown(w.now, ShutdownRequest::default(), None, &mut w.outs);
     w.raw(c, b"SET b 2\r\n");
     w.advance_ms(0);
-    w.node.step(w.now, Input::SaveWritten(Err("disk".into())), &mut w.outs);
+    w.step(Input::SaveWritten(Err("disk".into())));
     let outputs: Vec<Output> = w.outs.drain().collect();
     assert!(outputs.iter().any(|o| matches!(o, Output::Resume(id) if *id == c)), "{outputs:?}");
     assert!(!outputs.iter().any(|o| matches!(o, Output::Exit(_))));
@@ -405,8 +379,7 @@ fn failed_final_save_aborts_shutdown() {
 
 #[test]
 fn shutdown_accepts_safe_and_rejects_failover() {
-    let mut w = World::new();
-    let c = w.connect();
+    let (mut w, c) = World::new().with_client();
     assert_eq!(w.run(c, "SHUTDOWN FAILOVER"), "-ERR SHUTDOWN FAILOVER is only supported in cluster mode.");
     assert_eq!(w.run(c, "SHUTDOWN SAFE ABORT"), "-ERR syntax error");
     assert_eq!(w.run(c, "SHUTDOWN SAFE NONSENSE"), "-ERR syntax error");
@@ -416,7 +389,7 @@ fn shutdown_accepts_safe_and_rejects_failover() {
 
 #[test]
 fn key_load_delay_slows_the_load() {
-    let (mut w, c) = with_debug_command();
+    let (mut w, c) = World::configured(&[NO_SAVES, DEBUG_ON]).with_client();
     w.run(c, "MSET a 1 b 2");
     w.node.save_begin(w.now, crate::snapshot::SaveKind::Background, &mut w.outs);
     let file = save_all(&mut w).expect("a file");

@@ -1,17 +1,12 @@
 //! Scripts and functions: what is logged, restrictions, and long scripts.
 
-use super::{World, show};
-use crate::{Next, SessionId};
-use tanist_config::ServerConfig;
-use tanist_resp::encode_command;
+use super::*;
 
 /// Sends one command whose arguments may contain spaces. Returns its reply, or `None` if it blocks.
 fn send(world: &mut World, id: SessionId, words: &[&str]) -> Option<String> {
-    let mut bytes = Vec::new();
-    let words: Vec<&[u8]> = words.iter().map(|w| w.as_bytes()).collect();
-    encode_command(&mut bytes, &words);
+    let bytes = request(words);
     let (out, next) = world.raw(id, &bytes);
-    let replies = super::decode(&out);
+    let replies = decode(&out);
     match next {
         Next::Wait => {
             assert!(replies.is_empty(), "{replies:?}");
@@ -27,8 +22,7 @@ fn eval(world: &mut World, id: SessionId, code: &str) -> String {
 
 #[test]
 fn script_effects_are_logged_as_one_entry() {
-    let mut world = World::new();
-    let id = world.connect();
+    let (mut world, id) = World::new().with_client();
     world.record();
     for (code, log) in [
         ("return redis.call('set', 'a', '1')", vec!["SELECT 0", "set a 1"]),
@@ -52,8 +46,7 @@ fn script_effects_are_logged_as_one_entry() {
 
 #[test]
 fn exec_with_scripts_is_logged_as_one_entry() {
-    let mut world = World::new();
-    let id = world.connect();
+    let (mut world, id) = World::new().with_client();
     world.record();
     world.run(id, "multi");
     send(&mut world, id, &["eval", "redis.call('set', 'a', '1') return redis.call('incr', 'a')", "0"]);
@@ -64,8 +57,7 @@ fn exec_with_scripts_is_logged_as_one_entry() {
 
 #[test]
 fn scripts_reject_unknown_forbidden_and_write_commands() {
-    let mut world = World::new();
-    let id = world.connect();
+    let (mut world, id) = World::new().with_client();
     for (code, reply) in [
         ("return redis.call('nosuch')", "-ERR Unknown command called from script script: on @user_script:1."),
         (
@@ -104,8 +96,7 @@ fn scripts_reject_unknown_forbidden_and_write_commands() {
 
 #[test]
 fn maxmemory_is_checked_when_a_script_begins() {
-    let mut world = World::with(ServerConfig { maxmemory: 1, ..ServerConfig::default() });
-    let id = world.connect();
+    let (mut world, id) = World::with(ServerConfig { maxmemory: 1, ..ServerConfig::default() }).with_client();
     let oom = "-OOM command not allowed when used memory > 'maxmemory'. script: on @user_script:1.";
     assert_eq!(eval(&mut world, id, "return redis.call('set', 'a', '1')"), oom);
     assert_eq!(eval(&mut world, id, "return redis.call('get', 'a')"), "(nil)");
@@ -119,8 +110,7 @@ fn maxmemory_is_checked_when_a_script_begins() {
 
 #[test]
 fn script_write_to_watched_key_aborts_exec() {
-    let mut world = World::new();
-    let (id, other) = (world.connect(), world.connect());
+    let (mut world, [id, other]) = World::new().with_clients();
     for session in [id, other] {
         world.run(session, "watch a");
     }
@@ -134,8 +124,7 @@ fn script_write_to_watched_key_aborts_exec() {
 
 #[test]
 fn script_errors_are_counted_once() {
-    let mut world = World::new();
-    let id = world.connect();
+    let (mut world, id) = World::new().with_client();
     eval(&mut world, id, "return redis.call('nosuch')");
     eval(&mut world, id, "return redis.pcall('nosuch')");
     eval(&mut world, id, "return {err='MINE x'}");
@@ -148,8 +137,7 @@ fn script_errors_are_counted_once() {
 
 #[test]
 fn script_cache_keeps_scripts_until_flush() {
-    let mut world = World::new();
-    let id = world.connect();
+    let (mut world, id) = World::new().with_client();
     let sha = "e0e1f9fabfc9d4800c877a703b823ac0578ff8db";
     assert_eq!(world.run(id, &format!("evalsha {sha} 0")), "-NOSCRIPT No matching script.");
     assert_eq!(send(&mut world, id, &["script", "load", "return 1"]).as_deref(), Some(sha));
@@ -177,8 +165,7 @@ const LIBRARY: &str = "#!lua name=lib\nredis.register_function('put', function(k
 
 #[test]
 fn function_load_dump_restore_and_delete() {
-    let mut world = World::new();
-    let id = world.connect();
+    let (mut world, id) = World::new().with_client();
     world.record();
     assert_eq!(send(&mut world, id, &["function", "load", LIBRARY]).as_deref(), Some("lib"));
     assert_eq!(world.recorded(), ["SELECT 0".to_owned(), format!("function load {LIBRARY}")]);
@@ -203,8 +190,7 @@ fn function_load_dump_restore_and_delete() {
     let payload = &payload[..payload.len() - 2];
     assert_eq!(world.run(id, "function flush"), "OK");
     assert_eq!(world.run(id, "fcall put 1 a b"), "-ERR Function not found");
-    let mut restore = Vec::new();
-    encode_command(&mut restore, &[b"function", b"restore", payload]);
+    let restore = request::<&[u8]>(&[b"function", b"restore", payload]);
     assert_eq!(world.raw(id, &restore).0, b"+OK\r\n");
     assert_eq!(world.raw(id, &restore).0, b"-ERR Library lib already exists\r\n");
     assert_eq!(world.run(id, "fcall put 1 a c"), "OK");
@@ -214,8 +200,7 @@ fn function_load_dump_restore_and_delete() {
 
 /// Returns a world with a suspended script, its session, and another client.
 fn suspended(code: &str) -> (World, SessionId, SessionId) {
-    let mut world = World::new();
-    let (id, other) = (world.connect(), world.connect());
+    let (mut world, [id, other]) = World::new().with_clients();
     world.record();
     assert_eq!(send(&mut world, id, &["eval", code, "0"]), None, "the script is suspended");
     (world, id, other)
@@ -281,8 +266,7 @@ fn script_kill_after_write_is_rejected() {
 
 #[test]
 fn exec_continues_after_a_suspended_script() {
-    let mut world = World::new();
-    let id = world.connect();
+    let (mut world, id) = World::new().with_client();
     world.record();
     let long = "for i = 1, 5000 do redis.call('ping') end redis.call('incr', 'a') return 'done'";
     world.run(id, "multi");
@@ -291,19 +275,17 @@ fn exec_continues_after_a_suspended_script() {
     {
         send(&mut world, id, words);
     }
-    let mut bytes = Vec::new();
-    encode_command(&mut bytes, &[b"exec"]);
-    let (mut out, next) = world.raw(id, &bytes);
+    let (mut out, next) = world.send(id, &[b"exec"]);
     assert_eq!(next, Next::Wait);
     for _ in 0..100 {
         world.advance_ms(1);
         for output in world.outs.drain() {
-            if let crate::Output::Send { bytes, .. } = output {
+            if let Output::Send { bytes, .. } = output {
                 out.extend(bytes);
             }
         }
     }
-    assert_eq!(show(&super::decode(&out)[0]), "[:1 done :3 done 4]");
+    assert_eq!(show(&decode(&out)[0]), "[:1 done :3 done 4]");
     assert_eq!(world.recorded(), ["SELECT 0", "MULTI", "incr a", "incr a", "incr a", "incr a", "EXEC"]);
     assert_eq!(world.run(id, "get a"), "4");
 }
@@ -312,7 +294,7 @@ fn exec_continues_after_a_suspended_script() {
 fn script_continues_after_its_client_disconnects() {
     let (mut world, id, other) =
         suspended("for i = 1, 5000 do redis.call('ping') end redis.call('set', 'a', '1')");
-    world.node.step(world.now, crate::Input::Closed(id), &mut world.outs);
+    world.step(Input::Closed(id));
     while world.node.scripting.is_suspended() {
         world.advance_ms(1);
     }
@@ -336,8 +318,7 @@ fn suspended_script_delays_expiry_and_snapshots() {
 
 #[test]
 fn snapshot_includes_functions() {
-    let mut world = World::new();
-    let id = world.connect();
+    let (mut world, id) = World::new().with_client();
     send(&mut world, id, &["function", "load", LIBRARY]);
     let mut bytes = Vec::new();
     world.node.save_begin(world.now, crate::snapshot::SaveKind::Background, &mut world.outs);
@@ -345,9 +326,9 @@ fn snapshot_includes_functions() {
         world.advance_ms(1);
         let outs: Vec<_> = world.outs.drain().collect();
         for output in outs {
-            if let crate::Output::SaveBytes { bytes: more, .. } = output {
+            if let Output::SaveBytes { bytes: more, .. } = output {
                 bytes.extend(more);
-                world.node.step(world.now, crate::Input::SaveWritten(Ok(())), &mut world.outs);
+                world.step(Input::SaveWritten(Ok(())));
             }
         }
     }
@@ -361,8 +342,7 @@ fn snapshot_includes_functions() {
 
 #[test]
 fn monitor_shows_script_and_its_commands() {
-    let mut world = World::new();
-    let (id, monitor) = (world.connect(), world.connect());
+    let (mut world, [id, monitor]) = World::new().with_clients();
     world.run(monitor, "monitor");
     eval(&mut world, id, "return redis.call('get', 'a')");
     let lines = world.pushed(monitor);
@@ -377,10 +357,7 @@ fn monitor_shows_script_and_its_commands() {
 
 #[test]
 fn debug_disable_deny_scripts_allows_all_commands() {
-    let mut config = tanist_config::ServerConfig::default();
-    config.set("enable-debug-command", &["yes"]).expect("a directive");
-    let mut world = World::with(config);
-    let id = world.connect();
+    let (mut world, id) = World::configured(&[DEBUG_ON]).with_client();
     let run = "return redis.call('client', 'id')";
     assert!(eval(&mut world, id, run).starts_with("-ERR This command is not allowed from script"));
     assert_eq!(world.run(id, "debug set-disable-deny-scripts 1"), "OK");
@@ -391,8 +368,7 @@ fn debug_disable_deny_scripts_allows_all_commands() {
 
 #[test]
 fn function_names_are_case_insensitive() {
-    let mut world = World::new();
-    let id = world.connect();
+    let (mut world, id) = World::new().with_client();
     let load = |world: &mut World, name: &str, function: &str| {
         let code = format!(
             "#!lua name={name}\nredis.register_function('{function}', function() return '{name}' end)"
@@ -409,8 +385,7 @@ fn function_names_are_case_insensitive() {
 
 #[test]
 fn function_subcommands_reject_extra_arguments() {
-    let mut world = World::new();
-    let id = world.connect();
+    let (mut world, id) = World::new().with_client();
     for (line, name) in [("function flush sync more", "flush"), ("function Restore a append more", "Restore")]
     {
         let error =
@@ -421,8 +396,7 @@ fn function_subcommands_reject_extra_arguments() {
 
 #[test]
 fn client_pause_write_allows_no_writes_scripts() {
-    let mut w = World::new();
-    let a = w.connect();
+    let (mut w, a) = World::new().with_client();
     let run = |w: &mut World, words: &[&str]| {
         let id = w.connect();
         send(w, id, words)

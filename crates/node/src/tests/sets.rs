@@ -1,17 +1,13 @@
 //! Sets: commands, what is logged, payloads.
 
-use super::World;
-use std::collections::{BTreeMap, BTreeSet};
-use tanist_types::Rng;
+use super::*;
+use std::collections::BTreeSet;
 
 /// Runs commands and compares their replies.
 #[track_caller]
 pub(super) fn check_replies(lines: &[(&str, &str)]) {
-    let mut w = World::new();
-    let c = w.connect();
-    for (line, reply) in lines {
-        assert_eq!(w.run(c, line), *reply, "{line}");
-    }
+    let (mut w, c) = World::new().with_client();
+    w.assert_replies(c, lines);
 }
 
 #[test]
@@ -65,8 +61,7 @@ fn set_operations_return_and_store_results() {
 
 #[test]
 fn sscan_srandmember_and_spop_cover_a_large_set() {
-    let mut w = World::new();
-    let c = w.connect();
+    let (mut w, c) = World::new().with_client();
     for n in 0..1_000 {
         w.run(c, &format!("SADD s m{n}"));
     }
@@ -94,8 +89,7 @@ fn sscan_srandmember_and_spop_cover_a_large_set() {
 
 #[test]
 fn spop_is_logged_as_srem_or_unlink() {
-    let mut w = World::new();
-    let c = w.connect();
+    let (mut w, c) = World::new().with_client();
     w.run(c, "SADD s a b c");
     w.record();
     w.run(c, "SADD first m");
@@ -171,22 +165,12 @@ fn replaying_the_log_gives_the_same_sets() {
     a.node.data.check();
 }
 
-/// Sends a command with binary arguments. Returns its reply.
-pub(super) fn send_args(w: &mut World, c: crate::SessionId, words: &[&[u8]]) -> tanist_resp::Value {
-    let mut bytes = Vec::new();
-    tanist_resp::encode_command(&mut bytes, words);
-    let (out, _) = w.raw(c, &bytes);
-    super::decode(&out).remove(0)
-}
-
 /// Dumps and restores `key`. Then restores the payload with each byte changed and a valid checksum: an error
 /// or a value, but no panic.
-pub(super) fn restore_all(w: &mut World, c: crate::SessionId, key: &str) {
-    let tanist_resp::Value::Bulk(payload) = send_args(w, c, &[b"DUMP", key.as_bytes()]) else {
-        panic!("a payload")
-    };
+pub(super) fn restore_all(w: &mut World, c: SessionId, key: &str) {
+    let Value::Bulk(payload) = w.call(c, &[b"DUMP", key.as_bytes()]) else { panic!("a payload") };
     let digest = w.run(c, &format!("DEBUG DIGEST-VALUE {key}"));
-    send_args(w, c, &[b"RESTORE", b"again", b"0", &payload, b"REPLACE"]);
+    w.call(c, &[b"RESTORE", b"again", b"0", &payload, b"REPLACE"]);
     assert_eq!(w.run(c, "DEBUG DIGEST-VALUE again"), digest);
     let body = payload.len() - 8;
     for at in 0..body - 2 {
@@ -195,7 +179,7 @@ pub(super) fn restore_all(w: &mut World, c: crate::SessionId, key: &str) {
             bad[at] = byte;
             let crc = tanist_rdb::Crc64::of(&bad[..body]);
             bad[body..].copy_from_slice(&crc.to_le_bytes());
-            send_args(w, c, &[b"RESTORE", b"bad", b"0", &bad, b"REPLACE"]);
+            w.call(c, &[b"RESTORE", b"bad", b"0", &bad, b"REPLACE"]);
             w.replies(c, "SADD bad x");
             w.replies(c, "HSET bad x y");
             w.replies(c, "DEL bad");
@@ -205,8 +189,7 @@ pub(super) fn restore_all(w: &mut World, c: crate::SessionId, key: &str) {
 
 #[test]
 fn set_payloads_restore_and_damaged_ones_are_safe() {
-    let mut w = World::new();
-    let c = w.connect();
+    let (mut w, c) = World::new().with_client();
     w.run(c, "SADD ints 1 2 70000");
     w.run(c, "SADD packed a 1 bb");
     let long = "x".repeat(70);

@@ -1,13 +1,11 @@
 //! `SHUTDOWN` while a replica lags: how long the node waits, and the replies.
 
-use super::World;
-use super::replication::Group;
-use crate::{Next, Output, SessionId, ShutdownRequest};
+use super::*;
+use crate::ShutdownRequest;
 
 /// Returns a primary whose replica has not received the last write.
 fn lagging() -> Group {
-    let mut c = Group::new(2);
-    c.follow(1, 0);
+    let mut c = Group::replicated(2);
     c.members[1].frozen = true;
     c.run(0, "SET a 1");
     let world = &mut c.members[0].world;
@@ -35,8 +33,7 @@ fn outcome(w: &mut World) -> (bool, Vec<String>) {
 }
 
 fn remaining_ms(w: &mut World) -> Option<u64> {
-    let client = w.connect();
-    let info = w.run(client, "INFO server");
+    let info = w.ask("INFO server");
     let value = info.lines().find_map(|line| line.strip_prefix("shutdown_in_milliseconds:"))?;
     Some(value.parse().expect("a number"))
 }

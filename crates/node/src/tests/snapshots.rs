@@ -1,20 +1,12 @@
 //! Content of a snapshot file besides the data, and which files are accepted.
 
-use super::World;
 use super::saving::save_all;
-use crate::{LoadError, Output, SessionId};
-use tanist_config::ServerConfig;
+use super::*;
+use crate::LoadError;
 use tanist_rdb::RdbError;
 
 fn with_settings(settings: &[(&str, &str)]) -> (World, SessionId) {
-    let mut config = ServerConfig { save: Vec::new(), ..ServerConfig::default() };
-    config.set("enable-debug-command", &["yes"]).expect("a directive");
-    for (name, value) in settings {
-        config.set(name, &[*value]).expect("a directive");
-    }
-    let mut w = World::with(config);
-    let c = w.connect();
-    (w, c)
+    World::configured(&[&[NO_SAVES, DEBUG_ON], settings].concat()).with_client()
 }
 
 fn save(w: &mut World) -> Vec<u8> {
@@ -57,11 +49,9 @@ fn snapshot_keeps_idle_time_or_frequency_by_policy() {
         if policy == "volatile-lfu" {
             for key in ["short", "large"] {
                 let dump = w.raw(c, format!("DUMP {key}\r\n").as_bytes()).0;
-                let dump = super::decode(&dump)[0].as_bytes().expect("a payload").to_vec();
-                let mut restore = Vec::new();
+                let dump = decode(&dump)[0].as_bytes().expect("a payload").to_vec();
                 let args: [&[u8]; 7] = [b"RESTORE", key.as_bytes(), b"0", &dump, b"REPLACE", b"FREQ", b"100"];
-                tanist_resp::encode_command(&mut restore, &args);
-                w.raw(c, &restore);
+                w.send(c, &args);
             }
         }
         w.advance_ms(600_000);
@@ -99,7 +89,7 @@ fn flushall_cancels_a_background_save() {
     assert_eq!(w.run(c, "FLUSHALL"), "OK");
     assert!(w.outs.drain().any(|o| matches!(o, Output::SaveCancel)));
     assert!(!w.node.awaits_snapshot(), "the shell must not replace the snapshot file");
-    w.node.step(w.now, crate::Input::SaveWritten(Err("cancelled".into())), &mut w.outs);
+    w.step(Input::SaveWritten(Err("cancelled".into())));
     assert!(w.node.awaits_snapshot());
     assert_eq!(w.run(c, "SET b 1"), "OK", "no save has failed");
 }

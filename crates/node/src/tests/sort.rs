@@ -1,11 +1,10 @@
 //! `SORT`.
 
-use super::World;
+use super::*;
 
 #[test]
 fn sort_applies_order_patterns_limits_and_store() {
-    let mut w = World::new();
-    let c = w.connect();
+    let (mut w, c) = World::new().with_client();
     for line in [
         "RPUSH l 3 10 -1 2.5",
         "MSET w3 1 w10 4 w-1 3 name3 three name10 ten",

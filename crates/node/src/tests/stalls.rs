@@ -1,16 +1,14 @@
 //! Entries that a node cannot apply: from a primary, and in an append-only file.
 
-use super::World;
-use super::replay::encode;
-use super::replication::{Group, leader, promote_line};
-use crate::{FileError, Output};
+use super::replication::{leader, promote_line};
+use super::*;
+use crate::FileError;
 
 const UNKNOWN_OPTION: [&str; 4] = ["MULTI", "SET a 1", "SET b 1 LATER", "EXEC"];
 
 /// Returns a primary with one key, and its replica.
 fn pair() -> Group {
-    let mut c = Group::new(2);
-    c.follow(1, 0);
+    let mut c = Group::replicated(2);
     c.run(0, "SET old 1");
     c
 }
@@ -32,9 +30,7 @@ fn receive(c: &mut Group, lines: &[&str]) -> Vec<Output> {
 }
 
 fn info(w: &mut World, name: &str) -> String {
-    let c = w.connect();
-    let all = w.run(c, "INFO everything");
-    all.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(':')).unwrap_or_default().to_owned()
+    field(&w.ask("INFO everything"), name).unwrap_or_default()
 }
 
 fn state(c: &mut Group) -> String {
@@ -97,7 +93,7 @@ fn part_of_a_transaction_is_not_read_saved_sent_or_promoted() {
     let w = &mut c.members[1].world;
     let client = w.connect();
     assert_eq!(w.run(client, "CONFIG SET appendonly yes"), "OK");
-    (0..3).for_each(|_| w.advance_ms(3_600_000));
+    w.advance_times(3, 3_600_000);
     w.replies(client, "SHUTDOWN SAVE");
     let outputs: Vec<Output> = w.outs.drain().collect();
     assert!(!outputs.iter().any(|out| matches!(out, Output::SaveBegin { .. })));
@@ -130,15 +126,13 @@ fn pauses_between_full_resyncs_grow_and_end_after_a_calm_time() {
         seconds
     };
     assert_eq!([(); 9].map(|()| pause(&mut c)), [0, 1, 2, 4, 8, 16, 32, 60, 60]);
-    (0..60).for_each(|_| c.advance_ms(10_000));
+    c.advance_times(60, 10_000);
     assert_eq!(pause(&mut c), 0);
 }
 
 #[test]
 fn salvage_promotes_partial_data_and_replicas_copy_it() {
-    let mut c = Group::new(3);
-    c.follow(1, 0);
-    c.follow(2, 0);
+    let mut c = Group::replicated(3);
     c.run(0, "SET old 1");
     receive(&mut c, &UNKNOWN_OPTION);
     assert_eq!(c.run(1, "CONFIG SET propagation-error-behavior salvage"), "OK");

@@ -1,10 +1,7 @@
 //! Streams: what is logged, payloads, consumer groups on a replica.
 
-use super::World;
-use super::sets::{restore_all, send_args};
-use tanist_config::ServerConfig;
-use tanist_resp::Value;
-use tanist_types::Rng;
+use super::sets::restore_all;
+use super::*;
 
 /// A payload of Valkey 9.1: six entries, the second deleted, in a compressed node; a group with two consumers
 /// and three pending entries; and a group whose consumer has received nothing.
@@ -24,18 +21,17 @@ fn valkey_payload() -> Vec<u8> {
 }
 
 /// Restores a value with a valid checksum.
-fn restore(w: &mut World, c: crate::SessionId, value: &[u8]) -> Value {
+fn restore(w: &mut World, c: SessionId, value: &[u8]) -> Value {
     let mut payload = value.to_vec();
     payload.extend_from_slice(&11u16.to_le_bytes());
     let crc = tanist_rdb::Crc64::of(&payload);
     payload.extend_from_slice(&crc.to_le_bytes());
-    send_args(w, c, &[b"RESTORE", b"s", b"0", &payload, b"REPLACE"])
+    w.call(c, &[b"RESTORE", b"s", b"0", &payload, b"REPLACE"])
 }
 
 #[test]
 fn xadd_and_xtrim_are_logged_with_exact_ids_and_limits() {
-    let mut w = World::new();
-    let c = w.connect();
+    let (mut w, c) = World::new().with_client();
     w.run(c, "CONFIG SET stream-node-max-entries 3");
     w.record();
     w.run(c, "XADD s * f v");
@@ -68,8 +64,7 @@ fn xadd_and_xtrim_are_logged_with_exact_ids_and_limits() {
 
 #[test]
 fn failed_xadd_creates_no_stream() {
-    let mut w = World::new();
-    let c = w.connect();
+    let (mut w, c) = World::new().with_client();
     let maximum = "18446744073709551615-18446744073709551615";
     assert_eq!(w.run(c, &format!("XADD s {maximum} f v")), maximum);
     assert!(w.run(c, "XADD s * f v").starts_with("-ERR The stream has exhausted the last possible ID"));
@@ -79,11 +74,8 @@ fn failed_xadd_creates_no_stream() {
 
 #[test]
 fn valkey_payload_restores_stream_with_groups() {
-    let mut config = ServerConfig::default();
-    config.set("enable-debug-command", &["yes"]).expect("a known value");
-    let mut w = World::with(config);
-    let c = w.connect();
-    assert_eq!(super::show(&restore(&mut w, c, &valkey_payload())), "OK");
+    let (mut w, c) = World::configured(&[DEBUG_ON]).with_client();
+    assert_eq!(show(&restore(&mut w, c, &valkey_payload())), "OK");
     assert_eq!(w.run(c, "XLEN s"), ":5");
     assert_eq!(w.run(c, "XRANGE s 3-1 5 COUNT 2"), "[[3-1 [f 3 g v3]] [4-1 [f 4 g v4]]]");
     let full = w.run(c, "XINFO STREAM s FULL COUNT 1");
@@ -102,8 +94,7 @@ fn valkey_payload_restores_stream_with_groups() {
 
 #[test]
 fn damaged_stream_payload_is_rejected_or_consistent() {
-    let mut w = World::new();
-    let c = w.connect();
+    let (mut w, c) = World::new().with_client();
     let good = valkey_payload();
     let mut rng = Rng::from_seed(5);
     let mut restored_streams = 0;
@@ -116,7 +107,7 @@ fn damaged_stream_payload_is_rejected_or_consistent() {
         if rng.chance(1, 4) {
             bad.truncate(1 + rng.below(bad.len() as u64) as usize);
         }
-        let restored = super::show(&restore(&mut w, c, &bad));
+        let restored = show(&restore(&mut w, c, &bad));
         if restored != "OK" {
             assert!(restored.starts_with('-'), "{restored}");
             continue;
@@ -140,8 +131,7 @@ fn damaged_stream_payload_is_rejected_or_consistent() {
 
 #[test]
 fn group_reads_and_claims_are_logged_as_xclaim() {
-    let mut w = World::new();
-    let c = w.connect();
+    let (mut w, c) = World::new().with_client();
     w.record();
     for n in 1..5 {
         w.run(c, &format!("XADD s {n}-1 f v"));
@@ -223,7 +213,7 @@ fn random_command(rng: &mut Rng) -> String {
 }
 
 /// Returns `XINFO STREAM FULL` without the times of the consumers.
-fn stream_info(w: &mut World, c: crate::SessionId, key: &str) -> String {
+fn stream_info(w: &mut World, c: SessionId, key: &str) -> String {
     let mut words: Vec<String> =
         w.run(c, &format!("XINFO STREAM {key} FULL COUNT 0")).split(' ').map(str::to_owned).collect();
     for i in 1..words.len() {
@@ -237,8 +227,7 @@ fn stream_info(w: &mut World, c: crate::SessionId, key: &str) -> String {
 #[test]
 fn replica_and_payload_keep_consumer_groups() {
     for seed in 0..30 {
-        let mut w = World::new();
-        let c = w.connect();
+        let (mut w, c) = World::new().with_client();
         w.run(c, "CONFIG SET stream-node-max-entries 3");
         w.record();
         let mut rng = Rng::from_seed(seed);
@@ -249,8 +238,7 @@ fn replica_and_payload_keep_consumer_groups() {
                 w.advance_ms(3);
             }
         }
-        let mut copy = World::new();
-        let d = copy.connect();
+        let (mut copy, d) = World::new().with_client();
         copy.now = w.now;
         copy.run(d, "CONFIG SET stream-node-max-entries 3");
         for line in w.recorded() {
@@ -262,10 +250,8 @@ fn replica_and_payload_keep_consumer_groups() {
             }
             let expected = stream_info(&mut w, c, key);
             assert_eq!(stream_info(&mut copy, d, key), expected, "seed {seed}");
-            let Value::Bulk(payload) = send_args(&mut w, c, &[b"DUMP", key.as_bytes()]) else {
-                panic!("a payload")
-            };
-            send_args(&mut w, c, &[b"RESTORE", b"again", b"0", &payload, b"REPLACE"]);
+            let Value::Bulk(payload) = w.call(c, &[b"DUMP", key.as_bytes()]) else { panic!("a payload") };
+            w.call(c, &[b"RESTORE", b"again", b"0", &payload, b"REPLACE"]);
             assert_eq!(stream_info(&mut w, c, "again"), expected, "seed {seed}");
         }
         w.node.data.check();

@@ -1,7 +1,6 @@
 //! Replays recorded commands and compares the replies with Valkey's, byte for byte.
 
-use super::World;
-use tanist_resp::encode_command;
+use super::*;
 
 /// Decodes the text of a trace.
 fn bytes(text: &str) -> Vec<u8> {
@@ -28,17 +27,14 @@ fn bytes(text: &str) -> Vec<u8> {
 }
 
 fn replay(trace: &str) {
-    let mut w = World::new();
-    let c = w.connect();
+    let (mut w, c) = World::new().with_client();
     let mut lines = trace.lines().enumerate();
     let mut commands = 0;
     while let Some((number, line)) = lines.next() {
         let Some(line) = line.strip_prefix("> ") else { continue };
         let words: Vec<Vec<u8>> = line.split(' ').map(bytes).collect();
         let words: Vec<&[u8]> = words.iter().map(Vec::as_slice).collect();
-        let mut request = Vec::new();
-        encode_command(&mut request, &words);
-        let (reply, _) = w.raw(c, &request);
+        let (reply, _) = w.send(c, &words);
         let (_, expected) = lines.next().expect("a reply line");
         assert_eq!(
             reply.escape_ascii().to_string(),

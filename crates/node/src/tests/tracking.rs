@@ -1,21 +1,13 @@
 //! Client-side caching: which client gets which invalidation, and when.
 
-use super::{World, show};
-use crate::{Output, SessionId};
-use tanist_config::ServerConfig;
+use super::*;
 
 /// Returns a world, a RESP3 client that tracks with `options`, and another client.
 fn world(options: &str) -> (World, SessionId, SessionId) {
-    let mut w = World::new();
-    let (c, other) = (w.connect(), w.connect());
+    let (mut w, [c, other]) = World::new().with_clients();
     w.run(c, "HELLO 3");
     assert_eq!(w.run(c, &format!("CLIENT TRACKING ON{options}")), "OK");
     (w, c, other)
-}
-
-/// Sends a command. Returns its reply and the pushes after it.
-fn replies(w: &mut World, id: SessionId, line: &str) -> Vec<String> {
-    w.replies(id, line).iter().map(show).collect()
 }
 
 #[test]
@@ -44,22 +36,22 @@ fn writes_are_not_tracked_as_reads() {
 fn own_invalidations_follow_the_reply() {
     let (mut w, c, _) = world("");
     w.run(c, "GET a");
-    assert_eq!(replies(&mut w, c, "SET a 1"), ["OK", ">[invalidate [a]]"]);
+    assert_eq!(w.shown(c, "SET a 1"), ["OK", ">[invalidate [a]]"]);
     w.run(c, "MULTI");
     w.run(c, "GET a");
     w.run(c, "SET a 2");
     w.run(c, "PING");
-    assert_eq!(replies(&mut w, c, "EXEC"), ["[1 OK PONG]", ">[invalidate [a]]"]);
+    assert_eq!(w.shown(c, "EXEC"), ["[1 OK PONG]", ">[invalidate [a]]"]);
     w.run(c, "CLIENT TRACKING ON NOLOOP");
     w.run(c, "GET a");
-    assert_eq!(replies(&mut w, c, "SET a 3"), ["OK"]);
+    assert_eq!(w.shown(c, "SET a 3"), ["OK"]);
 }
 
 /// Advances the clock and calls `tick`, as the server's timer does.
 fn tick(w: &mut World, millis: u64) {
-    w.now.mono = w.now.mono + std::time::Duration::from_millis(millis);
+    w.now.mono = w.now.mono + Duration::from_millis(millis);
     w.now.wall_us += millis as i64 * 1000;
-    w.node.tick(w.now, &mut w.outs, &super::TestStopwatch::new(w.now.mono, std::time::Duration::ZERO));
+    w.node.tick(w.now, &mut w.outs, &super::TestStopwatch::new(w.now.mono, Duration::ZERO));
 }
 
 #[test]
@@ -96,7 +88,7 @@ fn expired_and_flushed_keys_are_invalidated() {
     w.run(c, "GET a");
     w.run(other, "FLUSHDB");
     assert_eq!(w.pushed(c), [">[invalidate (nil)]"]);
-    assert_eq!(replies(&mut w, c, "FLUSHALL"), ["OK", ">[invalidate (nil)]"]);
+    assert_eq!(w.shown(c, "FLUSHALL"), ["OK", ">[invalidate (nil)]"]);
     w.run(c, "GET a");
     w.run(other, "SWAPDB 0 1");
     assert_eq!(w.pushed(c), [""; 0]);
@@ -183,7 +175,7 @@ fn invalidations_can_be_redirected_to_the_writer() {
     w.run(other, "HELLO 3");
     w.run(c, &format!("CLIENT TRACKING ON REDIRECT {}", other.0));
     w.run(c, "GET a");
-    assert_eq!(replies(&mut w, other, "SET a 1"), ["OK", ">[invalidate [a]]"]);
+    assert_eq!(w.shown(other, "SET a 1"), ["OK", ">[invalidate [a]]"]);
 }
 
 #[test]
@@ -193,13 +185,13 @@ fn full_tracking_table_invalidates_old_keys() {
     for key in ["a", "b", "c"] {
         w.run(c, &format!("GET {key}"));
     }
-    assert_eq!(replies(&mut w, c, "GET d"), ["(nil)", ">[invalidate [a]]"]);
+    assert_eq!(w.shown(c, "GET d"), ["(nil)", ">[invalidate [a]]"]);
     let info = w.run(c, "INFO everything");
     for line in ["tracking_clients:1", "tracking_total_keys:3", "tracking_total_items:3"] {
         assert!(info.contains(line), "{line}");
     }
     // A lowered limit applies at once.
-    assert_eq!(replies(&mut w, c, "CONFIG SET tracking-table-max-keys 2"), ["OK", ">[invalidate [b]]"]);
+    assert_eq!(w.shown(c, "CONFIG SET tracking-table-max-keys 2"), ["OK", ">[invalidate [b]]"]);
 }
 
 #[test]
@@ -215,8 +207,7 @@ fn closed_client_gets_no_invalidations() {
 
 #[test]
 fn client_tracking_rejects_conflicting_options() {
-    let mut w = World::new();
-    let c = w.connect();
+    let (mut w, c) = World::new().with_client();
     for (options, why) in [
         ("ON PREFIX a", "PREFIX option requires BCAST mode to be enabled"),
         ("ON BCAST OPTIN", "OPTIN and OPTOUT are not compatible with BCAST"),
@@ -269,13 +260,12 @@ fn bcast_noloop_reports_own_script_writes() {
     assert_eq!(w.pushed(c), [">[invalidate [a]]"]);
     let (mut w, c, _) = world(" NOLOOP");
     w.run(c, "GET a");
-    assert_eq!(replies(&mut w, c, script), ["(nil)"]);
+    assert_eq!(w.shown(c, script), ["(nil)"]);
 }
 
 #[test]
 fn resp2_subscriber_gets_error_with_subcommand_name() {
-    let mut w = World::new();
-    let c = w.connect();
+    let (mut w, c) = World::new().with_client();
     w.run(c, "SUBSCRIBE x");
     assert!(w.run(c, "CLIENT TRACKING ON").starts_with("-ERR Can't execute 'client|tracking': only"));
 }
@@ -284,16 +274,14 @@ fn resp2_subscriber_gets_error_with_subcommand_name() {
 fn noloop_client_gets_table_limit_invalidations() {
     let (mut w, c, _) = world(" NOLOOP");
     w.run(c, "MGET a b");
-    assert_eq!(replies(&mut w, c, "CONFIG SET tracking-table-max-keys 1"), ["OK", ">[invalidate [a]]"]);
+    assert_eq!(w.shown(c, "CONFIG SET tracking-table-max-keys 1"), ["OK", ">[invalidate [a]]"]);
 }
 
 #[test]
 fn keys_declared_by_a_script_are_not_tracked() {
     let (mut w, c, other) = world("");
     let run = |w: &mut World, script: &[u8]| {
-        let mut bytes = Vec::new();
-        tanist_resp::encode_command(&mut bytes, &[&b"EVAL_RO"[..], script, b"2", b"a", b"b"]);
-        w.raw(c, &bytes);
+        w.send(c, &[&b"EVAL_RO"[..], script, b"2", b"a", b"b"]);
     };
     run(&mut w, b"return redis.call('ping')");
     w.run(other, "MSET a 1 b 1");

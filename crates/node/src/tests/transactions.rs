@@ -1,11 +1,10 @@
 //! `MULTI`, `EXEC`, `DISCARD`, `WATCH`, `UNWATCH`.
 
-use super::World;
+use super::*;
 
 #[test]
 fn exec_runs_queued_commands() {
-    let mut w = World::new();
-    let c = w.connect();
+    let (mut w, c) = World::new().with_client();
     assert_eq!(w.run(c, "EXEC"), "-ERR EXEC without MULTI");
     assert_eq!(w.run(c, "DISCARD"), "-ERR DISCARD without MULTI");
     assert_eq!(w.run(c, "MULTI"), "OK");
@@ -18,8 +17,7 @@ fn exec_runs_queued_commands() {
 
 #[test]
 fn queueing_error_aborts_exec() {
-    let mut w = World::new();
-    let c = w.connect();
+    let (mut w, c) = World::new().with_client();
     w.run(c, "MULTI");
     assert_eq!(w.run(c, "MULTI"), "-ERR Command 'multi' not allowed inside a transaction");
     assert_eq!(w.run(c, "EXEC"), "-EXECABORT Transaction discarded because of previous errors.");
@@ -32,8 +30,7 @@ fn queueing_error_aborts_exec() {
 
 #[test]
 fn changed_watched_key_aborts_exec() {
-    let mut w = World::new();
-    let (a, b) = (w.connect(), w.connect());
+    let (mut w, [a, b]) = World::new().with_clients();
     w.run(a, "WATCH k other");
     w.run(b, "SET k 1");
     w.run(a, "MULTI");
@@ -59,8 +56,7 @@ fn changed_watched_key_aborts_exec() {
 /// As in Valkey; visible in `INFO` and `CLIENT LIST`.
 #[test]
 fn failed_watch_drops_all_watches() {
-    let mut w = World::new();
-    let (c, other) = (w.connect(), w.connect());
+    let (mut w, [c, other]) = World::new().with_clients();
     // Except after a change of the whole database.
     for (change, watching, keys) in
         [("SET a 1", 0, 0), ("DEL a", 0, 0), ("FLUSHALL", 1, 2), ("SWAPDB 0 1", 1, 2), ("FLUSHDB", 1, 2)]
@@ -89,8 +85,7 @@ fn failed_watch_drops_all_watches() {
 /// Valkey 9.1 returns this error for every rejected `EXEC`, and removes the watches.
 #[test]
 fn rejected_exec_discards_transaction_and_watches() {
-    let mut w = World::new();
-    let (a, b) = (w.connect(), w.connect());
+    let (mut w, [a, b]) = World::new().with_clients();
     let discarded = "-EXECABORT Transaction discarded because of:";
     let arity = format!("{discarded} wrong number of arguments for 'exec' command");
     assert_eq!(w.run(a, "EXEC now"), arity);
@@ -106,8 +101,7 @@ fn rejected_exec_discards_transaction_and_watches() {
 
 #[test]
 fn subcommand_reset_is_queued_unlike_reset() {
-    let mut w = World::new();
-    let c = w.connect();
+    let (mut w, c) = World::new().with_client();
     w.run(c, "MULTI");
     for line in ["SLOWLOG RESET", "COMMANDLOG RESET slow", "LATENCY RESET", "CLUSTER RESET"] {
         assert_eq!(w.run(c, line), "QUEUED", "{line}");
@@ -120,19 +114,15 @@ fn subcommand_reset_is_queued_unlike_reset() {
 
 #[test]
 fn subscribe_in_exec_does_not_restrict_later_commands() {
-    let mut w = World::new();
-    let c = w.connect();
-    for line in ["MULTI", "SUBSCRIBE c", "GET k"] {
-        w.run(c, line);
-    }
+    let (mut w, c) = World::new().with_client();
+    w.run_all(c, &["MULTI", "SUBSCRIBE c", "GET k"]);
     assert_eq!(w.run(c, "EXEC"), "[[subscribe c :1] (nil)]");
     assert!(w.run(c, "GET k").starts_with("-ERR Can't execute 'get'"));
 }
 
 #[test]
 fn write_to_same_key_in_other_database_keeps_watch() {
-    let mut w = World::new();
-    let (a, b) = (w.connect(), w.connect());
+    let (mut w, [a, b]) = World::new().with_clients();
     w.run(a, "WATCH k");
     w.run(b, "SELECT 1");
     w.run(b, "SET k 1");
@@ -142,8 +132,7 @@ fn write_to_same_key_in_other_database_keeps_watch() {
 
 #[test]
 fn closed_client_removes_its_watches() {
-    let mut w = World::new();
-    let a = w.connect();
+    let (mut w, a) = World::new().with_client();
     w.run(a, "WATCH k");
     w.node.closed(a);
     assert!(w.node.clients.watchers.is_empty());

@@ -1,20 +1,16 @@
 //! Idle times and access frequencies of keys.
 
-use super::World;
-use tanist_config::ServerConfig;
+use super::*;
 
 const PAYLOAD: &[u8] = b"\x00\x05hello\x0a\x00\x63\x72\xdf\x76\x65\x34\x20\x0a";
 
-fn restore(w: &mut World, c: crate::SessionId, word: &[u8], number: &[u8]) {
-    let mut bytes = Vec::new();
-    tanist_resp::encode_command(&mut bytes, &[b"RESTORE", b"k", b"0", PAYLOAD, b"REPLACE", word, number]);
-    assert_eq!(w.raw(c, &bytes).0, b"+OK\r\n");
+fn restore(w: &mut World, c: SessionId, word: &[u8], number: &[u8]) {
+    assert_eq!(w.send(c, &[b"RESTORE", b"k", b"0", PAYLOAD, b"REPLACE", word, number]).0, b"+OK\r\n");
 }
 
 #[test]
 fn object_idletime_counts_from_the_last_access() {
-    let mut w = World::new();
-    let c = w.connect();
+    let (mut w, c) = World::new().with_client();
     w.run(c, "SET k v");
     w.advance_ms(10_000);
     assert_eq!(w.run(c, "OBJECT IDLETIME k"), ":10");
@@ -36,8 +32,7 @@ fn object_idletime_counts_from_the_last_access() {
 
 #[test]
 fn client_no_touch_keeps_idle_time_except_for_touch() {
-    let mut w = World::new();
-    let c = w.connect();
+    let (mut w, c) = World::new().with_client();
     w.run(c, "SET k v");
     assert_eq!(w.run(c, "CLIENT NO-TOUCH on"), "OK");
     w.advance_ms(10_000);
@@ -50,10 +45,7 @@ fn client_no_touch_keeps_idle_time_except_for_touch() {
 
 #[test]
 fn object_freq_counts_accesses_under_lfu() {
-    let mut config = ServerConfig::default();
-    config.set("maxmemory-policy", &["allkeys-lfu"]).expect("a directive");
-    let mut w = World::with(config);
-    let c = w.connect();
+    let (mut w, c) = World::configured(&[("maxmemory-policy", "allkeys-lfu")]).with_client();
     w.run(c, "SET k v");
     assert_eq!(w.run(c, "OBJECT FREQ k"), ":5");
     assert!(w.run(c, "OBJECT IDLETIME k").starts_with("-ERR An LFU"));
@@ -74,8 +66,7 @@ fn object_freq_counts_accesses_under_lfu() {
 
 #[test]
 fn changed_maxmemory_policy_applies_at_once() {
-    let mut w = World::new();
-    let c = w.connect();
+    let (mut w, c) = World::new().with_client();
     w.run(c, "CONFIG SET maxmemory-policy allkeys-lfu");
     w.run(c, "SET k v");
     assert_eq!(w.run(c, "OBJECT FREQ k"), ":5");

@@ -4,16 +4,11 @@ use super::*;
 
 /// Lets time pass until scheduled rewrites have ended.
 fn wait(w: &mut World, files: &mut Files) {
-    for _ in 0..12 {
-        w.advance_ms(100);
-        files.settle(w);
-    }
+    files.run_for(w, 1200);
 }
 
 fn loaded(files: &Files, line: &str) -> String {
-    let mut copy = files.load(config(AppendFsync::Always));
-    let d = copy.connect();
-    copy.run(d, line)
+    files.load(config(AppendFsync::Always)).ask(line)
 }
 
 #[test]
@@ -44,9 +39,7 @@ fn always_holds_writes_but_not_reads_until_replaced_data_has_a_base() {
 fn transaction_that_turns_on_always_waits_for_the_missing_base() {
     let (mut w, mut files, c) = start(AppendFsync::EverySec);
     w.node.restart_file(w.now, &mut w.outs);
-    for line in ["MULTI", "CONFIG SET appendfsync always", "SET a 1"] {
-        w.run(c, line);
-    }
+    w.run_all(c, &["MULTI", "CONFIG SET appendfsync always", "SET a 1"]);
     assert!(w.replies(c, "EXEC").is_empty());
     wait(&mut w, &mut files);
     assert_eq!(files.take_sent(c), "*2\r\n+OK\r\n+OK\r\n");
@@ -58,19 +51,18 @@ fn always_refuses_writes_if_the_missing_base_cannot_be_written() {
     let (mut w, _, c) = start(AppendFsync::Always);
     w.node.restart_file(w.now, &mut w.outs);
     w.advance_ms(100);
-    w.node.step(w.now, Input::SaveWritten(Err("No space left on device".into())), &mut w.outs);
+    w.step(Input::SaveWritten(Err("No space left on device".into())));
     assert!(w.run(c, "SET a 1").starts_with("-MISCONF"));
 }
 
 #[test]
 fn always_refuses_writes_if_the_first_rewrite_keeps_failing() {
     for (appendfsync, reply) in [(AppendFsync::Always, "-MISCONF"), (AppendFsync::EverySec, "OK")] {
-        let mut w = World::with(ServerConfig { appendonly: false, ..config(appendfsync) });
-        let c = w.connect();
+        let (mut w, c) = World::with(ServerConfig { appendonly: false, ..config(appendfsync) }).with_client();
         assert_eq!(w.run(c, "CONFIG SET appendonly yes"), "OK");
         for _ in 0..3 {
             assert_eq!(w.run(c, "SET a 1"), "OK");
-            w.node.step(w.now, Input::SaveWritten(Err("No space left on device".into())), &mut w.outs);
+            w.step(Input::SaveWritten(Err("No space left on device".into())));
             w.advance_ms(100);
         }
         assert!(w.run(c, "SET a 2").starts_with(reply));
@@ -98,9 +90,7 @@ fn no_snapshot_begins_inside_a_transaction() {
     for command in ["BGSAVE", "BGSAVE SCHEDULE", "BGREWRITEAOF", "CONFIG SET appendonly yes"] {
         let (mut w, mut files, c) = start(AppendFsync::EverySec);
         w.run_settled(&mut files, c, "CONFIG SET appendonly no");
-        for line in ["MULTI", "INCR n", command, "EXEC"] {
-            w.run(c, line);
-        }
+        w.run_all(c, &["MULTI", "INCR n", command, "EXEC"]);
         assert!(!w.node.saving.is_running(), "{command}");
         w.advance_ms(100);
         assert!(w.outs.drain().any(|output| matches!(output, Output::SaveBegin { .. })), "{command}");
@@ -113,7 +103,7 @@ fn entries_that_a_failed_sync_may_have_dropped_count_as_durable_after_a_rewrite(
     w.run_settled(&mut files, c, "INCR n");
     wait(&mut w, &mut files);
     let end = w.node.log.end();
-    w.node.step(w.now, Input::FileFailed("Input/output error".into()), &mut w.outs);
+    w.step(Input::FileFailed("Input/output error".into()));
     while w.node.log.file.failure().is_some() {
         w.advance_ms(100);
         files.settle(&mut w);

@@ -1,8 +1,6 @@
 //! A client whose replies may wait for the majority.
 
-use super::{Group, freeze};
-use crate::SessionId;
-use crate::tests::{decode, show};
+use super::*;
 
 pub(super) const NOTHING: [&str; 0] = [];
 

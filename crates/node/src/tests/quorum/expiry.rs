@@ -1,7 +1,7 @@
 //! Q3: expired data that a client has found missing does not return with a primary whose clock is behind.
 
 use super::client::{Client, NOTHING, stall};
-use super::{Group, fail_over, freeze, leased_group};
+use super::*;
 
 /// Returns a group in which the key `x`, and the field `f` of the hashes `h` and `only`, have expired by the clock of the
 /// primary, but not by that of the replicas. The client has sent `before` in time.

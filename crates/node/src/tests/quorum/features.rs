@@ -3,8 +3,7 @@
 //! Most groups here have leases: then a reply that waits does so for an entry, not for a confirmation of the primary.
 
 use super::client::{Client, stall};
-use super::{freeze, group, leader, leased_group};
-use crate::Input;
+use super::*;
 
 #[test]
 fn transaction_and_script_are_committed_as_a_whole() {
@@ -134,7 +133,7 @@ fn failing_disk_releases_nothing_without_the_majority() {
     let client = Client::new(&mut c, &["SUBSCRIBE news"]);
     let world = &mut c.members[0].world;
     world.node.log.file.pretend_complete();
-    world.node.step(world.now, Input::FileFailed("no space".into()), &mut world.outs);
+    world.step(Input::FileFailed("no space".into()));
     stall(&mut c);
     c.run(0, "PUBLISH news hello");
     assert_eq!(client.received_after_commit(&mut c).len(), 1);

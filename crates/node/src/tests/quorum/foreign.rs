@@ -1,6 +1,6 @@
 //! Data from outside of the group does not replace that of its members (R8).
 
-use super::{Group, fail_over, group};
+use super::*;
 
 /// Replaces node 0 by an empty standalone node.
 fn replace_primary(c: &mut Group) {
@@ -9,7 +9,7 @@ fn replace_primary(c: &mut Group) {
     }
     let new = crate::PersistentState::fresh(&mut tanist_types::Rng::from_seed(9));
     c.members[0].world = Group::world(0, 2, new);
-    (0..2).for_each(|_| c.advance_ms(1_000));
+    c.advance_times(2, 1_000);
 }
 
 #[test]
@@ -86,8 +86,7 @@ fn former_member_follows_any_node() {
 
 /// Returns a pair without quorum commit whose replica has a key and a Tanist sentinel, after the primary lost its disk.
 fn watched_replica_of_a_lost_disk(restarts: bool) -> Group {
-    let mut c = Group::new(2);
-    c.follow(1, 0);
+    let mut c = Group::replicated(2);
     c.run(0, "SET a 1");
     let replica = &mut c.members[1].world;
     let sentinel = replica.connect();
@@ -129,7 +128,7 @@ fn primary_with_a_backup_waits_for_the_operator() {
     (0..3).for_each(|i| c.stop(i));
     c.members[0].dump = backup;
     c.start(0, 2);
-    (0..5).for_each(|_| c.advance_ms(1_000));
+    c.advance_times(5, 1_000);
     assert_eq!(c.field(0, "role"), "idle");
     assert_eq!(c.run(0, "REPLICAOF NO ONE"), "OK");
     c.start(1, 2);
@@ -148,7 +147,7 @@ fn members_do_not_copy_a_primary_with_an_old_copy_of_its_files() {
     c.stop(0);
     (c.members[0].states, c.members[0].dump) = copy;
     c.start(0, 2);
-    (0..5).for_each(|_| c.advance_ms(1_000));
+    c.advance_times(5, 1_000);
     assert_eq!(c.field(0, "role"), "primary");
     assert_eq!((c.run(1, "EXISTS a"), c.field(1, "foreign-primary")), (":1".into(), "1".into()));
 }

@@ -1,8 +1,7 @@
 //! A primary requests a switchover before it shuts down, and if it was elected despite `replica-priority 0`.
 
 use super::client::Client;
-use super::{Group, fail_over, group, leader, promote_line};
-use crate::Input;
+use super::*;
 
 /// Returns a group, and the connection on which a sentinel receives the state of its primary.
 fn watched_group() -> (Group, Client) {
@@ -38,13 +37,12 @@ fn shutdown_continues_if_no_switchover_comes() {
         |c, _| drop(c.run(0, "SHUTDOWN NOW")),
         |c, _| (1..3).for_each(|i| c.stop(i)),
         |c, sentinel| {
-            let world = &mut c.members[0].world;
-            world.node.step(world.now, Input::Closed(sentinel.0), &mut world.outs);
+            c.members[0].world.step(Input::Closed(sentinel.0));
         },
     ];
     for (i, reason) in reasons.into_iter().enumerate() {
         let (mut c, sentinel) = watched_group();
-        (0..3).for_each(|_| c.advance_ms(1_000));
+        c.advance_times(3, 1_000);
         c.run(0, "SHUTDOWN SAVE");
         assert!(!has_saved(&mut c));
         reason(&mut c, sentinel);

@@ -1,6 +1,6 @@
 //! Which nodes count: no copies of members (B4), and no replicas of Redis.
 
-use super::{Group, fail_over, freeze, group, members};
+use super::*;
 
 fn counts(c: &mut Group, primary: usize, id: &str) -> bool {
     c.field(primary, "members").contains(id)
@@ -26,7 +26,7 @@ fn copy_of_a_running_member_joins_as_another_one() {
         c.members[3].states = c.members[original].states.clone();
         c.start(3, 2);
         c.run(3, "REPLICAOF h 7000");
-        (0..2).for_each(|_| c.advance_ms(1_000));
+        c.advance_times(2, 1_000);
         assert_ne!(c.field(3, "node-id"), c.field(original, "node-id"));
         assert_eq!(members(&mut c, 0), 4);
     }
@@ -44,7 +44,7 @@ fn member_with_files_of_an_earlier_start_is_replaced() {
     c.members[2].states = backup;
     c.start(2, 3);
     c.run(2, "TANIST FOLLOW g 4 h 7001 -");
-    (0..2).for_each(|_| c.advance_ms(1_000));
+    c.advance_times(2, 1_000);
     let new = c.field(2, "node-id");
     assert_eq!((counts(&mut c, 1, &id), counts(&mut c, 1, &new), members(&mut c, 1)), (false, true, 3));
 }

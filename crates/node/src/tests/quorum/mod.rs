@@ -10,7 +10,8 @@ mod silence;
 mod starts;
 mod unlogged;
 
-use super::replication::{Group, leader, promote_line};
+use super::replication::{leader, promote_line};
+use super::*;
 
 /// Returns a group of `n` nodes that uses quorum commit. Node 0 is the primary.
 fn group(n: usize) -> Group {
@@ -245,13 +246,12 @@ fn member_keeps_its_vote_if_it_saved_everything_before_it_ended() {
 /// The line was added to the files of a running group, whose nodes were then restarted.
 #[test]
 fn known_group_begins_quorum_commit_when_its_files_say_so() {
-    let mut c = Group::new(2);
-    c.follow(1, 0);
+    let mut c = Group::replicated(2);
     c.run(0, "SET a 1");
     assert_eq!(c.run(0, "SAVE"), "OK");
     c.stop(0);
     c.start_with(0, 2, |node| node.config.quorum_commit = true);
-    (0..4).for_each(|_| c.advance_ms(1_000));
+    c.advance_times(4, 1_000);
     assert_eq!((c.field(0, "role"), members(&mut c, 0)), ("primary".into(), 2));
     assert_eq!(c.run(0, "GET a"), "1");
 }
@@ -307,12 +307,10 @@ fn changes_of_a_suspended_script_are_not_read_before_they_are_committed() {
     let world = &mut c.members[0].world;
     let id = world.connect();
     let code = b"redis.call('set', 'a', '2') for i = 1, 5000 do redis.call('ping') end";
-    let mut script = Vec::new();
-    tanist_resp::encode_command(&mut script, &[b"EVAL", code, b"0"]);
-    world.raw(id, &script);
+    world.send(id, &[b"EVAL", code, b"0"]);
     assert!(world.node.scripting.is_suspended());
     while world.node.scripting.is_suspended() {
-        world.node.step(world.now, crate::Input::Tick, &mut world.outs);
+        world.step(Input::Tick);
     }
     assert_eq!(c.run(0, "GET a"), "(none)");
 }
@@ -345,7 +343,7 @@ fn node_that_restarts_twice_founds_no_new_group() {
         c.start_with(0, boot, |node| node.config.quorum_commit = true);
         assert!(c.run(0, &fence).contains("node-id") || boot > 2);
     }
-    (0..4).for_each(|_| c.advance_ms(1_000));
+    c.advance_times(4, 1_000);
     assert_eq!((c.field(0, "role"), members(&mut c, 0)), ("idle".into(), 0));
     assert!(c.run(0, "GET a").starts_with("-MASTERDOWN") || c.run(0, "GET a").starts_with("-NOQUORUM"));
 }

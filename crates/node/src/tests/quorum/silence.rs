@@ -1,6 +1,6 @@
 //! Members whose host has failed: their connections stay open at the primary, but are silent.
 
-use super::{Group, freeze, group, members};
+use super::*;
 
 /// Ends node `i` without closing its connection.
 fn lose_host(c: &mut Group, i: usize) {
@@ -9,7 +9,7 @@ fn lose_host(c: &mut Group, i: usize) {
 }
 
 fn wait_seconds(c: &mut Group, seconds: u32) {
-    (0..seconds).for_each(|_| c.advance_ms(1_000));
+    c.advance_times(seconds, 1_000);
 }
 
 #[test]

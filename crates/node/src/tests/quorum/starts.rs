@@ -1,9 +1,9 @@
 //! Starts with missing or older files, `REPLICAOF` on restarted members, and restores (B5, B6, T6).
 
-use super::{Group, group, members};
+use super::*;
 
 fn wait(c: &mut Group) {
-    (0..5).for_each(|_| c.advance_ms(1_000));
+    c.advance_times(5, 1_000);
 }
 
 #[test]
@@ -51,8 +51,7 @@ fn new_replica_that_stopped_before_its_first_log_founds_no_group() {
 #[test]
 fn snapshot_from_before_quorum_commit_without_a_state_file_founds_no_group() {
     for replicaof in [None, Some(tanist_config::PrimaryAddr { host: "h".into(), port: 7001 })] {
-        let mut c = Group::new(2);
-        c.follow(1, 0);
+        let mut c = Group::replicated(2);
         ["SET a old", "SAVE"].iter().for_each(|line| drop(c.run(0, line)));
         (0..2).for_each(|i| c.stop(i));
         let fresh = crate::PersistentState::fresh(&mut tanist_types::Rng::from_seed(9));
@@ -131,8 +130,7 @@ fn restored_replica_stays_the_primary_and_is_copied() {
 
 #[test]
 fn failover_before_the_first_entry_promotes_the_replica() {
-    let mut c = Group::new(2);
-    c.follow(1, 0);
+    let mut c = Group::replicated(2);
     assert_eq!((c.field(0, "offset"), c.run(0, "FAILOVER")), ("0".into(), "OK".into()));
     c.advance_ms(1_000);
     assert_eq!([0, 1].map(|i| c.field(i, "role")), ["replica", "primary"]);

@@ -1,20 +1,19 @@
 //! Only the log changes the data of a member (M3).
 
-use super::{Group, group, members};
+use super::*;
 
 const UNREPLICATED: &str = "EVAL redis.set_repl(0);return(redis.call('set','k','local')) 0";
 
 /// Returns a primary with the key `k` and a replica, without quorum commit.
 fn pair() -> Group {
-    let mut c = Group::new(2);
-    c.follow(1, 0);
+    let mut c = Group::replicated(2);
     c.run(0, "SET k shared");
     c
 }
 
 fn begin_quorum_commit(c: &mut Group) {
     c.run(0, "CONFIG SET quorum-commit yes");
-    (0..3).for_each(|_| c.advance_ms(1_000));
+    c.advance_times(3, 1_000);
     assert_eq!(members(c, 0), 2);
 }
 
@@ -56,7 +55,7 @@ fn snapshot_with_own_changes_is_not_continued_after_the_full_resync() {
     c.stop(1);
     c.members[1].dump = changed;
     c.start(1, 2);
-    (0..3).for_each(|_| c.advance_ms(1_000));
+    c.advance_times(3, 1_000);
     assert_eq!(c.run(1, "GET k"), "shared");
 }
 

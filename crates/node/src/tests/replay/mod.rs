@@ -5,15 +5,11 @@
 
 mod commands;
 
-use super::replication::Group;
-use super::{World, decode, show};
+use super::*;
+use crate::Seeds;
 use crate::command::Flags;
 use crate::table::CommandTable;
-use crate::{Node, Seeds};
 use commands::{TEMPLATES, pick};
-use tanist_config::ServerConfig;
-use tanist_resp::encode_command;
-use tanist_types::Rng;
 
 const SEEDS: u64 = 300;
 const STEPS: usize = 250;
@@ -38,13 +34,6 @@ fn random_world(rng: &mut Rng) -> World {
     let seeds = Seeds { hash: [rng.next_u64(), rng.next_u64()], rng: rng.next_u64() };
     w.node = Node::new(config, w.node.identity, seeds, w.now);
     w
-}
-
-/// Returns the replies to a command.
-fn send(w: &mut World, c: crate::SessionId, words: &[Vec<u8>]) -> Vec<tanist_resp::Value> {
-    let mut bytes = Vec::new();
-    encode_command(&mut bytes, &words.iter().map(Vec::as_slice).collect::<Vec<_>>());
-    decode(&w.raw(c, &bytes).0)
 }
 
 /// Runs random commands. Returns the log after each of them, with the command.
@@ -74,7 +63,7 @@ fn work(w: &mut World, rng: &mut Rng, steps: usize) -> Vec<(String, Vec<u8>)> {
         let is_alone = lines.len() == 3 && !lines[1][0].starts_with(b"B");
         let lines = if is_alone { &lines[1..2] } else { &lines[..] };
         for words in lines {
-            let replies = send(w, c, words);
+            let replies = decode(&w.raw(c, &request(words)).0);
             ids.extend(replies.iter().map(show).filter(|id| words[0] == b"XADD" && id.starts_with('1')));
         }
         let text: Vec<_> = lines.iter().map(|words| words.join(&b' ').escape_ascii().to_string()).collect();
@@ -83,7 +72,7 @@ fn work(w: &mut World, rng: &mut Rng, steps: usize) -> Vec<(String, Vec<u8>)> {
     entries
 }
 
-fn payload(w: &mut World, c: crate::SessionId, rng: &mut Rng) -> Vec<u8> {
+fn payload(w: &mut World, c: SessionId, rng: &mut Rng) -> Vec<u8> {
     w.replies(c, &format!("DUMP {}", commands::key(rng)))[0].as_bytes().unwrap_or_default().to_vec()
 }
 
@@ -202,22 +191,11 @@ fn random_commands_include_every_write_command() {
     assert_eq!(missing, [""; 0]);
 }
 
-pub(super) fn encode(lines: &[&str]) -> Vec<u8> {
-    let mut log = Vec::new();
-    for line in lines {
-        encode_command(&mut log, &line.split(' ').map(str::as_bytes).collect::<Vec<_>>());
-    }
-    log
-}
-
 #[test]
 fn sort_stores_the_same_list_if_a_field_has_expired() {
-    let mut w = World::new();
-    let c = w.connect();
+    let (mut w, c) = World::new().with_client();
     w.record();
-    for line in ["RPUSH ids 1", "HSET h1 f old g 1", "HPEXPIRE h1 50 FIELDS 1 f"] {
-        w.run(c, line);
-    }
+    w.run_all(c, &["RPUSH ids 1", "HSET h1 f old g 1", "HPEXPIRE h1 50 FIELDS 1 f"]);
     w.now.wall_us += 100_000;
     assert_eq!(w.run(c, "SORT ids GET h*->f GET # STORE result"), ":2");
     let mut copy = load(World::new(), &w.node.log.recorded.take().expect("a recorded log"));
@@ -232,14 +210,12 @@ fn sort_stores_the_same_list_if_a_field_has_expired() {
 #[test]
 fn relative_times_count_from_now_and_apply_to_keys_that_seem_expired() {
     let mut log = encode(&["SET a 1 PXAT 5", "PEXPIRE a 7000", "HSET h f 1", "HPEXPIRE h 7000 FIELDS 1 f"]);
-    let mut w = World::new();
-    let c = w.connect();
+    let (mut w, c) = World::new().with_client();
     w.run(c, "SET b 1");
     let payload = w.replies(c, "DUMP b")[0].as_bytes().expect("a payload").to_vec();
     encode_command(&mut log, &[b"RESTORE", b"b", b"7000", &payload]);
     for mut copy in [load(World::new(), &log), replicate(World::new(), &log)] {
-        let c = copy.connect();
-        let left = ["PTTL a", "PTTL b", "HPTTL h FIELDS 1 f"].map(|line| copy.run(c, line));
+        let left = ["PTTL a", "PTTL b", "HPTTL h FIELDS 1 f"].map(|line| copy.ask(line));
         assert_eq!(left, [":7000", ":7000", "[:7000]"]);
     }
 }
@@ -256,8 +232,7 @@ fn replayed_consumers_are_not_idle_since_1970() {
 /// Redis 6 logs scripts as they came.
 #[test]
 fn logged_script_is_not_subject_to_limits_for_clients() {
-    let mut w = World::new();
-    let c = w.connect();
+    let (mut w, c) = World::new().with_client();
     w.run(c, "CONFIG SET replica-serve-stale-data no");
     w.node.config.lua_memory_limit = 1 << 20;
     w.run(c, "REPLICAOF h 7000");
