@@ -10,7 +10,7 @@ fn history(count: u64, action: impl Fn(u64) -> Action) -> Vec<Operation> {
         client: (i % 50) as u32,
         begin: i * 2,
         end: i * 2 + 100,
-        outcome: Outcome::Ok,
+        outcome: Outcome::Acked,
         action: action(i),
     };
     (0..count).map(operation).collect()

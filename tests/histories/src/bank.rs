@@ -16,7 +16,7 @@ struct Flow {
 pub(crate) fn check(history: &[Operation]) -> Findings {
     let mut findings = Findings::default();
     let is_read = |(_, operation): &(usize, &Operation)| {
-        operation.outcome == Outcome::Ok && matches!(operation.action, Action::Balances { .. })
+        operation.outcome.is_acked() && matches!(operation.action, Action::Balances { .. })
     };
     let reads = || history.iter().enumerate().filter(is_read);
     let Some((_, Operation { action: Action::Balances { balances: initial }, .. })) =
@@ -31,7 +31,7 @@ pub(crate) fn check(history: &[Operation]) -> Findings {
             let Action::Transfer { from, to, amount } = operation.action else { continue };
             let account = if incoming { to } else { from };
             let Some(flow) = flows.get_mut(account as usize) else { continue };
-            if operation.outcome == Outcome::Ok {
+            if operation.outcome.is_acked() {
                 flow.done.push((operation.end, amount as i64));
             }
             if operation.outcome != Outcome::Refused {
@@ -77,10 +77,8 @@ mod tests {
 
     #[test]
     fn totals_and_balances_fit_the_transfers() {
-        let operation =
-            |begin, outcome, action| Operation { client: 0, begin, end: begin + 1, outcome, action };
         let transfer = |begin, outcome, from, to, amount| {
-            operation(begin, outcome, Action::Transfer { from, to, amount })
+            Operation::at(begin, outcome, Action::Transfer { from, to, amount })
         };
         for (balances, kind) in [
             ([7, 13, 10], ""),
@@ -94,14 +92,13 @@ mod tests {
             ([4, 16, 10], "wrong-balance"),
         ] {
             let history = [
-                operation(0, Outcome::Ok, Action::Balances { balances: vec![10, 10, 10] }),
-                transfer(2, Outcome::Ok, 0, 1, 3),
+                Operation::at(0, Outcome::Acked, Action::Balances { balances: vec![10, 10, 10] }),
+                transfer(2, Outcome::Acked, 0, 1, 3),
                 transfer(4, Outcome::Unknown, 1, 2, 5),
                 transfer(6, Outcome::Refused, 0, 1, 1),
-                operation(8, Outcome::Ok, Action::Balances { balances: balances.to_vec() }),
+                Operation::at(8, Outcome::Acked, Action::Balances { balances: balances.to_vec() }),
             ];
-            let findings = check(&history);
-            assert_eq!(findings.counts.keys().copied().collect::<String>(), kind, "{balances:?}");
+            assert_eq!(check(&history).kinds(), kind, "{balances:?}");
         }
     }
 }

@@ -23,11 +23,11 @@ pub(crate) fn check(history: &[Operation]) -> Findings {
             Action::Increment { key, by } if operation.outcome != Outcome::Refused => {
                 let counter = counters.entry(key).or_default();
                 counter.possible.push((operation.begin, by));
-                if operation.outcome == Outcome::Ok {
+                if operation.outcome.is_acked() {
                     counter.done.push((operation.end, by));
                 }
             }
-            Action::Count { key, value } if operation.outcome == Outcome::Ok => {
+            Action::Count { key, value } if operation.outcome.is_acked() => {
                 counters.entry(key).or_default().reads.push((i, value));
             }
             _ => {}
@@ -59,26 +59,21 @@ pub(crate) fn check(history: &[Operation]) -> Findings {
 mod tests {
     use super::*;
 
-    fn operation(begin: u64, outcome: Outcome, action: Action) -> Operation {
-        Operation { client: 0, begin, end: begin + 1, outcome, action }
-    }
-
     #[test]
     fn reads_are_between_the_sure_and_the_possible_increments() {
-        let add = |begin, outcome, by| operation(begin, outcome, Action::Increment { key: 1, by });
+        let add = |begin, outcome, by| Operation::at(begin, outcome, Action::Increment { key: 1, by });
         let mut history = vec![
-            add(0, Outcome::Ok, 10),
+            add(0, Outcome::Acked, 10),
             add(2, Outcome::Unknown, 5),
             add(4, Outcome::Refused, 100),
             // Begins with the read, so it may be executed before it.
-            add(10, Outcome::Ok, 1),
-            add(12, Outcome::Ok, 1000),
+            add(10, Outcome::Acked, 1),
+            add(12, Outcome::Acked, 1000),
         ];
-        history.push(operation(0, Outcome::Ok, Action::Count { key: 1, value: 0 }));
+        history.push(Operation::at(0, Outcome::Acked, Action::Count { key: 1, value: 0 }));
         for (value, kind) in [(9, "missing"), (10, ""), (15, ""), (16, ""), (17, "repeated")] {
-            history[5] = operation(10, Outcome::Ok, Action::Count { key: 1, value });
-            let findings = check(&history);
-            assert_eq!(findings.counts.keys().copied().collect::<String>(), kind, "{value}");
+            history[5] = Operation::at(10, Outcome::Acked, Action::Count { key: 1, value });
+            assert_eq!(check(&history).kinds(), kind, "{value}");
         }
     }
 }

@@ -29,7 +29,7 @@ pub(crate) fn check(history: &[Operation]) -> Findings {
             Action::Lend { key, value, ttl } if operation.outcome != Outcome::Refused => {
                 keys.entry(key).or_default().writes.push(Write { index, value, ttl });
             }
-            Action::Look { key, value } if operation.outcome == Outcome::Ok => {
+            Action::Look { key, value } if operation.outcome.is_acked() => {
                 keys.entry(key).or_default().reads.push((index, value));
             }
             _ => {}
@@ -53,7 +53,7 @@ fn check_present(history: &[Operation], writes: &[Write], read: usize, value: u6
         return findings.add("phantom", [read], || format!("value {value} was not written"));
     };
     // A write without a reply may have been executed later.
-    let is_known = history[write.index].outcome == Outcome::Ok;
+    let is_known = history[write.index].outcome.is_acked();
     let expires = history[write.index].end.saturating_add(write.ttl + PRECISION);
     if is_known && history[read].begin > expires {
         let late = history[read].begin - expires + PRECISION;
@@ -63,9 +63,8 @@ fn check_present(history: &[Operation], writes: &[Write], read: usize, value: u6
 
 /// A key is missing too early if every write that can be its last one has not expired.
 fn check_missing(history: &[Operation], writes: &[Write], read: usize, findings: &mut Findings) {
-    let (begin, end) = (history[read].begin, history[read].end);
-    let is_done =
-        |write: &&Write| history[write.index].outcome == Outcome::Ok && history[write.index].end < begin;
+    let end = history[read].end;
+    let is_done = |write: &&Write| history[write.index].is_done_before(&history[read]);
     let Some(last) = writes.iter().filter(is_done).max_by_key(|write| history[write.index].begin) else {
         return;
     };
@@ -91,8 +90,8 @@ mod tests {
             |begin, outcome, action| Operation { client: 0, begin, end: begin + 10, outcome, action };
         let lend =
             |begin, outcome, value, ttl| operation(begin, outcome, Action::Lend { key: 1, value, ttl });
-        let look = |begin, value| operation(begin, Outcome::Ok, Action::Look { key: 1, value });
-        let first = lend(0, Outcome::Ok, 1, second);
+        let look = |begin, value| operation(begin, Outcome::Acked, Action::Look { key: 1, value });
+        let first = lend(0, Outcome::Acked, 1, second);
         for (more, kind) in [
             (vec![look(second / 2, 1), look(second * 2, 0)], ""),
             (vec![look(second, 1), look(second, 0)], ""),
@@ -102,12 +101,11 @@ mod tests {
             // Another write may have replaced it and expired.
             (vec![lend(100, Outcome::Unknown, 2, 1000), look(second / 2, 0)], ""),
             (vec![lend(100, Outcome::Refused, 2, 1000), look(second / 2, 0)], "missing"),
-            (vec![lend(100, Outcome::Ok, 2, 1000), look(second / 2, 0)], ""),
-            (vec![lend(100, Outcome::Ok, 2, second * 3), look(second * 2, 0)], "missing"),
+            (vec![lend(100, Outcome::Acked, 2, 1000), look(second / 2, 0)], ""),
+            (vec![lend(100, Outcome::Acked, 2, second * 3), look(second * 2, 0)], "missing"),
         ] {
             let history: Vec<Operation> = [first.clone()].into_iter().chain(more).collect();
-            let findings = check(&history);
-            assert_eq!(findings.counts.keys().copied().collect::<String>(), kind, "{history:?}");
+            assert_eq!(check(&history).kinds(), kind, "{history:?}");
         }
     }
 }

@@ -43,6 +43,12 @@ impl Findings {
         self.counts.get(kind).copied().unwrap_or(0)
     }
 
+    /// The kinds of the anomalies, separated by spaces.
+    #[cfg(test)]
+    pub(crate) fn kinds(&self) -> String {
+        self.counts.keys().copied().collect::<Vec<_>>().join(" ")
+    }
+
     pub(crate) fn add(
         &mut self,
         kind: &'static str,

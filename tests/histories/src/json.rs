@@ -52,7 +52,7 @@ mod tests {
             Action::Lend { key, value, ttl: 4 },
             Action::Look { key, value },
         ] {
-            for outcome in [Outcome::Ok, Outcome::Refused, Outcome::Unknown] {
+            for outcome in [Outcome::Acked, Outcome::Refused, Outcome::Unknown] {
                 let operation = Operation { client: 3, begin: 10, end: 25, outcome, action: action.clone() };
                 let line = operation.to_string();
                 assert_eq!(Operation::parse(&line).expect(&line), operation);

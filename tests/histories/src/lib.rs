@@ -2,6 +2,9 @@
 //!
 //! A history is a file with one operation per line ([`Operation::parse`]). Each [`Workload`] has operations of its own and
 //! a checker, which needs nothing else: every verdict can be computed again from the file. No I/O here.
+//!
+//! The [`Outcome`] of an operation, and with it which writes must be kept, is that of the drills. These checkers add what a
+//! count of lost writes cannot show: reads and orders that contradict each other.
 
 #![forbid(unsafe_code)]
 
@@ -18,7 +21,8 @@ mod register;
 mod set;
 
 pub use findings::{Anomaly, Findings};
-pub use operation::{Action, Operation, Outcome, Step};
+pub use operation::{Action, Operation, Step};
+pub use tanist_lab::clients::checker::Outcome;
 
 /// The acknowledged writes that the faults of a run may have lost.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]

@@ -1,6 +1,7 @@
 //! Operations and their results.
 
 use serde::{Deserialize, Serialize};
+use tanist_lab::clients::checker::Outcome;
 
 /// What one client did, from the request to the reply.
 #[derive(Clone, PartialEq, Eq, Debug, Deserialize, Serialize)]
@@ -13,21 +14,27 @@ pub struct Operation {
     pub end: u64,
     #[allow(missing_docs)]
     pub outcome: Outcome,
-    /// The request; results are those of an [`Outcome::Ok`].
+    /// The request; results are those of an [`Outcome::Acked`].
     #[serde(flatten)]
     pub action: Action,
 }
 
-/// What is known about the effect of an operation.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Deserialize, Serialize)]
-#[serde(rename_all = "lowercase")]
-pub enum Outcome {
-    /// It was executed, and its result is known.
-    Ok,
-    /// It was not executed and never will be.
-    Refused,
-    /// It was executed or not, perhaps after the client stopped waiting.
-    Unknown,
+impl Operation {
+    /// Whether it was acknowledged before the other one began. The other one must then see its effect.
+    pub(crate) fn is_done_before(&self, other: &Operation) -> bool {
+        self.outcome.is_acked() && self.end < other.begin
+    }
+
+    /// Whether the other one can see its effect: it was not refused, and began before the other one ended.
+    pub(crate) fn may_affect(&self, other: &Operation) -> bool {
+        self.outcome != Outcome::Refused && self.begin <= other.end
+    }
+
+    /// An operation that takes a microsecond.
+    #[cfg(test)]
+    pub(crate) fn at(begin: u64, outcome: Outcome, action: Action) -> Operation {
+        Operation { client: 0, begin, end: begin + 1, outcome, action }
+    }
 }
 
 /// A request and its result. Values and elements are unique within their key.

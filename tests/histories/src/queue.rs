@@ -29,7 +29,7 @@ pub(crate) fn check(history: &[Operation]) -> Findings {
                 queues.entry(*key).or_default().unknown_pops += 1;
                 continue;
             }
-            _ if operation.outcome != Outcome::Ok => continue,
+            _ if !operation.outcome.is_acked() => continue,
             Action::Pop { key, element } => (*key, element.as_slice()),
             Action::Rest { key, elements } => {
                 queues.entry(*key).or_default().rest = Some(i);
@@ -53,8 +53,7 @@ pub(crate) fn check(history: &[Operation]) -> Findings {
 fn check_queue(history: &[Operation], queue: &Queue, findings: &mut Findings) {
     for (element, &pop) in &queue.pops {
         let push = queue.pushes.get(element).copied();
-        let is_possible = push
-            .is_some_and(|i| history[i].outcome != Outcome::Refused && history[i].begin <= history[pop].end);
+        let is_possible = push.is_some_and(|i| history[i].may_affect(&history[pop]));
         if !is_possible {
             let operations: Vec<usize> = push.into_iter().chain([pop]).collect();
             findings.add("phantom", operations, || format!("element {element} was not pushed"));
@@ -62,9 +61,7 @@ fn check_queue(history: &[Operation], queue: &Queue, findings: &mut Findings) {
     }
     let Some(rest) = queue.rest else { return };
     let is_missing = |(element, push): &(&u64, &usize)| {
-        history[**push].outcome == Outcome::Ok
-            && history[**push].end < history[rest].begin
-            && !queue.pops.contains_key(element)
+        history[**push].is_done_before(&history[rest]) && !queue.pops.contains_key(element)
     };
     // Any of them can be the ones that pops without a reply have taken.
     for (element, push) in queue.pushes.iter().filter(is_missing).skip(queue.unknown_pops) {
@@ -74,7 +71,7 @@ fn check_queue(history: &[Operation], queue: &Queue, findings: &mut Findings) {
     let delivered =
         queue.pushes.iter().filter_map(|(element, &push)| Some((push, *queue.pops.get(element)?)));
     let pops: Vec<(usize, usize)> =
-        delivered.filter(|&(push, pop)| history[push].outcome == Outcome::Ok && pop != rest).collect();
+        delivered.filter(|&(push, pop)| history[push].outcome.is_acked() && pop != rest).collect();
     let later = |a: (u64, usize), b: (u64, usize)| a.max(b);
     let latest = Prefix::new(
         pops.iter().map(|&(push, pop)| (history[push].end, (history[pop].begin, pop))).collect(),
@@ -97,15 +94,14 @@ mod tests {
 
     #[test]
     fn each_element_is_delivered_once_and_in_order() {
-        let operation =
-            |begin, outcome, action| Operation { client: 0, begin, end: begin + 1, outcome, action };
-        let push = |begin, outcome, element| operation(begin, outcome, Action::Push { key: 1, element });
-        let pop =
-            |begin, element| operation(begin, Outcome::Ok, Action::Pop { key: 1, element: Some(element) });
-        let rest = |elements: &[u64]| {
-            operation(90, Outcome::Ok, Action::Rest { key: 1, elements: elements.to_vec() })
+        let push = |begin, outcome, element| Operation::at(begin, outcome, Action::Push { key: 1, element });
+        let pop = |begin, element| {
+            Operation::at(begin, Outcome::Acked, Action::Pop { key: 1, element: Some(element) })
         };
-        let unanswered = operation(30, Outcome::Unknown, Action::Pop { key: 1, element: None });
+        let rest = |elements: &[u64]| {
+            Operation::at(90, Outcome::Acked, Action::Rest { key: 1, elements: elements.to_vec() })
+        };
+        let unanswered = Operation::at(30, Outcome::Unknown, Action::Pop { key: 1, element: None });
         for (more, kind) in [
             (vec![pop(20, 1), pop(22, 2), rest(&[3])], ""),
             (vec![pop(20, 1), pop(22, 2), rest(&[3, 4])], ""),
@@ -118,15 +114,14 @@ mod tests {
             (vec![pop(20, 1), pop(22, 2), pop(24, 9), rest(&[3])], "phantom"),
         ] {
             let mut history = vec![
-                push(0, Outcome::Ok, 1),
-                push(2, Outcome::Ok, 2),
-                push(4, Outcome::Ok, 3),
+                push(0, Outcome::Acked, 1),
+                push(2, Outcome::Acked, 2),
+                push(4, Outcome::Acked, 3),
                 push(6, Outcome::Unknown, 4),
                 push(8, Outcome::Refused, 5),
             ];
             history.extend(more);
-            let findings = check(&history);
-            assert_eq!(findings.counts.keys().copied().collect::<String>(), kind, "{history:?}");
+            assert_eq!(check(&history).kinds(), kind, "{history:?}");
         }
     }
 }

@@ -30,7 +30,7 @@ pub(crate) fn check(history: &[Operation]) -> Findings {
             Action::Write { key, value } => {
                 keys.entry(key).or_default().entry(value).or_default().add_write(history, i);
             }
-            Action::Read { key, value } if operation.outcome == Outcome::Ok => {
+            Action::Read { key, value } if operation.outcome.is_acked() => {
                 keys.entry(key).or_default().entry(value).or_default().add_read(history, i);
             }
             Action::Read { .. } => {}
@@ -48,7 +48,7 @@ impl Value {
     fn add_write(&mut self, history: &[Operation], i: usize) {
         self.write = Some(i);
         match history[i].outcome {
-            Outcome::Ok => self.add(history, i),
+            Outcome::Acked | Outcome::Confirmed => self.add(history, i),
             // It may be executed at any later time.
             Outcome::Unknown => self.set_begun(history, i),
             Outcome::Refused => {}
@@ -78,9 +78,7 @@ impl Value {
     /// Returns a read of a value that had not been written.
     fn phantom(&self, history: &[Operation]) -> Option<usize> {
         let read = self.first_read?;
-        let could_be_read = self.write.is_some_and(|write| {
-            history[write].outcome != Outcome::Refused && history[write].begin <= history[read].end
-        });
+        let could_be_read = self.write.is_some_and(|write| history[write].may_affect(&history[read]));
         (!could_be_read).then_some(read)
     }
 
@@ -157,11 +155,11 @@ mod tests {
     }
 
     fn write(begin: u64, end: u64, value: u64) -> Operation {
-        operation(begin, end, Outcome::Ok, true, value)
+        operation(begin, end, Outcome::Acked, true, value)
     }
 
     fn read(begin: u64, end: u64, value: u64) -> Operation {
-        operation(begin, end, Outcome::Ok, false, value)
+        operation(begin, end, Outcome::Acked, false, value)
     }
 
     #[test]
@@ -193,6 +191,38 @@ mod tests {
     }
 
     #[test]
+    fn ascending_values_of_one_writer_are_checked() {
+        let (unknown, refused) = (Outcome::Unknown, Outcome::Refused);
+        for (history, kind) in [
+            (
+                vec![
+                    read(0, 1, 0),
+                    write(2, 4, 1),
+                    read(3, 5, 1),
+                    write(6, 9, 2),
+                    read(7, 8, 1),
+                    read(10, 11, 2),
+                ],
+                "",
+            ),
+            // A read misses an acknowledged write, unless it begins when that ends.
+            (vec![write(0, 1, 1), write(2, 3, 2), read(4, 5, 1)], "not-linearizable"),
+            (vec![write(0, 1, 1), write(2, 4, 2), read(4, 5, 1)], ""),
+            (vec![write(0, 1, 1), read(2, 3, 0)], "not-linearizable"),
+            // A read misses a value that an earlier one returned.
+            (
+                vec![write(0, 1, 1), operation(2, 9, unknown, true, 2), read(3, 4, 2), read(5, 6, 1)],
+                "not-linearizable",
+            ),
+            (vec![operation(0, 1, refused, true, 1), read(2, 3, 1)], "phantom"),
+            (vec![read(2, 3, 7)], "phantom"),
+            (vec![read(2, 3, 1), write(4, 5, 1)], "phantom"),
+        ] {
+            assert_eq!(check(&history).kinds(), kind, "{history:?}");
+        }
+    }
+
+    #[test]
     fn write_without_reply_may_be_executed_later() {
         let unknown = operation(0, 1, Outcome::Unknown, true, 1);
         assert!(
@@ -205,7 +235,7 @@ mod tests {
     /// Tries all orders.
     fn is_linearizable(rest: &mut Vec<Operation>, value: u64) -> bool {
         let earliest_end =
-            rest.iter().filter(|o| o.outcome == Outcome::Ok).map(|o| o.end).min().unwrap_or(u64::MAX);
+            rest.iter().filter(|o| o.outcome.is_acked()).map(|o| o.end).min().unwrap_or(u64::MAX);
         if earliest_end == u64::MAX {
             return true;
         }
@@ -235,7 +265,7 @@ mod tests {
                 .map(|(begin, length, is_write, value, outcome)| {
                     written += u64::from(is_write);
                     let value = if is_write { written } else { value };
-                    let outcome = if is_write && outcome == 0 { Outcome::Unknown } else { Outcome::Ok };
+                    let outcome = if is_write && outcome == 0 { Outcome::Unknown } else { Outcome::Acked };
                     operation(begin, begin + length, outcome, is_write, value)
                 })
                 .collect();

@@ -30,7 +30,7 @@ pub(crate) fn check(history: &[Operation]) -> Findings {
             Action::Remove { key, element } if operation.outcome != Outcome::Refused => {
                 keys.entry(*key).or_default().elements.entry(*element).or_default().removals.push(i);
             }
-            Action::Elements { key, elements } if operation.outcome == Outcome::Ok => {
+            Action::Elements { key, elements } if operation.outcome.is_acked() => {
                 let key = keys.entry(*key).or_default();
                 key.reads.push(i);
                 for element in elements {
@@ -59,23 +59,21 @@ fn check_key(history: &[Operation], key: &Key, findings: &mut Findings) {
             if !present.insert(*element) {
                 findings.add("duplicated", [read], || format!("element {element} is there twice"));
             }
-            let was_added = added.is_some_and(|i| {
-                history[i].outcome != Outcome::Refused && history[i].begin <= history[read].end
-            });
+            let was_added = added.is_some_and(|i| history[i].may_affect(&history[read]));
             if !was_added {
                 let operations: Vec<usize> = added.iter().copied().chain([read]).collect();
                 findings.add("phantom", operations, || format!("element {element} was not added"));
             }
             let removed = |&&removal: &&usize| {
-                let is_after = added.is_some_and(|i| is_done(&history[i], &history[removal]));
-                is_after && is_done(&history[removal], &history[read])
+                let is_after = added.is_some_and(|i| history[i].is_done_before(&history[removal]));
+                is_after && history[removal].is_done_before(&history[read])
             };
             if let Some(&removal) = removals.iter().find(removed) {
                 findings.add("resurrected", [removal, read], || format!("element {element} is back"));
             }
         }
         for (element, Element { added, removals, last_seen }) in &key.elements {
-            let Some(added) = added.filter(|&i| is_done(&history[i], &history[read])) else { continue };
+            let Some(added) = added.filter(|&i| history[i].is_done_before(&history[read])) else { continue };
             let may_be_removed = removals.iter().any(|&i| history[i].begin <= history[read].end);
             if may_be_removed || present.contains(element) {
                 continue;
@@ -89,23 +87,17 @@ fn check_key(history: &[Operation], key: &Key, findings: &mut Findings) {
     }
 }
 
-/// Whether the first operation was executed before the second began.
-fn is_done(first: &Operation, second: &Operation) -> bool {
-    first.outcome == Outcome::Ok && first.end < second.begin
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
     fn each_anomaly_is_found() {
-        let operation =
-            |begin, outcome, action| Operation { client: 0, begin, end: begin + 1, outcome, action };
-        let add = |begin, outcome, element| operation(begin, outcome, Action::Add { key: 1, element });
-        let remove = |begin, outcome, element| operation(begin, outcome, Action::Remove { key: 1, element });
+        let add = |begin, outcome, element| Operation::at(begin, outcome, Action::Add { key: 1, element });
+        let remove =
+            |begin, outcome, element| Operation::at(begin, outcome, Action::Remove { key: 1, element });
         let read = |begin, elements: &[u64]| {
-            operation(begin, Outcome::Ok, Action::Elements { key: 1, elements: elements.to_vec() })
+            Operation::at(begin, Outcome::Acked, Action::Elements { key: 1, elements: elements.to_vec() })
         };
         for (more, kind) in [
             (vec![read(20, &[1, 2, 3])], ""),
@@ -115,22 +107,22 @@ mod tests {
             (vec![read(20, &[1, 2, 2])], "duplicated"),
             (vec![read(20, &[1, 2, 4])], "phantom"),
             (vec![read(20, &[1, 2, 9])], "phantom"),
-            (vec![remove(10, Outcome::Ok, 2), read(20, &[1])], ""),
+            (vec![remove(10, Outcome::Acked, 2), read(20, &[1])], ""),
             (vec![remove(10, Outcome::Unknown, 2), read(20, &[1])], ""),
             (vec![remove(10, Outcome::Refused, 2), read(20, &[1])], "lost"),
-            (vec![remove(10, Outcome::Ok, 2), read(20, &[1, 2])], "resurrected"),
+            (vec![remove(10, Outcome::Acked, 2), read(20, &[1, 2])], "resurrected"),
             // It was removed before it was there.
-            (vec![remove(0, Outcome::Ok, 2), read(20, &[1, 2])], ""),
+            (vec![remove(0, Outcome::Acked, 2), read(20, &[1, 2])], ""),
         ] {
             let mut history = vec![
-                add(0, Outcome::Ok, 1),
-                add(2, Outcome::Ok, 2),
+                add(0, Outcome::Acked, 1),
+                add(2, Outcome::Acked, 2),
                 add(4, Outcome::Unknown, 3),
                 add(6, Outcome::Refused, 4),
             ];
             history.extend(more);
             let findings = check(&history);
-            assert_eq!(findings.counts.keys().copied().collect::<String>(), kind, "{history:?}");
+            assert_eq!(findings.kinds(), kind, "{history:?}");
             assert_eq!(findings.lost.iter().eq(&[1]), kind == "lost", "{history:?}");
         }
     }

@@ -5,22 +5,24 @@ use std::io;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use tanist_admin::client::{Client, Value, shown};
 
 use super::loss::{ClientLoss, LossTime};
 use super::writers::{Log, key, value};
 
-/// Outcome of a write.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// Outcome of a write or another operation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(rename_all = "lowercase")]
 pub enum Outcome {
-    /// The server replied `OK`.
+    /// It was executed, and its reply has arrived.
+    #[serde(rename = "ok")]
     Acked,
-    /// `OK`, and at least one replica has the write.
+    /// The same, and at least one replica has the write.
     Confirmed,
     /// An error: the write was not executed.
     Refused,
-    /// It may or may not have been executed.
+    /// It may or may not have been executed, perhaps after the client stopped waiting.
     Unknown,
 }
 
@@ -41,7 +43,7 @@ impl Outcome {
 
     /// Reads the reply to a write, and that to the `WAIT` after it if there is one. Returns the outcome, the first reply
     /// and its time; `None` if the connection was lost before that.
-    pub fn read(client: &mut Client, has_wait: bool) -> Option<(Outcome, Value, Instant)> {
+    pub(super) fn read(client: &mut Client, has_wait: bool) -> Option<(Outcome, Value, Instant)> {
         let (reply, at) = (client.read().ok()?, Instant::now());
         // If the connection is lost between the two replies, the next read reports it.
         let is_confirmed = has_wait && client.read().is_ok_and(|v| matches!(v, Value::Int(n) if n >= 1));

@@ -61,7 +61,7 @@ pub(crate) fn check(history: &[Operation]) -> Findings {
                     let list = lists.entry(*key).or_default();
                     list.writers.insert(*element, Writer { transaction: i, is_last: true });
                 }
-                Step::Read { key, elements } if operation.outcome == Outcome::Ok => {
+                Step::Read { key, elements } if operation.outcome.is_acked() => {
                     let list = lists.entry(*key).or_default();
                     if elements.len() > list.elements.len() {
                         list.elements = elements;
@@ -73,7 +73,9 @@ pub(crate) fn check(history: &[Operation]) -> Findings {
         mark_earlier_appends(i, steps, &mut lists);
     }
     for (i, operation) in history.iter().enumerate() {
-        if let (Action::Transaction { steps }, Outcome::Ok) = (&operation.action, operation.outcome) {
+        if let Action::Transaction { steps } = &operation.action
+            && operation.outcome.is_acked()
+        {
             read_lists(i, steps, &mut lists, &mut findings);
         }
     }
@@ -182,11 +184,14 @@ fn check_time(key: u64, list: &List<'_>, history: &[Operation], findings: &mut F
     let mut done = Vec::new();
     let last = list.reads.iter().max_by_key(|read| history[read.transaction].begin);
     for (element, writer) in &list.writers {
-        let Operation { outcome: Outcome::Ok, end, .. } = history[writer.transaction] else { continue };
+        let append = &history[writer.transaction];
+        if !append.outcome.is_acked() {
+            continue;
+        }
         match positions.get(element) {
-            Some(&position) => done.push((end, (position, writer.transaction))),
+            Some(&position) => done.push((append.end, (position, writer.transaction))),
             None => {
-                if let Some(last) = last.filter(|last| end < history[last.transaction].begin) {
+                if let Some(last) = last.filter(|last| append.is_done_before(&history[last.transaction])) {
                     findings.add("lost", [writer.transaction, last.transaction], || {
                         format!("no read of list {key} contains {element}")
                     });

@@ -22,9 +22,9 @@ fn history(transactions: &[(Outcome, Vec<Step>)]) -> Vec<Operation> {
 }
 
 fn kinds(transactions: &[Vec<Step>]) -> String {
-    let transactions: Vec<_> = transactions.iter().map(|steps| (Outcome::Ok, steps.clone())).collect();
+    let transactions: Vec<_> = transactions.iter().map(|steps| (Outcome::Acked, steps.clone())).collect();
     let findings = check(&history(&transactions));
-    findings.counts.keys().copied().collect::<Vec<_>>().join(" ")
+    findings.kinds()
 }
 
 #[test]
@@ -81,7 +81,7 @@ fn each_anomaly_has_its_name() {
 fn appends_of_refused_transactions_are_never_read() {
     let appends = vec![append(1, 1)];
     for (outcome, expected) in [(Outcome::Refused, 1), (Outcome::Unknown, 0)] {
-        let findings = check(&history(&[(outcome, appends.clone()), (Outcome::Ok, vec![read(1, &[1])])]));
+        let findings = check(&history(&[(outcome, appends.clone()), (Outcome::Acked, vec![read(1, &[1])])]));
         assert_eq!(findings.count("G1a"), expected);
         assert_eq!(findings.is_valid(), expected == 0);
     }
@@ -90,7 +90,7 @@ fn appends_of_refused_transactions_are_never_read() {
 #[test]
 fn reads_after_an_acknowledged_append_contain_it() {
     let steps = [vec![append(1, 1)], vec![append(1, 2)], vec![read(1, &[1])], vec![read(1, &[1, 2])]];
-    let transactions: Vec<_> = steps.into_iter().map(|steps| (Outcome::Ok, steps)).collect();
+    let transactions: Vec<_> = steps.into_iter().map(|steps| (Outcome::Acked, steps)).collect();
     let mut history = history(&transactions);
     (history[2].begin, history[3].begin) = (101, 101);
     assert_eq!(check(&history).counts, [("stale", 1)].into());

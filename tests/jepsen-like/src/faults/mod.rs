@@ -30,7 +30,7 @@ pub(crate) use self::schedule::{Observer, Schedule};
 use self::strike::{Action, Target};
 use crate::disk::Fault as DiskFault;
 use crate::events::{Event, Events};
-use crate::run::Setting;
+use crate::setting::Setting;
 
 /// Time limit for the group's recovery after a fault.
 pub(crate) const RECOVERY_TIMEOUT: Duration = Duration::from_secs(60);

@@ -98,7 +98,7 @@ pub(crate) fn series(history: &[&Operation]) -> Series {
     for operation in history {
         let point = (operation.end / width) as usize;
         match operation.outcome {
-            Outcome::Ok => {
+            Outcome::Acked | Outcome::Confirmed => {
                 ok[point] += 1;
                 times[point].push(operation.end - operation.begin);
             }
@@ -149,10 +149,10 @@ mod tests {
             Operation { client: 0, begin, end, outcome, action }
         };
         let history = [
-            operation(0, 1000, Outcome::Ok),
-            operation(0, 3000, Outcome::Ok),
+            operation(0, 1000, Outcome::Acked),
+            operation(0, 3000, Outcome::Acked),
             operation(10, 60_000, Outcome::Refused),
-            operation(10, 140_000, Outcome::Ok),
+            operation(10, 140_000, Outcome::Acked),
         ];
         let series = series(&history.iter().collect::<Vec<_>>());
         assert_eq!(series.ok, [2, 0, 1]);

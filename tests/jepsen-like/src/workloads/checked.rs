@@ -107,12 +107,14 @@ impl Checked {
 
     pub(super) fn line(&self) -> String {
         let anomalies = describe(&self.findings.counts);
-        let [ok, refused, unknown] = [Outcome::Ok, Outcome::Refused, Outcome::Unknown].map(|o| self.count(o));
+        let [ok, refused, unknown] =
+            [Outcome::Acked, Outcome::Refused, Outcome::Unknown].map(|o| self.count(o));
         format!("{:<12} {ok:>8} {refused:>8} {unknown:>8}  {anomalies}", self.name)
     }
 
     pub(super) fn json(&self) -> CheckedJson<'_> {
-        let [ok, refused, unknown] = [Outcome::Ok, Outcome::Refused, Outcome::Unknown].map(|o| self.count(o));
+        let [ok, refused, unknown] =
+            [Outcome::Acked, Outcome::Refused, Outcome::Unknown].map(|o| self.count(o));
         let examples: Vec<String> =
             self.findings.examples.iter().map(|anomaly| anomaly.report(&self.history)).collect();
         CheckedJson { workload: self.name, ok, refused, unknown, anomalies: &self.findings.counts, examples }

@@ -129,7 +129,7 @@ fn run(
             let outcome = operation.outcome;
             history.push(operation);
             match outcome {
-                Outcome::Ok => sleep(source.pace),
+                Outcome::Acked | Outcome::Confirmed => sleep(source.pace),
                 Outcome::Refused => {
                     finder.wait_switch(link.generation, retry_pause);
                     break;

@@ -22,7 +22,7 @@ const CONFIRM_TIMEOUT: &str = "2000";
 /// How the elements of a list are written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Ledger {
-    /// Followed by `WAIT` for all replicas.
+    /// Followed by `WAIT`, usually for all replicas.
     Confirmed,
     /// Followed by `WAITAOF` for all nodes.
     OnAllDisks,
@@ -35,6 +35,8 @@ pub(super) enum Ledger {
 pub(super) struct Writer<'a> {
     pub(super) finder: &'a Finder,
     pub(super) replicas: usize,
+    /// Another number of replicas and maximum pause for [`Ledger::Confirmed`].
+    pub(super) fast: Option<(usize, Duration)>,
     pub(super) events: &'a Events,
     pub(super) start: Instant,
     pub(super) stop: &'a AtomicBool,
@@ -61,8 +63,11 @@ impl Ledger {
     }
 
     /// Appends elements until the writer is stopped. Returns the history, as one of [`histories::Workload::Set`].
-    pub(super) fn write(self, writer: Writer<'_>, mut rng: Rng) -> Vec<Operation> {
-        let max_pause = Duration::from_millis(if self == Ledger::WithSnapshot { 800 } else { 100 });
+    pub(super) fn write(self, mut writer: Writer<'_>, mut rng: Rng) -> Vec<Operation> {
+        let mut max_pause = Duration::from_millis(if self == Ledger::WithSnapshot { 800 } else { 100 });
+        if let (Ledger::Confirmed, Some(fast)) = (self, writer.fast) {
+            (writer.replicas, max_pause) = fast;
+        }
         let mut connector = PrimaryConnector::new(writer.finder, 0, None);
         let (mut history, mut link) = (Vec::new(), None);
         while !writer.stop.load(Ordering::Relaxed) {
@@ -74,7 +79,7 @@ impl Ledger {
             let outcome = appended.unwrap_or(Outcome::Unknown);
             let action = Action::Add { key: 0, element };
             history.push(Operation { client: 0, begin, end: micros(writer.start), outcome, action });
-            if outcome != Outcome::Ok {
+            if !outcome.is_acked() {
                 link = None;
             }
         }
@@ -100,7 +105,7 @@ impl Ledger {
                 writer.events.record(Event::SnapshotInTransaction);
             }
             return Ok(if matches!(items(&replies), [Value::Int(_), _]) {
-                Outcome::Ok
+                Outcome::Acked
             } else {
                 Outcome::Unknown
             });
@@ -110,17 +115,17 @@ impl Ledger {
         }
         let all = Value::Int(writer.replicas as i64);
         let is_confirmed = match self {
-            Ledger::Confirmed => client.call(&["WAIT", &replicas, CONFIRM_TIMEOUT])? == all,
+            Ledger::Confirmed => client.call(&["WAIT", &replicas, CONFIRM_TIMEOUT])?.as_int() >= all.as_int(),
             _ => items(&client.call(&["WAITAOF", "1", &replicas, CONFIRM_TIMEOUT])?) == [Value::Int(1), all],
         };
-        Ok(if is_confirmed { Outcome::Ok } else { Outcome::Unknown })
+        Ok(if is_confirmed { Outcome::Acked } else { Outcome::Unknown })
     }
 
     /// Reads the list at the end of the run.
     pub(super) fn read(self, client: &mut Client, start: Instant) -> Operation {
         let begin = micros(start);
         let reply = client.call(&["LRANGE", self.name(), "0", "-1"]).and_then(known).ok().flatten();
-        let outcome = if reply.is_some() { Outcome::Ok } else { Outcome::Unknown };
+        let outcome = if reply.is_some() { Outcome::Acked } else { Outcome::Unknown };
         let action = Action::Elements { key: 0, elements: reply.as_ref().map(numbers).unwrap_or_default() };
         Operation { client: 1, begin, end: micros(start), outcome, action }
     }

@@ -36,7 +36,7 @@ use self::request::{ACCOUNTS, BALANCE};
 use crate::events::{Counts, Event, Events, describe};
 use crate::faults::{self, GroupFault, Persistence, RECOVERY_TIMEOUT, Rig, Schedule, connect};
 use crate::report::{self, Course, Injected, NodeStates, Sampler, Series, Verdict, VerdictJson};
-use crate::run::{self, Setting};
+use crate::setting::{self, Setting};
 
 /// Run workloads while faults are injected, and check what the clients saw
 #[derive(Args, Debug)]
@@ -71,6 +71,9 @@ pub(crate) struct Workloads {
     /// Keys of each workload
     #[arg(long, default_value_t = 5)]
     keys: u64,
+    /// Write the list 'confirmed' at the full rate, and let this many replicas confirm each write [default: all]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..))]
+    wait_for: Option<u16>,
     /// Store the histories in this directory
     #[arg(long, value_name = "DIR")]
     history: Option<PathBuf>,
@@ -137,7 +140,7 @@ impl Workloads {
         let group = &mut throwaway.group;
         let log = Arc::new(EventLog::default());
         let observer = Listeners::start(&group.layout, &log, None);
-        let settings = run::active_settings(&group.layout);
+        let settings = setting::active_settings(&group.layout);
         let events = Events::start(&group.layout, &log);
         let rig = Rig { directives: &spec.topology.directives, disks: &disks, events: &events };
         let schedule =
@@ -153,7 +156,7 @@ impl Workloads {
             plan: self
                 .plan_name
                 .as_ref()
-                .map_or_else(|| run::unnamed_plan(&self.faults), |n| format!("plan {n}")),
+                .map_or_else(|| setting::unnamed_plan(&self.faults), |n| format!("plan {n}")),
             settings,
             lost: findings().map(|found| found.lost.len() as u64).sum(),
             anomalies: findings().map(|found| found.counts.values().sum::<u64>() - found.count("lost")).sum(),
@@ -185,7 +188,7 @@ impl Workloads {
         if self.json {
             println!("{data:#}");
         } else {
-            println!("faults: {}", describe(&run::counts(&recorded.faults)));
+            println!("faults: {}", describe(&setting::counts(&recorded.faults)));
             println!("events: {}", describe(&events.counts()));
             println!("{:<12} {:>8} {:>8} {:>8}  anomalies", "workload", "ok", "refused", "unknown");
             results.iter().for_each(|result| println!("{}", result.line()));
@@ -216,7 +219,7 @@ impl Workloads {
                 clients::start(&finders, source, self.clients, start, self.seed * 1000 + i * 100)
             })
             .collect();
-        let ledgers = self.ledgers(persistence);
+        let (ledgers, fast) = (self.ledgers(persistence), self.wait_for.map(|count| (count.into(), pace)));
         let sampler = Sampler::start(&layout, start);
         let lists = (0..self.keys).map(|key| format!("list:{key}"));
         let lists = lists.chain(ledgers.iter().map(|ledger| ledger.name().to_owned())).collect();
@@ -225,7 +228,7 @@ impl Workloads {
         let (faults, ledgers) = thread::scope(|scope| {
             let rng = |i: u64| Rng::from_seed(self.seed * 1000 + 900 + i);
             let (writer, stop) =
-                (Writer { finder: &finder, replicas, events: rig.events, start, stop: &stop }, &stop);
+                (Writer { finder: &finder, replicas, fast, events: rig.events, start, stop: &stop }, &stop);
             let spawn =
                 |(i, ledger): (u64, Ledger)| scope.spawn(move || (ledger, ledger.write(writer, rng(i))));
             let writers: Vec<_> = (1..).zip(ledgers).map(spawn).collect();
@@ -305,7 +308,7 @@ fn final_read(
     let start = Instant::now();
     loop {
         let operation = read(client);
-        if operation.outcome == Outcome::Ok {
+        if operation.outcome.is_acked() {
             return Ok(operation);
         }
         ensure!(

@@ -4,7 +4,6 @@ use std::io;
 
 use histories::{Action, Outcome, Step};
 use tanist_admin::client::{Client, Value, items, text};
-use tanist_lab::clients::checker;
 
 /// Number of accounts, and what each has at first.
 pub(super) const ACCOUNTS: u64 = 5;
@@ -16,7 +15,7 @@ const TRANSFER: &str = "redis.call('DECRBY',KEYS[1],ARGV[1]) return redis.call('
 /// Runs an operation. Returns whether it was executed, with its results in the action.
 pub(super) fn run(client: &mut Client, action: Action) -> (Outcome, Action) {
     match send(client, action.clone()) {
-        Ok(Some(done)) => (Outcome::Ok, done),
+        Ok(Some(done)) => (Outcome::Acked, done),
         Ok(None) => (Outcome::Refused, action),
         // The connection broke, or the reply says that the command may have been executed.
         Err(_) => (Outcome::Unknown, action),
@@ -122,8 +121,8 @@ pub(super) fn transaction(client: &mut Client, commands: &[Vec<&str>]) -> io::Re
 
 /// Returns `None` for an error that shows that the command was not executed.
 pub(super) fn known(reply: Value) -> io::Result<Option<Value>> {
-    match checker::Outcome::of(&reply) {
-        checker::Outcome::Unknown => Err(io::Error::other("the outcome is not known")),
+    match Outcome::of(&reply) {
+        Outcome::Unknown => Err(io::Error::other("the outcome is not known")),
         outcome => Ok(outcome.is_acked().then_some(reply)),
     }
 }
