@@ -1,9 +1,8 @@
 //! Common part of `SSCAN`, `HSCAN` and `ZSCAN`: the options, and the reply.
 
 use super::parse_int;
-use crate::{Ctx, Error, Outcome};
+use crate::prelude::*;
 use tanist_keyspace::{Cursor, Typed};
-use tanist_resp::{Args, Proto, Reply};
 use tanist_text::glob;
 
 /// Options of a scan.
@@ -61,8 +60,8 @@ pub(crate) fn reply_scan<T: Typed>(
     walk: impl FnOnce(&T, &ElementScan<'_>, &mut Reply<'_>) -> (usize, u64),
 ) -> Outcome {
     let cursor = super::generic::parse_cursor(args.at(2))?;
-    let (hash, at) = (ctx.hash(args, 1), ctx.out.len());
-    let next = ctx.view::<T, _>(args.at(1), hash, |found, reply| {
+    let at = ctx.out.len();
+    let next = ctx.view::<T, _>(args, 1, |found, reply| {
         let mark = reply.deferred();
         // As in Redis, the options are not checked if the key is missing.
         let (replies, next) = match found {

@@ -1,4 +1,4 @@
-//! Entries of the command table, and the constants that many of them use. A file with handlers imports all of it.
+//! Entries of the command table, and the constants that many of them use. Files with handlers get all of it from their prelude.
 
 pub use crate::command::flags::short::*;
 pub use crate::command::{Arg, Family, Flags, KeyAccess, KeyBegin, KeyFind, KeySpec, OrderPrefetch};

@@ -6,6 +6,7 @@
 //! - `generic`, `string`, `list`, ...: one directory per family. Each file begins with the table entries of its handlers.
 //! - [`entry`]: builds table entries; [`command`]: what they describe; [`keys`]: finds the keys among the arguments.
 //! - `context`: what a handler can access; [`blocking`]: timeouts and waits; [`usage`]: access times and frequencies.
+//! - `prelude`: the names that files with handlers share; `lifetime`, `pop`: arguments that several families have.
 //! - [`values`]: encodes values for `DUMP`, snapshots and digests.
 
 #![forbid(unsafe_code)]
@@ -26,7 +27,10 @@ mod generic;
 mod geo;
 mod hash;
 mod hyperloglog;
+mod lifetime;
 mod list;
+mod pop;
+mod prelude;
 mod set;
 mod sorted_set;
 mod stream;
@@ -36,7 +40,8 @@ pub use context::{Caller, Changes, Ctx, Environment, KeyStats};
 pub use sorted_set::parse_double;
 
 use element_scan::reply_scan;
-use error::{Error, Outcome};
+pub(crate) use error::{Error, Outcome};
+use tanist_keyspace::collections::Value;
 use tanist_resp::{Args, Reply};
 
 /// Runs a data command whose name, arity and preconditions have been checked.
@@ -66,6 +71,20 @@ pub static FAMILIES: [&[&[TableEntry]]; 10] = [
 #[inline]
 pub fn parse_int(text: &[u8]) -> Result<i64, Error> {
     tanist_resp::number::parse_i64(text).ok_or(Error::NOT_AN_INTEGER)
+}
+
+/// Parses an integer that is not negative.
+pub(crate) fn parse_size(text: &[u8]) -> Option<usize> {
+    usize::try_from(parse_int(text).ok()?).ok()
+}
+
+/// Replies with an element of a collection.
+#[inline]
+pub(crate) fn reply_element(reply: &mut Reply<'_>, element: Value<'_>) {
+    match element {
+        Value::Int(n) => reply.bulk_int(n),
+        Value::Str(bytes) => reply.bulk(bytes),
+    }
 }
 
 /// Text of an argument for an error message; cut at a NUL byte, as in Redis.

@@ -1,11 +1,9 @@
 //! `SETBIT` and `GETBIT`.
 
 use super::{OFFSET, make_raw, parse_offset};
-use crate::entry::*;
+use crate::prelude::*;
 use crate::string::str_of;
-use crate::{Ctx, Error, Outcome, TableEntry};
 use tanist_keyspace::Encoding;
-use tanist_resp::Args;
 
 pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("setbit", 4, Family::Bitmap, setbit, &[WRITE, DENYOOM])

@@ -1,10 +1,8 @@
 //! `BITCOUNT` and `BITPOS`.
 
-use crate::entry::*;
+use crate::prelude::*;
 use crate::string::str_of;
-use crate::{Ctx, Error, Outcome, TableEntry, parse_int};
 use std::ops::Range;
-use tanist_resp::Args;
 
 pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("bitcount", -2, Family::Bitmap, bitcount, &[READONLY])

@@ -1,10 +1,8 @@
 //! `BITFIELD` and `BITFIELD_RO`: integers of any width in a string.
 
 use super::{OFFSET, make_raw, parse_offset};
-use crate::entry::*;
+use crate::prelude::*;
 use crate::string::str_of;
-use crate::{Ctx, Error, Outcome, TableEntry, parse_int};
-use tanist_resp::Args;
 
 pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("bitfield", -2, Family::Bitmap, bitfield, &[WRITE, DENYOOM])

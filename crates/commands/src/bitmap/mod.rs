@@ -5,10 +5,9 @@ mod count;
 mod field;
 mod operation;
 
-use crate::entry::*;
+use crate::prelude::*;
 use crate::string::str_of;
-use crate::{Ctx, Error, TableEntry};
-use tanist_keyspace::{Encoding, Expiry, KeyHash, StrValue};
+use tanist_keyspace::{Encoding, StrValue};
 use tanist_resp::number::parse_i64;
 
 pub(crate) const FILES: &[&[TableEntry]] =

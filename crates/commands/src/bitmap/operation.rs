@@ -1,10 +1,8 @@
 //! `BITOP`.
 
-use crate::entry::*;
+use crate::prelude::*;
 use crate::string::str_of;
-use crate::{Ctx, Error, Outcome, TableEntry};
-use tanist_keyspace::{Expiry, StrValue};
-use tanist_resp::Args;
+use tanist_keyspace::StrValue;
 
 pub(super) const COMMANDS: &[TableEntry] =
     &[TableEntry::new("bitop", -4, Family::Bitmap, bitop, &[WRITE, DENYOOM])

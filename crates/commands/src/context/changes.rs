@@ -3,7 +3,7 @@
 use super::Ctx;
 use tanist_types::DbIndex;
 
-/// The changes of one command. If it has any and is not rewritten, it is logged as it was received.
+///  The changes of one command. If it has any and is not rewritten, it is logged as it was received.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Changes {
     /// Number of changes, as `rdb_changes_since_last_save` counts them.
@@ -51,6 +51,14 @@ impl Ctx<'_> {
     #[inline]
     pub(crate) fn event(&mut self, class: u8, event: &str, key: &[u8]) {
         self.event_in(self.caller.db, class, event, key);
+    }
+
+    /// Publishes `del` if a collection was deleted because its last element was removed.
+    #[inline]
+    pub(crate) fn report_emptied(&mut self, key: &[u8], is_emptied: bool) {
+        if is_emptied {
+            self.event(b'g', "del", key);
+        }
     }
 
     /// [`Ctx::event`] for another database.

@@ -3,6 +3,7 @@
 use super::Ctx;
 use crate::Error;
 use tanist_keyspace::{Change, Edit, Edited, EncodingPolicy, Entry, KeyHash, Missing, Typed};
+use tanist_resp::Args;
 use tanist_resp::Reply;
 use tanist_types::UnixMs;
 
@@ -126,22 +127,24 @@ impl Ctx<'_> {
         }
     }
 
-    /// Calls `f` with the live collection of type `T` at `key`, if any, and the reply encoder. Counts the hit
-    /// or miss.
+    /// Calls `f` with the live collection of type `T` at the key that is argument `i`, if any, and the reply
+    /// encoder. Counts the hit or miss.
     ///
     /// # Errors
     /// If the value has another type; `f` is not called then.
     #[inline]
     pub(crate) fn view<T: Typed, R>(
         &mut self,
-        key: &[u8],
-        hash: KeyHash,
+        args: Args<'_, '_>,
+        i: usize,
         f: impl FnOnce(Option<&T>, &mut Reply<'_>) -> R,
     ) -> Result<R, Error> {
-        self.read(key, hash, |found, reply| match found.map(|entry| T::of(entry.value())) {
-            None => Ok(f(None, reply)),
-            Some(Some(value)) => Ok(f(Some(value), reply)),
-            Some(None) => Err(Error::WRONG_TYPE),
+        self.read(args.at(i), self.hash(args, i), |found, reply| {
+            match found.map(|entry| T::of(entry.value())) {
+                None => Ok(f(None, reply)),
+                Some(Some(value)) => Ok(f(Some(value), reply)),
+                Some(None) => Err(Error::WRONG_TYPE),
+            }
         })
     }
 
@@ -254,4 +257,13 @@ impl Ctx<'_> {
 #[inline]
 pub(crate) fn live(found: Option<Entry<'_>>, now: UnixMs) -> Option<Entry<'_>> {
     found.filter(|e| e.expiry().is_none_or(|at| at > now))
+}
+
+/// Returns the collection of an entry.
+///
+/// # Errors
+/// If the value has another type.
+#[inline]
+pub(crate) fn typed<T: Typed>(entry: Entry<'_>) -> Result<&T, Error> {
+    T::of(entry.value()).ok_or(Error::WRONG_TYPE)
 }

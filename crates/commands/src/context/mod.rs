@@ -12,7 +12,7 @@ mod lookup;
 
 pub use changes::Changes;
 pub use environment::Environment;
-pub(crate) use lookup::live;
+pub(crate) use lookup::{live, typed};
 
 use crate::Error;
 use crate::command::Command;

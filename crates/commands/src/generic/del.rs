@@ -1,9 +1,7 @@
 //! `DEL` and `UNLINK`.
 
 use super::SUM_OF_SHARDS;
-use crate::entry::*;
-use crate::{Ctx, Outcome, TableEntry};
-use tanist_resp::Args;
+use crate::prelude::*;
 
 pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("del", -2, Family::Generic, del, &[WRITE])

@@ -1,13 +1,10 @@
 //! `DUMP` and `RESTORE`: serialized values.
 
-use crate::entry::*;
 use crate::expiry::expiry_verb;
+use crate::prelude::*;
 use crate::values::{self, Builder};
-use crate::{Ctx, Error, Outcome, TableEntry, parse_int};
-use tanist_keyspace::{Access, Entry, Expiry, KeyHash, Object, StrValue};
+use tanist_keyspace::{Access, Object, StrValue};
 use tanist_rdb::{Part, Payload, RdbError, Str};
-use tanist_resp::Args;
-use tanist_types::UnixMs;
 
 pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("dump", 2, Family::Generic, dump, &[READONLY])

@@ -1,10 +1,7 @@
 //! `EXPIRE`, `TTL`, `PERSIST` and their variants.
 
-use crate::entry::*;
-use crate::{Ctx, Error, Outcome, TableEntry, parse_int, quoted};
-use tanist_keyspace::Change;
-use tanist_resp::Args;
-use tanist_types::UnixMs;
+use crate::lifetime::{Conditions, Unit};
+use crate::prelude::*;
 
 pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("expire", -3, Family::Generic, expire, &[WRITE, FAST])
@@ -62,82 +59,29 @@ pub(super) const COMMANDS: &[TableEntry] = &[
 
 const EXPIRE_HISTORY: &[(&str, &str)] = &[("7.0.0", "Takes `NX`, `XX`, `GT` and `LT`.")];
 
-/// Unit of the command's time argument.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Unit {
-    Secs,
-    Millis,
-}
-
-/// Conditions on the current expiry.
-#[derive(Clone, Copy, Default)]
-struct Conditions {
-    nx: bool,
-    xx: bool,
-    gt: bool,
-    lt: bool,
-}
-
-impl Conditions {
-    fn parse(args: Args<'_, '_>) -> Result<Conditions, Error> {
-        let mut c = Conditions::default();
-        for word in args.skip(3).iter() {
-            let flag = match () {
-                () if word.eq_ignore_ascii_case(b"NX") => &mut c.nx,
-                () if word.eq_ignore_ascii_case(b"XX") => &mut c.xx,
-                () if word.eq_ignore_ascii_case(b"GT") => &mut c.gt,
-                () if word.eq_ignore_ascii_case(b"LT") => &mut c.lt,
-                () => {
-                    return Err(Error::new(format!("ERR Unsupported option {}", quoted(word))));
-                }
-            };
-            *flag = true;
-        }
-        if c.nx && (c.xx || c.gt || c.lt) {
-            return Err(Error::new("ERR NX and XX, GT or LT options at the same time are not compatible"));
-        }
-        if c.gt && c.lt {
-            return Err(Error::new("ERR GT and LT options at the same time are not compatible"));
-        }
-        Ok(c)
-    }
-
-    /// Whether the expiry may change from `old` to `new`. No expiry counts as infinitely late.
-    fn allow(self, old: Option<UnixMs>, new: UnixMs) -> bool {
-        !(self.nx && old.is_some()
-            || self.xx && old.is_none()
-            || self.gt && old.is_none_or(|old| new <= old)
-            || self.lt && old.is_some_and(|old| new >= old))
-    }
-}
-
 /// `EXPIRE key seconds [NX | XX | GT | LT]`
 fn expire(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
-    let now = ctx.wall().0;
-    set(ctx, args, Unit::Secs, now)
+    set(ctx, args, Unit::Secs)
 }
 
 /// `PEXPIRE key milliseconds [NX | XX | GT | LT]`
 fn pexpire(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
-    let now = ctx.wall().0;
-    set(ctx, args, Unit::Millis, now)
+    set(ctx, args, Unit::Millis)
 }
 
 /// `EXPIREAT key unix-time-seconds [NX | XX | GT | LT]`
 fn expireat(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
-    set(ctx, args, Unit::Secs, 0)
+    set(ctx, args, Unit::UnixSecs)
 }
 
 /// `PEXPIREAT key unix-time-milliseconds [NX | XX | GT | LT]`
 fn pexpireat(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
-    set(ctx, args, Unit::Millis, 0)
+    set(ctx, args, Unit::UnixMillis)
 }
 
-fn set(ctx: &mut Ctx<'_>, args: Args<'_, '_>, unit: Unit, base: i64) -> Outcome {
-    let conditions = if args.len() > 3 { Conditions::parse(args)? } else { Conditions::default() };
-    let n = parse_int(args.at(2))?;
-    let at = n.checked_mul(if unit == Unit::Secs { 1000 } else { 1 }).and_then(|n| n.checked_add(base));
-    let at = UnixMs(at.ok_or_else(|| Error::invalid_expire(ctx.command.full_name))?);
+fn set(ctx: &mut Ctx<'_>, args: Args<'_, '_>, unit: Unit) -> Outcome {
+    let conditions = Conditions::parse(args, args.len())?;
+    let at = unit.parse(ctx, args.at(2), i64::MIN)?;
     let (key, hash) = (args.at(1), ctx.hash(args, 1));
     let (expired, mut changes) = (ctx.is_already_expired(at), false);
     ctx.update(key, hash, |found| {

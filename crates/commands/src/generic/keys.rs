@@ -1,13 +1,10 @@
 //! `EXISTS`, `TOUCH`, `TYPE`, `KEYS`, `SCAN`, `RANDOMKEY`.
 
 use super::SUM_OF_SHARDS;
-use crate::entry::*;
+use crate::prelude::*;
 use crate::values::type_name;
-use crate::{Ctx, Error, Outcome, TableEntry, parse_int, quoted};
-use tanist_keyspace::{Cursor, Entry};
-use tanist_resp::{Args, Reply};
+use tanist_keyspace::Cursor;
 use tanist_text::glob;
-use tanist_types::UnixMs;
 
 pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("exists", -2, Family::Generic, exists, &[READONLY, FAST])

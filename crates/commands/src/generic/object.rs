@@ -1,9 +1,7 @@
 //! `OBJECT`: shows how values are stored and used. Does not count as an access.
 
-use crate::entry::*;
-use crate::{Ctx, Error, Outcome, TableEntry, reply_help};
-use tanist_keyspace::Entry;
-use tanist_resp::{Args, Reply};
+use crate::prelude::*;
+use crate::reply_help;
 
 pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::container("object", Family::Generic, "Inspects how values are stored.").since("2.2.3"),

@@ -1,9 +1,6 @@
 //! `RENAME`, `RENAMENX`, `MOVE`, `COPY`.
 
-use crate::entry::*;
-use crate::{Ctx, Error, Outcome, TableEntry, parse_int};
-use tanist_keyspace::KeyHash;
-use tanist_resp::Args;
+use crate::prelude::*;
 use tanist_types::DbIndex;
 
 pub(super) const COMMANDS: &[TableEntry] = &[

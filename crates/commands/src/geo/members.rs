@@ -3,11 +3,9 @@
 use super::geohash::{Cell, STEPS, text};
 use super::shape::distance;
 use super::{LATITUDE_ARG, LONGITUDE_ARG, UNIT, parse_place, reply_degrees, reply_distance, unit_of};
-use crate::entry::*;
+use crate::prelude::*;
 use crate::sorted_set::zadd;
-use crate::{Ctx, Error, Outcome, TableEntry};
 use tanist_keyspace::collections::SortedSet;
-use tanist_resp::{Args, Reply};
 
 pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("geoadd", -5, Family::Geo, geoadd, &[WRITE, DENYOOM])
@@ -80,8 +78,7 @@ fn geodist(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
         5 => unit_of(args.at(4))?,
         _ => return Err(Error::SYNTAX),
     };
-    let hash = ctx.hash(args, 1);
-    ctx.view::<SortedSet, _>(args.at(1), hash, |set, reply| {
+    ctx.view::<SortedSet, _>(args, 1, |set, reply| {
         let place = |member: &[u8]| Some(Cell::of_score(set?.score(member)?).place());
         match (place(args.at(2)), place(args.at(3))) {
             (Some(a), Some(b)) => reply_distance(reply, distance(a, b) / unit),
@@ -116,8 +113,7 @@ fn reply_each(
     args: Args<'_, '_>,
     write: impl Fn(&mut Reply<'_>, Option<Cell>),
 ) -> Outcome {
-    let hash = ctx.hash(args, 1);
-    ctx.view::<SortedSet, _>(args.at(1), hash, |set, reply| {
+    ctx.view::<SortedSet, _>(args, 1, |set, reply| {
         reply.array(args.len() - 2);
         for at in 2..args.len() {
             write(reply, set.and_then(|set| set.score(args.at(at))).map(Cell::of_score));

@@ -6,12 +6,10 @@ mod options;
 mod search;
 mod shape;
 
-use crate::entry::*;
+use crate::prelude::*;
 use crate::sorted_set::parse_double;
-use crate::{Error, TableEntry};
 use geohash::{LATITUDE, LONGITUDE, Place};
 use std::io::Write;
-use tanist_resp::{Args, Proto, Reply};
 
 pub(crate) const FILES: &[&[TableEntry]] = &[members::COMMANDS, search::COMMANDS];
 

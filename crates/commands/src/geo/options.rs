@@ -3,10 +3,9 @@
 use super::geohash::Place;
 use super::shape::{Search, Shape, middle};
 use super::{parse_place, unit_of};
+use crate::prelude::*;
 use crate::sorted_set::parse_double;
-use crate::{Error, Outcome, parse_int};
 use tanist_keyspace::collections::SortedSet;
-use tanist_resp::Args;
 
 /// The command.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -3,11 +3,9 @@
 use super::geohash::{Cell, Place};
 use super::options::{Form, Options, Order};
 use super::{LATITUDE_ARG, LONGITUDE_ARG, UNIT, reply_degrees, reply_distance};
-use crate::entry::*;
+use crate::prelude::*;
 use crate::sorted_set::store;
-use crate::{Ctx, Error, Outcome, TableEntry};
-use tanist_keyspace::collections::{Collection, SortedSet};
-use tanist_resp::{Args, Reply};
+use tanist_keyspace::collections::SortedSet;
 
 pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("geosearch", -7, Family::Geo, geosearch, &[READONLY])
@@ -197,8 +195,7 @@ fn georadiusbymember_ro(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 }
 
 fn run(ctx: &mut Ctx<'_>, args: Args<'_, '_>, source: usize, form: Form) -> Outcome {
-    let hash = ctx.hash(args, source);
-    let to_store = ctx.view::<SortedSet, _>(args.at(source), hash, |set, reply| {
+    let to_store = ctx.view::<SortedSet, _>(args, source, |set, reply| {
         let options = Options::parse(args, form, set)?;
         let mut found = match (set, options.search()) {
             (Some(set), Some(search)) => {

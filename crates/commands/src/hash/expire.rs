@@ -1,13 +1,10 @@
 //! Expiry of hash fields: set, remove and read it.
 
-use super::options::{Conditions, Fields, Unit, parse_time};
+use super::options::{Fields, find_fields};
 use super::{FIELD, FIELDS, PER_FIELD, log_counted, log_fields};
-use crate::entry::*;
-use crate::{Ctx, Error, Outcome, TableEntry};
-use tanist_keyspace::Missing;
+use crate::lifetime::{Conditions, Unit};
+use crate::prelude::*;
 use tanist_keyspace::collections::Hash;
-use tanist_resp::Args;
-use tanist_types::UnixMs;
 
 pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("hexpire", -6, Family::Hash, hexpire, &[WRITE, FAST])
@@ -91,8 +88,10 @@ const SET: i64 = 1;
 const REMOVED: i64 = 2;
 
 fn expire(ctx: &mut Ctx<'_>, args: Args<'_, '_>, unit: Unit) -> Outcome {
-    let (conditions, fields) = Conditions::parse(args)?;
-    let at = parse_time(ctx, unit, args.at(2))?;
+    let end = find_fields(args, 3)?;
+    let conditions = Conditions::parse(args, end)?;
+    let fields = Fields::at(args, end, 1, Fields::MISMATCH)?;
+    let at = unit.parse(ctx, args.at(2), 0)?;
     let (key, hash, now) = (args.at(1), ctx.hash(args, 1), ctx.expiry_now());
     let already_expired = ctx.is_already_expired(at);
     let edited = ctx.edit(key, hash, Missing::Leave, |hash: &mut Hash, policy| {
@@ -143,9 +142,7 @@ fn fields_with_code<'b>(
 pub(super) fn report_already_expired(ctx: &mut Ctx<'_>, key: &[u8], removed: &[&[u8]], emptied: bool) {
     ctx.stats.expired_fields += removed.len() as u64;
     ctx.event(b'h', "hexpired", key);
-    if emptied {
-        ctx.event(b'g', "del", key);
-    }
+    ctx.report_emptied(key, emptied);
     log_fields(ctx, &[b"HDEL", key], removed);
 }
 
@@ -215,8 +212,8 @@ fn hpexpiretime(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 fn reply_ttls(ctx: &mut Ctx<'_>, args: Args<'_, '_>, convert: impl Fn(i64) -> i64) -> Outcome {
     const NO_EXPIRY: i64 = -1;
     let fields = Fields::only(args, Error::SYNTAX)?;
-    let (hash, now) = (ctx.hash(args, 1), ctx.expiry_now());
-    ctx.view(args.at(1), hash, |hash: Option<&Hash>, reply| {
+    let now = ctx.expiry_now();
+    ctx.view(args, 1, |hash: Option<&Hash>, reply| {
         reply.array(fields.count);
         for field in fields.of(args) {
             let pair = hash.and_then(|hash| hash.get(field, now));

@@ -1,16 +1,13 @@
 //! Replies with fields and values.
 
-use tanist_keyspace::Collection;
+use crate::prelude::*;
 use tanist_keyspace::collections::{Hash, Pair};
-use tanist_resp::{Deferred, Reply};
-use tanist_types::UnixMs;
-
-pub(super) use crate::set::reply_value as reply_text;
+use tanist_resp::Deferred;
 
 #[inline]
 pub(super) fn reply_value(reply: &mut Reply<'_>, pair: Option<Pair<'_>>) {
     match pair {
-        Some(pair) => reply_text(reply, pair.value),
+        Some(pair) => reply_element(reply, pair.value),
         None => reply.null(),
     }
 }

@@ -1,13 +1,9 @@
 //! `HINCRBY` and `HINCRBYFLOAT`.
 
 use super::{FIELD, log_counted, report_expired};
-use crate::entry::*;
-use crate::{Ctx, Error, Outcome, TableEntry, parse_int};
-use tanist_keyspace::Missing;
+use crate::prelude::*;
 use tanist_keyspace::collections::{FieldExpiry, Hash, Pair, Previous};
-use tanist_resp::Args;
 use tanist_text::long_double::LongDouble;
-use tanist_types::UnixMs;
 
 pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("hincrby", 4, Family::Hash, hincrby, &[WRITE, DENYOOM, FAST])

@@ -12,8 +12,7 @@ mod read;
 mod set_get_ex;
 mod write;
 
-use crate::entry::*;
-use crate::{Ctx, TableEntry};
+use crate::prelude::*;
 
 pub(crate) const FILES: &[&[TableEntry]] =
     &[expire::COMMANDS, incr::COMMANDS, read::COMMANDS, set_get_ex::COMMANDS, write::COMMANDS];

@@ -1,8 +1,7 @@
 //! Options of commands on expiring fields, including their list of fields.
 
-use crate::{Ctx, Error, parse_int, quoted};
-use tanist_resp::Args;
-use tanist_types::UnixMs;
+use crate::lifetime::{Lifetime, Unit};
+use crate::prelude::*;
 
 const WRONG_COUNT: Error =
     Error::fixed("ERR numfields should be greater than 0 and match the provided number of fields");
@@ -22,7 +21,7 @@ impl Fields {
     ///
     /// # Errors
     /// If the number is invalid; `mismatch` if it is not the number of fields.
-    fn at(args: Args<'_, '_>, at: usize, width: usize, mismatch: Error) -> Result<Fields, Error> {
+    pub(super) fn at(args: Args<'_, '_>, at: usize, width: usize, mismatch: Error) -> Result<Fields, Error> {
         let count = args.get(at + 1).ok_or(WRONG_COUNT).and_then(parse_int)?;
         let first = at + 2;
         let remaining = args.len() - first;
@@ -52,43 +51,9 @@ impl Fields {
 }
 
 /// Finds the keyword `FIELDS`, beginning at argument `from`.
-fn find_fields(args: Args<'_, '_>, from: usize) -> Result<usize, Error> {
+pub(super) fn find_fields(args: Args<'_, '_>, from: usize) -> Result<usize, Error> {
     let found = (from..args.len()).find(|&i| args.at(i).eq_ignore_ascii_case(b"FIELDS"));
     found.ok_or(WRONG_COUNT)
-}
-
-/// Unit of a time argument; `Unix` units are absolute.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum Unit {
-    Secs,
-    Millis,
-    UnixSecs,
-    UnixMillis,
-}
-
-/// Converts a time argument to a Unix time.
-///
-/// # Errors
-/// If it is not an integer, negative, or too large for 64-bit milliseconds.
-pub(super) fn parse_time(ctx: &Ctx<'_>, unit: Unit, text: &[u8]) -> Result<UnixMs, Error> {
-    let n = parse_int(text)?;
-    let scale = if matches!(unit, Unit::Secs | Unit::UnixSecs) { 1000 } else { 1 };
-    let base = if matches!(unit, Unit::Secs | Unit::Millis) { ctx.wall().0 } else { 0 };
-    let at = (n >= 0).then(|| n.checked_mul(scale)?.checked_add(base)).flatten();
-    at.map(UnixMs).ok_or_else(|| Error::invalid_expire(ctx.command.full_name))
-}
-
-/// What happens to the expiry of the fields.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum Lifetime<'b> {
-    /// No option was given.
-    Default,
-    /// `KEEPTTL`.
-    Keep,
-    /// `PERSIST`.
-    Persist,
-    /// `EX`, `PX`, `EXAT` or `PXAT` and its argument.
-    Until(Unit, &'b [u8]),
 }
 
 /// Options of `HSETEX` and `HGETEX`.
@@ -142,77 +107,16 @@ impl<'b> Options<'b> {
         } else if !sets && is(b"PERSIST") {
             (Lifetime::Persist, 1)
         } else {
-            let units: [(&[u8], Unit); 4] = [
-                (b"EX", Unit::Secs),
-                (b"PX", Unit::Millis),
-                (b"EXAT", Unit::UnixSecs),
-                (b"PXAT", Unit::UnixMillis),
-            ];
-            let (_, unit) = units.into_iter().find(|(name, _)| is(name))?;
-            (Lifetime::Until(unit, next?), 2)
+            (Lifetime::Until(Unit::of_option(word)?, next?), 2)
         };
-        let fits = match (self.lifetime, lifetime) {
-            (Lifetime::Default, _) => true,
-            (Lifetime::Until(before, _), Lifetime::Until(now, _)) => before == now,
-            (before, now) => before == now,
-        };
-        self.lifetime = lifetime;
-        fits.then_some(words)
+        self.lifetime.replace(lifetime).then_some(words)
     }
 
     /// Returns the expiry time, if one was given.
     ///
     /// # Errors
-    /// See [`parse_time`].
+    /// If it is not an integer, negative, or too large for 64-bit milliseconds.
     pub(super) fn until(&self, ctx: &Ctx<'_>) -> Result<Option<UnixMs>, Error> {
-        match self.lifetime {
-            Lifetime::Until(unit, text) => parse_time(ctx, unit, text).map(Some),
-            _ => Ok(None),
-        }
-    }
-}
-
-/// Conditions on the current expiry: `NX`, `XX`, `GT`, `LT`. `XX` can be combined with `GT` or `LT`.
-#[derive(Clone, Copy, Default, Debug)]
-pub(super) struct Conditions {
-    absent: bool,
-    present: bool,
-    greater: bool,
-    less: bool,
-}
-
-impl Conditions {
-    /// Parses the conditions between argument 3 and the list of fields.
-    ///
-    /// # Errors
-    /// If an option is unknown or two are incompatible; see also [`Fields::at`].
-    pub(super) fn parse(args: Args<'_, '_>) -> Result<(Conditions, Fields), Error> {
-        let end = find_fields(args, 3)?;
-        let mut c = Conditions::default();
-        for i in 3..end {
-            let word = args.at(i);
-            match () {
-                () if word.eq_ignore_ascii_case(b"NX") => c.absent = true,
-                () if word.eq_ignore_ascii_case(b"XX") => c.present = true,
-                () if word.eq_ignore_ascii_case(b"GT") => c.greater = true,
-                () if word.eq_ignore_ascii_case(b"LT") => c.less = true,
-                () => return Err(Error::new(format!("ERR Unsupported option {}", quoted(word)))),
-            }
-        }
-        if c.absent && (c.present || c.greater || c.less) {
-            return Err(Error::fixed("ERR NX and XX, GT or LT options at the same time are not compatible"));
-        }
-        if c.greater && c.less {
-            return Err(Error::fixed("ERR GT and LT options at the same time are not compatible"));
-        }
-        Ok((c, Fields::at(args, end, 1, WRONG_COUNT)?))
-    }
-
-    /// Whether the expiry may change from `old` to `at`. No expiry counts as infinitely late.
-    pub(super) fn allow(self, old: Option<UnixMs>, at: UnixMs) -> bool {
-        !(self.absent && old.is_some()
-            || self.present && old.is_none()
-            || self.greater && old.is_none_or(|old| at <= old)
-            || self.less && old.is_some_and(|old| at >= old))
+        self.lifetime.until(ctx, 0)
     }
 }

@@ -1,13 +1,11 @@
 //! Commands that read a hash.
 
-use super::fields::{reply_all, reply_text, reply_value};
+use super::fields::{reply_all, reply_value};
 use super::{FIELD, PER_FIELD};
-use crate::entry::*;
+use crate::prelude::*;
+use crate::reply_scan;
 use crate::set::Picks;
-use crate::{Ctx, Error, Outcome, TableEntry, reply_scan};
-use tanist_keyspace::Collection;
 use tanist_keyspace::collections::{Hash, Pair};
-use tanist_resp::{Args, Proto, Reply};
 use tanist_types::Rng;
 
 pub(super) const COMMANDS: &[TableEntry] = &[
@@ -70,16 +68,16 @@ pub(super) const COMMANDS: &[TableEntry] = &[
 
 /// `HGET key field`
 fn hget(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
-    let (hash, now) = (ctx.hash(args, 1), ctx.expiry_now());
-    ctx.view(args.at(1), hash, |hash: Option<&Hash>, reply| {
+    let now = ctx.expiry_now();
+    ctx.view(args, 1, |hash: Option<&Hash>, reply| {
         reply_value(reply, hash.and_then(|hash| hash.get(args.at(2), now)));
     })
 }
 
 /// `HMGET key field [field ...]`
 fn hmget(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
-    let (hash, now) = (ctx.hash(args, 1), ctx.expiry_now());
-    ctx.view(args.at(1), hash, |hash: Option<&Hash>, reply| {
+    let now = ctx.expiry_now();
+    ctx.view(args, 1, |hash: Option<&Hash>, reply| {
         reply.array(args.len() - 2);
         for field in args.skip(2).iter() {
             reply_value(reply, hash.and_then(|hash| hash.get(field, now)));
@@ -89,16 +87,16 @@ fn hmget(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 
 /// `HEXISTS key field`
 fn hexists(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
-    let (hash, now) = (ctx.hash(args, 1), ctx.expiry_now());
-    ctx.view(args.at(1), hash, |hash: Option<&Hash>, reply| {
+    let now = ctx.expiry_now();
+    ctx.view(args, 1, |hash: Option<&Hash>, reply| {
         reply.int(hash.is_some_and(|hash| hash.get(args.at(2), now).is_some()).into());
     })
 }
 
 /// `HSTRLEN key field`
 fn hstrlen(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
-    let (hash, now) = (ctx.hash(args, 1), ctx.expiry_now());
-    ctx.view(args.at(1), hash, |hash: Option<&Hash>, reply| {
+    let now = ctx.expiry_now();
+    ctx.view(args, 1, |hash: Option<&Hash>, reply| {
         let pair = hash.and_then(|hash| hash.get(args.at(2), now));
         reply.int(pair.map_or(0, |pair| pair.value.len()) as i64);
     })
@@ -106,39 +104,38 @@ fn hstrlen(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 
 /// `HLEN key`. Expired fields count until they are deleted.
 fn hlen(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
-    let hash = ctx.hash(args, 1);
-    ctx.view(args.at(1), hash, |hash: Option<&Hash>, reply| {
+    ctx.view(args, 1, |hash: Option<&Hash>, reply| {
         reply.int(hash.map_or(0, Hash::len) as i64);
     })
 }
 
 /// `HGETALL key`
 fn hgetall(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
-    let (hash, now) = (ctx.hash(args, 1), ctx.expiry_now());
-    ctx.view(args.at(1), hash, |hash: Option<&Hash>, reply| {
+    let now = ctx.expiry_now();
+    ctx.view(args, 1, |hash: Option<&Hash>, reply| {
         reply_all(reply, hash, now, Reply::map, Reply::finish_map, |reply, pair| {
-            reply_text(reply, pair.field);
-            reply_text(reply, pair.value);
+            reply_element(reply, pair.field);
+            reply_element(reply, pair.value);
         });
     })
 }
 
 /// `HKEYS key`
 fn hkeys(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
-    let (hash, now) = (ctx.hash(args, 1), ctx.expiry_now());
-    ctx.view(args.at(1), hash, |hash: Option<&Hash>, reply| {
+    let now = ctx.expiry_now();
+    ctx.view(args, 1, |hash: Option<&Hash>, reply| {
         reply_all(reply, hash, now, Reply::array, Reply::finish_array, |reply, pair| {
-            reply_text(reply, pair.field);
+            reply_element(reply, pair.field);
         });
     })
 }
 
 /// `HVALS key`
 fn hvals(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
-    let (hash, now) = (ctx.hash(args, 1), ctx.expiry_now());
-    ctx.view(args.at(1), hash, |hash: Option<&Hash>, reply| {
+    let now = ctx.expiry_now();
+    ctx.view(args, 1, |hash: Option<&Hash>, reply| {
         reply_all(reply, hash, now, Reply::array, Reply::finish_array, |reply, pair| {
-            reply_text(reply, pair.value);
+            reply_element(reply, pair.value);
         });
     })
 }
@@ -151,13 +148,13 @@ fn hrandfield(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     if args.len() > 4 || args.get(3).is_some_and(|word| !word.eq_ignore_ascii_case(b"WITHVALUES")) {
         return Err(Error::SYNTAX);
     }
-    let (hash, now) = (ctx.hash(args, 1), ctx.expiry_now());
+    let now = ctx.expiry_now();
     let mut rng = Rng::from_seed(ctx.rng.next_u64());
-    let lacks_fields = ctx.view(args.at(1), hash, |hash: Option<&Hash>, reply| {
+    let lacks_fields = ctx.view(args, 1, |hash: Option<&Hash>, reply| {
         let Some(picks) = picks else {
             let picked = hash.and_then(|hash| hash.random(now, &mut rng));
             match picked {
-                Some(pair) => reply_text(reply, pair.field),
+                Some(pair) => reply_element(reply, pair.field),
                 None => reply.null(),
             }
             return picked.is_none();
@@ -168,9 +165,9 @@ fn hrandfield(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
             if nested {
                 reply.array(2);
             }
-            reply_text(reply, pair.field);
+            reply_element(reply, pair.field);
             if values {
-                reply_text(reply, pair.value);
+                reply_element(reply, pair.value);
             }
         };
         match (hash, picks) {
@@ -214,7 +211,7 @@ fn hscan(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
                 reply.bulk(field);
                 replies += 1;
                 if !scan.no_values {
-                    reply_text(reply, pair.value);
+                    reply_element(reply, pair.value);
                     replies += 1;
                 }
             }

@@ -2,15 +2,12 @@
 
 use super::expire::{log_expiry, report_already_expired, report_persisted};
 use super::fields::reply_value;
-use super::options::{Fields, Lifetime, Options};
+use super::options::{Fields, Options};
 use super::write::report_removed;
 use super::{FIELDS, PER_FIELD, log_counted, log_fields, report_expired};
-use crate::entry::*;
-use crate::{Ctx, Error, Outcome, TableEntry};
+use crate::lifetime::Lifetime;
+use crate::prelude::*;
 use tanist_keyspace::collections::{FieldExpiry, Hash, IGNORE_EXPIRY, Previous};
-use tanist_keyspace::{Entry, Missing, ValueRef};
-use tanist_resp::Args;
-use tanist_types::UnixMs;
 
 pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("hsetex", -6, Family::Hash, hsetex, &[WRITE, DENYOOM, FAST])
@@ -40,20 +37,13 @@ pub(super) const COMMANDS: &[TableEntry] = &[
         .args(&[KEY, FIELDS]),
 ];
 
-fn hash_of(entry: Entry<'_>) -> Result<&Hash, Error> {
-    match entry.value() {
-        ValueRef::Hash(hash) => Ok(hash),
-        _ => Err(Error::WRONG_TYPE),
-    }
-}
-
 /// `HSETEX key [NX | XX] [FNX | FXX] [EX s | PX ms | EXAT s | PXAT ms | KEEPTTL] FIELDS numfields field value
 /// [field value ...]`
 fn hsetex(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let options = Options::parse(args, true)?;
     let fields = options.fields;
     let (key, hash, now) = (args.at(1), ctx.hash(args, 1), ctx.expiry_now());
-    let found = ctx.lookup(key, hash).map(hash_of).transpose()?;
+    let found = ctx.lookup(key, hash).map(typed::<Hash>).transpose()?;
     let key_exists = found.is_some();
     let mut names = (fields.first..args.len()).step_by(2).map(|i| args.at(i));
     let fields_match = options.fields_exist.is_none_or(|must_exist| {
@@ -137,9 +127,7 @@ fn set_already_expired(ctx: &mut Ctx<'_>, args: Args<'_, '_>, fields: Fields, ke
     ctx.event(b'h', "hexpire", key);
     if removed.is_empty() {
         ctx.event(b'h', "hexpired", key);
-        if emptied {
-            ctx.event(b'g', "del", key);
-        }
+        ctx.report_emptied(key, emptied);
     } else {
         ctx.changed_by(key, removed.len());
         report_already_expired(ctx, key, &removed, emptied);
@@ -152,7 +140,7 @@ fn hgetex(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let options = Options::parse(args, false)?;
     let fields = options.fields;
     let (key, hash, now) = (args.at(1), ctx.hash(args, 1), ctx.expiry_now());
-    if ctx.lookup(key, hash).is_some_and(|entry| hash_of(entry).is_err()) {
+    if ctx.lookup(key, hash).is_some_and(|entry| typed::<Hash>(entry).is_err()) {
         ctx.count_hit();
         return Err(Error::WRONG_TYPE);
     }
@@ -205,8 +193,7 @@ fn hgetex(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 }
 
 fn reply_values(ctx: &mut Ctx<'_>, args: Args<'_, '_>, fields: Fields, now: UnixMs) -> Outcome {
-    let hash = ctx.hash(args, 1);
-    ctx.view(args.at(1), hash, |hash: Option<&Hash>, reply| {
+    ctx.view(args, 1, |hash: Option<&Hash>, reply| {
         reply.array(fields.count);
         for field in fields.of(args) {
             reply_value(reply, hash.and_then(|hash| hash.get(field, now)));
@@ -245,7 +232,7 @@ fn get_and_delete<'b>(
 fn hgetdel(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let fields = Fields::only(args, Fields::MISMATCH)?;
     let (key, hash, now) = (args.at(1), ctx.hash(args, 1), ctx.expiry_now());
-    ctx.lookup(key, hash).map(hash_of).transpose()?;
+    ctx.lookup(key, hash).map(typed::<Hash>).transpose()?;
     let (removed, emptied) = get_and_delete(ctx, args, fields, now)?;
     if !removed.is_empty() {
         report_removed(ctx, key, removed.len(), emptied);

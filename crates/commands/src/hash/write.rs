@@ -1,11 +1,8 @@
 //! `HSET`, `HMSET`, `HSETNX`, `HDEL`.
 
 use super::{FIELD, PER_FIELD, log_fields, report_expired};
-use crate::entry::*;
-use crate::{Ctx, Outcome, TableEntry};
-use tanist_keyspace::Missing;
+use crate::prelude::*;
 use tanist_keyspace::collections::{FieldExpiry, Hash, IGNORE_EXPIRY, Previous};
-use tanist_resp::Args;
 
 pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("hset", -4, Family::Hash, hset, &[WRITE, DENYOOM, FAST])
@@ -123,8 +120,6 @@ pub(super) fn report_removed(ctx: &mut Ctx<'_>, key: &[u8], removed: usize, empt
     if removed > 0 {
         ctx.changed_by(key, removed);
         ctx.event(b'h', "hdel", key);
-        if emptied {
-            ctx.event(b'g', "del", key);
-        }
+        ctx.report_emptied(key, emptied);
     }
 }

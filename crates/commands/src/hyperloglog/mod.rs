@@ -1,11 +1,9 @@
 //! HyperLogLog: estimates the number of distinct elements in at most 12 KiB.
 
-use crate::entry::*;
+use crate::prelude::*;
 use crate::string::str_of;
-use crate::{Ctx, Error, Outcome, TableEntry, quoted};
+use tanist_keyspace::StrValue;
 use tanist_keyspace::collections::hyperloglog::{Corrupt, REGISTERS, Sketch, estimate, register_for};
-use tanist_keyspace::{Entry, Expiry, KeyHash, StrValue};
-use tanist_resp::Args;
 
 pub(crate) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("pfadd", -2, Family::Hyperloglog, pfadd, &[WRITE, DENYOOM, FAST])

@@ -1,14 +1,12 @@
 //! Blocking commands: `BLPOP`, `BRPOP`, `BLMPOP`, `BLMOVE`, `BRPOPLPUSH`.
 
-use super::pop::MultiPop;
+use super::parse_end;
 use super::transfer::Transfer;
-use super::{END, end_name, pop_command, reply_element, report_pop};
+use super::{END, end_name, pop_command, report_pop};
 use crate::blocking::{self, Wait, WaitedType};
-use crate::entry::*;
-use crate::{Ctx, Error, Outcome, TableEntry};
-use tanist_keyspace::Missing;
+use crate::pop::MultiPop;
+use crate::prelude::*;
 use tanist_keyspace::collections::{End, List};
-use tanist_resp::Args;
 use tanist_types::Mono;
 
 pub(super) const COMMANDS: &[TableEntry] = &[
@@ -99,10 +97,10 @@ fn pop_one(ctx: &mut Ctx<'_>, args: Args<'_, '_>, i: usize, end: End) -> Result<
 
 /// `BLMPOP timeout numkeys key [key ...] LEFT | RIGHT [COUNT count]`
 fn blmpop(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
-    let multi_pop = MultiPop::parse(args, 2)?;
+    let multi_pop = MultiPop::parse(args, 2, parse_end)?;
     let until = blocking::seconds(args.at(1), ctx.now)?;
     if !multi_pop.pop(ctx, args)? {
-        wait(ctx, args, multi_pop.keys(args), until);
+        wait(ctx, args, multi_pop.keys.map(|i| args.at(i)), until);
     }
     Ok(())
 }

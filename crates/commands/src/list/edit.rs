@@ -1,12 +1,8 @@
 //! `LINSERT`, `LSET`, `LREM`, `LTRIM`.
 
 use super::range::range;
-use super::report_emptied;
-use crate::entry::*;
-use crate::{Ctx, Error, Outcome, TableEntry, parse_int};
-use tanist_keyspace::Missing;
-use tanist_keyspace::collections::{Collection, List, Side};
-use tanist_resp::Args;
+use crate::prelude::*;
+use tanist_keyspace::collections::{List, Side};
 
 pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("linsert", 5, Family::List, linsert, &[WRITE, DENYOOM])
@@ -95,7 +91,7 @@ fn lrem(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     if removed > 0 {
         ctx.changed(key);
         ctx.event(b'l', "lrem", key);
-        report_emptied(ctx, key, edited.is_some_and(|edited| edited.emptied));
+        ctx.report_emptied(key, edited.is_some_and(|edited| edited.emptied));
     }
     ctx.reply().int(removed as i64);
     Ok(())
@@ -117,7 +113,7 @@ fn ltrim(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
             ctx.notify_change(ctx.db_index(), key);
         }
         ctx.event(b'l', "ltrim", key);
-        report_emptied(ctx, key, edited.emptied);
+        ctx.report_emptied(key, edited.emptied);
     }
     ctx.reply().ok();
     Ok(())

@@ -8,10 +8,8 @@ mod push;
 mod range;
 mod transfer;
 
-use crate::entry::*;
-use crate::{Ctx, Error, TableEntry};
+use crate::prelude::*;
 use tanist_keyspace::collections::{End, Value};
-use tanist_resp::Reply;
 
 pub(crate) const FILES: &[&[TableEntry]] = &[
     blocking::COMMANDS,
@@ -24,14 +22,6 @@ pub(crate) const FILES: &[&[TableEntry]] = &[
 ];
 
 const END: Arg = Arg::one_of("where", &[Arg::word("LEFT"), Arg::word("RIGHT")]);
-
-#[inline]
-pub(crate) fn reply_element(reply: &mut Reply<'_>, element: Value<'_>) {
-    match element {
-        Value::Int(n) => reply.bulk_int(n),
-        Value::Str(bytes) => reply.bulk(bytes),
-    }
-}
 
 /// Parses `LEFT` or `RIGHT`.
 fn parse_end(word: &[u8]) -> Result<End, Error> {
@@ -64,18 +54,11 @@ fn pop_command(end: End) -> &'static [u8] {
 fn report_pop(ctx: &mut Ctx<'_>, key: &[u8], end: End, emptied: bool) {
     ctx.changed(key);
     ctx.event(b'l', if end == End::Front { "lpop" } else { "rpop" }, key);
-    report_emptied(ctx, key, emptied);
+    ctx.report_emptied(key, emptied);
 }
 
 /// Marks `key` as changed by a push of `count` elements and publishes the keyspace event.
 fn report_push(ctx: &mut Ctx<'_>, key: &[u8], end: End, count: usize) {
     ctx.changed_by(key, count);
     ctx.event(b'l', if end == End::Front { "lpush" } else { "rpush" }, key);
-}
-
-/// Publishes the `del` event if the list became empty and was deleted.
-fn report_emptied(ctx: &mut Ctx<'_>, key: &[u8], emptied: bool) {
-    if emptied {
-        ctx.event(b'g', "del", key);
-    }
 }

@@ -1,9 +1,7 @@
 //! `LPOS`.
 
-use crate::entry::*;
-use crate::{Ctx, Error, Outcome, TableEntry, parse_int};
+use crate::prelude::*;
 use tanist_keyspace::collections::List;
-use tanist_resp::Args;
 
 pub(super) const COMMANDS: &[TableEntry] = &[TableEntry::new("lpos", -3, Family::List, lpos, &[READONLY])
     .keys(&[KeySpec::READ])
@@ -41,9 +39,9 @@ impl Options {
             if is(b"RANK") {
                 o.rank = parse_rank(value)?;
             } else if is(b"COUNT") {
-                o.count = Some(parse_number(value, "ERR COUNT can't be negative")?);
+                o.count = Some(parse_size(value).ok_or(Error::fixed("ERR COUNT can't be negative"))?);
             } else if is(b"MAXLEN") {
-                o.max_len = parse_number(value, "ERR MAXLEN can't be negative")?;
+                o.max_len = parse_size(value).ok_or(Error::fixed("ERR MAXLEN can't be negative"))?;
             } else {
                 return Err(Error::SYNTAX);
             }
@@ -66,18 +64,12 @@ fn parse_rank(text: &[u8]) -> Result<i64, Error> {
     }
 }
 
-fn parse_number(text: &[u8], error: &'static str) -> Result<usize, Error> {
-    let number = parse_int(text).ok().and_then(|n| usize::try_from(n).ok());
-    number.ok_or(Error::fixed(error))
-}
-
 /// `LPOS key element [RANK parse_rank] [COUNT num-matches] [MAXLEN len]`
 fn lpos(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let o = Options::parse(args)?;
-    let hash = ctx.hash(args, 1);
     let zero_is_all = |n: usize| if n == 0 { usize::MAX } else { n };
     let skipped = usize::try_from(o.rank.unsigned_abs() - 1).unwrap_or(usize::MAX);
-    ctx.view::<List, _>(args.at(1), hash, |list, reply| {
+    ctx.view::<List, _>(args, 1, |list, reply| {
         let found =
             list.map(|list| list.positions(args.at(2), o.rank < 0, zero_is_all(o.max_len)).skip(skipped));
         let mut found = found.into_iter().flatten();

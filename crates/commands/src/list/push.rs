@@ -1,11 +1,8 @@
 //! `LPUSH`, `RPUSH`, `LPUSHX`, `RPUSHX`.
 
 use super::report_push;
-use crate::entry::*;
-use crate::{Ctx, Outcome, TableEntry};
-use tanist_keyspace::Missing;
-use tanist_keyspace::collections::{Collection, End, List};
-use tanist_resp::Args;
+use crate::prelude::*;
+use tanist_keyspace::collections::{End, List};
 
 pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("lpush", -3, Family::List, lpush, &[WRITE, DENYOOM, FAST])

@@ -1,10 +1,7 @@
 //! `LLEN`, `LINDEX`, `LRANGE`.
 
-use super::reply_element;
-use crate::entry::*;
-use crate::{Ctx, Outcome, TableEntry, parse_int};
-use tanist_keyspace::collections::{Collection, List};
-use tanist_resp::Args;
+use crate::prelude::*;
+use tanist_keyspace::collections::List;
 
 pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("llen", 2, Family::List, llen, &[READONLY, FAST])
@@ -29,14 +26,12 @@ pub(super) const COMMANDS: &[TableEntry] = &[
 
 /// `LLEN key`
 fn llen(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
-    let hash = ctx.hash(args, 1);
-    ctx.view::<List, _>(args.at(1), hash, |list, reply| reply.int(list.map_or(0, Collection::len) as i64))
+    ctx.view::<List, _>(args, 1, |list, reply| reply.int(list.map_or(0, Collection::len) as i64))
 }
 
 /// `LINDEX key index`. As in Redis, an invalid index is only an error if the list exists.
 fn lindex(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
-    let hash = ctx.hash(args, 1);
-    ctx.view::<List, _>(args.at(1), hash, |list, reply| {
+    ctx.view::<List, _>(args, 1, |list, reply| {
         let Some(list) = list else {
             reply.null();
             return Ok(());
@@ -52,8 +47,7 @@ fn lindex(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 /// `LRANGE key start stop`
 fn lrange(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let (start, stop) = (parse_int(args.at(2))?, parse_int(args.at(3))?);
-    let hash = ctx.hash(args, 1);
-    ctx.view::<List, _>(args.at(1), hash, |list, reply| {
+    ctx.view::<List, _>(args, 1, |list, reply| {
         let found = list.and_then(|list| Some((list, range(start, stop, list.len())?)));
         let Some((list, (from, to))) = found else {
             return reply.array(0);

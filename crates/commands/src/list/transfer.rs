@@ -1,11 +1,9 @@
 //! `LMOVE` and `RPOPLPUSH`.
 
-use super::{END, parse_end, report_emptied, report_push};
-use crate::entry::*;
-use crate::{Ctx, Error, Outcome, TableEntry};
+use super::{END, parse_end, report_push};
+use crate::prelude::*;
+use tanist_keyspace::Typed;
 use tanist_keyspace::collections::{End, List};
-use tanist_keyspace::{KeyHash, Missing, Typed};
-use tanist_resp::Args;
 
 pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("lmove", 5, Family::List, lmove, &[WRITE, DENYOOM])
@@ -75,7 +73,7 @@ impl<'b> Transfer<'b> {
         // Counts as one change, although two keys are affected.
         ctx.notify_change(ctx.db_index(), from);
         ctx.event(b'l', if from_end == End::Front { "lpop" } else { "rpop" }, from);
-        report_emptied(ctx, from, emptied);
+        ctx.report_emptied(from, emptied);
         ctx.reply().bulk(&element);
         Ok(true)
     }

@@ -1,10 +1,7 @@
 //! `SADD`, `SREM`, `SMOVE`.
 
-use crate::entry::*;
-use crate::{Ctx, Outcome, TableEntry};
-use tanist_keyspace::Missing;
+use crate::prelude::*;
 use tanist_keyspace::collections::Set;
-use tanist_resp::Args;
 
 pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("sadd", -3, Family::Set, sadd, &[WRITE, DENYOOM, FAST])
@@ -53,9 +50,7 @@ fn srem(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     if removed > 0 {
         ctx.changed_by(key, removed);
         ctx.event(b's', "srem", key);
-        if emptied {
-            ctx.event(b'g', "del", key);
-        }
+        ctx.report_emptied(key, emptied);
     }
     ctx.reply().int(removed as i64);
     Ok(())
@@ -65,19 +60,17 @@ fn srem(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 fn smove(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let (from, to, member) = (args.at(1), args.at(2), args.at(3));
     let (from_hash, to_hash) = (ctx.hash(args, 1), ctx.hash(args, 2));
-    let is_member = ctx.lookup(from, from_hash).map(super::read::set_of).transpose()?;
+    let is_member = ctx.lookup(from, from_hash).map(typed::<Set>).transpose()?;
     let Some(is_member) = is_member.map(|set| set.contains(member)) else {
         ctx.reply().int(0);
         return Ok(());
     };
-    ctx.lookup(to, to_hash).map(super::read::set_of).transpose()?;
+    ctx.lookup(to, to_hash).map(typed::<Set>).transpose()?;
     if is_member && from != to {
         let removed = ctx.edit(from, from_hash, Missing::Leave, |set: &mut Set, _| set.remove(member))?;
         ctx.changed(from);
         ctx.event(b's', "srem", from);
-        if removed.is_some_and(|edited| edited.emptied) {
-            ctx.event(b'g', "del", from);
-        }
+        ctx.report_emptied(from, removed.is_some_and(|edited| edited.emptied));
         // The source is changed first, so that the events of a new destination key follow the removal.
         let added = ctx.edit(to, to_hash, Missing::Create, |set: &mut Set, policy| {
             set.maybe_convert(member, 1, policy);

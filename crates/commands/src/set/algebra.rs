@@ -1,12 +1,11 @@
 //! Intersection, union and difference of sets.
 
-use super::reply_value;
 use crate::context::live;
-use crate::entry::*;
-use crate::{Ctx, Error, Outcome, TableEntry, parse_int};
+use crate::pop::parse_key_count;
+use crate::prelude::*;
+use tanist_keyspace::EncodingPolicy;
 use tanist_keyspace::collections::{Set, Value};
-use tanist_keyspace::{Collection, EncodingPolicy, Expiry, ValueRef};
-use tanist_resp::{Args, Reply, number};
+use tanist_resp::number;
 
 pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("sinter", -2, Family::Set, sinter, &[READONLY])
@@ -95,8 +94,7 @@ fn sdiffstore(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 /// If a key has another type.
 fn touch(ctx: &mut Ctx<'_>, args: Args<'_, '_>, keys: KeyRange) -> Outcome {
     for i in keys {
-        let hash = ctx.hash(args, i);
-        ctx.view(args.at(i), hash, |_: Option<&Set>, _| ())?;
+        ctx.view(args, i, |_: Option<&Set>, _| ())?;
     }
     Ok(())
 }
@@ -119,7 +117,7 @@ fn reply_result(ctx: &mut Ctx<'_>, args: Args<'_, '_>, operation: Operation) -> 
     let mut reply = Reply::new(&mut out, ctx.caller.proto);
     let (mark, mut count) = (reply.deferred(), 0);
     let mut write_member = |member: Value<'_>| {
-        reply_value(&mut reply, member);
+        reply_element(&mut reply, member);
         count += 1;
     };
     match operation {
@@ -231,8 +229,7 @@ fn store(ctx: &mut Ctx<'_>, args: Args<'_, '_>, operation: Operation, event: &st
 
 /// `SINTERCARD numkeys key [key ...] [LIMIT limit]`
 fn sintercard(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
-    let keys = number::parse_i64(args.at(1)).and_then(|n| usize::try_from(n).ok()).filter(|n| *n > 0);
-    let keys = keys.ok_or(Error::fixed("ERR numkeys should be greater than 0"))?;
+    let keys = parse_key_count(args.at(1))?;
     if keys > args.len() - 2 {
         return Err(Error::fixed("ERR Number of keys can't be greater than number of args"));
     }
@@ -249,7 +246,7 @@ fn limit(args: Args<'_, '_>, mut i: usize) -> Result<usize, Error> {
     let mut limit = usize::MAX;
     while let Some(word) = args.get(i) {
         let value = args.get(i + 1).filter(|_| word.eq_ignore_ascii_case(b"LIMIT")).ok_or(Error::SYNTAX)?;
-        limit = match parse_int(value).ok().and_then(|n| usize::try_from(n).ok()) {
+        limit = match parse_size(value) {
             None => return Err(Error::fixed("ERR LIMIT can't be negative")),
             Some(0) => usize::MAX,
             Some(n) => n,

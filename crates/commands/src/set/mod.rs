@@ -5,20 +5,12 @@ mod algebra;
 mod pop;
 mod read;
 
-use crate::{Error, TableEntry};
+use crate::prelude::*;
 use tanist_keyspace::collections::Value;
-use tanist_resp::{Args, Reply, number};
+use tanist_resp::number;
 
 pub(crate) const FILES: &[&[TableEntry]] =
     &[add_remove::COMMANDS, algebra::COMMANDS, pop::COMMANDS, read::COMMANDS];
-
-#[inline]
-pub(crate) fn reply_value(reply: &mut Reply<'_>, value: Value<'_>) {
-    match value {
-        Value::Int(n) => reply.bulk_int(n),
-        Value::Str(bytes) => reply.bulk(bytes),
-    }
-}
 
 /// Number of random elements to return.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

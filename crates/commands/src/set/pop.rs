@@ -1,11 +1,10 @@
 //! `SPOP` and `SRANDMEMBER`.
 
-use super::{Picks, reply_value};
-use crate::entry::*;
-use crate::{Ctx, Error, Outcome, TableEntry};
+use super::Picks;
+use crate::pop::parse_pop_count;
+use crate::prelude::*;
 use tanist_keyspace::collections::{Set, Value};
-use tanist_keyspace::{Collection, Missing};
-use tanist_resp::{Args, number};
+use tanist_resp::number;
 use tanist_types::Rng;
 
 pub(super) const COMMANDS: &[TableEntry] = &[
@@ -58,18 +57,15 @@ fn pop_one(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     ctx.changed(key);
     ctx.event(b's', "spop", key);
     ctx.effect(&[b"SREM", key, member]);
-    if edited.emptied {
-        ctx.event(b'g', "del", key);
-    }
+    ctx.report_emptied(key, edited.emptied);
     ctx.reply().bulk(member);
     Ok(())
 }
 
 fn pop_many(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
-    let count = number::parse_i64(args.at(2)).and_then(|n| usize::try_from(n).ok());
-    let count = count.ok_or(Error::fixed("ERR value is out of range, must be positive"))?;
+    let count = parse_pop_count(args.at(2))?;
     let (key, hash, mut rng) = (args.at(1), ctx.hash(args, 1), rng(ctx));
-    let len = ctx.lookup(key, hash).map(super::read::set_of).transpose()?.map_or(0, Set::len);
+    let len = ctx.lookup(key, hash).map(typed::<Set>).transpose()?.map_or(0, Set::len);
     if count == 0 || len == 0 {
         ctx.reply().set(0);
         return Ok(());
@@ -140,12 +136,12 @@ fn srandmember(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
         3 => Some(Picks::parse(args, 2, bound)?),
         _ => return Err(Error::SYNTAX),
     };
-    let (hash, mut rng) = (ctx.hash(args, 1), rng(ctx));
-    ctx.view(args.at(1), hash, |set: Option<&Set>, reply| match (set, picks) {
+    let mut rng = rng(ctx);
+    ctx.view(args, 1, |set: Option<&Set>, reply| match (set, picks) {
         (None, None) => reply.null(),
         (None, Some(_)) => reply.array(0),
         (Some(set), None) => match set.random(&mut rng) {
-            Some(member) => reply_value(reply, member),
+            Some(member) => reply_element(reply, member),
             None => reply.null(),
         },
         (Some(set), Some(Picks::Repeating(count))) => {
@@ -155,12 +151,12 @@ fn srandmember(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
                     break;
                 }
                 let Some(member) = set.random(&mut rng) else { break };
-                reply_value(reply, member);
+                reply_element(reply, member);
             }
         }
         (Some(set), Some(Picks::Distinct(count))) => {
             reply.array(count.min(set.len()));
-            set.sample(count, &mut rng, &mut |member| reply_value(reply, member));
+            set.sample(count, &mut rng, &mut |member| reply_element(reply, member));
         }
     })
 }

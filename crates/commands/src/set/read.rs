@@ -1,11 +1,8 @@
 //! Commands that read a set.
 
-use super::reply_value;
-use crate::entry::*;
-use crate::{Ctx, Error, Outcome, TableEntry, reply_scan};
+use crate::prelude::*;
+use crate::reply_scan;
 use tanist_keyspace::collections::Set;
-use tanist_keyspace::{Collection, Entry, ValueRef};
-use tanist_resp::Args;
 
 pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("scard", 2, Family::Set, scard, &[READONLY, FAST])
@@ -39,35 +36,21 @@ pub(super) const COMMANDS: &[TableEntry] = &[
         .args(&[KEY, Arg::integer("cursor"), MATCH, COUNT]),
 ];
 
-/// Returns the set of an entry.
-///
-/// # Errors
-/// If the value has another type.
-pub(super) fn set_of(entry: Entry<'_>) -> Result<&Set, Error> {
-    match entry.value() {
-        ValueRef::Set(set) => Ok(set),
-        _ => Err(Error::WRONG_TYPE),
-    }
-}
-
 /// `SCARD key`
 fn scard(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
-    let hash = ctx.hash(args, 1);
-    ctx.view(args.at(1), hash, |set: Option<&Set>, reply| reply.int(set.map_or(0, Set::len) as i64))
+    ctx.view(args, 1, |set: Option<&Set>, reply| reply.int(set.map_or(0, Set::len) as i64))
 }
 
 /// `SISMEMBER key member`
 fn sismember(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
-    let hash = ctx.hash(args, 1);
-    ctx.view(args.at(1), hash, |set: Option<&Set>, reply| {
+    ctx.view(args, 1, |set: Option<&Set>, reply| {
         reply.int(set.is_some_and(|set| set.contains(args.at(2))).into());
     })
 }
 
 /// `SMISMEMBER key member [member ...]`
 fn smismember(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
-    let hash = ctx.hash(args, 1);
-    ctx.view(args.at(1), hash, |set: Option<&Set>, reply| {
+    ctx.view(args, 1, |set: Option<&Set>, reply| {
         reply.array(args.len() - 2);
         for member in args.skip(2).iter() {
             reply.int(set.is_some_and(|set| set.contains(member)).into());
@@ -77,11 +60,10 @@ fn smismember(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 
 /// `SMEMBERS key`
 fn smembers(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
-    let hash = ctx.hash(args, 1);
-    ctx.view(args.at(1), hash, |set: Option<&Set>, reply| {
+    ctx.view(args, 1, |set: Option<&Set>, reply| {
         reply.set(set.map_or(0, Set::len));
         if let Some(set) = set {
-            set.for_each(&mut |member| reply_value(reply, member));
+            set.for_each(&mut |member| reply_element(reply, member));
         }
     })
 }

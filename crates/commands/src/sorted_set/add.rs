@@ -1,11 +1,8 @@
 //! `ZADD` and `ZINCRBY`.
 
 use super::span::parse_double;
-use crate::entry::*;
-use crate::{Ctx, Error, Outcome, TableEntry};
-use tanist_keyspace::Missing;
+use crate::prelude::*;
 use tanist_keyspace::collections::{EncodingPolicy, SortedSet};
-use tanist_resp::Args;
 
 pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("zadd", -4, Family::SortedSet, zadd, &[WRITE, DENYOOM, FAST])

@@ -1,12 +1,11 @@
 //! Blocking commands: `BZPOPMIN`, `BZPOPMAX`, `BZMPOP`.
 
 use super::END;
-use super::pop::{End, parse_mpop, pop_from_first, pop_members};
+use super::pop::{End, pop_from_first, pop_members};
 use crate::blocking::{self, Wait, WaitedType};
-use crate::entry::*;
-use crate::{Ctx, Outcome, TableEntry};
+use crate::pop::MultiPop;
+use crate::prelude::*;
 use std::ops::Range;
-use tanist_resp::Args;
 use tanist_types::Mono;
 
 pub(super) const COMMANDS: &[TableEntry] = &[
@@ -72,10 +71,10 @@ fn pop_or_wait(ctx: &mut Ctx<'_>, args: Args<'_, '_>, end: End) -> Outcome {
 
 /// `BZMPOP timeout numkeys key [key ...] <MIN | MAX> [COUNT count]`
 fn bzmpop(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
-    let (keys, end, count) = parse_mpop(args, 2)?;
+    let pop = MultiPop::parse(args, 2, End::parse)?;
     let until = blocking::seconds(args.at(1), ctx.now)?;
-    if !pop_from_first(ctx, args, keys.clone(), end, count)? {
-        wait(ctx, args, keys, until);
+    if !pop_from_first(ctx, args, &pop)? {
+        wait(ctx, args, pop.keys, until);
     }
     Ok(())
 }

@@ -2,10 +2,7 @@
 
 use super::query::{Input, Operation, Query, check_types, input, number_of_keys};
 use super::{Layout, WITHSCORES, begin_members, put_member, store};
-use crate::entry::*;
-use crate::{Ctx, Error, Outcome, TableEntry, parse_int};
-use tanist_keyspace::collections::Collection;
-use tanist_resp::Args;
+use crate::prelude::*;
 
 pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("zunion", -3, Family::SortedSet, zunion, &[READONLY, MOVABLE_KEYS])

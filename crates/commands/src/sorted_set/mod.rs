@@ -13,11 +13,8 @@ mod span;
 pub(crate) use add::zadd;
 pub use span::parse_double;
 
-use crate::entry::*;
-use crate::{Ctx, TableEntry};
-use tanist_keyspace::Expiry;
-use tanist_keyspace::collections::{Collection, SortedSet, Value};
-use tanist_resp::{Proto, Reply};
+use crate::prelude::*;
+use tanist_keyspace::collections::{SortedSet, Value};
 
 pub(crate) const FILES: &[&[TableEntry]] = &[
     add::COMMANDS,
@@ -31,14 +28,6 @@ pub(crate) const FILES: &[&[TableEntry]] = &[
 
 const WITHSCORES: Arg = Arg::flag("WITHSCORES");
 const END: Arg = Arg::one_of("where", &[Arg::word("MIN"), Arg::word("MAX")]);
-
-#[inline]
-fn reply_member(reply: &mut Reply<'_>, member: Value<'_>) {
-    match member {
-        Value::Int(n) => reply.bulk_int(n),
-        Value::Str(bytes) => reply.bulk(bytes),
-    }
-}
 
 /// How members and scores are written. RESP2 always uses a flat array.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -61,7 +50,7 @@ fn put_member(reply: &mut Reply<'_>, layout: Layout, member: Value<'_>, score: f
     if layout == Layout::Pairs && reply.proto() == Proto::Resp3 {
         reply.array(2);
     }
-    reply_member(reply, member);
+    reply_element(reply, member);
     if layout == Layout::Pairs {
         reply.double(score);
     }

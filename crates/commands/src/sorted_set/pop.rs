@@ -1,12 +1,10 @@
 //! `ZPOPMIN`, `ZPOPMAX`, `ZMPOP`.
 
 use super::{END, Layout, begin_members, put_member};
-use crate::entry::*;
-use crate::{Ctx, Error, Outcome, TableEntry, parse_int};
+use crate::pop::{MultiPop, parse_pop_count};
+use crate::prelude::*;
 use std::ops::Range;
-use tanist_keyspace::Missing;
-use tanist_keyspace::collections::{Collection, SortedSet};
-use tanist_resp::{Args, Reply};
+use tanist_keyspace::collections::SortedSet;
 
 pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("zpopmin", -2, Family::SortedSet, zpopmin, &[WRITE, FAST])
@@ -40,6 +38,14 @@ pub(crate) enum End {
 }
 
 impl End {
+    pub(super) fn parse(word: &[u8]) -> Result<End, Error> {
+        match word {
+            _ if word.eq_ignore_ascii_case(b"MIN") => Ok(End::Min),
+            _ if word.eq_ignore_ascii_case(b"MAX") => Ok(End::Max),
+            _ => Err(Error::SYNTAX),
+        }
+    }
+
     fn event(self) -> &'static str {
         match self {
             End::Min => "zpopmin",
@@ -70,13 +76,7 @@ fn zpop(ctx: &mut Ctx<'_>, args: Args<'_, '_>, end: End) -> Outcome {
     if args.len() > 3 {
         return Err(Error::SYNTAX);
     }
-    let count = match args.get(2) {
-        Some(text) => {
-            let count = tanist_resp::number::parse_i64(text).and_then(|n| usize::try_from(n).ok());
-            Some(count.ok_or(Error::fixed("ERR value is out of range, must be positive"))?)
-        }
-        None => None,
-    };
+    let count = args.get(2).map(parse_pop_count).transpose()?;
     let popped = pop_members(ctx, args.at(1), end, count.unwrap_or(1))?;
     let mut reply = ctx.reply();
     match (&popped, count) {
@@ -129,17 +129,14 @@ pub(super) fn pop_members(
     if !edited.result.is_empty() {
         ctx.changed(key);
         ctx.event(b'z', end.event(), key);
-        if edited.emptied {
-            ctx.event(b'g', "del", key);
-        }
+        ctx.report_emptied(key, edited.emptied);
     }
     Ok(Some(edited.result))
 }
 
 /// `ZMPOP numkeys key [key ...] <MIN | MAX> [COUNT count]`
 fn zmpop(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
-    let (keys, end, count) = parse_mpop(args, 1)?;
-    if !pop_from_first(ctx, args, keys, end, count)? {
+    if !pop_from_first(ctx, args, &MultiPop::parse(args, 1, End::parse)?)? {
         ctx.reply().null_array();
     }
     Ok(())
@@ -149,15 +146,13 @@ fn zmpop(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 pub(super) fn pop_from_first(
     ctx: &mut Ctx<'_>,
     args: Args<'_, '_>,
-    keys: Range<usize>,
-    end: End,
-    count: usize,
+    pop: &MultiPop<End>,
 ) -> Result<bool, Error> {
-    for at in keys {
+    for at in pop.keys.clone() {
         let key = args.at(at);
-        let Some(popped) = pop_members(ctx, key, end, count)? else { continue };
+        let Some(popped) = pop_members(ctx, key, pop.end, pop.count)? else { continue };
         let mut digits = itoa::Buffer::new();
-        ctx.effect(&[end.verb(), key, digits.format(popped.len()).as_bytes()]);
+        ctx.effect(&[pop.end.verb(), key, digits.format(popped.len()).as_bytes()]);
         let mut reply = ctx.reply();
         reply.array(2);
         reply.bulk(key);
@@ -170,34 +165,4 @@ pub(super) fn pop_from_first(
         return Ok(true);
     }
     Ok(false)
-}
-
-/// Parses `ZMPOP`'s arguments, beginning with `numkeys` at argument `at`. Returns the argument indexes of the
-/// keys, the end and the count.
-pub(super) fn parse_mpop(args: Args<'_, '_>, at: usize) -> Result<(Range<usize>, End, usize), Error> {
-    const NOT_ENOUGH: Error = Error::fixed("ERR numkeys should be greater than 0");
-    let keys = parse_positive(args.at(at)).ok_or(NOT_ENOUGH)?;
-    let first = at + 1;
-    let end_index = first.checked_add(keys).ok_or(Error::SYNTAX)?;
-    let word = args.get(end_index).ok_or(Error::SYNTAX)?;
-    let end = match word {
-        _ if word.eq_ignore_ascii_case(b"MIN") => End::Min,
-        _ if word.eq_ignore_ascii_case(b"MAX") => End::Max,
-        _ => return Err(Error::SYNTAX),
-    };
-    let count = match (args.get(end_index + 1), args.get(end_index + 2)) {
-        (None, _) => 1,
-        (Some(word), Some(text)) if word.eq_ignore_ascii_case(b"COUNT") => {
-            parse_positive(text).ok_or(Error::fixed("ERR count should be greater than 0"))?
-        }
-        _ => return Err(Error::SYNTAX),
-    };
-    if args.len() > end_index + 3 {
-        return Err(Error::SYNTAX);
-    }
-    Ok((first..end_index, end, count))
-}
-
-fn parse_positive(text: &[u8]) -> Option<usize> {
-    parse_int(text).ok().and_then(|n| usize::try_from(n).ok()).filter(|n| *n > 0)
 }

@@ -1,11 +1,9 @@
 //! Parses and computes unions, intersections and differences of sorted sets and sets.
 
 use super::span::parse_double;
-use crate::{Ctx, Error, Outcome, parse_int};
+use crate::prelude::*;
 use std::ops::Range;
-use tanist_keyspace::ValueRef;
-use tanist_keyspace::collections::{Collection, Set, SortedSet};
-use tanist_resp::Args;
+use tanist_keyspace::collections::{Set, SortedSet};
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Operation {

@@ -2,11 +2,9 @@
 
 use super::span::{Span, log_ranks};
 use super::{Layout, WITHSCORES, begin_members, put_member, store};
-use crate::entry::*;
-use crate::{Ctx, Error, Outcome, TableEntry, parse_int};
+use crate::prelude::*;
 use std::ops::Range;
 use tanist_keyspace::collections::SortedSet;
-use tanist_resp::Args;
 
 pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("zrange", -4, Family::SortedSet, zrange, &[READONLY])
@@ -173,9 +171,8 @@ impl<'b> Query<'b> {
     }
 
     fn reply_members(&self, ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
-        let hash = ctx.hash(args, 1);
         let layout = if self.scores { Layout::Pairs } else { Layout::Members };
-        ctx.view::<SortedSet, _>(args.at(1), hash, |set, reply| {
+        ctx.view::<SortedSet, _>(args, 1, |set, reply| {
             let Some(set) = set else { return reply.array(0) };
             let range = self.ranks(set);
             begin_members(reply, layout, range.len());
@@ -218,9 +215,8 @@ fn zrevrangebylex(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 fn zrangestore(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let query = Query::parse(args, 3, None, None, false)?;
     let policy = *ctx.data.policy();
-    let hash = ctx.hash(args, 2);
     let mut result = SortedSet::default();
-    let logged = ctx.view::<SortedSet, _>(args.at(2), hash, |set, _| {
+    let logged = ctx.view::<SortedSet, _>(args, 2, |set, _| {
         let (set, mut digits) = (set?, itoa::Buffer::new());
         let ranks = query.ranks(set);
         query.walk(set, ranks.clone(), &mut |member, score| {

@@ -1,13 +1,11 @@
 //! Commands that read a sorted set: scores, ranks, counts, random members, scans.
 
 use super::span::Span;
-use super::{Layout, WITHSCORES, begin_members, put_member, reply_member};
-use crate::entry::*;
+use super::{Layout, WITHSCORES, begin_members, put_member};
 use crate::generic::parse_cursor;
+use crate::prelude::*;
 use crate::set::Picks;
-use crate::{Ctx, Error, Outcome, TableEntry, parse_int};
-use tanist_keyspace::collections::{Collection, Encoding, SortedSet};
-use tanist_resp::Args;
+use tanist_keyspace::collections::{Encoding, SortedSet};
 use tanist_text::{double, glob};
 
 pub(super) const COMMANDS: &[TableEntry] = &[
@@ -72,16 +70,14 @@ const COUNT_COMPLEXITY: &str = "O(log N) for a set of N members, whatever the si
 
 /// `ZCARD key`
 fn zcard(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
-    let hash = ctx.hash(args, 1);
-    ctx.view::<SortedSet, _>(args.at(1), hash, |set, reply| {
+    ctx.view::<SortedSet, _>(args, 1, |set, reply| {
         reply.int(set.map_or(0, |set| set.len() as i64));
     })
 }
 
 /// `ZSCORE key member`
 fn zscore(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
-    let hash = ctx.hash(args, 1);
-    ctx.view::<SortedSet, _>(args.at(1), hash, |set, reply| match set.and_then(|set| set.score(args.at(2))) {
+    ctx.view::<SortedSet, _>(args, 1, |set, reply| match set.and_then(|set| set.score(args.at(2))) {
         Some(score) => reply.double(score),
         None => reply.null(),
     })
@@ -89,8 +85,7 @@ fn zscore(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 
 /// `ZMSCORE key member [member ...]`
 fn zmscore(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
-    let hash = ctx.hash(args, 1);
-    ctx.view::<SortedSet, _>(args.at(1), hash, |set, reply| {
+    ctx.view::<SortedSet, _>(args, 1, |set, reply| {
         reply.array(args.len() - 2);
         for member in args.iter().skip(2) {
             match set.and_then(|set| set.score(member)) {
@@ -118,8 +113,7 @@ fn rank(ctx: &mut Ctx<'_>, args: Args<'_, '_>, reverse: bool) -> Outcome {
         Some(word) if word.eq_ignore_ascii_case(b"WITHSCORE") => true,
         Some(_) => return Err(Error::SYNTAX),
     };
-    let hash = ctx.hash(args, 1);
-    ctx.view::<SortedSet, _>(args.at(1), hash, |set, reply| {
+    ctx.view::<SortedSet, _>(args, 1, |set, reply| {
         let found = set.and_then(|set| Some((set.len(), set.rank(args.at(2))?)));
         let Some((len, (rank, score))) = found else {
             if with_score {
@@ -153,23 +147,20 @@ fn zlexcount(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 }
 
 fn count(ctx: &mut Ctx<'_>, args: Args<'_, '_>, span: Span<'_>) -> Outcome {
-    let hash = ctx.hash(args, 1);
-    ctx.view::<SortedSet, _>(args.at(1), hash, |set, reply| {
+    ctx.view::<SortedSet, _>(args, 1, |set, reply| {
         reply.int(set.map_or(0, |set| span.of(set, false).len() as i64));
     })
 }
 
 /// `ZRANDMEMBER key [count [WITHSCORES]]`
 fn zrandmember(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
-    let (key, hash) = (args.at(1), ctx.hash(args, 1));
     let mut rng = ctx.rng.clone();
     if args.len() == 2 {
-        let result = ctx.view::<SortedSet, _>(key, hash, |set, reply| {
-            match set.and_then(|set| set.random(&mut rng)) {
-                Some((member, _)) => reply_member(reply, member.value()),
+        let result =
+            ctx.view::<SortedSet, _>(args, 1, |set, reply| match set.and_then(|set| set.random(&mut rng)) {
+                Some((member, _)) => reply_element(reply, member.value()),
                 None => reply.null(),
-            }
-        });
+            });
         *ctx.rng = rng;
         return result;
     }
@@ -190,7 +181,7 @@ fn zrandmember(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     if count < 0 {
         Picks::check_repeating(count.unsigned_abs(), bound)?;
     }
-    let result = ctx.view::<SortedSet, _>(key, hash, |set, reply| {
+    let result = ctx.view::<SortedSet, _>(args, 1, |set, reply| {
         let Some(set) = set else { return reply.array(0) };
         let needed = count.unsigned_abs() as usize;
         if count < 0 {
@@ -227,8 +218,7 @@ fn zrandmember(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 /// `ZSCAN key cursor [MATCH pattern] [COUNT count] [NOSCORES]`
 fn zscan(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let cursor = parse_cursor(args.at(2))?.0;
-    let hash = ctx.hash(args, 1);
-    ctx.view::<SortedSet, _>(args.at(1), hash, |set, reply| {
+    ctx.view::<SortedSet, _>(args, 1, |set, reply| {
         let Some(set) = set else {
             reply.array(2);
             reply.bulk(b"0");

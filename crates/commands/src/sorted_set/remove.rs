@@ -1,11 +1,8 @@
 //! `ZREM`, `ZREMRANGEBYRANK`, `ZREMRANGEBYSCORE`, `ZREMRANGEBYLEX`.
 
 use super::span::{Span, log_ranks};
-use crate::entry::*;
-use crate::{Ctx, Outcome, TableEntry};
-use tanist_keyspace::Missing;
+use crate::prelude::*;
 use tanist_keyspace::collections::SortedSet;
-use tanist_resp::Args;
 
 pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("zrem", -3, Family::SortedSet, zrem, &[WRITE, FAST])
@@ -84,9 +81,7 @@ fn remove(
     if count > 0 {
         ctx.changed(key);
         ctx.event(b'z', event, key);
-        if emptied {
-            ctx.event(b'g', "del", key);
-        }
+        ctx.report_emptied(key, emptied);
     }
     ctx.reply().int(count as i64);
     Ok(())

@@ -1,9 +1,9 @@
 //! Ranges of a sorted set: by rank, score or lexicographical order.
 
-use crate::{Ctx, Error, parse_int};
+use crate::prelude::*;
 use std::cmp::Ordering;
 use std::ops::Range;
-use tanist_keyspace::collections::{Collection, SortedSet};
+use tanist_keyspace::collections::SortedSet;
 
 /// Lower or upper limit of a score range.
 #[derive(Clone, Copy, PartialEq, Debug)]

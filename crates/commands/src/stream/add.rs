@@ -3,11 +3,8 @@
 use super::id::{parse_new, parse_strict};
 use super::remove::Trimming;
 use super::{IdText, TRIM, reply_id};
-use crate::entry::*;
-use crate::{Ctx, Error, Outcome, TableEntry, parse_int};
-use tanist_keyspace::Missing;
-use tanist_keyspace::collections::{AddError, Collection, NewId, Stream, StreamId};
-use tanist_resp::Args;
+use crate::prelude::*;
+use tanist_keyspace::collections::{AddError, NewId, Stream, StreamId};
 
 pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("xadd", -5, Family::Stream, xadd, &[WRITE, DENYOOM, FAST])

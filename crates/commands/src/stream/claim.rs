@@ -4,11 +4,8 @@ use super::claim_options::{min_idle, parse_options};
 use super::effects::{Claim, log_claims, log_consumer, log_group};
 use super::id::{parse_end, parse_strict};
 use super::{CONSUMER, GROUP, group_missing_at, millis, reply_entry, reply_id};
-use crate::entry::*;
-use crate::{Ctx, Error, Outcome, TableEntry, parse_int};
-use tanist_keyspace::Missing;
+use crate::prelude::*;
 use tanist_keyspace::collections::{Delivery, Group, Stream, StreamId, StreamView};
-use tanist_resp::{Args, Reply};
 
 pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("xclaim", -6, Family::Stream, xclaim, &[WRITE, FAST])

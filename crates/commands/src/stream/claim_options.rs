@@ -1,9 +1,8 @@
 //! Parses the arguments of `XCLAIM` and `XAUTOCLAIM`.
 
 use super::id::parse_strict;
-use crate::{Error, parse_int};
+use crate::prelude::*;
 use tanist_keyspace::collections::StreamId;
-use tanist_resp::Args;
 
 /// Options of `XCLAIM`. A delivery time before 1970 or after `latest` is replaced by `now`, because clocks
 /// differ.

@@ -2,11 +2,9 @@
 
 use super::id::{parse, parse_strict};
 use super::{CONSUMER, GROUP, group_missing, subcommand_error};
-use crate::entry::*;
-use crate::{Ctx, Error, Outcome, TableEntry, parse_int, reply_help};
-use tanist_keyspace::Missing;
+use crate::prelude::*;
+use crate::reply_help;
 use tanist_keyspace::collections::{Group, Stream, StreamId};
-use tanist_resp::Args;
 
 pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("xack", -4, Family::Stream, xack, &[WRITE, FAST])

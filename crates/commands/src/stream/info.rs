@@ -1,10 +1,9 @@
 //! `XINFO`.
 
 use super::{GROUP, group_missing, millis, reply_entry, reply_id, subcommand_error};
-use crate::entry::*;
-use crate::{Ctx, Error, Outcome, TableEntry, parse_int, reply_help};
+use crate::prelude::*;
+use crate::reply_help;
 use tanist_keyspace::collections::{Group, Stream};
-use tanist_resp::{Args, Reply};
 
 pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::container("xinfo", Family::Stream, "Describes streams, consumer groups and consumers."),
@@ -53,8 +52,7 @@ fn xinfo_help(ctx: &mut Ctx<'_>, _: Args<'_, '_>) -> Outcome {
 
 /// `XINFO STREAM key [FULL [COUNT count]]`
 fn xinfo_stream(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
-    let hash = ctx.hash(args, 2);
-    ctx.view::<Stream, _>(args.at(2), hash, |stream, reply| {
+    ctx.view::<Stream, _>(args, 2, |stream, reply| {
         let stream = stream.ok_or(Error::NO_SUCH_KEY)?;
         let full = options(args)?;
         reply.map(if full.is_some() { 9 } else { 10 });
@@ -215,8 +213,7 @@ fn describe_progress(reply: &mut Reply<'_>, stream: &Stream, group: &Group) {
 
 /// `XINFO GROUPS key`
 fn xinfo_groups(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
-    let hash = ctx.hash(args, 2);
-    ctx.view::<Stream, _>(args.at(2), hash, |stream, reply| {
+    ctx.view::<Stream, _>(args, 2, |stream, reply| {
         let stream = stream.ok_or(Error::NO_SUCH_KEY)?;
         reply.array(stream.groups().len());
         for (name, group) in stream.groups() {
@@ -235,8 +232,8 @@ fn xinfo_groups(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 
 /// `XINFO CONSUMERS key group`
 fn xinfo_consumers(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
-    let (hash, now) = (ctx.hash(args, 2), millis(ctx));
-    ctx.view::<Stream, _>(args.at(2), hash, |stream, reply| {
+    let now = millis(ctx);
+    ctx.view::<Stream, _>(args, 2, |stream, reply| {
         let stream = stream.ok_or(Error::NO_SUCH_KEY)?;
         let group = stream.groups().get(args.at(3));
         let group = group.ok_or_else(|| group_missing(args.at(2), args.at(3)))?;

@@ -13,11 +13,9 @@ mod read_group;
 mod read_options;
 mod remove;
 
-use crate::entry::*;
-use crate::{Ctx, Error, TableEntry};
+use crate::prelude::*;
 use std::io::Write;
 use tanist_keyspace::collections::{StreamEntry, StreamId, Value};
-use tanist_resp::{Args, Reply};
 
 pub(crate) const FILES: &[&[TableEntry]] = &[
     add::COMMANDS,
@@ -80,21 +78,14 @@ fn reply_id(reply: &mut Reply<'_>, id: StreamId) {
     reply.bulk(IdText::new(id).as_bytes());
 }
 
-fn reply_value(reply: &mut Reply<'_>, value: Value<'_>) {
-    match value {
-        Value::Int(n) => reply.bulk_int(n),
-        Value::Str(bytes) => reply.bulk(bytes),
-    }
-}
-
 fn reply_entry(reply: &mut Reply<'_>, entry: &StreamEntry<'_>) {
     reply.array(2);
     reply_id(reply, entry.id);
     let fields = entry.fields();
     reply.array(2 * fields.len());
     for (name, value) in fields {
-        reply_value(reply, name);
-        reply_value(reply, value);
+        reply_element(reply, name);
+        reply_element(reply, value);
     }
 }
 

@@ -2,10 +2,8 @@
 
 use super::id::parse_end;
 use super::{CONSUMER, GROUP, group_missing_at, millis, reply_id};
-use crate::entry::*;
-use crate::{Ctx, Error, Outcome, TableEntry, parse_int};
+use crate::prelude::*;
 use tanist_keyspace::collections::{Delivery, Group, Stream, StreamId};
-use tanist_resp::{Args, Reply};
 
 pub(super) const COMMANDS: &[TableEntry] =
     &[TableEntry::new("xpending", -3, Family::Stream, xpending, &[READONLY])
@@ -73,8 +71,8 @@ fn xpending(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
         6..=9 => Some(Filter::parse(args)?),
         _ => return Err(Error::SYNTAX),
     };
-    let (now, hash) = (millis(ctx), ctx.hash(args, 1));
-    ctx.view::<Stream, _>(args.at(1), hash, |stream, reply| {
+    let now = millis(ctx);
+    ctx.view::<Stream, _>(args, 1, |stream, reply| {
         let group = stream.and_then(|stream| stream.groups().get(args.at(2)));
         let group = group.ok_or_else(|| group_missing_at(args.at(1), args.at(2), ""))?;
         match filter {

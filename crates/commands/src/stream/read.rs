@@ -3,10 +3,8 @@
 use super::id::parse_end;
 use super::read_options::{Request, position};
 use super::{BLOCK, STREAMS, keys_after_streams, reply_entries};
-use crate::entry::*;
-use crate::{Ctx, Error, Outcome, TableEntry, parse_int};
-use tanist_keyspace::collections::{Collection, Stream, StreamId};
-use tanist_resp::{Args, Proto};
+use crate::prelude::*;
+use tanist_keyspace::collections::{Stream, StreamId};
 
 pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("xlen", 2, Family::Stream, xlen, &[READONLY, FAST])
@@ -36,8 +34,7 @@ const RANGE_COMPLEXITY: &str = "O(log N + M) for a stream of N entries and M ent
 
 /// `XLEN key`
 fn xlen(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
-    let hash = ctx.hash(args, 1);
-    ctx.view::<Stream, _>(args.at(1), hash, |stream, reply| {
+    ctx.view::<Stream, _>(args, 1, |stream, reply| {
         reply.int(stream.map_or(0, Stream::len) as i64);
     })
 }
@@ -72,8 +69,7 @@ fn range(ctx: &mut Ctx<'_>, args: Args<'_, '_>, reverse: bool) -> Outcome {
         max = Some(u64::try_from(parse_int(count)?).unwrap_or(0));
         i += 2;
     }
-    let hash = ctx.hash(args, 1);
-    ctx.view::<Stream, _>(args.at(1), hash, |stream, reply| match (stream, max) {
+    ctx.view::<Stream, _>(args, 1, |stream, reply| match (stream, max) {
         (None, _) => reply.array(0),
         (Some(_), Some(0)) => reply.null_array(),
         (Some(stream), max) => {
@@ -98,8 +94,8 @@ fn xread(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let mark = ctx.reply().deferred();
     let mut replied = 0;
     for (at, after) in request.keys.clone().zip(&after) {
-        let (key, hash) = (args.at(at), ctx.data.hash(args.at(at)));
-        ctx.view::<Stream, _>(key, hash, |stream, reply| {
+        let key = args.at(at);
+        ctx.view::<Stream, _>(args, at, |stream, reply| {
             let Some((stream, from)) = stream.zip(after.next()) else { return };
             if stream.view().last_live() <= *after {
                 return;

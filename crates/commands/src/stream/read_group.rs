@@ -6,11 +6,8 @@ use super::read_options::Request;
 use super::{
     BLOCK, CONSUMER, GROUP, STREAMS, group_missing_at, keys_after_streams, millis, reply_entry, reply_id,
 };
-use crate::entry::*;
-use crate::{Ctx, Error, Outcome, TableEntry};
-use tanist_keyspace::Missing;
+use crate::prelude::*;
 use tanist_keyspace::collections::{Group, Stream, StreamId, StreamView};
-use tanist_resp::{Args, Proto, Reply};
 
 pub(super) const COMMANDS: &[TableEntry] =
     &[TableEntry::new("xreadgroup", -7, Family::Stream, xreadgroup, &[WRITE, BLOCKING, MOVABLE_KEYS])

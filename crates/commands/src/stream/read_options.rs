@@ -2,10 +2,9 @@
 
 use super::id::parse_strict;
 use crate::blocking::{self, Wait, WaitedType};
-use crate::{Ctx, Error, Outcome, parse_int};
+use crate::prelude::*;
 use std::ops::Range;
 use tanist_keyspace::collections::{Stream, StreamId};
-use tanist_resp::Args;
 use tanist_types::Mono;
 
 pub(super) struct Request {

@@ -2,11 +2,8 @@
 
 use super::TRIM;
 use super::id::parse_strict;
-use crate::entry::*;
-use crate::{Ctx, Error, Outcome, TableEntry, parse_int};
-use tanist_keyspace::Missing;
+use crate::prelude::*;
 use tanist_keyspace::collections::{Stream, StreamId, StreamMeta, Trim, TrimLimits};
-use tanist_resp::Args;
 
 pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("xtrim", -4, Family::Stream, xtrim, &[WRITE])

@@ -1,12 +1,10 @@
 //! `GET` and its variants, `STRLEN`.
 
-use super::options::{Lifetime, Options, Syntax};
+use super::options::{Options, Syntax};
 use super::{reply_found, str_of};
-use crate::entry::*;
-use crate::{Ctx, Error, Outcome, TableEntry};
-use tanist_keyspace::{Expiry, StrValue};
-use tanist_resp::Args;
-use tanist_types::UnixMs;
+use crate::lifetime::Lifetime;
+use crate::prelude::*;
+use tanist_keyspace::StrValue;
 
 pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("get", 2, Family::String, get, &[READONLY, FAST])

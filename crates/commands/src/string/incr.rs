@@ -1,10 +1,8 @@
 //! `INCR`, `DECR`, `INCRBY`, `DECRBY`, `INCRBYFLOAT`.
 
 use super::str_of;
-use crate::entry::*;
-use crate::{Ctx, Error, Outcome, TableEntry, parse_int};
-use tanist_keyspace::{Change, Entry, Expiry, StrValue};
-use tanist_resp::Args;
+use crate::prelude::*;
+use tanist_keyspace::StrValue;
 use tanist_text::long_double::LongDouble;
 
 pub(super) const COMMANDS: &[TableEntry] = &[

@@ -4,9 +4,7 @@
 //! and memory are proportional to the product of both lengths.
 
 use super::str_of;
-use crate::entry::*;
-use crate::{Ctx, Error, Outcome, TableEntry, parse_int};
-use tanist_resp::Args;
+use crate::prelude::*;
 
 pub(super) const COMMANDS: &[TableEntry] = &[TableEntry::new("lcs", -3, Family::String, lcs, &[READONLY])
     .keys(&[KeySpec::READ.until(1)])

@@ -8,9 +8,8 @@ mod options;
 mod range;
 mod set;
 
-use crate::{Ctx, Error, Outcome, TableEntry};
-use tanist_keyspace::{Entry, Expiry, KeyHash, StrRef, StrValue, ValueRef};
-use tanist_resp::Reply;
+use crate::prelude::*;
+use tanist_keyspace::{StrRef, StrValue};
 
 pub(crate) const FILES: &[&[TableEntry]] =
     &[get::COMMANDS, incr::COMMANDS, lcs::COMMANDS, multi::COMMANDS, range::COMMANDS, set::COMMANDS];

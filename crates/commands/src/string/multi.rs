@@ -2,11 +2,7 @@
 
 use super::options::{Condition, Options, Syntax};
 use super::{put, reply_str, str_of};
-use crate::entry::*;
-use crate::{Ctx, Error, Outcome, TableEntry, parse_int};
-use tanist_keyspace::Expiry;
-use tanist_resp::Args;
-use tanist_types::UnixMs;
+use crate::prelude::*;
 
 pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("mget", -2, Family::String, mget, &[READONLY, FAST])

@@ -1,9 +1,7 @@
 //! Options of `SET`, `GETEX` and `MSETEX`: condition, `GET` and expiry.
 
-use crate::{Ctx, Error, parse_int};
-use tanist_keyspace::Expiry;
-use tanist_resp::Args;
-use tanist_types::UnixMs;
+use crate::lifetime::{Lifetime, Unit};
+use crate::prelude::*;
 
 /// The command, which determines the allowed options.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -22,28 +20,6 @@ pub(super) enum Condition<'b> {
     Present,
     /// `IFEQ`: the current value equals this string.
     Equals(&'b [u8]),
-}
-
-/// What happens to the expiry.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum Lifetime<'b> {
-    /// No option was given.
-    Default,
-    /// `KEEPTTL`.
-    Keep,
-    /// `PERSIST`.
-    Persist,
-    /// `EX`, `PX`, `EXAT` or `PXAT` and its argument.
-    Until(Unit, &'b [u8]),
-}
-
-/// Unit of a time argument; `Unix` units are absolute.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum Unit {
-    Secs,
-    Millis,
-    UnixSecs,
-    UnixMillis,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -102,9 +78,7 @@ impl<'b> Options<'b> {
             Syntax::GetEx if word.eq_ignore_ascii_case(b"PERSIST") => Lifetime::Persist,
             _ => return false,
         };
-        let fits = self.lifetime == Lifetime::Default || self.lifetime == lifetime;
-        self.lifetime = lifetime;
-        fits
+        self.lifetime.replace(lifetime)
     }
 
     /// Parses an option with an argument.
@@ -114,24 +88,7 @@ impl<'b> Options<'b> {
             self.condition = Some(Condition::Equals(value));
             return fits;
         }
-        let unit = if word.eq_ignore_ascii_case(b"EX") {
-            Unit::Secs
-        } else if word.eq_ignore_ascii_case(b"PX") {
-            Unit::Millis
-        } else if word.eq_ignore_ascii_case(b"EXAT") {
-            Unit::UnixSecs
-        } else if word.eq_ignore_ascii_case(b"PXAT") {
-            Unit::UnixMillis
-        } else {
-            return false;
-        };
-        let fits = match self.lifetime {
-            Lifetime::Default => true,
-            Lifetime::Until(before, _) => before == unit,
-            Lifetime::Keep | Lifetime::Persist => false,
-        };
-        self.lifetime = Lifetime::Until(unit, value);
-        fits
+        Unit::of_option(word).is_some_and(|unit| self.lifetime.replace(Lifetime::Until(unit, value)))
     }
 
     /// Returns the expiry time, if one was given.
@@ -139,10 +96,7 @@ impl<'b> Options<'b> {
     /// # Errors
     /// If it is not an integer, not positive, or too large for 64-bit milliseconds.
     pub(super) fn until(&self, ctx: &Ctx<'_>) -> Result<Option<UnixMs>, Error> {
-        match self.lifetime {
-            Lifetime::Until(unit, text) => parse_time(ctx, unit, text).map(Some),
-            _ => Ok(None),
-        }
+        self.lifetime.until(ctx, 1)
     }
 
     /// Returns how the write changes the expiry; `until` is the result of [`Options::until`].
@@ -153,17 +107,4 @@ impl<'b> Options<'b> {
             _ => Expiry::Clear,
         }
     }
-}
-
-/// Converts a time argument to a Unix time.
-///
-/// # Errors
-/// See [`Options::until`].
-pub(super) fn parse_time(ctx: &Ctx<'_>, unit: Unit, text: &[u8]) -> Result<UnixMs, Error> {
-    let n = parse_int(text)?;
-    let invalid = || Error::invalid_expire(ctx.command.full_name);
-    let scale = if matches!(unit, Unit::Secs | Unit::UnixSecs) { 1000 } else { 1 };
-    let base = if matches!(unit, Unit::Secs | Unit::Millis) { ctx.wall().0 } else { 0 };
-    let at = (n > 0).then(|| n.checked_mul(scale)?.checked_add(base)).flatten();
-    at.map(UnixMs).ok_or_else(invalid)
 }

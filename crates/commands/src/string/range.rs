@@ -1,9 +1,7 @@
 //! `APPEND`, `GETRANGE`, `SUBSTR`, `SETRANGE`.
 
 use super::{check_len, str_of};
-use crate::entry::*;
-use crate::{Ctx, Error, Outcome, TableEntry, parse_int};
-use tanist_resp::Args;
+use crate::prelude::*;
 
 pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("append", 3, Family::String, append, &[WRITE, DENYOOM, FAST])

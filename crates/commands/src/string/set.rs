@@ -1,13 +1,11 @@
 //! `SET`, `SETEX`, `PSETEX`, `SETNX`, `DELIFEQ`.
 
-use super::options::{Condition, Options, Syntax, Unit, parse_time};
+use super::options::{Condition, Options, Syntax};
 use super::{overwrite, put, reply_found, report_set, str_of};
-use crate::entry::*;
-use crate::{Ctx, Error, Outcome, TableEntry};
+use crate::lifetime::Unit;
+use crate::prelude::*;
 use std::ops::Range;
-use tanist_keyspace::{Change, Entry, Expiry, KeyHash, StrValue};
-use tanist_resp::Args;
-use tanist_types::UnixMs;
+use tanist_keyspace::StrValue;
 
 pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("set", -3, Family::String, set, &[WRITE, DENYOOM])
@@ -171,7 +169,7 @@ fn psetex(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 }
 
 fn set_for(ctx: &mut Ctx<'_>, args: Args<'_, '_>, unit: Unit) -> Outcome {
-    let at = parse_time(ctx, unit, args.at(2))?;
+    let at = unit.parse(ctx, args.at(2), 1)?;
     let (key, value, hash) = (args.at(1), args.at(3), ctx.hash(args, 1));
     put(ctx, key, hash, value, Expiry::At(at));
     log_set_until(ctx, key, value, at);

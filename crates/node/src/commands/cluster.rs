@@ -3,10 +3,7 @@
 //! `READONLY` still has an effect: a replica redirects clients that sent `CLIENT CAPA redirect` to the
 //! primary, but serves their reads after `READONLY`.
 
-use crate::context::{Ctx, TableEntry};
-use crate::error::{Error, Outcome};
-use tanist_commands::entry::*;
-use tanist_resp::Args;
+use crate::commands::prelude::*;
 
 pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("asking", 1, Family::Cluster, disabled, &[FAST, NO_DATA])

@@ -1,13 +1,9 @@
 //! `COMMAND`: describes the command table to clients and proxies.
 
-use super::reply_help;
 use crate::command::{Command, Flags, KeyAccess, KeyBegin, KeyFind, KeySpec, Subcommands};
-use crate::context::{Ctx, TableEntry};
-use crate::error::{Error, Outcome};
+use crate::commands::prelude::*;
 use crate::keys::{self, FoundKey};
 use crate::table::{CommandIndex, CommandTable};
-use tanist_commands::entry::*;
-use tanist_resp::{Args, Reply};
 use tanist_text::glob;
 
 pub(super) const COMMANDS: &[TableEntry] = &[

@@ -2,19 +2,15 @@
 //!
 //! Most changes take effect at once, and the shell is notified. The others wait in [`super::config_changes`].
 
-use super::reply_help;
 use crate::clients::session::{SessionId, Waiting};
+use crate::commands::prelude::*;
 use crate::config_changes::Change;
-use crate::context::{Ctx, TableEntry};
-use crate::error::{Error, Outcome};
 use crate::node::Node;
 use crate::output::{LogLevel, Output, Outputs};
 use crate::stats::observe::Thresholds;
-use tanist_commands::entry::*;
 use tanist_config::ServerConfig;
 use tanist_keyspace::EncodingPolicy;
 use tanist_keyspace::collections::Limit;
-use tanist_resp::Args;
 use tanist_text::lossless;
 use tanist_types::Now;
 

@@ -1,12 +1,9 @@
 //! Connection commands: `AUTH`, `HELLO`, `PING`, `ECHO`, `SELECT`, `QUIT`, `RESET`.
 
-use super::parse_int;
 use crate::clients::acl::{Context, DEFAULT};
 use crate::clients::session::ReplyMode;
-use crate::context::{Ctx, TableEntry};
-use crate::error::{Error, Outcome};
-use tanist_commands::entry::*;
-use tanist_resp::{Args, Proto};
+use crate::commands::prelude::*;
+use tanist_resp::Proto;
 use tanist_types::DbIndex;
 
 pub(super) const COMMANDS: &[TableEntry] = &[

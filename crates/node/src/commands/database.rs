@@ -1,11 +1,7 @@
 //! Commands on whole databases: `DBSIZE`, `FLUSHDB`, `FLUSHALL`, `SWAPDB`.
 
 use crate::clients::session::{ReplyMode, SessionId, Waiting};
-use crate::commands::parse_int;
-use crate::context::{Ctx, TableEntry};
-use crate::error::{Error, Outcome};
-use tanist_commands::entry::*;
-use tanist_resp::Args;
+use crate::commands::prelude::*;
 use tanist_types::{DbIndex, UnixMs};
 
 pub(super) const COMMANDS: &[TableEntry] = &[

@@ -4,16 +4,13 @@ mod inspect;
 mod reload;
 mod switches;
 
-use super::{parse_int, reply_help};
-use crate::context::{Ctx, TableEntry};
-use crate::error::{Error, Outcome};
+use crate::commands::prelude::*;
 use crate::node::Node;
 use crate::output::{LogLevel, Output};
 use crate::values::digest::Digest;
 use std::time::Duration;
-use tanist_commands::entry::*;
 use tanist_keyspace::{Entry, StrValue};
-use tanist_resp::{Args, Proto, Reply};
+use tanist_resp::Proto;
 use tanist_types::DbIndex;
 
 pub(super) const COMMANDS: &[TableEntry] =

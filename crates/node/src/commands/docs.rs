@@ -1,11 +1,8 @@
 //! `COMMAND DOCS`: summary, arguments and history of commands. `redis-cli` uses it for `help` and hints.
 
 use crate::command::Command;
-use crate::context::{Ctx, TableEntry};
-use crate::error::Outcome;
+use crate::commands::prelude::*;
 use crate::table::{CommandIndex, CommandTable};
-use tanist_commands::entry::*;
-use tanist_resp::{Args, Reply};
 
 pub(super) const COMMANDS: &[TableEntry] =
     &[TableEntry::new("command|docs", -2, Family::Server, docs, &[ANY_STATE, NO_DATA])

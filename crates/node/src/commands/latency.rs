@@ -1,12 +1,8 @@
 //! `LATENCY`: latency spikes by event, and latency histograms of commands.
 
-use super::reply_help;
-use crate::context::{Ctx, TableEntry};
-use crate::error::{Error, Outcome};
+use crate::commands::prelude::*;
 use crate::stats::latency::{Event, Spike};
 use std::fmt::Write;
-use tanist_commands::entry::*;
-use tanist_resp::{Args, Reply};
 
 pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::container("latency", Family::Server, "Reports latency spikes and distributions.")

@@ -1,12 +1,8 @@
 //! `MEMORY`: reports memory use.
 
 use super::info::{MemoryStats, ratio, total_keys};
-use super::{parse_int, reply_help};
-use crate::context::{Ctx, TableEntry};
-use crate::error::{Error, Outcome};
+use crate::commands::prelude::*;
 use std::borrow::Cow;
-use tanist_commands::entry::*;
-use tanist_resp::Args;
 use tanist_types::DbIndex;
 
 pub(super) const COMMANDS: &[TableEntry] = &[

@@ -6,17 +6,14 @@
 
 use crate::clients::session::Waiting;
 use crate::clients::tracking::ChangedBy;
-use crate::commands::parse_int;
-use crate::context::{Ctx, TableEntry};
+use crate::commands::prelude::*;
 use crate::dispatch::script::suspend_transaction;
-use crate::error::{Error, Outcome};
 use crate::migration::Migration;
 use crate::node::Node;
 use crate::output::{LogLevel, Output, Outputs};
 use std::ops::Range;
 use std::time::Duration;
-use tanist_commands::entry::*;
-use tanist_resp::{Args, Decoder, encode_command};
+use tanist_resp::{Decoder, encode_command};
 use tanist_types::{Mono, Now};
 
 pub(super) const COMMANDS: &[TableEntry] =

@@ -17,6 +17,7 @@ mod memory;
 mod migrate;
 mod monitor;
 mod persistence;
+mod prelude;
 mod pubsub;
 pub(crate) mod replication;
 mod script;

@@ -1,9 +1,6 @@
 //! `MONITOR`; `dispatch::monitors` sends the commands.
 
-use crate::context::{Ctx, TableEntry};
-use crate::error::{Error, Outcome};
-use tanist_commands::entry::*;
-use tanist_resp::Args;
+use crate::commands::prelude::*;
 
 pub(super) const COMMANDS: &[TableEntry] =
     &[TableEntry::new("monitor", 1, Family::Server, monitor, &[OPERATOR, NO_DATA])

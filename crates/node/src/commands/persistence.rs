@@ -1,11 +1,8 @@
 //! `SAVE`, `BGSAVE`, `LASTSAVE`, `BGREWRITEAOF`. Snapshots do not fork and do not block other clients.
 
 use crate::clients::session::Waiting;
-use crate::context::{Ctx, TableEntry};
-use crate::error::{Error, Outcome};
+use crate::commands::prelude::*;
 use crate::snapshot::SaveKind;
-use tanist_commands::entry::*;
-use tanist_resp::Args;
 
 pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("bgrewriteaof", 1, Family::Server, bgrewriteaof, &[SAVES])

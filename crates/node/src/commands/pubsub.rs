@@ -2,11 +2,8 @@
 
 use crate::clients::pubsub::message;
 use crate::clients::session::{ReplyMode, SessionKind};
-use crate::context::{Ctx, TableEntry};
-use crate::error::Outcome;
-use tanist_commands::entry::*;
+use crate::commands::prelude::*;
 use tanist_protocol::HELLO_CHANNEL;
-use tanist_resp::Args;
 
 pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("subscribe", -2, Family::Pubsub, subscribe, &[SUBSCRIBES])

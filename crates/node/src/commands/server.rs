@@ -1,11 +1,7 @@
 //! `TIME`, `LOLWUT`, `MODULE`.
 
-use super::{parse_int, reply_help};
-use crate::context::{Ctx, TableEntry};
-use crate::error::{Error, Outcome};
+use crate::commands::prelude::*;
 use crate::output::LogLevel;
-use tanist_commands::entry::*;
-use tanist_resp::Args;
 
 pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("lolwut", -1, Family::Server, lolwut, &[READONLY, FAST])

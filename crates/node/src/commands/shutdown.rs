@@ -1,11 +1,8 @@
 //! `SHUTDOWN [NOSAVE | SAVE] [NOW] [FORCE] [SAFE] [FAILOVER]`, `SHUTDOWN ABORT`.
 
 use crate::clients::session::Waiting;
-use crate::context::{Ctx, TableEntry};
-use crate::error::{Error, Outcome};
+use crate::commands::prelude::*;
 use crate::shutdown::ShutdownRequest;
-use tanist_commands::entry::*;
-use tanist_resp::Args;
 
 pub(super) const COMMANDS: &[TableEntry] =
     &[TableEntry::new("shutdown", -1, Family::Server, shutdown, &[OPERATOR, NO_MULTI, ALLOW_BUSY, NO_DATA])

@@ -1,11 +1,7 @@
 //! `SLOWLOG` and `COMMANDLOG`: logs of slow commands, large requests and large replies.
 
-use super::{parse_int, reply_help};
-use crate::context::{Ctx, TableEntry};
-use crate::error::{Error, Outcome};
+use crate::commands::prelude::*;
 use crate::stats::command_log::LogKind;
-use tanist_commands::entry::*;
-use tanist_resp::Args;
 
 pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::container(

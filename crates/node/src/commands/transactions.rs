@@ -2,12 +2,9 @@
 
 use crate::clients::session::Session;
 use crate::clients::watch::{Multi, WatchedKey};
-use crate::context::{Ctx, TableEntry};
+use crate::commands::prelude::*;
 use crate::dispatch::QueueRun;
-use crate::error::{Error, Outcome};
 use crate::node::Node;
-use tanist_commands::entry::*;
-use tanist_resp::Args;
 
 pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("multi", 1, Family::Transactions, multi, &[ALWAYS, NO_MULTI])

@@ -4,13 +4,10 @@ mod options;
 mod order;
 mod pattern;
 
-use crate::entry::*;
-use crate::{Ctx, Error, Outcome, TableEntry};
+use crate::prelude::*;
 use options::Options;
 use pattern::Pattern;
 use tanist_keyspace::collections::{List, Value};
-use tanist_keyspace::{Collection, Expiry, ValueRef};
-use tanist_resp::Args;
 
 pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("sort", -2, Family::Generic, sort, &[WRITE, DENYOOM, MOVABLE_KEYS])

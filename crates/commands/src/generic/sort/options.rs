@@ -1,9 +1,8 @@
 //! Options of `SORT`.
 
 use super::pattern::Pattern;
-use crate::{Ctx, Error, parse_int};
+use crate::prelude::*;
 use std::ops::Range;
-use tanist_resp::Args;
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Options<'b> {

@@ -1,8 +1,8 @@
 //! Sorts the elements of `SORT`, as numbers or text, by themselves or by the values of `BY`.
 
 use super::options::Options;
+use crate::prelude::*;
 use crate::sorted_set::parse_double;
-use crate::{Ctx, Error, Outcome};
 use std::cmp::Ordering;
 
 /// The weight, if it exists, and the element.

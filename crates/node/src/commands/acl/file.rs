@@ -4,14 +4,11 @@
 
 use crate::clients::acl::{RuleError, User, Users, surroundings};
 use crate::clients::session::{SessionId, Waiting};
-use crate::context::{Ctx, TableEntry};
-use crate::error::{Error, Outcome};
+use crate::commands::prelude::*;
 use crate::node::Node;
 use crate::output::{LogLevel, Output, Outputs};
 use std::collections::BTreeSet;
-use tanist_commands::entry::*;
 use tanist_config::{ServerConfig, UserLine};
-use tanist_resp::Args;
 
 pub(crate) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("acl|load", 2, Family::Server, load, &[OPERATOR, NO_DATA]).since("6.0.0").about(

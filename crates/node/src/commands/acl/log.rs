@@ -1,11 +1,7 @@
 //! `ACL LOG`: the log of denied commands and logins.
 
 use super::usage;
-use crate::commands::parse_int;
-use crate::context::{Ctx, TableEntry};
-use crate::error::Outcome;
-use tanist_commands::entry::*;
-use tanist_resp::{Args, Reply};
+use crate::commands::prelude::*;
 
 pub(crate) const COMMANDS: &[TableEntry] =
     &[TableEntry::new("acl|log", -2, Family::Server, log, &[OPERATOR, NO_DATA])

@@ -4,14 +4,9 @@ pub(super) mod file;
 pub(super) mod log;
 pub(super) mod users;
 
-use super::{quoted, reply_help};
 use crate::clients::acl::sentence;
-use crate::commands::parse_int;
-use crate::context::{Ctx, TableEntry};
-use crate::error::{Error, Outcome};
+use crate::commands::prelude::*;
 use tanist_acl::random_password;
-use tanist_commands::entry::*;
-use tanist_resp::Args;
 use tanist_text::acl::CATEGORIES;
 
 pub(super) const COMMANDS: &[TableEntry] = &[

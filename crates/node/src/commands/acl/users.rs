@@ -2,13 +2,10 @@
 
 use crate::clients::acl::{DEFAULT, User, surroundings};
 use crate::clients::session::{Session, SessionId};
-use crate::context::{Ctx, TableEntry};
-use crate::error::{Error, Outcome};
+use crate::commands::prelude::*;
 use crate::node::Node;
 use crate::output::{Output, Outputs};
 use std::sync::Arc;
-use tanist_commands::entry::*;
-use tanist_resp::{Args, Reply};
 
 pub(crate) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("acl|deluser", -3, Family::Server, deluser, &[OPERATOR, NO_DATA])

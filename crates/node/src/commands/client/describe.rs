@@ -1,12 +1,9 @@
 //! `CLIENT LIST` and `CLIENT INFO`.
 
-use super::filter::Filters;
+use super::filter::{Filters, syntax};
 use crate::clients::describe::{Running, line};
 use crate::clients::session::{Session, SessionId};
-use crate::context::{Ctx, TableEntry};
-use crate::error::Outcome;
-use tanist_commands::entry::*;
-use tanist_resp::Args;
+use crate::commands::prelude::*;
 
 pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("client|info", 2, Family::Connection, info, &[CONTROL, NO_DATA])
@@ -17,45 +14,7 @@ pub(super) const COMMANDS: &[TableEntry] = &[
         .since("2.4.0")
         .about("Lists the connections.", "O(N) for N connections")
         .tips(NONDETERMINISTIC)
-        .args(&[
-            Arg::one_of(
-                "client-type",
-                &[Arg::word("NORMAL"), Arg::word("MASTER"), Arg::word("REPLICA"), Arg::word("PUBSUB")],
-            )
-            .option("TYPE")
-            .since("5.0.0"),
-            Arg::integer("client-id").option("ID").multiple().since("6.2.0"),
-            Arg::string("username").option("USER").since("8.1.0"),
-            Arg::string("addr").display_text("ip:port").option("ADDR").since("8.1.0"),
-            Arg::string("laddr").display_text("ip:port").option("LADDR").since("8.1.0"),
-            Arg::one_of("skipme", &[Arg::word("YES"), Arg::word("NO")]).option("SKIPME").since("8.1.0"),
-            Arg::integer("maxage").option("MAXAGE").since("8.1.0"),
-            Arg::string("name").option("NAME").since("9.0.0"),
-            Arg::integer("idle").option("IDLE").since("9.0.0"),
-            Arg::string("flags").option("FLAGS").since("9.0.0"),
-            Arg::string("lib-name").option("LIB-NAME").since("9.0.0"),
-            Arg::string("lib-ver").option("LIB-VER").since("9.0.0"),
-            Arg::integer("db").option("DB").since("9.0.0"),
-            Arg::string("capa").option("CAPA").since("9.0.0"),
-            Arg::string("ip").option("IP").since("9.0.0"),
-            Arg::one_of(
-                "not-client-type",
-                &[Arg::word("NORMAL"), Arg::word("MASTER"), Arg::word("REPLICA"), Arg::word("PUBSUB")],
-            )
-            .option("NOT-TYPE")
-            .since("9.0.0"),
-            Arg::integer("not-client-id").option("NOT-ID").multiple().since("9.0.0"),
-            Arg::string("not-username").option("NOT-USER").since("9.0.0"),
-            Arg::string("not-addr").display_text("ip:port").option("NOT-ADDR").since("9.0.0"),
-            Arg::string("not-laddr").display_text("ip:port").option("NOT-LADDR").since("9.0.0"),
-            Arg::string("not-name").option("NOT-NAME").since("9.0.0"),
-            Arg::string("not-flags").option("NOT-FLAGS").since("9.0.0"),
-            Arg::string("not-lib-name").option("NOT-LIB-NAME").since("9.0.0"),
-            Arg::string("not-lib-ver").option("NOT-LIB-VER").since("9.0.0"),
-            Arg::integer("not-db").option("NOT-DB").since("9.0.0"),
-            Arg::string("not-capa").option("NOT-CAPA").since("9.0.0"),
-            Arg::string("not-ip").option("NOT-IP").since("9.0.0"),
-        ])
+        .args(FILTERS)
         .history(&[
             ("2.8.12", "Shows `id`, which is never reused."),
             ("5.0.0", "Filters by `TYPE`."),
@@ -72,6 +31,20 @@ pub(super) const COMMANDS: &[TableEntry] = &[
             ),
         ]),
 ];
+
+const TYPES: &[Arg] = &[Arg::word("NORMAL"), Arg::word("MASTER"), Arg::word("REPLICA"), Arg::word("PUBSUB")];
+const FILTERS: &[Arg] = &syntax(
+    [
+        Arg::one_of("client-type", TYPES).option("TYPE").since("5.0.0"),
+        Arg::integer("client-id").option("ID").multiple().since("6.2.0"),
+        Arg::string("username").option("USER").since("8.1.0"),
+        Arg::string("addr").display_text("ip:port").option("ADDR").since("8.1.0"),
+        Arg::string("laddr").display_text("ip:port").option("LADDR").since("8.1.0"),
+        Arg::one_of("skipme", &[Arg::word("YES"), Arg::word("NO")]).option("SKIPME").since("8.1.0"),
+        Arg::integer("maxage").option("MAXAGE").since("8.1.0"),
+    ],
+    Arg::one_of("not-client-type", TYPES).option("NOT-TYPE").since("9.0.0"),
+);
 
 /// `CLIENT LIST [filter ...]`
 fn list(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {

@@ -3,15 +3,44 @@
 
 use crate::clients::describe::flags;
 use crate::clients::session::{Session, SessionKind};
-use crate::commands::parse_int;
-use crate::context::Ctx;
-use crate::error::Error;
+use crate::commands::prelude::*;
 use std::mem::discriminant;
-use tanist_resp::Args;
 use tanist_types::Mono;
 
 /// The letters that [`flags`] returns, and Redis' letters that never apply here.
 const KNOWN_FLAGS: &str = "OMSPxbtRBTdcuAUreNE";
+
+/// Returns the syntax of all filters. The two commands differ in their first ones and in the types of clients.
+pub(super) const fn syntax(first: [Arg; 7], not_type: Arg) -> [Arg; 27] {
+    let newer = [
+        Arg::string("name").option("NAME").since("9.0.0"),
+        Arg::integer("idle").option("IDLE").since("9.0.0"),
+        Arg::string("flags").option("FLAGS").since("9.0.0"),
+        Arg::string("lib-name").option("LIB-NAME").since("9.0.0"),
+        Arg::string("lib-ver").option("LIB-VER").since("9.0.0"),
+        Arg::integer("db").option("DB").since("9.0.0"),
+        Arg::string("capa").option("CAPA").since("9.0.0"),
+        Arg::string("ip").option("IP").since("9.0.0"),
+        not_type,
+        Arg::integer("not-client-id").option("NOT-ID").multiple().since("9.0.0"),
+        Arg::string("not-username").option("NOT-USER").since("9.0.0"),
+        Arg::string("not-addr").display_text("ip:port").option("NOT-ADDR").since("9.0.0"),
+        Arg::string("not-laddr").display_text("ip:port").option("NOT-LADDR").since("9.0.0"),
+        Arg::string("not-name").option("NOT-NAME").since("9.0.0"),
+        Arg::string("not-flags").option("NOT-FLAGS").since("9.0.0"),
+        Arg::string("not-lib-name").option("NOT-LIB-NAME").since("9.0.0"),
+        Arg::string("not-lib-ver").option("NOT-LIB-VER").since("9.0.0"),
+        Arg::integer("not-db").option("NOT-DB").since("9.0.0"),
+        Arg::string("not-capa").option("NOT-CAPA").since("9.0.0"),
+        Arg::string("not-ip").option("NOT-IP").since("9.0.0"),
+    ];
+    let (mut all, mut i) = ([not_type; 27], 0);
+    while i < all.len() {
+        all[i] = if i < first.len() { first[i] } else { newer[i - first.len()] };
+        i += 1;
+    }
+    all
+}
 
 #[derive(Debug, PartialEq, Eq)]
 enum Filter {

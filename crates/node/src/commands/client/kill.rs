@@ -1,14 +1,10 @@
 //! `CLIENT KILL` and `CLIENT UNBLOCK`.
 
 use super::describe::{all, matching, session};
-use super::filter::Filters;
+use super::filter::{Filters, syntax};
 use crate::clients::session::SessionId;
-use crate::commands::parse_int;
-use crate::context::{Ctx, TableEntry};
-use crate::error::{Error, Outcome};
+use crate::commands::prelude::*;
 use crate::output::Output;
-use tanist_commands::entry::*;
-use tanist_resp::Args;
 
 pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("client|kill", -3, Family::Connection, kill, &[OPERATOR, NO_DATA])
@@ -71,35 +67,18 @@ const NOT_TYPE: Arg = Arg::one_of(
 )
 .option("NOT-TYPE")
 .since("9.0.0");
-const FILTERS: &[Arg] = &[
-    Arg::integer("client-id").option("ID").multiple().since("2.8.12"),
-    TYPE,
-    Arg::string("username").option("USER"),
-    Arg::string("addr").display_text("ip:port").option("ADDR"),
-    Arg::string("laddr").display_text("ip:port").option("LADDR").since("6.2.0"),
-    Arg::one_of("skipme", &[Arg::word("YES"), Arg::word("NO")]).option("SKIPME"),
-    Arg::integer("maxage").option("MAXAGE").since("8.0.0"),
-    Arg::string("name").option("NAME").since("9.0.0"),
-    Arg::integer("idle").option("IDLE").since("9.0.0"),
-    Arg::string("flags").option("FLAGS").since("9.0.0"),
-    Arg::string("lib-name").option("LIB-NAME").since("9.0.0"),
-    Arg::string("lib-ver").option("LIB-VER").since("9.0.0"),
-    Arg::integer("db").option("DB").since("9.0.0"),
-    Arg::string("capa").option("CAPA").since("9.0.0"),
-    Arg::string("ip").option("IP").since("9.0.0"),
+const FILTERS: &[Arg] = &syntax(
+    [
+        Arg::integer("client-id").option("ID").multiple().since("2.8.12"),
+        TYPE,
+        Arg::string("username").option("USER"),
+        Arg::string("addr").display_text("ip:port").option("ADDR"),
+        Arg::string("laddr").display_text("ip:port").option("LADDR").since("6.2.0"),
+        Arg::one_of("skipme", &[Arg::word("YES"), Arg::word("NO")]).option("SKIPME"),
+        Arg::integer("maxage").option("MAXAGE").since("8.0.0"),
+    ],
     NOT_TYPE,
-    Arg::integer("not-client-id").option("NOT-ID").multiple().since("9.0.0"),
-    Arg::string("not-username").option("NOT-USER").since("9.0.0"),
-    Arg::string("not-addr").display_text("ip:port").option("NOT-ADDR").since("9.0.0"),
-    Arg::string("not-laddr").display_text("ip:port").option("NOT-LADDR").since("9.0.0"),
-    Arg::string("not-name").option("NOT-NAME").since("9.0.0"),
-    Arg::string("not-flags").option("NOT-FLAGS").since("9.0.0"),
-    Arg::string("not-lib-name").option("NOT-LIB-NAME").since("9.0.0"),
-    Arg::string("not-lib-ver").option("NOT-LIB-VER").since("9.0.0"),
-    Arg::integer("not-db").option("NOT-DB").since("9.0.0"),
-    Arg::string("not-capa").option("NOT-CAPA").since("9.0.0"),
-    Arg::string("not-ip").option("NOT-IP").since("9.0.0"),
-];
+);
 
 /// `CLIENT KILL addr` or `CLIENT KILL filter [value] ...`
 fn kill(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {

@@ -9,12 +9,8 @@ mod tracking;
 pub(super) use tracking::stop as stop_tracking;
 
 use super::connection::check_name;
-use super::reply_help;
 use crate::clients::session::ReplyMode;
-use crate::context::{Ctx, TableEntry};
-use crate::error::{Error, Outcome};
-use tanist_commands::entry::*;
-use tanist_resp::Args;
+use crate::commands::prelude::*;
 
 pub(super) const FILES: &[&[TableEntry]] =
     &[describe::COMMANDS, kill::COMMANDS, COMMANDS, pause::COMMANDS, tracking::COMMANDS];

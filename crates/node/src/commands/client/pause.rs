@@ -1,10 +1,7 @@
 //! `CLIENT PAUSE` and `CLIENT UNPAUSE`.
 
 use crate::clients::Pause;
-use crate::context::{Ctx, TableEntry};
-use crate::error::{Error, Outcome};
-use tanist_commands::entry::*;
-use tanist_resp::Args;
+use crate::commands::prelude::*;
 
 pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("client|pause", -3, Family::Connection, pause, &[OPERATOR, NO_DATA])

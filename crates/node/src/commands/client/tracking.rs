@@ -3,12 +3,8 @@
 use crate::clients::describe::redirection;
 use crate::clients::session::SessionId;
 use crate::clients::tracking::{Mode, Tracking};
-use crate::commands::{parse_int, quoted};
-use crate::context::{Ctx, TableEntry};
-use crate::error::{Error, Outcome};
+use crate::commands::prelude::*;
 use std::collections::BTreeSet;
-use tanist_commands::entry::*;
-use tanist_resp::Args;
 
 pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("client|caching", 3, Family::Connection, caching, &[CONTROL, ALLOW_BUSY, NO_DATA])

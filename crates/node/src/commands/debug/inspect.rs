@@ -1,7 +1,6 @@
 //! `DEBUG` subcommands that show how values are stored.
 
-use crate::context::Ctx;
-use crate::error::{Error, Outcome};
+use crate::commands::prelude::*;
 use crate::output::LogLevel;
 use tanist_keyspace::{Entry, StrRef, ValueRef};
 

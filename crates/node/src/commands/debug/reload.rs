@@ -1,10 +1,8 @@
 //! `DEBUG RELOAD`: saves and reloads the data, or loads the existing snapshot.
 
 use crate::clients::session::Waiting;
-use crate::context::Ctx;
-use crate::error::{Error, Outcome};
+use crate::commands::prelude::*;
 use crate::snapshot::{Reload, ReloadKeep};
-use tanist_resp::Args;
 
 /// `DEBUG LOADAOF`: replaces the data by that of the append-only file.
 pub(super) fn load_files(ctx: &mut Ctx<'_>) -> Outcome {

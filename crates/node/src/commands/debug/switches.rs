@@ -1,10 +1,7 @@
 //! `DEBUG` switches that test suites use. Switches for features that this server lacks (forking, cluster
 //! links, fixed reply buffers, hash table resizing) are accepted without effect.
 
-use crate::commands::parse_int;
-use crate::context::Ctx;
-use crate::error::{Error, Outcome};
-use tanist_resp::Args;
+use crate::commands::prelude::*;
 use tanist_types::ReplId;
 
 /// Ignored subcommands with one argument, which is not checked, as in Redis.

@@ -15,12 +15,9 @@ pub(crate) use memory::{MemoryStats, ratio, total_keys};
 pub(crate) use replication::backlog_memory;
 
 use crate::clients::session::Session;
-use crate::context::{Ctx, TableEntry};
-use crate::error::Outcome;
+use crate::commands::prelude::*;
 use crate::node::Node;
 use std::fmt::Write;
-use tanist_commands::entry::*;
-use tanist_resp::Args;
 use tanist_text::line::OneLine;
 use tanist_types::Now;
 

@@ -1,12 +1,10 @@
 //! `FAILOVER`: transfers the primary's role to a replica.
 
-use crate::context::Ctx;
-use crate::error::{Error, Outcome};
+use crate::commands::prelude::*;
 use crate::output::LogLevel;
 use crate::replication::CatchUp;
 use std::time::Duration;
 use tanist_replication::{Address, LinkPhase};
-use tanist_resp::Args;
 
 /// `FAILOVER [TO host port [FORCE]] [ABORT] [TIMEOUT milliseconds]`
 pub(super) fn failover(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {

@@ -8,15 +8,12 @@ mod replicaof;
 mod tanist;
 pub(crate) mod wait;
 
-use crate::context::{Ctx, TableEntry};
-use crate::error::{Error, Outcome};
+use crate::commands::prelude::*;
 use crate::output::LogLevel;
 use crate::replication::Membership;
-use tanist_commands::entry::*;
 use tanist_replication::{
     Address, LinkId, PsyncReply, PsyncRequest, Replconf, Role, SyncRequest, parse_psync,
 };
-use tanist_resp::Args;
 
 pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("psync", -3, Family::Server, psync, &[FETCH])

@@ -4,12 +4,10 @@
 //! acknowledged (rule T6). `TANIST RESTORE` is the command that may.
 
 use super::MEMBER;
-use crate::context::Ctx;
+use crate::commands::prelude::*;
 use crate::dispatch::NewRole;
-use crate::error::{Error, Outcome};
 use crate::replication::{Files, Membership, Source};
 use tanist_replication::Address;
-use tanist_resp::Args;
 
 /// The reply to a sentinel that would undo a restore.
 pub(super) const RESTORED: Error =

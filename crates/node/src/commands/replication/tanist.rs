@@ -1,9 +1,8 @@
 //! `TANIST`: the election protocol between sentinels and this node.
 
 use crate::clients::session::Waiting;
-use crate::context::Ctx;
+use crate::commands::prelude::*;
 use crate::dispatch::NewRole;
-use crate::error::{Error, Outcome};
 use crate::replication::Source;
 use std::time::Duration;
 use tanist_protocol::{
@@ -11,7 +10,6 @@ use tanist_protocol::{
     Request,
 };
 use tanist_replication::RequestId;
-use tanist_resp::Args;
 use tanist_types::NodeId;
 
 /// Maximum time for which one command can hold writes.
@@ -81,7 +79,7 @@ fn forget(ctx: &mut Ctx<'_>, id: NodeId) -> Outcome {
     if node.is_replica() {
         return Err(Error::new("ERR this node is not the primary"));
     }
-    let members = node.log.lineage.members().filter(|members| members.contains(id));
+    let members = node.log.members().filter(|members| members.contains(id));
     let Some(members) = members else { return Err(Error::new("ERR this node does not count")) };
     if node.copies().is_present(id, ctx.now.mono) {
         return Err(Error::new("ERR this node is connected: stop it first"));

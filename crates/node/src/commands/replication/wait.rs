@@ -1,12 +1,10 @@
 //! `WAIT` and `WAITAOF`: clients that wait until replicas have acknowledged their writes.
 
 use crate::clients::session::{DISCARDED, SessionId, Waiting};
-use crate::context::Ctx;
-use crate::error::{Error, Outcome};
+use crate::commands::prelude::*;
 use crate::log::file::Stage;
 use crate::replication::{Waiter, write_count};
 use tanist_replication::Rule;
-use tanist_resp::{Args, Reply};
 use tanist_types::{LogPos, Mono};
 
 /// `WAIT numreplicas timeout`

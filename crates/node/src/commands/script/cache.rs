@@ -2,11 +2,7 @@
 
 use super::{FLUSH_TYPE, flush_mode, kill, wrong_subcommand};
 use crate::clients::session::DebugMode;
-use crate::commands::reply_help;
-use crate::context::{Ctx, TableEntry};
-use crate::error::{Error, Outcome};
-use tanist_commands::entry::*;
-use tanist_resp::Args;
+use crate::commands::prelude::*;
 use tanist_scripting::{Purpose, sha1};
 
 pub(super) const COMMANDS: &[TableEntry] = &[

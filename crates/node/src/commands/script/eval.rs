@@ -1,13 +1,9 @@
 //! `EVAL`, `EVALSHA`, `FCALL` and their read-only variants.
 
 use crate::clients::session::DebugMode;
-use crate::commands::parse_int;
-use crate::context::{Ctx, TableEntry};
+use crate::commands::prelude::*;
 use crate::dispatch::script::{debug, run};
-use crate::error::{Error, Outcome};
 use crate::scripting::{Rules, Script};
-use tanist_commands::entry::*;
-use tanist_resp::Args;
 use tanist_scripting::{Debugger, Engine, Flags as ScriptFlags, FunctionRef, Purpose, ScriptResponse, sha1};
 
 pub(super) const COMMANDS: &[TableEntry] = &[

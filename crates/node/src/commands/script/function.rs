@@ -1,11 +1,7 @@
 //! `FUNCTION`: manages function libraries.
 
 use super::{FLUSH_TYPE, flush_mode, kill};
-use crate::commands::{quoted, reply_help};
-use crate::context::{Ctx, TableEntry};
-use crate::error::{Error, Outcome};
-use tanist_commands::entry::*;
-use tanist_resp::{Args, Reply};
+use crate::commands::prelude::*;
 use tanist_scripting::{Library, Purpose};
 
 pub(super) const COMMANDS: &[TableEntry] = &[

@@ -5,11 +5,9 @@ pub(crate) mod eval;
 pub(crate) mod function;
 pub(crate) mod payload;
 
-use crate::context::{Ctx, TableEntry};
-use crate::error::Error;
+use crate::commands::prelude::*;
 use crate::node::Node;
 use crate::output::Outputs;
-use tanist_commands::entry::*;
 use tanist_scripting::Policy;
 
 pub(super) const FILES: &[&[TableEntry]] =

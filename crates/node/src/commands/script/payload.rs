@@ -1,9 +1,6 @@
 //! `FUNCTION DUMP` and `FUNCTION RESTORE`: serialized libraries.
 
-use crate::context::{Ctx, TableEntry};
-use crate::error::{Error, Outcome};
-use tanist_commands::entry::*;
-use tanist_resp::Args;
+use crate::commands::prelude::*;
 use tanist_scripting::Policy;
 
 pub(super) const COMMANDS: &[TableEntry] = &[
