@@ -72,12 +72,18 @@ impl fmt::Display for Roster {
 }
 
 impl PersistentState {
+    /// The stored members of quorum commit. They can be newer than those of a log that has lost its end.
+    #[must_use]
+    pub fn members(&self) -> Option<&Members> {
+        self.lineage.members()
+    }
+
     /// Handles that this state was read from a copy of the file. A copy of a running member may lack what that has promised
     /// and acknowledged since, so it becomes a new node. Returns whether it did.
     pub fn note_copied(&mut self, rng: &mut Rng) -> bool {
         // The stored list may be from before this node was added.
         let has_others = |members: &Members| members.nodes().iter().any(|member| member.id != self.node);
-        let is_new = !self.closed && self.lineage.members().is_some_and(has_others);
+        let is_new = !self.closed && self.members().is_some_and(has_others);
         if is_new {
             self.node = NodeId::random(rng);
         }

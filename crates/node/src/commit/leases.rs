@@ -50,7 +50,7 @@ impl ReadLeases {
     /// Records the lease that an acknowledgement grants.
     pub(crate) fn note_ack(&mut self, link: LinkId, ack: Ack, copies: Copies<'_>) {
         let link = copies.replicas.get(link).filter(|link| link.is_online());
-        if let (Some(node), Some(members)) = (link.and_then(node_of), copies.lineage.members()) {
+        if let (Some(node), Some(members)) = (link.and_then(node_of), copies.members()) {
             self.granted.acknowledged(node, ack, members, copies.own.node);
         }
     }

@@ -1,6 +1,6 @@
 //! How far the log is written, durable or committed (rule C1 in `docs/internals/invariants.md`).
 
-use tanist_replication::{Acked, Lineage, PersistentState, ReplicaLink, Replicas};
+use tanist_replication::{Acked, Lineage, Members, PersistentState, ReplicaLink, Replicas};
 use tanist_types::{LogPos, NodeId};
 
 /// The copies of a primary's log: its own, and those that its replicas have acknowledged.
@@ -55,11 +55,17 @@ pub(super) enum Guarantee {
     Majority,
 }
 
-impl Copies<'_> {
+impl<'a> Copies<'a> {
+    /// The nodes whose copies count. `None` without quorum commit.
+    #[inline]
+    pub(super) fn members(&self) -> Option<&'a Members> {
+        self.lineage.members()
+    }
+
     /// Returns the rule for output. `written` is the end of the written entries, if replies wait for that.
     #[inline]
     pub(crate) fn rule(&self, written: Option<LogPos>, is_stalled: bool, has_unlogged: bool) -> Rule {
-        let guarantee = match self.lineage.members() {
+        let guarantee = match self.members() {
             Some(members) if members.majority() > 1 => Guarantee::Majority,
             Some(_) => Guarantee::OnlyMember,
             None if self.syncs => Guarantee::Durable,
@@ -84,7 +90,7 @@ impl Copies<'_> {
 
     /// Entries of earlier epochs count only together with this epoch's marker.
     fn reached_by_majority(&self, own: LogPos, position: impl Fn(Acked) -> LogPos) -> LogPos {
-        let Some(members) = self.lineage.members() else { return own };
+        let Some(members) = self.members() else { return own };
         let replicas = self.replicas.online();
         let replicas = replicas.filter_map(|(_, link)| Some((node_of(link)?, position(link.acked()))));
         let reached = members.reached_by_majority(replicas.chain([(self.own.node, own)]));

@@ -60,7 +60,7 @@ impl Quorum {
 
     /// Updates whether the majority is connected. Returns whether it was just lost.
     pub(crate) fn refresh(&mut self, copies: Copies<'_>, now: Mono) -> bool {
-        let Some(members) = copies.lineage.members() else { return false };
+        let Some(members) = copies.members() else { return false };
         self.is_settled = self.may_change_members(copies);
         let present = members.nodes().iter().filter(|member| copies.is_present(member.id, now)).count();
         let is_reached = present >= members.majority() || now < self.connecting_until;
@@ -92,7 +92,7 @@ impl<'a> Copies<'a> {
     /// M2: returns the next list of members, if one is due. Only one node changes at a time. A new node replaces the lost
     /// one at its address.
     fn next_members(&self, now: Mono, changed_at: LogPos) -> Option<Members> {
-        let members = self.lineage.members()?;
+        let members = self.members()?;
         // The first member did not know its own address yet.
         let missing = members.nodes().iter().filter(|member| member.address.is_none());
         if let Some((id, address)) = missing.filter_map(|m| Some((m.id, self.address_of(m.id)?))).next() {

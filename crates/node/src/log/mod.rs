@@ -21,7 +21,7 @@ use effects::Effects;
 use file::AppendOnlyFile;
 use load::FileLoad;
 use rewrite::Rewrites;
-use tanist_replication::{AckRequest, Backlog, Lineage, LogEnd};
+use tanist_replication::{AckRequest, Backlog, Lineage, LogEnd, Members};
 use tanist_types::{DbIndex, LogPos, Mono, ReplId};
 
 /// The log, and the entry that is being built.
@@ -87,10 +87,16 @@ impl Log {
         self.lineage.log_end(self.end())
     }
 
+    /// The members of quorum commit at the end of the log.
+    #[inline]
+    pub(crate) fn members(&self) -> Option<&Members> {
+        self.lineage.members()
+    }
+
     /// Whether the group uses quorum commit at the end of the log.
     #[inline]
     pub(crate) fn has_members(&self) -> bool {
-        self.lineage.members().is_some()
+        self.members().is_some()
     }
 
     /// Keeps a backlog for as long as another node sends the entries.

@@ -31,7 +31,7 @@ impl Repl {
 
     /// Appends the roster to the log if it has changed.
     pub(crate) fn update_roster(&mut self, log: &mut Log) {
-        let Some(members) = log.lineage.members() else { return };
+        let Some(members) = log.members() else { return };
         let before = &self.election.durable().roster;
         let last_known = |member: &Member| {
             let known = before.get(member.id);

@@ -15,7 +15,7 @@ impl Repl {
     #[inline]
     pub(crate) fn copies<'a>(&'a self, log: &'a Log) -> Copies<'a> {
         let confirmed = log.file.confirmed().filter(|_| self.settings.syncs_always);
-        let synced = log.lineage.members().and_then(|_| self.counted_on_disk(log));
+        let synced = log.members().and_then(|_| self.counted_on_disk(log));
         Copies {
             lineage: &log.lineage,
             end: log.end(),

@@ -69,7 +69,7 @@ impl Repl {
         // A log that was lost in a restart does not say that the group has ended.
         let knows_members = !self.is_replica() || self.is_fresh_replica();
         if lineage.members().is_none() && !knows_members {
-            lineage.set_members(stored.lineage.members().cloned());
+            lineage.set_members(stored.members().cloned());
         }
         if let Some((id, durable)) = self.election.take_write(&lineage, end) {
             outs.push(Output::Persist { id: id.0, bytes: encode_state(&durable) });

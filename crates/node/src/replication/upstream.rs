@@ -480,7 +480,7 @@ impl Repl {
         up.primary_state = primary;
         // R7: a replica may lack what a majority has, so its data does not return this node's vote.
         let stored = self.election.durable();
-        let is_relayed = up.sender() == Sender::Replica && stored.lineage.members().is_some();
+        let is_relayed = up.sender() == Sender::Replica && stored.members().is_some();
         let keeps_from_voting = is_relayed || up.restore && stored.majority;
         let state = primary.map(|state| match keeps_from_voting {
             true => PrimaryState { end: LogPos(i64::MAX as u64), ..state },

@@ -70,7 +70,7 @@ impl Node {
         self.change_role(NewRole::Primary(epoch), None, now, outs);
         // The files of a single member may be older than its list, or have its former id.
         let own = self.copies().own_membership();
-        if members.is_some() && !self.log.lineage.members().is_some_and(|listed| listed.is_only(own.id)) {
+        if members.is_some() && !self.log.members().is_some_and(|listed| listed.is_only(own.id)) {
             self.set_members(Some(Members::founded_by(own, members.as_ref())), outs);
             self.adopt_group_setting();
         }
