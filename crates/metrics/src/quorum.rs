@@ -1,10 +1,11 @@
 //! The state of quorum commit, as a primary reports it in `INFO`.
 
 use crate::node::part;
-use serde_json::{Value, json};
+use serde::Serialize;
 
 /// The members of a group, and which part of the log they have.
-#[derive(Clone, PartialEq, Eq, Debug, Default)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize)]
+#[serde(into = "QuorumJson")]
 pub struct QuorumStatus {
     /// The log up to here is safe.
     pub committed: u64,
@@ -17,12 +18,34 @@ pub struct QuorumStatus {
 }
 
 /// A node that counts.
-#[derive(Clone, PartialEq, Eq, Debug, Default)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize)]
 #[allow(missing_docs)]
 pub struct QuorumMember {
     pub address: String,
     /// `primary`, `online` or `lost`.
     pub state: String,
+}
+
+#[derive(Serialize)]
+struct QuorumJson {
+    committed: u64,
+    pending: u64,
+    members: Vec<QuorumMember>,
+    summary: String,
+    trouble: String,
+}
+
+impl From<QuorumStatus> for QuorumJson {
+    fn from(status: QuorumStatus) -> QuorumJson {
+        let (summary, trouble) = (status.summary(), status.trouble());
+        QuorumJson {
+            committed: status.committed,
+            pending: status.pending,
+            members: status.members,
+            summary,
+            trouble,
+        }
+    }
 }
 
 impl QuorumStatus {
@@ -79,19 +102,6 @@ impl QuorumStatus {
     pub fn text(&self) -> String {
         let trouble = Some(self.trouble()).filter(|trouble| !trouble.is_empty());
         format!("quorum commit: {}\n{}", self.summary(), trouble.map_or(String::new(), |line| line + "\n"))
-    }
-
-    /// Returns this state for JSON output.
-    #[must_use]
-    pub fn json(&self) -> Value {
-        let member = |member: &QuorumMember| json!({"address": member.address, "state": member.state});
-        json!({
-            "committed": self.committed,
-            "pending": self.pending,
-            "members": self.members.iter().map(member).collect::<Vec<_>>(),
-            "summary": self.summary(),
-            "trouble": self.trouble(),
-        })
     }
 }
 

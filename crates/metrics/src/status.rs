@@ -2,7 +2,7 @@
 
 use crate::QuorumStatus;
 use crate::node::part;
-use serde_json::{Value, json};
+use serde::{Serialize, Serializer};
 use std::collections::HashMap;
 use std::time::Duration;
 use tanist_protocol::info::{self, is_replica};
@@ -11,7 +11,7 @@ use tanist_protocol::info::{self, is_replica};
 pub const PAGE: &str = include_str!("status.html");
 
 /// What the page shows.
-#[derive(Clone, PartialEq, Debug, Default)]
+#[derive(Clone, PartialEq, Debug, Default, Serialize)]
 pub struct Status {
     /// Who reports this, such as `sentinel 10.0.0.1:26379`.
     pub source: String,
@@ -20,7 +20,7 @@ pub struct Status {
 }
 
 /// A primary, its replicas and its sentinels.
-#[derive(Clone, PartialEq, Debug, Default)]
+#[derive(Clone, PartialEq, Debug, Default, Serialize)]
 #[allow(missing_docs)]
 pub struct GroupStatus {
     pub name: String,
@@ -37,12 +37,13 @@ pub struct GroupStatus {
 }
 
 /// A data node.
-#[derive(Clone, PartialEq, Debug, Default)]
+#[derive(Clone, PartialEq, Debug, Default, Serialize)]
 #[allow(missing_docs)]
 pub struct NodeStatus {
     pub address: String,
     /// `primary` or `replica`.
     pub role: String,
+    #[serde(rename = "up")]
     pub is_up: bool,
     /// Bytes behind the primary.
     pub lag: Option<u64>,
@@ -51,34 +52,40 @@ pub struct NodeStatus {
 }
 
 /// A sentinel.
-#[derive(Clone, PartialEq, Debug, Default)]
+#[derive(Clone, PartialEq, Debug, Default, Serialize)]
 #[allow(missing_docs)]
 pub struct SentinelStatus {
     pub address: String,
+    #[serde(rename = "up")]
     pub is_up: bool,
     /// What it reports about the primary.
     pub view: String,
 }
 
 /// A finished failover.
-#[derive(Clone, PartialEq, Eq, Debug, Default)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize)]
 #[allow(missing_docs)]
 pub struct PastFailover {
     /// Its end in milliseconds since 1970.
     pub at: u64,
     pub reason: String,
     pub result: String,
+    #[serde(rename = "milliseconds", serialize_with = "in_ms")]
     pub duration: Option<Duration>,
     /// The primary after it.
     pub primary: String,
+}
+
+fn in_ms<S: Serializer>(time: &Option<Duration>, serializer: S) -> Result<S::Ok, S::Error> {
+    time.map(|time| time.as_secs_f64() * 1000.0).serialize(serializer)
 }
 
 impl Status {
     /// Returns the text of `status.json`.
     #[must_use]
     pub fn json(&self) -> String {
-        let groups: Vec<Value> = self.groups.iter().map(GroupStatus::json).collect();
-        json!({"source": self.source, "groups": groups}).to_string()
+        // A `Value` sorts the fields by name.
+        serde_json::to_value(self).unwrap_or_default().to_string()
     }
 }
 
@@ -127,33 +134,6 @@ pub fn node(info: &str) -> Status {
         group.trouble = "The data is being loaded.".to_owned();
     }
     Status { source: format!("the node on port {}", field("tcp_port")), groups: vec![group] }
-}
-
-impl GroupStatus {
-    fn json(&self) -> Value {
-        let node = |node: &NodeStatus| {
-            json!({
-                "address": node.address, "role": node.role, "up": node.is_up, "lag": node.lag, "note": node.note,
-            })
-        };
-        let sentinel = |sentinel: &SentinelStatus| json!({"address": sentinel.address, "up": sentinel.is_up, "view": sentinel.view});
-        let failover = |failover: &PastFailover| {
-            let milliseconds = failover.duration.map(|time| time.as_secs_f64() * 1000.0);
-            json!({
-                "at": failover.at, "reason": failover.reason, "result": failover.result,
-                "milliseconds": milliseconds, "primary": failover.primary,
-            })
-        };
-        json!({
-            "name": self.name,
-            "primary": self.primary,
-            "trouble": self.trouble,
-            "quorum": self.quorum.as_ref().map(QuorumStatus::json),
-            "nodes": self.nodes.iter().map(node).collect::<Vec<_>>(),
-            "sentinels": self.sentinels.iter().map(sentinel).collect::<Vec<_>>(),
-            "failovers": self.failovers.iter().map(failover).collect::<Vec<_>>(),
-        })
-    }
 }
 
 #[cfg(test)]

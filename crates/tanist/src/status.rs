@@ -339,7 +339,7 @@ fn as_json(layout: &Layout, view: &View) -> Value {
         agree: agreement.is_ok(),
         primary: agreement.as_ref().ok().copied(),
         reason: agreement.err(),
-        quorum: view.quorum().map(QuorumStatus::json),
+        quorum: view.quorum().map(to_json),
         nodes: view.nodes.iter().map(node).collect(),
         sentinels: view.sentinels.iter().map(sentinel).collect(),
     })
