@@ -162,20 +162,6 @@ impl<F: Format> Blob<F> {
         let ptr = unsafe { realloc(self.ptr.as_ptr(), layout(from), new.size()) };
         self.ptr = NonNull::new(ptr).unwrap_or_else(|| handle_alloc_error(new));
     }
-
-    /// Returns the address, whose low three bits are zero. The caller then owns the memory.
-    #[inline]
-    pub(crate) fn into_raw(self) -> NonNull<u8> {
-        ManuallyDrop::new(self).ptr
-    }
-
-    /// # Safety
-    /// The address is from [`Blob::into_raw`] of the same format, with its provenance, and is not used
-    /// elsewhere.
-    #[inline]
-    pub(crate) unsafe fn from_raw(ptr: NonNull<u8>) -> Blob<F> {
-        Blob { ptr, format: PhantomData }
-    }
 }
 
 impl<F: Format> Clone for Blob<F> {
@@ -222,19 +208,12 @@ mod tests {
     use crate::{IntSet, Listpack};
 
     #[test]
-    #[allow(unsafe_code)]
     fn raw_address_has_room_for_a_tag() {
         let (mut pack, mut set) = (Listpack::new(), IntSet::new());
         for n in 0..1_000 {
             pack.push_back(n).unwrap();
             set.insert(n << 20);
-            let word = pack.into_raw().as_ptr().expose_provenance() | 5;
-            assert_eq!(word & 7, 5);
-            let ptr = std::ptr::NonNull::new(std::ptr::with_exposed_provenance_mut(word & !7)).unwrap();
-            // SAFETY: the address is from `into_raw` above, and its provenance was exposed.
-            pack = unsafe { Listpack::from_raw(ptr) };
-            // SAFETY: the address is from `into_raw`.
-            set = unsafe { IntSet::from_raw(set.into_raw()) };
+            assert_eq!([pack.as_bytes(), set.as_bytes()].map(|bytes| bytes.as_ptr().addr() & 7), [0, 0]);
         }
         assert_eq!((pack.len(), set.len()), (1_000, 1_000));
         assert!(pack.iter().filter_map(|value| value.to_int()).eq(0..1_000));

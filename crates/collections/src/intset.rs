@@ -7,7 +7,6 @@
 //! never shrinks.
 
 use crate::blob::{Blob, Format};
-use std::ptr::NonNull;
 
 /// Bytes of the header: width and number of integers.
 const HEADER: usize = 8;
@@ -116,13 +115,6 @@ impl IntSet {
     #[must_use]
     pub fn as_bytes(&self) -> &[u8] {
         self.blob.bytes()
-    }
-
-    /// Length of the encoded bytes.
-    #[inline]
-    #[must_use]
-    pub fn bytes(&self) -> usize {
-        self.blob.total()
     }
 
     /// Allocated memory in bytes.
@@ -242,25 +234,6 @@ impl IntSet {
     pub fn iter(&self) -> impl DoubleEndedIterator<Item = i64> + ExactSizeIterator + Clone + '_ {
         let (width, integers) = (self.width(), &self.as_bytes()[HEADER..]);
         integers.chunks_exact(width).map(move |chunk| read(chunk, width, 0).unwrap_or_default())
-    }
-
-    /// Returns the address, whose low three bits are zero. The caller then owns the set.
-    #[inline]
-    #[must_use]
-    pub fn into_raw(self) -> NonNull<u8> {
-        self.blob.into_raw()
-    }
-
-    /// Restores a set from [`IntSet::into_raw`].
-    ///
-    /// # Safety
-    /// The address is from [`IntSet::into_raw`], with its provenance, and is not used elsewhere.
-    #[inline]
-    #[must_use]
-    #[allow(unsafe_code)]
-    pub unsafe fn from_raw(ptr: NonNull<u8>) -> IntSet {
-        // SAFETY: guaranteed by the caller.
-        IntSet { blob: unsafe { Blob::from_raw(ptr) } }
     }
 }
 

@@ -24,7 +24,7 @@ pub use load::{
     without_effect,
 };
 pub use repeated_directives::{Rename, RepeatedDirectives, UserLine};
-pub use server::{CheckedSet, ConfigError, SetError, is_known};
+pub use server::{CheckedSet, ConfigError, SetError};
 pub use special::{
     BufferLimit, BufferLimits, NotifyFlags, PercentOrBytes, PrimaryAddr, SavePoint, ShutdownFlags,
 };

@@ -2,10 +2,10 @@
 
 use thiserror::Error;
 
+use crate::ServerConfig;
 use crate::choice::ProtectedAction;
 use crate::codec::Source;
 use crate::directive::{Directive, Mutability};
-use crate::{ServerConfig, repeated_directives};
 use tanist_text::glob;
 
 /// Why a directive could not be set. The text is Redis'.
@@ -147,10 +147,4 @@ impl SetError {
     pub fn failed(name: &str, reason: &str) -> SetError {
         SetError::Failed { name: name.to_owned(), reason: reason.to_owned() }
     }
-}
-
-/// Whether a directive of this name is accepted, even if it has no field in [`ServerConfig`].
-pub fn is_known(name: &str) -> bool {
-    Directive::find(name).is_some()
-        || repeated_directives::other_directive(&name.to_ascii_lowercase()).is_some()
 }

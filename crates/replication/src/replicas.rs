@@ -250,13 +250,6 @@ impl Replicas {
         }
     }
 
-    /// Records that a waiting or loading replica sent something.
-    pub fn note_seen(&mut self, id: LinkId, now: Mono) {
-        if let Some(link) = self.links.get_mut(&id) {
-            link.acked.last_seen = now;
-        }
-    }
-
     /// Stops or resumes the start of snapshots and the sending of log entries.
     pub fn set_paused(&mut self, paused: bool) {
         self.paused = paused;

@@ -56,8 +56,8 @@ pub(crate) fn push_reply<'b>(lua: &mut Stack, bytes: &'b [u8], proto: Proto) -> 
             rest
         }
         b'=' => push_verbatim(lua, line, rest),
-        b'%' => push_map(lua, line, rest, proto),
-        b'~' => push_set(lua, line, rest, proto),
+        b'%' => push_pairs(lua, line, rest, proto, true),
+        b'~' => push_pairs(lua, line, rest, proto, false),
         b'|' => {
             // Attributes are dropped; the reply itself follows.
             let mut rest = rest;
@@ -117,7 +117,8 @@ fn push_array<'b>(lua: &mut Stack, line: &[u8], mut rest: &'b [u8], proto: Proto
     rest
 }
 
-fn push_map<'b>(lua: &mut Stack, line: &[u8], mut rest: &'b [u8], proto: Proto) -> &'b [u8] {
+/// Pushes a map, or a set as a table whose values are `true`.
+fn push_pairs<'b>(lua: &mut Stack, line: &[u8], mut rest: &'b [u8], proto: Proto, is_map: bool) -> &'b [u8] {
     lua.push_table(0, 1);
     lua.push_table(0, 0);
     for _ in 0..int(line).max(0) {
@@ -125,25 +126,14 @@ fn push_map<'b>(lua: &mut Stack, line: &[u8], mut rest: &'b [u8], proto: Proto) 
             break;
         }
         rest = push_reply(lua, rest, proto);
-        rest = push_reply(lua, rest, proto);
-        set_pair(lua);
-    }
-    lua.set_field(-2, "map");
-    rest
-}
-
-fn push_set<'b>(lua: &mut Stack, line: &[u8], mut rest: &'b [u8], proto: Proto) -> &'b [u8] {
-    lua.push_table(0, 1);
-    lua.push_table(0, 0);
-    for _ in 0..int(line).max(0) {
-        if rest.is_empty() {
-            break;
+        if is_map {
+            rest = push_reply(lua, rest, proto);
+        } else {
+            lua.push_bool(true);
         }
-        rest = push_reply(lua, rest, proto);
-        lua.push_bool(true);
         set_pair(lua);
     }
-    lua.set_field(-2, "set");
+    lua.set_field(-2, if is_map { "map" } else { "set" });
     rest
 }
 

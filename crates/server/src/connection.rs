@@ -10,7 +10,6 @@ use crate::io::IoThread;
 use crate::shared_node::NewSession;
 use crate::stream::yield_to_io;
 use std::cell::{Cell, RefCell};
-use std::future::Future;
 use std::io;
 use std::pin::Pin;
 use std::rc::Rc;

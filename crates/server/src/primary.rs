@@ -8,7 +8,6 @@
 use crate::shared_node::SharedNode;
 use crate::stream::{peer, yield_to_io};
 use std::collections::VecDeque;
-use std::future::Future;
 use std::io;
 use std::pin::Pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};

@@ -1,6 +1,5 @@
 //! New connections of clients, and their addresses.
 
-use std::future::Future;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::os::fd::AsRawFd;

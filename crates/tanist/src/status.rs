@@ -18,7 +18,6 @@ use tanist_admin::output::{print_result, to_json};
 use tanist_admin::remote::{self, Remote};
 use tanist_admin::suggest::{Access, DEFAULT_DIR, command};
 use tanist_lab::group::{Layout, NodeView, SentinelView, View, Watcher};
-use tanist_metrics::QuorumStatus;
 use tanist_topology::Kind;
 
 /// Time limit for the reply of a member in a directory.

@@ -42,11 +42,6 @@ impl Directives {
         Directives { node: node.to_vec(), sentinel, ..Directives::default() }
     }
 
-    /// Whether no directives are given.
-    pub fn is_empty(&self) -> bool {
-        self.node.is_empty() && self.sentinel.is_empty() && self.member.is_empty()
-    }
-
     /// Returns the lines for all members of this kind.
     pub fn lines(&self, kind: Kind) -> &[String] {
         match kind {

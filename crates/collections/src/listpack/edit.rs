@@ -129,11 +129,6 @@ impl Listpack {
         removed
     }
 
-    /// Removes all elements.
-    pub fn clear(&mut self) {
-        *self = Listpack::new();
-    }
-
     /// Appends copies of another listpack's elements, or none if they do not fit.
     pub fn append(&mut self, other: &Listpack) -> Result<(), TooLarge> {
         self.put_all(self.end(), other)

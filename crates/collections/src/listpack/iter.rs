@@ -62,13 +62,6 @@ impl<'a> Pairs<'a> {
     pub(super) fn new(iter: Iter<'a>) -> Pairs<'a> {
         Pairs(iter)
     }
-
-    /// Returns the position of the next pair.
-    #[inline]
-    #[must_use]
-    pub fn pos(&self) -> Option<Pos> {
-        self.0.pos()
-    }
 }
 
 impl<'a> Iterator for Pairs<'a> {

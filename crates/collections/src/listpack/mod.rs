@@ -15,7 +15,6 @@ mod iter;
 mod value;
 
 use crate::blob::{Blob, Format};
-use std::ptr::NonNull;
 
 pub use iter::{Iter, Pairs};
 pub use value::Value;
@@ -335,25 +334,6 @@ impl Listpack {
     #[must_use]
     pub fn pairs(&self) -> Pairs<'_> {
         Pairs::new(self.iter())
-    }
-
-    /// Returns the address, whose low three bits are zero. The caller then owns the listpack.
-    #[inline]
-    #[must_use]
-    pub fn into_raw(self) -> NonNull<u8> {
-        self.blob.into_raw()
-    }
-
-    /// Restores a listpack from [`Listpack::into_raw`].
-    ///
-    /// # Safety
-    /// The address is from [`Listpack::into_raw`], with its provenance, and is not used elsewhere.
-    #[inline]
-    #[must_use]
-    #[allow(unsafe_code)]
-    pub unsafe fn from_raw(ptr: NonNull<u8>) -> Listpack {
-        // SAFETY: guaranteed by the caller.
-        Listpack { blob: unsafe { Blob::from_raw(ptr) } }
     }
 }
 

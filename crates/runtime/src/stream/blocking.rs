@@ -33,18 +33,6 @@ impl BlockingStream {
             BlockingStream::Client(stream) => &stream.sock,
         }
     }
-
-    /// Tells the other side that nothing follows.
-    ///
-    /// # Errors
-    /// If it has disconnected.
-    pub fn finish(&mut self) -> io::Result<()> {
-        match self {
-            BlockingStream::Plain(_) => {}
-            BlockingStream::Client(stream) => stream.conn.send_close_notify(),
-        }
-        self.flush()
-    }
 }
 
 impl Read for BlockingStream {

@@ -16,7 +16,7 @@ use std::{fs, thread};
 use anyhow::{Context, Result, ensure};
 use clap::Args;
 use clap::builder::PossibleValuesParser;
-use histories::{Loss, Operation, Outcome, Workload};
+use histories::{Loss, Operation, Workload};
 use serde::Serialize;
 use tanist_admin::client::{Client, Value as Reply, items};
 use tanist_admin::output::to_json;
