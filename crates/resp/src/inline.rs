@@ -4,7 +4,7 @@
 //! only `\'`. A quote may begin and end within an argument. VT and FF are white space only before an
 //! argument.
 
-use tanist_text::words::unescape;
+use tanist_text::words::unquote_word;
 
 use crate::ProtocolError;
 use crate::args::Span;
@@ -44,67 +44,9 @@ pub(crate) fn split_quoted(
             return Ok(());
         }
         let start = words.len();
-        at = word(line, at, words)?;
+        at = unquote_word(line, at, is_separator, words).map_err(|_| ProtocolError::UnbalancedQuotes)?;
         spans.push(Span { start: (start - base) as u32, len: (words.len() - start) as u32 });
     }
-}
-
-/// Appends one unquoted argument. Returns the position after it.
-fn word(line: &[u8], mut at: usize, out: &mut Vec<u8>) -> Result<usize, ProtocolError> {
-    while let Some(&b) = line.get(at) {
-        match b {
-            b'"' => at = double_quoted(line, at + 1, out)?,
-            b'\'' => at = single_quoted(line, at + 1, out)?,
-            _ if is_separator(b) => return Ok(at),
-            _ => {
-                out.push(b);
-                at += 1;
-            }
-        }
-    }
-    Ok(at)
-}
-
-fn double_quoted(line: &[u8], mut at: usize, out: &mut Vec<u8>) -> Result<usize, ProtocolError> {
-    loop {
-        match line.get(at..).unwrap_or_default() {
-            [] => return Err(ProtocolError::UnbalancedQuotes),
-            [b'"', ..] => return Ok(at + 1),
-            [b'\\', b'x', h, l, ..] if h.is_ascii_hexdigit() && l.is_ascii_hexdigit() => {
-                out.push(hex(*h) << 4 | hex(*l));
-                at += 4;
-            }
-            [b'\\', escaped, ..] => {
-                out.push(unescape(*escaped));
-                at += 2;
-            }
-            [plain, ..] => {
-                out.push(*plain);
-                at += 1;
-            }
-        }
-    }
-}
-
-fn single_quoted(line: &[u8], mut at: usize, out: &mut Vec<u8>) -> Result<usize, ProtocolError> {
-    loop {
-        match line.get(at..).unwrap_or_default() {
-            [] => return Err(ProtocolError::UnbalancedQuotes),
-            [b'\'', ..] => return Ok(at + 1),
-            [b'\\', b'\'', ..] => {
-                out.push(b'\'');
-                at += 2;
-            }
-            [plain, ..] => {
-                out.push(*plain);
-                at += 1;
-            }
-        }
-    }
-}
-
-fn hex(digit: u8) -> u8 {
-    char::from(digit).to_digit(16).unwrap_or(0) as u8
 }
 
 fn is_separator(b: u8) -> bool {

@@ -15,38 +15,74 @@ pub struct UnbalancedQuotes;
 
 /// Splits `line` into its arguments; a blank line has none. A zero byte ends the line, as in Redis.
 pub fn split(line: &[u8]) -> Result<Vec<Vec<u8>>, UnbalancedQuotes> {
-    let mut at = Cursor { line, pos: 0 };
-    let mut args = Vec::new();
+    let line = line.split(|&b| b == 0).next().unwrap_or(line);
+    let (mut args, mut at) = (Vec::new(), 0);
     loop {
-        while at.peek().is_some_and(is_space) {
-            at.pos += 1;
-        }
-        if at.peek().is_none() {
+        at += line[at..].iter().take_while(|&&b| is_space(b)).count();
+        if at == line.len() {
             return Ok(args);
         }
-        args.push(at.word()?);
+        let mut word = Vec::new();
+        at = unquote_word(line, at, is_space, &mut word)?;
+        args.push(word);
+    }
+}
+
+/// Appends the argument that begins at `at`; parts of it may be quoted. Returns the position of the separator after it,
+/// or the end of the line.
+pub fn unquote_word(
+    line: &[u8],
+    mut at: usize,
+    is_separator: impl Fn(u8) -> bool,
+    out: &mut Vec<u8>,
+) -> Result<usize, UnbalancedQuotes> {
+    let mut quote = None;
+    loop {
+        let (byte, len) = match (quote, &line[at..]) {
+            (None, []) => return Ok(at),
+            (Some(_), []) => return Err(UnbalancedQuotes),
+            (None, &[b, ..]) if is_separator(b) => return Ok(at),
+            (_, &[b @ (b'"' | b'\''), ..]) if quote.is_none_or(|open| open == b) => {
+                quote = quote.xor(Some(b));
+                (None, 1)
+            }
+            (Some(b'"'), &[b'\\', b'x', high, low, ..])
+                if high.is_ascii_hexdigit() && low.is_ascii_hexdigit() =>
+            {
+                (Some(hex(high) << 4 | hex(low)), 4)
+            }
+            (Some(b'"'), &[b'\\', escaped, ..]) => (Some(unescape(escaped)), 2),
+            (Some(b'\''), [b'\\', b'\'', ..]) => (Some(b'\''), 2),
+            (_, &[plain, ..]) => (Some(plain), 1),
+        };
+        out.extend(byte);
+        at += len;
     }
 }
 
 /// Puts `arg` in double quotes and escapes it, so that [`split`] returns the same bytes.
 pub fn quote(arg: &[u8]) -> String {
-    let mut out = String::with_capacity(arg.len() + 2);
-    out.push('"');
-    for &b in arg {
+    let mut out = Vec::with_capacity(arg.len() + 2);
+    quote_into(&mut out, arg);
+    out.into_iter().map(char::from).collect()
+}
+
+/// Like [`quote`], but appends the result.
+pub fn quote_into(out: &mut Vec<u8>, bytes: &[u8]) {
+    out.push(b'"');
+    for &b in bytes {
         match b {
-            b'\\' => out.push_str("\\\\"),
-            b'"' => out.push_str("\\\""),
-            b'\n' => out.push_str("\\n"),
-            b'\r' => out.push_str("\\r"),
-            b'\t' => out.push_str("\\t"),
-            0x07 => out.push_str("\\a"),
-            0x08 => out.push_str("\\b"),
-            b' '..=b'~' => out.push(char::from(b)),
-            _ => out.push_str(&format!("\\x{b:02x}")),
+            b'\\' | b'"' => out.extend_from_slice(&[b'\\', b]),
+            b'\n' => out.extend_from_slice(b"\\n"),
+            b'\r' => out.extend_from_slice(b"\\r"),
+            b'\t' => out.extend_from_slice(b"\\t"),
+            0x07 => out.extend_from_slice(b"\\a"),
+            0x08 => out.extend_from_slice(b"\\b"),
+            0x20..=0x7e => out.push(b),
+            _ => out.extend_from_slice(format!("\\x{b:02x}").as_bytes()),
         }
     }
-    out.push('"');
-    out
+    out.push(b'"');
 }
 
 /// Quotes `arg` only if [`split`] would not return it unchanged: for files that people read.
@@ -58,7 +94,7 @@ pub fn quote_if_needed(arg: &[u8]) -> String {
 }
 
 /// Returns the byte for the escape `\b` between double quotes; `\xHH` is not handled here.
-pub fn unescape(b: u8) -> u8 {
+fn unescape(b: u8) -> u8 {
     match b {
         b'n' => b'\n',
         b'r' => b'\r',
@@ -69,83 +105,16 @@ pub fn unescape(b: u8) -> u8 {
     }
 }
 
+fn hex(digit: u8) -> u8 {
+    char::from(digit).to_digit(16).unwrap_or(0) as u8
+}
+
 fn is_plain(b: u8) -> bool {
     b.is_ascii_graphic() && !matches!(b, b'"' | b'\'' | b'\\' | b'#')
 }
 
 fn is_space(b: u8) -> bool {
     b.is_ascii_whitespace() || b == 0x0b
-}
-
-struct Cursor<'a> {
-    line: &'a [u8],
-    pos: usize,
-}
-
-impl Cursor<'_> {
-    fn peek(&self) -> Option<u8> {
-        self.line.get(self.pos).copied().filter(|&b| b != 0)
-    }
-
-    fn next(&mut self) -> Option<u8> {
-        let b = self.peek()?;
-        self.pos += 1;
-        Some(b)
-    }
-
-    /// Parses one argument; parts of it may be quoted.
-    fn word(&mut self) -> Result<Vec<u8>, UnbalancedQuotes> {
-        let mut out = Vec::new();
-        while let Some(b) = self.peek().filter(|&b| !is_space(b)) {
-            self.pos += 1;
-            match b {
-                b'"' => self.double_quoted(&mut out)?,
-                b'\'' => self.single_quoted(&mut out)?,
-                _ => out.push(b),
-            }
-        }
-        Ok(out)
-    }
-
-    fn double_quoted(&mut self, out: &mut Vec<u8>) -> Result<(), UnbalancedQuotes> {
-        loop {
-            match self.next().ok_or(UnbalancedQuotes)? {
-                b'"' => return Ok(()),
-                b'\\' => {
-                    let byte = self.escape()?;
-                    out.push(byte);
-                }
-                b => out.push(b),
-            }
-        }
-    }
-
-    fn single_quoted(&mut self, out: &mut Vec<u8>) -> Result<(), UnbalancedQuotes> {
-        loop {
-            match self.next().ok_or(UnbalancedQuotes)? {
-                b'\'' => return Ok(()),
-                b'\\' if self.peek() == Some(b'\'') => {
-                    self.pos += 1;
-                    out.push(b'\'');
-                }
-                b => out.push(b),
-            }
-        }
-    }
-
-    fn escape(&mut self) -> Result<u8, UnbalancedQuotes> {
-        if let Some(&[b'x', high, low]) = self.line.get(self.pos..self.pos + 3)
-            && let (Some(high), Some(low)) = (hex(high), hex(low))
-        {
-            self.pos += 3;
-            return Ok(high << 4 | low);
-        }
-        self.next().map(unescape).ok_or(UnbalancedQuotes)
-    }
-}
-
-fn hex(digit: u8) -> Option<u8> {
-    char::from(digit).to_digit(16).map(|d| d as u8)
 }
 
 #[cfg(test)]

@@ -37,7 +37,7 @@ impl Node {
         .into_bytes();
         for i in 0..args.len() {
             line.push(b' ');
-            crate::commands::quote_into(&mut line, shown(command, args, i));
+            tanist_text::words::quote_into(&mut line, shown(command, args, i));
         }
         line.extend_from_slice(b"\r\n");
         let line = bytes::Bytes::from(line);
