@@ -73,6 +73,16 @@ pub fn parse_int(text: &[u8]) -> Result<i64, Error> {
     tanist_resp::number::parse_i64(text).ok_or(Error::NOT_AN_INTEGER)
 }
 
+/// Returns the value that belongs to a keyword, in any case.
+///
+/// # Errors
+/// A syntax error if the word is none of them.
+#[inline]
+pub fn keyword<T, const N: usize>(word: &[u8], values: [(&str, T); N]) -> Result<T, Error> {
+    let found = values.into_iter().find(|(name, _)| word.eq_ignore_ascii_case(name.as_bytes()));
+    found.map(|(_, value)| value).ok_or(Error::SYNTAX)
+}
+
 /// Parses an integer that is not negative.
 pub(crate) fn parse_size(text: &[u8]) -> Option<usize> {
     usize::try_from(parse_int(text).ok()?).ok()

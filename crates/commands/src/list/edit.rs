@@ -40,13 +40,7 @@ pub(super) const COMMANDS: &[TableEntry] = &[
 
 /// `LINSERT key BEFORE | AFTER pivot element`
 fn linsert(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
-    let side = if args.at(2).eq_ignore_ascii_case(b"AFTER") {
-        Side::After
-    } else if args.at(2).eq_ignore_ascii_case(b"BEFORE") {
-        Side::Before
-    } else {
-        return Err(Error::SYNTAX);
-    };
+    let side = keyword(args.at(2), [("AFTER", Side::After), ("BEFORE", Side::Before)])?;
     let (key, hash) = (args.at(1), ctx.hash(args, 1));
     let edited = ctx.edit::<List, _>(key, hash, Missing::Leave, |list, policy| {
         list.insert(args.at(3), side, args.at(4), policy).then(|| list.len())

@@ -9,7 +9,7 @@ mod range;
 mod transfer;
 
 use crate::prelude::*;
-use tanist_keyspace::collections::{End, Value};
+use tanist_keyspace::collections::End;
 
 pub(crate) const FILES: &[&[TableEntry]] = &[
     blocking::COMMANDS,
@@ -25,13 +25,7 @@ const END: Arg = Arg::one_of("where", &[Arg::word("LEFT"), Arg::word("RIGHT")]);
 
 /// Parses `LEFT` or `RIGHT`.
 fn parse_end(word: &[u8]) -> Result<End, Error> {
-    if word.eq_ignore_ascii_case(b"LEFT") {
-        Ok(End::Front)
-    } else if word.eq_ignore_ascii_case(b"RIGHT") {
-        Ok(End::Back)
-    } else {
-        Err(Error::SYNTAX)
-    }
+    keyword(word, [("LEFT", End::Front), ("RIGHT", End::Back)])
 }
 
 /// Inverse of [`parse_end`].

@@ -5,7 +5,6 @@ use crate::pop::parse_key_count;
 use crate::prelude::*;
 use tanist_keyspace::EncodingPolicy;
 use tanist_keyspace::collections::{Set, Value};
-use tanist_resp::number;
 
 pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("sinter", -2, Family::Set, sinter, &[READONLY])

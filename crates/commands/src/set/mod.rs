@@ -6,7 +6,6 @@ mod pop;
 mod read;
 
 use crate::prelude::*;
-use tanist_keyspace::collections::Value;
 use tanist_resp::number;
 
 pub(crate) const FILES: &[&[TableEntry]] =

@@ -4,7 +4,6 @@ use super::Picks;
 use crate::pop::parse_pop_count;
 use crate::prelude::*;
 use tanist_keyspace::collections::{Set, Value};
-use tanist_resp::number;
 use tanist_types::Rng;
 
 pub(super) const COMMANDS: &[TableEntry] = &[

@@ -3,7 +3,6 @@
 use super::{END, Layout, begin_members, put_member};
 use crate::pop::{MultiPop, parse_pop_count};
 use crate::prelude::*;
-use std::ops::Range;
 use tanist_keyspace::collections::SortedSet;
 
 pub(super) const COMMANDS: &[TableEntry] = &[
@@ -39,11 +38,7 @@ pub(crate) enum End {
 
 impl End {
     pub(super) fn parse(word: &[u8]) -> Result<End, Error> {
-        match word {
-            _ if word.eq_ignore_ascii_case(b"MIN") => Ok(End::Min),
-            _ if word.eq_ignore_ascii_case(b"MAX") => Ok(End::Max),
-            _ => Err(Error::SYNTAX),
-        }
+        keyword(word, [("MIN", End::Min), ("MAX", End::Max)])
     }
 
     fn event(self) -> &'static str {

@@ -15,7 +15,7 @@ mod remove;
 
 use crate::prelude::*;
 use std::io::Write;
-use tanist_keyspace::collections::{StreamEntry, StreamId, Value};
+use tanist_keyspace::collections::{StreamEntry, StreamId};
 
 pub(crate) const FILES: &[&[TableEntry]] = &[
     add::COMMANDS,

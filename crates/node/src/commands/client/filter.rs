@@ -88,7 +88,7 @@ impl Filters {
             let value = args.get(i + 1).ok_or(Error::SYNTAX)?;
             i += 2;
             if word == "skipme" {
-                filters.skip_me = yes_or_no(value)?;
+                filters.skip_me = keyword(value, [("yes", true), ("no", false)])?;
                 continue;
             }
             let (negated, name) = match word.strip_prefix("not-") {
@@ -228,14 +228,4 @@ fn parse_database(ctx: &Ctx<'_>, text: &[u8]) -> Result<u16, Error> {
     let n = parse_int(text).map_err(|_| Error::new("ERR DB is not an integer or out of range"))?;
     let db = u16::try_from(n).ok().filter(|&db| db <= last);
     db.ok_or_else(|| Error::new(format!("ERR DB number should be between 0 and {last}")))
-}
-
-fn yes_or_no(word: &[u8]) -> Result<bool, Error> {
-    if word.eq_ignore_ascii_case(b"yes") {
-        Ok(true)
-    } else if word.eq_ignore_ascii_case(b"no") {
-        Ok(false)
-    } else {
-        Err(Error::SYNTAX)
-    }
 }

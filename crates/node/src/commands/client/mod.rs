@@ -150,13 +150,7 @@ fn import_source(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 }
 
 fn on_or_off(word: &[u8]) -> Result<bool, Error> {
-    if word.eq_ignore_ascii_case(b"on") {
-        Ok(true)
-    } else if word.eq_ignore_ascii_case(b"off") {
-        Ok(false)
-    } else {
-        Err(Error::SYNTAX)
-    }
+    keyword(word, [("on", true), ("off", false)])
 }
 
 /// `CLIENT CAPA capability [capability ...]`. Ignores unknown ones, so that later clients work.
