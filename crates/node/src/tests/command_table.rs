@@ -1,6 +1,5 @@
 //! The command table: lookup, renames, and its entries compared with those of Valkey 9.1.
 
-use super::*;
 use crate::command::{Command, Flags, KeyBegin, KeyFind, KeySpec, Subcommands};
 use crate::commands::all::commands;
 use crate::dispatch::CallTraits;
