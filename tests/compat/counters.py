@@ -17,7 +17,7 @@ import time
 
 import differential
 import tracking
-from lab.resp import Link, arrived, text
+from lab.resp import Link, arrived, info_fields, text
 from settings import compare
 
 CONNECTIONS = 5
@@ -46,8 +46,7 @@ KNOWN = [
 def counts(link):
     """Returns the counters, and for each command its calls, rejected and failed calls."""
     found = {}
-    for line in text(link.ask("INFO", "everything")).split("\r\n"):
-        name, _, value = line.partition(":")
+    for name, value in info_fields(text(link.ask("INFO", "everything"))).items():
         if name.startswith("cmdstat_"):
             parts = dict(p.split("=") for p in value.split(","))
             found[name] = tuple(parts[p] for p in ("calls", "rejected_calls", "failed_calls"))

@@ -19,7 +19,7 @@ import threading
 import time
 
 from lab.processes import Machine, Member
-from lab.resp import Link, readable, value
+from lab.resp import Link, info_fields, readable, value
 from random_calls import SETTINGS, Calls
 
 # Maximum growth of memory after the first round, in bytes: some buffers and tables are kept on purpose.
@@ -57,10 +57,10 @@ class Server(Member):
         raise Trouble("the server has closed twenty connections in a row")
 
     def info(self, field):
-        for line in self.ask("INFO", "everything").decode("latin1").split("\r\n"):
-            if line.startswith(field + ":"):
-                return line.split(":", 1)[1]
-        raise Trouble(f"INFO has no {field}")
+        found = info_fields(self.ask("INFO", "everything").decode("latin1"))
+        if field not in found:
+            raise Trouble(f"INFO has no {field}")
+        return found[field]
 
     def check(self):
         if not self.is_running():

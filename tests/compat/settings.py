@@ -17,7 +17,7 @@ import time
 
 from directives import LEFT_OUT, both_know, values
 from lab.processes import Machine, Member
-from lab.resp import Link, encoded, text
+from lab.resp import Link, encoded, info_fields, text
 
 CONNECTIONS = 3
 # INFO fields that depend on settings.
@@ -145,8 +145,8 @@ class Play:
         """Returns the INFO fields that depend on settings."""
         found = []
         for s in self.servers:
-            lines = text(s.control_again().ask("INFO", "everything")).split("\r\n")
-            found.append([line.split(",avg_ttl")[0] for line in lines if line.split(":")[0] in FIELDS])
+            info = info_fields(text(s.control_again().ask("INFO", "everything")))
+            found.append([f"{name}:{value.split(',avg_ttl')[0]}" for name, value in info.items() if name in FIELDS])
         self.same("INFO", *found)
 
     def step(self):

@@ -17,7 +17,7 @@ import random
 import sys
 import time
 
-from lab.resp import Link, arrived, text
+from lab.resp import Link, arrived, info_fields, text
 
 CHANNEL = "__redis__:invalidate"
 KEYS = ["a", "ab", "abc", "b", "ba", "", "k\r\n"]
@@ -69,8 +69,8 @@ class Server:
         return message
 
     def counts(self):
-        lines = text(self.control.ask("INFO")).split("\r\n")
-        return [line for line in lines if line.split(":")[0] in COUNTS]
+        info = info_fields(text(self.control.ask("INFO")))
+        return [f"{name}:{value}" for name, value in info.items() if name in COUNTS]
 
 
 def is_notice(message):
@@ -309,7 +309,7 @@ def small_table(o):
                         sys.exit(f"port {port}, step {n}: an invalidation for {k}, which the client does not cache")
                     held.discard(text(k))
                     gone += 1
-            count = int(text(control.ask("INFO", "stats")).split("tracking_total_keys:")[1].split("\r\n")[0])
+            count = int(info_fields(text(control.ask("INFO", "stats")))["tracking_total_keys"])
             if count != len(held) or count > most:
                 sys.exit(f"port {port}, step {n}: the server counts {count} of at most {most} keys, the client caches {len(held)}")
         told.append(gone)

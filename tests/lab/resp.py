@@ -157,6 +157,11 @@ def text(reply):
     return (content(reply) if reply[:1] == b"$" else reply[1:]).decode("latin1")
 
 
+def info_fields(info):
+    """Returns the fields in the text of INFO, in their order."""
+    return dict(line.split(":", 1) for line in info.split("\r\n") if ":" in line)
+
+
 def value(reply):
     """Returns a reply without its types and lengths, as bytes, lists and dictionaries. An error keeps its `-`."""
     if isinstance(reply, bytes):
