@@ -23,8 +23,9 @@ pub(crate) struct Node {
     pub(crate) disk: String,
     /// Whether it refuses writes because of its disk.
     pub(crate) misconf: bool,
-    /// Whether it is a member of quorum commit that does not recognise its primary.
+    /// Whether it does not recognise its primary.
     pub(crate) foreign_primary: bool,
+    pub(crate) quorum_commit: bool,
     /// The stored pick policy; `None` if it does not report one.
     pub(crate) majority: Option<bool>,
     pub(crate) paused: bool,
@@ -82,6 +83,7 @@ impl Node {
             disk: String::new(),
             misconf: false,
             foreign_primary: false,
+            quorum_commit: false,
             majority: None,
             paused: false,
             loading: false,
@@ -268,7 +270,7 @@ impl Node {
             ("primary-port", port.into()),
             ("priority", self.priority.to_string()),
             ("handover", u8::from(self.handover).to_string()),
-            ("quorum-commit", u8::from(self.foreign_primary).to_string()),
+            ("quorum-commit", u8::from(self.quorum_commit).to_string()),
             ("foreign-primary", u8::from(self.foreign_primary).to_string()),
         ];
         let majority = self.majority.map(|known| ("majority", u8::from(known).to_string()));

@@ -127,6 +127,7 @@ impl World {
                 "newcomer" => n.is_newcomer = value == "yes",
                 "misconf" => n.misconf = value == "yes",
                 "foreign-primary" => n.foreign_primary = value == "yes",
+                "quorum-commit" => n.quorum_commit = value == "yes",
                 "voting" => n.voting = value == "yes",
                 "refuses" => n.refuses = value.replace('_', " "),
                 "refuses-auth" => n.refuses_auth = value.replace('_', " "),
