@@ -155,7 +155,7 @@ impl Node {
         }
         if has_conditions
             && traits.writes()
-            && let Some(error) = self.refusal_of_write(false)
+            && let Some(error) = self.refusal_of_write(self.obstacle(false))
         {
             return Verdict::Refuse(error);
         }
@@ -284,31 +284,35 @@ impl Node {
     }
 
     /// Checks role and state of the node for a command from a transaction's queue: earlier commands of the
-    /// queue may have changed them.
+    /// queue may have changed them. An obstacle that has appeared since `EXEC` began would tear the transaction apart.
     pub(super) fn refusal(&self, session: &Session, command: &Command, args: Args<'_, '_>) -> Option<Error> {
         if self.conditions() == Conditions::None {
             return None;
         }
         let traits = self.single_call_traits(command, args);
         self.redirection(session, traits)
-            .or_else(|| self.refusal_of_write(false).filter(|_| traits.writes()))
+            .or_else(|| self.refusal_of_write(session.exec_obstacle.clone()).filter(|_| traits.writes()))
             .or_else(|| self.refusal_of_state(command, traits))
     }
 
-    /// Returns why the node rejects writes. If there are two reasons, a command in a script gets the other
-    /// one, as in Valkey.
-    pub(crate) fn refusal_of_write(&self, in_script: bool) -> Option<Error> {
+    /// Returns what keeps the node from accepting writes for now: its disk, or a lack of replicas. If both do, a command
+    /// in a script gets the other error, as in Valkey.
+    pub(crate) fn obstacle(&self, in_script: bool) -> Option<Error> {
         let unsaved = self.cannot_save().then_some(Error::MISCONF);
         let unsaved = unsaved.or_else(|| {
             let why = self.log.write_failure(&self.config)?;
             Some(Error::new(format!("MISCONF Errors writing to the AOF file: {why}")))
         });
         let alone = (!self.is_replica() && !self.repl.replicas.are_enough).then_some(Error::NO_REPLICAS);
-        let reason = if in_script { alone.or(unsaved) } else { unsaved.or(alone) };
+        if in_script { alone.or(unsaved) } else { unsaved.or(alone) }
+    }
+
+    /// Returns why the node rejects a write: because of this obstacle, or because of its role.
+    pub(crate) fn refusal_of_write(&self, obstacle: Option<Error>) -> Option<Error> {
         let is_read_only =
             self.is_replica() && (self.config.replica_read_only || self.repl.shares_data(&self.log));
         // Clients of a primary that was replaced because of its disk ask the sentinels again only after `READONLY`.
-        let reason = reason.filter(|_| !(is_read_only && self.repl.belongs_to_group()));
+        let reason = obstacle.filter(|_| !(is_read_only && self.repl.belongs_to_group()));
         reason.or_else(|| is_read_only.then_some(Error::READ_ONLY))
     }
 

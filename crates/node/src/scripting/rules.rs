@@ -12,6 +12,8 @@ pub(crate) struct Rules {
     pub(crate) out_of_memory: bool,
     /// It has run a write command, and can no longer be stopped.
     pub(crate) wrote: bool,
+    /// `EXEC` runs it.
+    pub(crate) in_transaction: bool,
     /// It is being debugged. It must not wait for another server, because all other clients wait for it.
     pub(crate) debugged: bool,
 }

@@ -265,29 +265,34 @@ fn script_kill_after_write_is_rejected() {
 }
 
 #[test]
-fn exec_continues_after_a_suspended_script() {
-    let (mut world, id) = World::new().with_client();
-    world.record();
-    let long = "for i = 1, 5000 do redis.call('ping') end redis.call('incr', 'a') return 'done'";
-    world.run(id, "multi");
-    for words in
-        [&["incr", "a"][..], &["eval", long, "0"], &["incr", "a"], &["eval", long, "0"], &["get", "a"]]
-    {
-        send(&mut world, id, words);
-    }
-    let (mut out, next) = world.send(id, &[b"exec"]);
-    assert_eq!(next, Next::Wait);
-    for _ in 0..100 {
-        world.advance_ms(1);
-        for output in world.outs.drain() {
-            if let Output::Send { bytes, .. } = output {
-                out.extend(bytes);
+fn exec_continues_after_a_suspended_script_even_if_writes_are_refused_by_then() {
+    for fails_to_save in [false, true] {
+        let (mut world, id) = World::new().with_client();
+        send(&mut world, id, &["config", "set", "save", "3600 1"]);
+        world.record();
+        let long = "for i = 1, 5000 do redis.call('ping') end redis.call('incr', 'a') return 'done'";
+        world.run(id, "multi");
+        for words in
+            [&["incr", "a"][..], &["eval", long, "0"], &["incr", "a"], &["eval", long, "0"], &["get", "a"]]
+        {
+            send(&mut world, id, words);
+        }
+        let (mut out, next) = world.send(id, &[b"exec"]);
+        assert_eq!(next, Next::Wait);
+        world.node.saving.last_ok = !fails_to_save;
+        for _ in 0..100 {
+            world.advance_ms(1);
+            for output in world.outs.drain() {
+                if let Output::Send { bytes, .. } = output {
+                    out.extend(bytes);
+                }
             }
         }
+        assert_eq!(show(&decode(&out)[0]), "[:1 done :3 done 4]");
+        assert_eq!(world.recorded(), ["SELECT 0", "MULTI", "incr a", "incr a", "incr a", "incr a", "EXEC"]);
+        assert_eq!(world.run(id, "get a"), "4");
+        assert_eq!(world.run(id, "incr a").starts_with("-MISCONF"), fails_to_save);
     }
-    assert_eq!(show(&decode(&out)[0]), "[:1 done :3 done 4]");
-    assert_eq!(world.recorded(), ["SELECT 0", "MULTI", "incr a", "incr a", "incr a", "incr a", "EXEC"]);
-    assert_eq!(world.run(id, "get a"), "4");
 }
 
 #[test]

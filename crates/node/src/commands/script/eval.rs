@@ -171,6 +171,7 @@ fn rules(ctx: &mut Ctx<'_>, flags: Option<ScriptFlags>, read_only: bool) -> Resu
         read_only: read_only || flags.is_some() && !writes,
         out_of_memory,
         wrote: false,
+        in_transaction: ctx.in_transaction,
         debugged: false,
     })
 }

@@ -70,11 +70,13 @@ impl Node {
         if let Some(error) = rules.refusal(command) {
             return Err(error);
         }
+        let obstacle =
+            || if rules.in_transaction { session.exec_obstacle.clone() } else { self.obstacle(true) };
         // Commands from the primary's log are always applied.
         if has(Flags::WRITE)
             && !rules.wrote
             && !session.is_primary()
-            && let Some(error) = self.refusal_of_write(true)
+            && let Some(error) = self.refusal_of_write(obstacle())
         {
             return Err(error);
         }
