@@ -49,7 +49,8 @@ impl Node {
         let end = self.log.end();
         let is_prefix = lineage.parse().is_ok_and(|other| self.log.lineage.continues(&other, position, end));
         match (is_prefix, position == end) {
-            (true, true) => SnapshotPoint::End,
+            (true, true) if !self.repl.election.has_unlogged_changes() => SnapshotPoint::End,
+            (true, true) => SnapshotPoint::Unrelated,
             (true, false) => SnapshotPoint::Earlier,
             (false, true) if self.data.total_keys() > 0 || !self.library_codes().is_empty() => {
                 SnapshotPoint::SameLength

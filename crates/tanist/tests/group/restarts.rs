@@ -138,7 +138,7 @@ fn member_with_the_files_of_another_group_is_a_new_node() {
     fs::remove_dir_all(group.file(2, "appendonlydir")).unwrap();
     fs::rename(group.file(NEW_HOST, "appendonlydir"), group.file(2, "appendonlydir")).unwrap();
     group.start(2);
-    assert_ne!(status(&group, 2, "node-id"), before);
+    group.wait_until("a new id", || status(&group, 2, "node-id") != before);
     group.await_value(&[0, 1, 2], "k", "committed");
 }
 
@@ -153,4 +153,22 @@ fn replica_that_was_promoted_beside_the_primary_is_not_elected() {
     std::thread::sleep(std::time::Duration::from_secs(2));
     group.kill(0);
     group.await_value(&[1, 2], "k", "v");
+}
+
+#[test]
+fn own_writes_of_a_promoted_replica_reach_its_files_and_its_replicas() {
+    let mut group = Group::new("writable", 3, "appendonly yes\nappendfsync always\nsave \"\"");
+    group.set(&[0, 1, 2], "n", "100");
+    assert_eq!(group.call(1, "CONFIG SET replica-read-only no"), "OK");
+    assert_eq!(group.call(1, "INCRBY n 1000"), "1100");
+    group.kill(0);
+    assert_eq!(group.call(1, "REPLICAOF NO ONE"), "OK");
+    assert_eq!(group.call(1, "CONFIG REWRITE"), "OK");
+    assert_eq!(group.call(1, "INCR n"), "1101");
+    assert_eq!(group.call(2, &format!("REPLICAOF 127.0.0.1 {}", group.port(1))), "OK");
+    group.await_value(&[2], "n", "1101");
+    group.kill(2);
+    group.kill(1);
+    group.start(1);
+    group.await_value(&[1], "n", "1101");
 }

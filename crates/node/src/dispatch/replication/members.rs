@@ -37,8 +37,7 @@ impl Node {
     /// M3: if the data of this primary has changes that are not in its log, the replicas get them with a full resync.
     fn spread_unlogged_changes(&mut self, now: Now, outs: &mut Outputs) {
         if self.repl.election.has_unlogged_changes() {
-            let text = "This node has changes that were not replicated, so its replicas need a full resync";
-            outs.log(LogLevel::Warning, text);
+            outs.log(LogLevel::Warning, super::UNLOGGED_CHANGES);
             let id = ReplId::random(&mut self.rng);
             self.repl.rename_history(id, &mut self.log, outs);
             self.restart_file(now, outs);

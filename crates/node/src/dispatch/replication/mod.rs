@@ -26,6 +26,10 @@ use tanist_replication::{FenceGrant, Granted, PersistId, RequestId};
 use tanist_resp::{Batch, Proto, Reply};
 use tanist_types::{Mono, Now};
 
+/// The log message of a primary whose data differs from its log.
+pub(super) const UNLOGGED_CHANGES: &str =
+    "This node has changes that were not replicated, so its replicas need a full resync";
+
 impl Node {
     /// Returns whether this node is not a primary: it is a replica or has no role.
     #[inline]

@@ -122,6 +122,12 @@ impl Node {
         // projects also need this to receive the new id.
         self.repl.replicas.close_all(outs);
         self.end_stall_as_primary(now, outs);
+        // M4: new writes build on all of the data, so the files and the replicas need what the log lacks.
+        let has_unlogged = self.repl.election.has_unlogged_changes();
+        if has_unlogged {
+            outs.log(LogLevel::Warning, super::replication::UNLOGGED_CHANGES);
+            self.restart_file(now, outs);
+        }
 
         let (id, at) = (ReplId::random(&mut self.rng), self.log.end());
         // The log may be the backup of another group, or that of a node that has lost its state file.
@@ -132,6 +138,11 @@ impl Node {
         let mut marker = Vec::new();
         Marker { group, epoch, id }.put(&mut marker);
         self.log.append(&marker);
+        if has_unlogged {
+            let end = self.log.end_with_epoch();
+            self.log.backlog.reset(end.pos);
+            self.repl.election.end_unlogged_changes(end);
+        }
         // A replica that continues from here may not have received the last `SELECT` of the old log.
         self.log.selected = None;
         self.log.backlog.note_replicas(self.repl.replicas.links.any_attached(), now.mono);
