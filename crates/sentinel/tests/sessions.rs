@@ -1,36 +1,92 @@
-//! Sessions: closing, errors, limits and counters.
+//! Sessions: admission, closing, errors, limits and counters.
 
 use tanist_sentinel::core::{Config, Input, Output, ProcessInfo, Sentinel, SessionId, Usage};
 use tanist_types::{Mono, Now};
 
 const NOW: Now = Now { mono: Mono::from_millis(1), wall_us: 0 };
 
-/// Returns the outputs for a session that sends these commands at once.
-fn outputs(lines: &[&str]) -> (Vec<Output>, SessionId) {
-    let text =
-        "sentinel myid aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa\nsentinel monitor m 127.0.0.1 6379 1\n";
-    let mut sentinel =
-        Sentinel::new(Config::parse(text).expect("a good file"), ProcessInfo::default(), NOW, 7);
-    let (mut out, session) = (Vec::new(), SessionId(1));
-    sentinel.step(NOW, Input::Tick, &mut out);
-    out.clear();
-    let (remote, local) = ("127.0.0.1:50000".to_owned(), "127.0.0.1:26379".to_owned());
-    sentinel.step(NOW, Input::SessionOpened { session, remote, local }, &mut out);
-    for line in lines {
-        let args = line.split(' ').map(|word| word.as_bytes().to_vec()).collect();
-        sentinel.step(NOW, Input::Command { session, args }, &mut out);
+/// Directives for `maxclients 2` and a password.
+const SMALL: &str = "maxclients 2\nrequirepass secret";
+const LOCAL: &str = "127.0.0.1:50000";
+
+/// A sentinel and its clock.
+struct Rig {
+    sentinel: Sentinel,
+    now: Now,
+}
+
+impl Rig {
+    fn new(lines: &str) -> Rig {
+        let config =
+            Config::parse(&format!("sentinel myid {}\n{lines}\n", "a".repeat(40))).expect("a good file");
+        let mut rig = Rig { sentinel: Sentinel::new(config, ProcessInfo::default(), NOW, 7), now: NOW };
+        rig.outputs(Input::Tick);
+        rig
     }
-    (out, session)
+
+    fn outputs(&mut self, input: Input) -> Vec<Output> {
+        let mut out = Vec::new();
+        self.sentinel.step(self.now, input, &mut out);
+        out
+    }
+
+    /// Returns the replies, with `<closed N>` for each closed session.
+    fn step(&mut self, input: Input) -> String {
+        let text = |output| match output {
+            Output::Reply { bytes, .. } => String::from_utf8(bytes).expect("text"),
+            Output::Hangup { session } => format!("<closed {}>", session.0),
+            _ => String::new(),
+        };
+        self.outputs(input).into_iter().map(text).collect()
+    }
+
+    fn open(&mut self, session: u64, remote: &str) -> String {
+        self.step(opened(session, remote))
+    }
+
+    fn send(&mut self, session: u64, line: &str) -> String {
+        let args = line.split(' ').map(|word| word.as_bytes().to_vec()).collect();
+        self.step(Input::Command { session: SessionId(session), args })
+    }
+
+    /// Sends an inline command on session 1.
+    fn ask(&mut self, line: &str) -> String {
+        self.step(Input::Received { session: SessionId(1), bytes: line.len() + 2 });
+        Some(self.send(1, line)).filter(|reply| !reply.is_empty()).expect("a reply")
+    }
+
+    fn field(&mut self, name: &str) -> String {
+        let info = self.ask("INFO");
+        let line = info.split("\r\n").find_map(|line| line.strip_prefix(name)?.strip_prefix(':'));
+        line.unwrap_or_else(|| panic!("no {name}")).to_owned()
+    }
+
+    /// Runs the timers up to this time in milliseconds.
+    fn run_until(&mut self, end: u64) -> String {
+        let (mut text, end) = (String::new(), Mono::from_millis(end));
+        while let Some(at) = self.sentinel.next_deadline().filter(|at| *at <= end) {
+            self.now.mono = at.max(self.now.mono);
+            text += &self.step(Input::Tick);
+        }
+        self.now.mono = end;
+        text
+    }
+}
+
+fn opened(session: u64, remote: &str) -> Input {
+    Input::SessionOpened {
+        session: SessionId(session),
+        remote: remote.into(),
+        local: "127.0.0.1:26379".into(),
+    }
 }
 
 /// Returns the replies to these commands, and whether the session was closed.
 fn replies_to(lines: &[&str]) -> (String, bool) {
-    let (out, session) = outputs(lines);
-    let replies = out.iter().filter_map(|o| match o {
-        Output::Reply { bytes, .. } => Some(String::from_utf8_lossy(bytes).into_owned()),
-        _ => None,
-    });
-    (replies.collect(), out.contains(&Output::Hangup { session }))
+    let mut rig = Rig::new("sentinel monitor m 127.0.0.1 6379 1");
+    rig.open(1, LOCAL);
+    let text: String = lines.iter().map(|line| rig.send(1, line)).collect();
+    (text.replace("<closed 1>", ""), text.contains("<closed 1>"))
 }
 
 #[test]
@@ -89,61 +145,15 @@ fn wrong_arguments_get_redis_errors() {
     assert_eq!(replies_to(&["COMMAND INFO nosuch"]).0, "*1\r\n$-1\r\n");
 }
 
-/// A sentinel with `maxclients 2` and a password.
-struct Small {
-    sentinel: Sentinel,
-    now: Now,
-}
-
-impl Small {
-    fn new() -> Small {
-        let text =
-            "sentinel myid aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa\nmaxclients 2\nrequirepass secret\n";
-        let config = Config::parse(text).expect("a good file");
-        let mut small = Small { sentinel: Sentinel::new(config, ProcessInfo::default(), NOW, 7), now: NOW };
-        small.step(Input::Tick);
-        small
-    }
-
-    fn step(&mut self, input: Input) -> Vec<Output> {
-        let mut out = Vec::new();
-        self.sentinel.step(self.now, input, &mut out);
-        out
-    }
-
-    fn open(&mut self, session: u64) -> Vec<Output> {
-        let (remote, local) = ("127.0.0.1:50000".to_owned(), "127.0.0.1:26379".to_owned());
-        self.step(Input::SessionOpened { session: SessionId(session), remote, local })
-    }
-
-    fn ask(&mut self, line: &str) -> String {
-        // As an inline command.
-        self.step(Input::Received { session: SessionId(1), bytes: line.len() + 2 });
-        let args = line.split(' ').map(|word| word.as_bytes().to_vec()).collect();
-        let out = self.step(Input::Command { session: SessionId(1), args });
-        let reply = out.into_iter().find_map(|o| match o {
-            Output::Reply { bytes, .. } => Some(String::from_utf8_lossy(&bytes).into_owned()),
-            _ => None,
-        });
-        reply.expect("a reply")
-    }
-
-    fn field(&mut self, name: &str) -> String {
-        let info = self.ask("INFO");
-        let line = info.split("\r\n").find_map(|line| line.strip_prefix(name)?.strip_prefix(':'));
-        line.unwrap_or_else(|| panic!("no {name}")).to_owned()
-    }
-}
-
 #[test]
 fn clients_beyond_maxclients_are_rejected() {
-    let mut s = Small::new();
-    assert_eq!((s.open(1), s.open(2)), (vec![], vec![]));
+    let mut s = Rig::new(SMALL);
+    assert_eq!((s.outputs(opened(1, LOCAL)), s.outputs(opened(2, LOCAL))), (vec![], vec![]));
     let session = SessionId(3);
     let bytes = b"-ERR max number of clients reached\r\n".to_vec();
-    assert_eq!(s.open(3), [Output::Reply { session, bytes }, Output::Hangup { session }]);
+    assert_eq!(s.outputs(opened(3, LOCAL)), [Output::Reply { session, bytes }, Output::Hangup { session }]);
     // Commands that it sent before it was closed are ignored.
-    assert_eq!(s.step(Input::Command { session, args: vec![b"PING".to_vec()] }), []);
+    assert_eq!(s.outputs(Input::Command { session, args: vec![b"PING".to_vec()] }), []);
     s.step(Input::SessionClosed { session });
     assert_eq!(s.ask("AUTH secret"), "+OK\r\n");
     for (name, value) in
@@ -153,14 +163,14 @@ fn clients_beyond_maxclients_are_rejected() {
     }
     // A closed session makes room for another.
     s.step(Input::SessionClosed { session: SessionId(2) });
-    assert_eq!(s.open(4), []);
+    assert_eq!(s.outputs(opened(4, LOCAL)), []);
     assert_eq!(s.field("rejected_connections"), "1");
 }
 
 #[test]
 fn ops_per_sec_covers_recent_commands() {
-    let mut s = Small::new();
-    s.open(1);
+    let mut s = Rig::new(SMALL);
+    s.open(1, LOCAL);
     s.ask("AUTH secret");
     s.now.mono = Mono::from_millis(10_000);
     for _ in 0..300 {
@@ -179,8 +189,8 @@ fn ops_per_sec_covers_recent_commands() {
 
 #[test]
 fn info_has_denied_logins_and_main_thread_time() {
-    let mut s = Small::new();
-    s.open(1);
+    let mut s = Rig::new(SMALL);
+    s.open(1, LOCAL);
     assert!(s.ask("AUTH wrong").starts_with("-WRONGPASS"));
     assert!(s.ask("HELLO 3 AUTH default wrong").starts_with("-WRONGPASS"));
     s.ask("AUTH secret");
@@ -196,8 +206,8 @@ fn info_has_denied_logins_and_main_thread_time() {
 
 #[test]
 fn info_has_traffic_and_event_loop_times() {
-    let mut s = Small::new();
-    s.open(1);
+    let mut s = Rig::new(SMALL);
+    s.open(1, LOCAL);
     s.ask("AUTH secret");
     s.now.mono = Mono::from_millis(10_000);
     for _ in 0..1500 {
@@ -232,8 +242,8 @@ fn info_has_traffic_and_event_loop_times() {
 /// matters too.
 #[test]
 fn info_fields_have_valkeys_names_and_order() {
-    let mut s = Small::new();
-    s.open(1);
+    let mut s = Rig::new(SMALL);
+    s.open(1, LOCAL);
     s.ask("AUTH secret");
     let info = s.ask("INFO everything");
     let names: Vec<&str> = info
@@ -250,17 +260,11 @@ fn info_fields_have_valkeys_names_and_order() {
 
 #[test]
 fn subscribers_count_as_clients() {
-    let mut s = Small::new();
-    s.open(1);
-    s.open(2);
-    s.step(Input::Command {
-        session: SessionId(2),
-        args: ["AUTH", "secret"].map(|w| w.as_bytes().to_vec()).to_vec(),
-    });
-    s.step(Input::Command {
-        session: SessionId(2),
-        args: ["SUBSCRIBE", "x"].map(|w| w.as_bytes().to_vec()).to_vec(),
-    });
+    let mut s = Rig::new(SMALL);
+    s.open(1, LOCAL);
+    s.open(2, LOCAL);
+    s.send(2, "AUTH secret");
+    s.send(2, "SUBSCRIBE x");
     s.ask("AUTH secret");
     assert_eq!((s.field("connected_clients"), s.field("pubsub_clients")), ("2".into(), "1".into()));
 }
@@ -269,4 +273,42 @@ fn subscribers_count_as_clients() {
 fn error_for_subscribers_names_the_subcommand() {
     let (replies, _) = replies_to(&["SUBSCRIBE x", "CLIENT LIST"]);
     assert!(replies.contains("-ERR Can't execute 'client|list': only"), "{replies}");
+}
+
+#[test]
+fn protected_mode_refuses_other_hosts_while_there_is_no_password() {
+    let mut rig = Rig::new("protected-mode yes");
+    let refusal = rig.open(1, "10.0.0.2:1");
+    assert!(refusal.starts_with("-DENIED ") && refusal.ends_with("\r\n<closed 1>"), "{refusal}");
+    assert_eq!(rig.send(1, "PING"), "");
+    for (session, remote) in (2..).zip(["127.0.0.1:1", "[::1]:1", "[::ffff:127.0.0.1]:1", "/run/s.sock:0"]) {
+        assert_eq!(rig.open(session, remote), "", "{remote}");
+    }
+    for lines in ["", "protected-mode yes\nrequirepass secret"] {
+        assert_eq!(Rig::new(lines).open(1, "10.0.0.2:1"), "", "{lines}");
+    }
+}
+
+#[test]
+fn timeout_closes_idle_clients_but_no_subscribers() {
+    let mut rig = Rig::new("timeout 5");
+    (1..=3).for_each(|session| _ = rig.open(session, "10.0.0.2:1"));
+    rig.send(3, "SUBSCRIBE +switch-master");
+    assert_eq!(rig.run_until(4_000), "");
+    rig.send(2, "PING");
+    assert_eq!(rig.run_until(7_000), "<closed 1>");
+    assert_eq!(rig.run_until(60_000), "<closed 2>");
+}
+
+#[test]
+fn renamed_commands_have_only_their_new_names() {
+    let mut rig = Rig::new(
+        "rename-command SHUTDOWN \"\"\nrename-command PING a\nrename-command A Knock\nrename-command FLUSHALL wipe",
+    );
+    rig.open(1, "10.0.0.2:1");
+    assert_eq!(rig.send(1, "KNOCK"), "+PONG\r\n");
+    for name in ["shutdown", "PING", "a", "wipe", ""] {
+        assert!(rig.send(1, name).starts_with("-ERR unknown command"), "{name}");
+    }
+    assert!(rig.send(1, "ROLE").contains("sentinel"));
 }
