@@ -78,7 +78,7 @@ fn test_real_processes() -> Result<()> {
     step("maintenance", &mut maintenance)?;
     drills(&tanist)?;
     for (name, args) in [
-        ("registers under faults", &["workloads", "--workload", "register", "--wait-for", "1"][..]),
+        ("registers under faults", &["--seconds", "20"][..]),
         (
             "workloads under faults",
             &["plan", "--all", "--seconds", "5", "--side-by-side", "2", "--", "--rate", "250"],

@@ -1,13 +1,15 @@
 //! Real processes, real faults, and checkers over what clients saw.
 //!
-//! - `cargo run --release -p jepsen-like -- workloads` runs a group and its clients, injects one fault after the other,
-//!   and checks the histories of the clients at the end. Group, faults and the search for the primary come from
-//!   `tanist drill`.
-//! - `... -- check FILE` checks a stored history again, and `... -- many --dir DIR` does many runs.
+//! - `cargo run --release -p jepsen-like -- --seconds 60` runs a group and injects one fault after the other. Group,
+//!   faults and the search for the primary come from `tanist drill`. This test adds registers that are overwritten and
+//!   read by several clients, and checks their history at the end.
+//! - `... -- workloads` runs other clients at the same time, stores their histories, and checks them with more kinds of
+//!   anomalies. `... -- check FILE` checks a stored history again, and `... -- many --dir DIR` does many runs.
 //! - `... -- plan NAME` runs the workloads with faults that users have reported, or with others that belong together.
 //! - `... -- restarts` kills and restarts servers with an append-only file.
 //! - `... -- disk-faults` makes the disk fail under such a server.
 
+mod checker;
 mod disk;
 mod disk_faults;
 mod events;
@@ -15,19 +17,48 @@ mod faults;
 mod intercept;
 mod many;
 mod plans;
-
+mod registers;
 mod report;
 mod restarts;
+mod run;
 mod server;
 mod setting;
 mod workloads;
 
 use std::process::ExitCode;
 
-use clap::Parser;
+use clap::{Parser, Subcommand};
 
 /// Inject faults into real processes, and check what clients saw
 #[derive(Debug, Parser)]
+#[command(args_conflicts_with_subcommands = true)]
+struct Options {
+    #[command(subcommand)]
+    test: Option<Test>,
+    /// How long to inject faults
+    #[arg(long, default_value_t = 60)]
+    seconds: u64,
+    /// Kinds of faults, drawn at random
+    #[arg(long, value_delimiter = ',', default_value = "crash,hang,reboot,planned")]
+    faults: Vec<String>,
+    /// Seed for the order of the faults
+    #[arg(long, default_value_t = 1)]
+    seed: u64,
+    /// Number of registers; each has one writer and is read by all readers
+    #[arg(long, default_value_t = 4)]
+    registers: usize,
+    /// Number of readers
+    #[arg(long, default_value_t = 3)]
+    readers: usize,
+    /// Print the result as JSON
+    #[arg(long)]
+    json: bool,
+    #[command(flatten)]
+    setting: setting::Setting,
+}
+
+/// Tests other than that of a group
+#[derive(Debug, Subcommand)]
 enum Test {
     Workloads(Box<workloads::Workloads>),
     Check(workloads::Check),
@@ -43,13 +74,15 @@ fn main() -> ExitCode {
     if let Some(code) = tanist::roles::run(&args) {
         return code;
     }
-    let held = match Test::parse() {
-        Test::Workloads(workloads) => workloads.run(),
-        Test::Check(check) => check.run(),
-        Test::Many(many) => many.run(),
-        Test::Plan(plans) => plans.run(),
-        Test::Restarts(restarts) => restarts.run(),
-        Test::DiskFaults(faults) => faults.run(),
+    let options = Options::parse();
+    let held = match &options.test {
+        None => run::run(&options),
+        Some(Test::Workloads(workloads)) => workloads.run(),
+        Some(Test::Check(check)) => check.run(),
+        Some(Test::Many(many)) => many.run(),
+        Some(Test::Plan(plans)) => plans.run(),
+        Some(Test::Restarts(restarts)) => restarts.run(),
+        Some(Test::DiskFaults(faults)) => faults.run(),
     };
     match held {
         Ok(true) => ExitCode::SUCCESS,

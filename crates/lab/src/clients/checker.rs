@@ -43,7 +43,7 @@ impl Outcome {
 
     /// Reads the reply to a write, and that to the `WAIT` after it if there is one. Returns the outcome, the first reply
     /// and its time; `None` if the connection was lost before that.
-    pub(super) fn read(client: &mut Client, has_wait: bool) -> Option<(Outcome, Value, Instant)> {
+    pub fn read(client: &mut Client, has_wait: bool) -> Option<(Outcome, Value, Instant)> {
         let (reply, at) = (client.read().ok()?, Instant::now());
         // If the connection is lost between the two replies, the next read reports it.
         let is_confirmed = has_wait && client.read().is_ok_and(|v| matches!(v, Value::Int(n) if n >= 1));

@@ -30,11 +30,13 @@ pub(crate) struct Schedule {
 /// Is called at the end of each fault.
 pub(crate) trait Observer {
     /// The fault was undone. Addresses may have changed.
-    fn undone(&mut self, layout: &Layout);
+    fn undone(&mut self, _layout: &Layout) {}
 
     /// All members agree on the primary again.
-    fn recovered(&mut self, group: &mut LocalGroup);
+    fn recovered(&mut self, _group: &mut LocalGroup) {}
 }
+
+impl Observer for () {}
 
 impl Schedule {
     /// Injects the faults, each after the group has recovered from the last.

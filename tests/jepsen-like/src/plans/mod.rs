@@ -171,7 +171,7 @@ mod tests {
     fn options_of_all_plans_are_valid() {
         for (plan, with_quorum) in PLANS.iter().flat_map(|plan| [(plan, false), (plan, true)]) {
             let args = ["jepsen-like", "workloads"].into_iter().chain(plan.options(with_quorum));
-            crate::Test::try_parse_from(args).unwrap_or_else(|error| panic!("{}: {error}", plan.name));
+            crate::Options::try_parse_from(args).unwrap_or_else(|error| panic!("{}: {error}", plan.name));
         }
     }
 
