@@ -12,8 +12,9 @@ use tanist_types::{LogPos, Mono};
 pub struct Acked {
     /// End of the log that it has applied.
     pub received: LogPos,
-    /// End of the log that is durable there.
-    pub fsynced: LogPos,
+    /// End of the log that is durable there; `None` until it has a complete append-only file. Position zero can stand for
+    /// data: that from before the primary had a log.
+    pub fsynced: Option<LogPos>,
     /// End of the log that counts for a majority, if the replica limits that.
     pub counted: Option<LogPos>,
     /// When it last sent something.
@@ -24,7 +25,7 @@ impl Acked {
     /// Applies an acknowledgement. Positions never decrease: acknowledgements may repeat, but are never revoked.
     pub fn update(&mut self, ack: Ack, now: Mono) {
         self.received = self.received.max(ack.applied);
-        self.fsynced = self.fsynced.max(ack.fsynced.unwrap_or_default());
+        self.fsynced = self.fsynced.max(ack.fsynced);
         self.counted = ack.counted.map(|pos| pos.min(self.received));
         self.last_seen = now;
     }
@@ -87,7 +88,7 @@ impl Rule {
     pub fn count(&self, local: Local, replicas: impl Iterator<Item = Acked>) -> Count {
         let pos = self.pos();
         let on_disk = matches!(self, Rule::Fsynced { .. });
-        let holds = |a: &Acked| if on_disk { a.fsynced >= pos } else { a.received >= pos };
+        let holds = |a: &Acked| if on_disk { a.fsynced >= Some(pos) } else { a.received >= pos };
         let replicas = u32::try_from(replicas.filter(holds).count()).unwrap_or(u32::MAX);
         Count { local: local.fsynced.is_some_and(|end| end >= pos), replicas }
     }
@@ -127,12 +128,19 @@ mod tests {
 
     fn acked(received: u64, fsynced: u64, heard_s: u64) -> Acked {
         let last_seen = Mono::from_millis(heard_s * 1000);
-        Acked { received: LogPos(received), fsynced: LogPos(fsynced), counted: None, last_seen }
+        Acked { received: LogPos(received), fsynced: Some(LogPos(fsynced)), counted: None, last_seen }
     }
 
     fn met(rule: Rule, fsynced: u64, committed: u64) -> bool {
         let local = Local { fsynced: Some(LogPos(fsynced)), committed: LogPos(committed) };
         rule.met(local, [acked(100, 50, 0), acked(80, 80, 0)].into_iter())
+    }
+
+    #[test]
+    fn replica_without_a_file_does_not_have_position_zero_on_disk() {
+        let rule = Rule::Fsynced { pos: LogPos::ZERO, local: false, replicas: 1 };
+        assert!(!rule.met(Local::default(), [Acked::default()].into_iter()));
+        assert!(rule.met(Local::default(), [acked(0, 0, 0)].into_iter()));
     }
 
     #[test]

@@ -106,6 +106,6 @@ pub(super) fn node_of(link: &ReplicaLink) -> Option<NodeId> {
 /// The end of a replica's log that counts. A primary that syncs every entry (`on_disk`) also waits for the append-only
 /// files of replicas that set no limit themselves.
 pub(crate) fn counted(acked: Acked, on_disk: bool) -> LogPos {
-    let has_file = acked.fsynced > LogPos::ZERO;
-    acked.counted.unwrap_or(if on_disk && has_file { acked.fsynced } else { acked.received })
+    let durable = acked.fsynced.filter(|end| on_disk && *end > LogPos::ZERO);
+    acked.counted.or(durable).unwrap_or(acked.received)
 }
