@@ -204,9 +204,7 @@ impl Node {
         if !applier.tolerance.allows(failure) {
             return Err(ApplyError::new(failure));
         }
-        if !self.log.is_replaying {
-            self.repl.election.note_unlogged_change();
-        }
+        self.repl.election.note_unlogged_change();
         let source = if self.log.is_replaying { "append-only file" } else { "primary's log" };
         outs.log(
             LogLevel::Warning,

@@ -74,7 +74,8 @@ impl Repl {
             log_end,
             voting: self.election.voting(log_end)
                 && !self.awaits_group(log)
-                && !self.copy.stalls.has_partial_entry(),
+                && !self.copy.stalls.has_partial_entry()
+                && !(self.must_replace_data(log) && self.needs_confirmation(log)),
             history: log.lineage.current().id,
             link: self.link_status(),
             primary: self.role.upstream().map(|up| &up.address),

@@ -3,6 +3,7 @@
 use std::fs;
 
 use tanist_admin::client;
+use tanist_lab::process::Signal;
 
 use super::{Group, NEW_HOST, PASSWORD};
 
@@ -153,6 +154,23 @@ fn replica_that_was_promoted_beside_the_primary_is_not_elected() {
     std::thread::sleep(std::time::Duration::from_secs(2));
     group.kill(0);
     group.await_value(&[1, 2], "k", "v");
+}
+
+#[test]
+fn member_that_has_skipped_a_command_of_its_file_has_no_vote() {
+    let mut group = Group::new("salvaged", 3, QUORUM);
+    assert_eq!(group.call(0, "RPUSH list a"), "1");
+    assert_eq!(group.call(0, "COPY list copy DB 9"), "1");
+    group.set(&[0, 1, 2], "k", "v");
+    group.stop(2);
+    let directives = format!("{}databases 4\npropagation-error-behavior salvage", group.directives);
+    group.configure(2, &directives);
+    group.signal(0, Signal::STOP);
+    group.start(2);
+    group.await_log(2, "continues after an error");
+    group.wait_until("the end of the start", || status(&group, 2, "starting") == "0");
+    assert_eq!(status(&group, 2, "voting"), "0");
+    group.signal(0, Signal::CONT);
 }
 
 #[test]
