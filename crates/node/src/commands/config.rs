@@ -111,6 +111,11 @@ pub(crate) fn rewrite_file(ctx: &mut Ctx<'_>, whole: bool) -> Outcome {
     if ctx.node.host.config_file.is_empty() {
         return Err(Error::new("ERR The server is running without a config file"));
     }
+    if ctx.node.log.file.is_moving() {
+        return Err(Error::new(
+            "ERR The new dir has no complete append-only file yet, so a restart would find no data there",
+        ));
+    }
     let can_wait = !ctx.in_transaction;
     let config = ctx.node.config_with_users();
     ctx.outs.push(Output::RewriteConfig { session: can_wait.then_some(ctx.session.id), config, whole });

@@ -357,6 +357,12 @@ impl Node {
         if self.config_changes.drains_until().is_some() && traits.logs() && !session.is_sentinel() {
             return true;
         }
+        if self.log.file.is_moving()
+            && self.log.rewrites.failures == 0
+            && command.full_name == "config|rewrite"
+        {
+            return true;
+        }
         let awaits_rewrite = self.log.awaits_rewrite(&self.config) && self.log.rewrites.failures == 0;
         let is_held = awaits_rewrite && !self.is_replica() && (!session.is_sentinel() || traits.writes());
         if (self.log.holds_writes() || is_held) && traits.may_write() {

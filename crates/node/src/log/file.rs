@@ -49,8 +49,10 @@ pub(crate) enum Stage {
 /// Why the files may lack a part of the data although they have been complete. Only a rewrite ends this.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Gap {
-    /// The data or the directory was replaced. Earlier files have the log up to this position.
-    NoBase(LogPos),
+    /// The data was replaced, or the files are gone.
+    NoBase,
+    /// `dir` has changed. The files in the former directory have the log up to this position.
+    Moved(LogPos),
     /// A sync has failed for entries before this position, which the log no longer has.
     Doubtful(LogPos),
 }
@@ -177,7 +179,8 @@ impl AppendOnlyFile {
     /// End of the confirmed log; `None` if the files have not contained it as a whole since they were turned on.
     pub(crate) fn confirmed(&self) -> Option<LogPos> {
         match self.gap {
-            Some(Gap::NoBase(kept)) => Some(kept),
+            Some(Gap::NoBase) => Some(LogPos::ZERO),
+            Some(Gap::Moved(kept)) => Some(kept),
             Some(Gap::Doubtful(_)) => Some(self.synced),
             None => (self.stage == Stage::Complete).then_some(self.confirmed.position),
         }
@@ -186,6 +189,11 @@ impl AppendOnlyFile {
     /// Whether no new entries can become durable for now: writing fails, or the files need a rewrite.
     pub(crate) fn is_stalled(&self) -> bool {
         self.failure.is_some() || self.gap.is_some()
+    }
+
+    /// Whether only the former directory has the data, because `dir` has changed.
+    pub(crate) fn is_moving(&self) -> bool {
+        matches!(self.gap, Some(Gap::Moved(_)))
     }
 
     /// End of the durable log; `None` if it is not on disk as a whole.
@@ -277,7 +285,11 @@ impl Log {
 
     /// Why writes are refused.
     pub(crate) fn write_failure(&self, config: &ServerConfig) -> Option<&str> {
-        let has_no_base = self.awaits_rewrite(config) && self.rewrites.failures > 0;
+        // Without a base, no entry is written. Writes that need no sync outlast a few failures, but not any number.
+        let writes_nothing =
+            matches!(self.file.gap, Some(Gap::NoBase | Gap::Moved(_))) && !self.has_members();
+        let has_no_base = self.awaits_rewrite(config) && self.rewrites.failures > 0
+            || writes_nothing && self.rewrites.keeps_failing();
         self.file.failure().or(has_no_base.then_some("its rewrite has failed, see the log"))
     }
 

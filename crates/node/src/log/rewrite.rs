@@ -138,6 +138,11 @@ impl Rewrites {
         }
     }
 
+    /// Whether so many rewrites in a row have failed that the next one will probably fail too.
+    pub(super) fn keeps_failing(&self) -> bool {
+        self.failures >= FAILURE_LIMIT
+    }
+
     /// Whether the last rewrite has failed and none is running.
     pub(crate) fn is_failing(&self) -> bool {
         self.running.is_none() && self.failures > 0
@@ -188,7 +193,7 @@ impl Log {
         let is_given_up = self.file.stage == Stage::Planned && now.mono < self.rewrites.paused_until;
         let is_promised = config.appendfsync == AppendFsync::Always && !self.has_members();
         if is_given_up && is_promised && self.file.gap.is_none() {
-            self.file.gap = Some(Gap::NoBase(LogPos::ZERO));
+            self.file.gap = Some(Gap::NoBase);
             self.rewrites.paused_until = now.mono + GAP_PAUSE;
             outs.log(
                 LogLevel::Warning,
@@ -221,25 +226,25 @@ impl Log {
     /// The data was replaced, so the files do not continue: a new base is needed. The old files stay until then. Returns
     /// whether a base file is being saved, which is not used any more.
     pub(crate) fn restart_file(&mut self, outs: &mut Outputs) -> bool {
-        self.need_base(LogPos::ZERO, outs)
+        self.need_base(Gap::NoBase, outs)
     }
 
     /// Like [`Log::restart_file`], if `dir` has changed: the files continue there.
     #[must_use]
     pub(crate) fn follow_directory(&mut self, config: &ServerConfig, outs: &mut Outputs) -> bool {
         let Some(mut found) = self.file.place.follow(config) else { return false };
-        let is_saving = self.need_base(self.file.confirmed().unwrap_or_default(), outs);
+        let is_saving = self.need_base(Gap::Moved(self.file.confirmed().unwrap_or_default()), outs);
         outs.push(Output::File(FileTask::Enter(Location::of(config))));
         found.names.continue_after(&self.file.names);
         (self.file.manifest, self.file.names) = (found.manifest, found.names);
         is_saving
     }
 
-    /// Schedules a first rewrite. The old files have the log up to `kept`.
-    fn need_base(&mut self, kept: LogPos, outs: &mut Outputs) -> bool {
+    /// Schedules a first rewrite. Files that were complete have this gap until it ends.
+    fn need_base(&mut self, gap: Gap, outs: &mut Outputs) -> bool {
         let is_saving = self.abandon_rewrite(outs);
         if self.file.stage != Stage::Off {
-            self.file.gap = self.file.confirmed().map(|_| Gap::NoBase(kept));
+            self.file.gap = self.file.confirmed().map(|_| gap);
             self.rewrites.failures = 0;
             self.plan_file();
             outs.release_paused();

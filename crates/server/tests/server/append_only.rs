@@ -5,7 +5,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use tanist_lab::{Directory, wait_until};
 
-use super::{Server, path, refused_start};
+use super::{Server, path, program, refused_start};
 
 /// Name, files in the directory, and additional arguments of the server.
 type Case<'a> = (&'a str, &'a [(&'a str, &'a [u8])], &'a [&'a str]);
@@ -196,4 +196,17 @@ fn files_that_are_deleted_under_a_running_node_are_written_again() {
         assert_eq!(server.connect().command("GET n"), "2", "{deleted}");
         server.stop();
     }
+}
+
+#[test]
+fn configuration_names_a_new_directory_only_when_that_has_the_data() {
+    let (dir, other) = (directory("moving", &[("my.conf", b"appendonly yes\n")]), directory("moved", &[]));
+    let args = ["--enable-protected-configs", "yes", "--rdb-key-save-delay", "200000"];
+    let mut server = Server::start_with(program().arg(dir.join("my.conf")), dir, &args);
+    let mut client = server.connect();
+    for command in ["MSET a 1 b 2", &format!("CONFIG SET dir {}", path(&other)), "CONFIG REWRITE"] {
+        assert_eq!(client.command(command), "OK");
+    }
+    server.process.kill();
+    assert_eq!(Server::start_in(other, &["--appendonly", "yes"]).connect().command("MGET a b"), "1 2");
 }

@@ -56,6 +56,17 @@ fn always_refuses_writes_if_the_missing_base_cannot_be_written() {
 }
 
 #[test]
+fn everysec_refuses_writes_if_the_missing_base_keeps_failing() {
+    let (mut w, _, c) = start(AppendFsync::EverySec);
+    w.node.restart_file(w.now, &mut w.outs);
+    for reply in ["OK", "OK", "-MISCONF"] {
+        w.advance_ms(100);
+        w.step(Input::SaveWritten(Err("No space left on device".into())));
+        assert!(w.run(c, "SET a 1").starts_with(reply));
+    }
+}
+
+#[test]
 fn always_refuses_writes_if_the_first_rewrite_keeps_failing() {
     for (appendfsync, reply) in [(AppendFsync::Always, "-MISCONF"), (AppendFsync::EverySec, "OK")] {
         let (mut w, c) = World::with(ServerConfig { appendonly: false, ..config(appendfsync) }).with_client();
