@@ -257,16 +257,14 @@ impl Shutdowns {
         ending.awaits == Awaits::Save && request.save == Some(false)
     }
 
-    /// Handles the end of the final save. `is_recorded`: the state file is up to date.
-    pub(crate) fn saved(&mut self, ok: bool, is_recorded: bool, clients: &mut Clients, outs: &mut Outputs) {
-        let Some(ending) = &mut self.running else { return };
-        if !ok && !ending.may_end_unsaved("The snapshot cannot be saved", outs) {
-            return self.fail("Error trying to save the DB, can't exit.", clients, outs);
+    /// Handles the end of the final save. Returns whether the shutdown continues.
+    pub(crate) fn saved(&mut self, ok: bool, clients: &mut Clients, outs: &mut Outputs) -> bool {
+        let Some(ending) = &self.running else { return false };
+        let continues = ok || ending.may_end_unsaved("The snapshot cannot be saved", outs);
+        if !continues {
+            self.fail("Error trying to save the DB, can't exit.", clients, outs);
         }
-        ending.awaits = Awaits::Record;
-        if is_recorded {
-            exit(outs);
-        }
+        continues
     }
 
     /// Handles that the state file is up to date or cannot be written.

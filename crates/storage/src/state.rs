@@ -7,6 +7,9 @@
 //! If this process has no permission to write a state file, the node works without one. Its promises are lost when it
 //! stops, so it is a new node after each start. Other failures, such as a full disk, are reported as failed writes,
 //! which the node repeats.
+//!
+//! One fact must outlast a full disk: that the node's log is not fit for an election (`is_outsider`). If a state with it
+//! cannot be written, the old file gets a second name, which needs no space.
 
 use crate::Host;
 use std::io;
@@ -29,13 +32,20 @@ pub struct StateFile<F: FileSystem> {
     lock: Option<F::Lock>,
     /// No permission to write: the node works without a state file.
     disabled: bool,
+    /// The second name exists.
+    is_outdated: bool,
 }
 
 impl<F: FileSystem> StateFile<F> {
     /// The state file of the node that listens on `port`, in `dir`. It stays there after `CONFIG SET dir`.
     #[must_use]
     pub fn new(dir: &Path, port: u16) -> Self {
-        StateFile { path: dir.join(format!("tanist-{port}.state")), lock: None, disabled: false }
+        StateFile {
+            path: dir.join(format!("tanist-{port}.state")),
+            lock: None,
+            disabled: false,
+            is_outdated: false,
+        }
     }
 
     /// Like [`StateFile::new`]. If there is no such file, it takes over that of a stopped node which has listened on
@@ -114,6 +124,11 @@ impl<F: FileSystem> StateFile<F> {
         self.path.with_extension("lock")
     }
 
+    /// The second name of the file, see the module comment.
+    fn outdated_path(&self) -> PathBuf {
+        self.path.with_extension("outdated")
+    }
+
     /// B3: removes the record that the append-only file has all entries that have counted, before a tool removes some
     /// of them.
     ///
@@ -143,6 +158,7 @@ impl<F: FileSystem> StateFile<F> {
         // With this role a replica does not vote until it has synced again: it may lack writes that it has
         // acknowledged.
         let configured = primary.map(DurableRole::Replica);
+        self.is_outdated = fs.metadata(&self.outdated_path()).await.is_ok();
         let exists = match if_found(fs.metadata(&self.path).await) {
             Err(error) if is_denied(&error) => false,
             found => found.map_err(|error| unreadable(&self.path, &error))?.is_some(),
@@ -167,7 +183,14 @@ impl<F: FileSystem> StateFile<F> {
             Err(error) if self.lock.is_none() => {
                 Err(format!("Can't use the state file {}: {}", self.path.display(), describe(&error)))
             }
-            _ => read(fs, &self.path, rng).await.map_err(|error| unreadable(&self.path, &error)),
+            _ => {
+                let state =
+                    read(fs, &self.path, rng).await.map_err(|error| unreadable(&self.path, &error))?;
+                Ok(state.map(|state| PersistentState {
+                    is_outsider: state.is_outsider || self.is_outdated,
+                    ..state
+                }))
+            }
         }
     }
 
@@ -201,7 +224,18 @@ impl<F: FileSystem> StateFile<F> {
             return Ok(());
         }
         self.lock(fs)?;
-        write(fs, &self.path, bytes).await
+        let (result, name) = (write(fs, &self.path, bytes).await, self.outdated_path());
+        if result.is_ok() && self.is_outdated {
+            self.is_outdated = if_found(fs.remove(&name).await).is_err();
+        } else if result.is_err()
+            && !self.is_outdated
+            && decode_state(bytes).is_ok_and(|state| state.is_outsider)
+        {
+            self.is_outdated = fs.link(&self.path, &name).await.is_ok();
+            // The caller gets the error of the write.
+            let _ = fs.sync_directory_of(&name).await;
+        }
+        result
     }
 
     fn lock(&mut self, fs: &F) -> io::Result<()> {
@@ -347,6 +381,20 @@ mod tests {
             assert_eq!([id(1), id(1)], [state.node; 2]);
             let copy = id(2);
             assert_eq!((copy == state.node, id(2)), (closed || !has_times, copy));
+        }
+    }
+
+    #[test]
+    fn second_name_makes_the_node_an_outsider_until_the_next_write() {
+        let temporary = tempfile::tempdir().unwrap();
+        let (dir, rng) = (temporary.path(), &mut Rng::from_seed(1));
+        let state = encode_state(&PersistentState::fresh(rng));
+        std::fs::write(dir.join("tanist-1.state"), &state).unwrap();
+        std::fs::write(dir.join("tanist-1.outdated"), "").unwrap();
+        for is_outsider in [true, false] {
+            let mut file = StateFile::new(dir, 1);
+            assert_eq!(run_blocking(file.read(&Os, None, rng)).unwrap().unwrap().is_outsider, is_outsider);
+            run_blocking(file.replace(&Os, &state)).unwrap();
         }
     }
 

@@ -48,6 +48,7 @@ fn primary_stays_while_all_disks_are_full_and_ends_after_its_handover() {
     wait_until("the former primary follows", || call(dir.port, "GET a") == "2");
     let former = group.layout.members[0].process.unwrap();
     assert!(former.signal(Signal::TERM) && former.wait_gone(TIMEOUT));
+    assert!(dir.path.join(format!("node-1/tanist-{}.outdated", dir.port)).exists());
 
     // The disk of the remaining replica is still full.
     wait_until("the replica follows", || call(dir.port + 1, "GET a") == "2");

@@ -149,8 +149,9 @@ impl Node {
                 } else if self.leave_failed_disk(now, outs) {
                     return;
                 }
-                let is_recorded = !self.repl.state_is_pending();
-                self.shutdown.saved(ok, is_recorded, &mut self.clients, outs);
+                if self.shutdown.saved(ok, &mut self.clients, outs) {
+                    self.end_when_recorded(now, outs);
+                }
             }
         }
     }

@@ -6,7 +6,7 @@ use crate::output::{LogLevel, Outputs};
 use crate::shutdown::{OnDiskFailure, Shutdown, ShutdownRequest, exit};
 use crate::snapshot::SaveKind;
 use std::time::Duration;
-use tanist_types::Now;
+use tanist_types::{Mono, Now};
 
 impl Node {
     /// Starts a shutdown requested by a session or a signal, or updates the one in progress.
@@ -129,6 +129,29 @@ impl Node {
         self.after_replication(now, outs);
     }
 
+    /// Ends the process as soon as the state file is written, or cannot be.
+    pub(crate) fn end_when_recorded(&mut self, now: Now, outs: &mut Outputs) {
+        if self.leaves_outdated_files() {
+            self.repl.election.become_outsider();
+            self.repl.state_file.retry_at = Mono::ZERO;
+            self.repl.write_state_if_due(&self.log, now, outs);
+        }
+        if let Some(ending) = &mut self.shutdown.running {
+            ending.await_record();
+        }
+        if !self.repl.state_is_pending() {
+            self.shutdown.recorded(outs);
+        }
+    }
+
+    /// B7: whether this replica has received writes that its disk could not store. The next process must not be elected
+    /// while a node with these writes is down. Where elections need a majority, its floor prevents that.
+    fn leaves_outdated_files(&self) -> bool {
+        let has_failed =
+            if self.config.appendonly { self.log.file.is_stalled() } else { !self.saving.last_ok };
+        has_failed && self.is_replica() && !self.is_counted_by_majority()
+    }
+
     /// Whether elections need the votes of a majority: with quorum commit or `pick-policy majority`.
     fn is_counted_by_majority(&self) -> bool {
         self.log.has_members() || self.repl.election.durable().majority
@@ -168,15 +191,12 @@ impl Node {
             return;
         }
         if !ending.saves(&self.config) || is_partial {
-            if !self.log.file.is_on() || !has_record {
+            if self.log.file.is_on() && has_record {
+                self.close_state(now, outs);
+            } else if !self.leaves_outdated_files() {
                 return exit(outs);
             }
-            ending.await_record();
-            self.close_state(now, outs);
-            if !self.repl.state_is_pending() {
-                self.shutdown.recorded(outs);
-            }
-            return;
+            return self.end_when_recorded(now, outs);
         }
         // Otherwise the next tick tries again: a running save or full resync uses the keyspace's only snapshot.
         if can_save {

@@ -113,7 +113,7 @@ pub struct PersistentState {
     pub unlogged: Option<UnloggedChanges>,
     /// R8: the node whose log it has received from the address of its primary, if a Tanist sentinel monitors it.
     pub followed: Option<NodeId>,
-    /// B7: its log may be unrelated to that of its group.
+    /// B7: its log may be unrelated to that of its group, or lack much of it. It reports that it is a newcomer.
     pub is_outsider: bool,
 }
 

@@ -114,6 +114,7 @@ impl Node {
                 self.repl.disk.state_error = Some(why);
                 let is_exempt = !self.repl.expects_members(&self.log);
                 let unsaved = if is_exempt { self.repl.election.grant_unsaved(id) } else { Vec::new() };
+                let is_latest = !self.repl.election.needs_write();
                 let failed = self.repl.election.persist_failed(id);
                 // It is retried after a while, with the next change, or at once for a request that has arrived meanwhile.
                 if !self.repl.election.has_waiters() {
@@ -132,7 +133,10 @@ impl Node {
                 self.repl.replicas.links.release();
                 self.save_unannounced(now, outs);
                 self.after_replication(now, outs);
-                return self.shutdown.recorded(outs);
+                if is_latest {
+                    self.shutdown.recorded(outs);
+                }
+                return;
             }
         }
         self.after_replication(now, outs);
