@@ -1,7 +1,7 @@
 //! Operator commands that change the primary or the members of a group: `SENTINEL FAILOVER` and `SENTINEL FORGET`.
 
 use super::{Call, Done, Outcome};
-use crate::core::failover::Kind;
+use crate::core::failover::{Abort, Failover, Kind, Phase};
 use crate::core::group::{DataNode, Group, NodeIx, PeerIx};
 use crate::core::links::Addr;
 use crate::core::{Level, Sentinel, Subject};
@@ -48,8 +48,12 @@ impl Sentinel {
             Kind::Forced => g.replicas().any(|n| n.is_reachable() && n.info.priority != 0),
             _ => false,
         };
+        // Sentinels with full disks cannot vote, so only a request, which needs no majority, ends such elections.
+        let can_yield =
+            |f: &Failover| f.kind == Kind::DiskFailure && matches!(f.phase, Phase::Electing { .. });
+        let is_busy = g.failover.as_ref().is_some_and(|f| !can_yield(f));
         let kind = match named {
-            _ if g.failover.is_some() || self.is_failed_over_elsewhere(g) => return Err(IN_PROGRESS.into()),
+            _ if is_busy || self.is_failed_over_elsewhere(g) => return Err(IN_PROGRESS.into()),
             _ if self.abstains() => return Err(ABSTAINS.into()),
             Some(addr) => Kind::Planned(Some(named_target(g, &addr)?)),
             None if !is_possible() => return Err("NOGOODSLAVE No suitable replica to promote".into()),
@@ -59,7 +63,10 @@ impl Sentinel {
         };
         let id = g.id;
         self.log(Level::Warning, format!("A client has requested a failover of '{}'", call.text(2)));
-        self.with_group(id, |s, g| s.start_election(g, kind));
+        self.with_group(id, |s, g| {
+            s.abort_failover(g, Abort::NotElected);
+            s.start_election(g, kind);
+        });
         r.ok();
         Ok(Done::Now)
     }
