@@ -240,7 +240,7 @@ impl Recovery {
             peers: sentinels.chain(replicas).collect(),
             unknown_peers: stored.has_dependents()
                 && *peers == Peers::default()
-                && stored.lineage.members().is_none(),
+                && stored.members().is_none(),
             is_restored: false,
             configured: None,
             needs_majority: stored.majority,

@@ -41,7 +41,7 @@ impl Repl {
     /// The last members that this node has seen, if it is one of several.
     pub(super) fn fellow_members<'a>(&'a self, log: &'a Log) -> Option<&'a Members> {
         let stored = self.election.durable();
-        let members = log.lineage.members().or(stored.lineage.members())?;
+        let members = log.members().or(stored.members())?;
         (members.majority() > 1 && members.contains(stored.node)).then_some(members)
     }
 
@@ -92,7 +92,7 @@ impl Repl {
         let is_ours = |id: &NodeId| {
             *id == self.election.durable().node
                 || self.is_former_member(*id)
-                || log.lineage.members().is_some_and(|m| m.contains(*id))
+                || log.members().is_some_and(|m| m.contains(*id))
         };
         !expected.is_empty() && !expected.iter().any(is_ours)
     }

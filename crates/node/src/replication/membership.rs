@@ -29,14 +29,14 @@ impl Repl {
     /// Whether this node must not serve data or count in elections yet: its configuration has `quorum-commit yes`, but it
     /// knows no members. It may have lost its files.
     pub(crate) fn awaits_group(&self, log: &Log) -> bool {
-        let stored = || self.election.durable().lineage.members();
-        self.settings.wants_quorum && !self.copy.may_found && log.lineage.members().or_else(stored).is_none()
+        let stored = || self.election.durable().members();
+        self.settings.wants_quorum && !self.copy.may_found && log.members().or_else(stored).is_none()
     }
 
     /// Whether the group uses quorum commit, also if this node has lost the log with its members.
     pub(crate) fn expects_members(&self, log: &Log) -> bool {
         let may_have_lost = self.is_replica() && !self.is_fresh_replica();
-        let had_members = self.election.durable().lineage.members().is_some();
+        let had_members = self.election.durable().members().is_some();
         log.has_members()
             || may_have_lost && (had_members || self.awaits_group(log) && self.may_lack_members(log))
     }
@@ -48,7 +48,7 @@ impl Repl {
 
     /// Whether other members must confirm that this node is still the primary before it replies to a read (Q1).
     pub(crate) fn needs_confirmation(&self, log: &Log) -> bool {
-        log.lineage.members().is_some_and(|members| members.majority() > 1)
+        log.members().is_some_and(|members| members.majority() > 1)
     }
 
     /// Whether this node is the primary, or was until it was fenced, and has lost its majority. Replicas in a full resync
@@ -62,7 +62,7 @@ impl Repl {
 
     /// Records that the log has other members now. A member must not become the primary by itself after a restart.
     pub(crate) fn note_members(&mut self, log: &Log) {
-        match log.lineage.members() {
+        match log.members() {
             // The state file has a newer list than the beginning of the append-only file.
             Some(_) if log.is_replaying => {}
             Some(members) => {
@@ -77,8 +77,8 @@ impl Repl {
     /// one in their logs.
     pub(super) fn known_members<'a>(&'a self, log: &'a Log) -> impl Iterator<Item = &'a Members> + Clone {
         let may_lack = self.is_replica() && !self.is_fresh_replica();
-        let stored = self.election.durable().lineage.members().filter(|_| may_lack);
-        log.lineage.members().into_iter().chain(stored)
+        let stored = self.election.durable().members().filter(|_| may_lack);
+        log.members().into_iter().chain(stored)
     }
 
     /// The latest of these lists.
@@ -139,7 +139,7 @@ impl Repl {
         // A group with replicas has a single member only while it grows or replaces one, so that is no single server.
         let may_decide = stored.peers.replicas().is_empty() || self.election.voting(log.end_with_epoch());
         match self.latest_members(log) {
-            Some(latest) => may_decide && (is_alone(latest) || log.lineage.members().is_some_and(is_alone)),
+            Some(latest) => may_decide && (is_alone(latest) || log.members().is_some_and(is_alone)),
             None => !self.awaits_group(log),
         }
     }
@@ -148,11 +148,7 @@ impl Repl {
     pub(crate) fn drop_ended_members(&self, log: &mut Log) {
         let stored = self.election.durable();
         let continues = stored.lineage.segments().iter().any(|s| s.id == log.lineage.current().id);
-        if continues
-            && stored.end > log.end()
-            && stored.lineage.members().is_none()
-            && !self.settings.wants_quorum
-        {
+        if continues && stored.end > log.end() && stored.members().is_none() && !self.settings.wants_quorum {
             log.lineage.set_members(None);
         }
     }

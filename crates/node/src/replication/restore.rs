@@ -98,7 +98,7 @@ impl Repl {
             return !was_primary;
         }
         // With `pick-policy majority`, the floor of a node without files already keeps it from being elected.
-        if stored.majority && stored.lineage.members().is_none() {
+        if stored.majority && stored.members().is_none() {
             return false;
         }
         // A primary that has never saved has lost nothing that a replica can be expected to have on its disk.
@@ -110,10 +110,8 @@ impl Repl {
     /// or was restored elsewhere from a backup of it.
     pub(crate) fn has_foreign_files(&self, log: &Log) -> bool {
         let stored = self.election.durable();
-        let is_member = stored
-            .lineage
-            .members()
-            .is_some_and(|list| list.contains(stored.node) && !list.is_only(stored.node));
+        let is_member =
+            stored.members().is_some_and(|list| list.contains(stored.node) && !list.is_only(stored.node));
         let is_known = |id| stored.lineage.segments().iter().any(|segment| segment.id == id);
         let segments = log.lineage.segments();
         let is_foreign = segments.iter().rposition(|segment| is_known(segment.id)).is_none_or(|common| {

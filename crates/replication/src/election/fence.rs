@@ -29,12 +29,6 @@ pub struct FenceAnswer {
 }
 
 impl FenceGrant {
-    /// The epoch that was promised.
-    #[must_use]
-    pub fn epoch(&self) -> Epoch {
-        self.epoch
-    }
-
     /// Builds the reply; `log_end` is the current end of the log.
     #[must_use]
     pub fn answer(self, election: &ElectionState, log_end: LogEnd) -> FenceAnswer {

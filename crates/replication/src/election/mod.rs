@@ -315,7 +315,7 @@ impl ElectionState {
     /// relies on a majority of durable promises. The node may have the only copy of some writes, which would be lost
     /// if another one were elected.
     pub fn grant_unsaved(&mut self, id: PersistId) -> Vec<Granted> {
-        if self.durable.majority || self.durable.lineage.members().is_some() {
+        if self.durable.majority || self.durable.members().is_some() {
             return Vec::new();
         }
         let is_ready = |(at, pending): &mut (PersistId, Pending)| {

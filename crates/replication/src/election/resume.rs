@@ -58,7 +58,7 @@ impl ElectionState {
 
     /// Records the members of quorum commit. A node that restarts without its log is bound by them.
     pub fn note_members(&mut self, members: &Members) {
-        if self.durable.lineage.members() != Some(members) {
+        if self.durable.members() != Some(members) {
             self.durable.lineage.set_members(Some(members.clone()));
             self.changed();
         }
@@ -66,7 +66,7 @@ impl ElectionState {
 
     /// Records that the log has no members of quorum commit, so that the state file does not keep an old list.
     pub fn note_no_members(&mut self) {
-        if self.durable.lineage.members().is_some() {
+        if self.durable.members().is_some() {
             self.changed();
         }
     }

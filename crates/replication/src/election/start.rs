@@ -81,14 +81,14 @@ impl ElectionState {
         let is_unassigned = durable.role == DurableRole::Idle
             && durable.accepted == Epoch::ZERO
             && !durable.had_replicas
-            && durable.lineage.members().is_none()
+            && durable.members().is_none()
             && durable.end == LogPos::ZERO;
         // So has the founder of a group that no other node has joined.
         let is_founder = durable.role == DurableRole::Primary
             && durable.accepted == Epoch::ZERO
             && !durable.had_replicas
             && durable.peers.replicas().is_empty()
-            && durable.lineage.members().is_some_and(|members| members.is_only(durable.node));
+            && durable.members().is_some_and(|members| members.is_only(durable.node));
         let is_new = !durable.has_dependents() || is_unassigned || is_founder || durable.is_outsider;
         let origin = if is_new { Origin::Newcomer } else { Origin::Group };
         ElectionState {

@@ -13,7 +13,7 @@ impl Node {
         if self.is_replica() || self.is_log_frozen() || self.is_loading() {
             return;
         }
-        match self.log.lineage.members() {
+        match self.log.members() {
             None if self.config.quorum_commit && self.repl.copy.may_found => {
                 self.spread_unlogged_changes(now, outs);
                 let members = Members::founded_by(self.copies().own_membership(), None);
@@ -77,7 +77,7 @@ impl Node {
     /// An operator has accepted the loss of what other members have: this node founds the group again, and the others
     /// join it.
     pub(crate) fn found_again(&mut self, outs: &mut Outputs) {
-        let known = self.log.lineage.members();
+        let known = self.log.members();
         if known.is_some() || self.config.quorum_commit {
             let members = Members::founded_by(self.copies().own_membership(), known);
             self.set_members(Some(members), outs);
