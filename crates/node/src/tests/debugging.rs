@@ -196,3 +196,16 @@ fn debugged_script_cannot_run_migrate() {
     let other = world.connect();
     assert_eq!(world.run(other, "get k"), "v");
 }
+
+#[test]
+fn debugger_does_not_fork_with_replies_to_earlier_writes() {
+    let (mut world, id) = World::new().with_client();
+    let debugger = Debugger::new(&world, &[]);
+    call(&mut world, id, &debugger, &["script", "debug", "yes"]);
+    let refused = "-ERR SCRIPT DEBUG YES cannot debug a script in a transaction or a pipeline";
+    let (replies, _) = send(&mut world, id, &debugger, &encode(&["INCR n", "EVAL return 0"]));
+    assert_eq!(replies, [":1", refused]);
+    send(&mut world, id, &debugger, &encode(&["MULTI", "INCR n", "EVAL return 0"]));
+    assert_eq!(call(&mut world, id, &debugger, &["exec"]), (format!("[:2 {refused}]"), Next::Continue));
+    assert_eq!(debugger.forks.get(), 0);
+}

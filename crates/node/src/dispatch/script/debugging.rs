@@ -28,6 +28,12 @@ pub(crate) fn debug<'a>(
     ))?;
     let is_forked = ctx.session.debug == DebugMode::Forked;
     if is_forked {
+        // The forked process would send the earlier replies at once, although their writes may not be committed.
+        if ctx.in_transaction || !ctx.out.is_empty() {
+            return Err(Error::fixed(
+                "ERR SCRIPT DEBUG YES cannot debug a script in a transaction or a pipeline",
+            ));
+        }
         match link.fork() {
             Ok(Forked::Child) => {}
             Ok(Forked::Parent) => {
