@@ -181,10 +181,10 @@ def sentinel_is_suspended_three_times(case):
 
 @fires("ReplicaCannotApply", "RepeatedFullSync")
 def replica_lacks_a_command(case):
-    primary = case.node()
-    case.node('rename-command APPEND ""', primary=primary)
+    primary = case.node("rename-command APPEND EXTEND")
+    case.node(primary=primary)
     yield
-    yield lambda: primary.call("APPEND", "key", "x")
+    yield lambda: primary.call("EXTEND", "key", "x")
 
 
 @fires("LoggedCommandsFail")

@@ -4,7 +4,7 @@ mod name;
 
 use name::{Name, first_word, slot_of};
 
-use crate::command::{Command, OrderPrefetch};
+use crate::command::{Command, Flags, OrderPrefetch};
 use tanist_config::Rename;
 use tanist_resp::Args;
 
@@ -166,12 +166,16 @@ impl CommandTable {
         self.rows.iter().position(is).map(|at| CommandIndex(at as u16))
     }
 
-    /// Finds a top-level command by its original name. One that `rename-command` has removed is found only in the
-    /// node's own file (`is_own`), which also has commands that no client has sent, such as `SELECT`.
+    /// Finds a top-level command by its original name. Logs have commands that no client has sent, such as `SELECT`, or
+    /// `DEL` for `GETDEL`. So one that `rename-command` has removed is found too, if it is of a kind that nodes log or
+    /// comes from the node's own file (`is_own`).
     #[cold]
     pub(crate) fn find_logged(&self, original: &[u8], is_own: bool) -> Option<CommandIndex> {
-        let exists = |row: &Row| row.parent.is_none() && (is_own || !row.name.as_str().is_empty());
-        self.find_original(original).filter(|index| exists(&self.rows[index.slot()]))
+        let index = self.find_original(original)?;
+        let row = &self.rows[index.slot()];
+        let is_logged = matches!(row.command.name, "select" | "publish" | "spublish")
+            || self.subs(index).chain([index]).any(|index| self.get(index).flags.has(Flags::WRITE));
+        (row.parent.is_none() && (is_own || is_logged || !row.name.as_str().is_empty())).then_some(index)
     }
 
     /// The subcommands of a container; empty for other commands.

@@ -63,3 +63,23 @@ fn suspended_script_stops_reading_from_the_primary() {
     let stats = &c.members[0].world.node.stats;
     assert_eq!((stats.sync_full, stats.sync_partial_ok), (1, 0));
 }
+
+#[test]
+fn replica_applies_removed_commands_that_the_primary_logs_for_others() {
+    let mut c = Group::replicated(2);
+    let renames = ["del", "srem", "select", "xgroup", "config"].map(|old| tanist_config::Rename {
+        old: old.into(),
+        new: String::new(),
+        source_line: Default::default(),
+    });
+    let table = || CommandTable::new(&crate::commands::all::commands(), &renames);
+    assert_eq!(table().find_logged(b"CONFIG", false), None);
+    c.members[1].world.node.table = table();
+    let full_syncs = c.members[0].world.node.stats.sync_full;
+    for line in ["SET a 1", "GETDEL a", "SADD s x y", "SPOP s", "XGROUP CREATE t g 0 MKSTREAM"] {
+        c.run(0, line);
+    }
+    c.advance_ms(100);
+    assert_eq!((c.run(1, "EXISTS a t"), c.run(1, "SCARD s")), (":1".into(), ":1".into()));
+    assert_eq!(c.members[0].world.node.stats.sync_full, full_syncs);
+}
