@@ -3,7 +3,7 @@
 //!
 //! Invariant: a pending entry belongs to exactly one consumer of the group, whose own list contains it too.
 
-use super::{StreamId, StreamView};
+use super::{StreamId, StreamMeta, StreamView};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeBounds;
 
@@ -155,7 +155,9 @@ impl Group {
     pub fn advance(&mut self, stream: StreamView<'_>, id: StreamId) {
         let has_read_first = self.last >= stream.meta().first;
         self.entries_read = match self.entries_read {
-            Some(read) if has_read_first && !stream.has_gap_from(self.last) => Some(read.wrapping_add(1)),
+            Some(read) if has_read_first && !stream.has_gap_from(self.last) => {
+                Some(StreamMeta::next_count(read))
+            }
             read if stream.meta().added == 0 => read,
             _ => stream.read_up_to(id),
         };

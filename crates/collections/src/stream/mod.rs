@@ -59,6 +59,18 @@ pub struct StreamMeta {
     pub added: u64,
 }
 
+impl StreamMeta {
+    /// Maximum of the numbers of entries added, entries read and deliveries. They stop there, because the commands that
+    /// log them take signed integers.
+    pub const MAX_COUNTER: u64 = i64::MAX as u64;
+
+    /// Returns the value of such a counter after one more event.
+    #[must_use]
+    pub fn next_count(count: u64) -> u64 {
+        count.min(StreamMeta::MAX_COUNTER - 1) + 1
+    }
+}
+
 /// Why an entry was not added.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum AddError {
@@ -215,7 +227,7 @@ impl Stream {
         node.append(id, pairs);
         inner.node_bytes += node.allocated();
         inner.meta.len += 1;
-        inner.meta.added = inner.meta.added.wrapping_add(1);
+        inner.meta.added = StreamMeta::next_count(inner.meta.added);
         inner.meta.last = id;
         if inner.meta.len == 1 {
             inner.meta.first = id;

@@ -62,7 +62,7 @@ impl StreamView<'_> {
             _ if id > meta.last => None,
             _ if meta.max_deleted != StreamId::MIN && meta.max_deleted >= meta.first => None,
             _ if id < meta.first => Some(meta.added.saturating_sub(meta.len)),
-            _ if id == meta.first => Some(meta.added.saturating_sub(meta.len).saturating_add(1)),
+            _ if id == meta.first => Some(StreamMeta::next_count(meta.added.saturating_sub(meta.len))),
             _ => None,
         }
     }

@@ -5,7 +5,7 @@ use super::effects::{Claim, log_claims, log_consumer, log_group};
 use super::id::{parse_end, parse_strict};
 use super::{CONSUMER, GROUP, group_missing_at, millis, reply_entry, reply_id};
 use crate::prelude::*;
-use tanist_keyspace::collections::{Delivery, Group, Stream, StreamId, StreamView};
+use tanist_keyspace::collections::{Delivery, Group, Stream, StreamId, StreamMeta, StreamView};
 
 pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("xclaim", -6, Family::Stream, xclaim, &[WRITE, FAST])
@@ -88,7 +88,7 @@ impl ClaimRule {
             None if self.force => 1,
             None => return None,
         };
-        let count = self.count.unwrap_or(before + u64::from(!self.just_id));
+        let count = self.count.unwrap_or(if self.just_id { before } else { StreamMeta::next_count(before) });
         group.deliver(id, self.owner, self.at, count);
         group.at_mut(self.owner).active = Some(self.now);
         if self.just_id {

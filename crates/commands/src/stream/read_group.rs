@@ -7,7 +7,7 @@ use super::{
     BLOCK, CONSUMER, GROUP, STREAMS, group_missing_at, keys_after_streams, millis, reply_entry, reply_id,
 };
 use crate::prelude::*;
-use tanist_keyspace::collections::{Group, Stream, StreamId, StreamView};
+use tanist_keyspace::collections::{Group, Stream, StreamId, StreamMeta, StreamView};
 
 pub(super) const COMMANDS: &[TableEntry] =
     &[TableEntry::new("xreadgroup", -7, Family::Stream, xreadgroup, &[WRITE, BLOCKING, MOVABLE_KEYS])
@@ -187,7 +187,7 @@ fn deliver_again(
 ) {
     match (stream.range(id, id).next(), group.delivery(id)) {
         (Some(entry), Some(delivery)) => {
-            let count = delivery.count.wrapping_add(1);
+            let count = StreamMeta::next_count(delivery.count);
             group.deliver(id, consumer_index, now, count);
             delivered.claims.push(Claim { id, owner: None, at: now, count, last: group.last });
             reply_entry(reply, &entry);

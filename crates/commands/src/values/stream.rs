@@ -139,7 +139,8 @@ impl StreamBuilder {
             Part::Pending(id, at, count) => {
                 let unassigned = &mut self.group.as_mut().ok_or(BAD_GROUP)?.unassigned;
                 let at = u64::try_from(at).unwrap_or(0);
-                let old = unassigned.insert(StreamId::from_bytes(id), (at, count));
+                let old =
+                    unassigned.insert(StreamId::from_bytes(id), (at, count.min(StreamMeta::MAX_COUNTER)));
                 if old.is_some() { Err(BAD_GROUP) } else { Ok(()) }
             }
             Part::Consumer(name, seen, active) => {
@@ -177,7 +178,7 @@ impl StreamBuilder {
         meta.added = info.len;
         self.is_version_1 = info.past.is_none();
         if let Some(past) = info.past {
-            (meta.max_deleted, meta.added) = (id(past.max_deleted), past.added);
+            (meta.max_deleted, meta.added) = (id(past.max_deleted), past.added.min(StreamMeta::MAX_COUNTER));
         }
         Ok(())
     }

@@ -256,3 +256,27 @@ fn base_file_of_commands_has_the_log_position() {
     assert_eq!(restarted.node.log.end_with_epoch(), w.node.log.end_with_epoch());
     assert_eq!(restarted.node.log.selected, w.node.log.selected);
 }
+
+#[test]
+fn stream_counters_at_their_limit_are_logged_and_rewritten_readably() {
+    let max = i64::MAX;
+    let (mut w, c) = World::with(config()).with_client();
+    w.record();
+    for line in [
+        "XADD s 1 a 1",
+        &format!("XSETID s 1 ENTRIESADDED {max}"),
+        "XADD s 2 a 1",
+        &format!("XGROUP CREATE s g 1 ENTRIESREAD {max}"),
+        "XREADGROUP GROUP g c STREAMS s >",
+        &format!("XCLAIM s g c 0 2 RETRYCOUNT {max}"),
+        "XCLAIM s g c 0 2",
+        "XREADGROUP GROUP g c STREAMS s 0",
+        "XAUTOCLAIM s g c 0 0",
+    ] {
+        assert!(!w.run(c, line).starts_with('-'), "{line}");
+    }
+    let log = w.node.log.recorded.take().unwrap();
+    for mut copy in [rebuild_from(&log, &w, config()), rebuild(&mut w, PIECE_THRESHOLD, config())] {
+        assert_eq!(copy.ask("XINFO STREAM s FULL").matches(&format!(":{max}")).count(), 4);
+    }
+}
