@@ -35,9 +35,10 @@ impl Node {
             self.scripting.suspend(suspended);
             return;
         }
-        let Suspended { queue, discard_reply, held, .. } = *suspended;
+        let Suspended { queue, wall_us, discard_reply, held, .. } = *suspended;
         session.waiting = None;
         if !queue.is_empty() {
+            let now = Now { wall_us, ..now };
             let mut run = QueueRun { now, session: &mut session, out: &mut out, outs, watch };
             self.run_queue(&mut run, queue);
         }

@@ -31,6 +31,8 @@ pub(crate) struct Suspended {
     pub(crate) effects: Effects,
     /// The remaining commands of the transaction.
     pub(crate) queue: Vec<Queued>,
+    /// The time at which `EXEC` began, in microseconds since 1970. They run at that time, so that no key expires between them.
+    pub(crate) wall_us: i64,
     /// The client has turned replies off.
     pub(crate) discard_reply: bool,
     /// Data received from the primary meanwhile, by connection; at most about [`MAX_HELD`] bytes.

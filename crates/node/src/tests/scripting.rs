@@ -296,6 +296,27 @@ fn exec_continues_after_a_suspended_script_even_if_writes_are_refused_by_then() 
 }
 
 #[test]
+fn no_key_expires_during_a_suspended_transaction() {
+    let (mut world, id) = World::new().with_client();
+    world.run_all(id, &["set a 1 px 5", "multi"]);
+    let long = ["eval", "for i = 1, 5000 do redis.call('ping') end return redis.call('pttl', 'a')", "0"];
+    for words in [&long[..], &["pttl", "a"], &long, &["get", "a"]] {
+        send(&mut world, id, words);
+    }
+    let (mut out, _) = world.send(id, &[b"exec"]);
+    for _ in 0..100 {
+        world.advance_ms(200);
+        for output in world.outs.drain() {
+            if let Output::Send { bytes, .. } = output {
+                out.extend(bytes);
+            }
+        }
+    }
+    assert_eq!(show(&decode(&out)[0]), "[:5 :5 :5 1]");
+    assert_eq!(world.run(id, "get a"), "(nil)");
+}
+
+#[test]
 fn script_continues_after_its_client_disconnects() {
     let (mut world, id, other) =
         suspended("for i = 1, 5000 do redis.call('ping') end redis.call('set', 'a', '1')");

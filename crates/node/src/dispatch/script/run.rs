@@ -130,6 +130,7 @@ fn suspend_session(ctx: &mut Ctx<'_>, work: SuspendedWork, awaits_target: bool) 
         closed_session: None,
         effects: std::mem::take(&mut ctx.node.log.effects),
         queue: Vec::new(),
+        wall_us: ctx.now.wall_us,
         discard_reply: !matches!(ctx.session.reply_mode, ReplyMode::On | ReplyMode::SkipNext),
         held: Vec::new(),
     });
