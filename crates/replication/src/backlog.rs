@@ -1,12 +1,13 @@
 //! The log that all replicas read: entries are appended once, and every replica link is a cursor into it.
 //!
 //! The backlog exists from the first replica until `repl-backlog-ttl` after the last one left. Without it nothing is
-//! recorded and the log's end does not advance, as in Redis. A new backlog therefore needs a new replication id.
+//! recorded and the log's end does not advance, as in Redis. A new backlog therefore needs a new replication id. The
+//! append-only file reads the log too; for it alone, the backlog keeps only the bytes that it has not confirmed.
 //!
 //! Invariants (`docs/internals/invariants.md`):
 //! - I-BL1: a byte keeps its position as long as it is in the backlog.
-//! - I-BL2: the backlog holds at least `size` bytes, if that many were appended. It holds more only for a replica's
-//!   cursor, up to `slow_replica_max` bytes.
+//! - I-BL2: while replicas may need it, the backlog holds at least `size` bytes, if that many were appended. It holds
+//!   more only for a replica's cursor, up to `slow_replica_max` bytes.
 
 use crate::blocks::{BLOCK, Blocks};
 use std::time::Duration;
@@ -30,6 +31,15 @@ impl Default for BacklogConfig {
     }
 }
 
+/// Whether other nodes may continue from the backlog.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+enum Demand {
+    None,
+    Open,
+    /// The last replica left at this time.
+    Ending(Mono),
+}
+
 /// The shared log.
 #[derive(Debug)]
 pub struct Backlog {
@@ -38,8 +48,7 @@ pub struct Backlog {
     blocks: Option<Blocks>,
     /// End of the log while `blocks` is `None`.
     idle_end: LogPos,
-    /// Time at which the last replica left.
-    unused_since: Option<Mono>,
+    demand: Demand,
     /// Log end at which the next trim is due, so that most appends need none.
     trim_at: LogPos,
 }
@@ -48,7 +57,7 @@ impl Backlog {
     /// Creates an inactive backlog whose log ends at `end`.
     #[must_use]
     pub fn new(config: BacklogConfig, end: LogPos) -> Backlog {
-        Backlog { config, blocks: None, idle_end: end, unused_since: None, trim_at: LogPos::ZERO }
+        Backlog { config, blocks: None, idle_end: end, demand: Demand::None, trim_at: LogPos::ZERO }
     }
 
     /// Changes the sizes; they take effect with the next bytes.
@@ -89,9 +98,21 @@ impl Backlog {
         ByteLen(self.blocks.as_ref().map_or(0, Blocks::len))
     }
 
-    /// Starts recording at the current end. Returns whether it was inactive before.
+    /// The number of bytes that are kept for replicas that may reconnect.
+    #[inline]
+    #[must_use]
+    pub fn size(&self) -> ByteLen {
+        if self.demand == Demand::None { ByteLen(0) } else { self.config.size }
+    }
+
+    /// Starts recording at the current end, for replicas. Returns whether it was inactive before.
     pub fn activate(&mut self) -> bool {
-        self.unused_since = None;
+        self.demand = Demand::Open;
+        self.record()
+    }
+
+    /// Like [`Backlog::activate`], for the append-only file: it does not make the backlog keep bytes for replicas.
+    pub fn record(&mut self) -> bool {
         if self.blocks.is_some() {
             return false;
         }
@@ -103,11 +124,9 @@ impl Backlog {
     /// Drops all entries and continues at `end`, because another history replaces this one. An active backlog stays
     /// active.
     pub fn reset(&mut self, end: LogPos) {
-        let active = self.active();
-        self.free();
         self.idle_end = end;
-        if active {
-            self.activate();
+        if self.blocks.take().is_some() {
+            self.record();
         }
     }
 
@@ -124,7 +143,13 @@ impl Backlog {
     pub fn free(&mut self) {
         self.idle_end = self.end();
         self.blocks = None;
-        self.unused_since = None;
+        self.demand = Demand::None;
+    }
+
+    /// Drops the bytes before `keep` and keeps none for replicas from now on, but continues to record.
+    pub fn release(&mut self, keep: LogPos) {
+        self.demand = Demand::None;
+        self.trim(None, Some(keep));
     }
 
     /// Appends an entry or a part of it. Does nothing while the backlog is inactive.
@@ -145,9 +170,10 @@ impl Backlog {
     /// Drops bytes beyond `size`, except those that the slowest connected replica (`slowest` is its cursor) has yet to
     /// read, up to `slow_replica_max`, and everything from `keep` on.
     pub fn trim(&mut self, slowest: Option<LogPos>, keep: Option<LogPos>) {
+        let size = self.size();
         let Some(blocks) = &mut self.blocks else { return };
         let end = blocks.end().0;
-        let by_size = end.saturating_sub(self.config.size.0);
+        let by_size = end.saturating_sub(size.0);
         let by_replica_max = end.saturating_sub(self.config.slow_replica_max.0);
         let needed = slowest.map_or(by_size, |pos| by_size.min(pos.0)).max(by_replica_max.min(by_size));
         blocks.drop_before(LogPos(needed).min(keep.unwrap_or(LogPos(needed))));
@@ -174,9 +200,9 @@ impl Backlog {
 
     /// Records whether there are replicas. The backlog's lifetime starts when the last one leaves.
     pub fn note_replicas(&mut self, any: bool, now: Mono) {
-        match (any, self.unused_since) {
-            (true, _) => self.unused_since = None,
-            (false, None) if self.active() => self.unused_since = Some(now),
+        match (any, self.demand) {
+            (true, _) => self.demand = Demand::Open,
+            (false, Demand::Open) if self.active() => self.demand = Demand::Ending(now),
             (false, _) => {}
         }
     }
@@ -184,7 +210,7 @@ impl Backlog {
     /// When the backlog is to be freed, if no replica connects.
     #[must_use]
     pub fn deadline(&self) -> Option<Mono> {
-        let since = self.unused_since?;
+        let Demand::Ending(since) = self.demand else { return None };
         (!self.config.ttl.is_zero()).then(|| since + self.config.ttl)
     }
 }

@@ -34,7 +34,7 @@ impl Node {
     /// Returns a base file without data, for a new append-only file.
     #[must_use]
     pub fn empty_base(&mut self, now: Now) -> Vec<u8> {
-        self.log.backlog.activate();
+        self.log.backlog.record();
         empty_snapshot(RdbVersion::V11, &self.snapshot_info(true, now))
     }
 

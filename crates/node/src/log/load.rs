@@ -219,7 +219,7 @@ impl Log {
     /// Begins to load files of `total` bytes. `is_start`: the log continues from them.
     pub(crate) fn begin_load(&mut self, total: u64, is_start: bool, now: Now) {
         if is_start {
-            self.backlog.activate();
+            self.backlog.record();
         }
         self.load = Some(FileLoad::new(total, is_start, now));
         self.is_replaying = true;
@@ -231,7 +231,7 @@ impl Log {
         let saved = saved.filter(|l| l.current().id == id && l.current().start <= position);
         self.lineage = saved.unwrap_or_else(|| Lineage::new(id, Epoch::ZERO, position));
         self.backlog.reset(position);
-        self.backlog.activate();
+        self.backlog.record();
     }
 
     /// Continues at the position that a header in the file names.

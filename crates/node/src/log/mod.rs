@@ -105,9 +105,17 @@ impl Log {
         self.backlog.note_replicas(true, now);
     }
 
-    /// When the backlog is freed because it has no replicas. The append-only file and quorum commit need it without them.
+    /// When the backlog is freed because it has no replicas. Quorum commit needs it without them.
     pub(crate) fn backlog_deadline(&self) -> Option<Mono> {
-        self.backlog.deadline().filter(|_| !self.file.is_on() && !self.has_members())
+        self.backlog.deadline().filter(|_| !self.has_members())
+    }
+
+    /// Frees the backlog, except for what the append-only file needs.
+    pub(crate) fn free_backlog(&mut self) {
+        match self.file.needs_from() {
+            Some(keep) => self.backlog.release(keep),
+            None => self.backlog.free(),
+        }
     }
 
     /// The log position of a snapshot that begins now.

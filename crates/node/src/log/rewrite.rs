@@ -160,7 +160,7 @@ impl Log {
         if !config.appendonly {
             return;
         }
-        self.backlog.activate();
+        self.backlog.record();
         let (end, selected) = (self.end(), self.selected);
         let file = &mut self.file;
         file.gap = found.is_doubtful.then_some(Gap::Doubtful(end));
@@ -351,7 +351,7 @@ impl Log {
     ) -> String {
         let stage = self.file.stage;
         if stage == Stage::Planned {
-            self.backlog.activate();
+            self.backlog.record();
             self.file.stage = Stage::First;
         }
         if stage == Stage::Complete {

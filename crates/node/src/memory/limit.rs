@@ -30,7 +30,7 @@ pub(crate) struct Parts {
     /// Source of scripts and functions. As in Redis, the Lua interpreters are not included: their garbage
     /// must not evict keys.
     pub(crate) scripts: u64,
-    /// The log, up to `repl-backlog-size`.
+    /// The log, up to `repl-backlog-size`, if it is kept for replicas.
     pub(crate) backlog: u64,
     /// The log beyond that size, kept for slow replicas.
     pub(crate) surplus: u64,
@@ -90,7 +90,7 @@ impl MemoryUsers<'_> {
     fn parts_without_sessions(&self) -> Parts {
         let snapshot = self.data.snapshot_memory() as u64;
         let log = self.log.backlog.histlen().0;
-        let backlog = log.min(self.log.backlog.config().size.0);
+        let backlog = log.min(self.log.backlog.size().0);
         let (scripts, libraries) = (self.scripting.scripts.memory(), self.scripting.libraries.memory());
         Parts {
             startup: self.startup,

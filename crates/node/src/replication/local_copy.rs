@@ -61,6 +61,8 @@ impl Repl {
         log.selected = saved.stream_db;
         let Some((id, pos)) = saved.end else { return };
         log.continue_from(id, pos, saved.lineage);
+        // The snapshot may be that of another server, whose replicas continue from here.
+        log.backlog.activate();
         self.adopt_loaded_log(log, config, rng);
     }
 

@@ -134,7 +134,10 @@ impl Repl {
         let is_known = durable.group.is_some() || durable.accepted > Epoch::ZERO || durable.had_replicas;
         // A new replica may have stopped before it received its first log, and with it the members.
         let is_new_replica = matches!(durable.role, DurableRole::Replica(_)) && durable.end == LogPos::ZERO;
-        let (mut repl, log) = Repl::with(config, ElectionState::start(durable, run), started, rng);
+        let has_dependents = durable.has_dependents();
+        let (mut repl, mut log) = Repl::with(config, ElectionState::start(durable, run), started, rng);
+        // Other nodes may continue from the entries of its append-only file.
+        log.backlog.note_replicas(has_dependents, started);
         repl.copy.may_found = is_known && !is_new_replica;
         repl.copy.is_outdated = repl.is_without_role();
         repl.election.await_former_leases(started);

@@ -227,6 +227,29 @@ fn work(w: &mut World, files: &mut Files, c: SessionId) {
 }
 
 #[test]
+fn backlog_keeps_confirmed_entries_only_while_a_replica_may_return() {
+    let (mut w, mut files, c) = start(AppendFsync::Always);
+    w.run(c, "CONFIG SET repl-backlog-size 10mb repl-backlog-ttl 5");
+    let mut is_kept = |w: &mut World, millis| {
+        let before = w.node.log.end();
+        for _ in 0..5 {
+            w.replies(c, &format!("SET a {}", "x".repeat(200_000)));
+            files.settle(w);
+        }
+        files.run_for(w, millis);
+        w.node.log.backlog.holds(before)
+    };
+    assert!(!is_kept(&mut w, 0));
+    let replica = w.connect();
+    let psync = format!("PSYNC {} {}", w.node.log.lineage.current().id, w.node.log.end().0 + 1);
+    w.raw(replica, &encode(&[&psync]));
+    w.step(Input::Closed(replica));
+    assert!(is_kept(&mut w, 1000));
+    assert!(!is_kept(&mut w, 5000));
+    assert_eq!(files.load(config(AppendFsync::Always)).node.log.end(), w.node.log.end());
+}
+
+#[test]
 fn files_load_equally_and_continue_the_log() {
     let (mut w, mut files, c) = start(AppendFsync::EverySec);
     work(&mut w, &mut files, c);

@@ -144,7 +144,7 @@ impl Node {
                 LogLevel::Notice,
                 "Replication backlog freed: no replica has been connected for repl-backlog-ttl",
             );
-            self.log.backlog.free();
+            self.log.free_backlog();
         }
     }
 

@@ -77,7 +77,10 @@ impl Node {
                 self.repl.election.forget_primary();
                 self.begin_search(configured, now, outs);
             }
-            _ => self.repl.copy.is_outdated = false,
+            _ => {
+                self.repl.copy.is_outdated = false;
+                self.log.backlog.note_replicas(self.repl.replicas.links.any_attached(), now.mono);
+            }
         }
         self.repl.replicas.refresh_min_replicas(now);
         self.after_replication(now, outs);
