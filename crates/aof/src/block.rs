@@ -128,7 +128,7 @@ impl Block {
 
 /// Whether the block at the start of `bytes`, which is not whole, has other damage than a power failure leaves. That
 /// shortens a file or leaves zeros in place of sectors, but does not change single bytes. If the block is incomplete,
-/// `bytes` must end with the file.
+/// `bytes` must end with the file. A change in a block whose values contain a run of zeros counts as a lost sector.
 pub(crate) fn is_altered(bytes: &[u8]) -> bool {
     let line = match Line::read(bytes) {
         Ok(line) => line,

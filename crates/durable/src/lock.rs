@@ -27,6 +27,13 @@ impl Lock {
             Err(error) => Err(error.into()),
         }
     }
+
+    /// Returns whether the file at `path` is locked. Creates no file.
+    #[must_use]
+    pub fn is_held(path: &Path) -> bool {
+        File::open(path)
+            .is_ok_and(|file| flock(file, FlockOperation::NonBlockingLockShared) == Err(Errno::WOULDBLOCK))
+    }
 }
 
 fn open(path: &Path) -> io::Result<File> {

@@ -29,6 +29,15 @@ impl Location {
         Location { dir, manifest }
     }
 
+    /// Returns the path of the file that a process locks while it uses these files. It is beside the directory.
+    #[must_use]
+    pub fn lock_path(&self) -> PathBuf {
+        let mut path = self.dir.clone().into_os_string();
+        path.push(".");
+        path.push(self.manifest.with_extension("lock").file_name().unwrap_or_default());
+        path.into()
+    }
+
     /// Returns the path of a file that the manifest names.
     #[must_use]
     pub fn path(&self, name: &str) -> PathBuf {

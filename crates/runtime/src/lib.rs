@@ -14,6 +14,7 @@ pub mod fork;
 pub mod free_space;
 mod group;
 pub mod http;
+pub mod in_use;
 pub mod include;
 pub mod kernel_timer;
 pub mod leftovers;

@@ -136,6 +136,7 @@ pub(crate) async fn run(
             change = changes.0.recv() => match change {
                 Some(Change::Follow(config)) => {
                     follow(&log, &config, &current);
+                    shared.files().mark_snapshot(&config);
                     if std::mem::replace(&mut io_threads, config.io_threads) != config.io_threads {
                         tracing::warn!("io-threads {} takes effect at the next start", config.io_threads);
                     }

@@ -10,14 +10,16 @@ use std::cell::Cell;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::{Receiver, Sender, channel};
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::thread::{self, Thread};
 use std::time::Duration;
 use tanist_config::ServerConfig;
 use tanist_node::{Appender, FileTask, Location, Node, Outputs};
 use tanist_runtime::KernelTimer;
 use tanist_runtime::durable::{FileSystem as _, Os, run_blocking};
+use tanist_runtime::in_use::InUse;
 use tanist_storage::{AppendOnlyFiles, Host, Job, StateFile, Turn};
+use tanist_text::lossless;
 use tanist_types::{Mono, Now};
 
 thread_local! {
@@ -31,6 +33,7 @@ pub(crate) struct Files {
     threads: OnceLock<LogThreads>,
     states: Sender<State>,
     state_file: PathBuf,
+    snapshot: Mutex<Option<InUse>>,
 }
 
 struct LogThreads {
@@ -50,6 +53,7 @@ impl Files {
                 threads: OnceLock::new(),
                 states,
                 state_file: state_file.to_owned(),
+                snapshot: Mutex::default(),
             },
             receiver,
         )
@@ -63,6 +67,12 @@ impl Files {
         let location = Location::of(config);
         let claimed = self.log.claim(&Os, &location);
         claimed.map_err(|why| format!("Can't use the append-only file in {}: {why}", location.dir.display()))
+    }
+
+    /// Keeps `tanist restore` from replacing the snapshot file. A standalone node may hold no other lock.
+    pub(crate) fn mark_snapshot(&self, config: &ServerConfig) {
+        let mark = InUse::mark(&lossless::path(&config.dir).join(lossless::path(&config.dbfilename)));
+        *self.snapshot.lock().unwrap_or_else(PoisonError::into_inner) = mark;
     }
 
     /// Lets a process that starts in `dir` find the state file, if there is one. Otherwise a primary would start as a new

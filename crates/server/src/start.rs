@@ -217,10 +217,11 @@ fn serve(
     let durable = run_blocking(state_file.read(&Os, configured_primary, &mut rng))?;
     let (files, states) = Files::new(state_file.path());
     files.claim(node.config())?;
+    files.mark_snapshot(node.config());
     if let Some(durable) = durable {
         node.restore_state(durable);
     }
-    let source = run_blocking(tanist_storage::find(&Os, node.config(), node.saved_snapshots()))?;
+    let source = run_blocking(tanist_storage::find(&Os, node.config(), node.preferred_snapshots()))?;
     let unused = tanist_node::Location::of(node.config());
     if !node.config().appendonly && unused.manifest.exists() {
         tracing::warn!(

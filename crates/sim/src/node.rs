@@ -124,7 +124,8 @@ impl NodeProcess {
                 }
                 node.restore_state(durable);
             }
-            let source = tanist_storage::find(&shared.calls, node.config(), node.saved_snapshots()).await?;
+            let source =
+                tanist_storage::find(&shared.calls, node.config(), node.preferred_snapshots()).await?;
             Ok(Threads::start(Rc::clone(&shared), state, source))
         });
         shared.calls.speed.set(Some(plan.disk));

@@ -218,6 +218,19 @@ fn file_in_use_is_not_repaired() {
     assert_eq!(std::fs::read(&path).unwrap(), b"*1");
 }
 
+/// A node in another container is not among the visible processes.
+#[test]
+fn file_that_a_node_has_locked_is_not_changed() {
+    let dir = directory("check-aof-locked");
+    let log = dir.join("log");
+    write_append_only(&log, "", "*1");
+    let _lock = tanist_runtime::durable::Lock::acquire(&dir.join("log.a.lock")).unwrap();
+    for option in ["--fix", "--accept-edit"] {
+        let checked = text(&tanist(&["check", option, log.to_str().unwrap()]));
+        assert!(checked.contains("while its node is running"), "{checked}");
+    }
+}
+
 /// Runs the program under another name. Returns the exit status and the output.
 fn run_as(name: &str, dir: &Path, args: &[&str], input: &str) -> (Option<i32>, String) {
     let link = dir.join(name);

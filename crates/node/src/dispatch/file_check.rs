@@ -4,6 +4,7 @@ use crate::error::Error;
 use crate::node::Node;
 use crate::output::{Output, Outputs};
 use crate::snapshot::{Census, LoadError, SnapshotPoint, Statistics};
+use tanist_replication::Restoration;
 use tanist_resp::Args;
 use tanist_types::{LogPos, Now};
 
@@ -63,6 +64,15 @@ impl Node {
     #[must_use]
     pub fn saved_snapshots(&self) -> Option<&[u64]> {
         self.repl.election.durable().snapshots.checksums()
+    }
+
+    /// Returns the checksums of the snapshots that count more than an older append-only file of another server: those
+    /// that this node has saved, unless `tanist restore` has chosen the files to load.
+    #[must_use]
+    pub fn preferred_snapshots(&self) -> Option<&[u64]> {
+        let is_requested =
+            matches!(self.repl.election.durable().restoration, Some(Restoration::Requested(_)));
+        self.saved_snapshots().filter(|_| !is_requested)
     }
 
     /// Checks the name and the number of arguments of a logged command.

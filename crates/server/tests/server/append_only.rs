@@ -76,9 +76,10 @@ fn snapshot_that_the_state_file_records_replaces_older_files_of_another_server()
         assert_eq!(server.connect().command(command), "OK");
     }
     let dir = server.stop();
+    fs::create_dir_all(dir.join("appendonlydir.replaced/earlier")).unwrap();
     let server = Server::start_in(dir, &["--appendonly", "yes"]);
     assert_eq!(server.connect().command("MGET a k"), " v");
-    assert!(server.dir.join("appendonlydir.replaced").exists(), "{}", server.log());
+    assert!(server.dir.join("appendonlydir.replaced-2").exists(), "{}", server.log());
 }
 
 /// A new append-only file would replace them.

@@ -23,10 +23,7 @@ impl<F: FileSystem> Claim<F> {
         if self.0.as_ref().is_some_and(|(manifest, _)| *manifest == location.manifest) {
             return Ok(());
         }
-        let mut path = location.dir.clone().into_os_string();
-        path.push(".");
-        path.push(location.manifest.with_extension("lock").file_name().unwrap_or_default());
-        match fs.lock(path.as_ref()) {
+        match fs.lock(&location.lock_path()) {
             Ok(lock) => self.0 = Some((location.manifest.clone(), lock)),
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
                 return Err(io::Error::other("another server uses it; give each server its own 'dir'"));

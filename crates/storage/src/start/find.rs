@@ -26,7 +26,7 @@ pub enum Source {
 }
 
 /// Decides what to load at the start, and moves an old single file into the directory. `saved` is
-/// [`tanist_node::Node::saved_snapshots`].
+/// [`tanist_node::Node::preferred_snapshots`].
 ///
 /// # Errors
 /// The text for the log, if the files cannot be used.
@@ -59,7 +59,13 @@ pub async fn find(
     if !is_replaced(fs, &snapshot, saved, &location, &manifest).await.map_err(failed)? {
         return Ok(Source::Files(manifest));
     }
-    let kept = location.dir.with_extension("replaced");
+    let mut kept = location.dir.with_extension("replaced");
+    for number in 2.. {
+        if if_found(fs.metadata(&kept).await).map_err(failed)?.is_none() {
+            break;
+        }
+        kept.set_extension(format!("replaced-{number}"));
+    }
     fs.rename(&location.dir, &kept).await.map_err(failed)?;
     tracing::warn!(
         "{} is newer than the append-only file of another server, and this node has saved it, so it is loaded. The \

@@ -8,14 +8,13 @@
 use std::fs::{self, File};
 use std::io::{self, Read as _, Write as _};
 use std::ops::ControlFlow;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use anyhow::{Context, Error, Result, bail};
-use tanist_aof::{FIRST_LINE, Header, Item, Manifest, begin_block, seal_block};
+use tanist_aof::{FIRST_LINE, Header, Item, begin_block, seal_block};
 use tanist_config::ServerConfig;
 use tanist_replication::Lineage;
-use tanist_runtime::durable::{Access, AtomicFile, Os, directory_of, run_blocking, temporary_beside};
-use tanist_text::lossless;
+use tanist_runtime::durable::{Access, AtomicFile, Os, run_blocking, temporary_beside};
 use tanist_types::{Epoch, LogPos, ReplId, Rng};
 
 use super::{repair, rest, scan};
@@ -32,7 +31,7 @@ pub(super) const NEXT_STEP: &str = "A standalone node can start now. In a group,
 /// # Errors
 /// If a file of the same manifest is in use, or its commands cannot be read; nothing is changed then.
 pub(super) fn accept(path: &Path, config: &ServerConfig) -> Result<Vec<String>> {
-    let files = with_others(path)?;
+    let files = repair::find_manifest(path)?.map_or_else(|| vec![path.to_owned()], |(_, files)| files);
     let sizes: Vec<u64> = files.iter().map(|file| Ok(fs::metadata(file)?.len())).collect::<Result<_>>()?;
     let (mut parts, mut last_header) = (Vec::new(), None);
     for (i, path) in files.iter().enumerate() {
@@ -62,23 +61,6 @@ pub(super) fn accept(path: &Path, config: &ServerConfig) -> Result<Vec<String>> 
     Ok(findings)
 }
 
-/// Returns the files of the manifest beside `path` that lists it, or else only `path`.
-fn with_others(path: &Path) -> Result<Vec<PathBuf>> {
-    for entry in fs::read_dir(directory_of(path))? {
-        let manifest = entry?.path();
-        if super::append_only::is_manifest(&manifest)
-            && let Ok(manifest) = Manifest::parse(&fs::read(manifest)?)
-        {
-            let files: Vec<_> =
-                manifest.files().map(|f| path.with_file_name(lossless::path(&f.name))).collect();
-            if files.iter().any(|file| file == path) {
-                return Ok(files);
-            }
-        }
-    }
-    Ok(vec![path.to_owned()])
-}
-
 /// The commands of one file.
 struct Part<'a> {
     path: &'a Path,
@@ -98,7 +80,7 @@ impl Part<'_> {
         lineage: &mut Option<Lineage>,
     ) -> Result<Part<'a>> {
         let mut file = File::open(path)?;
-        repair::require_unused(&file)?;
+        repair::require_unused(&file, path)?;
         repair::require_bytes_as_written(&mut file)?;
         let mut start = 0;
         if scan::begins_with_snapshot(&mut file)? {

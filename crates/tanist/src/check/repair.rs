@@ -1,15 +1,16 @@
 //! Removes the incomplete or damaged end of an append-only file.
 
-use std::fs::{File, Metadata, metadata, read_dir};
+use std::fs::{File, Metadata, metadata, read, read_dir};
 use std::io::{ErrorKind, IsTerminal as _, Read as _, Seek as _, stdin};
 use std::os::unix::fs::MetadataExt as _;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, bail};
 use tanist_admin::output;
-use tanist_aof::{FIRST_LINE, ScanError};
-use tanist_runtime::durable::{Os, run_blocking};
-use tanist_storage::StateFile;
+use tanist_aof::{FIRST_LINE, Manifest, ScanError};
+use tanist_runtime::durable::{Lock, Os, directory_of, run_blocking};
+use tanist_storage::{Location, StateFile};
+use tanist_text::lossless;
 use tanist_types::Rng;
 
 /// Whether files are repaired.
@@ -76,7 +77,7 @@ impl Removed {
 /// If another process has it open: a server would continue to write after the removed part.
 pub(super) fn cut(path: &Path, length: u64, removed: Removed) -> Result<()> {
     let file = File::options().write(true).open(path).context("cannot be changed")?;
-    require_unused(&file)?;
+    require_unused(&file, path)?;
     if removed == Removed::Entries {
         withdraw_votes(path)?;
     }
@@ -110,12 +111,38 @@ pub(super) fn confirm_edit(path: &Path) -> bool {
     ))
 }
 
-/// Fails if another process has the file open.
-pub(super) fn require_unused(file: &File) -> Result<()> {
-    match find_user(&file.metadata()?) {
-        Some(process) => bail!("cannot be changed while process {process} has it open"),
-        None => Ok(()),
+/// Fails if another process has the file open, or a node has locked it. The lock also shows a node of another user or in
+/// another container.
+pub(super) fn require_unused(file: &File, path: &Path) -> Result<()> {
+    if let Some(process) = find_user(&file.metadata()?) {
+        bail!("cannot be changed while process {process} has it open");
     }
+    // The directory may be a link, and the path may lead through it or around it.
+    for path in [std::path::absolute(path)?, path.canonicalize()?] {
+        if let Some((manifest, _)) = find_manifest(&path)?
+            && Lock::is_held(&Location { dir: directory_of(&path).to_owned(), manifest }.lock_path())
+        {
+            bail!("cannot be changed while its node is running");
+        }
+    }
+    Ok(())
+}
+
+/// Returns the manifest beside `path` that lists it, and all of its files.
+pub(super) fn find_manifest(path: &Path) -> Result<Option<(PathBuf, Vec<PathBuf>)>> {
+    for entry in read_dir(directory_of(path))? {
+        let found = entry?.path();
+        if super::append_only::is_manifest(&found)
+            && let Ok(manifest) = Manifest::parse(&read(&found)?)
+        {
+            let files: Vec<_> =
+                manifest.files().map(|f| path.with_file_name(lossless::path(&f.name))).collect();
+            if files.iter().any(|file| file == path) {
+                return Ok(Some((found, files)));
+            }
+        }
+    }
+    Ok(None)
 }
 
 /// Fails if an editor has converted the file. Continues at the beginning.

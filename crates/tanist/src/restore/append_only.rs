@@ -7,6 +7,7 @@ use anyhow::{Context, Result, anyhow};
 use tanist_aof::Manifest;
 use tanist_config::ServerConfig;
 use tanist_replication::RestoreSource;
+use tanist_runtime::durable::Lock;
 use tanist_storage::Location;
 use tanist_text::lossless;
 
@@ -49,6 +50,21 @@ impl AppendOnlyFile {
         };
         let total = files.and_then(|files| files.iter().map(size).sum());
         Some(total.map(|total| (shown.clone(), RestoreSource::Log(total))))
+    }
+
+    /// Whether a running node uses the files.
+    pub(super) fn is_locked(&self) -> bool {
+        Lock::is_held(&self.location.lock_path())
+    }
+
+    /// Returns the directory and the files that the node may load, except those behind a link to a directory.
+    pub(super) fn paths(&self) -> Vec<PathBuf> {
+        let mut paths = vec![self.single.clone()];
+        if !self.location.dir.is_symlink() {
+            paths.extend(self.listed().unwrap_or_default());
+            paths.extend([self.location.manifest.clone(), self.location.dir.clone()]);
+        }
+        paths
     }
 
     /// Renames the files, so that the node loads its snapshot.

@@ -7,6 +7,7 @@ mod append_only;
 use std::fs::{self, File};
 use std::io::{self, Seek as _};
 use std::os::unix::fs::{FileExt as _, MetadataExt as _, chown};
+use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Error, Result, bail};
@@ -17,6 +18,7 @@ use tanist_replication::{PersistentState, Restoration, RestoreSource, decode_sta
 use tanist_runtime::durable::{
     self, Access, AtomicFile, FileSystem as _, Lock, Os, run_blocking, temporary_beside,
 };
+use tanist_runtime::in_use::InUse;
 use tanist_runtime::listen;
 use tanist_storage::StateFile;
 use tanist_text::lossless;
@@ -55,7 +57,12 @@ impl Restore {
                 dir.display()
             );
         }
-        require_free_port(&config)?;
+        let snapshot = dir.join(lossless::path(&config.dbfilename));
+        let log = AppendOnlyFile::of(&config, &dir);
+        require_no_listener(&config, &dir)?;
+        if log.is_locked() || InUse::is_marked(&snapshot) {
+            bail!("the data files are in use: the node is running. Stop it first; nothing was changed");
+        }
         let states = run_blocking(StateFile::all_in(&Os, &dir)).unwrap_or_default();
         if let Some(other) = states.iter().find(|other| !has_state && other.path() != state) {
             bail!(
@@ -71,8 +78,6 @@ impl Restore {
             result => result.with_context(|| format!("cannot lock {}", lock.display()))?,
         };
         give_to_owner(&lock, &dir)?;
-        let snapshot = dir.join(lossless::path(&config.dbfilename));
-        let log = AppendOnlyFile::of(&config, &dir);
         let backup = self.backup.as_deref().map(Snapshot::check_backup).transpose()?;
         let (source, identity) = match &backup {
             Some(backup) => (backup.path.to_owned(), backup.identity),
@@ -87,6 +92,13 @@ impl Restore {
         if let Some(backup) = backup {
             install(backup, &snapshot, &log)?;
             give_to_owner(&snapshot, &dir)?;
+        } else {
+            // Root may have copied them into place. A link may lead to a file that is not the node's.
+            for path in
+                log.paths().iter().chain([&snapshot]).filter(|path| path.exists() && !path.is_symlink())
+            {
+                give_to_owner(path, &dir)?;
+            }
         }
         request(state, identity).with_context(|| format!("cannot write {}", state.display()))?;
         give_to_owner(state, &dir)?;
@@ -124,11 +136,15 @@ impl Restore {
     }
 }
 
-/// Fails if a process listens on the node's port. A standalone node has no state file, so it holds no lock.
-fn require_free_port(config: &ServerConfig) -> Result<()> {
+/// Fails if a process listens on the node's port or Unix socket. Other servers and earlier versions may hold no lock.
+fn require_no_listener(config: &ServerConfig, dir: &Path) -> Result<()> {
     let port = config.main_port();
     if port != 0 && listen::is_in_use(&config.bind, port) {
         bail!("port {port} is in use: the node is running. Stop it first; nothing was changed");
+    }
+    let socket = dir.join(lossless::path(&config.unixsocket));
+    if !config.unixsocket.is_empty() && UnixStream::connect(&socket).is_ok() {
+        bail!("{} is in use: the node is running. Stop it first; nothing was changed", socket.display());
     }
     Ok(())
 }

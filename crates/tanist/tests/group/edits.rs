@@ -47,7 +47,7 @@ impl Group {
 fn edited_file_is_refused_until_the_edit_is_accepted() {
     let mut group = Group::new("edited", 1, "appendonly yes\nappendfsync no\nsave \"\"");
     group.flush_between_writes(&[0]);
-    group.check(0, &["--accept-edit"], false, "has it open");
+    group.check(0, &["--accept-edit"], false, "while its node is running");
     group.stop(0);
     let path = group.edit(0, FLUSHALL, "");
     let edited = fs::read_to_string(&path).unwrap();

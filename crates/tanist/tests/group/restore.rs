@@ -2,12 +2,14 @@
 
 use std::fs::{self, File};
 use std::net::TcpListener;
-use std::os::unix::fs::{FileExt as _, PermissionsExt as _};
+use std::os::unix::fs::{FileExt as _, MetadataExt as _, PermissionsExt as _, chown};
+use std::os::unix::net::UnixListener;
 use std::path::{Path, PathBuf};
 use std::process::Output;
 
 use tanist_admin::client;
 use tanist_replication::{PersistentState, decode_state, encode_state};
+use tanist_runtime::durable::Lock;
 use tanist_types::Rng;
 
 use super::{GROUP, Group, NEW_HOST, PASSWORD, SENTINELS, tanist, text};
@@ -350,4 +352,46 @@ fn files_of_another_server_in_the_directory_stay() {
     fs::write(&other, "").unwrap();
     group.restore(0, Some(&backup));
     assert_eq!((group.call(0, "GET k"), other.exists()), ("saved".into(), true));
+}
+
+#[test]
+fn running_node_is_detected_without_its_port() {
+    let mut group = Group::new("no-port", 1, "enable-protected-configs yes");
+    let backup = group.back_up(&[0]);
+    let refuses = |group: &Group, more: &str| {
+        group.configure(0, &format!("port 0\nunixsocket s\n{more}"));
+        let output = group.run_restore(0, Some(&backup));
+        assert!(!output.status.success() && text(&output).contains("is running"), "{}", text(&output));
+    };
+    refuses(&group, "");
+    assert_eq!(group.call(0, "CONFIG SET dbfilename other.rdb"), "OK");
+    refuses(&group, "dbfilename other.rdb");
+    group.stop(0);
+    // Other servers and earlier versions do not mark their snapshot file.
+    let lock = Lock::acquire(&group.file(0, "appendonlydir.appendonly.aof.lock")).unwrap();
+    refuses(&group, "");
+    drop(lock);
+    let _socket = UnixListener::bind(group.file(0, "s")).unwrap();
+    refuses(&group, "");
+}
+
+#[test]
+fn older_append_only_file_of_another_server_is_restored_and_given_to_the_owner() {
+    let mut group = Group::new("foreign", 2, "appendonly yes");
+    group.back_up(&[0, 1]);
+    group.stop(0);
+    let dir = group.file(0, "appendonlydir");
+    fs::remove_dir_all(&dir).unwrap();
+    fs::create_dir(&dir).unwrap();
+    let (manifest, file) = (dir.join("appendonly.aof.manifest"), dir.join("appendonly.aof.1.incr.aof"));
+    fs::write(&manifest, "file appendonly.aof.1.incr.aof seq 1 type i\n").unwrap();
+    fs::write(&file, "*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$3\r\nold\r\n").unwrap();
+    File::open(&file).unwrap().set_modified(std::time::UNIX_EPOCH).unwrap();
+    // Only root can give the directory to another user.
+    _ = chown(group.file(0, ""), Some(1), None);
+    assert!(group.run_restore(0, None).status.success());
+    let owner = |path: PathBuf| fs::metadata(path).unwrap().uid();
+    assert_eq!([dir, manifest, file].map(owner), [owner(group.file(0, "")); 3]);
+    group.start(0);
+    group.await_value(&[0, 1], "k", "old");
 }
