@@ -15,6 +15,9 @@ use tanist_types::Mono;
 /// Maximum time that a shutdown waits for a switchover. The sentinels may be too few, or too old to begin one.
 const SWITCHOVER_TIMEOUT: Duration = Duration::from_secs(3);
 
+/// Time between a failed shutdown and its next attempt.
+const RETRY_DELAY: Duration = Duration::from_secs(5);
+
 /// Options of a shutdown.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct ShutdownRequest {
@@ -24,6 +27,8 @@ pub struct ShutdownRequest {
     pub now: bool,
     /// Exit even if saving fails.
     pub force: bool,
+    /// Try again if it fails: a supervisor waits for the exit, and sends no second signal.
+    pub repeats: bool,
 }
 
 /// The shutdown, if one is running or requested.
@@ -32,6 +37,15 @@ pub(crate) struct Shutdowns {
     pub(crate) running: Option<Shutdown>,
     /// Requested by a signal while timers are paused.
     pub(crate) pending_signal: Option<ShutdownRequest>,
+    retry: Option<Retry>,
+}
+
+/// A shutdown that has failed, and is repeated until it succeeds or is aborted.
+#[derive(Debug)]
+struct Retry {
+    request: ShutdownRequest,
+    /// The next attempt; the first tick after the failure sets it.
+    at: Option<Mono>,
 }
 
 /// A shutdown in progress.
@@ -213,6 +227,17 @@ impl Shutdowns {
         self.running.is_some() || self.pending_signal.is_some()
     }
 
+    /// Whether a shutdown has failed and is repeated.
+    pub(crate) fn is_repeated(&self) -> bool {
+        self.retry.is_some()
+    }
+
+    /// Returns the shutdown that is to be repeated now.
+    pub(crate) fn due_retry(&mut self, now: Mono) -> Option<ShutdownRequest> {
+        let retry = self.retry.as_mut().filter(|_| self.running.is_none())?;
+        (*retry.at.get_or_insert(now + RETRY_DELAY) <= now).then_some(retry.request)
+    }
+
     /// Whether a shutdown waits for the sentinels to promote another member.
     pub(crate) fn awaits_switchover(&self) -> bool {
         self.running.as_ref().is_some_and(|ending| matches!(ending.awaits, Awaits::Switchover { .. }))
@@ -250,6 +275,7 @@ impl Shutdowns {
         ending.clients.extend(by);
         ending.request.save = request.save.or(ending.request.save);
         ending.request.force |= request.force;
+        ending.request.repeats |= request.repeats;
         if request.now {
             ending.until = now;
             ending.on_disk_failure = OnDiskFailure::Decide;
@@ -279,7 +305,8 @@ impl Shutdowns {
     /// # Errors
     /// If no shutdown is in progress.
     pub(crate) fn abort(&mut self, clients: &mut Clients, outs: &mut Outputs) -> Result<(), Error> {
-        if self.pending_signal.take().is_none() && self.running.is_none() {
+        let (signal, retry) = (self.pending_signal.take(), self.retry.take());
+        if signal.is_none() && retry.is_none() && self.running.is_none() {
             return Err(Error::new("ERR No shutdown in progress."));
         }
         outs.log(LogLevel::Notice, "Shutdown manually aborted.");
@@ -294,6 +321,12 @@ impl Shutdowns {
             LogLevel::Warning,
             "The shutdown has failed, and the node keeps running. The messages above name the cause.",
         );
+        if let Some(ending) = self.running.as_ref().filter(|ending| ending.request.repeats) {
+            self.retry = Some(Retry { request: ending.request, at: None });
+            let text =
+                "The service manager waits for the exit, so the shutdown is repeated until the disk works.";
+            outs.log(LogLevel::Warning, text);
+        }
         self.cancel(clients, outs);
     }
 

@@ -295,7 +295,7 @@ fn serve(
         supervisor.ready(service_status::READY);
         startup.ready();
         Ok(tokio::select! {
-            status = wait_for_end(&shared, &mut signals) => status,
+            status = wait_for_end(&shared, &mut signals, supervisor) => status,
             () = service_status::run(&shared, supervisor, &launcher_alarm) => 1,
         })
     });
@@ -468,7 +468,7 @@ fn stop_threads(shared: &SharedNode, threads: Vec<JoinHandle<()>>) {
 }
 
 /// The shutdown that a signal requests (`shutdown-on-sigint`, `shutdown-on-sigterm`).
-fn shutdown_request(config: &ServerConfig, stop: Stop) -> ShutdownRequest {
+fn shutdown_request(config: &ServerConfig, stop: Stop, supervisor: &Supervisor) -> ShutdownRequest {
     let flags = match stop {
         Stop::Interrupt => config.shutdown_on_sigint,
         Stop::Terminate => config.shutdown_on_sigterm,
@@ -478,11 +478,12 @@ fn shutdown_request(config: &ServerConfig, stop: Stop) -> ShutdownRequest {
         (_, true) => Some(false),
         _ => None,
     };
-    ShutdownRequest { save, now: flags.now, force: flags.force }
+    let repeats = matches!(supervisor, Supervisor::Systemd(..));
+    ShutdownRequest { save, now: flags.now, force: flags.force, repeats }
 }
 
 /// Waits until the node has shut down, and requests it on a signal. Returns the exit status.
-async fn wait_for_end(shared: &SharedNode, signals: &mut Signals) -> i32 {
+async fn wait_for_end(shared: &SharedNode, signals: &mut Signals, supervisor: &Supervisor) -> i32 {
     let mut requested = false;
     loop {
         tokio::select! {
@@ -497,7 +498,7 @@ async fn wait_for_end(shared: &SharedNode, signals: &mut Signals) -> i32 {
                 tracing::warn!("Received {} scheduling shutdown...", stop.name());
                 requested = true;
                 shared.with_node(|node, now, outs| {
-                    let request = shutdown_request(node.config(), stop);
+                    let request = shutdown_request(node.config(), stop, supervisor);
                     node.shutdown_by_signal(now, request, outs);
                 });
             }

@@ -104,9 +104,11 @@ impl Node {
         }
     }
 
-    /// Starts the shutdown requested by a signal while timers were paused.
+    /// Starts the shutdown requested by a signal while timers were paused, or repeats one that has failed.
     pub(crate) fn run_pending_signal(&mut self, now: Now, outs: &mut Outputs) {
-        if let Some(request) = self.shutdown.pending_signal.take() {
+        if let Some(request) =
+            self.shutdown.pending_signal.take().or_else(|| self.shutdown.due_retry(now.mono))
+        {
             self.shutdown(now, request, None, outs);
         }
     }
@@ -115,6 +117,12 @@ impl Node {
     #[must_use]
     pub fn is_ending(&self) -> bool {
         self.shutdown.is_requested()
+    }
+
+    /// Whether a shutdown has failed, and is repeated until the data can be saved.
+    #[must_use]
+    pub fn repeats_shutdown(&self) -> bool {
+        self.shutdown.is_repeated()
     }
 
     /// Records in the state file that the data files have everything. Then a node of a group that elects by majority keeps

@@ -124,6 +124,27 @@ fn signal_ends_a_node_that_cannot_save_only_if_its_primary_has_its_data() {
 }
 
 #[test]
+fn refused_shutdown_is_repeated_only_for_a_supervisor_and_until_it_is_aborted() {
+    for (repeats, aborts) in [(true, false), (true, true), (false, false)] {
+        let mut c = pair();
+        c.stop(1);
+        c.members[0].broken_disk = true;
+        c.run(0, "SET b 1");
+        let world = &mut c.members[0].world;
+        let request = ShutdownRequest { repeats, ..ShutdownRequest::default() };
+        world.node.shutdown_by_signal(world.now, request, &mut world.outs);
+        c.advance_times(20, 1_000);
+        assert_eq!((c.members[0].has_exited, c.members[0].world.node.repeats_shutdown()), (false, repeats));
+        if aborts {
+            assert_eq!(c.run(0, "SHUTDOWN ABORT"), "OK");
+        }
+        c.members[0].broken_disk = false;
+        c.advance_times(20, 1_000);
+        assert_eq!(c.members[0].has_exited, repeats && !aborts, "{repeats} {aborts}");
+    }
+}
+
+#[test]
 fn shutdown_command_still_reports_that_it_cannot_save() {
     let mut c = pair();
     c.members[1].broken_disk = true;
