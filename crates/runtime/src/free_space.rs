@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use rustix::fs::{StatVfs, StatVfsMountFlags};
+use rustix::fs::{Access, StatVfs, StatVfsMountFlags};
 
 /// Time between two readings.
 const INTERVAL: Duration = Duration::from_secs(1);
@@ -21,8 +21,9 @@ impl FreeSpace {
         let shared = Arc::downgrade(&latest);
         // Without the thread, the space is unknown.
         let _ = std::thread::Builder::new().name("free-space".into()).spawn(move || {
+            let mut was_writable = false;
             loop {
-                let bytes = read(&path);
+                let bytes = read(&path, &mut was_writable);
                 let Some(latest) = shared.upgrade() else { return };
                 *latest.lock().unwrap_or_else(PoisonError::into_inner) = bytes;
                 std::thread::sleep(INTERVAL);
@@ -31,16 +32,29 @@ impl FreeSpace {
         FreeSpace(latest)
     }
 
-    /// Returns how many bytes this process can write to a new file; `None` if that is unknown, or if the file system is
-    /// read-only.
+    /// Returns how many bytes this process can write to a new file; `None` if that is unknown, or if the path has always
+    /// been read-only, which is intended. One that has become read-only, as after an I/O error, has 0 bytes.
     #[must_use]
     pub fn bytes(&self) -> Option<u64> {
         *self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-fn read(path: &Path) -> Option<u64> {
-    usable(&rustix::fs::statvfs(path).ok()?, rustix::process::geteuid().is_root())
+fn read(path: &Path, was_writable: &mut bool) -> Option<u64> {
+    let disk = rustix::fs::statvfs(path).ok()?;
+    // A file can be overwritten, or replaced in its directory.
+    let is_permitted =
+        path.ancestors().take(2).any(|path| rustix::fs::access(path, Access::WRITE_OK).is_ok());
+    available(&disk, is_permitted, was_writable)
+}
+
+fn available(disk: &StatVfs, is_permitted: bool, was_writable: &mut bool) -> Option<u64> {
+    let is_writable = is_permitted && !disk.f_flag.contains(StatVfsMountFlags::RDONLY);
+    if *was_writable && !is_writable {
+        return Some(0);
+    }
+    *was_writable = is_writable;
+    usable(disk, rustix::process::geteuid().is_root())
 }
 
 fn usable(disk: &StatVfs, is_root: bool) -> Option<u64> {
@@ -67,6 +81,20 @@ mod tests {
         assert_eq!(usable(&disk, true), Some(0));
         disk.f_flag = StatVfsMountFlags::RDONLY;
         assert_eq!(usable(&disk, true), None);
-        assert_eq!(read(Path::new("/proc")), None);
+        assert_eq!(read(Path::new("/proc"), &mut false), None);
+    }
+
+    #[test]
+    fn disk_that_has_become_read_only_has_no_space() {
+        let (mut disk, mut was_writable) = (rustix::fs::statvfs(".").unwrap(), false);
+        (disk.f_blocks, disk.f_bfree, disk.f_bavail, disk.f_frsize, disk.f_files) = (9, 1, 1, 512, 0);
+        let (read_only, writable) = (StatVfsMountFlags::RDONLY, StatVfsMountFlags::empty());
+        let states =
+            [(read_only, true), (writable, true), (read_only, true), (writable, false), (writable, true)];
+        let found = states.map(|(flags, is_permitted)| {
+            disk.f_flag = flags;
+            available(&disk, is_permitted, &mut was_writable)
+        });
+        assert_eq!(found, [None, Some(512), Some(0), Some(0), Some(512)]);
     }
 }

@@ -21,6 +21,7 @@ enum Due {
     Info(NodeIx),
     /// Status request to a Tanist node.
     Status(NodeIx),
+    /// A hello is published, and the logins are repeated.
     Hello,
     /// The other sentinels are asked whether the primary is down.
     Ask,
@@ -178,7 +179,10 @@ impl Sentinel {
             Due::DownPeer(ix) => self.update_peer_state(g, ix),
             Due::Info(ix) => self.ask_info(g, ix),
             Due::Status(ix) => self.ask_status(g, ix),
-            Due::Hello => self.publish_hello(g),
+            Due::Hello => {
+                self.publish_hello(g);
+                self.repeat_logins(g);
+            }
             Due::Ask => self.ask_peers(g),
             Due::Forget => self.expire_reports(g),
             Due::Run => self.run_for_leader(g),

@@ -247,7 +247,10 @@ impl World {
             }
             "PING" => vec![Value::Simple(b"PONG".to_vec())],
             "CLIENT" if words[1] == "SETNAME" => ok(),
-            "AUTH" => ok(),
+            "AUTH" => match self.nodes.get(addr).filter(|n| !n.refuses_login.is_empty()) {
+                Some(n) => vec![Value::Error(n.refuses_login.clone().into_bytes())],
+                None => ok(),
+            },
             "SUBSCRIBE" => {
                 if let Some(node) = self.nodes.get_mut(addr).filter(|_| words[1] == "__tanist__:state") {
                     node.replicas.append(&mut node.joining);

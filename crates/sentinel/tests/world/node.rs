@@ -41,6 +41,8 @@ pub(crate) struct Node {
     pub(crate) refuses: String,
     /// Error reply to `AUTH`; all other commands then fail, too.
     pub(crate) refuses_auth: String,
+    /// Error reply to `AUTH` on connections that are logged in.
+    pub(crate) refuses_login: String,
     /// Reply to `PREPARE` instead of `OK`: `PENDING`, `UNSAVED` or an error. After `UNSAVED`, `FENCE` fails too.
     pub(crate) prepare: String,
     /// Its reply to `FENCE` waits for its disk, and whether it does so now.
@@ -97,6 +99,7 @@ impl Node {
             refuses_promote: String::new(),
             prepare: String::new(),
             refuses_auth: String::new(),
+            refuses_login: String::new(),
             replicas: Vec::new(),
             members: Vec::new(),
             restored: false,

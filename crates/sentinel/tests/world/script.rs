@@ -130,6 +130,7 @@ impl World {
                 "quorum-commit" => n.quorum_commit = value == "yes",
                 "voting" => n.voting = value == "yes",
                 "refuses" => n.refuses = value.replace('_', " "),
+                "refuses-login" => n.refuses_login = value.replace('_', " "),
                 "refuses-auth" => n.refuses_auth = value.replace('_', " "),
                 "prepare" => n.prepare = value.replace('_', " "),
                 "refuses-promote" => n.refuses_promote = value.replace('_', " "),

@@ -84,6 +84,9 @@ impl Sentinel {
         if let Some(bytes) = self.used.disk_free.filter(|_| !self.disk.votes.in_memory) {
             let _ = write!(out, "tanist_disk_free:{bytes}\r\n");
         }
+        if self.disk.has_failed() {
+            out.push_str("tanist_disk_state:state-failed\r\n");
+        }
     }
 
     fn info_clients(&self, out: &mut String) {
@@ -253,15 +256,18 @@ impl Sentinel {
         for (i, g) in self.groups.values().enumerate() {
             let status = g.status();
             let addr = &g.primary().addr;
+            let user =
+                g.settings.auth_pass.as_ref().map(|_| g.settings.auth_user.as_deref().unwrap_or("default"));
             let _ = write!(
                 out,
-                "master{i}:name={},status={status},address={}:{},slaves={},sentinels={},can_failover={}\r\n",
+                "master{i}:name={},status={status},address={}:{},slaves={},sentinels={},can_failover={},auth_user={}\r\n",
                 g.name,
                 ListValue(addr.shown(names)),
                 addr.port(),
                 g.nodes.len() - 1,
                 g.voters(),
-                u8::from(!g.majorities.is_shortage_reported())
+                u8::from(!g.majorities.is_shortage_reported()),
+                ListValue(user.unwrap_or_default().to_owned())
             );
         }
     }

@@ -56,6 +56,9 @@ impl Sentinel {
             fields.push(("o-down-time", self.since(at)));
         }
         fields.push(("down-after-milliseconds", g.settings.down_after.as_millis().to_string()));
+        if let Some(error) = link.refusal() {
+            fields.push(("refusal", error.to_owned()));
+        }
     }
 
     fn reported(&self, n: &DataNode, configured: Role, fields: &mut Fields) {

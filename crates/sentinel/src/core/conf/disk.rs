@@ -124,7 +124,12 @@ impl Disk {
 
     /// Returns whether this sentinel can grant votes, as far as is known.
     pub(crate) fn can_vote(&self) -> bool {
-        self.votes.abstains_until.is_none() && (self.votes.in_memory || !self.failing)
+        self.votes.abstains_until.is_none() && !self.has_failed()
+    }
+
+    /// Returns whether votes need the file, and its last write has failed.
+    pub(crate) fn has_failed(&self) -> bool {
+        self.failing && !self.votes.in_memory
     }
 }
 

@@ -1,5 +1,8 @@
 //! Instances that reject our password or deny a command: shown as `disconnected`, not counted as reachable,
 //! and logged once with the remedy.
+//!
+//! A connection stays logged in when a password changes, and works without some of the permissions, so these faults would
+//! show only in the next failover. The login is therefore repeated, and refusals are recorded for `tanist status`.
 
 use super::{Access, Awaiting, LinkRole, link_of_mut};
 use crate::core::group::{Group, PeerIx};
@@ -19,15 +22,65 @@ impl Sentinel {
     /// Logs once that an instance rejects our password or a command that the sentinel needs.
     pub(crate) fn refused_by(&mut self, g: &mut Group, role: LinkRole, value: &Value) {
         let Some(error) = value.as_error().map(String::from_utf8_lossy) else { return };
+        // A node that is busy or loading refuses every client for a while.
+        if error.starts_with("BUSY") || error.starts_with("LOADING") {
+            return;
+        }
+        if link_of_mut(g, role).is_some_and(|link| !std::mem::replace(&mut link.is_refusal_logged, true)) {
+            self.log_refusal(g, role, &error);
+        }
+    }
+
+    fn log_refusal(&mut self, g: &Group, role: LinkRole, error: &str) {
         let setting = match role {
             LinkRole::Peer(_) => "SENTINEL CONFIG SET sentinel-pass".to_owned(),
-            // A node that is busy or loading refuses every client for a while.
-            _ if error.starts_with("BUSY") || error.starts_with("LOADING") => return,
             _ => format!("SENTINEL SET {} auth-pass", g.name),
         };
-        if link_of_mut(g, role).is_some_and(|link| !std::mem::replace(&mut link.is_refusal_logged, true)) {
-            let (instance, remedy) = (self.describe(g, role.subject()), remedy(&error, &setting));
-            self.log(Level::Warning, format!("{instance} refuses us: {error}{remedy}"));
+        let (instance, remedy) = (self.describe(g, role.subject()), remedy(error, &setting));
+        self.log(Level::Warning, format!("{instance} refuses us: {error}{remedy}"));
+    }
+
+    /// Logs in again to all instances. A connection keeps its user if that fails.
+    pub(crate) fn repeat_logins(&mut self, g: &mut Group) {
+        let nodes = g.nodes.keys().copied().map(LinkRole::Command);
+        let roles: Vec<LinkRole> = nodes.chain(g.peers.keys().copied().map(LinkRole::Peer)).collect();
+        for role in roles {
+            match (self.login(g, role), link_of_mut(g, role)) {
+                (Some(login), Some(link)) if !link.awaits(Awaiting::Login) => {
+                    self.send(link, &login, Awaiting::Login);
+                }
+                (None, Some(link)) => link.refusals.retain(|(what, _)| *what != Awaiting::Login),
+                _ => {}
+            }
+        }
+    }
+
+    /// Records by a reply whether an instance refuses our login, or a node a periodic command. Logs a new refusal.
+    pub(super) fn check_refusal(&mut self, g: &mut Group, role: LinkRole, what: Awaiting, reply: &Value) {
+        let (subject, codes): (_, &[&str]) = match (what, role) {
+            (Awaiting::Auth | Awaiting::Login, _) => {
+                (Awaiting::Login, &["WRONGPASS", "ERR invalid password"])
+            }
+            (Awaiting::Info | Awaiting::Status | Awaiting::Published, LinkRole::Command(_)) => {
+                (what, &["NOPERM"])
+            }
+            // These are not repeated, so nothing would end their record.
+            (Awaiting::Fence(_) | Awaiting::Follow, _) if is_denial(reply) => {
+                return self.refused_by(g, role, reply);
+            }
+            _ => return,
+        };
+        let Some(link) = link_of_mut(g, role) else { return };
+        let error = reply.as_error().map(String::from_utf8_lossy);
+        let Some(error) = error.filter(|error| codes.iter().any(|code| error.starts_with(code))) else {
+            return link.refusals.retain(|(other, _)| *other != subject);
+        };
+        if link.refusals.iter().all(|(other, _)| *other != subject) {
+            link.refusals.push((subject, error.to_string()));
+            // `refused_by` logs these two cases.
+            if what != Awaiting::Auth && link.access != Access::Denied {
+                self.log_refusal(g, role, &error);
+            }
         }
     }
 

@@ -12,6 +12,8 @@ pub(crate) enum Awaiting {
     Ignored,
     /// `AUTH`; an error is logged.
     Auth,
+    /// A repeated `AUTH`, which tests whether a new connection could log in.
+    Login,
     Ping,
     Info,
     /// `PUBLISH` of a hello.
@@ -63,6 +65,8 @@ pub(crate) struct Link {
     pub(super) access: Access,
     /// Whether it has been logged that the instance rejects our commands.
     pub(crate) is_refusal_logged: bool,
+    /// The periodic commands that were refused the last time, with their errors.
+    pub(super) refusals: Vec<(Awaiting, String)>,
 }
 
 impl Link {
@@ -75,6 +79,7 @@ impl Link {
             unresolved: false,
             access: Access::Granted,
             is_refusal_logged: false,
+            refusals: Vec::new(),
         }
     }
 
@@ -112,6 +117,11 @@ impl Link {
         self.is_up() && self.access == Access::Granted
     }
 
+    /// Returns the error with which the instance currently refuses our login or a periodic command.
+    pub(crate) fn refusal(&self) -> Option<&str> {
+        self.refusals.first().map(|(_, error)| error.as_str())
+    }
+
     /// Sets whether the instance executes none of our commands. Returns whether this is a change.
     pub(crate) fn set_denied(&mut self, denied: bool) -> bool {
         let is_change = denied != (self.access == Access::Denied);
@@ -146,6 +156,7 @@ impl Link {
     pub(crate) fn opened(&mut self, now: Mono) {
         if let State::Opening { id, .. } = self.state {
             self.state = State::Up { id, since: now, awaiting: VecDeque::new() };
+            self.refusals.clear();
         }
     }
 

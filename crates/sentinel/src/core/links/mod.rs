@@ -174,8 +174,8 @@ impl Sentinel {
         });
     }
 
-    /// Authenticates and sets the connection's name.
-    fn send_handshake(&mut self, g: &mut Group, role: LinkRole, kind: &str) {
+    /// Returns the `AUTH` command for an instance; `None` if there is no password for it.
+    fn login(&self, g: &Group, role: LinkRole) -> Option<Vec<Vec<u8>>> {
         let (own, theirs) = (&self.globals, &g.settings);
         let is_peer = matches!(role, LinkRole::Peer(_));
         let (user, pass) = match &own.sentinel_pass {
@@ -183,11 +183,16 @@ impl Sentinel {
             Some(_) => (&own.sentinel_user, &own.sentinel_pass),
             None => (&None, &own.requirepass),
         };
-        let [auth, client] =
-            ["AUTH", "CLIENT"].map(|c| if is_peer { c } else { theirs.command(c) }.to_owned());
+        let auth = if is_peer { "AUTH" } else { theirs.command("AUTH") };
         let login = user.iter().chain(pass).map(|word| bytes(word).into_owned());
-        let login: Option<Vec<_>> =
-            pass.as_ref().map(|_| [auth.into_bytes()].into_iter().chain(login).collect());
+        pass.as_ref().map(|_| [auth.as_bytes().to_vec()].into_iter().chain(login).collect())
+    }
+
+    /// Authenticates and sets the connection's name.
+    fn send_handshake(&mut self, g: &mut Group, role: LinkRole, kind: &str) {
+        let is_peer = matches!(role, LinkRole::Peer(_));
+        let client = if is_peer { "CLIENT" } else { g.settings.command("CLIENT") }.to_owned();
+        let login = self.login(g, role);
         let Some(link) = link_of_mut(g, role) else { return };
         if let Some(login) = login {
             self.send(link, &login, Awaiting::Auth);
@@ -251,8 +256,14 @@ impl Sentinel {
         self.with_group(group, |s, g| match (role, link_of_mut(g, role)) {
             (LinkRole::Channel(ix), _) => s.channel_message(g, ix, &value),
             (_, link) => match (role, link.and_then(Link::pop)) {
-                (LinkRole::Command(ix), Some(what)) => s.node_replied(g, ix, what, &value),
-                (LinkRole::Peer(ix), Some(what)) => s.peer_replied(g, ix, what, &value),
+                (LinkRole::Command(ix), Some(what)) => {
+                    s.check_refusal(g, role, what, &value);
+                    s.node_replied(g, ix, what, &value);
+                }
+                (LinkRole::Peer(ix), Some(what)) => {
+                    s.check_refusal(g, role, what, &value);
+                    s.peer_replied(g, ix, what, &value);
+                }
                 _ => s.drop_link(g, role),
             },
         });

@@ -85,7 +85,11 @@ impl Sentinel {
     /// Handles a reply of a node.
     pub(crate) fn node_replied(&mut self, g: &mut Group, ix: NodeIx, what: Awaiting, value: &Value) {
         match what {
-            Awaiting::Ignored | Awaiting::Published | Awaiting::IsDown | Awaiting::MayVote => {}
+            Awaiting::Ignored
+            | Awaiting::Login
+            | Awaiting::Published
+            | Awaiting::IsDown
+            | Awaiting::MayVote => {}
             Awaiting::Auth => self.refused_by(g, LinkRole::Command(ix), value),
             Awaiting::Ping => self.pong(g, ix, value),
             Awaiting::Info => self.info_arrived(g, ix, value),
