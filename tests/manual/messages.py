@@ -407,6 +407,7 @@ ELSEWHERE = [
     ("tanist join", "tests/deploy/procedures.py", '"Add a host"'),
     ("tanist leave", "tests/deploy/procedures.py", '"Remove a host"'),
     ("tanist failover", "tests/deploy/procedures.py", '"Move the primary"'),
+    ("ACL SETUSER", "crates/tanist/tests/maintenance.rs", "`ACL SETUSER member +psync`"),
     ("ACL DELUSER", "tests/deploy/procedures.py", "redis-cli ACL DELUSER old"),
     ("CONFIG SET min-replicas-to-write", "crates/tanist/tests/maintenance.rs", "`CONFIG SET min-replicas-to-write 0`"),
     ("TANIST FORGET", "crates/node/src/tests/quorum/mod.rs", "TANIST FORGET"),

@@ -184,7 +184,12 @@ impl Group {
             access: &self.access,
             nodes: nodes.map(|node| node.address.clone()).collect(),
             silent_nodes: status.nodes.iter().filter(|node| !node.is_up).count(),
-            sentinels: status.sentinels.iter().map(|sentinel| sentinel.address.clone()).collect(),
+            sentinels: status
+                .sentinels
+                .iter()
+                .filter(|sentinel| sentinel.is_up)
+                .map(|sentinel| sentinel.address.clone())
+                .collect(),
             node_account: &self.node_account,
             sentinel_account: &self.sentinel_account,
         };

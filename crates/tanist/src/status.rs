@@ -128,7 +128,12 @@ impl Status {
             access: &access,
             nodes: nodes.iter().map(ToString::to_string).collect(),
             silent_nodes: view.nodes.len() - nodes.len(),
-            sentinels: view.sentinels.iter().map(|sentinel| sentinel.addr.to_string()).collect(),
+            sentinels: view
+                .sentinels
+                .iter()
+                .filter(|sentinel| sentinel.answers)
+                .map(|sentinel| sentinel.addr.to_string())
+                .collect(),
             node_account: &Account::with_password(layout.password(Kind::Node)),
             sentinel_account: &Account::with_password(layout.password(Kind::Sentinel)),
         };

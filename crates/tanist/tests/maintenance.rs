@@ -112,6 +112,45 @@ fn status_names_what_is_missing_and_the_remedy_helps() {
 }
 
 #[test]
+fn status_finds_logins_and_permissions_that_only_the_next_failover_needs() {
+    let group = Group::start(3, "");
+    let (nodes, sentinels) = ([0, 1, 2].map(|i| group.node(i)), [0, 1, 2].map(|i| group.sentinel(i)));
+    let send =
+        |members: &[String], line| members.iter().for_each(|at| assert_eq!(call(at, line), "OK", "{line}"));
+    let status = format!("status --sentinel {} --user admin", sentinels[0]);
+    let finds = |finding: &str| {
+        tanist_lab::wait_until(finding, || {
+            let output = group.command(&status).output().unwrap();
+            !output.status.success() && text(&output).contains(finding)
+        })
+    };
+    let healthy = || group.expect(&format!("{status} --wait 60"), 0, "all members agree");
+    let mut admins = [0, 1, 2].map(|i| support::connect(group.port + i));
+    let mut change = |line| admins.iter_mut().for_each(|node| drop(node.request_line(line).unwrap()));
+    group.healthy(0);
+    change("ACL SETUSER admin on nopass ~* &* +@all");
+    change("ACL SETUSER member on >old &* +@all -psync -tanist|promote");
+    change("CONFIG SET masteruser member masterauth old");
+    finds("`ACL SETUSER member +psync`");
+    change("ACL SETUSER member +psync");
+    healthy();
+    change("ACL SETUSER default >secret");
+    finds("has no password for");
+    send(&sentinels, "SENTINEL SET shop auth-user member auth-pass old");
+    finds("`ACL SETUSER member +tanist|promote`");
+    change("ACL SETUSER member +tanist|promote -publish");
+    finds("lacks a permission");
+    change("ACL SETUSER member +publish >new");
+    healthy();
+    change("CONFIG SET masterauth new");
+    change("ACL SETUSER member <old");
+    finds(&format!("could not log in to {} again. Send it `SENTINEL SET shop auth-pass", nodes[0]));
+    send(&sentinels, "SENTINEL SET shop auth-pass new");
+    healthy();
+    change("ACL SETUSER default nopass");
+}
+
+#[test]
 fn group_of_two_is_not_healthy_and_keeps_its_majority() {
     let group = Group::start(2, "--quorum-commit");
     group.expect("status --agree --wait 60", 0, "no failover is possible after the next failure");

@@ -12,8 +12,8 @@ pub(super) fn warnings(facts: &Facts) -> Vec<String> {
     let mut all = Vec::new();
     for replica in facts.replicas.iter().filter(|node| node.may_lead()) {
         let address = &replica.address;
-        if primary.rejected_by.contains(address) {
-            all.push(format!("after a failover, {} {}", primary.address, rejected_login(replica)));
+        if let Some(why) = primary.rejected_by.get(address) {
+            all.push(format!("after a failover, {} {}", primary.address, rejected_login(replica, why)));
         }
         let users = different_users(primary, replica);
         if !users.is_empty() {

@@ -6,6 +6,7 @@ mod differences;
 mod logins;
 mod rules;
 
+use std::collections::BTreeMap;
 use std::io::{self, ErrorKind};
 use std::net::IpAddr;
 
@@ -18,7 +19,7 @@ use crate::client::{Client, Fields, Lookup, fields, items, text};
 use crate::remote::{connect, resolve};
 use crate::sentinels;
 use crate::suggest::Access;
-use logins::Login;
+use logins::{Login, Rejection};
 pub(crate) use rules::{has_disk_fault, is_disk_full};
 
 /// The result of a diagnosis. Each sentence names a remedy.
@@ -40,7 +41,7 @@ pub struct Members<'a> {
     pub nodes: Vec<String>,
     /// The number of nodes that do not reply.
     pub silent_nodes: usize,
-    /// The addresses of all sentinels.
+    /// The addresses of the sentinels that reply.
     pub sentinels: Vec<String>,
     /// The login on the nodes.
     pub node_account: &'a Account,
@@ -87,7 +88,7 @@ struct Node {
     users: Option<Vec<String>>,
     login: Login,
     /// The nodes that would not accept it as their replica.
-    rejected_by: Vec<String>,
+    rejected_by: BTreeMap<String, Rejection>,
 }
 
 impl Node {
@@ -110,6 +111,16 @@ struct Sentinel {
     names: Vec<String>,
     /// Number of sentinels that can vote by its `CKQUORUM`, with itself.
     usable: Option<usize>,
+    /// The first node that would reject it in a failover.
+    rejected_by: Option<(String, Rejection)>,
+}
+
+impl Sentinel {
+    /// Returns its user on the nodes of a group, which is empty without a password; `None` if it does not report that.
+    fn user(&self, group: &str) -> Option<&str> {
+        let mut lines = (0..).map_while(|i| self.info.get(&format!("master{i}")));
+        info::part(lines.find(|line| info::part(line, "name") == Some(group))?, "auth_user")
+    }
 }
 
 #[derive(Clone, Debug, Default)]
@@ -143,7 +154,7 @@ impl Members<'_> {
         primary: Option<&str>,
     ) -> Findings {
         let mut nodes: Vec<Node> = self.nodes.iter().filter_map(|address| self.node(address).ok()).collect();
-        test_logins(&mut nodes);
+        test_logins(&mut nodes, self.node_account);
         let all: Vec<&Node> = nodes.iter().collect();
         let silent = self.silent_nodes + self.nodes.len() - nodes.len();
         if let Some(lost) = rules::no_election(self.name, &all, silent) {
@@ -159,6 +170,11 @@ impl Members<'_> {
         {
             missing.extend(rules::writes(primary, try_write(&mut client).as_deref(), self.access));
         }
+        // A node that rejects the sentinels is never reconfigured.
+        let mut sentinels: Vec<Sentinel> =
+            self.sentinels.iter().filter_map(|at| self.sentinel(at).ok()).collect();
+        self.test_sentinel_logins(&mut sentinels, &nodes);
+        missing.extend(sentinels.iter().find_map(|sentinel| rules::sentinel_login(self.name, sentinel)));
         Findings { missing, ..Findings::default() }
     }
 
@@ -167,7 +183,9 @@ impl Members<'_> {
         let sentinel =
             |address: &String| self.sentinel(address).with_context(|| format!("sentinel {address}"));
         let mut nodes = self.nodes.iter().map(node).collect::<Result<Vec<_>>>()?;
-        test_logins(&mut nodes);
+        test_logins(&mut nodes, self.node_account);
+        let mut sentinels = self.sentinels.iter().map(sentinel).collect::<Result<Vec<_>>>()?;
+        self.test_sentinel_logins(&mut sentinels, &nodes);
         let mut nodes = nodes.into_iter();
         let primary = nodes.next().context("the group has no nodes")?;
         Ok(Facts {
@@ -176,8 +194,21 @@ impl Members<'_> {
             refusal: try_write(&mut self.node_account.connect(&primary.address)?),
             primary,
             replicas: nodes.collect(),
-            sentinels: self.sentinels.iter().map(sentinel).collect::<Result<_>>()?,
+            sentinels,
         })
+    }
+
+    /// Sets [`Sentinel::rejected_by`].
+    fn test_sentinel_logins(&self, sentinels: &mut [Sentinel], nodes: &[Node]) {
+        let mut tested = BTreeMap::new();
+        for sentinel in sentinels {
+            let Some(user) = sentinel.user(self.name) else { continue };
+            let test = |node: &Node| {
+                Some((node.address.clone(), logins::sentinel_rejection(node, user, self.node_account)?))
+            };
+            let found = tested.entry(user.to_owned()).or_insert_with(|| nodes.iter().find_map(test));
+            sentinel.rejected_by = found.clone();
+        }
     }
 
     fn node(&self, address: &str) -> Result<Node> {
@@ -202,7 +233,7 @@ impl Members<'_> {
             min_replicas,
             users: users.map(|users| items(&users).iter().filter_map(text).collect()),
             login: Login::read(&mut client)?,
-            rejected_by: Vec::new(),
+            rejected_by: BTreeMap::new(),
         })
     }
 
@@ -223,14 +254,15 @@ impl Members<'_> {
             replicas: sentinels::members(&mut client, "REPLICAS", self.name)?,
             peers: sentinels::members(&mut client, "SENTINELS", self.name)?,
             usable: votes.split(' ').nth(1).and_then(|count| count.parse().ok()),
+            rejected_by: None,
         })
     }
 }
 
 /// Sets [`Node::rejected_by`].
-fn test_logins(nodes: &mut [Node]) {
+fn test_logins(nodes: &mut [Node], account: &Account) {
     let logins: Vec<_> = nodes.iter().map(|node| (node.address.as_str(), &node.login)).collect();
-    let rejections = logins::rejections(&logins);
+    let rejections = logins::rejections(&logins, account);
     nodes.iter_mut().zip(rejections).for_each(|(node, others)| node.rejected_by = others);
 }
 

@@ -7,7 +7,7 @@ use std::net::IpAddr;
 
 use tanist_protocol::{NodeRole, NodeStatus};
 
-use super::{Facts, Node, QuorumMember, Sentinel};
+use super::{Facts, Node, QuorumMember, Rejection, Sentinel};
 use crate::client::{Fields, Lookup};
 use crate::sentinels::{self, is_usable};
 use crate::suggest::Access;
@@ -38,6 +38,7 @@ pub(super) fn missing(facts: &Facts) -> Vec<String> {
     all.extend(facts.sentinels.iter().filter_map(sentinel_disk));
     // The sentinels usually have the same problem.
     all.extend(facts.sentinels.iter().find_map(|sentinel| former_name(facts, sentinel)));
+    all.extend(facts.sentinels.iter().find_map(|sentinel| sentinel_login(&facts.name, sentinel)));
     all.extend(facts.sentinels.iter().find_map(|sentinel| sight(facts, sentinel)));
     all.extend(facts.sentinels.iter().find_map(|sentinel| votes(facts, sentinel)));
     all
@@ -105,9 +106,10 @@ pub(crate) fn is_disk_full(info: &Fields) -> bool {
 }
 
 fn sentinel_disk(sentinel: &Sentinel) -> Option<String> {
-    is_disk_full(&sentinel.info).then(|| {
+    has_disk_fault(&sentinel.info).then(|| {
         format!(
-            "the disk of the sentinel {} is full, so it cannot vote. Free some space beside its configuration file",
+            "the disk of the sentinel {} is full, read-only or has failed, so it cannot vote. Free some space beside its \
+             configuration file, or make that writable again",
             sentinel.address
         )
     })
@@ -115,18 +117,47 @@ fn sentinel_disk(sentinel: &Sentinel) -> Option<String> {
 
 /// Checks that a replica could log in to each of the nodes that may become its primary.
 fn login(node: &Node, nodes: &[&Node]) -> Option<String> {
-    let rejects = |other: &&&Node| other.may_lead() && node.rejected_by.contains(&other.address);
-    let other = nodes.iter().find(rejects).filter(|_| node.info.text("role") != "master")?;
-    Some(format!("{} {}", node.address, rejected_login(other)))
+    let mut others = nodes.iter().filter(|other| other.may_lead() && node.info.text("role") != "master");
+    let (other, why) = others.find_map(|other| Some((other, node.rejected_by.get(&other.address)?)))?;
+    Some(format!("{} {}", node.address, rejected_login(other, why)))
 }
 
 /// Returns the end of a sentence about a node that `other` would reject.
-pub(super) fn rejected_login(other: &Node) -> String {
-    format!(
-        "cannot become a replica of {}, which rejects its masteruser and masterauth. Send it \
-         `CONFIG SET masterauth <password>` and `CONFIG REWRITE`",
-        other.address
-    )
+pub(super) fn rejected_login(other: &Node, why: &Rejection) -> String {
+    let cause = match why {
+        Rejection::Password => {
+            "rejects its masteruser and masterauth. Send it `CONFIG SET masterauth <password>` and `CONFIG REWRITE`"
+        }
+        Rejection::Permissions(rules) => &format!("denies its user the replication. {}", grant(rules)),
+    };
+    format!("cannot become a replica of {}, which {cause}", other.address)
+}
+
+fn grant(rules: &str) -> String {
+    format!("Send `ACL SETUSER {rules}` to each node, and save the users")
+}
+
+/// Checks that a sentinel could log in to all members again, and has the permissions for a failover.
+pub(super) fn sentinel_login(name: &str, sentinel: &Sentinel) -> Option<String> {
+    let refused =
+        |member: &Fields| Some((sentinels::endpoint(member)?.to_string(), member.get("refusal")?.clone()));
+    let node = [&sentinel.primary].into_iter().chain(&sentinel.replicas).find_map(refused);
+    let set_password = format!("Send it `SENTINEL SET {name} auth-pass <password>`");
+    let problem = match (sentinel.rejected_by.clone(), node) {
+        (Some((node, Rejection::Permissions(rules))), _) => {
+            format!("lacks the permissions for a failover on {node}. {}", grant(&rules))
+        }
+        (Some((node, Rejection::Password)), _) => format!("has no password for {node}. {set_password}"),
+        (None, Some((node, error))) if error.starts_with("NOPERM") => {
+            format!("lacks a permission on {node} ({error}). Grant it on each node with `ACL SETUSER`")
+        }
+        (None, Some((node, _))) => format!("could not log in to {node} again. {set_password}"),
+        (None, None) => format!(
+            "could not log in to {} again. Send it `SENTINEL CONFIG SET sentinel-pass <password>`",
+            sentinel.peers.iter().find_map(refused)?.0
+        ),
+    };
+    Some(format!("the sentinel {} {problem}", sentinel.address))
 }
 
 /// Returns the field of a node's `INFO` that reports a failed write to a file, and its value.
@@ -145,7 +176,8 @@ fn disk(node: &Node) -> Option<String> {
     let Some((field, state)) = failed_write(&node.info) else {
         return is_disk_full(&node.info).then(|| {
             format!(
-                "the disk of {} is full, so it could not store its data or a new role. Free some space in its dir",
+                "the disk of {} is full or read-only, so it could not store its data or a new role. Free some space in its \
+                 dir, or make that writable again",
                 node.address
             )
         });

@@ -142,7 +142,7 @@ fn harmless_differences_are_healthy() {
     facts.sentinels.iter_mut().for_each(|sentinel| sentinel.names = vec!["old".into(), "shop".into()]);
     set(&mut facts.primary.info, "tanist_disk_free", "1000000");
     set(&mut facts.replicas[1].info, "slave_priority", "0");
-    facts.replicas[0].rejected_by.push("10.0.0.3:6379".into());
+    facts.replicas[0].rejected_by.insert("10.0.0.3:6379".into(), Rejection::Password);
     assert_eq!(missing(&facts), [""; 0]);
     // The sentinel was asked at another address of the only host.
     let mut facts = group(&[1, 1, 1]);
@@ -191,7 +191,7 @@ fn differences_between_nodes_are_warnings() {
     assert!(stored.starts_with("appendonly is no on the primary, but yes on 10.0.0.3"), "{stored}");
     let rejected = warnings(["a", "a"], |f| {
         set(&mut f.primary.info, "role", "master");
-        f.primary.rejected_by.push("10.0.0.2:6379".into());
+        f.primary.rejected_by.insert("10.0.0.2:6379".into(), Rejection::Password);
     });
     assert!(rejected.starts_with("after a failover, 10.0.0.1:6379 cannot become"), "{rejected}");
 }
@@ -212,7 +212,7 @@ fn groups_that_survive_a_failure_are_healthy() {
 #[test]
 fn each_lack_is_named_with_its_remedy() {
     type Change = fn(&mut Facts);
-    let cases: [(&str, Change); 28] = [
+    let cases: [(&str, Change); 31] = [
         ("Repair its disk, or move", |f| f.refusal = Some("MISCONF Errors writing".into())),
         ("`tanist failover --sentinel s:1 ", |f| f.refusal = Some("BUSY".into())),
         ("CONFIG SET maxmemory", |f| f.refusal = Some("OOM command not allowed".into())),
@@ -252,8 +252,15 @@ fn each_lack_is_named_with_its_remedy() {
         ("disk of 10.0.0.3:6379 is full", |f| set(&mut f.replicas[1].info, "tanist_disk_free", "4096")),
         ("sentinel 10.0.0.3:26379 is full", |f| set(&mut f.sentinels[2].info, "tanist_disk_free", "0")),
         ("10.0.0.2:6379 cannot become a replica of 10.0.0.3:6379", |f| {
-            f.replicas[0].rejected_by.push("10.0.0.3:6379".into())
+            f.replicas[0].rejected_by.insert("10.0.0.3:6379".into(), Rejection::Password);
         }),
+        ("or has failed, so it cannot vote", |f| {
+            set(&mut f.sentinels[2].info, "tanist_disk_state", "state-failed")
+        }),
+        ("permission on 10.0.0.2:6379 (NOPERM x)", |f| {
+            set(&mut f.sentinels[2].replicas[0], "refusal", "NOPERM x")
+        }),
+        ("SET sentinel-pass <password>", |f| set(&mut f.sentinels[2].peers[0], "refusal", "WRONGPASS")),
         ("`SENTINEL MONITOR old 10.0.0.1 6379 2`", rename),
         ("on the host of the primary", |f| f.replicas = group(&[1, 1, 1]).replicas),
         ("3 sentinels share a host", |f| f.sentinels = group(&[1, 1, 1]).sentinels),
