@@ -105,7 +105,8 @@ pub(super) fn check_file(
     match examined.cause {
         Cause::Edit if repair.accepts_edit(path) => return accept_edit(path, is_last, config),
         Cause::Edit => bail!(
-            "at offset {good}: the file was edited by hand\n--accept-edit keeps the edit and all later writes"
+            "at offset {good}: the file was edited by hand\n--accept-edit keeps the edit and all later writes, which then run \
+             against the edited data"
         ),
         Cause::Mistake(mistake) => bail!("the file was edited by hand, and nothing was changed\n{mistake}"),
         Cause::Other => {}

@@ -106,7 +106,8 @@ pub(super) fn withdraw_votes(file: &Path) -> Result<()> {
 /// Asks whether an edit is to be accepted.
 pub(super) fn confirm_edit(path: &Path) -> bool {
     output::confirm(format_args!(
-        "{} was edited by hand. Accept the edit and keep all later writes?",
+        "{} was edited by hand. The later writes will run against the edited data, where they may fail or have another \
+         result. Accept the edit and keep all later writes?",
         path.display()
     ))
 }
