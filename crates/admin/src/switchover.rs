@@ -14,7 +14,7 @@ use tanist_topology::Endpoint;
 
 use crate::account::Account;
 use crate::client::{Client, Fields, Lookup, Value, fields};
-use crate::diagnosis::is_disk_full;
+use crate::diagnosis::has_disk_fault;
 use crate::host;
 use crate::output::print_stderr;
 use crate::remote::connect;
@@ -56,7 +56,7 @@ enum Fitness {
 impl Fitness {
     fn of(sentinel: &mut Client) -> io::Result<Fitness> {
         match sentinel.info("default") {
-            Ok(info) if is_disk_full(&info) => Ok(Fitness::DiskFull),
+            Ok(info) if has_disk_fault(&info) => Ok(Fitness::DiskFull),
             Ok(info) if info.contains_key("tanist_version") => Ok(Fitness::Tanist),
             Err(e) if !matches!(e.kind(), io::ErrorKind::PermissionDenied | io::ErrorKind::Other) => Err(e),
             _ => Ok(Fitness::Other),
@@ -189,7 +189,8 @@ impl<'a> Switchover<'a> {
         let others = crate::client::items(&listed).iter().map(fields).filter(sentinels::is_usable);
         let others = others.filter_map(|other| sentinels::endpoint(&other));
         all.extend(others.filter_map(|other| self.candidate(other.to_string(), group, &primary)));
-        all.sort_by_key(|candidate| (self.aborts(&candidate.address), candidate.fitness));
+        // An election of a sentinel with a full disk fails, and cancels that of another one.
+        all.sort_by_key(|c| (c.fitness == Fitness::DiskFull, self.aborts(&c.address), c.fitness));
         Ok(all)
     }
 

@@ -83,6 +83,7 @@ fn request_that_loses_writes_is_the_last_choice_and_is_sent_once() {
 #[test]
 fn sentinel_that_cannot_lead_is_passed_over() {
     assert_eq!(attempts(&[FULL, TANIST], 1).0, ["1 g"]);
+    assert_eq!(attempts(&[TANIST, FULL, FULL], 3).0, ["0 g"; 3]);
     assert_eq!(attempts(&[TANIST, TANIST], 3).0, ["0 g", "1 g", "0 g"]);
     assert!(attempts(&[FULL], 1).1.ends_with("first (its disk is full)"));
 }

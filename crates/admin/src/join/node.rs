@@ -18,7 +18,7 @@ use super::settings::Settings;
 use super::survey::{self, NodeState, Survey};
 use super::warn;
 use crate::client::{self, Client, Fields, Lookup, fields};
-use crate::diagnosis::QuorumMember;
+use crate::diagnosis::{QuorumMember, is_disk_full};
 use crate::output::print_result;
 use crate::{host, local_node};
 
@@ -97,6 +97,9 @@ impl LocalNode {
             bail!(
                 "the node on this host would replicate without TLS. Add `tls-replication yes` to its configuration"
             );
+        }
+        if is_disk_full(&client.info("persistence")?) {
+            bail!("the disk of the node on this host is full or read-only. Free some space in its dir first");
         }
         let state = NodeState { is_open, ..NodeState::default() };
         Ok(LocalNode { client, state, login: logins.node.clone(), past: Past::Nothing })
