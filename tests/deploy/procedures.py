@@ -148,7 +148,9 @@ def change_hosts(group):
         for host in (new, second):
             group.run(new, move.replace(second.address, host.address))
             assert group.primary()[0] is host
-        group.run(second, leave)
+        second.run("systemctl start tanist-proxy")
+        expect("the proxy on this host has lost its sentinel", group.run(second, leave))
+        second.run("systemctl stop tanist-proxy")
         group.hosts.remove(second)
         assert second.run("systemctl is-enabled tanist-server tanist-sentinel", status=1).split() == ["disabled"] * 2
         second.run("systemctl is-active tanist-server tanist-sentinel", status=3)

@@ -51,9 +51,7 @@ impl Failover {
 fn find_node(group: &mut Group, given: &str) -> Result<Endpoint> {
     let wanted = Endpoint::parse(given, 0)?;
     let nodes = [vec![group.primary()?], group.listed("REPLICAS")?].concat();
-    let is_wanted =
-        |node: &&Endpoint| [0, node.port].contains(&wanted.port) && host::is_same(&node.host, &wanted.host);
-    let found: Vec<&Endpoint> = nodes.iter().filter(is_wanted).collect();
+    let found: Vec<&Endpoint> = nodes.iter().filter(|node| host::names(&wanted, node)).collect();
     let all = nodes.iter().map(Endpoint::to_string).collect::<Vec<_>>().join(", ");
     match found[..] {
         [node] => Ok(node.clone()),

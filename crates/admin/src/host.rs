@@ -3,6 +3,7 @@
 use std::io;
 use std::net::{IpAddr, Ipv6Addr, ToSocketAddrs, UdpSocket};
 use std::process::Command;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
 use tanist_topology::Endpoint;
@@ -46,6 +47,13 @@ pub(crate) fn is_same_member(a: &Endpoint, b: &Endpoint) -> bool {
     a.port == b.port && is_same(&a.host, &b.host)
 }
 
+/// Whether an operator's `HOST[:PORT]`, with port 0 if it has none, names a member. The printed form of an IPv6 member, such as
+/// `fd00::4:6379`, is itself an address, and so was parsed as a host.
+pub(crate) fn names(given: &Endpoint, member: &Endpoint) -> bool {
+    given.host == member.to_string()
+        || [0, member.port].contains(&given.port) && is_same(&given.host, &member.host)
+}
+
 /// Runs `systemctl`.
 pub(crate) fn systemctl(args: &[&str]) -> Result<()> {
     let output = Command::new("systemctl").args(args).output().context("cannot run systemctl")?;
@@ -53,6 +61,19 @@ pub(crate) fn systemctl(args: &[&str]) -> Result<()> {
         bail!("systemctl {}: {}", args.join(" "), String::from_utf8_lossy(&output.stderr).trim());
     }
     Ok(())
+}
+
+/// Waits for the end of a service that is being stopped. Returns whether it has ended in time.
+pub(crate) fn stops_within(service: &str, limit: Duration) -> bool {
+    let start = Instant::now();
+    let state = || Command::new("systemctl").args(["is-active", service]).output();
+    while state().is_ok_and(|state| matches!(state.stdout.trim_ascii(), b"active" | b"deactivating")) {
+        if start.elapsed() > limit {
+            return false;
+        }
+        std::thread::sleep(Duration::from_millis(100));
+    }
+    true
 }
 
 /// Returns the service of the package that runs this process, if one does.
@@ -77,6 +98,16 @@ mod tests {
         assert!(is_local("127.0.0.1") && is_local("localhost"));
         assert!(!is_local("192.0.2.1"), "an address for documentation");
         assert!(is_same("localhost", "127.0.0.1") && !is_same("127.0.0.2", "127.0.0.1"));
+    }
+
+    #[test]
+    fn ipv6_member_is_named_by_its_printed_form() {
+        for port in [6379, 26379] {
+            let member = Endpoint::new("fd00::4", port);
+            let is_named = |text: &str| names(&Endpoint::parse(text, 0).unwrap(), &member);
+            assert!([&member.to_string(), &format!("[fd00::4]:{port}"), "fd00::4"].into_iter().all(is_named));
+            assert!(!["fd00::4:6380", "fd00::4:26380", "fd00::5"].into_iter().any(is_named));
+        }
     }
 
     #[test]

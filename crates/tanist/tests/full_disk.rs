@@ -30,6 +30,16 @@ fn primary_with_quorum_commit_and_a_failed_snapshot_hands_over() {
 }
 
 #[test]
+fn node_with_a_full_disk_leaves() {
+    let dir = GroupDir::started("full-disk-leave", &[]);
+    let mut group = LocalGroup::open(&dir.path).unwrap();
+    Fault::FullDisk.strike(&mut group, 2, false).unwrap();
+    let (port, sentinel) = ((dir.port + 2).to_string(), format!("127.0.0.1:{}", dir.sentinel_port + 2));
+    succeeds(tanist(&["leave", "--port", &port, "--sentinel", &sentinel]), "stops with outdated files");
+    assert!(group.layout.members[2].process.unwrap().wait_gone(TIMEOUT));
+}
+
+#[test]
 fn primary_stays_while_all_disks_are_full_and_ends_after_its_handover() {
     let dir = GroupDir::started("full-disk", &[]);
     let mut group = LocalGroup::open(&dir.path).unwrap();

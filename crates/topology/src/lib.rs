@@ -56,8 +56,16 @@ impl Endpoint {
         Endpoint { host: host.to_owned(), port }
     }
 
-    /// Parses `host`, `host:port` or an IPv6 address without a port.
+    /// Parses `host`, `host:port` `[address]:port`, or an IPv6 address. That may be followed by `:port` if the whole is no
+    /// address.
     pub fn parse(text: &str, default_port: u16) -> Result<Endpoint> {
+        let is_ipv6 = |text: &str| text.parse::<std::net::Ipv6Addr>().is_ok();
+        if let Some((host, port)) = text.rsplit_once(':').filter(|_| !is_ipv6(text))
+            && let (host, Ok(port)) = (host.trim_matches(['[', ']']), port.parse())
+            && is_ipv6(host)
+        {
+            return Ok(Endpoint::new(host, port));
+        }
         match text.split_once(':') {
             Some((host, port)) if !port.contains(':') => {
                 let port = port.parse().with_context(|| format!("{text:?} has an invalid port"))?;

@@ -101,9 +101,37 @@ pub(super) fn require_majority(group: &Group, members: &[QuorumMember], leaving:
     Ok(())
 }
 
+/// Fails if the removal of the first of these stopped nodes could not be committed. It would be in effect nevertheless, so that
+/// the return of that node would no longer restore the majority.
+pub(super) fn require_commit(name: &str, members: &[QuorumMember], leaving: &[String]) -> Result<()> {
+    let staying = members.iter().filter(|member| !member.is_lost && !leaving.contains(&member.id)).count();
+    if !leaving.is_empty() && staying <= (members.len() - 1) / 2 {
+        bail!(
+            "nothing was changed: only {staying} of the {} members of quorum commit are connected, which is too few to remove \
+             one. First start a missing node. If they are gone for good, send `SENTINEL FAILOVER {name} ACCEPT-LOSS` to a \
+             sentinel, which gives up the acknowledged writes that only they have",
+            members.len()
+        );
+    }
+    Ok(())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn stopped_member_is_removed_only_if_that_can_be_committed() {
+        for (all, connected, may_leave) in
+            [(3, 2, true), (3, 1, false), (2, 1, true), (4, 2, true), (5, 2, false)]
+        {
+            let member =
+                |i: usize| QuorumMember { id: i.to_string(), address: None, is_lost: i >= connected };
+            let members: Vec<_> = (0..all).map(member).collect();
+            let result = require_commit("g", &members, &[(all - 1).to_string()]);
+            assert_eq!(result.is_ok(), may_leave, "{connected} of {all}");
+        }
+    }
 
     #[test]
     fn sentinels_that_stay_and_reply_must_be_a_majority() {

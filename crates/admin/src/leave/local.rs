@@ -1,6 +1,8 @@
 //! Recognizes, detaches and stops the node and the sentinel of the host that leaves.
 
 use std::collections::BTreeSet;
+use std::io::ErrorKind;
+use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
 use tanist_protocol::Address;
@@ -10,9 +12,12 @@ use super::removal::Remaining;
 use crate::account::Account;
 use crate::client::{Client, Fields, Lookup, Value};
 use crate::diagnosis::has_disk_fault;
-use crate::output::print_progress;
+use crate::output::{print_progress, print_stderr};
 use crate::remote::Group;
 use crate::{host, sentinels};
+
+/// The settings of the packaged proxy.
+const PROXY_SETTINGS: &str = "/etc/default/tanist-proxy";
 
 /// A running process on this host.
 pub(super) struct Local {
@@ -93,16 +98,86 @@ impl Local {
         self.service.as_ref().map_or(Ok(()), |service| host::systemctl(&["disable", "--quiet", service]))
     }
 
-    pub(super) fn stop(&mut self) -> Result<()> {
-        if let Some(service) = &self.service {
-            return host::systemctl(&["stop", service]);
+    /// Makes the sentinel forget a group.
+    pub(super) fn remove(&mut self, group: &str) -> Result<()> {
+        match self.client.request(&["SENTINEL", "REMOVE", group]) {
+            // The change is in effect nevertheless.
+            Err(e) if e.to_string().contains("Failed to save config") => print_stderr(format_args!(
+                "warning: the sentinel cannot write its configuration file. Delete the lines of {group} there before it \
+                 starts again"
+            )),
+            reply => drop(reply?),
         }
-        self.client.set_timeout(None)?;
-        // A process that shuts down closes the connection without a reply.
-        if let Ok(Value::Error(why)) = self.client.call(&["SHUTDOWN"]) {
-            bail!("the process on port {} does not stop: {}", self.port, String::from_utf8_lossy(&why));
-        }
-        print_progress(format_args!("stopped the process on port {}; do not let it start again", self.port));
         Ok(())
+    }
+
+    /// Stops the process, even if it cannot save its data: the group has that.
+    pub(super) fn stop(&mut self, limit: Duration) -> Result<()> {
+        let port = self.port;
+        self.client.set_timeout(Some(limit.max(Duration::from_secs(1))))?;
+        if let Some(service) = &self.service {
+            // This keeps systemd from restarting it. Only the command below reports a failure.
+            host::systemctl(&["stop", "--no-block", service])?;
+        }
+        let mut reply = self.client.call(&["SHUTDOWN"]);
+        if matches!(&reply, Ok(Value::Error(why)) if why.starts_with(b"ERR Errors trying to SHUTDOWN")) {
+            print_stderr("warning: the node cannot save its data, and stops with outdated files");
+            reply = self.client.call(&["SHUTDOWN", "FORCE"]);
+        }
+        // A process that shuts down closes the connection without a reply.
+        match (reply, &self.service) {
+            (Err(e), _) if matches!(e.kind(), ErrorKind::WouldBlock | ErrorKind::TimedOut) => {
+                bail!("the process on port {port} has not stopped in time")
+            }
+            // The user may lack the permission for the command, which the signal does not need.
+            (Ok(Value::Error(why)), Some(service)) if !host::stops_within(service, limit) => {
+                bail!("{service} has not stopped in time: {}", String::from_utf8_lossy(&why))
+            }
+            (_, Some(service)) => host::systemctl(&["stop", service])?,
+            (Ok(Value::Error(why)), None) => {
+                bail!("the process on port {port} does not stop: {}", String::from_utf8_lossy(&why))
+            }
+            (_, None) => {
+                print_progress(format_args!("stopped the process on port {port}; do not let it start again"))
+            }
+        }
+        Ok(())
+    }
+
+    /// Warns if the packaged proxy depends on this sentinel.
+    pub(super) fn warn_of_proxy(&self, remaining: &[Remaining]) {
+        let runs =
+            self.service.is_some() && host::systemctl(&["is-active", "--quiet", "tanist-proxy"]).is_ok();
+        if runs && !names_other_host(&std::fs::read_to_string(PROXY_SETTINGS).unwrap_or_default()) {
+            let others: Vec<&str> = remaining.iter().map(|other| other.address.as_str()).collect();
+            print_stderr(format_args!(
+                "warning: the proxy on this host has lost its sentinel, and will not follow the next failover. Stop the \
+                 service tanist-proxy, or restart it with TANIST_SENTINELS=\"{}\" in {PROXY_SETTINGS}",
+                others.join(" ")
+            ));
+        }
+    }
+}
+
+/// Returns whether the settings of a proxy give it a sentinel on another host.
+fn names_other_host(settings: &str) -> bool {
+    let value = |name: &str| {
+        settings.lines().rev().find_map(|line| line.trim().strip_prefix(name)?.strip_prefix('='))
+    };
+    let list = value("TANIST_SENTINELS").or_else(|| value("TANIST_NODES")).unwrap_or_default();
+    let mut hosts = list.split([' ', ',', '"', '\'']).filter(|word| !word.is_empty());
+    value("TANIST_TOPOLOGY").is_some()
+        || hosts.any(|at| Endpoint::parse(at, 0).is_ok_and(|at| !host::is_local(&at.host)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn proxy_needs_a_sentinel_on_another_host() {
+        let lines = ["", "#TANIST_SENTINELS=192.0.2.1", "TANIST_SENTINELS=127.0.0.1:26379"];
+        assert!(!lines.into_iter().any(names_other_host));
+        assert!(names_other_host("OPTIONS=\nTANIST_SENTINELS=\"127.0.0.1 192.0.2.1\"\n"));
     }
 }

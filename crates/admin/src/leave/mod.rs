@@ -16,7 +16,7 @@ use clap::Args;
 use tanist_topology::{Endpoint, Kind};
 
 use self::checks::{
-    quorum_members, require_majority, require_permission, require_replicas, require_sentinels,
+    quorum_members, require_commit, require_majority, require_permission, require_replicas, require_sentinels,
 };
 use self::local::Local;
 use self::removal::{Departure, Remaining};
@@ -69,11 +69,7 @@ impl Leave {
         let _turn = self.await_turn(&mut group)?;
         let (mut remaining, departure) =
             if self.gone.is_empty() { self.stop_this_host(&mut group)? } else { self.find_gone(&mut group)? };
-        let all = departure.addresses.iter().map(Endpoint::to_string).collect::<Vec<_>>().join(" ");
-        // The sentinel of this host may have stopped.
-        if let Some(other) = remaining.first() {
-            group.access.sentinel.clone_from(&other.address);
-        }
+        let all = departure.listed();
         self.remove(&group, &mut remaining, &departure).with_context(|| {
             format!("not finished; run `{}`", group.access.suggest(&format!("leave {all}")))
         })?;
@@ -172,9 +168,13 @@ impl Leave {
         if !has_other_groups {
             sentinel.disable()?;
         }
-        sentinel.client.request(&["SENTINEL", "REMOVE", &group.name])?;
+        sentinel.remove(&group.name)?;
+        sentinel.warn_of_proxy(&remaining);
+        if let Some(other) = remaining.first() {
+            group.access.sentinel.clone_from(&other.address);
+        }
         if !has_other_groups {
-            sentinel.stop()?;
+            sentinel.stop(self.limit())?;
         }
         // This comes last, because the other sentinels would redirect a node that keeps running.
         if let Err(e) = node.detach(&primary) {
@@ -184,7 +184,10 @@ impl Leave {
                 group.name, primary.host
             ));
         }
-        node.stop()?;
+        node.stop(self.limit()).with_context(|| {
+            let leave = group.access.suggest(&format!("leave {}", departure.listed()));
+            format!("not finished; when the node has stopped, run `{leave}`")
+        })?;
         Ok((remaining, departure))
     }
 
@@ -192,10 +195,7 @@ impl Leave {
     fn find_gone(&self, group: &mut Group) -> Result<(Vec<Remaining>, Departure)> {
         let gone: Vec<Endpoint> =
             self.gone.iter().map(|gone| Endpoint::parse(gone, 0)).collect::<Result<_>>()?;
-        let is_at = |gone: &Endpoint, member: &Endpoint| {
-            [0, member.port].contains(&gone.port) && host::is_same(&gone.host, &member.host)
-        };
-        let is_gone = |member: &Endpoint| gone.iter().any(|gone| is_at(gone, member));
+        let is_gone = |member: &Endpoint| gone.iter().any(|gone| host::names(gone, member));
         let primary = group.primary()?;
         if is_gone(&primary) {
             bail!(
@@ -213,9 +213,10 @@ impl Leave {
         departure.find(&mut remaining, &group.name, |member| {
             sentinels::endpoint(member).is_some_and(|at| is_gone(&at))
         })?;
-        for member in quorum_members(group)? {
-            if let Some(address) = member.address.filter(is_gone) {
-                departure.ids.push(member.id);
+        let members = quorum_members(group)?;
+        for member in &members {
+            if let Some(address) = member.address.clone().filter(is_gone) {
+                departure.ids.push(member.id.clone());
                 departure.add(address);
             }
         }
@@ -235,6 +236,7 @@ impl Leave {
                 );
             }
         }
+        require_commit(&group.name, &members, &departure.ids)?;
         Ok((remaining, departure))
     }
 

@@ -112,6 +112,11 @@ impl Remaining {
 }
 
 impl Departure {
+    /// Returns the addresses as arguments of the command.
+    pub(super) fn listed(&self) -> String {
+        self.addresses.iter().map(Endpoint::to_string).collect::<Vec<_>>().join(" ")
+    }
+
     /// Adds the members that any sentinel lists and that leave.
     pub(super) fn find(
         &mut self,
