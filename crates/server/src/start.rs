@@ -294,10 +294,15 @@ fn serve(
         announce(ports, &unixsocket);
         supervisor.ready(service_status::READY);
         startup.ready();
-        Ok(tokio::select! {
+        let status = tokio::select! {
             status = wait_for_end(&shared, &mut signals, supervisor) => status,
             () = service_status::run(&shared, supervisor, &launcher_alarm) => 1,
-        })
+        };
+        // systemd keeps showing the last status.
+        if shared.with_node(|node, _, _| node.repeats_shutdown()) {
+            supervisor.status("Stopped");
+        }
+        Ok(status)
     });
     supervisor.stopping();
     stop_threads(&shared, io_threads);
