@@ -66,6 +66,7 @@ impl Repl {
     /// Returns the current state.
     pub(crate) fn status<'a>(&'a self, log: &Log) -> NodeStatus<'a> {
         let (durable, log_end) = (self.election.durable(), log.end_with_epoch());
+        let differs_from_members = self.must_replace_data(log) && self.needs_confirmation(log);
         NodeStatus {
             run: self.election.run(),
             role: self.reported_role(),
@@ -75,7 +76,7 @@ impl Repl {
             voting: self.election.voting(log_end)
                 && !self.awaits_group(log)
                 && !self.copy.stalls.has_partial_entry()
-                && !(self.must_replace_data(log) && self.needs_confirmation(log)),
+                && !differs_from_members,
             history: log.lineage.current().id,
             link: self.link_status(),
             primary: self.role.upstream().map(|up| &up.address),
