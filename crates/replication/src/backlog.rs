@@ -1,8 +1,8 @@
 //! The log that all replicas read: entries are appended once, and every replica link is a cursor into it.
 //!
-//! The backlog exists from the first replica until `repl-backlog-ttl` after the last one left. Without it nothing is
-//! recorded and the log's end does not advance, as in Redis. A new backlog therefore needs a new replication id. The
-//! append-only file reads the log too; for it alone, the backlog keeps only the bytes that it has not confirmed.
+//! Until the first replica or an append-only file reads the log, nothing is recorded and the log's end does not advance,
+//! as in Redis. The first backlog therefore needs a new replication id. From then on the end always advances. Bytes are
+//! kept for replicas until `repl-backlog-ttl` after the last one left, and for the file until it has confirmed them.
 //!
 //! Invariants (`docs/internals/invariants.md`):
 //! - I-BL1: a byte keeps its position as long as it is in the backlog.
@@ -139,13 +139,6 @@ impl Backlog {
         lies_within
     }
 
-    /// Stops recording and frees the memory. The end stays where it is.
-    pub fn free(&mut self) {
-        self.idle_end = self.end();
-        self.blocks = None;
-        self.demand = Demand::None;
-    }
-
     /// Drops the bytes before `keep` and keeps none for replicas from now on, but continues to record.
     pub fn release(&mut self, keep: LogPos) {
         self.demand = Demand::None;
@@ -238,8 +231,9 @@ mod tests {
         log.append(b"kept");
         assert_eq!((log.end(), log.first()), (LogPos(104), Some(LogPos(100))));
         assert_eq!(log.slice_at(LogPos(101)), Some(&b"ept"[..]));
-        log.free();
-        assert_eq!((log.end(), log.first()), (LogPos(104), None));
+        log.release(log.end());
+        log.append(b"more");
+        assert_eq!((log.end(), log.size()), (LogPos(108), ByteLen(0)));
     }
 
     /// I-BL2: the backlog always holds `size` bytes.

@@ -110,12 +110,15 @@ impl Log {
         self.backlog.deadline().filter(|_| !self.has_members())
     }
 
-    /// Frees the backlog, except for what the append-only file needs.
+    /// Frees the backlog, except for what the append-only file needs. The log continues, because its end is all that
+    /// shows a former replica, or this node after a restart, which of the two has more data.
     pub(crate) fn free_backlog(&mut self) {
-        match self.file.needs_from() {
-            Some(keep) => self.backlog.release(keep),
-            None => self.backlog.free(),
-        }
+        self.backlog.release(self.file.needs_from().unwrap_or(self.end()));
+    }
+
+    /// Whether operators see a backlog.
+    pub(crate) fn has_backlog(&self) -> bool {
+        self.backlog.active() && (self.backlog.size().0 > 0 || self.file.is_on())
     }
 
     /// The log position of a snapshot that begins now.

@@ -70,11 +70,12 @@ impl Repl {
                 line("second_repl_offset", &-1);
             }
         }
-        line("repl_backlog_active", &u8::from(log.backlog.active()));
+        line("repl_backlog_active", &u8::from(log.has_backlog()));
         line("repl_backlog_size", &config.repl_backlog_size);
+        let first = log.backlog.first().filter(|_| log.has_backlog());
         // One-based, as Redis counts.
-        line("repl_backlog_first_byte_offset", &log.backlog.first().map_or(0, |pos| pos.0 + 1));
-        line("repl_backlog_histlen", &log.backlog.histlen().0);
+        line("repl_backlog_first_byte_offset", &first.map_or(0, |pos| pos.0 + 1));
+        line("repl_backlog_histlen", &first.map_or(0, |_| log.backlog.histlen().0));
         line("tanist_role", &self.reported_role().word());
         line("tanist_epoch", &self.election.epoch());
         line("tanist_promised_epoch", &self.election.durable().promised.epoch);

@@ -174,6 +174,27 @@ fn member_that_has_skipped_a_command_of_its_file_has_no_vote() {
 }
 
 #[test]
+fn writes_after_the_backlog_was_freed_count_as_newer_than_a_former_replica() {
+    for restarts in [true, false] {
+        let mut group = Group::new("freed", 2, "save 3600 1\nrepl-backlog-ttl 1");
+        group.set(&[0, 1], "k", "old");
+        group.stop(1);
+        group.await_log(0, "Replication backlog freed");
+        assert!(group.call(0, "INFO replication").contains("repl_backlog_active:0"));
+        group.set(&[0], "k", "new");
+        if restarts {
+            group.stop(0);
+            group.start(1);
+            group.start(0);
+        } else {
+            assert_eq!(group.call(0, "CONFIG SET appendonly yes"), "OK");
+            group.start(1);
+        }
+        group.await_value(&[0, 1], "k", "new");
+    }
+}
+
+#[test]
 fn own_writes_of_a_promoted_replica_reach_its_files_and_its_replicas() {
     let mut group = Group::new("writable", 3, "appendonly yes\nappendfsync always\nsave \"\"");
     group.set(&[0, 1, 2], "n", "100");
