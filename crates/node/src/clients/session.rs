@@ -4,9 +4,8 @@ use crate::clients::acl::User;
 use crate::clients::eviction::Counted;
 use crate::clients::held::HeldOutput;
 use crate::clients::tracking::{Mode, Tracking};
-use crate::clients::watch::{Multi, WatchedKey};
+use crate::clients::watch::{ExecStart, Multi, WatchedKey};
 use crate::command::Command;
-use crate::error::Error;
 use crate::input::Peer;
 pub(crate) use crate::input::SessionId;
 use crate::stats::command_log::Caller;
@@ -98,8 +97,7 @@ pub(crate) struct Session {
     pub(crate) lib_name: Box<[u8]>,
     pub(crate) lib_version: Box<[u8]>,
     pub(crate) multi: Option<Box<Multi>>,
-    /// Why the node refused writes when the last `EXEC` began. That holds for all commands of the transaction.
-    pub(crate) exec_obstacle: Option<Error>,
+    pub(crate) last_exec: ExecStart,
     pub(crate) watched: Vec<WatchedKey>,
     /// A watched key has changed: the next `EXEC` returns null.
     pub(crate) watched_key_changed: bool,
@@ -171,7 +169,7 @@ impl Session {
             lib_name: Box::default(),
             lib_version: Box::default(),
             multi: None,
-            exec_obstacle: None,
+            last_exec: ExecStart::default(),
             watched: Vec::new(),
             watched_key_changed: false,
             channels: BTreeSet::new(),

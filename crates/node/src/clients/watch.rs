@@ -4,10 +4,21 @@ use super::Clients;
 use super::changed_keys::ChangedKeys;
 use crate::clients::session::{Session, SessionId};
 use crate::command::Command;
+use crate::error::Error;
 use crate::table::CommandIndex;
 use hashbrown::HashMap;
 use tanist_resp::OwnedArgs;
 use tanist_types::DbIndex;
+
+/// The state of the node when an `EXEC` began. It holds for all commands of the transaction, which is then never cut
+/// short.
+#[derive(Debug, Default)]
+pub(crate) struct ExecStart {
+    /// Why the node refused writes.
+    pub(crate) obstacle: Option<Error>,
+    /// Memory was full, and nothing may be evicted.
+    pub(crate) lacks_memory: bool,
+}
 
 /// A transaction after `MULTI`.
 #[derive(Debug)]

@@ -291,7 +291,7 @@ impl Node {
         }
         let traits = self.single_call_traits(command, args);
         self.redirection(session, traits)
-            .or_else(|| self.refusal_of_write(session.exec_obstacle.clone()).filter(|_| traits.writes()))
+            .or_else(|| self.refusal_of_write(session.last_exec.obstacle.clone()).filter(|_| traits.writes()))
             .or_else(|| self.refusal_of_state(command, traits))
     }
 

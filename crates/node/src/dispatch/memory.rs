@@ -1,5 +1,6 @@
 //! Expiry and eviction: when they run, and what they may change then (see `memory`).
 
+use crate::clients::watch::ExecStart;
 use crate::context::Ctx;
 use crate::input::Stopwatch;
 use crate::memory::eviction::{EvictOutcome, Slice};
@@ -64,6 +65,13 @@ impl Node {
         }
     }
 
+    /// Returns what holds for the commands of a transaction that begins now.
+    pub(crate) fn exec_start(&self) -> ExecStart {
+        let lacks_memory =
+            self.config.maxmemory_policy == MaxmemoryPolicy::NoEviction && self.is_short_of_memory();
+        ExecStart { obstacle: self.obstacle(true), lacks_memory }
+    }
+
     /// Schedules a slice of eviction if memory is above the limit: it can grow without a command that adds
     /// data.
     #[inline]
@@ -78,11 +86,11 @@ impl Ctx<'_> {
     /// Whether memory is above the limit and nothing can be evicted. Inside a transaction nothing is evicted,
     /// because its effects are not in the log yet.
     pub(crate) fn lacks_memory(&mut self) -> bool {
+        if self.in_transaction {
+            return self.session.last_exec.lacks_memory;
+        }
         if !self.node.is_short_of_memory() {
             return false;
-        }
-        if self.in_transaction {
-            return self.node.config.maxmemory_policy == MaxmemoryPolicy::NoEviction;
         }
         let paused = self.node.is_paused_for_expiry();
         let (memory, mut remover) = self.node.remover(self.outs);

@@ -265,6 +265,15 @@ fn script_kill_after_write_is_rejected() {
 }
 
 #[test]
+fn script_in_a_transaction_may_write_if_memory_was_free_when_it_began() {
+    let (mut world, id) = World::new().with_client();
+    world.run_all(id, &["multi", "config set maxmemory 1"]);
+    send(&mut world, id, &["eval", "return redis.call('incr', 'a')", "0"]);
+    assert_eq!(world.run(id, "exec"), "[OK :1]");
+    assert!(world.run(id, "incr a").starts_with("-OOM"));
+}
+
+#[test]
 fn exec_continues_after_a_suspended_script_even_if_writes_are_refused_by_then() {
     for fails_to_save in [false, true] {
         let (mut world, id) = World::new().with_client();

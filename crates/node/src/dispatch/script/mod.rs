@@ -71,7 +71,7 @@ impl Node {
             return Err(error);
         }
         let obstacle =
-            || if rules.in_transaction { session.exec_obstacle.clone() } else { self.obstacle(true) };
+            || if rules.in_transaction { session.last_exec.obstacle.clone() } else { self.obstacle(true) };
         // Commands from the primary's log are always applied.
         if has(Flags::WRITE)
             && !rules.wrote
