@@ -48,6 +48,8 @@ pub enum Kind {
 pub struct Metadata {
     /// What it is.
     pub kind: Kind,
+    /// Its number in the file system, which no other file has while this one exists.
+    pub inode: u64,
     /// Its size in bytes.
     pub len: u64,
     /// When it was created, if the file system records that.

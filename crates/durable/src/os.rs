@@ -160,6 +160,7 @@ fn facts(metadata: fs::Metadata) -> Metadata {
     };
     Metadata {
         kind,
+        inode: metadata.ino(),
         len: metadata.len(),
         created: metadata.created().ok(),
         modified: metadata.modified().ok(),

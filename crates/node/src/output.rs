@@ -224,7 +224,8 @@ pub enum FileTask {
     Manifest(Vec<u8>),
     /// Delete these files; failures do not matter.
     Delete(Vec<String>),
-    /// Look for the manifest and for these files. Only a missing one is reported, with [`crate::Input::FileMissing`].
+    /// Look for these files in the directory, also after a failure, and check that the current file has its name and all
+    /// its bytes. Only a fault is reported, with [`crate::Input::FileMissing`].
     Find(Vec<String>),
     /// After a failure: cut the current file to its length at the last confirmation, durably.
     Recover,

@@ -89,6 +89,8 @@ pub struct NodeStatus {
     pub is_starting: bool,
     /// It has restarted, and one of its former replicas has or may have newer data.
     pub is_incomplete: bool,
+    /// It was stopped while its disk could not store what it received, and has not caught up since.
+    pub has_outdated_files: bool,
 }
 
 impl NodeStatus {
@@ -142,6 +144,7 @@ impl NodeStatus {
             ("newcomer", flag(self.is_newcomer)),
             ("starting", flag(self.is_starting)),
             ("incomplete", flag(self.is_incomplete)),
+            ("outdated", flag(self.has_outdated_files)),
         ];
         let present = || fields.iter().filter_map(|(name, value)| Some([*name, value.as_deref()?]));
         reply.map(present().count());
@@ -192,6 +195,7 @@ impl NodeStatus {
             is_newcomer: flag("newcomer"),
             is_starting: flag("starting"),
             is_incomplete: flag("incomplete"),
+            has_outdated_files: flag("outdated"),
         })
     }
 }

@@ -92,11 +92,12 @@ fn released_status_is_parsed_and_new_fields_follow_its_fields() {
         is_newcomer: false,
         is_starting: false,
         is_incomplete: false,
+        has_outdated_files: false,
     };
     assert_eq!(NodeStatus::parse(&status_reply(RELEASED_STATUS)), Some(released.clone()));
     let current = NodeStatus { disk: Some(DiskCondition::AppendOnlyFailed), is_misconf: true, ..released };
     let expected = format!(
-        "{RELEASED_STATUS} restored=0 disk=append-only-failed misconf=1 newcomer=0 starting=0 incomplete=0"
+        "{RELEASED_STATUS} restored=0 disk=append-only-failed misconf=1 newcomer=0 starting=0 incomplete=0 outdated=0"
     );
     assert_eq!(written(&current, Proto::Resp2), status_reply(&expected));
 }
@@ -107,7 +108,7 @@ fn missing_values_of_a_status_have_their_placeholders() {
     let expected = "node-id=<a> run-id=<b> boot=0 group= role=idle promised-epoch=7 promised-leader= \
         accepted-epoch=6 last-epoch=5 offset=400 floor-epoch=-1 floor-offset=-1 voting=0 ex-primary-epoch=-1 \
         config-version=0 link=none primary-host= primary-port=0 priority=100 members= quorum-commit=0 isolated=0 \
-        processes= handover=0 foreign-primary=0 restored=0 misconf=0 newcomer=0 starting=0 incomplete=0";
+        processes= handover=0 foreign-primary=0 restored=0 misconf=0 newcomer=0 starting=0 incomplete=0 outdated=0";
     assert_eq!(written(&status, Proto::Resp2), status_reply(expected));
 }
 
@@ -336,13 +337,13 @@ proptest! {
         (node_id, run_id, history, group) in (ids(), ids(), option::of(ids()), names()),
         (promised, accepted, log_end, floor) in (promises(), epochs(), ends(), option::of(ends())),
         (ex_primary, primary, members) in (option::of(epochs()), option::of(addresses()), option::of(vec(ids(), 1..4))),
-        (boot, priority, majority, flags) in any::<(u64, u32, Option<bool>, [bool; 10])>(),
+        (boot, priority, majority, flags) in any::<(u64, u32, Option<bool>, [bool; 11])>(),
         processes in vec((ids(), any::<u64>(), ids(), epochs()), 0..3),
         role in select(&["primary", "replica", "idle", "loading"][..]),
         link in select(&["up", "down", "none"][..]),
         disk in option::of(select(&["ok", "recovered", "snapshot-failed", "append-only-failed", "state-failed"][..])),
     ) {
-        let [voting, commits, is_isolated, requests_handover, has_foreign_primary, is_restored, is_misconf, is_newcomer, is_starting, is_incomplete] =
+        let [voting, commits, is_isolated, requests_handover, has_foreign_primary, is_restored, is_misconf, is_newcomer, is_starting, is_incomplete, has_outdated_files] =
             flags;
         let sighting = |(node, boot, run, epoch)| Sighting { node, boot: BootCount(boot), run, epoch };
         let status = NodeStatus {
@@ -354,7 +355,7 @@ proptest! {
             processes: processes.into_iter().map(sighting).collect(),
             node_id, run_id, group, promised, accepted, log_end, floor, voting, ex_primary, history, primary, priority,
             majority, members, is_isolated, requests_handover, has_foreign_primary, is_restored, is_misconf,
-            is_newcomer, is_starting, is_incomplete,
+            is_newcomer, is_starting, is_incomplete, has_outdated_files,
         };
         for proto in [Proto::Resp2, Proto::Resp3] {
             prop_assert_eq!(NodeStatus::parse(&written(&status, proto)), Some(status.clone()));

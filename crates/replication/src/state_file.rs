@@ -127,6 +127,9 @@ pub fn encode_state(state: &PersistentState) -> Vec<u8> {
     if state.is_outsider {
         text.push_str("outsider yes\n");
     }
+    if state.has_outdated_files {
+        text.push_str("outdated yes\n");
+    }
     for replica in state.peers.departed() {
         let _ = writeln!(text, "departed {}", encode_address(replica));
     }
@@ -189,6 +192,7 @@ pub fn decode_state(bytes: &[u8]) -> Result<PersistentState, StateFileError> {
         unlogged: None,
         followed: None,
         is_outsider: false,
+        has_outdated_files: false,
     };
     if head == HEADER_V1 {
         return Ok(durable);
@@ -226,6 +230,7 @@ pub fn decode_state(bytes: &[u8]) -> Result<PersistentState, StateFileError> {
             }
             Some(("followed", id)) => durable.followed = Some(parse(("followed", id))?),
             Some(("outsider", value)) => durable.is_outsider = value == "yes",
+            Some(("outdated", value)) => durable.has_outdated_files = value == "yes",
             Some(("departed", value)) => {
                 _ = peers.set_departed(&parse_with(("departed", value), parse_address)?, true)
             }
@@ -379,7 +384,7 @@ mod tests {
         );
         durable.snapshots = OwnSnapshots::new(Some(vec![0, u64::MAX]));
         durable.majority = true;
-        durable.is_outsider = true;
+        (durable.is_outsider, durable.has_outdated_files) = (true, true);
         durable.peers.set_departed(&address("a,b"), true);
         durable.followed = Some(tanist_types::NodeId::random(&mut rng));
         durable.closed = true;
@@ -477,6 +482,7 @@ mod tests {
             unlogged: None,
             followed: None,
             is_outsider: false,
+            has_outdated_files: false,
             ..stored
         };
         assert_eq!(decode_state(old.as_bytes()), Ok(expected));

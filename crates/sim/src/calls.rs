@@ -196,11 +196,25 @@ fn check_new(volume: &Volume, path: &str) -> io::Result<()> {
 
 fn facts(entry: &Entry) -> Metadata {
     let Entry::File(inode) = entry else {
-        return Metadata { kind: Kind::Directory, len: 0, created: None, modified: None, changed: None };
+        return Metadata {
+            kind: Kind::Directory,
+            inode: 0,
+            len: 0,
+            created: None,
+            modified: None,
+            changed: None,
+        };
     };
     let file = inode.borrow();
     let created = Some(UNIX_EPOCH + Duration::from_secs(file.created));
-    Metadata { kind: Kind::File, len: file.content.len() as u64, created, modified: None, changed: None }
+    Metadata {
+        kind: Kind::File,
+        inode: file.created,
+        len: file.content.len() as u64,
+        created,
+        modified: None,
+        changed: None,
+    }
 }
 
 impl FileSystem for Calls {

@@ -8,8 +8,8 @@
 //! stops, so it is a new node after each start. Other failures, such as a full disk, are reported as failed writes,
 //! which the node repeats.
 //!
-//! One fact must outlast a full disk: that the node's log is not fit for an election (`is_outsider`). If a state with it
-//! cannot be written, the old file gets a second name, which needs no space.
+//! One fact must outlast a full disk: that the node ends with outdated data files (B9). If a state with it cannot be
+//! written, the old file gets a second name, which needs no space.
 
 use crate::Host;
 use std::io;
@@ -187,7 +187,7 @@ impl<F: FileSystem> StateFile<F> {
                 let state =
                     read(fs, &self.path, rng).await.map_err(|error| unreadable(&self.path, &error))?;
                 Ok(state.map(|state| PersistentState {
-                    is_outsider: state.is_outsider || self.is_outdated,
+                    has_outdated_files: state.has_outdated_files || self.is_outdated,
                     ..state
                 }))
             }
@@ -229,7 +229,7 @@ impl<F: FileSystem> StateFile<F> {
             self.is_outdated = if_found(fs.remove(&name).await).is_err();
         } else if result.is_err()
             && !self.is_outdated
-            && decode_state(bytes).is_ok_and(|state| state.is_outsider)
+            && decode_state(bytes).is_ok_and(|state| state.has_outdated_files)
         {
             self.is_outdated = fs.link(&self.path, &name).await.is_ok();
             // The caller gets the error of the write.
@@ -385,15 +385,18 @@ mod tests {
     }
 
     #[test]
-    fn second_name_makes_the_node_an_outsider_until_the_next_write() {
+    fn second_name_marks_the_files_as_outdated_until_the_next_write() {
         let temporary = tempfile::tempdir().unwrap();
         let (dir, rng) = (temporary.path(), &mut Rng::from_seed(1));
         let state = encode_state(&PersistentState::fresh(rng));
         std::fs::write(dir.join("tanist-1.state"), &state).unwrap();
         std::fs::write(dir.join("tanist-1.outdated"), "").unwrap();
-        for is_outsider in [true, false] {
+        for has_outdated_files in [true, false] {
             let mut file = StateFile::new(dir, 1);
-            assert_eq!(run_blocking(file.read(&Os, None, rng)).unwrap().unwrap().is_outsider, is_outsider);
+            assert_eq!(
+                run_blocking(file.read(&Os, None, rng)).unwrap().unwrap().has_outdated_files,
+                has_outdated_files
+            );
             run_blocking(file.replace(&Os, &state)).unwrap();
         }
     }

@@ -40,6 +40,16 @@ fn node_with_a_full_disk_leaves() {
 }
 
 #[test]
+fn replica_whose_last_save_fails_first_marks_its_files() {
+    let dir = GroupDir::started("last-save", &["--directive", "appendonly no", "--directive", "save 3600 1"]);
+    let mut group = LocalGroup::open(&dir.path).unwrap();
+    Fault::FullDisk.strike(&mut group, 1, false).unwrap();
+    let replica = group.layout.members[1].process.unwrap();
+    assert!(replica.signal(Signal::TERM) && replica.wait_gone(TIMEOUT));
+    assert!(dir.path.join(format!("node-2/tanist-{}.outdated", dir.port + 1)).exists());
+}
+
+#[test]
 fn primary_stays_while_all_disks_are_full_and_ends_after_its_handover() {
     let dir = GroupDir::started("full-disk", &[]);
     let mut group = LocalGroup::open(&dir.path).unwrap();

@@ -13,8 +13,13 @@ use crate::remote::connect;
 type Commands = &'static [(&'static str, usize)];
 
 const REPLICATION: Commands = &[("psync", 2), ("replconf", 2)];
-const FAILOVER: Commands =
-    &[("tanist|status", 0), ("tanist|fence", 4), ("tanist|promote", 7), ("tanist|follow", 5)];
+const FAILOVER: Commands = &[
+    ("tanist|status", 0),
+    ("tanist|pause", 2),
+    ("tanist|fence", 4),
+    ("tanist|promote", 7),
+    ("tanist|follow", 5),
+];
 /// For a Redis or Valkey node, a sentinel uses these instead. One denied command cancels the transaction.
 const CLASSIC_FAILOVER: Commands =
     &[("multi", 0), ("slaveof", 2), ("config|rewrite", 0), ("client|kill", 2), ("exec", 0)];

@@ -273,7 +273,9 @@ fn lack_of_voters(nodes: &[&Node], silent: usize) -> Option<String> {
         all.iter().max_by_key(|status| (status.log_end, status.members.is_some()))?.members.as_ref();
     if !all.iter().any(|status| status.quorum_commit || status.majority == Some(true)) {
         let has_data = |status: &&NodeStatus| !status.is_newcomer && (status.voting || !status.is_incomplete);
-        return (silent > 0 && !all.iter().any(has_data))
+        let longest =
+            all.iter().copied().filter(has_data).max_by_key(|status| (status.voting, status.log_end));
+        return (silent > 0 && longest.is_none_or(|status| status.has_outdated_files))
             .then(|| "those that reply may lack data that the others have".to_owned());
     }
     let is_member =

@@ -111,9 +111,9 @@ pub(crate) fn rewrite_file(ctx: &mut Ctx<'_>, whole: bool) -> Outcome {
     if ctx.node.host.config_file.is_empty() {
         return Err(Error::new("ERR The server is running without a config file"));
     }
-    if ctx.node.log.file.is_moving() {
+    if ctx.node.log.file.would_mislead_start() {
         return Err(Error::new(
-            "ERR The new dir has no complete append-only file yet, so a restart would find no data there",
+            "ERR The append-only file is not complete yet, so a restart with this configuration would lose data",
         ));
     }
     let can_wait = !ctx.in_transaction;

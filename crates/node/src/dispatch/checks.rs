@@ -357,7 +357,7 @@ impl Node {
         if self.config_changes.drains_until().is_some() && traits.logs() && !session.is_sentinel() {
             return true;
         }
-        if self.log.file.is_moving()
+        if self.log.file.would_mislead_start()
             && self.log.rewrites.failures == 0
             && command.full_name == "config|rewrite"
         {
@@ -428,6 +428,7 @@ impl Node {
             || self.config_changes.drains_until().is_some()
             || self.is_loading()
             || self.log.file.is_stalled()
+            || self.log.file.would_mislead_start()
             || self.log.holds_writes()
             || self.is_log_frozen()
             || self.migration.running.is_some()

@@ -1,6 +1,7 @@
 //! Directs a clean shutdown: the switchover, replicas, the append-only file, the final save.
 
 use crate::clients::session::SessionId;
+use crate::log::file::Stage;
 use crate::node::Node;
 use crate::output::{LogLevel, Outputs};
 use crate::shutdown::{OnDiskFailure, Shutdown, ShutdownRequest, exit};
@@ -140,7 +141,7 @@ impl Node {
     /// Ends the process as soon as the state file is written, or cannot be.
     pub(crate) fn end_when_recorded(&mut self, now: Now, outs: &mut Outputs) {
         if self.leaves_outdated_files() {
-            self.repl.election.become_outsider();
+            self.repl.election.note_outdated_files();
             self.repl.state_file.retry_at = Mono::ZERO;
             self.repl.write_state_if_due(&self.log, now, outs);
         }
@@ -152,11 +153,15 @@ impl Node {
         }
     }
 
-    /// B7: whether this replica has received writes that its disk could not store. The next process must not be elected
+    /// B9: whether this replica has received writes that its disk could not store. The next process must not be elected
     /// while a node with these writes is down. Where elections need a majority, its floor prevents that.
     fn leaves_outdated_files(&self) -> bool {
-        let has_failed =
-            if self.config.appendonly { self.log.file.is_stalled() } else { !self.saving.last_ok };
+        let file = &self.log.file;
+        let has_failed = if self.config.appendonly {
+            file.is_stalled() || file.stage != Stage::Complete
+        } else {
+            !self.saving.last_ok
+        };
         has_failed && self.is_replica() && !self.is_counted_by_majority()
     }
 
@@ -183,7 +188,7 @@ impl Node {
         let Some(ending) = &mut self.shutdown.running else { return };
         if ending.end_wait_for_replicas(now.mono, || self.repl.replicas.have_all(&self.log)) {
             self.repl.replicas.log_lagging_replicas(&self.log, now, outs);
-            self.log.sync_file(&self.config, &self.saving, now, outs);
+            self.log.finish_file(&self.config, &self.saving, now, outs);
         }
         if ending.awaits_file()
             && self.log.is_complete_at_exit(receives_data).is_err()

@@ -191,9 +191,12 @@ impl AppendOnlyFile {
         self.failure.is_some() || self.gap.is_some()
     }
 
-    /// Whether only the former directory has the data, because `dir` has changed.
-    pub(crate) fn is_moving(&self) -> bool {
-        matches!(self.gap, Some(Gap::Moved(_)))
+    /// Whether a start with the current directives would miss data that one with the former directives finds.
+    pub(crate) fn would_mislead_start(&self) -> bool {
+        match self.gap {
+            Some(gap) => matches!(gap, Gap::Moved(_)),
+            None => matches!(self.stage, Stage::Planned | Stage::First) && self.place.hides_snapshot,
+        }
     }
 
     /// End of the durable log; `None` if it is not on disk as a whole.
@@ -401,7 +404,7 @@ impl Log {
             self.confirm_file(config, saving, now, outs);
         }
         self.note_slow_disk(now.mono);
-        self.check_presence(now.mono, outs);
+        self.check_presence(config, now.mono, outs);
     }
 
     /// Makes writes wait while the disk is too slow: what a crash can lose and what the log keeps must stay small.

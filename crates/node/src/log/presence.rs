@@ -1,12 +1,15 @@
-//! Notices that a part of the append-only file was deleted or moved while the node runs (rule A11).
+//! Notices that a part of the append-only file was deleted, replaced or cut while the node runs (rule A11).
 //!
 //! The kernel continues to write and sync an open file that has no name, so no task fails.
 
 use super::Log;
 use super::file::Stage;
 use crate::output::{FileTask, LogLevel, Output, Outputs};
+use crate::snapshot::Saving;
 use std::time::Duration;
-use tanist_types::Mono;
+use tanist_aof::manifest_name;
+use tanist_config::ServerConfig;
+use tanist_types::{Mono, Now};
 
 /// Time between two checks.
 const CHECK_PERIOD: Duration = Duration::from_secs(1);
@@ -19,26 +22,54 @@ pub(super) struct Presence {
 
 impl Log {
     /// Has the shell look for the files in use, if that is due.
-    pub(crate) fn check_presence(&mut self, now: Mono, outs: &mut Outputs) {
+    pub(super) fn check_presence(&mut self, config: &ServerConfig, now: Mono, outs: &mut Outputs) {
+        if self.file.presence.next_check <= now && self.find_files(config, outs) {
+            self.file.presence.next_check = now + CHECK_PERIOD;
+        }
+    }
+
+    /// Like [`Log::sync_file`], before the process ends. The confirmation follows a last look for the files.
+    pub(crate) fn finish_file(
+        &mut self,
+        config: &ServerConfig,
+        saving: &Saving,
+        now: Now,
+        outs: &mut Outputs,
+    ) {
+        let was_sought = self.find_files(config, outs) && self.file.failure().is_none();
+        self.write_file(config, saving, now, outs);
+        if was_sought {
+            self.file.request(self.selected, true, now.mono, outs);
+        } else {
+            self.sync_file(config, saving, now, outs);
+        }
+    }
+
+    /// Has the shell look for the files. Returns false if that is not possible now.
+    fn find_files(&self, config: &ServerConfig, outs: &mut Outputs) -> bool {
         // A rewrite lists files before they exist, and a disk that hangs must not collect tasks.
         let is_busy = self.rewrites.running_since().is_some() || self.rewrites.is_switching();
-        let file = &mut self.file;
-        if file.stage != Stage::Complete || file.is_stalled() || file.is_slow || is_busy {
-            return;
+        let file = &self.file;
+        if file.stage != Stage::Complete || file.is_slow || is_busy {
+            return false;
         }
-        if file.presence.next_check <= now {
-            file.presence.next_check = now + CHECK_PERIOD;
-            let names = file.manifest.files().map(|entry| entry.name.clone()).collect();
-            outs.push(Output::File(FileTask::Find(names)));
+        let mut names: Vec<_> = file.manifest.base.iter().map(|entry| entry.name.clone()).collect();
+        // The failed task may have been to create one of the others.
+        if file.failure().is_none() {
+            names.extend(file.manifest.incremental.iter().map(|entry| entry.name.clone()));
+            names.push(manifest_name(&config.appendfilename));
         }
+        outs.push(Output::File(FileTask::Find(names)));
+        true
     }
 
     /// Handles [`crate::Input::FileMissing`]. Returns whether the files need a new base.
     pub(crate) fn file_missing(&self, path: &str, outs: &mut Outputs) -> bool {
         let is_in_use = self.file.stage == Stage::Complete;
         if is_in_use {
-            let text =
-                format!("{path} was deleted or moved: the append-only file is written again from memory");
+            let text = format!(
+                "{path} was deleted, moved or changed: the append-only file is written again from memory"
+            );
             outs.log(LogLevel::Warning, text);
         }
         is_in_use

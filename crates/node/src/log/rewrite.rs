@@ -441,6 +441,7 @@ impl Log {
         let Some(rewrite) = rewrites.running.take_if(is_listed) else { return };
         if self.file.stage == Stage::First {
             self.file.stage = Stage::Complete;
+            outs.release_paused();
         }
         // After the base file, a sync may have failed again.
         if self.file.gap.take_if(|gap| !matches!(*gap, Gap::Doubtful(end) if end > rewrite.at)).is_some() {

@@ -139,6 +139,7 @@ impl Repl {
             is_misconf: self.disk.refuses_writes,
             is_newcomer: self.election.origin() != tanist_replication::Origin::Group,
             is_starting: s.is_starting || self.loads_received_file(),
+            has_outdated_files: durable.has_outdated_files,
             // After a fence its search has no timeout, and the leader knows its replicas.
             is_incomplete: self.election.may_resume()
                 && self.role.search().is_some_and(Search::may_lack_data),

@@ -29,6 +29,11 @@ impl StateFile {
         self.writing.take_if(|writing| *writing == id);
     }
 
+    /// Whether the shell is writing a state.
+    pub(crate) fn is_writing(&self) -> bool {
+        self.writing.is_some()
+    }
+
     /// Delays the next attempt, unless the state changes or a command needs it.
     pub(crate) fn delay_write(&mut self, now: Now) {
         self.retry_at = now.mono + WRITE_RETRY;

@@ -97,7 +97,9 @@ fn part_of_a_transaction_is_not_read_saved_sent_or_promoted() {
     w.replies(client, "SHUTDOWN SAVE");
     let outputs: Vec<Output> = w.outs.drain().collect();
     assert!(!outputs.iter().any(|out| matches!(out, Output::SaveBegin { .. })));
-    assert!(outputs.iter().any(|out| matches!(out, Output::Exit(0))));
+    let Some(&Output::Persist { id, .. }) = outputs.last() else { panic!("B9: {outputs:?}") };
+    w.step(Input::Persisted { id, result: Ok(()) });
+    assert!(w.outs.drain().any(|out| matches!(out, Output::Exit(0))));
 }
 
 #[test]

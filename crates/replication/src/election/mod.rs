@@ -113,8 +113,10 @@ pub struct PersistentState {
     pub unlogged: Option<UnloggedChanges>,
     /// R8: the node whose log it has received from the address of its primary, if a Tanist sentinel monitors it.
     pub followed: Option<NodeId>,
-    /// B7: its log may be unrelated to that of its group, or lack much of it. It reports that it is a newcomer.
+    /// B7: its log may be unrelated to that of its group. It reports that it is a newcomer.
     pub is_outsider: bool,
+    /// B9: it was stopped as a replica whose disk had failed, so other nodes may have stored far more.
+    pub has_outdated_files: bool,
 }
 
 /// The current role.

@@ -27,9 +27,17 @@ impl ElectionState {
     /// Records that this node shares its log with its group: it has that of a primary, has replicas, or is elected.
     pub fn enter_group(&mut self) {
         self.origin = Origin::Group;
-        if std::mem::take(&mut self.durable.is_outsider) {
+        if std::mem::take(&mut self.durable.is_outsider)
+            | std::mem::take(&mut self.durable.has_outdated_files)
+        {
             self.changed();
         }
+    }
+
+    /// B9: records that the process ends with files that lack entries which it has received.
+    pub fn note_outdated_files(&mut self) {
+        self.durable.has_outdated_files = true;
+        self.changed();
     }
 
     /// Records that the log may be unrelated to the group's, until this node has that of a primary. The next process may

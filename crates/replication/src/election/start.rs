@@ -41,6 +41,7 @@ impl PersistentState {
             unlogged: None,
             followed: None,
             is_outsider: false,
+            has_outdated_files: false,
         }
     }
 

@@ -1,6 +1,7 @@
 //! Startup with the files of another server in the directory.
 
 use std::fs;
+use std::process::Command;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use tanist_lab::{Directory, wait_until};
@@ -177,37 +178,55 @@ fn file_is_loaded_although_its_commands_are_removed() {
 }
 
 #[test]
-fn files_that_are_deleted_under_a_running_node_are_written_again() {
-    let args = ["--appendonly", "yes", "--appendfsync", "always"];
-    for deleted in ["manifest", "base", "incr", "appendonlydir"] {
-        let mut server = Server::start_in(directory(deleted, &[]), &args);
+fn files_that_are_changed_under_a_running_node_are_written_again() {
+    let args = ["--appendonly", "yes", "--appendfsync", "always", "--save", ""];
+    let changes = [
+        "rm appendonlydir/*manifest",
+        "rm appendonlydir/*base*",
+        "rm appendonlydir/*incr*",
+        "rm -r appendonlydir",
+        "truncate -s 0 appendonlydir/*incr*",
+        "mv appendonlydir old && cp -a old copy && mv -T copy appendonlydir",
+    ];
+    for (change, stops_at_once) in
+        changes.map(|change| (change, false)).into_iter().chain([(changes[3], true)])
+    {
+        let mut server = Server::start_in(directory("changed", &[]), &args);
         let mut client = server.connect();
         assert_eq!(client.command("INCR n"), "1");
-        let dir = server.dir.join("appendonlydir");
-        for file in fs::read_dir(&dir).unwrap().map(|file| file.unwrap()) {
-            if deleted == "appendonlydir" || file.file_name().to_string_lossy().contains(deleted) {
-                fs::remove_file(file.path()).unwrap();
-            }
+        Command::new("sh").args(["-c", change]).current_dir(&*server.dir).status().unwrap();
+        if !stops_at_once {
+            server.wait_for_log("was deleted, moved or changed");
         }
-        _ = fs::remove_dir(&dir);
-        server.wait_for_log("was deleted or moved");
         assert_eq!(client.command("INCR n"), "2");
-        server.process.kill();
-        let mut server = Server::start_in(server.dir.clone(), &args);
-        assert_eq!(server.connect().command("GET n"), "2", "{deleted}");
-        server.stop();
+        if stops_at_once {
+            server.stop();
+        } else {
+            server.process.kill();
+        }
+        assert_eq!(Server::start_in(server.dir.clone(), &args).connect().command("GET n"), "2", "{change}");
     }
 }
 
 #[test]
-fn configuration_names_a_new_directory_only_when_that_has_the_data() {
-    let (dir, other) = (directory("moving", &[("my.conf", b"appendonly yes\n")]), directory("moved", &[]));
-    let args = ["--enable-protected-configs", "yes", "--rdb-key-save-delay", "200000"];
-    let mut server = Server::start_with(program().arg(dir.join("my.conf")), dir, &args);
-    let mut client = server.connect();
-    for command in ["MSET a 1 b 2", &format!("CONFIG SET dir {}", path(&other)), "CONFIG REWRITE"] {
-        assert_eq!(client.command(command), "OK");
+fn configuration_is_rewritten_only_when_a_start_with_it_finds_the_data() {
+    for (config, change) in [
+        ("appendonly yes", "dir OTHER"),
+        ("appendonly no", "dir OTHER appendonly yes"),
+        ("", "appendonly yes"),
+    ] {
+        let files = [("my.conf", config.as_bytes()), (MANIFEST, LIST), (INCREMENT, COMMAND)];
+        let (dir, other) = (directory("moving", &files), directory("moved", &[]));
+        let args = ["--enable-protected-configs", "yes", "--rdb-key-save-delay", "200000"];
+        let mut server = Server::start_with(program().arg(dir.join("my.conf")), dir.clone(), &args);
+        let mut client = server.connect();
+        let set = format!("CONFIG SET {}", change.replace("OTHER", path(&other)));
+        for command in ["MSET a 3 b 4", &set, "CONFIG REWRITE"] {
+            assert_eq!(client.command(command), "OK");
+        }
+        server.process.kill();
+        let restarted =
+            Server::start_in(if config.is_empty() { dir } else { other }, &["--appendonly", "yes"]);
+        assert_eq!(restarted.connect().command("MGET a b"), "3 4", "{change}");
     }
-    server.process.kill();
-    assert_eq!(Server::start_in(other, &["--appendonly", "yes"]).connect().command("MGET a b"), "1 2");
 }

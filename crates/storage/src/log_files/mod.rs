@@ -12,7 +12,7 @@ mod writer;
 
 use self::claim::Claim;
 use self::queue::{Confirm, DiskTask, Holder, Queue};
-use self::writer::Writer;
+use self::writer::{Current, Writer};
 pub(crate) use self::writer::{create, write_manifest};
 use crate::{Host, Job};
 use std::io;
@@ -196,7 +196,11 @@ impl<F: FileSystem> AppendOnlyFiles<F> {
                     host.submit(Job::Delete(names.iter().map(|name| location.path(name)).collect()));
                 }
             }
-            DiskTask::Find(names) => self.find(host, &names).await,
+            DiskTask::Find { names, current } => {
+                if let Some(path) = self.find_lost(host.fs(), &names, current).await {
+                    host.report(Input::FileMissing(path.display().to_string()));
+                }
+            }
             DiskTask::Prepare { number, name, manifest, current } => {
                 let result = self.prepare(host.fs(), name, manifest).await;
                 if let Some(file) = current.filter(|_| result.is_ok()) {
@@ -209,14 +213,16 @@ impl<F: FileSystem> AppendOnlyFiles<F> {
         Ok(())
     }
 
-    /// A11: reports the first of the manifest and these files that does not exist. Other errors do not show that.
-    async fn find(&self, host: &impl Host<Fs = F>, names: &[String]) {
+    /// A11: returns the first of these files that does not exist, or else the current one if it is lost.
+    async fn find_lost(&self, fs: &F, names: &[String], current: Option<Current<F>>) -> Option<PathBuf> {
         let location = self.queue().location.clone();
-        for path in names.iter().map(|name| location.path(name)).chain([location.manifest.clone()]) {
-            if matches!(if_found(host.fs().metadata(&path).await), Ok(None)) {
-                return host.report(Input::FileMissing(path.display().to_string()));
+        for path in names.iter().map(|name| location.path(name)) {
+            if matches!(if_found(fs.metadata(&path).await), Ok(None)) {
+                return Some(path);
             }
         }
+        let current = current?;
+        current.is_lost(fs).await.then_some(current.path)
     }
 
     /// Creates and lists the next file.

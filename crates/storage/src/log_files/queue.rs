@@ -1,7 +1,7 @@
 //! The tasks that wait, in their order, and who has the writer.
 
 use super::Pending;
-use super::writer::Writer;
+use super::writer::{Current, Writer};
 use std::collections::VecDeque;
 use std::sync::Arc;
 use tanist_durable::FileSystem;
@@ -42,7 +42,7 @@ pub(super) enum DiskTask<F: FileSystem> {
     Prepare { number: u64, name: String, manifest: Vec<u8>, current: Option<Arc<F::File>> },
     Manifest(Vec<u8>),
     Delete(Vec<String>),
-    Find(Vec<String>),
+    Find { names: Vec<String>, current: Option<Current<F>> },
     Confirm(Confirm<F>),
 }
 
@@ -135,6 +135,9 @@ impl<F: FileSystem> Queue<F> {
             && let Some(task) = self.tasks.pop_front()
         {
             let task = match task {
+                FileTask::Find(names) => {
+                    DiskTask::Find { names, current: writer.current().filter(|_| !self.has_failed) }
+                }
                 _ if self.has_failed => continue,
                 FileTask::Append(entries) => {
                     if entries.by == Appender::Caller {
@@ -157,7 +160,6 @@ impl<F: FileSystem> Queue<F> {
                 }
                 FileTask::Manifest(bytes) => DiskTask::Manifest(bytes),
                 FileTask::Delete(names) => DiskTask::Delete(names),
-                FileTask::Find(names) => DiskTask::Find(names),
                 // See `changes_file`.
                 _ => continue,
             };
@@ -168,10 +170,9 @@ impl<F: FileSystem> Queue<F> {
 
     /// Adds what follows entries that are written now.
     pub(super) fn finish_run(&mut self, run: Run<F>) {
-        if self.has_failed {
-            return;
-        }
-        for task in run.then {
+        let is_wanted =
+            |task: &DiskTask<F>| !self.has_failed || matches!(task, DiskTask::Find { current: None, .. });
+        for task in run.then.into_iter().filter(is_wanted) {
             match (self.disk_tasks.back_mut(), task) {
                 // One sync confirms all.
                 (Some(DiskTask::Confirm(waiting)), DiskTask::Confirm(new)) => {

@@ -4,17 +4,30 @@ use crate::{create_directory, write_again};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use tanist_durable::{Access, FileSystem, Mode, directory_of, read_whole, replace};
+use tanist_durable::{Access, FileSystem, Mode, directory_of, if_found, read_whole, replace};
 
 /// Appends to the current file. Only one thread has it at a time.
 pub(super) struct Writer<F: FileSystem> {
     current: Option<Current<F>>,
 }
 
-struct Current<F: FileSystem> {
-    path: PathBuf,
+/// The current file, and the number of bytes that were written to it.
+pub(super) struct Current<F: FileSystem> {
+    pub(super) path: PathBuf,
     file: Arc<F::File>,
     length: u64,
+}
+
+impl<F: FileSystem> Current<F> {
+    /// Whether its path leads to another file or to none, or it has lost bytes. Errors of the disk do not show that.
+    pub(super) async fn is_lost(&self, fs: &F) -> bool {
+        match (fs.file_metadata(&self.file).await, if_found(fs.metadata(&self.path).await)) {
+            (Ok(open), Ok(named)) => {
+                open.len < self.length || named.is_none_or(|named| named.inode != open.inode)
+            }
+            _ => false,
+        }
+    }
 }
 
 impl<F: FileSystem> Writer<F> {
@@ -25,6 +38,12 @@ impl<F: FileSystem> Writer<F> {
     /// The current file.
     pub(super) fn file(&self) -> Option<Arc<F::File>> {
         self.current.as_ref().map(|current| Arc::clone(&current.file))
+    }
+
+    /// The current file as it is now.
+    pub(super) fn current(&self) -> Option<Current<F>> {
+        let Current { path, file, length } = self.current.as_ref()?;
+        Some(Current { path: path.clone(), file: Arc::clone(file), length: *length })
     }
 
     /// Length of the current file in bytes.

@@ -45,7 +45,7 @@ pub(super) fn persistence(from: &Source<'_>, f: &mut Fields) {
     f.put("aof_last_bgrewrite_status", ok(rewrites.last_ok));
     f.put("aof_rewrites", rewrites.begun);
     f.put("aof_rewrites_consecutive_failures", rewrites.failures);
-    f.put("aof_last_write_status", ok(file.failure().is_none()));
+    f.put("aof_last_write_status", ok(node.log.write_failure(&node.config).is_none()));
     f.zeros(&[
         "aof_last_cow_size",
         "module_fork_in_progress",

@@ -133,7 +133,8 @@ impl Node {
                 self.repl.replicas.links.release();
                 self.save_unannounced(now, outs);
                 self.after_replication(now, outs);
-                if is_latest {
+                // A shutdown waits for one attempt to write its last state.
+                if is_latest && !self.repl.state_file.is_writing() {
                     self.shutdown.recorded(outs);
                 }
                 return;

@@ -78,9 +78,10 @@ impl Repl {
         let seconds = config.primary_resume_timeout;
         let election = &self.election;
         // There is no timeout if a leader has this node's promise and has probably promoted another node, or if the
-        // sentinels guarantee more than a node that resumes by itself can.
-        let is_unlimited =
-            election.durable().majority || !election.may_resume() && !self.settings.is_declared_primary;
+        // sentinels guarantee more than a node that resumes by itself can. B9: a state file that could not be written may
+        // not show that this node has handed its role over.
+        let is_replaced = !election.may_resume() || election.durable().has_outdated_files;
+        let is_unlimited = election.durable().majority || is_replaced && !self.settings.is_declared_primary;
         let timeout = (seconds > 0 && !is_unlimited).then(|| super::secs(seconds));
         let mut recovery = Recovery::new(election.durable(), &log.lineage, timeout, now.mono);
         if let Some(primary) = configured.clone().filter(|_| !self.is_watched()) {

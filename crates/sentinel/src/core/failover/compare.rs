@@ -54,6 +54,7 @@ pub(crate) mod tests {
             is_newcomer: false,
             is_starting: false,
             is_incomplete: false,
+            has_outdated_files: false,
             has_foreign_primary: false,
             is_restored: false,
             boot: BootCount(1),

@@ -99,10 +99,10 @@ impl Rules<'_> {
         Rules { policy, quorum, is_complete: true, absent: Vec::new() }
     }
 
-    /// B7: whether a node may be chosen without an operator. A newcomer would erase the data of a node that has not
-    /// replied, and a restarted primary that of a replica which this sentinel may not even know.
+    /// B7, B9: whether a node may be chosen without an operator. A newcomer or a node with outdated files would erase the
+    /// data of a node that has not replied, and a restarted primary that of a replica which this sentinel may not even know.
     pub(super) fn admits(&self, candidate: &Candidate<'_>) -> bool {
-        (self.is_complete || !candidate.status.is_newcomer)
+        (self.is_complete || !candidate.status.is_newcomer && !candidate.status.has_outdated_files)
             && (candidate.status.voting || !candidate.status.is_incomplete)
     }
 }
@@ -260,6 +260,16 @@ mod tests {
             picked(&[status(1, 0, 50), status(2, 0, 50), survivor], PickPolicy::Majority, 2, None),
             None
         );
+    }
+
+    #[test]
+    fn node_with_outdated_files_ranks_by_its_data_but_waits_for_all_replies() {
+        let outdated = NodeStatus { has_outdated_files: true, voting: false, ..status(1, 0, 10) };
+        assert_eq!(picked_any(&[status(2, 0, 5), newcomer(3, 500), outdated.clone()]), Some(2));
+        for is_complete in [false, true] {
+            let rules = Rules { is_complete, ..Rules::new(PickPolicy::BestEffort, 2) };
+            assert_eq!(rules.admits(&Candidate::new(NodeIx(0), &outdated)), is_complete);
+        }
     }
 
     #[test]
