@@ -95,11 +95,15 @@ fn part_of_a_transaction_is_not_read_saved_sent_or_promoted() {
     assert_eq!(w.run(client, "CONFIG SET appendonly yes"), "OK");
     w.advance_times(3, 3_600_000);
     w.replies(client, "SHUTDOWN SAVE");
-    let outputs: Vec<Output> = w.outs.drain().collect();
-    assert!(!outputs.iter().any(|out| matches!(out, Output::SaveBegin { .. })));
-    let Some(&Output::Persist { id, .. }) = outputs.last() else { panic!("B9: {outputs:?}") };
-    w.step(Input::Persisted { id, result: Ok(()) });
-    assert!(w.outs.drain().any(|out| matches!(out, Output::Exit(0))));
+    // B9: the node exits when its state file records that its files are outdated.
+    loop {
+        let outputs: Vec<Output> = w.outs.drain().collect();
+        assert!(!outputs.iter().any(|out| matches!(out, Output::SaveBegin { .. })));
+        match outputs.iter().find(|out| matches!(out, Output::Persist { .. } | Output::Exit(_))) {
+            Some(&Output::Persist { id, .. }) => w.step(Input::Persisted { id, result: Ok(()) }),
+            exit => return assert!(matches!(exit, Some(Output::Exit(0)))),
+        }
+    }
 }
 
 #[test]
