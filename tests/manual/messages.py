@@ -273,6 +273,22 @@ CASES = [
         client="redis-cli -p 26379",
     ),
     Remedy(
+        # The sentinels have a password, and the first one logs in to the others with an outdated one.
+        """
+        group --sentinel-directive 'requirepass secret'
+        export REDISCLI_AUTH=secret
+        for port in 26380 26381; do redis-cli -p $port ACL SETUSER default '>old'; done
+        redis-cli -p 26379 SENTINEL CONFIG SET sentinel-pass old
+        sleep 1
+        for port in 26380 26381; do redis-cli -p $port ACL SETUSER default '<old'; done
+        """,
+        "tanist status",
+        ["SENTINEL CONFIG SET sentinel-pass <password>"],
+        "tanist status --wait 30",
+        fill={"<password>": "secret"},
+        client="env REDISCLI_AUTH=secret redis-cli -p 26379",
+    ),
+    Remedy(
         "node" + SENTINEL.format('"sentinel auth-pass mymaster secret"'),
         "cat sentinel.log",
         ['SENTINEL SET mymaster auth-pass ""'],
