@@ -21,8 +21,9 @@
 #[cfg(test)]
 mod tests;
 
+use crate::Marker;
 use crate::election::{Address, DurableRole, PersistentState, Restoration};
-use crate::lineage::Lineage;
+use crate::lineage::{Lineage, Segment};
 use crate::peers::Peers;
 use std::time::Duration;
 use tanist_types::{LogPos, Mono, ReplId};
@@ -91,8 +92,8 @@ pub struct ReplicaReport {
     pub role: ReplicaRole,
     /// Replication id of its last entry.
     pub history: ReplId,
-    /// The previous replication id, if any.
-    pub previous: Option<ReplId>,
+    /// The earlier replication ids of its log, the latest first. Redis and Valkey report only one.
+    pub earlier: Vec<ReplId>,
     /// The end of its log.
     pub end: LogPos,
     /// Whether it can send back missing data. Redis and Valkey replicas refuse while their primary is down.
@@ -167,6 +168,15 @@ impl Peer {
     }
 }
 
+/// The place of a position among the histories of a node.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+struct Rank {
+    index: usize,
+    /// It is in a history that continues the one with this index, and that the node does not know.
+    is_branch: bool,
+    end: LogPos,
+}
+
 /// The primary that the configuration names.
 #[derive(Clone, Debug)]
 struct Configured {
@@ -198,6 +208,8 @@ pub struct Recovery {
     own_address: Option<Address>,
     /// The replication ids of the node's log before the restart, oldest first.
     histories: Vec<ReplId>,
+    /// The last one under which the loaded log has more than a marker.
+    last_written: ReplId,
     /// The one under which it was the primary, if it was.
     led: Option<ReplId>,
     peers: Vec<Peer>,
@@ -220,9 +232,15 @@ pub struct Recovery {
 }
 
 impl Recovery {
-    /// Starts the search of a node with this persistent state. `loaded` is the lineage of the loaded data.
+    /// Starts the search of a node with this persistent state. `loaded` is the lineage of the loaded data, which ends at
+    /// `end`.
     #[must_use]
-    pub fn new(stored: &PersistentState, loaded: &Lineage, timeout: Option<Duration>, now: Mono) -> Recovery {
+    pub fn new(
+        stored: &PersistentState,
+        (loaded, end): (&Lineage, LogPos),
+        timeout: Option<Duration>,
+        now: Mono,
+    ) -> Recovery {
         let peers = &stored.peers;
         let sentinels = peers
             .sentinels()
@@ -235,6 +253,7 @@ impl Recovery {
             timeout,
             own_address: peers.own_address().cloned(),
             histories: Vec::new(),
+            last_written: last_written(loaded, end, stored.group.as_deref()),
             led: (stored.role == DurableRole::Primary).then(|| stored.lineage.current().id),
             departed: peers.departed().to_vec(),
             peers: sentinels.chain(replicas).collect(),
@@ -276,9 +295,12 @@ impl Recovery {
     /// Returns whether the node at this address has this node's log and waits for its primary, or still follows this
     /// node. `None` until that is known.
     pub fn is_own_replica(&mut self, address: &Address, now: Mono) -> Option<bool> {
-        let role = match self.peer_at(address)?.answer.as_ref()? {
+        let was_replica = self.configured.as_ref().is_some_and(|configured| configured.was_replica);
+        let (role, is_known) = match self.peer_at(address)?.answer.as_ref()? {
             Answer::Loading => return None,
-            Answer::Position(Some(report)) if self.rank(report).is_some() => report.role.clone(),
+            Answer::Position(Some(report)) if self.rank(report).is_some() => {
+                (report.role.clone(), self.index(report.history).is_some())
+            }
             _ => return Some(false),
         };
         match role {
@@ -286,7 +308,9 @@ impl Recovery {
             ReplicaRole::Following(primary) => {
                 self.is_this(&primary, now >= self.began + ANSWER_TIMEOUT, now)
             }
-            ReplicaRole::Primary | ReplicaRole::Recovering => Some(false),
+            // A disk that was full has not stored that the node became a replica.
+            ReplicaRole::Recovering => Some(was_replica && is_known),
+            ReplicaRole::Primary => Some(false),
         }
     }
 
@@ -399,6 +423,9 @@ impl Recovery {
     /// changed. `lineage` is that of the data that this node has now.
     pub fn restored(&mut self, lineage: &Lineage, complete: bool, now: Mono) {
         self.learn(lineage);
+        if complete {
+            self.last_written = lineage.current().id;
+        }
         let next = if complete { now } else { now + COPY_RETRY };
         for peer in &mut self.peers {
             (peer.asked, peer.next, peer.answer) = (None, next, None);
@@ -435,7 +462,7 @@ impl Recovery {
             // They promote a replica with newer data at once, unless they do not know it or cannot reach it.
             let may_copy = !self.needs_majority && now >= self.began + ASSIGNMENT_TIME;
             return match self.consult_replicas(own, Reason::Sentinels, over, now) {
-                Verdict::Restore(from) if may_copy => Verdict::Restore(from),
+                verdict @ (Verdict::Restore(_) | Verdict::Follow(..)) if may_copy => verdict,
                 // Operators must see which replica keeps the sentinels from promoting this node.
                 Verdict::Wait(awaited) if may_copy && (over || self.timeout.is_none()) => {
                     Verdict::Wait(awaited)
@@ -547,7 +574,7 @@ impl Recovery {
 
     fn consult_replicas(&mut self, own: Position, reason: Reason, over: bool, now: Mono) -> Verdict {
         let verdict = self.verdict_of_replicas(own, reason, over, now);
-        self.has_all_data = matches!(verdict, Verdict::Resume(_) | Verdict::Follow(..));
+        self.has_all_data = matches!(verdict, Verdict::Resume(_));
         verdict
     }
 
@@ -603,25 +630,50 @@ impl Recovery {
             Some(Answer::Position(Some(report))) => Some((p.address.clone(), report.clone())),
             _ => None,
         });
+        let is_watched = self.peers.iter().any(|p| matches!(p.question, Question::Primary { .. }));
         let is_related = |(address, report): &(Address, ReplicaReport)| match self.departed.contains(address)
         {
             true => self.histories.contains(&report.history) && report.role != ReplicaRole::Primary,
-            false => self.rank(report).is_some(),
+            // Without sentinels, only an operator can choose between a branch and what this node has written since.
+            false => self.rank(report).is_some_and(|rank| {
+                !rank.is_branch || is_watched || Some(rank.index) >= self.index(self.last_written)
+            }),
         };
         reports.filter(is_related).collect()
     }
 
-    /// Orders positions by this node's lineage. A history that continues it is the latest; `None` for unrelated ones.
-    fn rank(&self, report: &ReplicaReport) -> Option<(usize, LogPos)> {
-        let index = |history: ReplId| self.histories.iter().position(|id| *id == history);
-        let successor = report.previous.and_then(index).map(|_| self.histories.len());
-        Some((index(report.history).or(successor)?, report.end))
+    /// Orders positions by this node's lineage; `None` for unrelated ones. A history that has branched off ranks between
+    /// the one that it has left and the next one of this node.
+    fn rank(&self, report: &ReplicaReport) -> Option<Rank> {
+        let rank =
+            |history, is_branch| Some(Rank { index: self.index(history)?, is_branch, end: report.end });
+        rank(report.history, false).or_else(|| report.earlier.iter().find_map(|id| rank(*id, true)))
     }
 
-    fn has_more(&self, report: &ReplicaReport, (history, end): Position) -> bool {
-        let own = self.histories.iter().position(|id| *id == history).map(|index| (index, end));
-        self.rank(report) > own
+    fn index(&self, history: ReplId) -> Option<usize> {
+        self.histories.iter().position(|id| *id == history)
     }
+
+    /// Whether this node should copy the log of a former replica. A branch may be one that this node has lost in a crash,
+    /// so it must not replace what this node has written since.
+    fn has_more(&self, report: &ReplicaReport, (history, end): Position) -> bool {
+        let rank = self.rank(report);
+        let history = if rank.is_some_and(|rank| rank.is_branch) { self.last_written } else { history };
+        rank > self.index(history).map(|index| Rank { index, is_branch: false, end })
+    }
+}
+
+/// Returns the last replication id of a log under which it has more than a marker, or else its first one.
+fn last_written(lineage: &Lineage, mut end: LogPos, group: Option<&str>) -> ReplId {
+    for &Segment { id, epoch, start } in lineage.segments().iter().rev() {
+        let mut marker = Vec::new();
+        Marker { group: group.unwrap_or("-").into(), epoch, id }.put(&mut marker);
+        if end.0.saturating_sub(start.0) > marker.len() as u64 {
+            return id;
+        }
+        end = start;
+    }
+    lineage.segments()[0].id
 }
 
 /// Returns the address that occurs at least `majority` times.

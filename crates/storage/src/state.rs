@@ -124,9 +124,9 @@ impl<F: FileSystem> StateFile<F> {
         self.path.with_extension("lock")
     }
 
-    /// The second name of the file, see the module comment.
-    fn outdated_path(&self) -> PathBuf {
-        self.path.with_extension("outdated")
+    /// The second name of the file, see the module comment. After `CONFIG SET dir`, the first one can be a link.
+    fn outdated_path(&self, fs: &F) -> PathBuf {
+        fs.target(&self.path).0.with_extension("outdated")
     }
 
     /// B3: removes the record that the append-only file has all entries that have counted, before a tool removes some
@@ -158,7 +158,7 @@ impl<F: FileSystem> StateFile<F> {
         // With this role a replica does not vote until it has synced again: it may lack writes that it has
         // acknowledged.
         let configured = primary.map(DurableRole::Replica);
-        self.is_outdated = fs.metadata(&self.outdated_path()).await.is_ok();
+        self.is_outdated = fs.metadata(&self.outdated_path(fs)).await.is_ok();
         let exists = match if_found(fs.metadata(&self.path).await) {
             Err(error) if is_denied(&error) => false,
             found => found.map_err(|error| unreadable(&self.path, &error))?.is_some(),
@@ -224,14 +224,14 @@ impl<F: FileSystem> StateFile<F> {
             return Ok(());
         }
         self.lock(fs)?;
-        let (result, name) = (write(fs, &self.path, bytes).await, self.outdated_path());
+        let (result, name) = (write(fs, &self.path, bytes).await, self.outdated_path(fs));
         if result.is_ok() && self.is_outdated {
             self.is_outdated = if_found(fs.remove(&name).await).is_err();
         } else if result.is_err()
             && !self.is_outdated
             && decode_state(bytes).is_ok_and(|state| state.has_outdated_files)
         {
-            self.is_outdated = fs.link(&self.path, &name).await.is_ok();
+            self.is_outdated = fs.link(&fs.target(&self.path).0, &name).await.is_ok();
             // The caller gets the error of the write.
             let _ = fs.sync_directory_of(&name).await;
         }

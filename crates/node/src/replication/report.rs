@@ -79,6 +79,10 @@ impl Repl {
         line("tanist_role", &self.reported_role().word());
         line("tanist_epoch", &self.election.epoch());
         line("tanist_promised_epoch", &self.election.durable().promised.epoch);
+        let earlier: Vec<_> = log.lineage.segments().iter().rev().skip(1).map(|s| s.id.to_string()).collect();
+        if earlier.len() > 1 {
+            line("tanist_earlier_replids", &earlier.join(","));
+        }
         let retry_at = self.role.upstream().map_or(now.mono, |up| up.not_before.max(now.mono));
         self.copy.stalls.info(retry_at.since(now.mono), &mut line);
         self.disk.info(&mut line);

@@ -43,7 +43,7 @@ impl World {
             PersistentState { peers, had_replicas: true, ..PersistentState::fresh(&mut Rng::from_seed(1)) };
         stored.lineage = Lineage::new(id(6), Epoch::ZERO, LogPos(0));
         stored.lineage.start_segment(id(7), Epoch::ZERO, LogPos(50));
-        let recovery = Recovery::new(&stored, &stored.lineage, timeout, at(0));
+        let recovery = Recovery::new(&stored, (&stored.lineage, stored.end), timeout, at(0));
         World { recovery, own: (id(7), LogPos(100)) }
     }
 
@@ -64,7 +64,7 @@ impl World {
 
 fn report(role: ReplicaRole, history: u64, end: u64) -> Option<Answer> {
     let report =
-        ReplicaReport { role, history: id(history), previous: None, end: LogPos(end), restores: true };
+        ReplicaReport { role, history: id(history), earlier: Vec::new(), end: LogPos(end), restores: true };
     Some(Answer::Position(Some(report)))
 }
 
@@ -343,7 +343,7 @@ fn copied_data_is_not_replaced_by_older_data() {
 fn loaded_history_that_the_state_file_lacks_is_the_latest() {
     let stored =
         PersistentState { lineage: lineage(&[6, 7]), ..PersistentState::fresh(&mut Rng::from_seed(1)) };
-    let recovery = Recovery::new(&stored, &lineage(&[5, 6, 7, 8]), None, at(0));
+    let recovery = Recovery::new(&stored, (&lineage(&[5, 6, 7, 8]), stored.end), None, at(0));
     assert_eq!(recovery.histories, [5, 6, 7, 8].map(id));
 }
 
@@ -369,9 +369,15 @@ fn empty_node_takes_everything_from_its_replica() {
 #[test]
 fn promoted_replica_is_followed_and_a_stranger_at_its_address_is_not() {
     let mut w = World::new(0, &[REPLICA]);
-    let promoted = |previous| {
+    let promoted = |previous: Option<ReplId>| {
         let (role, history) = (ReplicaRole::Primary, id(50));
-        let report = ReplicaReport { role, history, previous, end: LogPos(7), restores: true };
+        let report = ReplicaReport {
+            role,
+            history,
+            earlier: previous.into_iter().collect(),
+            end: LogPos(7),
+            restores: true,
+        };
         Some(Answer::Position(Some(report)))
     };
     w.ask(0, |_, _| promoted(None));
@@ -426,7 +432,8 @@ fn node_without_answers_resumes_after_the_timeout_or_waits() {
 fn peers_of_an_older_state_file_are_waited_for() {
     let mut stored = PersistentState::fresh(&mut Rng::from_seed(1));
     let verdict = |stored: &PersistentState, ms| {
-        let mut recovery = Recovery::new(stored, &stored.lineage, Some(Duration::from_secs(3)), at(0));
+        let mut recovery =
+            Recovery::new(stored, (&stored.lineage, stored.end), Some(Duration::from_secs(3)), at(0));
         recovery.verdict((id(7), LogPos(100)), Observed::default(), at(ms))
     };
     assert_eq!(verdict(&stored, 0), Verdict::Resume(Reason::Alone));

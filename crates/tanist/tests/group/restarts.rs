@@ -195,6 +195,46 @@ fn writes_after_the_backlog_was_freed_count_as_newer_than_a_former_replica() {
 }
 
 #[test]
+fn history_that_the_primary_has_lost_in_a_crash_does_not_replace_its_later_writes() {
+    let mut group = Group::new("branch", 2, "save 3600 1\nprimary-resume-timeout 1");
+    group.set(&[0, 1], "k", "first");
+    group.stop(0);
+    group.start(0);
+    group.await_primary(0, 2);
+    group.set(&[0, 1], "k", &"lost-in-the-crash".repeat(100));
+    group.stop(1);
+    group.kill(0);
+    group.start(0);
+    group.wait_until("the primary resumes", || group.call(0, "SET k latest") == "OK");
+    group.stop(0);
+    group.start(1);
+    group.start(0);
+    group.await_value(&[0, 1], "k", "latest");
+}
+
+#[test]
+fn promoted_replica_is_followed_unless_the_primary_has_written_since() {
+    for has_written in [false, true] {
+        let mut group = Group::new("promoted", 2, "appendonly yes\nprimary-resume-timeout 1");
+        group.set(&[0, 1], "k", "first");
+        [0, 1].into_iter().for_each(|i| group.stop(i));
+        if has_written {
+            group.start(0);
+            group.wait_until("the primary resumes", || group.call(0, "SET k own") == "OK");
+            group.stop(0);
+        }
+        group.configure(1, &format!("{}replicaof no one", group.directives));
+        for _ in 0..2 {
+            group.start(1);
+            group.wait_until("the promotion", || group.call(1, "SET k promoted") == "OK");
+            group.stop(1);
+        }
+        [1, 0].into_iter().for_each(|i| group.start(i));
+        group.await_value(&[0], "k", if has_written { "own" } else { "promoted" });
+    }
+}
+
+#[test]
 fn own_writes_of_a_promoted_replica_reach_its_files_and_its_replicas() {
     let mut group = Group::new("writable", 3, "appendonly yes\nappendfsync always\nsave \"\"");
     group.set(&[0, 1, 2], "n", "100");

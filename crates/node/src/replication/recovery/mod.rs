@@ -80,10 +80,11 @@ impl Repl {
         // There is no timeout if a leader has this node's promise and has probably promoted another node, or if the
         // sentinels guarantee more than a node that resumes by itself can. B9: a state file that could not be written may
         // not show that this node has handed its role over.
-        let is_replaced = !election.may_resume() || election.durable().has_outdated_files;
-        let is_unlimited = election.durable().majority || is_replaced && !self.settings.is_declared_primary;
+        let is_replaced = !election.may_resume() && !self.settings.is_declared_primary;
+        let is_unlimited =
+            election.durable().majority || is_replaced || election.durable().has_outdated_files;
         let timeout = (seconds > 0 && !is_unlimited).then(|| super::secs(seconds));
-        let mut recovery = Recovery::new(election.durable(), &log.lineage, timeout, now.mono);
+        let mut recovery = Recovery::new(election.durable(), (&log.lineage, log.end()), timeout, now.mono);
         if let Some(primary) = configured.clone().filter(|_| !self.is_watched()) {
             recovery.prefer_configured(primary);
         }
@@ -267,6 +268,9 @@ impl Repl {
     /// How an operator ends the wait.
     fn remedy(&self, log: &Log) -> &'static str {
         match self.membership(log) {
+            Membership::None if self.election.durable().has_outdated_files => {
+                "Its files are outdated, because its disk had failed. Start the other nodes."
+            }
             Membership::None => {
                 "'REPLICAOF NO ONE' makes it the primary with the data it has now. To restore a backup, see 'tanist \
                  restore --help'."

@@ -206,10 +206,11 @@ fn parse_position(info: &str, own: RunId) -> Option<Answer> {
         ReplicaRole::Waiting
     };
     let end = get(if is_primary { "master_repl_offset" } else { "slave_repl_offset" })?;
+    let earlier = get("tanist_earlier_replids").or(get("master_replid2")).unwrap_or_default();
     let report = ReplicaReport {
         role,
         history: get("master_replid")?.parse().ok()?,
-        previous: get("master_replid2").and_then(|id| id.parse().ok()),
+        earlier: earlier.split(',').filter_map(|id| id.parse().ok()).collect(),
         end: LogPos(end.parse().ok()?),
         restores: get("tanist_version").is_some(),
     };
