@@ -139,7 +139,7 @@ pub enum Input {
     },
     /// A [`crate::FileTask`] failed, for this reason.
     FileFailed(String),
-    /// [`crate::FileTask::Find`] has not found the file with this path, or not as it was written.
+    /// A [`crate::FileTask`] has not found the file with this path, or not as it was written.
     FileMissing(String),
     /// Reply to [`crate::FileTask::Load`].
     FilesLoaded(Result<(), String>),

@@ -224,10 +224,11 @@ pub enum FileTask {
     Manifest(Vec<u8>),
     /// Delete these files; failures do not matter.
     Delete(Vec<String>),
-    /// Look for these files in the directory, also after a failure, and check that the current file has its name and all
+    /// Look for these files in the directory, and check that the current file has its name and all
     /// its bytes. Only a fault is reported, with [`crate::Input::FileMissing`].
     Find(Vec<String>),
-    /// After a failure: cut the current file to its length at the last confirmation, durably.
+    /// After a failure: cut the current file to its length at the last confirmation, durably. If it has lost its name
+    /// or confirmed bytes, the task fails after [`crate::Input::FileMissing`].
     Recover,
     /// Close the current file.
     Close,

@@ -2,6 +2,8 @@
 
 mod support;
 
+use std::fs::File;
+
 use tanist_lab::drill::Fault;
 use tanist_lab::group::LocalGroup;
 use tanist_lab::process::Signal;
@@ -47,6 +49,20 @@ fn replica_whose_last_save_fails_first_marks_its_files() {
     let replica = group.layout.members[1].process.unwrap();
     assert!(replica.signal(Signal::TERM) && replica.wait_gone(TIMEOUT));
     assert!(dir.path.join(format!("node-2/tanist-{}.outdated", dir.port + 1)).exists());
+}
+
+#[test]
+fn file_that_is_emptied_to_make_room_is_written_again() {
+    let dir = GroupDir::started("emptied", &["--nodes", "1", "--sentinels", "1"]);
+    let mut group = LocalGroup::open(&dir.path).unwrap();
+    assert_eq!(call(dir.port, "SET kept 1"), "OK");
+    Fault::FullDisk.strike(&mut group, 0, false).unwrap();
+    wait_until("writes are refused", || call(dir.port, "SET a 1").starts_with("MISCONF"));
+    let current = dir.path.join("node-1/appendonlydir/appendonly.aof.1.incr.aof");
+    File::options().write(true).open(&current).unwrap().set_len(0).unwrap();
+    Fault::FullDisk.heal(&mut group, 0).unwrap();
+    wait_until("the file is replaced", || !current.exists());
+    assert_eq!([call(dir.port, "SET a 2"), call(dir.port, "GET kept")], ["OK", "1"]);
 }
 
 #[test]

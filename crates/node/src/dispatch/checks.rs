@@ -357,10 +357,8 @@ impl Node {
         if self.config_changes.drains_until().is_some() && traits.logs() && !session.is_sentinel() {
             return true;
         }
-        if self.log.file.would_mislead_start()
-            && self.log.rewrites.failures == 0
-            && command.full_name == "config|rewrite"
-        {
+        let is_failing = self.log.rewrites.failures > 0 || self.log.file.failure().is_some();
+        if self.log.file.would_mislead_start() && !is_failing && command.full_name == "config|rewrite" {
             return true;
         }
         let awaits_rewrite = self.log.awaits_rewrite(&self.config) && self.log.rewrites.failures == 0;

@@ -123,6 +123,7 @@ impl Node {
             {
                 self.log.continue_from(id, position, base.lineage);
                 self.log.selected = base.stream_db;
+                load.has_position = true;
             }
         }
         while let Some(entry) = load.next_entry()? {
@@ -132,7 +133,16 @@ impl Node {
                     self.apply_batch(applier, batch, bytes, now, outs)
                         .map_err(|error| FileError::of_commands(at, error))?;
                 }
-                Entry::Note(Some(header)) => self.log.continue_at(&header),
+                Entry::Note(Some(header)) => {
+                    let had_position = std::mem::replace(&mut load.has_position, true);
+                    if let Some(missing) = self.log.gap_before(&header).filter(|_| had_position) {
+                        if !matches!(Tolerance::of_file(&self.config), Tolerance::Salvage) {
+                            return Err(FileError::Gap(missing));
+                        }
+                        self.repl.election.note_unlogged_change();
+                    }
+                    self.log.continue_at(&header);
+                }
                 Entry::Note(None) => {}
             }
         }

@@ -67,8 +67,9 @@ impl Node {
 
     /// Returns what holds for the commands of a transaction that begins now.
     pub(crate) fn exec_start(&self) -> ExecStart {
-        let lacks_memory =
-            self.config.maxmemory_policy == MaxmemoryPolicy::NoEviction && self.is_short_of_memory();
+        let cannot_evict =
+            self.config.maxmemory_policy == MaxmemoryPolicy::NoEviction || self.memory.eviction.is_stuck;
+        let lacks_memory = cannot_evict && self.is_short_of_memory();
         ExecStart { obstacle: self.obstacle(true), lacks_memory }
     }
 

@@ -49,10 +49,8 @@ pub(crate) enum Stage {
 /// Why the files may lack a part of the data although they have been complete. Only a rewrite ends this.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Gap {
-    /// The data was replaced, or the files are gone.
-    NoBase,
-    /// `dir` has changed. The files in the former directory have the log up to this position.
-    Moved(LogPos),
+    /// The data or the directory was replaced, or the files are gone. Earlier files have the log up to this position.
+    NoBase(LogPos),
     /// A sync has failed for entries before this position, which the log no longer has.
     Doubtful(LogPos),
 }
@@ -179,8 +177,7 @@ impl AppendOnlyFile {
     /// End of the confirmed log; `None` if the files have not contained it as a whole since they were turned on.
     pub(crate) fn confirmed(&self) -> Option<LogPos> {
         match self.gap {
-            Some(Gap::NoBase) => Some(LogPos::ZERO),
-            Some(Gap::Moved(kept)) => Some(kept),
+            Some(Gap::NoBase(kept)) => Some(kept),
             Some(Gap::Doubtful(_)) => Some(self.synced),
             None => (self.stage == Stage::Complete).then_some(self.confirmed.position),
         }
@@ -193,10 +190,7 @@ impl AppendOnlyFile {
 
     /// Whether a start with the current directives would miss data that one with the former directives finds.
     pub(crate) fn would_mislead_start(&self) -> bool {
-        match self.gap {
-            Some(gap) => matches!(gap, Gap::Moved(_)),
-            None => matches!(self.stage, Stage::Planned | Stage::First) && self.place.hides_snapshot,
-        }
+        self.place.hides_data && self.stage != Stage::Off
     }
 
     /// End of the durable log; `None` if it is not on disk as a whole.
@@ -289,8 +283,7 @@ impl Log {
     /// Why writes are refused.
     pub(crate) fn write_failure(&self, config: &ServerConfig) -> Option<&str> {
         // Without a base, no entry is written. Writes that need no sync outlast a few failures, but not any number.
-        let writes_nothing =
-            matches!(self.file.gap, Some(Gap::NoBase | Gap::Moved(_))) && !self.has_members();
+        let writes_nothing = matches!(self.file.gap, Some(Gap::NoBase(_))) && !self.has_members();
         let has_no_base = self.awaits_rewrite(config) && self.rewrites.failures > 0
             || writes_nothing && self.rewrites.keeps_failing();
         self.file.failure().or(has_no_base.then_some("its rewrite has failed, see the log"))

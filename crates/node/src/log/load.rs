@@ -26,6 +26,12 @@ pub enum FileError {
     /// It is damaged or incomplete.
     #[error("{0}")]
     Format(ScanError),
+    /// This many bytes of the log are missing before a header.
+    #[error(
+        "{0} bytes of earlier writes are missing, because a file was shortened or edited. Copy the data from another \
+         node, or start with 'propagation-error-behavior salvage' to load the rest"
+    )]
+    Gap(u64),
     /// A command cannot be run here.
     #[error("at offset {at}: {why}")]
     Command {
@@ -64,6 +70,8 @@ pub(crate) struct FileLoad {
     part: Part,
     /// Whether the log continues from the files.
     is_start: bool,
+    /// A snapshot or a header has named a position, so the end of the log shows what was loaded since.
+    pub(crate) has_position: bool,
     pub(crate) progress: Progress,
     /// Number of commands applied and keys of finished snapshots.
     entries: u64,
@@ -74,7 +82,14 @@ impl FileLoad {
     fn new(total: u64, is_start: bool, now: Now) -> FileLoad {
         let progress = Progress { began: now.wall(), total: Some(total), bytes: 0, used_memory: 0 };
         let applier = Applier::new(is_start, now);
-        FileLoad { applier, part: Part::Head(Vec::new()), is_start, progress, entries: 0 }
+        FileLoad {
+            applier,
+            part: Part::Head(Vec::new()),
+            is_start,
+            has_position: false,
+            progress,
+            entries: 0,
+        }
     }
 
     /// Whether the log continues from the files.
@@ -232,6 +247,13 @@ impl Log {
         self.lineage = saved.unwrap_or_else(|| Lineage::new(id, Epoch::ZERO, position));
         self.backlog.reset(position);
         self.backlog.record();
+    }
+
+    /// Returns the number of bytes between the loaded log and a header that continues it, if there are any.
+    pub(crate) fn gap_before(&self, header: &Header) -> Option<u64> {
+        let lineage = header.lineage.parse::<Lineage>().ok()?;
+        let continues = lineage.segments().iter().any(|segment| segment.id == self.lineage.current().id);
+        header.position.0.checked_sub(self.end().0).filter(|missing| continues && *missing > 0)
     }
 
     /// Continues at the position that a header in the file names.

@@ -25,9 +25,9 @@ pub(crate) struct Place {
     current: Location,
     /// The directory has changed since the start.
     has_moved: bool,
-    /// When `appendonly` was last turned on, a start would not have loaded the last snapshot instead: this directory
-    /// had an old append-only file, or was a new one.
-    pub(crate) hides_snapshot: bool,
+    /// Until the first rewrite ends, a start with `appendonly yes` finds older data here than the node has stored: this
+    /// directory has an old append-only file, or is a new one.
+    pub(crate) hides_data: bool,
     /// The files in the directory that is about to become the current one.
     announced: Option<FoundFiles>,
 }

@@ -23,7 +23,8 @@ pub(super) struct Presence {
 impl Log {
     /// Has the shell look for the files in use, if that is due.
     pub(super) fn check_presence(&mut self, config: &ServerConfig, now: Mono, outs: &mut Outputs) {
-        if self.file.presence.next_check <= now && self.find_files(config, outs) {
+        // A disk that hangs must not collect tasks.
+        if self.file.presence.next_check <= now && !self.file.is_slow && self.find_files(config, outs) {
             self.file.presence.next_check = now + CHECK_PERIOD;
         }
     }
@@ -36,7 +37,7 @@ impl Log {
         now: Now,
         outs: &mut Outputs,
     ) {
-        let was_sought = self.find_files(config, outs) && self.file.failure().is_none();
+        let was_sought = self.find_files(config, outs);
         self.write_file(config, saving, now, outs);
         if was_sought {
             self.file.request(self.selected, true, now.mono, outs);
@@ -45,27 +46,22 @@ impl Log {
         }
     }
 
-    /// Has the shell look for the files. Returns false if that is not possible now.
+    /// Has the shell look for the files. Returns false if they are incomplete, or if a task has failed: the shell checks
+    /// the current file when it recovers that.
     fn find_files(&self, config: &ServerConfig, outs: &mut Outputs) -> bool {
-        // A rewrite lists files before they exist, and a disk that hangs must not collect tasks.
-        let is_busy = self.rewrites.running_since().is_some() || self.rewrites.is_switching();
-        let file = &self.file;
-        if file.stage != Stage::Complete || file.is_slow || is_busy {
-            return false;
+        let is_complete = self.file.stage == Stage::Complete && self.file.failure().is_none();
+        if is_complete {
+            let names = self.file.manifest.files().map(|entry| entry.name.clone());
+            outs.push(Output::File(FileTask::Find(
+                names.chain([manifest_name(&config.appendfilename)]).collect(),
+            )));
         }
-        let mut names: Vec<_> = file.manifest.base.iter().map(|entry| entry.name.clone()).collect();
-        // The failed task may have been to create one of the others.
-        if file.failure().is_none() {
-            names.extend(file.manifest.incremental.iter().map(|entry| entry.name.clone()));
-            names.push(manifest_name(&config.appendfilename));
-        }
-        outs.push(Output::File(FileTask::Find(names)));
-        true
+        is_complete
     }
 
     /// Handles [`crate::Input::FileMissing`]. Returns whether the files need a new base.
     pub(crate) fn file_missing(&self, path: &str, outs: &mut Outputs) -> bool {
-        let is_in_use = self.file.stage == Stage::Complete;
+        let is_in_use = self.file.is_on();
         if is_in_use {
             let text = format!(
                 "{path} was deleted, moved or changed: the append-only file is written again from memory"

@@ -193,7 +193,7 @@ impl Log {
         let is_given_up = self.file.stage == Stage::Planned && now.mono < self.rewrites.paused_until;
         let is_promised = config.appendfsync == AppendFsync::Always && !self.has_members();
         if is_given_up && is_promised && self.file.gap.is_none() {
-            self.file.gap = Some(Gap::NoBase);
+            self.file.gap = Some(Gap::NoBase(LogPos::ZERO));
             self.rewrites.paused_until = now.mono + GAP_PAUSE;
             outs.log(
                 LogLevel::Warning,
@@ -226,25 +226,26 @@ impl Log {
     /// The data was replaced, so the files do not continue: a new base is needed. The old files stay until then. Returns
     /// whether a base file is being saved, which is not used any more.
     pub(crate) fn restart_file(&mut self, outs: &mut Outputs) -> bool {
-        self.need_base(Gap::NoBase, outs)
+        self.need_base(LogPos::ZERO, outs)
     }
 
     /// Like [`Log::restart_file`], if `dir` has changed: the files continue there.
     #[must_use]
     pub(crate) fn follow_directory(&mut self, config: &ServerConfig, outs: &mut Outputs) -> bool {
         let Some(mut found) = self.file.place.follow(config) else { return false };
-        let is_saving = self.need_base(Gap::Moved(self.file.confirmed().unwrap_or_default()), outs);
+        let is_saving = self.need_base(self.file.confirmed().unwrap_or_default(), outs);
+        self.file.place.hides_data = true;
         outs.push(Output::File(FileTask::Enter(Location::of(config))));
         found.names.continue_after(&self.file.names);
         (self.file.manifest, self.file.names) = (found.manifest, found.names);
         is_saving
     }
 
-    /// Schedules a first rewrite. Files that were complete have this gap until it ends.
-    fn need_base(&mut self, gap: Gap, outs: &mut Outputs) -> bool {
+    /// Schedules a first rewrite. The old files have the log up to `kept`.
+    fn need_base(&mut self, kept: LogPos, outs: &mut Outputs) -> bool {
         let is_saving = self.abandon_rewrite(outs);
         if self.file.stage != Stage::Off {
-            self.file.gap = self.file.confirmed().map(|_| gap);
+            self.file.gap = self.file.confirmed().map(|_| Gap::NoBase(kept));
             self.rewrites.failures = 0;
             self.plan_file();
             outs.release_paused();
@@ -441,6 +442,7 @@ impl Log {
         let Some(rewrite) = rewrites.running.take_if(is_listed) else { return };
         if self.file.stage == Stage::First {
             self.file.stage = Stage::Complete;
+            self.file.place.hides_data = false;
             outs.release_paused();
         }
         // After the base file, a sync may have failed again.

@@ -213,6 +213,7 @@ fn configuration_is_rewritten_only_when_a_start_with_it_finds_the_data() {
     for (config, change) in [
         ("appendonly yes", "dir OTHER"),
         ("appendonly no", "dir OTHER appendonly yes"),
+        ("appendonly no", "appendonly yes, dir OTHER"),
         ("", "appendonly yes"),
     ] {
         let files = [("my.conf", config.as_bytes()), (MANIFEST, LIST), (INCREMENT, COMMAND)];
@@ -220,8 +221,8 @@ fn configuration_is_rewritten_only_when_a_start_with_it_finds_the_data() {
         let args = ["--enable-protected-configs", "yes", "--rdb-key-save-delay", "200000"];
         let mut server = Server::start_with(program().arg(dir.join("my.conf")), dir.clone(), &args);
         let mut client = server.connect();
-        let set = format!("CONFIG SET {}", change.replace("OTHER", path(&other)));
-        for command in ["MSET a 3 b 4", &set, "CONFIG REWRITE"] {
+        let sets = change.replace(", ", ",CONFIG SET ").replace("OTHER", path(&other));
+        for command in format!("MSET a 3 b 4,CONFIG SET {sets},CONFIG REWRITE").split(',') {
             assert_eq!(client.command(command), "OK");
         }
         server.process.kill();
@@ -229,4 +230,21 @@ fn configuration_is_rewritten_only_when_a_start_with_it_finds_the_data() {
             Server::start_in(if config.is_empty() { dir } else { other }, &["--appendonly", "yes"]);
         assert_eq!(restarted.connect().command("MGET a b"), "3 4", "{change}");
     }
+}
+
+#[test]
+fn emptied_file_before_the_last_one_prevents_the_start() {
+    let args = ["--appendonly", "yes", "--save", "", "--rdb-key-save-delay", "10000000"];
+    let mut server = Server::start_in(directory("gap", &[]), &args);
+    let mut client = server.connect();
+    assert_eq!(client.command("MSET a 1 b 1"), "OK");
+    client.command("BGREWRITEAOF");
+    server.wait_for_log("The rewrite of the append-only file begins");
+    assert_eq!(client.command("SET b 2"), "OK");
+    client.command("WAITAOF 1 0 0");
+    server.process.kill();
+    fs::write(server.dir.join(INCREMENT), "").unwrap();
+    assert!(refused_start(&server.dir, &args).contains("earlier writes are missing"));
+    let args = ["--appendonly", "yes", "--propagation-error-behavior", "salvage"];
+    assert_eq!(Server::start_in(server.dir.clone(), &args).connect().command("MGET a b"), " 2");
 }

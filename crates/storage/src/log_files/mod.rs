@@ -288,6 +288,14 @@ impl<F: FileSystem> AppendOnlyFiles<F> {
             FileTask::Recover => {
                 let synced = self.queue().synced;
                 let confirmed = self.queue().confirmed;
+                if let Some(mut current) = writer.current() {
+                    // Cutting a shorter file to this length would fill it with zeros.
+                    current.length = confirmed;
+                    if current.is_lost(fs).await {
+                        host.report(Input::FileMissing(current.path.display().to_string()));
+                        return Err(io::ErrorKind::NotFound.into());
+                    }
+                }
                 writer.recover(fs, synced, confirmed).await?;
                 let mut queue = self.queue();
                 (queue.has_failed, queue.synced) = (false, confirmed);

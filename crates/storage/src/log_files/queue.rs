@@ -135,9 +135,6 @@ impl<F: FileSystem> Queue<F> {
             && let Some(task) = self.tasks.pop_front()
         {
             let task = match task {
-                FileTask::Find(names) => {
-                    DiskTask::Find { names, current: writer.current().filter(|_| !self.has_failed) }
-                }
                 _ if self.has_failed => continue,
                 FileTask::Append(entries) => {
                     if entries.by == Appender::Caller {
@@ -160,6 +157,7 @@ impl<F: FileSystem> Queue<F> {
                 }
                 FileTask::Manifest(bytes) => DiskTask::Manifest(bytes),
                 FileTask::Delete(names) => DiskTask::Delete(names),
+                FileTask::Find(names) => DiskTask::Find { names, current: writer.current() },
                 // See `changes_file`.
                 _ => continue,
             };
@@ -170,9 +168,10 @@ impl<F: FileSystem> Queue<F> {
 
     /// Adds what follows entries that are written now.
     pub(super) fn finish_run(&mut self, run: Run<F>) {
-        let is_wanted =
-            |task: &DiskTask<F>| !self.has_failed || matches!(task, DiskTask::Find { current: None, .. });
-        for task in run.then.into_iter().filter(is_wanted) {
+        if self.has_failed {
+            return;
+        }
+        for task in run.then {
             match (self.disk_tasks.back_mut(), task) {
                 // One sync confirms all.
                 (Some(DiskTask::Confirm(waiting)), DiskTask::Confirm(new)) => {

@@ -15,7 +15,7 @@ pub(super) struct Writer<F: FileSystem> {
 pub(super) struct Current<F: FileSystem> {
     pub(super) path: PathBuf,
     file: Arc<F::File>,
-    length: u64,
+    pub(super) length: u64,
 }
 
 impl<F: FileSystem> Current<F> {

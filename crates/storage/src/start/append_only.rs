@@ -83,7 +83,7 @@ impl Failure {
     fn is_damage(&self, is_last: bool) -> bool {
         match self {
             Failure::File(FileError::Format(error)) => !(is_last && error.is_incomplete_end()),
-            Failure::File(FileError::Snapshot(_)) => true,
+            Failure::File(FileError::Snapshot(_) | FileError::Gap(_)) => true,
             Failure::File(FileError::Command { .. }) | Failure::Io(_) => false,
         }
     }
@@ -170,6 +170,7 @@ fn explain(failure: &Failure, name: &str, is_last: bool) -> String {
             }
             None => format!("Can't load the append-only file {name}: {why} (after offset {at})"),
         },
+        Failure::File(gap @ FileError::Gap(_)) => format!("Can't load the append-only file {name}: {gap}"),
         Failure::File(FileError::Snapshot(error)) => {
             format!("The snapshot in the base file {name} cannot be loaded: {error}")
         }
