@@ -462,7 +462,7 @@ impl Recovery {
             // They promote a replica with newer data at once, unless they do not know it or cannot reach it.
             let may_copy = !self.needs_majority && now >= self.began + ASSIGNMENT_TIME;
             return match self.consult_replicas(own, Reason::Sentinels, over, now) {
-                verdict @ (Verdict::Restore(_) | Verdict::Follow(..)) if may_copy => verdict,
+                Verdict::Restore(from) if may_copy => Verdict::Restore(from),
                 // Operators must see which replica keeps the sentinels from promoting this node.
                 Verdict::Wait(awaited) if may_copy && (over || self.timeout.is_none()) => {
                     Verdict::Wait(awaited)
@@ -574,7 +574,7 @@ impl Recovery {
 
     fn consult_replicas(&mut self, own: Position, reason: Reason, over: bool, now: Mono) -> Verdict {
         let verdict = self.verdict_of_replicas(own, reason, over, now);
-        self.has_all_data = matches!(verdict, Verdict::Resume(_));
+        self.has_all_data = matches!(verdict, Verdict::Resume(_) | Verdict::Follow(..));
         verdict
     }
 
@@ -630,14 +630,13 @@ impl Recovery {
             Some(Answer::Position(Some(report))) => Some((p.address.clone(), report.clone())),
             _ => None,
         });
-        let is_watched = self.peers.iter().any(|p| matches!(p.question, Question::Primary { .. }));
         let is_related = |(address, report): &(Address, ReplicaReport)| match self.departed.contains(address)
         {
             true => self.histories.contains(&report.history) && report.role != ReplicaRole::Primary,
-            // Without sentinels, only an operator can choose between a branch and what this node has written since.
-            false => self.rank(report).is_some_and(|rank| {
-                !rank.is_branch || is_watched || Some(rank.index) >= self.index(self.last_written)
-            }),
+            // Only sentinels or an operator can choose between a branch and what this node has written since.
+            false => self
+                .rank(report)
+                .is_some_and(|rank| !rank.is_branch || Some(rank.index) >= self.index(self.last_written)),
         };
         reports.filter(is_related).collect()
     }

@@ -387,6 +387,19 @@ fn promoted_replica_is_followed_and_a_stranger_at_its_address_is_not() {
 }
 
 #[test]
+fn promoted_replica_is_not_followed_against_the_sentinels() {
+    let mut w = World::new(3, &[REPLICA]);
+    let (role, history, earlier) = (ReplicaRole::Primary, id(50), vec![id(7)]);
+    let report = ReplicaReport { role, history, earlier, end: LogPos(7), restores: true };
+    w.ask(2000, |_, question| match question {
+        Question::Primary { .. } => Some(Answer::Assigns(None)),
+        _ => Some(Answer::Position(Some(report.clone()))),
+    });
+    assert_eq!(w.verdict(2000), Verdict::Wait(Awaited::Assignment));
+    assert!(!w.recovery.may_lack_data(), "the sentinels may promote this node");
+}
+
+#[test]
 fn replica_of_another_primary_leads_to_it() {
     let mut w = World::new(0, &[REPLICA]);
     let ask = |primary: u16| {
