@@ -205,8 +205,8 @@ async fn apply(
     if config.dir != old.dir {
         change_directory(shared, &mut config, &old.dir)
             .map_err(|error| ("dir".to_owned(), listen::describe(&error)))?;
-    } else if std::env::current_dir().is_err() {
-        // The directory was deleted. If it has not been created again, saves report that.
+    } else if lossless::path(&config.dir).is_absolute() {
+        // The directory may have been deleted or moved, and created again. Otherwise this changes nothing.
         let _ = std::env::set_current_dir(lossless::path(&config.dir));
     }
     let before = shared.settings().tls.get();

@@ -140,6 +140,7 @@ impl Node {
                             return Err(FileError::Gap(missing));
                         }
                         self.repl.election.note_unlogged_change();
+                        self.repl.copy.needs_full_resync = true;
                     }
                     self.log.continue_at(&header);
                 }

@@ -28,8 +28,9 @@ pub enum FileError {
     Format(ScanError),
     /// This many bytes of the log are missing before a header.
     #[error(
-        "{0} bytes of earlier writes are missing, because a file was shortened or edited. Copy the data from another \
-         node, or start with 'propagation-error-behavior salvage' to load the rest"
+        "{0} bytes of earlier writes are missing, because a file was shortened or edited. If another node has the \
+         data, move the directory of these files away and start again. Only if this is the last copy, start with \
+         'propagation-error-behavior salvage' to load the rest"
     )]
     Gap(u64),
     /// A command cannot be run here.
