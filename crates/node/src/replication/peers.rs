@@ -5,7 +5,7 @@ use crate::log::Log;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tanist_replication::{Address, KnownSentinel, LinkId};
-use tanist_types::{Mono, Now, RunId};
+use tanist_types::{LogPos, Mono, Now, RunId};
 
 /// A sentinel is removed after this silence, if a majority of the others is present.
 const SENTINEL_SILENCE: Duration = Duration::from_secs(600);
@@ -23,8 +23,9 @@ pub(crate) struct LastSeen {
     pub(super) hello: Option<tanist_protocol::Hello>,
     sentinels: BTreeMap<RunId, Mono>,
     replicas: BTreeMap<(String, u16), Mono>,
-    /// The replicas that have disconnected since the last change of the data, and [`Log::changes`] at that time.
-    leaving: Vec<(Address, u64)>,
+    /// The replicas that have disconnected since the last change of the data, and [`Log::changes`] and the end of the log
+    /// at that time.
+    leaving: Vec<(Address, u64, LogPos)>,
     /// A Tanist sentinel has sent a request to this process.
     pub(super) has_tanist_sentinel: bool,
 }
@@ -90,14 +91,21 @@ impl Repl {
         if let Some(last) = self.last_seen.replicas.get_mut(&(host.to_owned(), port)) {
             *last = now.mono;
             let address = Address { host: host.to_owned(), port };
-            self.last_seen.leaving.retain(|(other, _)| *other != address);
-            self.last_seen.leaving.push((address, log.changes));
+            self.last_seen.leaving.retain(|(other, ..)| *other != address);
+            self.last_seen.leaving.push((address, log.changes, log.end()));
         }
     }
 
     /// Stores which replicas have missed a change. If one of them is promoted, it does not replace this node.
+    ///
+    /// With sentinels, any entry counts, such as their next hello: they name a successor themselves, and a host that has
+    /// left an idle group may serve other data by the next start.
     pub(crate) fn note_departures(&mut self, log: &Log) {
-        for (address, _) in self.last_seen.leaving.extract_if(.., |(_, changes)| *changes != log.changes) {
+        let is_watched = self.last_seen.has_tanist_sentinel;
+        let has_missed = |(_, changes, end): &mut (_, u64, LogPos)| {
+            *changes != log.changes || is_watched && *end != log.end()
+        };
+        for (address, ..) in self.last_seen.leaving.extract_if(.., has_missed) {
             if self
                 .replicas
                 .links

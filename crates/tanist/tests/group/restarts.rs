@@ -235,6 +235,15 @@ fn promoted_replica_is_followed_unless_the_primary_has_written_since() {
 }
 
 #[test]
+fn replica_that_leaves_an_idle_group_with_sentinels_is_recorded_as_departed() {
+    let mut group = Group::new("idle", 3, "");
+    group.start_sentinels();
+    group.stop(2);
+    let state = group.file(0, &format!("tanist-{}.state", group.port(0)));
+    group.wait_until("the record", || fs::read_to_string(&state).unwrap().contains("\ndeparted "));
+}
+
+#[test]
 fn own_writes_of_a_promoted_replica_reach_its_files_and_its_replicas() {
     let mut group = Group::new("writable", 3, "appendonly yes\nappendfsync always\nsave \"\"");
     group.set(&[0, 1, 2], "n", "100");
