@@ -139,11 +139,9 @@ impl Sentinel {
         let epoch = epoch_of_primary(g);
         let primary = g.primary();
         let addr = primary.addr.clone();
-        // A replica copies the named node even if it does not recognise it (rule R8). A primary of epoch zero was never
-        // elected, so it may have begun another group at this address.
-        let named = primary.report.as_ref().map(|r| &r.status).filter(|status| {
-            has_our_leader(g, status, self.me) || !g.commits_by_quorum() && status.accepted > Epoch::ZERO
-        });
+        // Members of quorum commit copy the named node even if they do not recognise it (rule R8).
+        let named = primary.report.as_ref().map(|r| &r.status);
+        let named = named.filter(|status| !g.commits_by_quorum() || has_our_leader(g, status, self.me));
         let node = named.map(|status| status.node_id);
         let group = self.names_for_nodes(g).remove(&ix).unwrap_or_default();
         let Some(n) = g.nodes.get_mut(&ix) else { return };
