@@ -653,12 +653,11 @@ impl Recovery {
         self.histories.iter().position(|id| *id == history)
     }
 
-    /// Whether this node should copy the log of a former replica. A branch may be one that this node has lost in a crash,
-    /// so it must not replace what this node has written since.
+    /// Whether this node should copy the log of a former replica from [`Recovery::reports`]. The branches among those
+    /// continue everything that this node has written.
     fn has_more(&self, report: &ReplicaReport, (history, end): Position) -> bool {
-        let rank = self.rank(report);
-        let history = if rank.is_some_and(|rank| rank.is_branch) { self.last_written } else { history };
-        rank > self.index(history).map(|index| Rank { index, is_branch: false, end })
+        let own = self.index(history).map(|index| Rank { index, is_branch: false, end });
+        self.rank(report).is_some_and(|rank| rank.is_branch || Some(rank) > own)
     }
 }
 
