@@ -198,6 +198,20 @@ fn function_load_dump_restore_and_delete() {
     assert_eq!(world.run(id, "function delete lib"), "-ERR Library not found");
 }
 
+/// Advances the time a hundred times by `millis`, and returns the bytes that the node sends to clients.
+fn sent_in_steps(world: &mut World, millis: u64) -> Vec<u8> {
+    let mut sent = Vec::new();
+    for _ in 0..100 {
+        world.advance_ms(millis);
+        for output in world.outs.drain() {
+            if let Output::Send { bytes, .. } = output {
+                sent.extend(bytes);
+            }
+        }
+    }
+    sent
+}
+
 /// Returns a world with a suspended script, its session, and another client.
 fn suspended(code: &str) -> (World, SessionId, SessionId) {
     let (mut world, [id, other]) = World::new().with_clients();
@@ -289,14 +303,7 @@ fn exec_continues_after_a_suspended_script_even_if_writes_are_refused_by_then() 
         let (mut out, next) = world.send(id, &[b"exec"]);
         assert_eq!(next, Next::Wait);
         world.node.saving.last_ok = !fails_to_save;
-        for _ in 0..100 {
-            world.advance_ms(1);
-            for output in world.outs.drain() {
-                if let Output::Send { bytes, .. } = output {
-                    out.extend(bytes);
-                }
-            }
-        }
+        out.extend(sent_in_steps(&mut world, 1));
         assert_eq!(show(&decode(&out)[0]), "[:1 done :3 done 4]");
         assert_eq!(world.recorded(), ["SELECT 0", "MULTI", "incr a", "incr a", "incr a", "incr a", "EXEC"]);
         assert_eq!(world.run(id, "get a"), "4");
@@ -313,14 +320,7 @@ fn no_key_expires_during_a_suspended_transaction() {
         send(&mut world, id, words);
     }
     let (mut out, _) = world.send(id, &[b"exec"]);
-    for _ in 0..100 {
-        world.advance_ms(200);
-        for output in world.outs.drain() {
-            if let Output::Send { bytes, .. } = output {
-                out.extend(bytes);
-            }
-        }
-    }
+    out.extend(sent_in_steps(&mut world, 200));
     assert_eq!(show(&decode(&out)[0]), "[:5 :5 :5 1]");
     assert_eq!(world.run(id, "get a"), "(nil)");
 }
