@@ -425,9 +425,12 @@ impl NodeProcess {
             if ctx.watch.counts_replicas() && is_from_replica(batch, buf) {
                 ctx.watch.received_from_replica(ctx.me, conn, ctx.world);
             }
+            let before = self.node.quorum_status().end;
             let result = self.node.run(ctx.now, *session, batch, buf, from, &mut out, &mut self.outs, &watch);
             if self.syncs_always && from == 0 && result.done > 0 && batch.args(0, buf).at(0) == b"SET" {
-                served.unanswered = Some(self.node.quorum_status().end).filter(|_| batch.len() == 1);
+                // In a transaction it is only queued, and the next `+OK` may be that of `MULTI`.
+                let end = self.node.quorum_status().end;
+                served.unanswered = (batch.len() == 1 && end > before).then_some(end);
             }
             self.reply(conn, out, ctx);
             let Some(served) = self.served.get_mut(&conn) else { return };

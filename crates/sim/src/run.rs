@@ -162,7 +162,7 @@ impl World {
         let done = self.oracle.tally.done;
         self.wait_until("clients can write again", ms(10_000), move |w| w.oracle.tally.done >= done + 3)?;
         self.stop_clients();
-        self.wait_until("nodes agree", ms(15_000), |w| {
+        self.wait_until("nodes agree", ms(15_000) + self.back_off(), |w| {
             w.clients_are_idle() && w.is_settled() && w.has_equal_positions()
         })?;
         self.check_final_state()
@@ -270,9 +270,12 @@ impl World {
     /// Time limit for the recovery of a repaired group.
     fn recovery_timeout(&self) -> Duration {
         let s = &self.plan.settings;
-        // A replica that cannot apply an entry waits for up to a minute.
-        let back_off = if self.plan.work.second_database { 120_000 } else { 0 };
-        ms(20_000 + back_off + 2 * s.down_after + 2 * s.failover_timeout)
+        ms(20_000 + 2 * s.down_after + 2 * s.failover_timeout) + 2 * self.back_off()
+    }
+
+    /// The longest pause of a replica that cannot apply an entry.
+    fn back_off(&self) -> Duration {
+        ms(if self.plan.work.second_database { 60_000 } else { 0 })
     }
 
     /// Runs until `holds` returns true, or fails after `timeout`.
