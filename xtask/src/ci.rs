@@ -55,6 +55,8 @@ pub(crate) fn ci() -> Result<()> {
         ),
         IdleStep::new("sim of files", &simulator, &["--seeds", FILE_SEEDS, "--stage", "files"]),
         IdleStep::new("sim of starts", &simulator, &["--seeds", FILE_SEEDS, "--stage", "starts"]),
+        IdleStep::new("sim of disk faults", &simulator, &["--seeds", FILE_SEEDS, "--stage", "append-only"]),
+        IdleStep::new("sim of one node", &simulator, &["--seeds", FILE_SEEDS, "--stage", "lone-node"]),
         IdleStep::new("sabotage", &xtask, &["sabotage"]),
         IdleStep::new("fuzz targets", &xtask, &["fuzz", "--seconds", FUZZ_SECONDS, "--seed", FUZZ_SEED]),
     ];

@@ -7,6 +7,10 @@ const MAX_LINE: usize = 1000;
 const HEADER: &[u8] = b"#TANIST-LOG:";
 const TIMESTAMP: &[u8] = b"#TS:";
 
+/// The line before a [`Header`] whose position is the end of the log in the files so far. Without it, the files may
+/// rightly skip a part of the log: earlier versions left out the messages that were published during their first start.
+pub const NO_GAP: &[u8] = b"#TANIST-NO-GAP\r\n";
+
 /// The bytes after this annotation are the replication log from `position` on. A restarted node continues from there
 /// with a partial resync.
 ///

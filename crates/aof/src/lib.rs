@@ -15,7 +15,7 @@ mod manifest;
 mod names;
 mod scanner;
 
-pub use annotation::{Header, put_timestamp, timestamp};
+pub use annotation::{Header, NO_GAP, put_timestamp, timestamp};
 pub use block::{FIRST_LINE, begin_block, block_length, seal_block};
 pub use fault::{Fault, ScanError};
 pub use manifest::{BaseFormat, FileEntry, Manifest, ManifestError, last_used, manifest_name};

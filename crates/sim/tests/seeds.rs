@@ -58,6 +58,8 @@ fn seeds_of_past_bugs_pass() {
     }
     // 173: a primary that had just got its first replicas restarted without data, and they followed it.
     assert_eq!(run_plan(Stage::Flushes.plan(173), Tracing::Off).failure, None);
+    // 25: the file lacked the hello messages of a first start, and the next start took that for damage.
+    assert_eq!(run_plan(Stage::AppendOnly.plan(25), Tracing::Off).failure, None);
 }
 
 /// Another seed gives another trace.

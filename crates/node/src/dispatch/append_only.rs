@@ -65,10 +65,8 @@ impl Node {
             self.log.delete_replaced_files(outs);
         }
         if self.config.appendonly && stage == Stage::Off {
-            let has_old_files = self.log.file.manifest.files().next().is_some();
-            // A replica gets its data again, and its rewrite may have to wait for a full resync.
-            self.log.file.place.hides_data =
-                (has_old_files || self.log.file.place.has_moved()) && !self.is_replica();
+            let is_replica = self.is_replica();
+            self.log.file.place.turn_on(&self.log.file.manifest, is_replica);
             self.log.plan_file();
             if self.snapshot_running() || !self.log.effects.is_empty() {
                 outs.log(

@@ -123,7 +123,7 @@ impl Node {
             {
                 self.log.continue_from(id, position, base.lineage);
                 self.log.selected = base.stream_db;
-                load.has_position = true;
+                load.note_position();
             }
         }
         while let Some(entry) = load.next_entry()? {
@@ -134,8 +134,8 @@ impl Node {
                         .map_err(|error| FileError::of_commands(at, error))?;
                 }
                 Entry::Note(Some(header)) => {
-                    let had_position = std::mem::replace(&mut load.has_position, true);
-                    if let Some(missing) = self.log.gap_before(&header).filter(|_| had_position) {
+                    let is_promised = load.note_position();
+                    if let Some(missing) = self.log.gap_before(&header).filter(|_| is_promised) {
                         if !matches!(Tolerance::of_file(&self.config), Tolerance::Salvage) {
                             return Err(FileError::Gap(missing));
                         }

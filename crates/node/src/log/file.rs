@@ -16,7 +16,7 @@ use crate::output::{Appender, Entries, FileTask, LogLevel, Output, Outputs};
 use crate::snapshot::Saving;
 use std::collections::VecDeque;
 use std::time::Duration;
-use tanist_aof::{FileNames, Header, Manifest, begin_block, put_timestamp, seal_block};
+use tanist_aof::{FileNames, Header, Manifest, NO_GAP, begin_block, put_timestamp, seal_block};
 use tanist_config::ServerConfig;
 use tanist_config::choice::AppendFsync;
 use tanist_replication::{Members, Segment};
@@ -190,7 +190,7 @@ impl AppendOnlyFile {
 
     /// Whether a start with the current directives would miss data that one with the former directives finds.
     pub(crate) fn would_mislead_start(&self) -> bool {
-        self.place.hides_data && self.stage != Stage::Off
+        self.place.hides_data() && self.stage != Stage::Off
     }
 
     /// End of the durable log; `None` if it is not on disk as a whole.
@@ -333,6 +333,7 @@ impl Log {
                 // Other servers begin every file in database 0.
                 super::effects::encode_select(&mut notes, db);
             }
+            notes.extend_from_slice(NO_GAP);
             Header { position: file.sent, db, lineage: lineage.to_string() }.put(&mut notes);
             (file.segment, file.members) = (Some(lineage.current()), members);
         }

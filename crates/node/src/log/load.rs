@@ -8,7 +8,7 @@ use super::Log;
 use super::apply::{Applier, ApplyError};
 use crate::snapshot::{LoadError, Loaded, Loader, Progress};
 use std::ops::Range;
-use tanist_aof::{Header, Item, ScanError, Scanner, begins_with_snapshot};
+use tanist_aof::{Header, Item, NO_GAP, ScanError, Scanner, begins_with_snapshot};
 use tanist_replication::Lineage;
 use tanist_resp::Batch;
 use tanist_types::{Epoch, LogPos, Now, ReplId};
@@ -71,11 +71,20 @@ pub(crate) struct FileLoad {
     part: Part,
     /// Whether the log continues from the files.
     is_start: bool,
-    /// A snapshot or a header has named a position, so the end of the log shows what was loaded since.
-    pub(crate) has_position: bool,
+    position: Position,
     pub(crate) progress: Progress,
     /// Number of commands applied and keys of finished snapshots.
     entries: u64,
+}
+
+/// What the files have stated about the end of the loaded log.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+enum Position {
+    Unknown,
+    /// A snapshot or a header has named a position, so the end of the log shows what was loaded since.
+    Known,
+    /// The next header must name that end.
+    Promised,
 }
 
 impl FileLoad {
@@ -87,7 +96,7 @@ impl FileLoad {
             applier,
             part: Part::Head(Vec::new()),
             is_start,
-            has_position: false,
+            position: Position::Unknown,
             progress,
             entries: 0,
         }
@@ -96,6 +105,11 @@ impl FileLoad {
     /// Whether the log continues from the files.
     pub(crate) fn is_start(&self) -> bool {
         self.is_start
+    }
+
+    /// Records that the files name a position. Returns whether it must be the end of the loaded log.
+    pub(crate) fn note_position(&mut self) -> bool {
+        std::mem::replace(&mut self.position, Position::Known) == Position::Promised
     }
 
     /// Number of commands and keys loaded so far.
@@ -166,7 +180,12 @@ impl FileLoad {
                 self.entries += batch.len() as u64;
                 Some(Entry::Commands { applier: &mut self.applier, batch, bytes, at })
             }
-            Some(Item::Note { line, .. }) => Some(Entry::Note(Header::parse(line).filter(|_| self.is_start))),
+            Some(Item::Note { line, .. }) => {
+                if self.position == Position::Known && line.trim_ascii_end() == NO_GAP.trim_ascii_end() {
+                    self.position = Position::Promised;
+                }
+                Some(Entry::Note(Header::parse(line).filter(|_| self.is_start)))
+            }
             None => None,
         })
     }

@@ -17,6 +17,8 @@ pub struct FoundFiles {
     pub size: u64,
     /// A part of the loaded files may not be durable, and no sync will change that.
     pub is_doubtful: bool,
+    /// `dir` has the single file of Redis 6, which a start loads unless a manifest lists others.
+    pub has_single_file: bool,
 }
 
 /// The directory of the files during this run.
@@ -25,17 +27,36 @@ pub(crate) struct Place {
     current: Location,
     /// The directory has changed since the start.
     has_moved: bool,
+    /// See [`FoundFiles::has_single_file`].
+    has_single_file: bool,
     /// Until the first rewrite ends, a start with `appendonly yes` finds older data here than the node has stored: this
     /// directory has an old append-only file, or is a new one.
-    pub(crate) hides_data: bool,
+    hides_data: bool,
     /// The files in the directory that is about to become the current one.
     announced: Option<FoundFiles>,
 }
 
 impl Place {
     /// The place at the start.
-    pub(super) fn at(location: Location) -> Place {
-        Place { current: location, ..Place::default() }
+    pub(super) fn at(location: Location, found: &FoundFiles) -> Place {
+        Place { current: location, has_single_file: found.has_single_file, ..Place::default() }
+    }
+
+    /// Records that `appendonly` was turned on, while `manifest` lists the files of earlier times. A replica hides
+    /// nothing: it gets its data again, and its rewrite may have to wait for a full resync.
+    pub(crate) fn turn_on(&mut self, manifest: &Manifest, is_replica: bool) {
+        let has_old_files = manifest.files().next().is_some() || self.has_single_file;
+        self.hides_data = (has_old_files || self.has_moved) && !is_replica;
+    }
+
+    /// Records that the files here contain all data.
+    pub(super) fn complete(&mut self) {
+        self.hides_data = false;
+    }
+
+    /// Whether a start with `appendonly yes` would find older data here than the node has stored.
+    pub(super) fn hides_data(&self) -> bool {
+        self.hides_data
     }
 
     /// Whether the next process may find other files than those that this one writes. The state file stays where it is,
@@ -51,7 +72,7 @@ impl Place {
     /// Follows a changed `dir`. Returns the files in the new directory, if it is another one.
     pub(crate) fn follow(&mut self, config: &ServerConfig) -> Option<FoundFiles> {
         let found = self.announced.take_if(|_| Location::of(config) != self.current)?;
-        (self.current, self.has_moved) = (Location::of(config), true);
+        (self.current, self.has_moved, self.hides_data) = (Location::of(config), true, true);
         Some(found)
     }
 }

@@ -149,13 +149,14 @@ impl Log {
     }
 
     /// Returns whether this node's own changes become entries: only on a primary, and not before anything reads them.
+    /// Until the append-only file is open, it would miss them.
     #[inline]
     pub(crate) fn records_changes(&self) -> bool {
         #[cfg(test)]
         if self.recorded.is_some() {
             return true;
         }
-        self.backlog.active() && self.takes_effects && !self.is_replaying
+        self.backlog.active() && self.takes_effects && !self.is_replaying && !self.awaits_file
     }
 
     /// Whether writes of clients must wait for the append-only file.

@@ -3,7 +3,7 @@
 //! The kernel continues to write and sync an open file that has no name, so no task fails.
 
 use super::Log;
-use super::file::Stage;
+use super::file::{AppendOnlyFile, Stage};
 use crate::output::{FileTask, LogLevel, Output, Outputs};
 use crate::snapshot::Saving;
 use std::time::Duration;
@@ -18,6 +18,15 @@ const CHECK_PERIOD: Duration = Duration::from_secs(1);
 #[derive(Debug, Default)]
 pub(super) struct Presence {
     next_check: Mono,
+}
+
+impl AppendOnlyFile {
+    /// Has the shell look for the manifest and the files that it lists.
+    pub(super) fn find_listed(&self, config: &ServerConfig, outs: &mut Outputs) {
+        let listed = self.manifest.files().map(|entry| entry.name.clone());
+        let names = listed.chain([manifest_name(&config.appendfilename)]);
+        outs.push(Output::File(FileTask::Find(names.collect())));
+    }
 }
 
 impl Log {
@@ -46,17 +55,17 @@ impl Log {
         }
     }
 
-    /// Has the shell look for the files. Returns false if they are incomplete, or if a task has failed: the shell checks
-    /// the current file when it recovers that.
+    /// Has the shell look for the files. Returns false if none is written, or if a task has failed: the shell checks the
+    /// current file when it recovers that.
     fn find_files(&self, config: &ServerConfig, outs: &mut Outputs) -> bool {
-        let is_complete = self.file.stage == Stage::Complete && self.file.failure().is_none();
-        if is_complete {
-            let names = self.file.manifest.files().map(|entry| entry.name.clone());
-            outs.push(Output::File(FileTask::Find(
-                names.chain([manifest_name(&config.appendfilename)]).collect(),
-            )));
+        match self.file.stage {
+            _ if self.file.failure().is_some() => return false,
+            Stage::Off | Stage::Planned => return false,
+            // Only the current file is in use.
+            Stage::First => outs.push(Output::File(FileTask::Find(Vec::new()))),
+            Stage::Complete => self.file.find_listed(config, outs),
         }
-        is_complete
+        true
     }
 
     /// Handles [`crate::Input::FileMissing`]. Returns whether the files need a new base.

@@ -154,7 +154,7 @@ impl Log {
     pub(crate) fn open_file(&mut self, config: &ServerConfig, found: FoundFiles, outs: &mut Outputs) {
         self.awaits_file = false;
         outs.push(Output::File(FileTask::Enter(Location::of(config))));
-        self.file.place = Place::at(Location::of(config));
+        self.file.place = Place::at(Location::of(config), &found);
         (self.file.manifest, self.file.names) = (found.manifest, found.names);
         (self.file.base_size, self.file.size) = (found.base_size, found.size);
         if !config.appendonly {
@@ -234,7 +234,6 @@ impl Log {
     pub(crate) fn follow_directory(&mut self, config: &ServerConfig, outs: &mut Outputs) -> bool {
         let Some(mut found) = self.file.place.follow(config) else { return false };
         let is_saving = self.need_base(self.file.confirmed().unwrap_or_default(), outs);
-        self.file.place.hides_data = true;
         outs.push(Output::File(FileTask::Enter(Location::of(config))));
         found.names.continue_after(&self.file.names);
         (self.file.manifest, self.file.names) = (found.manifest, found.names);
@@ -410,6 +409,8 @@ impl Log {
         (file.base_size, file.size) = (size, size + (file.size - rewrite.size_before.min(file.size)));
         file.manifest.replace_base(rewrite.base.clone(), rewrite.follower.unwrap_or(u64::MAX));
         outs.push(Output::File(FileTask::Manifest(file.manifest.encode())));
+        // A11: a node that is stopping waits for the confirmation below, and does not look again.
+        file.find_listed(config, outs);
         let leftovers = file.names.take_leftovers();
         if !leftovers.is_empty() {
             outs.push(Output::File(FileTask::Delete(leftovers)));
@@ -442,7 +443,7 @@ impl Log {
         let Some(rewrite) = rewrites.running.take_if(is_listed) else { return };
         if self.file.stage == Stage::First {
             self.file.stage = Stage::Complete;
-            self.file.place.hides_data = false;
+            self.file.place.complete();
             outs.release_paused();
         }
         // After the base file, a sync may have failed again.

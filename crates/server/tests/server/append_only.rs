@@ -248,3 +248,44 @@ fn emptied_file_before_the_last_one_prevents_the_start() {
     let args = ["--appendonly", "yes", "--propagation-error-behavior", "salvage"];
     assert_eq!(Server::start_in(server.dir.clone(), &args).connect().command("MGET a b"), " 2");
 }
+
+#[test]
+fn configuration_is_not_rewritten_while_a_start_would_load_the_single_file_of_redis_6() {
+    let dir = directory("single", &[("my.conf", b""), ("appendonly.aof", COMMAND)]);
+    let args = ["--rdb-key-save-delay", "200000"];
+    let mut server = Server::start_with(program().arg(dir.join("my.conf")), dir.clone(), &args);
+    let mut client = server.connect();
+    for command in ["MSET a 3 b 4", "CONFIG SET appendonly yes", "CONFIG REWRITE"] {
+        assert_eq!(client.command(command), "OK");
+    }
+    server.process.kill();
+    assert_eq!(Server::start_in(dir, &["--appendonly", "yes"]).connect().command("MGET a b"), "3 4");
+}
+
+#[test]
+fn file_that_is_deleted_during_the_first_rewrite_is_written_again_before_the_exit() {
+    let args = ["--save", "", "--rdb-key-save-delay", "200000"];
+    let mut server = Server::start_in(directory("first", &[]), &args);
+    let mut client = server.connect();
+    for command in ["MSET a 1 b 1", "CONFIG SET appendonly yes", "SET b 2"] {
+        assert_eq!(client.command(command), "OK");
+    }
+    while fs::remove_file(server.dir.join(INCREMENT)).is_err() {
+        client.command("PING");
+    }
+    server.stop();
+    let restarted = Server::start_in(server.dir.clone(), &["--appendonly", "yes"]);
+    assert_eq!(restarted.connect().command("MGET a b"), "1 2");
+}
+
+/// Earlier versions did not write the messages that were published while they created their first base file.
+#[test]
+fn gap_that_an_earlier_version_has_left_is_loaded() {
+    let header = |position: u32| format!("#TANIST-LOG:{position}:0:0:{}:0\r\n", "a".repeat(40)).into_bytes();
+    let with = |note: &[u8]| [&header(0), note, &header(131), COMMAND].concat();
+    let args = ["--appendonly", "yes"];
+    let earlier = directory("earlier", &[(MANIFEST, LIST), (INCREMENT, &with(b""))]);
+    assert_eq!(Server::start_in(earlier, &args).connect().command("DBSIZE"), "1");
+    let damaged = directory("damaged", &[(MANIFEST, LIST), (INCREMENT, &with(b"#TANIST-NO-GAP\r\n"))]);
+    assert!(refused_start(&damaged, &args).contains("131 bytes of earlier writes are missing"));
+}

@@ -84,7 +84,9 @@ pub async fn find(
 pub async fn existing_files(fs: &impl FileSystem, config: &ServerConfig) -> io::Result<FoundFiles> {
     // The files of a manifest that cannot be read count as leftovers.
     let manifest = read_manifest(fs, &Location::of(config)).await.unwrap_or_default();
-    files_beside(fs, config, manifest).await
+    let single = fs.metadata(&lossless::path(&config.appendfilename)).await;
+    let has_single_file = single.is_ok_and(|file| file.kind == Kind::File);
+    Ok(FoundFiles { has_single_file, ..files_beside(fs, config, manifest).await? })
 }
 
 /// Like [`existing_files`], for a manifest that was read already.
