@@ -7,8 +7,9 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, Result};
 use clap::Args;
 use clap::builder::PossibleValuesParser;
-use histories::{Findings, Loss, Operation, Outcome, Workload};
+use histories::{Findings, Loss, Operation, Workload};
 use serde::Serialize;
+use tanist_lab::clients::checker::Tally;
 
 use crate::events::{Counts, describe};
 
@@ -36,9 +37,9 @@ pub(super) struct Checked {
 #[derive(Serialize)]
 pub(super) struct CheckedJson<'a> {
     workload: &'a str,
-    ok: usize,
-    refused: usize,
-    unknown: usize,
+    ok: u64,
+    refused: u64,
+    unknown: u64,
     anomalies: &'a Counts,
     examples: Vec<String>,
 }
@@ -101,20 +102,23 @@ impl Checked {
         examples.map(|anomaly| format!("{name}: {}", anomaly.report(&self.history))).collect()
     }
 
-    fn count(&self, outcome: Outcome) -> usize {
-        self.history.iter().filter(|operation| operation.outcome == outcome).count()
+    /// Counts the operations by their outcomes, and the writes that the checker has missed in a later read.
+    pub(super) fn tally(&self) -> Tally {
+        let mut tally = Tally::default();
+        for (index, operation) in self.history.iter().enumerate() {
+            tally.count(operation.outcome, (!self.findings.lost.contains(&index)).then_some(true));
+        }
+        tally
     }
 
     pub(super) fn line(&self) -> String {
         let anomalies = describe(&self.findings.counts);
-        let [ok, refused, unknown] =
-            [Outcome::Acked, Outcome::Refused, Outcome::Unknown].map(|o| self.count(o));
+        let Tally { acked: ok, refused, unknown, .. } = self.tally();
         format!("{:<12} {ok:>8} {refused:>8} {unknown:>8}  {anomalies}", self.name)
     }
 
     pub(super) fn json(&self) -> CheckedJson<'_> {
-        let [ok, refused, unknown] =
-            [Outcome::Acked, Outcome::Refused, Outcome::Unknown].map(|o| self.count(o));
+        let Tally { acked: ok, refused, unknown, .. } = self.tally();
         let examples: Vec<String> =
             self.findings.examples.iter().map(|anomaly| anomaly.report(&self.history)).collect();
         CheckedJson { workload: self.name, ok, refused, unknown, anomalies: &self.findings.counts, examples }

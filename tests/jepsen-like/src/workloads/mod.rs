@@ -158,7 +158,7 @@ impl Workloads {
                 .as_ref()
                 .map_or_else(|| setting::unnamed_plan(&self.faults), |n| format!("plan {n}")),
             settings,
-            lost: findings().map(|found| found.lost.len() as u64).sum(),
+            lost: results.iter().map(|result| result.tally().lost).sum(),
             anomalies: findings().map(|found| found.counts.values().sum::<u64>() - found.count("lost")).sum(),
             broken,
             missing,
