@@ -616,6 +616,16 @@ impl Recovery {
         }
     }
 
+    /// Returns a former replica that has been promoted.
+    #[must_use]
+    pub fn rival(&self) -> Option<&Address> {
+        let is_promoted = |peer: &&Peer| {
+            matches!(&peer.answer, Some(Answer::Position(Some(report)))
+                if report.role == ReplicaRole::Primary && self.rank(report).is_some())
+        };
+        self.peers.iter().find(is_promoted).map(|peer| &peer.address)
+    }
+
     /// Returns a former replica that has newer data but cannot send it.
     #[must_use]
     pub fn out_of_reach(&self, own: Position) -> Option<Address> {

@@ -249,7 +249,7 @@ fn serve(
     shared.with_node(|node, _, _| {
         shared.settings().follow(node.config());
         shared.settings().tls.set(tls);
-        node.await_file();
+        node.begin_start();
     });
     let config = shared.with_node(|node, _, _| node.config().clone());
     metrics::start(&shared, &config)?;
@@ -286,6 +286,7 @@ fn serve(
                     tracing::warn!("Received {} while loading, exiting now.", stop.name());
                     return Ok(0);
                 }
+                () = shared.ended.notified() => return Ok(shared.status().unwrap_or(0)),
             }
         }
         tokio::task::spawn_local(primary::run(shared.clone(), primary));

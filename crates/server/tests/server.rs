@@ -8,6 +8,8 @@ mod daemon;
 mod debugging;
 #[path = "server/files.rs"]
 mod files;
+#[path = "server/loading.rs"]
+mod loading;
 #[path = "server/metrics.rs"]
 mod metrics;
 #[path = "server/supervised.rs"]
@@ -49,13 +51,18 @@ impl Server {
 
     /// `command` can have the arguments before all others, where a configuration file must be.
     fn start_with(command: &mut Command, dir: Directory, args: &[&str]) -> Server {
+        let server = Server::spawn(command, dir, args);
+        server.wait_for_log("Ready to accept connections unix");
+        server
+    }
+
+    /// Does not wait for the start.
+    fn spawn(command: &mut Command, dir: Directory, args: &[&str]) -> Server {
         let (socket, log) = (dir.join("s.sock"), dir.join("log"));
         command.args(["--port", "0", "--logfile", "log", "--dir", path(&dir), "--unixsocket", path(&socket)]);
         // The log of an earlier run would show this one as ready.
         let _ = std::fs::remove_file(&log);
-        let server = Server { process: Process::logged(command.args(args), log).unwrap(), dir };
-        server.wait_for_log("Ready to accept connections unix");
-        server
+        Server { process: Process::logged(command.args(args), log).unwrap(), dir }
     }
 
     fn log(&self) -> String {

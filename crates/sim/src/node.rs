@@ -129,7 +129,7 @@ impl NodeProcess {
             Ok(Threads::start(Rc::clone(&shared), state, source))
         });
         shared.calls.speed.set(Some(plan.disk));
-        node.await_file();
+        node.begin_start();
         node.set_scale(plan.scale);
         let observer = node.connect(now, peer("0.0.0.0")).unwrap_or(SessionId(0));
         NodeProcess {

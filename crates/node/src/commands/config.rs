@@ -78,7 +78,11 @@ fn set(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
             "ERR bind, dir, port, tls-*, oom-score-adj and a higher maxclients cannot be set inside a transaction",
         ));
     }
-    if needs_shell || !ctx.in_transaction && ctx.node.ends_open_promises(&checked.config) {
+    let awaits_start = ctx.node.awaits_start(&checked);
+    if awaits_start && ctx.in_transaction {
+        return Err(Error::LOADING);
+    }
+    if needs_shell || awaits_start || !ctx.in_transaction && ctx.node.ends_open_promises(&checked.config) {
         ctx.session.waiting = Some(Waiting::Busy);
         ctx.node.config_changes.push(change);
         return Ok(());

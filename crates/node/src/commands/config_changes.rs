@@ -2,6 +2,7 @@
 //!
 //! - A change that can fail outside of the node is applied by the shell first. Other clients may change other directives
 //!   meanwhile, so a change is kept as its names and values, and is applied to the configuration of the moment.
+//! - A change that the start depends on waits for the end of the start.
 //! - A change that weakens what a reply promises waits until the replies to earlier commands have left. Commands for
 //!   data wait with it. After [`DRAIN_TIME`] it takes effect anyway, and those replies are never sent.
 
@@ -20,7 +21,15 @@ const DRAIN_TIME: Duration = Duration::from_secs(1);
 /// Directives that the shell must apply first, because that can fail.
 const EXTERNAL: [&str; 5] = ["bind", "dir", "oom-score-adj", "oom-score-adj-values", "port"];
 
+/// Directives that decide what a starting node does with its files.
+const START: [&str; 3] = ["appendonly", "dbfilename", "quorum-commit"];
+
 impl Node {
+    /// Whether a change must wait until the node has started.
+    pub(super) fn awaits_start(&self, checked: &CheckedSet) -> bool {
+        self.log.is_starting && checked.directives.iter().any(|d| START.contains(&d.name))
+    }
+
     /// Returns the current configuration with a change.
     pub(super) fn check_change(&self, change: &Change) -> Result<CheckedSet, Error> {
         let (pairs, _) = change.words.as_chunks::<2>();
@@ -119,6 +128,9 @@ impl Node {
             (Err(error), _) => return Some(Err(error)),
             (Ok(checked), _) => checked,
         };
+        if matches!(stage, Stage::New) && self.awaits_start(&checked) {
+            return None;
+        }
         if matches!(stage, Stage::New) && self.needs_shell(&checked) {
             if self.is_loading() && checked.directives.iter().any(|d| d.name == "dir") {
                 return Some(Err(Error::LOADING));

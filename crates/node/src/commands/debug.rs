@@ -30,6 +30,11 @@ fn debug(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let name = args.at(1).to_ascii_lowercase();
     match (name.as_slice(), args.len()) {
         (b"help", 2) => help(ctx),
+        (b"reload" | b"loadaof" | b"replicate" | b"change-repl-id" | b"populate", _)
+            if ctx.node.log.is_starting =>
+        {
+            Err(Error::LOADING)
+        }
         (b"sleep", 3) => sleep(ctx, args.at(2)),
         (b"digest", 2) => digest(ctx),
         (b"digest-value", 2..) => digest_values(ctx, args),

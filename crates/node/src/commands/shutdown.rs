@@ -68,7 +68,7 @@ fn shutdown(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     }
     ctx.session.waiting = Some(Waiting::Busy);
     ctx.node.shutdown(ctx.now, request, Some(ctx.session.id), ctx.outs);
-    if ctx.node.shutdown.running.is_none() {
+    if ctx.node.shutdown.running.is_none() && !ctx.node.log.is_starting {
         // It has failed already. The running session is not in the table, so it got no reply.
         ctx.session.waiting = None;
         return Err(Error::new("ERR Errors trying to SHUTDOWN. Check logs."));

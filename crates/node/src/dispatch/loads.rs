@@ -14,13 +14,13 @@ impl Node {
     /// Whether data is being loaded from files.
     #[inline]
     pub(crate) fn is_loading(&self) -> bool {
-        self.loading.is_some() || self.log.load.is_some() || self.log.awaits_file
+        self.loading.is_some() || self.log.load.is_some() || self.log.is_starting
     }
 
-    /// Refuses commands that need data until [`Node::open_file`]: the data is not loaded, and writes would be missing in
-    /// the append-only file. The shell calls this before it accepts connections.
-    pub fn await_file(&mut self) {
-        self.log.awaits_file = true;
+    /// Refuses commands that need data, and leaves the files alone, until [`Node::start_replication`]. The shell calls
+    /// this before it accepts connections.
+    pub fn begin_start(&mut self) {
+        self.log.is_starting = true;
     }
 
     /// Creates a loader with this node's settings. It skips expired keys if `expires` is set.
@@ -33,7 +33,7 @@ impl Node {
     /// until [`Node::load_end`].
     pub fn load_begin(&mut self, now: Now, size: Option<u64>) {
         // The file becomes the base of the append-only file, so its expired keys must be removed by entries.
-        let is_base = self.log.awaits_file && self.config.appendonly;
+        let is_base = self.log.is_starting && self.config.appendonly;
         let expires = !self.is_replica() && !is_base;
         let mut loader = self.loader(expires, now.wall());
         loader.progress.total = size;

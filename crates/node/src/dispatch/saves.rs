@@ -9,7 +9,7 @@ use tanist_types::Now;
 
 impl Node {
     /// Returns whether no snapshot can start now: one is running, a rewrite is about to begin one, a suspended script or
-    /// transaction has incomplete changes, or the append-only file is being loaded.
+    /// transaction has incomplete changes, or the data is not loaded completely.
     pub(crate) fn snapshot_running(&self) -> bool {
         self.is_snapshot_in_use() || self.log.rewrites.is_preparing()
     }
@@ -19,8 +19,8 @@ impl Node {
         self.saving.is_running()
             || self.data.snapshot_active()
             || self.scripting.is_suspended()
-            || self.log.is_replaying
-            || self.repl.copy.stalls.has_partial_entry()
+            || self.is_loading()
+            || self.repl.copy.is_broken()
     }
 
     /// The metadata of a snapshot that is taken now.

@@ -19,6 +19,10 @@ impl Node {
         outs: &mut Outputs,
     ) {
         outs.log(LogLevel::Warning, "A shutdown was requested.");
+        // The files have more than the memory, and nothing has changed since they were written.
+        if self.log.is_starting {
+            return exit(outs);
+        }
         if self.shutdown.running.is_some() {
             if self.shutdown.join(request, by, now.mono) {
                 return exit(outs);
@@ -182,9 +186,9 @@ impl Node {
             self.stop_writes(now, outs);
         }
         let has_record = self.is_counted_by_majority() || self.file_end_to_record().is_some();
-        // E2: data with a part of an entry is not saved. The files stay as they are.
-        let is_partial = self.repl.copy.stalls.has_partial_entry();
-        let (receives_data, can_save) = (self.receives_data() || is_partial, !self.snapshot_running());
+        // Such data is not saved. The files stay as they are.
+        let is_broken = self.repl.copy.is_broken();
+        let (receives_data, can_save) = (self.receives_data() || is_broken, !self.snapshot_running());
         let Some(ending) = &mut self.shutdown.running else { return };
         if ending.end_wait_for_replicas(now.mono, || self.repl.replicas.have_all(&self.log)) {
             self.repl.replicas.log_lagging_replicas(&self.log, now, outs);
@@ -203,7 +207,7 @@ impl Node {
         if !ending.awaits_save_slot() {
             return;
         }
-        if !ending.saves(&self.config) || is_partial {
+        if !ending.saves(&self.config) || is_broken {
             if self.log.file.is_on() && has_record {
                 self.close_state(now, outs);
             } else if !self.leaves_outdated_files() {

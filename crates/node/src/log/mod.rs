@@ -46,8 +46,8 @@ pub(crate) struct Log {
     pub(crate) load: Option<FileLoad>,
     /// The same; also while its commands run. Their effects are in the file already.
     pub(crate) is_replaying: bool,
-    /// The node is starting and [`crate::Node::open_file`] has not been called yet.
-    pub(crate) awaits_file: bool,
+    /// From [`crate::Node::begin_start`] until the node has loaded its data, opened its files and taken its role.
+    pub(crate) is_starting: bool,
     /// Entries come from this node's commands, because it is the primary. Otherwise they come from another log.
     pub(crate) takes_effects: bool,
     /// Entries recorded for tests.
@@ -69,7 +69,7 @@ impl Log {
             rewrites: Rewrites::default(),
             load: None,
             is_replaying: false,
-            awaits_file: false,
+            is_starting: false,
             takes_effects,
             #[cfg(test)]
             recorded: None,
@@ -149,14 +149,20 @@ impl Log {
     }
 
     /// Returns whether this node's own changes become entries: only on a primary, and not before anything reads them.
-    /// Until the append-only file is open, it would miss them.
     #[inline]
     pub(crate) fn records_changes(&self) -> bool {
         #[cfg(test)]
         if self.recorded.is_some() {
             return true;
         }
-        self.backlog.active() && self.takes_effects && !self.is_replaying && !self.awaits_file
+        self.backlog.active() && self.takes_effects && !self.is_loading()
+    }
+
+    /// Whether only the files may change the data and the log. A starting node's own entries would be missing in its
+    /// append-only file, and could take the place of its primary's.
+    #[inline]
+    pub(crate) fn is_loading(&self) -> bool {
+        self.is_replaying || self.is_starting
     }
 
     /// Whether writes of clients must wait for the append-only file.

@@ -152,7 +152,6 @@ impl Rewrites {
 impl Log {
     /// Continues or begins the append-only file after the start. See [`crate::Node::open_file`].
     pub(crate) fn open_file(&mut self, config: &ServerConfig, found: FoundFiles, outs: &mut Outputs) {
-        self.awaits_file = false;
         outs.push(Output::File(FileTask::Enter(Location::of(config))));
         self.file.place = Place::at(Location::of(config), &found);
         (self.file.manifest, self.file.names) = (found.manifest, found.names);

@@ -45,7 +45,7 @@ impl ExpireCycle {
 
 /// Whether this node removes expired keys. While the append-only file is loaded, its entries do that.
 pub(crate) fn may_expire(config: &ServerConfig, log: &Log, repl: &Repl) -> bool {
-    !repl.is_replica() && !config.import_mode && !log.is_replaying
+    !repl.is_replica() && !config.import_mode && !log.is_loading()
 }
 
 /// Whether this primary is in `import-mode`: the server from which the data comes removes expired keys and

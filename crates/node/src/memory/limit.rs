@@ -110,7 +110,7 @@ impl MemoryUsers<'_> {
     pub(crate) fn exceed_limit(&self) -> bool {
         let limit = self.config.maxmemory;
         limit > 0
-            && !self.log.is_replaying
+            && !self.log.is_loading()
             && !(self.repl.is_replica()
                 && (self.config.replica_ignore_maxmemory || self.repl.shares_data(self.log)))
             && self.limited_memory() > limit

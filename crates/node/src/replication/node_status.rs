@@ -83,7 +83,7 @@ impl Repl {
             ex_primary: self.election.ex_primary(),
             members: log.members().map_or(0, |members| members.nodes().len()),
             is_member: log.members().is_some_and(|members| members.contains(durable.node)),
-            is_starting: log.awaits_file,
+            is_starting: log.is_starting,
             is_unsaved: self.disk.state_error.is_some(),
         }
     }
@@ -94,7 +94,7 @@ impl Repl {
             lineage: &log.lineage,
             end: log.end(),
             counted: self.counted_on_disk(log),
-            committed: (self.commits_by_quorum(log) && !log.awaits_file)
+            committed: (self.commits_by_quorum(log) && !log.is_starting)
                 .then(|| self.copies(log).committed()),
             leased_until: commit.leases.granted.valid_until(),
             granted_until: self.election.granted_until(),

@@ -67,7 +67,7 @@ impl Repl {
         // A node without a role may have loaded an old snapshot. The stored log position shows which replicas were its
         // own, so it is kept. A log that is being loaded may be at an earlier list of members.
         let stored = self.election.durable();
-        let (end, mut lineage) = match self.is_resuming() || log.awaits_file {
+        let (end, mut lineage) = match self.is_resuming() || log.is_starting {
             true => (stored.end, stored.lineage.clone()),
             false => (log.end(), log.lineage.clone()),
         };

@@ -305,9 +305,9 @@ fn transaction_above_the_limits_for_clients_is_loaded() {
 }
 
 #[test]
-fn data_is_served_when_the_file_is_open() {
+fn data_is_served_when_the_file_is_open_and_the_role_is_taken() {
     let mut w = World::with(config(AppendFsync::No));
-    w.node.await_file();
+    w.node.begin_start();
     let c = w.connect();
     w.node.load_files_begin(0, w.now, &mut w.outs);
     w.node.load_files_end(w.now, &mut w.outs);
@@ -315,6 +315,10 @@ fn data_is_served_when_the_file_is_open() {
         assert!(w.run(c, command).starts_with("-LOADING"), "{command}");
     }
     w.node.open_file(found(Manifest::default()), &mut w.outs);
+    assert!(w.run(c, "SET a 1").starts_with("-LOADING"), "it may be a replica");
+    w.run(c, "PUBLISH channel message");
+    assert_eq!(w.node.log.end().0, 0);
+    w.node.start_replication(w.now, &mut w.outs);
     assert_eq!(w.run(c, "SET a 1"), "OK");
 }
 

@@ -366,7 +366,7 @@ fn new_replica_gets_nothing_before_its_primary_remembers_it() {
 #[test]
 fn loading_node_neither_connects_nor_is_promoted() {
     let mut c = Group::new(2);
-    c.members[1].world.node.await_file();
+    c.members[1].world.node.begin_start();
     assert_eq!(c.run(1, "TANIST FOLLOW g 0 h 7000 -"), "OK");
     assert!(c.wires.is_empty());
     c.run(1, &format!("TANIST FENCE g 4 {} 0", leader("1")));
@@ -474,4 +474,41 @@ fn elected_primary_does_not_follow_the_stranger_that_its_configuration_names() {
     c.start_with(1, 2, |node| node.config.replicaof = Some(PrimaryAddr { host: "h".into(), port: 7002 }));
     c.advance_times(5, 1000);
     assert_eq!((c.field(1, "role"), c.run(1, "GET a")), ("primary".into(), "1".into()));
+}
+
+/// R5
+#[test]
+fn primary_that_has_deleted_its_data_for_a_copy_keeps_its_files_and_does_not_resume() {
+    for breaks_off in [false, true] {
+        let mut c = Group::replicated(2);
+        c.fill(0, "a", 5);
+        assert_eq!(c.run(0, "SAVE"), "OK");
+        let own = c.members[0].dump.clone();
+        // The backlog of the replica does not reach back to that snapshot.
+        assert_eq!(c.run(1, "CONFIG SET repl-backlog-size 16kb"), "OK");
+        c.fill(0, "a", 5_000);
+        c.members[0].slow_disk = true;
+        c.restart(0);
+        assert_eq!(c.field(0, "newcomer"), "0");
+        for round in 0.. {
+            assert!(round < 100, "the data is never deleted");
+            c.members[0].release_disk();
+            c.advance_ms(10);
+            if c.members[0].world.node.repl.is_flushed_for_load() {
+                break;
+            }
+        }
+        assert_eq!(c.field(0, "newcomer"), "1", "sentinels must not elect it");
+        c.stop(1);
+        if breaks_off {
+            let file = *c.members[0].spills.keys().next().expect("a temporary file");
+            c.members[0].world.step(Input::Spilled { file, result: Err("it cannot be read".into()) });
+            c.advance_times(100, 100);
+            let refusal = c.run(0, "GET a:0");
+            assert!(refusal.contains("A restart loads its files again"), "{refusal}");
+        }
+        c.run(0, "SHUTDOWN SAVE");
+        c.advance_ms(1000);
+        assert!(c.members[0].has_exited && c.members[0].dump == own, "{breaks_off}");
+    }
 }

@@ -231,6 +231,9 @@ fn promoted_replica_is_followed_unless_the_primary_has_written_since() {
         }
         [1, 0].into_iter().for_each(|i| group.start(i));
         group.await_value(&[0], "k", if has_written { "own" } else { "promoted" });
+        if has_written {
+            group.await_log(0, "is a primary too");
+        }
     }
 }
 

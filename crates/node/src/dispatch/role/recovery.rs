@@ -46,6 +46,13 @@ impl Node {
         {
             return self.follow_found(primary, "the configuration names it", now, outs);
         }
+        if let Some(rival) = self.repl.rival() {
+            let text = format!(
+                "Former replica {rival} is a primary too, and each of the two may have writes that the other lacks. If \
+                 they should be one group, send REPLICAOF to the one whose writes are to be discarded"
+            );
+            outs.log(LogLevel::Warning, text);
+        }
         if let Some(silent) = self.repl.silent_replicas() {
             let text = format!(
                 "No position from the former replicas {silent}: writes that only they have will be lost"

@@ -128,6 +128,10 @@ impl Repl {
         if !resumes && matches!(verdict, Verdict::Resume(_) | Verdict::Restore(_)) {
             verdict = Verdict::Wait(Awaited::Assignment);
         }
+        // A copy has broken off after the node had deleted its own data for it.
+        if self.copy.is_erased && matches!(verdict, Verdict::Resume(_)) {
+            verdict = Verdict::Wait(Awaited::Replicas);
+        }
         let Verdict::Wait(awaited) = verdict else { return Some(verdict) };
         if search.awaited.replace(awaited) != Some(awaited) {
             let text = format!(
@@ -146,6 +150,11 @@ impl Repl {
     pub(crate) fn out_of_reach(&self, log: &Log) -> Option<Address> {
         let own = (log.lineage.current().id, log.backlog.end());
         self.role.search()?.recovery.out_of_reach(own)
+    }
+
+    /// Returns a former replica that is a primary, and that this node does not follow.
+    pub(crate) fn rival(&self) -> Option<&Address> {
+        self.role.search()?.recovery.rival()
     }
 
     /// Returns the former replicas that have not reported their positions, as text.
@@ -268,6 +277,9 @@ impl Repl {
     /// How an operator ends the wait.
     fn remedy(&self, log: &Log) -> &'static str {
         match self.membership(log) {
+            _ if self.copy.is_erased => {
+                "It has deleted its data from memory for a copy that is not complete. A restart loads its files again."
+            }
             Membership::None if self.election.durable().has_outdated_files => {
                 "Its files are outdated, because its disk had failed. Start the other nodes."
             }

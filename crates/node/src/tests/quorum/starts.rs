@@ -157,7 +157,7 @@ fn member_keeps_its_vote_if_a_start_ends_while_it_loads() {
     let state = crate::decode_state(&c.members[2].states[written - 1]).unwrap();
     c.members[2].world = Group::world(2, 2, state);
     (c.members[2].world.now, c.members[2].down) = (now, false);
-    c.members[2].world.node.await_file();
+    c.members[2].world.node.begin_start();
     c.advance_ms(1_000);
     assert!(c.members[2].states.len() > written);
     c.stop(2);
