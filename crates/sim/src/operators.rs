@@ -82,6 +82,15 @@ impl World {
         }
     }
 
+    /// Gives all nodes the same `appendfsync` again. A primary with `always` waits for the files of replicas that sync once
+    /// a second, which is longer than clients wait.
+    pub(crate) fn align_settings(&mut self) {
+        if self.plan.faults.kinds.contains(&FaultKind::ChangeFiles) {
+            let command = [words(&format!("CONFIG SET appendfsync {}", self.plan.settings.fsync))];
+            self.nodes().collect::<Vec<_>>().into_iter().for_each(|node| self.order_all(node, &command));
+        }
+    }
+
     /// Writes are no longer safe in a group. The run ends when it has recovered.
     fn give_up_quorum_commit(&mut self) {
         if self.plan.nodes > 1 {

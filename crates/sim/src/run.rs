@@ -151,6 +151,7 @@ impl World {
 
     /// Like [`World::finish`], but accepts a group that rightly waits for the operator.
     fn finish_unless_stuck(&mut self) -> Result<(), Failure> {
+        self.align_settings();
         // Late commands of leaders may still arrive.
         self.run_for(ms(10))?;
         self.recover_by_election()?;
