@@ -5,8 +5,9 @@
 //!    within a second, it copies back newer data as in step 3.
 //! 2. Other sentinels are asked for the primary. If a majority names this node, it resumes as the primary; if a
 //!    majority names another node, it follows that one.
-//! 3. Before it resumes, it asks its former replicas. It follows one that was promoted, unless that had left it
-//!    and missed a write. If one has a longer log, the missing part is copied back first.
+//! 3. Before it resumes, it asks its former replicas. It follows one that was promoted, or the primary that one
+//!    follows, unless that replica had left it and missed a write, or has branched off before a history in which this node
+//!    has written. If one has a longer log, the missing part is copied back first.
 //! 4. If nothing is decided within the timeout, the node resumes with the data it has. Without a timeout it waits. It
 //!    also waits for a former replica that is loading or fails to send its data, and longer for one that refuses its
 //!    password.
@@ -532,6 +533,18 @@ impl Recovery {
         })
     }
 
+    /// Whether a former replica follows a process that has not said yet whether it is this one.
+    fn may_have_successor(&self) -> bool {
+        let is_open = |primary: &Address| {
+            self.peers
+                .iter()
+                .any(|p| p.question == Question::Identity && p.address == *primary && p.answer.is_none())
+        };
+        self.reports()
+            .iter()
+            .any(|(_, report)| matches!(&report.role, ReplicaRole::Following(primary) if is_open(primary)))
+    }
+
     /// The primary that a majority of the sentinels names.
     fn named(&self, majority: usize, hellos: &[Address]) -> Option<Address> {
         let answers = self.peers.iter().filter_map(|p| match &p.answer {
@@ -582,7 +595,8 @@ impl Recovery {
         if let Some(primary) = self.successor(now) {
             return Verdict::Follow(primary, Reason::Replicas);
         }
-        if self.peers.iter().any(|p| p.answer == Some(Answer::Loading)) {
+        if self.peers.iter().any(|p| p.answer == Some(Answer::Loading)) || !over && self.may_have_successor()
+        {
             return Verdict::Wait(Awaited::Replicas);
         }
         // The address may belong to a stranger by now, so the wait ends.

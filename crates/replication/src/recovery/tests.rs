@@ -491,3 +491,16 @@ fn newer_data_is_copied_back_if_tanist_sentinels_assign_no_role() {
     assert_eq!((w.verdict(100), w.recovery.may_lack_data()), (Verdict::Wait(Awaited::Assignment), true));
     assert_eq!(w.verdict(1_000), Verdict::Restore(address(REPLICA)));
 }
+
+#[test]
+fn node_does_not_resume_before_it_knows_whom_its_replica_follows() {
+    let answer = |_: &Address, question: &Question| match question {
+        Question::Identity => Some(Answer::Identity(false)),
+        _ => report(ReplicaRole::Following(address(OTHER)), 7, 100),
+    };
+    let mut w = World::new(0, &[REPLICA]);
+    w.ask(0, answer);
+    assert_eq!(w.verdict(0), Verdict::Wait(Awaited::Replicas));
+    w.ask(0, answer);
+    assert_eq!(w.verdict(0), Verdict::Follow(address(OTHER), Reason::Replicas));
+}
