@@ -60,6 +60,11 @@ fn seeds_of_past_bugs_pass() {
     assert_eq!(run_plan(Stage::Flushes.plan(173), Tracing::Off).failure, None);
     // 25: the file lacked the hello messages of a first start, and the next start took that for damage.
     assert_eq!(run_plan(Stage::AppendOnly.plan(25), Tracing::Off).failure, None);
+    // 496: a sync that was requested while the disk failed, and was dropped, counted as done.
+    // 2668: a primary whose power failed after the end of quorum commit wrote other entries at the same positions.
+    for seed in [496, 2668] {
+        assert_eq!(run_plan(Stage::Files.plan(seed), Tracing::Off).failure, None, "seed {seed}");
+    }
 }
 
 /// Another seed gives another trace.

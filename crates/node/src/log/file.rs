@@ -473,6 +473,8 @@ impl Log {
     ) {
         let file = &mut self.file;
         let Some(current) = file.manifest.incremental.last() else { return };
+        // The shell has dropped the requests since the failure, so a later confirmation says nothing about their syncs.
+        file.requests.clear();
         outs.push(Output::File(FileTask::Recover));
         outs.push(Output::File(FileTask::Open { name: current.name.clone(), is_new: file.is_new }));
         outs.push(Output::File(FileTask::Manifest(file.manifest.encode())));

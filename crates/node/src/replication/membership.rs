@@ -7,7 +7,9 @@ use super::Repl;
 use crate::commit::Commit;
 use crate::error::Error;
 use crate::log::Log;
+use tanist_config::ServerConfig;
 use tanist_replication::{Members, Origin};
+use tanist_types::Rng;
 
 /// A node's part in quorum commit.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -145,11 +147,14 @@ impl Repl {
     }
 
     /// M1: removes the members from a loaded log if the state file shows that quorum commit has ended later in that log.
-    pub(crate) fn drop_ended_members(&self, log: &mut Log) {
+    /// A primary then continues under a new replication id, like any other.
+    pub(crate) fn drop_ended_members(&mut self, log: &mut Log, config: &ServerConfig, rng: &mut Rng) {
         let stored = self.election.durable();
         let continues = stored.lineage.segments().iter().any(|s| s.id == log.lineage.current().id);
-        if continues && stored.end > log.end() && stored.members().is_none() && !self.settings.wants_quorum {
+        let has_ended = continues && stored.end > log.end() && stored.members().is_none();
+        if has_ended && log.has_members() && !self.settings.wants_quorum {
             log.lineage.set_members(None);
+            self.adopt_loaded_log(log, config, rng);
         }
     }
 

@@ -29,7 +29,7 @@ impl Node {
         if !is_requested {
             self.disown_foreign_files(outs);
         }
-        self.repl.drop_ended_members(&mut self.log);
+        self.repl.drop_ended_members(&mut self.log, &self.config, &mut self.rng);
         self.repl.check_files(&self.log, &self.config);
         self.adopt_stored_setting();
         if configured.is_none() {
