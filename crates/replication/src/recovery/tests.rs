@@ -494,9 +494,12 @@ fn newer_data_is_copied_back_if_tanist_sentinels_assign_no_role() {
 
 #[test]
 fn node_does_not_resume_before_it_knows_whom_its_replica_follows() {
+    let role = ReplicaRole::Following(address(OTHER));
+    let branch =
+        ReplicaReport { role, history: id(8), earlier: vec![id(7)], end: LogPos(120), restores: true };
     let answer = |_: &Address, question: &Question| match question {
         Question::Identity => Some(Answer::Identity(false)),
-        _ => report(ReplicaRole::Following(address(OTHER)), 7, 100),
+        _ => Some(Answer::Position(Some(branch.clone()))),
     };
     let mut w = World::new(0, &[REPLICA]);
     w.ask(0, answer);
