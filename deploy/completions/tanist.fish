@@ -120,7 +120,7 @@ complete -c tanist -n "__fish_tanist_using_subcommand failover" -l to -d 'The re
 complete -c tanist -n "__fish_tanist_using_subcommand failover" -l timeout -d 'How long to wait for the new primary, in seconds' -r
 complete -c tanist -n "__fish_tanist_using_subcommand failover" -l tls -d 'Connect with TLS; a temporary group then uses it, too'
 complete -c tanist -n "__fish_tanist_using_subcommand failover" -l any-host -d 'Accept certificates of the authorities for any host'
-complete -c tanist -n "__fish_tanist_using_subcommand failover" -l allow-lost-writes -d 'Switch over even if the group has only sentinels of Redis or Valkey that lose writes in a switchover'
+complete -c tanist -n "__fish_tanist_using_subcommand failover" -l allow-lost-writes -d 'Switch over even if that can lose writes: with only sentinels of Redis, or if the sentinel cannot reach the primary'
 complete -c tanist -n "__fish_tanist_using_subcommand failover" -s h -l help -d 'Print help'
 complete -c tanist -n "__fish_tanist_using_subcommand watch" -l sentinel -d 'A sentinel of the group. Passwords are read from REDISCLI_AUTH, or from TANIST_PASSWORD for the nodes and TANIST_SENTINEL_PASSWORD for the sentinels' -r
 complete -c tanist -n "__fish_tanist_using_subcommand watch" -l name -d 'Name of the group, if the sentinel has several' -r
@@ -212,7 +212,7 @@ complete -c tanist -n "__fish_tanist_using_subcommand step-down" -l sentinel-use
 complete -c tanist -n "__fish_tanist_using_subcommand step-down" -l cacert -d 'Certificates of the authorities that issued those of the servers [default: the authorities of this system]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand step-down" -l cert -d 'Certificate to show to the servers (tls-auth-clients)' -r
 complete -c tanist -n "__fish_tanist_using_subcommand step-down" -l key -d 'Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted' -r
-complete -c tanist -n "__fish_tanist_using_subcommand step-down" -l allow-lost-writes -d 'Switch over even if the group has only sentinels of Redis or Valkey that lose writes in a switchover'
+complete -c tanist -n "__fish_tanist_using_subcommand step-down" -l allow-lost-writes -d 'Switch over even if that can lose writes: with only sentinels of Redis, or if the sentinel cannot reach the primary'
 complete -c tanist -n "__fish_tanist_using_subcommand step-down" -l tls -d 'Connect with TLS; a temporary group then uses it, too'
 complete -c tanist -n "__fish_tanist_using_subcommand step-down" -l any-host -d 'Accept certificates of the authorities for any host'
 complete -c tanist -n "__fish_tanist_using_subcommand step-down" -s h -l help -d 'Print help (see more with \'--help\')'

@@ -133,7 +133,7 @@ _arguments "${_arguments_options[@]}" : \
 '--timeout=[How long to wait for the new primary, in seconds]:TIMEOUT:_default' \
 '--tls[Connect with TLS; a temporary group then uses it, too]' \
 '--any-host[Accept certificates of the authorities for any host]' \
-'(--to)--allow-lost-writes[Switch over even if the group has only sentinels of Redis or Valkey that lose writes in a switchover]' \
+'(--to)--allow-lost-writes[Switch over even if that can lose writes\: with only sentinels of Redis, or if the sentinel cannot reach the primary]' \
 '-h[Print help]' \
 '--help[Print help]' \
 && ret=0
@@ -276,7 +276,7 @@ _arguments "${_arguments_options[@]}" : \
 '--cacert=[Certificates of the authorities that issued those of the servers \[default\: the authorities of this system\]]:FILE:_default' \
 '--cert=[Certificate to show to the servers (tls-auth-clients)]:FILE:_default' \
 '--key=[Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted]:FILE:_default' \
-'--allow-lost-writes[Switch over even if the group has only sentinels of Redis or Valkey that lose writes in a switchover]' \
+'--allow-lost-writes[Switch over even if that can lose writes\: with only sentinels of Redis, or if the sentinel cannot reach the primary]' \
 '--tls[Connect with TLS; a temporary group then uses it, too]' \
 '--any-host[Accept certificates of the authorities for any host]' \
 '-h[Print help (see more with '\''--help'\'')]' \

@@ -22,7 +22,7 @@ pub struct Failover {
     /// The replica that becomes the primary [default: the best one]
     #[arg(long, value_name = "HOST[:PORT]")]
     to: Option<String>,
-    /// Switch over even if the group has only sentinels of Redis or Valkey that lose writes in a switchover
+    /// Switch over even if that can lose writes: with only sentinels of Redis, or if the sentinel cannot reach the primary
     #[arg(long, conflicts_with = "to")]
     allow_lost_writes: bool,
     /// How long to wait for the new primary, in seconds

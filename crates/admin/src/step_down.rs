@@ -30,7 +30,7 @@ pub struct StepDown {
     /// Name of the group [default: TANIST_GROUP, or the group of the node]
     #[arg(long)]
     name: Option<String>,
-    /// Switch over even if the group has only sentinels of Redis or Valkey that lose writes in a switchover
+    /// Switch over even if that can lose writes: with only sentinels of Redis, or if the sentinel cannot reach the primary
     #[arg(long)]
     allow_lost_writes: bool,
     /// Give up after this many seconds

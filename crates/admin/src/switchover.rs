@@ -1,8 +1,7 @@
 //! Planned switchovers: a sentinel replaces the primary without losing a write.
 //!
-//! Redis and Valkey promote a replica while the primary still accepts writes, unless the request has Valkey's option
-//! `COORDINATED`. So only a sentinel that is known to be Tanist's gets the request without it, unless the operator accepts the
-//! loss.
+//! Without the option `COORDINATED`, Redis and Valkey promote a replica while the primary still accepts writes, and so does a
+//! Tanist sentinel that cannot reach the primary. The request lacks that option only if the operator accepts the loss.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -137,7 +136,15 @@ impl<'a> Switchover<'a> {
             }
             let sentinel = candidate.client.as_mut().unwrap_or(&mut *first);
             let is_foreign = candidate.fitness == Fitness::Other;
-            let Some(why) = self.send(sentinel, group, is_foreign)? else { return Ok(Some(candidate)) };
+            let coordinated = is_foreign || !matches!(self.request, Request::Lossy);
+            let Some(why) = self.send(sentinel, group, coordinated)? else { return Ok(Some(candidate)) };
+            if !is_foreign && why.contains("NOGOODPRIMARY") {
+                bail!(
+                    "nothing was changed: the sentinel {} {why}. Name another one with --sentinel. If the primary is gone \
+                     and the sentinels cannot replace it, run failover with --allow-lost-writes",
+                    candidate.address
+                );
+            }
             refusals.push(format!("the sentinel {} {why}", candidate.address));
             lossy = lossy.or(is_foreign.then_some(candidate));
         }

@@ -66,7 +66,7 @@ fn attempts_with(request: Request<'_>, infos: &[&'static str], count: usize) -> 
 
 #[test]
 fn only_requests_that_lose_no_write_are_sent() {
-    assert_eq!(attempts(&[VALKEY, REDIS, TANIST], 1).0, ["2 g"]);
+    assert_eq!(attempts(&[VALKEY, REDIS, TANIST], 1).0, ["2 g COORDINATED"]);
     assert_eq!(attempts(&[REDIS, VALKEY], 1).0, ["1 g COORDINATED"]);
     let (accepted, message) = attempts(&[REDIS, REDIS], 1);
     assert!(accepted.is_empty() && message.contains("first would lose writes"), "{accepted:?} {message}");
@@ -82,8 +82,8 @@ fn request_that_loses_writes_is_the_last_choice_and_is_sent_once() {
 
 #[test]
 fn sentinel_that_cannot_lead_is_passed_over() {
-    assert_eq!(attempts(&[FULL, TANIST], 1).0, ["1 g"]);
-    assert_eq!(attempts(&[TANIST, FULL, FULL], 3).0, ["0 g"; 3]);
-    assert_eq!(attempts(&[TANIST, TANIST], 3).0, ["0 g", "1 g", "0 g"]);
+    assert_eq!(attempts(&[FULL, TANIST], 1).0, ["1 g COORDINATED"]);
+    assert_eq!(attempts(&[TANIST, FULL, FULL], 3).0, ["0 g COORDINATED"; 3]);
+    assert_eq!(attempts(&[TANIST, TANIST], 3).0, ["0 g COORDINATED", "1 g COORDINATED", "0 g COORDINATED"]);
     assert!(attempts(&[FULL], 1).1.ends_with("first (its disk is full)"));
 }

@@ -16,6 +16,9 @@ fn address(call: &Call<'_>, at: usize) -> Result<Addr, &'static str> {
     Ok(Addr::new(&call.text(at), port.ok_or("ERR Invalid port")?))
 }
 
+const NO_PRIMARY: &str =
+    "NOGOODPRIMARY This sentinel cannot reach the primary, so a switchover could lose writes";
+
 /// Returns the replica at this address, if a planned switchover to it can begin.
 fn named_target(g: &Group, addr: &Addr) -> Result<NodeIx, &'static str> {
     match g.node_at(addr).filter(|ix| *ix != g.primary) {
@@ -31,7 +34,8 @@ fn named_target(g: &Group, addr: &Addr) -> Result<NodeIx, &'static str> {
 impl Sentinel {
     /// Starts a failover. By default it is planned: the primary pauses writes until the replica has
     /// everything. `FORCE` does not wait for the primary. `ACCEPT-LOSS` does not wait for a majority either:
-    /// the responding node with the most data is promoted. `TO <host> <port>` names the replica.
+    /// the responding node with the most data is promoted. `TO <host> <port>` names the replica. With that or
+    /// `COORDINATED`, a primary that seems to be down is not replaced at the cost of writes.
     pub(crate) fn cmd_failover(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Outcome {
         let kind = match (call.args.len(), call.word(3).as_str()) {
             (3, _) | (4, "coordinated") | (6, "to") => Kind::Planned(None),
@@ -57,9 +61,11 @@ impl Sentinel {
             _ if self.abstains() => return Err(ABSTAINS.into()),
             Some(addr) => Kind::Planned(Some(named_target(g, &addr)?)),
             None if !is_possible() => return Err("NOGOODSLAVE No suitable replica to promote".into()),
-            // Do not wait for a primary that is down.
-            None if g.primary().detector.down() && kind == Kind::Planned(None) => Kind::Forced,
-            None => kind,
+            None if kind != Kind::Planned(None) || !g.primary().detector.down() => kind,
+            // The primary may be running for others. Only quorum commit keeps their writes.
+            None if call.word(3) == "coordinated" && !g.commits_by_quorum() => return Err(NO_PRIMARY.into()),
+            // As in Redis, this is how operators replace a primary that is down.
+            None => Kind::Forced,
         };
         let id = g.id;
         self.log(Level::Warning, format!("A client has requested a failover of '{}'", call.text(2)));
