@@ -15,6 +15,8 @@ pub enum Request {
     Policy(String, PickPolicy),
     /// `FORGET <node>`: removes a member of quorum commit.
     Forget(NodeId),
+    /// `FORGET <host> <port>`: removes a replica or sentinel from those that the node asks for its role after a restart.
+    ForgetPeer(Address),
     /// `RESTORE [FROM <host> <port>]`: replaces the data of the group, or copies the node that has done so.
     Restore(Option<Address>),
     /// Requests a promise; the reply is a [`NodeStatus`](crate::NodeStatus).
@@ -119,6 +121,7 @@ impl Request {
             Request::Probe(run) => tanist!["PROBE", id_or_dash(*run)],
             Request::Policy(group, policy) => tanist!["POLICY", group, policy.word()],
             Request::Forget(node) => tanist!["FORGET", node],
+            Request::ForgetPeer(at) => tanist!["FORGET", at.host, at.port],
             Request::Restore(None) => tanist!["RESTORE"],
             Request::Restore(Some(from)) => tanist!["RESTORE", "FROM", from.host, from.port],
             Request::Fence(r) => tanist!["FENCE", r.group, r.epoch, r.leader, 0],
@@ -157,6 +160,7 @@ impl Request {
                 Request::Policy(group(g)?, policy.ok_or(BadRequest::Syntax)?)
             }
             (b"FORGET", [id]) => Request::Forget(node(id)?),
+            (b"FORGET", [host, port]) => Request::ForgetPeer(Address::from_arguments(host, port)?),
             (b"RESTORE", []) => Request::Restore(None),
             (b"RESTORE", [from, host, port]) if from.eq_ignore_ascii_case(b"from") => {
                 Request::Restore(Some(Address::from_arguments(host, port)?))

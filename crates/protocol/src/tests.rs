@@ -148,6 +148,7 @@ fn requests_have_their_released_words() {
         ("POLICY g majority", Request::Policy(g(), PickPolicy::Majority)),
         ("POLICY g best-effort", Request::Policy(g(), PickPolicy::BestEffort)),
         ("FORGET <a>", Request::Forget(node)),
+        ("FORGET h 1", Request::ForgetPeer(at("h", 1))),
         ("RESTORE", Request::Restore(None)),
         ("RESTORE FROM h 1", Request::Restore(Some(at("h", 1)))),
         ("FENCE g 7 <c> 0", Request::Fence(FenceRequest { group: g(), epoch, leader })),
@@ -371,6 +372,7 @@ proptest! {
         for request in [
             Request::Probe(flag.then_some(run)),
             Request::Forget(node),
+            Request::ForgetPeer(primary.clone()),
             Request::Restore(address.clone()),
             Request::Fence(FenceRequest { group: group(), epoch, leader }),
             Request::Prepare(PrepareRequest { group: group(), epoch, leader, time, target: flag }),

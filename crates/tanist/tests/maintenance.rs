@@ -215,6 +215,12 @@ fn members_that_leave_stop_counting() {
     call(&group.sentinel(4), "SHUTDOWN");
     group.expect(&leave, 0, "is 2 now");
     assert_eq!([1, 2, 3].map(count), [[3; 3]; 3]);
+    for node in [1, 2, 3] {
+        let dir = call(&group.node(node), "CONFIG GET dir").replacen("dir ", "", 1);
+        let state = format!("{dir}/tanist-{}.state", group.port + node);
+        let sentinels = || std::fs::read_to_string(&state).unwrap().matches(",shop,").count();
+        tanist_lab::wait_until("the node lists only the sentinels that stay", || sentinels() == 3);
+    }
     call(&group.node(3), "SHUTDOWN");
     assert_eq!(call(&group.node(1), "APPEND k w"), "2", "two of three members are a majority");
 }

@@ -1,12 +1,13 @@
-//! Removes members that have stopped from quorum commit and from the lists of the sentinels.
+//! Removes members that have stopped from quorum commit and from the lists of the sentinels and nodes.
 
 use anyhow::{Context, Result};
+use tanist_protocol::{Address, Request};
 use tanist_topology::Endpoint;
 
 use super::Leave;
 use crate::client::{Client, Fields, Lookup, fields};
 use crate::diagnosis::QuorumMember;
-use crate::output::print_progress;
+use crate::output::{print_progress, print_stderr};
 use crate::remote::Group;
 use crate::{host, sentinels};
 
@@ -26,7 +27,7 @@ pub(super) struct Departure {
 }
 
 impl Leave {
-    /// Removes stopped members from quorum commit and from the lists of the sentinels.
+    /// Removes stopped members from quorum commit and from the lists of the sentinels and nodes.
     pub(super) fn remove(
         &self,
         group: &Group,
@@ -51,7 +52,12 @@ impl Leave {
             let is_settled = std::mem::replace(&mut was_clean, open.is_none());
             Ok(open.or_else(|| (!is_settled).then(|| "the sentinels have not settled".to_owned())))
         })?;
-        remaining.iter_mut().try_for_each(|sentinel| lower_quorum(sentinel, name))
+        remaining.iter_mut().try_for_each(|sentinel| lower_quorum(sentinel, name))?;
+        let Some(sentinel) = remaining.first_mut() else { return Ok(()) };
+        let mut nodes = sentinels::members(&mut sentinel.client, "REPLICAS", name)?;
+        nodes.push(fields(&sentinel.client.request(&["SENTINEL", "MASTER", name])?));
+        nodes.iter().filter_map(sentinels::endpoint).for_each(|node| forget_peers(group, &node, departure));
+        Ok(())
     }
 
     /// Removes the members from one sentinel. Returns what was left to do, if anything.
@@ -152,12 +158,34 @@ fn forget_member(group: &Group, primary: &Endpoint, id: &str) -> Result<Option<S
         return Ok(Some(format!("{primary} is not the primary")));
     }
     if QuorumMember::all(&info).iter().any(|member| member.id == id) {
-        client.request(&tanist_protocol::Request::Forget(id.parse()?).words())?;
+        client.request(&Request::Forget(id.parse()?).words())?;
         return Ok(Some(format!("{primary} still counts the node {id}")));
     }
     // With quorum commit, this reply waits until the whole log is committed, and with it the change.
     client.request(&["DBSIZE"])?;
     Ok(None)
+}
+
+/// Removes the members from those that a node asks for its role after a restart. Prints a warning if that fails.
+fn forget_peers(group: &Group, node: &Endpoint, departure: &Departure) {
+    let mut client = group.node_account.connect(&node.to_string());
+    for gone in &departure.addresses {
+        let request = Request::ForgetPeer(Address { host: gone.host.clone(), port: gone.port }).words();
+        let result = match &mut client {
+            // Redis and Valkey have no such list.
+            Ok(client) => match client.status() {
+                Ok(None) => return,
+                _ => client.request(&request).map(drop).map_err(|e| e.to_string()),
+            },
+            Err(e) => Err(format!("{e:#}")),
+        };
+        if let Err(why) = result {
+            print_stderr(format_args!(
+                "warning: {node} may ask {gone} for its role after a restart ({why}). Send it `TANIST FORGET {} {}` later",
+                gone.host, gone.port
+            ));
+        }
+    }
 }
 
 /// Lowers a quorum that is more than the majority of the remaining sentinels.

@@ -86,6 +86,12 @@ impl Repl {
             .retain(|(host, port), _| known.iter().any(|a| (&a.host, a.port) == (host, *port)));
     }
 
+    /// Removes a replica or sentinel that has left the group. Its address may serve another group by the next start.
+    pub(crate) fn forget_peer(&mut self, gone: &Address) {
+        let stays = |at: &Address| at.port != gone.port || !at.host.eq_ignore_ascii_case(&gone.host);
+        self.election.retain_peers(|sentinel| stays(&sentinel.address), stays);
+    }
+
     /// Records that a replica has disconnected.
     pub(super) fn note_replica_gone(&mut self, host: &str, port: u16, log: &Log, now: Now) {
         if let Some(last) = self.last_seen.replicas.get_mut(&(host.to_owned(), port)) {

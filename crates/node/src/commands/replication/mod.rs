@@ -81,9 +81,9 @@ pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("tanist|follow", 7, Family::Server, tanist::from_sentinel, &[TANIST])
         .since("7.2.0")
         .about("Makes this node follow the primary of an epoch.", PER_CLIENT),
-    TableEntry::new("tanist|forget", 3, Family::Server, tanist::execute, &[TANIST])
+    TableEntry::new("tanist|forget", -3, Family::Server, tanist::execute, &[TANIST])
         .since("7.2.0")
-        .about("Removes a node from those that quorum commit counts.", "O(1)"),
+        .about("Removes a member of quorum commit, or the record of a replica or sentinel.", "O(1)"),
     TableEntry::new("tanist|restore", -2, Family::Server, tanist::execute, &[OPERATE, NO_MULTI])
         .since("7.2.0")
         .about(

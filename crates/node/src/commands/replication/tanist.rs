@@ -23,6 +23,7 @@ pub(super) fn help(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
         &[
             ("STATUS", "Return this node's state in elections."),
             ("FORGET <node-id>", "Remove a stopped node from the members of quorum commit."),
+            ("FORGET <host> <port>", "Do not ask this replica or sentinel for the role after a restart."),
             ("RESTORE", "Make this node the primary, and replace the data of its group with its own."),
             ("RESTORE FROM <host> <port>", "Copy the restored primary at this address, as a new node."),
             ("FENCE, FOLLOW, PAUSE, POLICY, PREPARE, PROBE, PROMOTE, RESUME", "Only sentinels send these."),
@@ -58,6 +59,10 @@ pub(super) fn execute(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
             ctx.reply().ok();
         }
         Request::Forget(id) => forget(ctx, id)?,
+        Request::ForgetPeer(address) => {
+            ctx.node.repl.forget_peer(&address);
+            ctx.reply().ok();
+        }
         Request::Restore(from) => super::replicaof::restore(ctx, from)?,
         Request::Fence(request) => fence(ctx, &request)?,
         Request::Prepare(request) => prepare(ctx, &request)?,
