@@ -52,11 +52,11 @@ impl Connections {
             if self.open.len() < self.max {
                 break;
             }
-            let first =
-                self.open.iter_mut().min_by_key(|connection| (connection.stage.get(), connection.since));
-            match first.filter(|first| {
-                first.stage.get() != Stage::Responding && self.retries - first.since >= MIN_RETRIES
-            }) {
+            let may_close = |connection: &&mut Connection| {
+                connection.stage.get() != Stage::Responding && self.retries - connection.since >= MIN_RETRIES
+            };
+            let closable = self.open.iter_mut().filter(may_close);
+            match closable.min_by_key(|connection| (connection.stage.get(), connection.since)) {
                 Some(first) => {
                     first.task.abort();
                     // The socket is closed when the task has ended.
