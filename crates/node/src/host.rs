@@ -32,6 +32,8 @@ pub struct HostInfo {
     pub cpu: CpuTimes,
     /// TLS certificates: of the server, for connections to others, and of the authorities.
     pub certificates: [Option<CertificateInfo>; 3],
+    /// Why other members refuse the certificates, if they do.
+    pub tls_problem: Option<String>,
 }
 
 /// A TLS certificate.

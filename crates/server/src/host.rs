@@ -65,6 +65,9 @@ impl HostInfoCollector {
         self.info.allocator = allocator();
         self.info.cpu = cpu_times().unwrap_or_default();
         self.info.certificates = certificates(shared);
+        let tls = shared.settings().tls.get();
+        self.info.tls_problem =
+            tls.and_then(|tls| tls.link_problem(SystemTime::now())).map(|e| e.to_string());
         let info = Box::new(self.info.clone());
         shared.with_node(|node, now, outs| node.step(now, Input::Host(info), outs));
     }

@@ -47,7 +47,16 @@ pub(super) fn missing(facts: &Facts) -> Vec<String> {
 /// Returns the findings about these nodes that do not depend on the other members.
 pub(super) fn of_nodes(nodes: &[&Node]) -> Vec<String> {
     let disks = nodes.iter().filter_map(|node| disk(node));
-    disks.chain(nodes.iter().filter_map(|node| login(node, nodes))).collect()
+    let certificates = nodes.iter().filter_map(|node| certificate(node));
+    disks.chain(certificates).chain(nodes.iter().filter_map(|node| login(node, nodes))).collect()
+}
+
+fn certificate(node: &Node) -> Option<String> {
+    let problem = node.info.get("tanist_tls_problem")?;
+    Some(format!(
+        "new TLS links between {} and other members fail until you replace its {problem}",
+        node.address
+    ))
 }
 
 fn nodes(facts: &Facts) -> impl Iterator<Item = &Node> {

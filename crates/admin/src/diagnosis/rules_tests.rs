@@ -290,3 +290,18 @@ enum Suggested {
     Leave(crate::leave::Leave),
     Failover(crate::failover::Failover),
 }
+
+#[test]
+fn certificate_that_other_members_refuse_is_named() {
+    let mut facts = group(&[1, 2, 3]);
+    set(
+        &mut facts.replicas[0].info,
+        "tanist_tls_problem",
+        "tls-cert-file 'a.crt': the certificate has expired",
+    );
+    let found = missing(&facts);
+    assert!(
+        found.len() == 1 && found[0].contains("10.0.0.2:6379") && found[0].contains("a.crt"),
+        "{found:?}"
+    );
+}

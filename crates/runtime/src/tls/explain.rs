@@ -133,7 +133,8 @@ pub fn explain(error: &Error) -> String {
                 format!("the other side does not accept our certificate ({alert:?})")
             }
             AlertDescription::CertificateExpired => {
-                "the other side says that our certificate has expired (tls-cert-file)".to_owned()
+                "the other side says that our certificate has expired (tls-cert-file or tls-client-cert-file)"
+                    .to_owned()
             }
             AlertDescription::CertificateRequired => {
                 "the other side needs a certificate from us (tls-auth-clients)".to_owned()

@@ -4,6 +4,7 @@ use super::TlsError;
 use super::authorities::Authorities;
 use super::explain::{ISSUE, NEW_KEY};
 use super::keys::{self, KeyError};
+use super::limits::{Side, check_purpose};
 use super::retired::is_retired;
 use super::x509::Fields;
 use crate::listen::describe;
@@ -203,6 +204,8 @@ pub(super) struct Identity {
     pub(super) certificate: Certificate,
     /// Why other Tanist processes refuse it, although it can be used here.
     pub(super) warning: Option<TlsError>,
+    /// Why servers will refuse it as that of a client.
+    pub(super) unfit_for_clients: Option<TlsError>,
 }
 
 impl Identity {
@@ -263,6 +266,12 @@ impl Identity {
             chain.extend(authorities.issuers_of(&own.fields));
         }
         let resolver = Arc::new(CertifiedKey::new(chain, key).into());
-        Ok(Identity { resolver, certificate: own.facts.clone(), warning })
+        let unfit_for_clients = check_purpose(&own.fields, Side::Client).is_err().then(|| {
+            own.error(format!(
+                "is not for clients, so other members refuse this one. Issue it again with `{ISSUE}`, or name another \
+                 certificate in tls-client-cert-file"
+            ))
+        });
+        Ok(Identity { resolver, certificate: own.facts.clone(), warning, unfit_for_clients })
     }
 }

@@ -63,6 +63,17 @@ pub struct Tls {
     pub certificates: Certificates,
     /// Own certificates that can be used here, but that other processes refuse, and files that are not trusted.
     pub warnings: Vec<TlsError>,
+    /// `None` if the links between members do not use TLS.
+    links: Option<Links>,
+}
+
+/// What other members check when they connect to this one, and this one to them.
+#[derive(Clone, Debug)]
+struct Links {
+    /// They need a certificate from a client, if they have the same settings.
+    checks_clients: bool,
+    /// Why they refuse one of the certificates at any time.
+    problem: Option<TlsError>,
 }
 
 /// The certificates in use; the one that expires first if there are several.
@@ -147,10 +158,16 @@ impl Tls {
             client: client_identity.as_ref().map(|identity| identity.certificate.clone()),
             authority,
         };
+        let checks_clients = config.tls_replication && config.tls_auth_clients != TlsAuthClients::No;
+        let outgoing = Some(client_identity.as_ref().unwrap_or(&identity)).filter(|_| checks_clients);
+        let unfit = outgoing.and_then(|own| own.unfit_for_clients.clone());
+        let weak = identity.warning.clone().or_else(|| outgoing?.warning.clone());
+        let links = config.tls_replication.then(|| Links { checks_clients, problem: unfit.clone().or(weak) });
         let warnings = client_identity
             .iter()
             .chain([&identity])
             .filter_map(|own| own.warning.clone())
+            .chain(unfit)
             .chain(ignored)
             .collect();
 
@@ -191,7 +208,20 @@ impl Tls {
                 .with_client_cert_resolver(client_identity.unwrap_or(identity).resolver);
             Some(Arc::new(client))
         };
-        Ok(Tls { server: Arc::new(server), client, certificates, warnings })
+        Ok(Tls { server: Arc::new(server), client, certificates, warnings, links })
+    }
+
+    /// Returns why new links between this member and others fail. Open ones continue, so only the next failover shows it.
+    #[must_use]
+    pub fn link_problem(&self, now: SystemTime) -> Option<TlsError> {
+        let links = self.links.as_ref()?;
+        // An authority that has expired may be one of several.
+        let is_checked = |error: &TlsError| match error.directive {
+            "tls-cert-file" => true,
+            "tls-client-cert-file" => links.checks_clients,
+            _ => false,
+        };
+        self.certificates.invalid(now).find(is_checked).or_else(|| links.problem.clone())
     }
 
     /// For connections to other servers.

@@ -560,3 +560,27 @@ async fn handshake_completes_without_the_task_that_began_it() {
     let (_accepted, opened) = tokio::join!(begin, open);
     opened.unwrap().unwrap();
 }
+
+#[test]
+fn certificates_that_other_members_would_refuse_are_reported() {
+    let files = made(
+        "links",
+        "extended server ca extendedKeyUsage=serverAuth; dated old ca 20200101000000Z 20210101000000Z",
+    );
+    let problem = |config: ServerConfig| {
+        let tls = Tls::load(&ServerConfig { tls_replication: true, ..config }).unwrap();
+        tls.link_problem(std::time::SystemTime::now()).map(|error| error.directive)
+    };
+    let with_client = |own: &str, client: &str| ServerConfig {
+        tls_client_cert_file: files.path(&format!("{client}.crt")),
+        tls_client_key_file: files.path(&format!("{client}.key")),
+        ..files.config(own)
+    };
+    assert_eq!(problem(files.config("plain")), None);
+    assert_eq!(problem(files.config("old")), Some("tls-cert-file"));
+    assert_eq!(problem(files.config("server")), Some("tls-cert-file"));
+    assert_eq!(problem(with_client("server", "plain")), None);
+    assert_eq!(problem(with_client("plain", "old")), Some("tls-client-cert-file"));
+    let tls_auth_clients = tanist_config::choice::TlsAuthClients::No;
+    assert_eq!(problem(ServerConfig { tls_auth_clients, ..files.config("server") }), None);
+}

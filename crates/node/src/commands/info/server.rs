@@ -39,6 +39,9 @@ pub(super) fn server(from: &Source<'_>, f: &mut Fields) {
     if let Some(ending) = &node.shutdown.running {
         f.put("shutdown_in_milliseconds", ending.time_left(from.now.mono).as_millis());
     }
+    if let Some(problem) = &host.tls_problem {
+        f.put("tanist_tls_problem", problem);
+    }
     for (i, listener) in host.listeners.iter().enumerate() {
         f.put(&format!("listener{i}"), listener);
     }
