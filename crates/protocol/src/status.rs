@@ -87,7 +87,8 @@ pub struct NodeStatus {
     pub is_newcomer: bool,
     /// It is loading its files or a received snapshot, so the end of its log is not final.
     pub is_starting: bool,
-    /// It has restarted, and one of its former replicas has or may have newer data.
+    /// It has restarted, and one of its former replicas has or may have newer data. Or it has deleted its data for a full
+    /// resync that has not ended, and its files have more.
     pub is_incomplete: bool,
     /// It was stopped while its disk could not store what it received, and has not caught up since.
     pub has_outdated_files: bool,

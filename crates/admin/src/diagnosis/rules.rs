@@ -255,6 +255,14 @@ fn successor(facts: &Facts) -> Option<String> {
 pub(super) fn no_election(name: &str, nodes: &[&Node], silent: usize) -> Option<String> {
     lost_majority(name, nodes, silent).or_else(|| {
         let cause = lack_of_voters(nodes, silent)?;
+        let is_erased = |s: &NodeStatus| s.is_incomplete && !s.is_newcomer && s.log_end.pos.0 == 0;
+        if let Some(node) = nodes.iter().find(|node| node.status.as_ref().is_some_and(is_erased)) {
+            return Some(format!(
+                "no node may be elected: {cause}. Start the nodes that do not reply, or restart {}, whose files may have \
+                 data that it has deleted for a full resync",
+                node.address
+            ));
+        }
         let (first, lost) = match silent {
             0 => ("To continue with the node that has the most data", "are in the files of no node"),
             _ => ("Start the nodes that do not reply. If they are gone for good", "only those nodes have"),

@@ -115,7 +115,8 @@ fn group_without_an_electable_node_has_only_remedies_that_work() {
             let status = status(node);
             status.role = if "pcn".contains(letter) { NodeRole::Primary } else { NodeRole::Idle };
             (status.voting, status.majority) = ("pcvn".contains(letter), Some(needs_majority));
-            (status.is_incomplete, status.is_starting) = (letter == 'w', letter == 'l');
+            (status.is_incomplete, status.is_starting) = ("we".contains(letter), letter == 'l');
+            status.log_end.pos.0 = u64::from(letter == 'w');
             (status.is_newcomer, status.ex_primary) =
                 (letter == 'n', (letter == 'c').then_some(status.accepted));
         }
@@ -130,6 +131,7 @@ fn group_without_an_electable_node_has_only_remedies_that_work() {
             "{letters}: {finding}"
         );
     }
+    assert!(finding("e", false).contains("or restart"), "it has deleted its data for a full resync");
     assert!(finding("rrr", true).contains("most data, send `SENTINEL FAILOVER shop ACCEPT-LOSS`"));
     assert_eq!(["", "p", "vv", "cv", "cr", "vvr", "vl"].map(|letters| finding(letters, true)), [""; 7]);
     assert_eq!(["v", "r", "nv", "wrr"].map(|letters| finding(letters, false)), [""; 4]);

@@ -13,8 +13,9 @@ pub(crate) struct LocalCopy {
     pub(crate) is_inherited: bool,
     /// No client may read it until this node is promoted or a primary has brought it up to date.
     pub(crate) is_outdated: bool,
-    /// It was deleted for a full resync that has not ended. The files still have it, and must not be replaced.
-    pub(crate) is_erased: bool,
+    /// The end of the log whose data was deleted for a full resync that has not ended. The files still have that data, and
+    /// must not be replaced.
+    pub(crate) erased: Option<(ReplId, LogPos)>,
     /// No primary can continue its log, so the next `PSYNC` requests a full resync.
     pub(crate) needs_full_resync: bool,
     /// This node may begin quorum commit as a primary: an operator has asked for it, or it has had a role in its group
@@ -29,7 +30,7 @@ pub(crate) struct LocalCopy {
 impl LocalCopy {
     /// Whether the data is that of no position of a log, so that it must not be saved or sent (E2, R5).
     pub(crate) fn is_broken(&self) -> bool {
-        self.is_erased || self.stalls.has_partial_entry()
+        self.erased.is_some() || self.stalls.has_partial_entry()
     }
 }
 

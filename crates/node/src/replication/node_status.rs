@@ -141,8 +141,8 @@ impl Repl {
             is_starting: s.is_starting || self.loads_received_file(),
             has_outdated_files: durable.has_outdated_files,
             // After a fence its search has no timeout, and the leader knows its replicas.
-            is_incomplete: self.election.may_resume()
-                && self.role.search().is_some_and(Search::may_lack_data),
+            is_incomplete: self.copy.erased.is_some()
+                || self.election.may_resume() && self.role.search().is_some_and(Search::may_lack_data),
         }
     }
 

@@ -65,9 +65,10 @@ impl Repl {
 
     fn write_state(&mut self, log: &Log, outs: &mut Outputs) {
         // A node without a role may have loaded an old snapshot. The stored log position shows which replicas were its
-        // own, so it is kept. A log that is being loaded may be at an earlier list of members.
+        // own, so it is kept. A log that is being loaded may be at an earlier list of members. After data was
+        // deleted for a full resync, the next process would load the former log.
         let stored = self.election.durable();
-        let (end, mut lineage) = match self.is_resuming() || log.is_starting {
+        let (end, mut lineage) = match self.is_resuming() || log.is_starting || self.copy.erased.is_some() {
             true => (stored.end, stored.lineage.clone()),
             false => (log.end(), log.lineage.clone()),
         };

@@ -196,8 +196,10 @@ fn partly_loaded_data_is_never_served() {
     }
     c.cut(0);
     assert!(query(&mut c, "GET old").starts_with("-MASTERDOWN"));
+    assert!(query(&mut c, "TANIST STATUS").contains("incomplete 1"), "sentinels must not elect it");
     c.run_until_idle();
     c.advance_ms(2000);
+    assert_eq!(c.field(1, "incomplete"), "0");
     assert_eq!((c.run(1, "GET old"), c.run(1, "DBSIZE")), ("(nil)".into(), ":300".into()));
 }
 

@@ -481,6 +481,9 @@ fn elected_primary_does_not_follow_the_stranger_that_its_configuration_names() {
 fn primary_that_has_deleted_its_data_for_a_copy_keeps_its_files_and_does_not_resume() {
     for breaks_off in [false, true] {
         let mut c = Group::replicated(2);
+        c.fill(0, "a", 2);
+        assert_eq!(c.run(1, "SAVE"), "OK");
+        let older = c.members[1].dump.clone();
         c.fill(0, "a", 5);
         assert_eq!(c.run(0, "SAVE"), "OK");
         let own = c.members[0].dump.clone();
@@ -489,7 +492,6 @@ fn primary_that_has_deleted_its_data_for_a_copy_keeps_its_files_and_does_not_res
         c.fill(0, "a", 5_000);
         c.members[0].slow_disk = true;
         c.restart(0);
-        assert_eq!(c.field(0, "newcomer"), "0");
         for round in 0.. {
             assert!(round < 100, "the data is never deleted");
             c.members[0].release_disk();
@@ -498,7 +500,6 @@ fn primary_that_has_deleted_its_data_for_a_copy_keeps_its_files_and_does_not_res
                 break;
             }
         }
-        assert_eq!(c.field(0, "newcomer"), "1", "sentinels must not elect it");
         c.stop(1);
         if breaks_off {
             let file = *c.members[0].spills.keys().next().expect("a temporary file");
@@ -506,6 +507,12 @@ fn primary_that_has_deleted_its_data_for_a_copy_keeps_its_files_and_does_not_res
             c.advance_times(100, 100);
             let refusal = c.run(0, "GET a:0");
             assert!(refusal.contains("A restart loads its files again"), "{refusal}");
+            // The replica returns with less than this node's snapshot has.
+            c.members[0].slow_disk = false;
+            c.members[1].dump = older;
+            c.start(1, 2);
+            c.advance_times(50, 100);
+            assert!(c.run(0, "GET a:0").starts_with("-MASTERDOWN"));
         }
         c.run(0, "SHUTDOWN SAVE");
         c.advance_ms(1000);

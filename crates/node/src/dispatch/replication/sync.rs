@@ -74,10 +74,7 @@ impl Node {
         if !self.repl.role.upstream_mut().is_some_and(|up| up.begin_flush(in_use, outs)) {
             return;
         }
-        // B7: without quorum commit, a node that has no vote is still elected if no other one replies.
-        if !self.repl.shares_data(&self.log) {
-            self.repl.election.become_outsider();
-        }
+        self.repl.copy.erased.get_or_insert((self.log.lineage.current().id, self.log.end()));
         self.repl.replicas.close_all(outs);
         self.repl.replicas.abort_snapshot(&mut self.data, outs);
         outs.push(Output::Discard(self.data.flush_all()));
@@ -90,7 +87,6 @@ impl Node {
         self.log.backlog.activate();
         self.repl.replicas.sent_up_to = LogPos::ZERO;
         self.repl.copy.needs_full_resync = true;
-        self.repl.copy.is_erased = true;
         self.log.selected = None;
         self.restart_file(now, outs);
     }
@@ -131,7 +127,7 @@ impl Node {
         self.memory.local_expiries = LocalExpiries::default();
         self.repl.copy.is_inherited = true;
         self.repl.copy.is_outdated = false;
-        self.repl.copy.is_erased = false;
+        self.repl.copy.erased = None;
         self.repl.copy.needs_full_resync = false;
         self.repl.copy.stalls.end();
         self.log.selected = loaded.stream_db;

@@ -117,7 +117,7 @@ impl Node {
         self.repl.role = Role::Primary(Primary { waiters, ..Primary::default() });
         self.log.takes_effects = true;
         self.repl.copy.is_outdated = false;
-        self.repl.copy.is_erased = false;
+        self.repl.copy.erased = None;
         self.repl.copy.may_found = true;
         // R1: replicas accept the new epoch when they reconnect, before they acknowledge anything of it. Those of other
         // projects also need this to receive the new id.

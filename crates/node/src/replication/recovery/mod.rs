@@ -118,7 +118,7 @@ impl Repl {
             return None;
         }
         self.send_questions(config, now, outs);
-        let own = (log.lineage.current().id, log.end());
+        let own = self.copy.erased.unwrap_or((log.lineage.current().id, log.end()));
         let assigning = clients.sessions.others().filter(|s| s.is_tanist_sentinel()).count();
         let hellos = self.named_in_hellos(clients, now.mono);
         let resumes = self.may_lead_unelected(log);
@@ -129,7 +129,7 @@ impl Repl {
             verdict = Verdict::Wait(Awaited::Assignment);
         }
         // A copy has broken off after the node had deleted its own data for it.
-        if self.copy.is_erased && matches!(verdict, Verdict::Resume(_)) {
+        if self.copy.erased.is_some() && matches!(verdict, Verdict::Resume(_)) {
             verdict = Verdict::Wait(Awaited::Replicas);
         }
         let Verdict::Wait(awaited) = verdict else { return Some(verdict) };
@@ -277,7 +277,7 @@ impl Repl {
     /// How an operator ends the wait.
     fn remedy(&self, log: &Log) -> &'static str {
         match self.membership(log) {
-            _ if self.copy.is_erased => {
+            _ if self.copy.erased.is_some() => {
                 "It has deleted its data from memory for a copy that is not complete. A restart loads its files again."
             }
             Membership::None if self.election.durable().has_outdated_files => {

@@ -212,7 +212,11 @@ impl Sentinel {
         let accepts_loss = g.failover.as_ref().is_some_and(|f| f.kind == Kind::AcceptLoss);
         let waited = g.last_resort().is_some_and(|at| self.now.mono >= at);
         let is_last_resort = rules.policy == PickPolicy::BestEffort && (rules.is_complete || waited);
-        let is_allowed = |c: &Candidate<'_>| accepts_loss || is_last_resort && rules.admits(c);
+        // B7: the group has data, although the log of that node does not show it.
+        let has_hidden_data = candidates.iter().any(|c| c.status.is_incomplete && !c.status.is_newcomer);
+        let is_allowed = |c: &Candidate<'_>| {
+            accepts_loss || is_last_resort && rules.admits(c) && !(c.status.is_newcomer && has_hidden_data)
+        };
         choice.or_else(|| pick_any(candidates).filter(is_allowed).map(|c| c.ix))
     }
 
