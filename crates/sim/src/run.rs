@@ -244,8 +244,9 @@ impl World {
         if self.plan.keeps_votes() {
             return false;
         }
-        // Only sentinels keep a newcomer from serving as the primary.
-        let is_newcomer = |s: &NodeStatus<'_>| self.plan.sentinels > 0 && is_newcomer(s);
+        // Only elections keep a newcomer from serving as the primary.
+        let has_elections = self.plan.sentinels > 0 || self.plan.schedules > 0;
+        let is_newcomer = |s: &NodeStatus<'_>| has_elections && is_newcomer(s);
         // With quorum commit, a new node that has replaced a lost one does not count before the others have added it.
         let counts = |s: &NodeStatus<'_>| {
             s.voting && if self.plan.settings.commits { s.is_member } else { !is_newcomer(s) }
