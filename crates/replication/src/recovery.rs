@@ -27,7 +27,7 @@ use crate::election::{Address, DurableRole, PersistentState, Restoration};
 use crate::lineage::{Lineage, Segment};
 use crate::peers::Peers;
 use std::time::Duration;
-use tanist_types::{LogPos, Mono, ReplId};
+use tanist_types::{Epoch, LogPos, Mono, ReplId};
 
 /// Time after which an unanswered question is sent again.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
@@ -97,6 +97,8 @@ pub struct ReplicaReport {
     pub earlier: Vec<ReplId>,
     /// The end of its log.
     pub end: LogPos,
+    /// The latest epoch whose primary it has accepted; zero for Redis and Valkey.
+    pub epoch: Epoch,
     /// Whether it can send back missing data. Redis and Valkey replicas refuse while their primary is down.
     pub restores: bool,
 }
@@ -213,6 +215,8 @@ pub struct Recovery {
     last_written: ReplId,
     /// The one under which it was the primary, if it was.
     led: Option<ReplId>,
+    /// The only epoch in which it may resume.
+    epoch: Epoch,
     peers: Vec<Peer>,
     /// The replicas that had left it before the restart.
     departed: Vec<Address>,
@@ -256,6 +260,7 @@ impl Recovery {
             histories: Vec::new(),
             last_written: last_written(loaded, end, stored.group.as_deref()),
             led: (stored.role == DurableRole::Primary).then(|| stored.lineage.current().id),
+            epoch: stored.accepted,
             departed: peers.departed().to_vec(),
             peers: sentinels.chain(replicas).collect(),
             unknown_peers: stored.has_dependents()
@@ -521,7 +526,10 @@ impl Recovery {
 
     /// The primary that a former replica is, or follows.
     fn successor(&mut self, now: Mono) -> Option<Address> {
+        let led = self.led.and_then(|id| self.index(id));
         self.reports().into_iter().find_map(|(address, report)| match report.role {
+            // It has missed that this node was promoted.
+            _ if self.index(report.history).is_some_and(|index| Some(index) < led) => None,
             ReplicaRole::Primary => Some(address),
             // It receives this node's log through another replica.
             ReplicaRole::Following(_) if Some(report.history) == self.led => None,
@@ -621,6 +629,12 @@ impl Recovery {
             // It should rather be the primary, and decides by the same rules.
             Some((_, r)) if r.role == ReplicaRole::Recovering && self.has_more(r, own) && !over => {
                 Verdict::Wait(Awaited::Replicas)
+            }
+            // Another node was elected since. With that log, this one would be a second primary of its epoch.
+            Some((_, r))
+                if reason != Reason::Sentinels && r.epoch > self.epoch && self.index(r.history).is_none() =>
+            {
+                Verdict::Wait(Awaited::Assignment)
             }
             Some((address, r)) if self.has_more(r, own) => Verdict::Restore(address.clone()),
             _ if reason != Reason::Alone => Verdict::Resume(reason),

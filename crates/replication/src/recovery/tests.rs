@@ -63,8 +63,14 @@ impl World {
 }
 
 fn report(role: ReplicaRole, history: u64, end: u64) -> Option<Answer> {
-    let report =
-        ReplicaReport { role, history: id(history), earlier: Vec::new(), end: LogPos(end), restores: true };
+    let report = ReplicaReport {
+        role,
+        history: id(history),
+        earlier: Vec::new(),
+        end: LogPos(end),
+        epoch: Epoch::ZERO,
+        restores: true,
+    };
     Some(Answer::Position(Some(report)))
 }
 
@@ -376,6 +382,7 @@ fn promoted_replica_is_followed_and_a_stranger_at_its_address_is_not() {
             history,
             earlier: previous.into_iter().collect(),
             end: LogPos(7),
+            epoch: Epoch::ZERO,
             restores: true,
         };
         Some(Answer::Position(Some(report)))
@@ -390,7 +397,7 @@ fn promoted_replica_is_followed_and_a_stranger_at_its_address_is_not() {
 fn promoted_replica_is_not_followed_against_the_sentinels() {
     let mut w = World::new(3, &[REPLICA]);
     let (role, history, earlier) = (ReplicaRole::Primary, id(50), vec![id(7)]);
-    let report = ReplicaReport { role, history, earlier, end: LogPos(7), restores: true };
+    let report = ReplicaReport { role, history, earlier, end: LogPos(7), epoch: Epoch::ZERO, restores: true };
     w.ask(2000, |_, question| match question {
         Question::Primary { .. } => Some(Answer::Assigns(None)),
         _ => Some(Answer::Position(Some(report.clone()))),
@@ -401,22 +408,28 @@ fn promoted_replica_is_not_followed_against_the_sentinels() {
 
 #[test]
 fn replica_of_another_primary_leads_to_it() {
-    let mut w = World::new(0, &[REPLICA]);
-    let ask = |primary: u16| {
+    let ask = |primary: u16, history: u64| {
+        let (role, earlier, end) = (ReplicaRole::Following(address(primary)), vec![id(7)], LogPos(120));
+        let report =
+            ReplicaReport { role, history: id(history), earlier, end, epoch: Epoch::ZERO, restores: true };
         move |at: &Address, question: &Question| match question {
             Question::Identity => Some(Answer::Identity(at.port == OWN)),
-            _ => report(ReplicaRole::Following(address(primary)), 6, 40),
+            _ => Some(Answer::Position(Some(report.clone()))),
         }
     };
-    w.ask(0, ask(OTHER));
-    w.verdict(0);
-    w.ask(0, ask(OTHER));
-    assert_eq!(w.verdict(0), Verdict::Follow(address(OTHER), Reason::Replicas));
     let mut w = World::new(0, &[REPLICA]);
-    w.ask(0, ask(OWN));
-    w.verdict(0);
-    w.ask(0, ask(OWN));
-    assert_eq!(w.verdict(0), Verdict::Resume(Reason::Replicas), "it has not noticed the restart yet");
+    w.ask(0, ask(OTHER, 8));
+    assert_eq!(w.verdict(0), Verdict::Wait(Awaited::Replicas), "that may be this process");
+    w.ask(0, ask(OTHER, 8));
+    assert_eq!(w.verdict(0), Verdict::Follow(address(OTHER), Reason::Replicas));
+    for (primary, case) in [(OWN, "it has not noticed the restart yet"), (OTHER, "it follows a predecessor")]
+    {
+        let mut w = World::new(0, &[REPLICA]);
+        w.ask(0, ask(primary, 6));
+        w.verdict(0);
+        w.ask(0, ask(primary, 6));
+        assert_eq!(w.verdict(0), Verdict::Resume(Reason::Replicas), "{case}");
+    }
 }
 
 #[test]
@@ -493,17 +506,18 @@ fn newer_data_is_copied_back_if_tanist_sentinels_assign_no_role() {
 }
 
 #[test]
-fn node_does_not_resume_before_it_knows_whom_its_replica_follows() {
-    let role = ReplicaRole::Following(address(OTHER));
-    let branch =
-        ReplicaReport { role, history: id(8), earlier: vec![id(7)], end: LogPos(120), restores: true };
-    let answer = |_: &Address, question: &Question| match question {
-        Question::Identity => Some(Answer::Identity(false)),
-        _ => Some(Answer::Position(Some(branch.clone()))),
-    };
+fn node_does_not_follow_its_predecessor() {
     let mut w = World::new(0, &[REPLICA]);
-    w.ask(0, answer);
-    assert_eq!(w.verdict(0), Verdict::Wait(Awaited::Replicas));
-    w.ask(0, answer);
-    assert_eq!(w.verdict(0), Verdict::Follow(address(OTHER), Reason::Replicas));
+    w.ask(0, |_, _| report(ReplicaRole::Primary, 6, 500));
+    assert_eq!(w.verdict(0), Verdict::Resume(Reason::Replicas));
+    assert_eq!(w.recovery.rival(), Some(&address(REPLICA)));
+}
+
+#[test]
+fn node_does_not_resume_with_the_log_of_a_later_election() {
+    let (role, earlier, end) = (ReplicaRole::Waiting, vec![id(7)], LogPos(120));
+    let later = ReplicaReport { role, history: id(8), earlier, end, epoch: Epoch(1), restores: true };
+    let mut w = World::new(0, &[REPLICA]);
+    w.ask(0, |_, _| Some(Answer::Position(Some(later.clone()))));
+    assert_eq!(w.verdict(60_000), Verdict::Wait(Awaited::Assignment));
 }

@@ -9,7 +9,7 @@ use tanist_protocol::Request;
 use tanist_replication::{Address, Answer, PeerIx, Question, ReplicaReport, ReplicaRole};
 use tanist_resp::{Decoder, Value, encode_command};
 use tanist_text::lossless;
-use tanist_types::{LogPos, Now, RunId};
+use tanist_types::{Epoch, LogPos, Now, RunId};
 
 /// The option of `REPLCONF` that requests the section `replication` of `INFO`.
 pub(crate) const POSITION: &[u8] = b"tanist-position";
@@ -212,6 +212,7 @@ fn parse_position(info: &str, own: RunId) -> Option<Answer> {
         history: get("master_replid")?.parse().ok()?,
         earlier: earlier.split(',').filter_map(|id| id.parse().ok()).collect(),
         end: LogPos(end.parse().ok()?),
+        epoch: Epoch(get("tanist_epoch").and_then(|epoch| epoch.parse().ok()).unwrap_or(0)),
         restores: get("tanist_version").is_some(),
     };
     Some(Answer::Position(Some(report)))
