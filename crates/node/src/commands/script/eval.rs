@@ -152,7 +152,7 @@ fn show_monitors(ctx: &mut Ctx<'_>, args: Args<'_, '_>) {
 }
 
 /// Returns the permissions of a script or function that is about to start. `flags` are those of its first line,
-/// which the gates have checked.
+/// which were checked when the command was admitted.
 ///
 /// # Errors
 /// If it has no flags and the data is stale, or if it may write where that is not allowed.
