@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
 use clap::Args;
+use tanist_protocol::NodeRole;
 use tanist_topology::{DEFAULT_NAME, Endpoint, Kind};
 
 use crate::account::{Account, Users};
@@ -130,7 +131,7 @@ impl Node<'_> {
         };
         let info = read().context("the node does not report its role")?;
         // A fenced primary is elected again if the switchover fails.
-        if info.text("tanist_role") == "idle" {
+        if info.text("tanist_role") == NodeRole::Idle.word() {
             bail!("the node waits for its new role");
         }
         Ok(info.text("role") == "slave")

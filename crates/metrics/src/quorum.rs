@@ -1,7 +1,7 @@
 //! The state of quorum commit, as a primary reports it in `INFO`.
 
-use crate::node::part;
 use serde::Serialize;
+use tanist_protocol::info::{Member, MemberState};
 
 /// The members of a group, and which part of the log they have.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize)]
@@ -53,21 +53,24 @@ impl QuorumStatus {
     pub fn read<'i>(field: impl Fn(&str) -> Option<&'i str>) -> Option<QuorumStatus> {
         let number = |name: &str| field(name)?.parse::<u64>().ok();
         let committed = number("tanist_committed_offset")?;
-        let member = |i: u64| {
-            let line = field(&format!("tanist_member{i}"))?;
-            Some(QuorumMember { address: part(line, "address").into(), state: part(line, "state").into() })
+        let member = |member: Member<'_>| QuorumMember {
+            address: member.address.into(),
+            state: member.state.map_or("", MemberState::word).into(),
         };
         let waits_for = field("tanist_writes_wait_for").filter(|reason| *reason != "nothing");
         Some(QuorumStatus {
             committed,
             pending: number("master_repl_offset").unwrap_or(0).saturating_sub(committed),
-            members: (0..number("tanist_quorum_members")?).map_while(member).collect(),
+            members: Member::all(&field)
+                .take(number("tanist_quorum_members")? as usize)
+                .map(member)
+                .collect(),
             waits_for: waits_for.unwrap_or_default().to_owned(),
         })
     }
 
     fn connected(&self) -> usize {
-        self.members.iter().filter(|member| member.state != "lost").count()
+        self.members.iter().filter(|member| member.state != MemberState::Lost.word()).count()
     }
 
     /// Returns who counts, and which part of the log is safe.

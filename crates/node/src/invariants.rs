@@ -2,6 +2,7 @@
 
 use crate::node::Node;
 use crate::replication::Role;
+use tanist_config::choice::AppendFsync;
 use tanist_replication::{DurableRole, Role as Elected};
 
 impl Node {
@@ -23,11 +24,24 @@ impl Node {
             _ => false,
         };
         let is_primary = !self.is_replica();
+        let has_settings = repl.settings.wants_quorum == self.config.quorum_commit
+            && repl.settings.syncs_always == (self.config.appendfsync == AppendFsync::Always);
         let invariants = [
             (role_is_elected, "the role is the one of the election state"),
             (log.takes_effects == is_primary, "only the log of a primary takes the effects of commands"),
             (!is_primary || !repl.copy.is_outdated, "the data of a primary is not outdated"),
-            (repl.settings.wants_quorum == self.config.quorum_commit, "replication has the current settings"),
+            (has_settings, "replication has the current settings"),
+            (
+                !is_primary
+                    || log.is_starting
+                    || !repl.replicas.are_enough
+                    || repl.replicas.count_is_enough(),
+                "a primary that accepts writes has enough replicas",
+            ),
+            (
+                !repl.is_settled() || repl.has_published(log, &self.commit),
+                "no change of replication waits for its consequences",
+            ),
             (stored.accepted <= stored.promised.epoch, "the accepted epoch is promised"),
             (log.file.durable() <= Some(log.end()), "the durable part of the log is a part of it"),
             (

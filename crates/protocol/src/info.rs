@@ -27,3 +27,53 @@ pub fn part<'v>(value: &'v str, name: &str) -> Option<&'v str> {
 pub fn is_replica(name: &str) -> bool {
     name.strip_prefix("slave").is_some_and(|n| !n.is_empty() && n.bytes().all(|b| b.is_ascii_digit()))
 }
+
+words! {
+    /// How a primary sees a member of quorum commit.
+    MemberState { Primary = "primary", Online = "online", Lost = "lost", }
+}
+
+/// A member of quorum commit: `id=...,address=10.0.0.2:6379,state=online`.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Member<'v> {
+    /// Its node id.
+    pub id: &'v str,
+    /// Its last address, or [`Member::NO_ADDRESS`].
+    pub address: &'v str,
+    /// Only a primary reports it.
+    pub state: Option<MemberState>,
+}
+
+impl<'v> Member<'v> {
+    /// The name of such a field, before the number of the member.
+    pub const FIELD: &'static str = "tanist_member";
+    /// Stands for an address that is not known.
+    pub const NO_ADDRESS: &'static str = "?";
+
+    /// Parses the value of the field.
+    #[must_use]
+    pub fn parse(value: &'v str) -> Option<Member<'v>> {
+        let (id, address) = (part(value, "id")?, part(value, "address")?);
+        Some(Member { id, address, state: part(value, "state").and_then(MemberState::parse) })
+    }
+
+    /// Returns the members in the fields of a node, in order.
+    pub fn all(field: impl Fn(&str) -> Option<&'v str>) -> impl Iterator<Item = Member<'v>> {
+        (0..).map_while(move |i| Member::parse(field(&format!("{}{i}", Member::FIELD))?))
+    }
+
+    /// Returns its host and port, if others can connect to them.
+    #[must_use]
+    pub fn endpoint(&self) -> Option<(&'v str, u16)> {
+        let (host, port) = self.address.rsplit_once(':')?;
+        let (host, port) = (host.trim_matches(['[', ']']), port.parse().ok()?);
+        (!host.is_empty() && port != 0).then_some((host, port))
+    }
+}
+
+impl std::fmt::Display for Member<'_> {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "id={},address={}", self.id, self.address)?;
+        self.state.map_or(Ok(()), |state| write!(f, ",state={}", state.word()))
+    }
+}

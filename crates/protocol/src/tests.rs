@@ -421,3 +421,17 @@ proptest! {
         let _ = NodeStatus::parse(&Value::Array(words.into_iter().map(Value::Bulk).collect()));
     }
 }
+
+#[test]
+fn members_in_info_round_trip() {
+    for (value, endpoint) in [
+        ("id=a,address=h:1,state=primary", Some(("h", 1))),
+        ("id=a,address=::1:6380,state=lost", Some(("::1", 6380))),
+        ("id=a,address=[::1]:6380,state=online", Some(("::1", 6380))),
+        ("id=a,address=h:0", None),
+        ("id=a,address=?", None),
+    ] {
+        let member = crate::info::Member::parse(value).unwrap();
+        assert_eq!((member.to_string().as_str(), member.endpoint()), (value, endpoint));
+    }
+}

@@ -61,16 +61,12 @@ pub(crate) struct QuorumMember {
 impl QuorumMember {
     /// Reads the members from the `INFO` of the primary.
     pub(crate) fn all(info: &Fields) -> Vec<QuorumMember> {
-        let member = |i: usize| {
-            let line = info.get(&format!("tanist_member{i}"))?;
-            let part = |name: &str| info::part(line, name);
-            let address = part("address").and_then(|address| {
-                let (host, port) = address.rsplit_once(':')?;
-                Some(Endpoint::new(host.trim_matches(['[', ']']), port.parse().ok()?))
-            });
-            Some(QuorumMember { id: part("id")?.to_owned(), address, is_lost: part("state") == Some("lost") })
+        let member = |member: info::Member<'_>| QuorumMember {
+            id: member.id.to_owned(),
+            address: member.endpoint().map(|(host, port)| Endpoint::new(host, port)),
+            is_lost: member.state == Some(info::MemberState::Lost),
         };
-        (0..).map_while(member).collect()
+        info::Member::all(|name| info.get(name).map(String::as_str)).map(member).collect()
     }
 }
 

@@ -88,7 +88,7 @@ pub(super) fn writes(primary: &Node, refusal: Option<&str>, access: &Access) -> 
     let Node { address, info, .. } = primary;
     let refusal = match refusal {
         _ if info.text("tanist_quorum_reached") == "0" => "NOQUORUM",
-        _ if info.text("tanist_role") == "idle" => IDLE,
+        _ if info.text("tanist_role") == NodeRole::Idle.word() => IDLE,
         refusal => refusal?,
     };
     let move_primary = format!("move the primary with `{}`", access.suggest("failover"));

@@ -8,6 +8,7 @@ use std::io::{self, ErrorKind};
 use std::time::Duration;
 
 use anyhow::{Context, Error, Result, bail};
+use tanist_protocol::NodeRole;
 use tanist_topology::Endpoint;
 
 use super::login::{self, Login, Logins};
@@ -187,7 +188,7 @@ impl NodeState {
             is_syncing: info.text("master_sync_in_progress") == "1",
             detached_from: is_detached.then(|| primary.host.clone()),
             follows: (info.text("role") == "slave" && primary.port != 0).then_some(primary),
-            is_idle: info.text("tanist_role") == "idle",
+            is_idle: info.text("tanist_role") == NodeRole::Idle.word(),
             has_data: is_loading || has_keys || has_functions,
             has_replicas: info.number("connected_slaves") > 0,
             is_open: false,

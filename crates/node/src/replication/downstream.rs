@@ -41,6 +41,8 @@ pub(crate) struct Downstream {
     /// `min-replicas-to-write` and `min-replicas-max-lag`, and whether they are met.
     min_replicas: (u32, Duration),
     pub(crate) are_enough: bool,
+    /// When that was last determined.
+    counted_at: Mono,
     /// Sizes are divided by it in simulations, so that little data needs several pieces.
     pub(crate) scale: usize,
 }
@@ -72,6 +74,7 @@ impl Downstream {
             flushed: LogPos::ZERO,
             min_replicas: (config.min_replicas_to_write, secs(config.min_replicas_max_lag)),
             are_enough: true,
+            counted_at: Mono::ZERO,
             scale: 1,
         }
     }
@@ -418,8 +421,14 @@ impl Downstream {
 
     /// Updates whether `min-replicas-to-write` is met.
     pub(crate) fn refresh_min_replicas(&mut self, now: Now) {
+        self.counted_at = now.mono;
+        self.are_enough = self.count_is_enough();
+    }
+
+    /// Whether the current links and settings meet `min-replicas-to-write`, by the clock of the last update.
+    pub(crate) fn count_is_enough(&self) -> bool {
         let (count, lag) = self.min_replicas;
-        self.are_enough = tanist_replication::enough_replicas(count, lag, now.mono, self.links.acks());
+        tanist_replication::enough_replicas(count, lag, self.counted_at, self.links.acks())
     }
 
     /// Returns whether every replica has acknowledged the log's end.

@@ -87,7 +87,7 @@ pub(crate) struct Settings {
     /// `quorum-commit`
     pub(crate) wants_quorum: bool,
     /// `appendfsync always`
-    syncs_always: bool,
+    pub(crate) syncs_always: bool,
     /// The configuration has `replicaof no one`.
     pub(crate) is_declared_primary: bool,
 }

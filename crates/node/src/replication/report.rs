@@ -7,6 +7,7 @@ use crate::log::Log;
 use crate::output::Outputs;
 use std::fmt::Write;
 use tanist_config::ServerConfig;
+use tanist_protocol::info::{Member, MemberState};
 use tanist_protocol::{Address, DiskCondition, LinkState, NodeRole, STATE_CHANNEL, StateChange, StatePush};
 use tanist_text::line::{ListValue, OneLine};
 use tanist_types::Now;
@@ -95,14 +96,17 @@ impl Repl {
                 line("tanist_writes_wait_for", &commit.unusual_wait(copies.received(), now.mono));
             }
             for (i, member) in members.nodes().iter().enumerate() {
-                let address = copies.last_address(member).map_or("?".into(), |at| ListValue(at).to_string());
-                let state = match member.id {
-                    _ if !is_primary => "",
-                    id if id == self.election.durable().node => ",state=primary",
-                    id if copies.is_present(id, now.mono) => ",state=online",
-                    _ => ",state=lost",
-                };
-                line(&format!("tanist_member{i}"), &format!("id={},address={address}{state}", member.id));
+                let address = copies.last_address(member).map(|at| ListValue(at).to_string());
+                let state = is_primary.then(|| match member.id {
+                    id if id == self.election.durable().node => MemberState::Primary,
+                    id if copies.is_present(id, now.mono) => MemberState::Online,
+                    _ => MemberState::Lost,
+                });
+                let address = address.as_deref().unwrap_or(Member::NO_ADDRESS);
+                line(
+                    &format!("{}{i}", Member::FIELD),
+                    &Member { id: &member.id.to_string(), address, state },
+                );
             }
         }
     }
@@ -158,14 +162,7 @@ impl Repl {
         clients: &Clients,
         outs: &mut Outputs,
     ) {
-        let link = Some((self.link_status(), self.has_foreign_primary()));
-        let links = self.replicas.links.online();
-        let online = links.fold((0, 0u64), |(n, sum), (id, _)| (n + 1, sum.wrapping_add(id.0)));
-        let role = Some(self.reported_role());
-        let (is_isolated, requests_handover) = (self.is_isolated(log, commit), self.requests_handover(log));
-        let disk = self.disk.condition();
-        let disk = (disk != DiskCondition::Working).then_some((disk, self.disk.refuses_writes));
-        let report = LastReport { link, role, online, is_isolated, requests_handover, disk };
+        let report = self.report(log, commit);
         if report == self.last_report {
             return self.publish_caught_up(log, clients, outs);
         }
@@ -184,6 +181,23 @@ impl Repl {
             self.publish_change(change, log, clients, outs);
         }
         self.publish_caught_up(log, clients, outs);
+    }
+
+    /// Returns the state whose changes are published.
+    fn report(&self, log: &Log, commit: &Commit) -> LastReport {
+        let link = Some((self.link_status(), self.has_foreign_primary()));
+        let links = self.replicas.links.online();
+        let online = links.fold((0, 0u64), |(n, sum), (id, _)| (n + 1, sum.wrapping_add(id.0)));
+        let role = Some(self.reported_role());
+        let (is_isolated, requests_handover) = (self.is_isolated(log, commit), self.requests_handover(log));
+        let disk = self.disk.condition();
+        let disk = (disk != DiskCondition::Working).then_some((disk, self.disk.refuses_writes));
+        LastReport { link, role, online, is_isolated, requests_handover, disk }
+    }
+
+    /// Whether the sentinels have been sent every change.
+    pub(crate) fn has_published(&self, log: &Log, commit: &Commit) -> bool {
+        self.report(log, commit) == self.last_report
     }
 
     /// Publishes the role even if only its epoch has changed.

@@ -5,7 +5,7 @@ use crate::output::{Output, Outputs};
 use crate::replication::Repl;
 use std::collections::BTreeMap;
 use tanist_config::ServerConfig;
-use tanist_protocol::Request;
+use tanist_protocol::{NodeRole, Request};
 use tanist_replication::{Address, Answer, PeerIx, Question, ReplicaReport, ReplicaRole};
 use tanist_resp::{Decoder, Value, encode_command};
 use tanist_text::lossless;
@@ -196,7 +196,7 @@ fn parse_position(info: &str, own: RunId) -> Option<Answer> {
         return Some(Answer::Loading);
     }
     let is_primary = get("role")? == "master";
-    let role = if get("tanist_role") == Some("idle") {
+    let role = if get("tanist_role") == Some(NodeRole::Idle.word()) {
         ReplicaRole::Recovering
     } else if is_primary {
         ReplicaRole::Primary

@@ -1,7 +1,7 @@
 //! Parses `INFO` of any server version: unknown lines and invalid values are skipped.
 
 use crate::core::links::Addr;
-use tanist_protocol::info::{field, is_replica, part};
+use tanist_protocol::info::{Member, field, is_replica};
 use tanist_protocol::{DiskCondition, NodeRole};
 use tanist_types::{NodeId, RunId};
 
@@ -82,7 +82,7 @@ impl NodeInfo {
                 "aof_last_write_status" if value == "err" => info.disk = DiskCondition::AppendOnlyFailed,
                 "tanist_version" => info.tanist_version = Some(value.to_owned()),
                 "tanist_role" => info.tanist_role = NodeRole::parse(value),
-                _ if name.starts_with("tanist_member") => info.members.extend(parse_member(value)),
+                _ if name.starts_with(Member::FIELD) => info.members.extend(parse_member(value)),
                 _ if is_replica(name) => info.replicas.extend(parse_replica(value)),
                 _ => {}
             }
@@ -132,11 +132,11 @@ fn parse_replica(value: &str) -> Option<Addr> {
     }
 }
 
-/// Parses `id=...,address=127.0.0.1:6380,...`.
+/// Returns the id and the address of a member of quorum commit.
 fn parse_member(value: &str) -> Option<(NodeId, Addr)> {
-    let (host, port) = part(value, "address")?.rsplit_once(':')?;
-    let port = port.parse::<u16>().ok().filter(|port| *port != 0)?;
-    (!host.is_empty()).then_some((part(value, "id")?.parse().ok()?, Addr::new(host, port)))
+    let member = Member::parse(value)?;
+    let (host, port) = member.endpoint()?;
+    Some((member.id.parse().ok()?, Addr::new(host, port)))
 }
 
 #[cfg(test)]
