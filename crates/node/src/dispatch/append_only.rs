@@ -53,6 +53,10 @@ impl Node {
 
     /// Applies a changed `appendonly` or `aof-disable-auto-gc`.
     pub(crate) fn configure_file(&mut self, now: Now, outs: &mut Outputs) {
+        // The start opens the file itself, and changes of `appendonly` wait for it.
+        if self.log.is_starting {
+            return;
+        }
         if self.log.follow_directory(&self.config, outs) {
             self.save_cancel(now, outs);
         }

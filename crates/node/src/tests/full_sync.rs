@@ -265,4 +265,5 @@ fn complete_snapshot_is_loaded_although_the_primary_fails() {
     c.members[1].release_disk();
     c.run_until_idle();
     assert_eq!((c.run(1, "DBSIZE"), c.field(1, "link")), (":300".into(), "down".into()));
+    assert_eq!(c.field(1, "newcomer"), "0", "sentinels may elect it");
 }

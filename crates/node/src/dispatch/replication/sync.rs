@@ -61,6 +61,8 @@ impl Node {
             self.upstream_failed(fault, now, outs);
             self.upstream_tick(now, outs);
         } else if let Some((attempt, why)) = closed {
+            // B7: the node has the log of its primary, which it records only while the link is up.
+            self.after_replication(now, outs);
             self.primary_closed(attempt, why, now, outs);
         }
         self.repl.acknowledge(&self.log, false, now, outs);
