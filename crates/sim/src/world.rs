@@ -295,7 +295,10 @@ impl World {
             let status = node.node.quorum_status();
             let result = commits.check(id, &status, &host.clock, self.now);
             self.watch.fail_on_error(result);
-            self.watch.counts_synced(id, &status);
+            // The disk of a replica counts once it has acknowledged it.
+            if status.committed.is_some() {
+                self.watch.counts_synced(id, &status);
+            }
             self.watch.commits(id, &status);
         }
         host.process = Some(process);
