@@ -92,7 +92,7 @@ impl Settings {
             ));
         }
         for line in items(&users).iter().filter_map(Value::as_bytes) {
-            let user: Vec<Vec<u8>> = line.split(|byte| *byte == b' ').skip(1).map(<[u8]>::to_vec).collect();
+            let user = name_and_rules(line, &theirs);
             let Some((name, rules)) = user.split_first() else { continue };
             let line = normalized(own, rules).with_context(|| {
                 format!("the rules of the user '{}' are not valid here", String::from_utf8_lossy(name))
@@ -222,6 +222,13 @@ pub(super) fn set_user(server: &mut Client, name: &[u8], rules: &[Vec<u8>], more
     Ok(())
 }
 
+/// Splits a line of `ACL LIST` from a server with these settings.
+fn name_and_rules(line: &[u8], settings: &Fields) -> Vec<Vec<u8>> {
+    // Before Redis 6.2, every user has all channels, and no rule says so.
+    let channels = (!settings.contains_key("acl-pubsub-default")).then_some(&b"allchannels"[..]);
+    line.split(|byte| *byte == b' ').skip(1).chain(channels).map(<[u8]>::to_vec).collect()
+}
+
 /// Checks rules on the node, and returns them as its `ACL LIST` would show them after a user's name.
 fn normalized(node: &mut Client, rules: &[Vec<u8>]) -> Result<Vec<u8>> {
     set_user(node, TRIAL_USER, rules, &[b"off"])?;
@@ -282,5 +289,15 @@ mod tests {
         for own in OWN {
             assert!(Directive::all().iter().any(|directive| directive.name.starts_with(own)), "{own}");
         }
+    }
+
+    #[test]
+    fn users_of_redis_6_0_keep_their_channels() {
+        let words = |settings: &Fields| name_and_rules(b"user app on ~* +@all", settings).join(&b' ');
+        assert_eq!(words(&Fields::new()), b"app on ~* +@all allchannels");
+        assert_eq!(
+            words(&[("acl-pubsub-default".into(), "resetchannels".into())].into()),
+            b"app on ~* +@all"
+        );
     }
 }
