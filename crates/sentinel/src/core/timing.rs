@@ -111,6 +111,9 @@ pub(crate) const PREPARE: Duration = ms(5_000);
 pub(crate) const PREPARED_TIMEOUT: Duration = ms(10_000);
 /// Maximum pause of writes in a planned switchover.
 pub(crate) const MAX_WRITE_PAUSE: Duration = ms(2_000);
+/// The same for a Redis or Valkey primary, whose pause the leader ends. No fence stops it, so the pause must outlast the
+/// promotion.
+pub(crate) const CLASSIC_PAUSE: Duration = ms(6_000);
 /// Without a majority: how long a replica may follow another primary before it is reconfigured.
 pub(crate) const REPAIR_DELAY: Duration = ms(8_000);
 /// The same if a majority of the sentinels confirms our configuration.
@@ -180,6 +183,7 @@ const _: () = assert!(
     PREPARED_TIMEOUT.as_millis()
         > (PREPARE.as_millis() + MAX_WRITE_PAUSE.as_millis() + PROMOTION.as_millis())
 );
+const _: () = assert!(CLASSIC_PAUSE.as_millis() > MAX_WRITE_PAUSE.as_millis() + PROMOTION.as_millis());
 const _: () = assert!(STATUS_GRACE.as_millis() < PROMOTION.as_millis());
 const _: () = assert!(LAST_RESORT_OF_MAJORITY.as_millis() < LAST_RESORT.as_millis());
 const _: () = assert!(REPAIR_DELAY_CONFIRMED.as_millis() < REPAIR_DELAY.as_millis());

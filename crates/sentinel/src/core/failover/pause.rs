@@ -46,7 +46,7 @@ impl Sentinel {
             Request::Pause(self.names_for_nodes(g)[&g.primary].clone(), timing::MAX_WRITE_PAUSE, target)
                 .words()
         } else {
-            let ms = timing::MAX_WRITE_PAUSE.as_millis().to_string();
+            let ms = timing::CLASSIC_PAUSE.as_millis().to_string();
             [g.settings.command("CLIENT"), "PAUSE", &ms, "WRITE"].map(String::from).into()
         };
         if !self.send(&mut g.primary_mut().cmd, &words, what) {
@@ -137,8 +137,22 @@ impl Sentinel {
         self.request(&mut g.primary_mut().cmd, &request, Awaiting::Ignored);
     }
 
+    /// Ends the pause of a Redis or Valkey node that was replaced, so that clients that still write to it get an error at
+    /// once. The transaction that demotes it fails as a whole if `CONFIG` is renamed, so its main command is repeated.
+    pub(super) fn release_classic(&mut self, g: &mut Group, old: NodeIx) {
+        if !g.can_follow_primary(old) {
+            return;
+        }
+        let primary = &g.primary().addr;
+        let (host, port) = (primary.shown(self.globals.announce_hostnames), primary.port().to_string());
+        if let Some(n) = g.nodes.get_mut(&old) {
+            self.send(&mut n.cmd, &[g.settings.command("SLAVEOF"), &host, &port], Awaiting::Ignored);
+        }
+        self.unpause_classic(g, old);
+    }
+
     /// Ends `CLIENT PAUSE` on a node.
-    pub(super) fn unpause_classic(&mut self, g: &mut Group, ix: NodeIx) {
+    fn unpause_classic(&mut self, g: &mut Group, ix: NodeIx) {
         if let Some(n) = g.nodes.get_mut(&ix) {
             self.send(&mut n.cmd, &[g.settings.command("CLIENT"), "UNPAUSE"], Awaiting::Ignored);
         }

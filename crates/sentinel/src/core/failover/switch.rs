@@ -38,8 +38,7 @@ impl Sentinel {
         self.begin_repoint(g, old);
         self.ask_status(g, ix);
         if f.undo.pause && ix != old && !g.nodes[&old].is_tanist() {
-            // The old primary is a replica now: clients that still write to it must get an error at once.
-            self.unpause_classic(g, old);
+            self.release_classic(g, old);
         }
     }
 
