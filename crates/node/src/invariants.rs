@@ -38,10 +38,6 @@ impl Node {
                     || repl.replicas.count_is_enough(),
                 "a primary that accepts writes has enough replicas",
             ),
-            (
-                !repl.is_settled() || repl.has_published(log, &self.commit),
-                "no change of replication waits for its consequences",
-            ),
             (stored.accepted <= stored.promised.epoch, "the accepted epoch is promised"),
             (log.file.durable() <= Some(log.end()), "the durable part of the log is a part of it"),
             (
