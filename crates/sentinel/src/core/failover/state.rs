@@ -124,6 +124,11 @@ pub(super) struct Undo {
 }
 
 impl Failover {
+    /// Whether the primary was asked to pause writes.
+    pub(crate) fn has_paused(&self) -> bool {
+        self.undo.pause
+    }
+
     /// Creates a failover whose election runs during `time`.
     pub(crate) fn new(epoch: Epoch, kind: Kind, phase: Phase, time: Range<Mono>) -> Failover {
         let (since, until, undo) = (time.start, time.end, Undo::default());

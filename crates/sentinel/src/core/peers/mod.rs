@@ -9,6 +9,7 @@ pub(crate) use hello::{Hello, parse_hello};
 pub(crate) use majority::Majorities;
 
 use crate::core::failover::Abort;
+use crate::core::failover::Failover;
 use crate::core::group::{Group, PeerIx};
 use crate::core::links::{Addr, Awaiting, LinkRole};
 use crate::core::monitor::is_sign_of_life;
@@ -85,7 +86,10 @@ impl Sentinel {
         for p in g.peers.values_mut() {
             self.send(&mut p.link, &["PUBLISH", HELLO_CHANNEL, &text], Awaiting::Published);
         }
-        for n in g.nodes.values_mut() {
+        // A paused Redis or Valkey primary would hold the message, and with it the commands that demote it.
+        let paused =
+            (!g.is_tanist() && g.failover.as_ref().is_some_and(Failover::has_paused)).then_some(g.primary);
+        for n in g.nodes.values_mut().filter(|n| Some(n.ix) != paused) {
             self.send(&mut n.cmd, &[publish, HELLO_CHANNEL, &text], Awaiting::Published);
         }
     }
