@@ -381,7 +381,8 @@ fn ask_node(address: &Endpoint, login: &Login) -> Result<Presence<OtherNode>> {
         if greeting.as_error().is_some_and(|error| error.starts_with(b"DENIED")) {
             return Ok(Presence::Refused);
         }
-        let is_open = greeting.as_error().is_none();
+        // The default user may be left with `PING` alone, for probes.
+        let is_open = greeting.as_error().is_none() && client.call(&["INFO", "server"])?.as_error().is_none();
         if !is_open {
             login.send(&mut client)?;
         }
