@@ -99,6 +99,8 @@ pub struct ReplicaReport {
     pub end: LogPos,
     /// The latest epoch whose primary it has accepted; zero for Redis and Valkey.
     pub epoch: Epoch,
+    /// Whether its data has changes of its own, such as evictions or the writes of its clients.
+    pub has_own_changes: bool,
     /// Whether it can send back missing data. Redis and Valkey replicas refuse while their primary is down.
     pub restores: bool,
 }
@@ -623,8 +625,9 @@ impl Recovery {
         if !all && !enough && !over {
             return Verdict::Wait(Awaited::Replicas);
         }
-        let longest =
-            reports.iter().filter(|(_, report)| report.restores).max_by_key(|(_, report)| self.rank(report));
+        // A snapshot would contain a replica's own changes, so the others send what they have first.
+        let order = |r: &ReplicaReport| (!r.has_own_changes && self.has_more(r, own), self.rank(r));
+        let longest = reports.iter().filter(|(_, report)| report.restores).max_by_key(|(_, r)| order(r));
         match longest {
             // It should rather be the primary, and decides by the same rules.
             Some((_, r)) if r.role == ReplicaRole::Recovering && self.has_more(r, own) && !over => {

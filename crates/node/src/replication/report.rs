@@ -84,6 +84,9 @@ impl Repl {
         if earlier.len() > 1 {
             line("tanist_earlier_replids", &earlier.join(","));
         }
+        if self.election.has_unlogged_changes() {
+            line("tanist_own_changes", &1);
+        }
         let retry_at = self.role.upstream().map_or(now.mono, |up| up.not_before.max(now.mono));
         self.copy.stalls.info(retry_at.since(now.mono), &mut line);
         self.disk.info(&mut line);

@@ -69,6 +69,7 @@ fn report(role: ReplicaRole, history: u64, end: u64) -> Option<Answer> {
         earlier: Vec::new(),
         end: LogPos(end),
         epoch: Epoch::ZERO,
+        has_own_changes: false,
         restores: true,
     };
     Some(Answer::Position(Some(report)))
@@ -383,6 +384,7 @@ fn promoted_replica_is_followed_and_a_stranger_at_its_address_is_not() {
             earlier: previous.into_iter().collect(),
             end: LogPos(7),
             epoch: Epoch::ZERO,
+            has_own_changes: false,
             restores: true,
         };
         Some(Answer::Position(Some(report)))
@@ -397,7 +399,15 @@ fn promoted_replica_is_followed_and_a_stranger_at_its_address_is_not() {
 fn promoted_replica_is_not_followed_against_the_sentinels() {
     let mut w = World::new(3, &[REPLICA]);
     let (role, history, earlier) = (ReplicaRole::Primary, id(50), vec![id(7)]);
-    let report = ReplicaReport { role, history, earlier, end: LogPos(7), epoch: Epoch::ZERO, restores: true };
+    let report = ReplicaReport {
+        role,
+        history,
+        earlier,
+        end: LogPos(7),
+        epoch: Epoch::ZERO,
+        has_own_changes: false,
+        restores: true,
+    };
     w.ask(2000, |_, question| match question {
         Question::Primary { .. } => Some(Answer::Assigns(None)),
         _ => Some(Answer::Position(Some(report.clone()))),
@@ -410,8 +420,15 @@ fn promoted_replica_is_not_followed_against_the_sentinels() {
 fn replica_of_another_primary_leads_to_it() {
     let ask = |primary: u16, history: u64| {
         let (role, earlier, end) = (ReplicaRole::Following(address(primary)), vec![id(7)], LogPos(120));
-        let report =
-            ReplicaReport { role, history: id(history), earlier, end, epoch: Epoch::ZERO, restores: true };
+        let report = ReplicaReport {
+            role,
+            history: id(history),
+            earlier,
+            end,
+            epoch: Epoch::ZERO,
+            has_own_changes: false,
+            restores: true,
+        };
         move |at: &Address, question: &Question| match question {
             Question::Identity => Some(Answer::Identity(at.port == OWN)),
             _ => Some(Answer::Position(Some(report.clone()))),
@@ -516,8 +533,32 @@ fn node_does_not_follow_its_predecessor() {
 #[test]
 fn node_does_not_resume_with_the_log_of_a_later_election() {
     let (role, earlier, end) = (ReplicaRole::Waiting, vec![id(7)], LogPos(120));
-    let later = ReplicaReport { role, history: id(8), earlier, end, epoch: Epoch(1), restores: true };
+    let later = ReplicaReport {
+        role,
+        history: id(8),
+        earlier,
+        end,
+        epoch: Epoch(1),
+        has_own_changes: false,
+        restores: true,
+    };
     let mut w = World::new(0, &[REPLICA]);
     w.ask(0, |_, _| Some(Answer::Position(Some(later.clone()))));
     assert_eq!(w.verdict(60_000), Verdict::Wait(Awaited::Assignment));
+}
+
+#[test]
+fn replica_with_changes_of_its_own_is_copied_last() {
+    let mut w = World::new(0, &[REPLICA, OTHER]);
+    let answer = |at: &Address, _: &Question| {
+        let mut answer = report(ReplicaRole::Waiting, 7, if at.port == OTHER { 130 } else { 120 });
+        if let Some(Answer::Position(Some(report))) = &mut answer {
+            report.has_own_changes = at.port == OTHER;
+        }
+        answer
+    };
+    w.ask(0, answer);
+    assert_eq!(w.verdict(0), Verdict::Restore(address(REPLICA)));
+    w.own.1 = LogPos(120);
+    assert_eq!(w.verdict(0), Verdict::Restore(address(OTHER)));
 }

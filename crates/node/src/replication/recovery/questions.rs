@@ -213,6 +213,7 @@ fn parse_position(info: &str, own: RunId) -> Option<Answer> {
         earlier: earlier.split(',').filter_map(|id| id.parse().ok()).collect(),
         end: LogPos(end.parse().ok()?),
         epoch: Epoch(get("tanist_epoch").and_then(|epoch| epoch.parse().ok()).unwrap_or(0)),
+        has_own_changes: get("tanist_own_changes") == Some("1"),
         restores: get("tanist_version").is_some(),
     };
     Some(Answer::Position(Some(report)))
