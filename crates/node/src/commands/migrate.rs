@@ -269,7 +269,7 @@ impl Node {
         self.migration.running.as_ref().map_or(Mono::NEVER, |m| m.until)
     }
 
-    /// Aborts: this node is no longer the primary and must not remove keys.
+    /// Aborts: this node is no longer the primary, or is stopping, and must not remove keys.
     pub(crate) fn abandon_migration(&mut self, outs: &mut Outputs) {
         if let Some(migration) = &mut self.migration.running {
             outs.push(Output::ExchangeEnd { number: migration.number, keep: false });

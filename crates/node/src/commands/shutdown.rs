@@ -50,6 +50,10 @@ fn shutdown(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
         }
         let node = &mut *ctx.node;
         node.shutdown.abort(&mut node.clients, ctx.outs)?;
+        // It lacks the writes that follow, so its end must not complete the next shutdown.
+        if node.saving.is_final() {
+            node.save_cancel(ctx.now, ctx.outs);
+        }
         node.repl.election.reopen();
         ctx.reply().ok();
         return Ok(());

@@ -85,6 +85,10 @@ impl Node {
 
     /// Stops the writes of clients and of the primary.
     fn stop_writes(&mut self, now: Now, outs: &mut Outputs) {
+        // The final save would still have its keys. One in a transaction delays that save.
+        if self.migration.running.as_ref().is_some_and(|migration| !migration.in_transaction) {
+            self.abandon_migration(outs);
+        }
         let has_own_keys = !self.config.replica_read_only && !self.repl.shares_data(&self.log);
         let is_copy = self.repl.is_fresh_replica() && !self.repl.is_without_role() && !has_own_keys;
         if let Some(ending) = &mut self.shutdown.running {

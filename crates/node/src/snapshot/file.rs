@@ -154,6 +154,11 @@ impl Saving {
         self.running.as_ref().is_some_and(|run| run.kind == SaveKind::Rewrite)
     }
 
+    /// Whether the final snapshot of a shutdown is being saved.
+    pub(crate) fn is_final(&self) -> bool {
+        self.running.as_ref().is_some_and(|run| run.kind == SaveKind::Shutdown)
+    }
+
     /// Returns whether a save is running for which no client waits.
     fn is_in_background(&self) -> bool {
         self.running.as_ref().is_some_and(|run| run.kind == SaveKind::Background)

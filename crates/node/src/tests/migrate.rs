@@ -273,3 +273,13 @@ fn only_read_only_scripts_run_during_migrate() {
     w.reply_from_target(number, b"+OK\r\n+OK\r\n");
     assert_eq!(eval(&mut w, "return redis.call('incr', 'a')").0, b":1\r\n");
 }
+
+#[test]
+fn migrate_removes_no_key_once_the_node_is_stopping() {
+    let (mut w, [c, other]) = World::new().with_clients();
+    w.run(c, "SET a 1");
+    let (number, _) = w.begin(c, "MIGRATE 10.0.0.9 7000 a 0 2000");
+    w.send(other, &[b"SHUTDOWN", b"SAVE"]);
+    w.reply_from_target(number, b"+OK\r\n+OK\r\n");
+    assert_eq!(w.node.data.total_keys(), 1);
+}

@@ -302,3 +302,16 @@ fn own_snapshots_are_not_kept_at_restarts() {
         server.connect().command(command);
     }
 }
+
+#[test]
+fn save_of_an_aborted_shutdown_does_not_count_for_the_next_one() {
+    let mut server = Server::start("aborted", &["--rdb-key-save-delay", "10000000"]);
+    let mut client = server.connect();
+    assert_eq!(client.command("SET a 1"), "OK");
+    server.process.signal(tanist_lab::process::Signal::TERM);
+    server.wait_for_log("The shutdown saves a snapshot first");
+    for command in ["SHUTDOWN ABORT", "SET b 2", "CONFIG SET rdb-key-save-delay 500000"] {
+        assert_eq!(client.command(command), "OK");
+    }
+    assert_eq!(Server::start_in(server.stop(), &[]).connect().command("MGET a b"), "1 2");
+}
