@@ -65,7 +65,8 @@ impl Sentinel {
         if let Some(error) = value.as_error() {
             let error = String::from_utf8_lossy(error).into_owned();
             f.undo.pause = false;
-            if tanist {
+            // Only a server that can never pause is replaced without it. One that is busy keeps acknowledging writes.
+            if tanist || !(error.starts_with("NOPERM") || error.starts_with("ERR")) {
                 let detail = format!("the primary did not pause writes: {error}");
                 return self.cancel_switchover(g, Abort::NotPaused, &detail);
             }
