@@ -58,6 +58,8 @@ pub(crate) struct Node {
     pub(crate) members: Vec<String>,
     /// Whether it has restored a backup. It is in no group then.
     pub(crate) restored: bool,
+    /// No election has told it the name of its group.
+    pub(crate) unnamed: bool,
     /// Whether its status lists the members.
     pub(crate) reports_members: bool,
     /// Replicas that connect just before a sentinel subscribes to state changes.
@@ -103,6 +105,7 @@ impl Node {
             replicas: Vec::new(),
             members: Vec::new(),
             restored: false,
+            unnamed: false,
             reports_members: false,
             joining: Vec::new(),
             queued: Vec::new(),
@@ -253,7 +256,7 @@ impl Node {
             ("node-id", self.id.clone()),
             ("run-id", self.run.clone()),
             ("boot", "1".into()),
-            ("group", if self.restored { "" } else { "mymaster" }.into()),
+            ("group", if self.restored || self.unnamed { "" } else { "mymaster" }.into()),
             ("restored", u8::from(self.restored).to_string()),
             ("newcomer", u8::from(self.is_newcomer).to_string()),
             ("role", role.into()),

@@ -7,7 +7,7 @@
 use super::pick::Candidate;
 use super::{Abort, Kind, Phase};
 use crate::core::group::{Group, NodeIx};
-use crate::core::monitor::is_foreign_member;
+use crate::core::monitor::{follows_stranger, is_foreign_member};
 use crate::core::{Sentinel, timing};
 use std::cmp::Reverse;
 use tanist_protocol::{LinkState, NodeRole, NodeStatus};
@@ -94,7 +94,7 @@ fn best_responding_replica(g: &Group, answers: &[(NodeIx, &NodeStatus)]) -> Opti
         .iter()
         .filter(|(ix, s)| *ix != g.primary && s.role == NodeRole::Replica && s.link == LinkState::Up)
         .filter(|(_, s)| s.priority != 0 && s.voting)
-        .filter(|(ix, _)| g.may_switch_to(*ix))
+        .filter(|(ix, _)| g.may_switch_to(*ix) && !follows_stranger(g, &g.nodes[ix]))
         .filter(|(_, s)| s.members.as_ref().is_none_or(|members| members.contains(&s.node_id)))
         .min_by_key(|(ix, s)| (g.nodes[ix].disk(), s.priority, Reverse(s.log_end), s.run_id))
         .map(|(ix, _)| *ix)

@@ -6,6 +6,7 @@
 //! - a hello from an unknown sentinel about an unknown primary;
 //! - a primary that was never seen in the right role here, and has replicas of which none is ours;
 //! - a Tanist node that was in a group and is not the one that we knew at its address;
+//! - a member of quorum commit among other members, none of which we know;
 //! - a replica that has been given the later log of an unknown primary.
 
 use super::Evidence;
@@ -44,7 +45,32 @@ pub(crate) fn is_foreign_member(g: &Group, n: &DataNode, me: RunId) -> bool {
     let follows = || n.info.primary.as_ref().is_some_and(|addr| g.node_at(addr).is_some());
     let promised = || has_our_leader(g, status, me);
     let is_stranger = !status.group.is_empty() && n.confirmed_node.is_some() && !placed();
-    (is_stranger || has_later_log(g, n, status)) && !follows() && !promised()
+    (is_stranger || has_later_log(g, n, status) || has_other_members(g, n, status))
+        && !follows()
+        && !promised()
+}
+
+/// Returns whether a node commits together with others, none of which has ever had its place here. A group reports no name
+/// before its first election, so only these ids tell it from ours.
+fn has_other_members(g: &Group, n: &DataNode, status: &NodeStatus) -> bool {
+    let Some(members) = status.members.as_ref().filter(|members| members.len() > 1) else { return false };
+    let listed = g.primary().report.as_ref().and_then(|report| report.status.members.as_ref());
+    let is_ours = |id| {
+        listed.is_some_and(|listed| listed.contains(id))
+            || g.nodes.values().any(|m| m.confirmed_node == Some(*id))
+    };
+    n.ix != g.primary
+        && g.primary().confirmed_node.is_some()
+        && !status.is_restored
+        && !members.iter().any(is_ours)
+}
+
+/// Returns whether an operator has given a replica a primary outside of the group, with another log than ours. Its offset
+/// says nothing about our writes. Unlike a foreign member, it is brought back.
+pub(crate) fn follows_stranger(g: &Group, n: &DataNode) -> bool {
+    let history = |n: &DataNode| n.status_of_run()?.history;
+    let is_outside = n.info.primary.as_ref().is_some_and(|addr| g.node_at(addr).is_none());
+    is_outside && history(n).zip(history(g.primary())).is_some_and(|(own, ours)| own != ours)
 }
 
 /// Returns whether a replica has received a log of a later epoch than that of our primary.

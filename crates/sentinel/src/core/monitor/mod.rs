@@ -12,7 +12,7 @@ mod repair;
 pub(crate) use busy::BusyScript;
 pub(crate) use detector::{Detector, Evidence};
 use foreign::record_place;
-pub(crate) use foreign::{has_our_leader, is_foreign_member};
+pub(crate) use foreign::{follows_stranger, has_our_leader, is_foreign_member};
 pub(crate) use repair::Placement;
 
 use crate::core::failover::{Reconf, epoch_of_primary};
