@@ -15,7 +15,7 @@ use tanist_admin::remote::Target;
 use tanist_admin::signals;
 use tanist_lab::clients::checker::Tally;
 use tanist_lab::clients::remote::{Clients, Findings};
-use tanist_lab::clients::writers::{Load, Log};
+use tanist_lab::clients::writers::{Load, WriterRecord};
 
 use crate::cli::at_least_one;
 
@@ -108,7 +108,7 @@ impl Watch {
 }
 
 /// Returns the longest time without an acknowledgement from the first one until `end`, and when it began.
-fn longest_gap(logs: &[Log], end: Duration) -> (Duration, Duration) {
+fn longest_gap(logs: &[WriterRecord], end: Duration) -> (Duration, Duration) {
     let mut acks: Vec<Duration> = logs.iter().flat_map(|log| log.acks.iter().copied()).collect();
     acks.push(end);
     acks.sort_unstable();
@@ -116,7 +116,7 @@ fn longest_gap(logs: &[Log], end: Duration) -> (Duration, Duration) {
 }
 
 /// Returns the primaries in the order of their first writes.
-fn primaries(logs: &[Log]) -> Vec<(Duration, SocketAddr)> {
+fn primaries(logs: &[WriterRecord]) -> Vec<(Duration, SocketAddr)> {
     let mut all: Vec<(Duration, SocketAddr)> = logs.iter().flat_map(|log| log.first_acks.clone()).collect();
     all.sort_unstable();
     all.dedup_by_key(|(_, primary)| *primary);
@@ -148,12 +148,12 @@ impl Report {
 mod tests {
     use super::*;
 
-    fn log(acks: &[u64], first: &[(u64, &str)]) -> Log {
+    fn log(acks: &[u64], first: &[(u64, &str)]) -> WriterRecord {
         let ms = Duration::from_millis;
-        Log {
+        WriterRecord {
             acks: acks.iter().map(|at| ms(*at)).collect(),
             first_acks: first.iter().map(|(at, primary)| (ms(*at), primary.parse().unwrap())).collect(),
-            ..Log::default()
+            ..WriterRecord::default()
         }
     }
 

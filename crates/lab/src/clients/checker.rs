@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use tanist_admin::client::{Client, Value, shown};
 
 use super::loss::{ClientLoss, LossTime};
-use super::writers::{Log, key, value};
+use super::writers::{WriterRecord, key, value};
 
 /// Outcome of a write or another operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
@@ -139,7 +139,7 @@ pub fn read_back(
     primary: SocketAddr,
     password: Option<&str>,
     tag: &str,
-    logs: &[Log],
+    logs: &[WriterRecord],
 ) -> io::Result<Vec<WriterTally>> {
     let mut client = Client::login(primary, Duration::from_secs(20), password)?;
     let mut writers = Vec::new();
@@ -170,7 +170,12 @@ pub fn read_back(
 }
 
 /// Deletes the drill's keys.
-pub fn clean_up(primary: SocketAddr, password: Option<&str>, tag: &str, logs: &[Log]) -> io::Result<()> {
+pub fn clean_up(
+    primary: SocketAddr,
+    password: Option<&str>,
+    tag: &str,
+    logs: &[WriterRecord],
+) -> io::Result<()> {
     let mut client = Client::login(primary, Duration::from_secs(20), password)?;
     for log in logs {
         for start in (0..log.outcomes.len()).step_by(BATCH) {

@@ -15,7 +15,7 @@ use super::checker::{self, Tally};
 use super::events::{EventLog, Listeners};
 use super::finder::Finder;
 use super::refusals::why_no_write;
-use super::writers::{Load, Log, Plan, Writers, distinct_errors};
+use super::writers::{Load, Plan, WriterRecord, Writers, distinct_errors};
 
 /// How long the clients may need for their first write, and the group to name a primary at the end.
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -35,7 +35,7 @@ pub struct Clients {
 /// What the clients have found.
 pub struct Findings {
     /// The records of the clients.
-    pub logs: Vec<Log>,
+    pub logs: Vec<WriterRecord>,
     /// Their writes by outcome.
     pub tally: Tally,
     /// The primary at the end.
@@ -67,7 +67,7 @@ impl Clients {
         self.plan.start_time
     }
 
-    fn stop(self) -> (Plan, Vec<Log>, Arc<Finder>) {
+    fn stop(self) -> (Plan, Vec<WriterRecord>, Arc<Finder>) {
         let logs = self.writers.finish();
         self.listeners.finish();
         (self.plan, logs, self.finder)

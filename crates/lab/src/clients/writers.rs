@@ -18,7 +18,7 @@ use crate::{Stop, Workers};
 
 /// The record of one writer.
 #[derive(Debug, Default)]
-pub struct Log {
+pub struct WriterRecord {
     /// Number of the writer; part of its keys.
     pub id: usize,
     /// Outcomes by sequence number.
@@ -76,7 +76,7 @@ pub fn value(writer: usize, seq: usize) -> String {
 #[derive(Debug)]
 pub(crate) struct Writers {
     acked: Arc<AtomicU64>,
-    threads: Workers<Log>,
+    threads: Workers<WriterRecord>,
     finders: usize,
 }
 
@@ -90,7 +90,7 @@ impl Writers {
                 finder: finders[id % finders.len()].clone(),
                 acked: acked.clone(),
                 sends_wait: id < plan.load.confirming,
-                log: Log { id, ..Log::default() },
+                log: WriterRecord { id, ..WriterRecord::default() },
             };
             move |stop: &Stop| writer.run(stop)
         };
@@ -104,7 +104,7 @@ impl Writers {
     }
 
     /// Stops the writers and returns their records, those of the first finder's writers first.
-    pub(crate) fn finish(self) -> Vec<Log> {
+    pub(crate) fn finish(self) -> Vec<WriterRecord> {
         let mut logs = self.threads.finish();
         logs.sort_by_key(|log| log.id % self.finders);
         logs
@@ -116,7 +116,7 @@ struct Writer {
     finder: Arc<Finder>,
     acked: Arc<AtomicU64>,
     sends_wait: bool,
-    log: Log,
+    log: WriterRecord,
 }
 
 /// Why a writer leaves a connection.
@@ -130,7 +130,7 @@ enum DisconnectReason {
 }
 
 impl Writer {
-    fn run(mut self, stop: &Stop) -> Log {
+    fn run(mut self, stop: &Stop) -> WriterRecord {
         let finder = self.finder.clone();
         let mut connector = PrimaryConnector::new(&finder, self.log.id, self.plan.password.clone());
         while !stop.is_set() {
@@ -218,7 +218,7 @@ impl Writer {
 }
 
 /// Returns the errors that the writers have received, up to a limit.
-pub(crate) fn distinct_errors(logs: &[Log]) -> Vec<String> {
+pub(crate) fn distinct_errors(logs: &[WriterRecord]) -> Vec<String> {
     let mut errors: Vec<String> = logs.iter().flat_map(|l| l.errors.iter().cloned()).collect();
     errors.sort();
     errors.dedup();

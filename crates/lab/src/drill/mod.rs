@@ -27,7 +27,7 @@ use crate::Workers;
 use crate::clients::checker::{self, Tally};
 use crate::clients::events::{Event, EventLog};
 use crate::clients::refusals;
-use crate::clients::writers::{Load, Log, Plan, Writers, distinct_errors};
+use crate::clients::writers::{Load, Plan, WriterRecord, Writers, distinct_errors};
 use crate::group::{Layout, LocalGroup, View, Watcher, content};
 pub use faults::Fault;
 use report::{Run, SideTallies};
@@ -186,7 +186,7 @@ impl<'a> Drill<'a> {
     }
 
     /// Ends the drill without a report. Deletes its keys unless the group is temporary.
-    fn abandon(self, logs: &[Log]) {
+    fn abandon(self, logs: &[WriterRecord]) {
         self.sides.finish();
         self.probe.finish();
         if self.options.is_temporary {
@@ -202,7 +202,13 @@ impl<'a> Drill<'a> {
         }
     }
 
-    fn finish(self, group: &LocalGroup, fault: Instant, mut findings: Findings, logs: &[Log]) -> Result<Run> {
+    fn finish(
+        self,
+        group: &LocalGroup,
+        fault: Instant,
+        mut findings: Findings,
+        logs: &[WriterRecord],
+    ) -> Result<Run> {
         findings.times.role = self.probe.finish().into_iter().flatten().min().map(|at| after(fault, at));
         self.sides.finish();
         let sentinels = self.layout.sentinels().count();

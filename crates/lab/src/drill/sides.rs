@@ -8,7 +8,7 @@ use anyhow::Result;
 use super::faults::Fault;
 use crate::clients::events::{EventLog, Listeners};
 use crate::clients::finder::Finder;
-use crate::clients::writers::Log;
+use crate::clients::writers::WriterRecord;
 use crate::group::LocalGroup;
 
 /// The finders of the writers, and the threads that receive events for them.
@@ -46,6 +46,6 @@ impl Sides {
 
 /// Returns how many of the records are from writers on the primary's host. [`crate::clients::writers::Writers::finish`] returns
 /// these first.
-pub(super) fn cut_off_writers(fault: Fault, logs: &[Log]) -> usize {
+pub(super) fn cut_off_writers(fault: Fault, logs: &[WriterRecord]) -> usize {
     if fault == Fault::CutOff { logs.partition_point(|log| log.id % 2 == 0) } else { 0 }
 }

@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 use crate::clients::events::Event;
-use crate::clients::writers::Log;
+use crate::clients::writers::WriterRecord;
 
 /// Times after the fault in milliseconds; `None` if it did not happen.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -66,7 +66,7 @@ impl Timeline {
     }
 
     /// Reads the times from the writers' records. `fault` is the time since the start of the drill.
-    pub fn read_writers(&mut self, logs: &[Log], fault: Duration, new_primary: SocketAddr) {
+    pub fn read_writers(&mut self, logs: &[WriterRecord], fault: Duration, new_primary: SocketAddr) {
         let first_acks = logs.iter().flat_map(|l| &l.first_acks);
         let first_acks =
             first_acks.filter(|(at, addr)| *addr == new_primary && *at > fault).map(|(at, _)| *at);
@@ -76,7 +76,7 @@ impl Timeline {
 }
 
 /// Returns the maximum time between two acknowledgements of any writers after `from`, in milliseconds.
-fn longest_gap(logs: &[Log], from: Duration) -> f64 {
+fn longest_gap(logs: &[WriterRecord], from: Duration) -> f64 {
     let mut acks: Vec<Duration> =
         logs.iter().flat_map(|l| l.acks.iter().copied()).filter(|a| *a >= from).collect();
     acks.sort_unstable();
@@ -127,10 +127,10 @@ mod tests {
     #[test]
     fn write_gap_covers_all_writers() {
         let ms = Duration::from_millis;
-        let log = |acks: &[u64], first: (u64, &str)| Log {
+        let log = |acks: &[u64], first: (u64, &str)| WriterRecord {
             acks: acks.iter().map(|a| ms(*a)).collect(),
             first_acks: vec![(ms(first.0), first.1.parse().unwrap())],
-            ..Log::default()
+            ..WriterRecord::default()
         };
         let logs = [
             log(&[0, 500, 1000, 1010, 1400], (1400, "127.0.0.1:2")),
