@@ -37,7 +37,7 @@ impl Sentinel {
         }
         self.begin_repoint(g, old);
         self.ask_status(g, ix);
-        if f.undo.pause && ix != old && !g.nodes[&old].is_tanist() {
+        if f.undo.pause && ix != old && !g.is_tanist() {
             self.release_classic(g, old);
         }
     }
