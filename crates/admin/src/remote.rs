@@ -244,13 +244,17 @@ impl Group {
         for replica in items(&self.sentinel.call(&["SENTINEL", "REPLICAS", &self.name])?) {
             nodes.extend(address(&fields(replica)).map(|replica| node(&replica, "replica")));
         }
-        let end = offset(&nodes[0].1);
+        let (end, log) = (offset(&nodes[0].1), nodes[0].1.get("master_replid").cloned());
         let quorum = QuorumStatus::read(|name| nodes[0].1.get(name).map(String::as_str));
         let nodes: Vec<NodeStatus> = nodes
             .into_iter()
             .map(|(mut node, info)| {
-                if node.role == "replica" {
-                    node.lag = end.zip(offset(&info)).map(|(end, offset)| end.saturating_sub(offset));
+                match other_log(&info, log.as_deref()).filter(|_| node.note.is_empty()) {
+                    Some(note) => node.note = note,
+                    None if node.role == "replica" => {
+                        node.lag = end.zip(offset(&info)).map(|(end, offset)| end.saturating_sub(offset));
+                    }
+                    None => {}
                 }
                 node
             })
@@ -348,6 +352,13 @@ fn node(address: &str, role: &str, account: &Account) -> (NodeStatus, BTreeMap<S
     (NodeStatus { address, role, is_up: true, lag: None, note: note.to_owned() }, info)
 }
 
+/// Returns the note about a replica whose log is not the one with the replication id `log`.
+fn other_log(info: &BTreeMap<String, String>, log: Option<&str>) -> Option<String> {
+    let (host, port) = (info.get("master_host")?, info.get("master_port")?);
+    (info.get("master_replid")? != log?)
+        .then(|| format!("it follows {host}:{port}, and has another log than the primary"))
+}
+
 /// Returns the end of a node's log.
 fn offset(info: &BTreeMap<String, String>) -> Option<u64> {
     info.get("slave_repl_offset").or_else(|| info.get("master_repl_offset"))?.parse().ok()
@@ -378,6 +389,14 @@ pub fn table(group: &GroupStatus) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn replica_of_another_server_gets_a_note() {
+        let fields = [("master_host", "b"), ("master_port", "1"), ("master_replid", "x")];
+        let info = fields.into_iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
+        assert_eq!([Some("x"), None].map(|log| other_log(&info, log)), [None, None]);
+        assert!(other_log(&info, Some("y")).unwrap().starts_with("it follows b:1"));
+    }
 
     #[test]
     fn sentinel_without_a_port_gets_the_default() {

@@ -58,6 +58,8 @@ pub(crate) struct Node {
     pub(crate) members: Vec<String>,
     /// Whether it has restored a backup. It is in no group then.
     pub(crate) restored: bool,
+    /// The replication id of its log, if `INFO` shows one.
+    pub(crate) log: Option<String>,
     /// No election has told it the name of its group.
     pub(crate) unnamed: bool,
     /// Whether its status lists the members.
@@ -105,6 +107,7 @@ impl Node {
             replicas: Vec::new(),
             members: Vec::new(),
             restored: false,
+            log: None,
             unnamed: false,
             reports_members: false,
             joining: Vec::new(),
@@ -270,7 +273,7 @@ impl Node {
             ("voting", u8::from(self.voting).to_string()),
             ("ex-primary-epoch", "-1".into()),
             ("config-version", "0".into()),
-            ("replid", self.id.clone()),
+            ("replid", self.log.as_ref().unwrap_or(&self.id).clone()),
             ("link", link.into()),
             ("primary-host", host.into()),
             ("primary-port", port.into()),
@@ -310,6 +313,7 @@ impl Node {
         }
         out.push_str(&format!("slave_repl_offset:{}\r\nslave_priority:{}\r\n", self.offset, self.priority));
         out.push_str(&format!("master_repl_offset:{}\r\n", self.offset));
+        out.extend(self.log.iter().map(|id| format!("master_replid:{id}\r\n")));
         for (i, addr) in self.replicas.iter().enumerate() {
             let (host, port) = addr.rsplit_once(':').unwrap_or(("", ""));
             out.push_str(&format!("slave{i}:ip={host},port={port},state=online,offset=1,lag=0\r\n"));

@@ -137,6 +137,7 @@ impl World {
                 "replicas" => n.replicas = value.split_terminator(',').map(str::to_owned).collect(),
                 "members" => n.members = value.split(',').map(str::to_owned).collect(),
                 "restored" => n.restored = value == "yes",
+                "log" => n.log = Some(long_id(value)),
                 "unnamed" => n.unnamed = value == "yes",
                 "reports-members" => n.reports_members = value == "yes",
                 "joining" => n.joining = value.split(',').map(str::to_owned).collect(),

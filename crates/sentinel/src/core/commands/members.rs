@@ -6,6 +6,7 @@ use crate::core::group::{DataNode, Group, NodeIx, PeerIx};
 use crate::core::links::Addr;
 use crate::core::{Level, Sentinel, Subject};
 use tanist_resp::Reply;
+use tanist_types::RunId;
 
 const IN_PROGRESS: &str = "INPROG Failover already in progress";
 const ABSTAINS: &str = "ERR This sentinel has just started, cannot save its votes and does not vote yet";
@@ -20,13 +21,13 @@ const NO_PRIMARY: &str =
     "NOGOODPRIMARY This sentinel cannot reach the primary, so a switchover could lose writes";
 
 /// Returns the replica at this address, if a planned switchover to it can begin.
-fn named_target(g: &Group, addr: &Addr) -> Result<NodeIx, &'static str> {
+fn named_target(g: &Group, me: RunId, addr: &Addr) -> Result<NodeIx, &'static str> {
     match g.node_at(addr).filter(|ix| *ix != g.primary) {
         None => Err("ERR No replica of this group has that address"),
         _ if g.primary().detector.down() => {
             Err("ERR The primary is down, so the replica with the most data must replace it")
         }
-        Some(ix) if g.nodes[&ix].can_take_over() => Ok(ix),
+        Some(ix) if g.can_take_over(&g.nodes[&ix], me) => Ok(ix),
         _ => Err("NOGOODSLAVE That replica is not reachable, is not in sync, or has replica-priority 0"),
     }
 }
@@ -59,7 +60,7 @@ impl Sentinel {
         let kind = match named {
             _ if is_busy || self.is_failed_over_elsewhere(g) => return Err(IN_PROGRESS.into()),
             _ if self.abstains() => return Err(ABSTAINS.into()),
-            Some(addr) => Kind::Planned(Some(named_target(g, &addr)?)),
+            Some(addr) => Kind::Planned(Some(named_target(g, self.me, &addr)?)),
             None if !is_possible() => return Err("NOGOODSLAVE No suitable replica to promote".into()),
             None if kind != Kind::Planned(None) || !g.primary().detector.down() => kind,
             // The primary may be running for others. Only quorum commit keeps their writes.

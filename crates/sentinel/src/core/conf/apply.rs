@@ -47,7 +47,17 @@ pub(crate) fn load(file: &File) -> Result<Loaded, BadConfig> {
             pass(&mut loaded, line, &canonical(name), args).map_err(|why| line.bad(why))?;
         }
     }
+    file.lines().filter_map(|line| line.note.as_deref()).for_each(|note| apply_note(&mut loaded, note));
     Ok(loaded)
+}
+
+/// Applies a note, unless it is invalid or its group is gone: people and other versions keep it as a comment.
+fn apply_note(loaded: &mut Loaded, note: &[String]) {
+    if let [_, group, ids] = note
+        && let Some(g) = loaded.groups.iter_mut().find(|g| g.name == *group)
+    {
+        g.history = ids.parse().unwrap_or_default();
+    }
 }
 
 fn global_statement(loaded: &mut Loaded, _: &Line, name: &str, args: &[String]) -> Result<bool, String> {

@@ -15,7 +15,7 @@ pub(crate) use file::{File, canonical};
 pub(crate) use settings::{Globals, GroupSettings, STALE_VIEW};
 pub(crate) use users::{FileUsers, UserSource};
 
-use crate::core::group::{Group, GroupId};
+use crate::core::group::{Group, GroupId, History};
 use crate::core::links::Addr;
 use crate::core::timing::Timing;
 use crate::core::{Level, Sentinel, Subject};
@@ -68,6 +68,7 @@ pub(crate) struct LoadedGroup {
     pub(crate) settings: GroupSettings,
     pub(crate) config_epoch: ConfigEpoch,
     pub(crate) leader_epoch: Epoch,
+    pub(crate) history: History,
     pub(crate) replicas: Vec<Addr>,
     pub(crate) peers: Vec<(RunId, Addr)>,
 }
@@ -76,8 +77,18 @@ impl LoadedGroup {
     /// Creates a group with only its primary, and the default settings.
     pub(crate) fn new(name: String, addr: Addr, quorum: u32, timing: &Timing) -> LoadedGroup {
         let settings = GroupSettings::new(quorum, timing.default_down_after, timing.default_failover_timeout);
-        let (config_epoch, leader_epoch, replicas, peers) = Default::default();
-        LoadedGroup { name, included: false, addr, settings, config_epoch, leader_epoch, replicas, peers }
+        let (config_epoch, leader_epoch, history, replicas, peers) = Default::default();
+        LoadedGroup {
+            name,
+            included: false,
+            addr,
+            settings,
+            config_epoch,
+            leader_epoch,
+            history,
+            replicas,
+            peers,
+        }
     }
 }
 
@@ -194,6 +205,7 @@ impl Sentinel {
         self.next_group += 1;
         let mut g = Group::new(id, &loaded.name, loaded.addr, loaded.settings, now);
         g.config_epoch = loaded.config_epoch;
+        g.history = loaded.history;
         g.ballot.vote.epoch = loaded.leader_epoch;
         g.ballot.durable = g.ballot.vote;
         self.epoch = self.epoch.max(loaded.leader_epoch);

@@ -1,6 +1,6 @@
 //! Renders settings and state as statements of the file, in Redis' order and spelling.
 
-use super::file::WantedStatement;
+use super::file::{KNOWN_LOG, NOTE, WantedStatement};
 use super::{Globals, STALE_VIEW};
 use crate::core::Sentinel;
 use crate::core::group::Group;
@@ -16,7 +16,11 @@ struct Statements(Vec<WantedStatement>);
 impl Statements {
     /// Adds `sentinel <words>`. The first `identity` words identify the setting.
     fn add(&mut self, required: bool, identity: usize, words: &[&str]) {
-        let text = words.iter().fold("sentinel".to_owned(), |mut text, w| {
+        self.add_line("sentinel", required, identity, words);
+    }
+
+    fn add_line(&mut self, start: &str, required: bool, identity: usize, words: &[&str]) {
+        let text = words.iter().fold(start.to_owned(), |mut text, w| {
             text.push(' ');
             text.push_str(&quote_if_needed(&lossless::bytes(w)));
             text
@@ -78,6 +82,9 @@ impl Sentinel {
         setting(s.stale_view != STALE_VIEW, "stale-view-timeout", &ms(s.stale_view));
         setting(true, "config-epoch", &g.config_epoch.to_string());
         setting(true, "leader-epoch", &g.ballot.vote.epoch.to_string());
+        if !g.history.is_empty() {
+            out.add_line(NOTE.trim_end(), true, 2, &[KNOWN_LOG, name, &g.history.to_string()]);
+        }
         for n in g.replicas() {
             let (host, port) = self.written(&n.addr);
             out.add(true, 4, &["known-replica", name, &host, &port]);

@@ -44,7 +44,7 @@ impl Sentinel {
         } else if self.is_disk_switchover_due(g) {
             Some(Kind::DiskFailure)
         } else {
-            g.is_handover_due(self.now.mono).then_some(Kind::Handover)
+            g.is_handover_due(self.me, self.now.mono).then_some(Kind::Handover)
         }
     }
 

@@ -6,10 +6,11 @@
 use super::{Abort, Kind, Phase};
 use crate::core::group::{Group, NodeIx, Role};
 use crate::core::links::{Addr, Awaiting};
+use crate::core::monitor::takes_part;
 use crate::core::{Sentinel, timing};
 use std::cmp::Reverse;
 use std::time::Duration;
-use tanist_types::Mono;
+use tanist_types::{Mono, RunId};
 
 impl Sentinel {
     /// Chooses the target of a switchover by the last `INFO` of the replicas, and pauses writes for it.
@@ -58,7 +59,7 @@ impl Sentinel {
         if !over && !(all && (!draining || now.since(since) >= timing::REPLICA_DRAIN)) {
             return false;
         }
-        if self.set_target(g, choose(g, since, now)) {
+        if self.set_target(g, choose(g, self.me, since, now)) {
             self.next_step(g);
         }
         true
@@ -95,12 +96,12 @@ impl Sentinel {
 
 /// Returns Redis' choice: a reachable replica whose priority is not 0 and whose link to the primary was not
 /// down for too long; by priority, then most data, then lowest id.
-fn choose(g: &Group, since: Mono, now: Mono) -> Option<NodeIx> {
+fn choose(g: &Group, me: RunId, since: Mono, now: Mono) -> Option<NodeIx> {
     let down_for = g.primary().detector.down_since().map_or(Duration::ZERO, |at| now.since(at));
     let limit = g.settings.down_after * 10 + down_for + Duration::from_secs(1);
     let forced = g.failover.as_ref().is_some_and(|f| matches!(f.kind, Kind::Forced | Kind::AcceptLoss));
     g.replicas()
-        .filter(|n| n.is_reachable() && n.poll.is_fresh(since))
+        .filter(|n| n.is_reachable() && n.poll.is_fresh(since) && takes_part(g, n, me))
         .filter(|n| n.info.role == Some(Role::Replica) && n.info.priority != 0)
         .filter(|n| forced || n.info.link_down_secs < 0 || n.info.link_down_secs as u64 <= limit.as_secs())
         .min_by_key(|n| (n.info.priority, Reverse(n.info.offset()), n.run_id))

@@ -104,7 +104,7 @@ impl Sentinel {
         if !can_lead || self.now.mono < failure.not_before || !g.primary().is_reachable() {
             return false;
         }
-        let target = if g.is_tanist() { g.best_reported_replica() } else { self.planned_target(g) };
+        let target = if g.is_tanist() { g.best_reported_replica(self.me) } else { self.planned_target(g) };
         target.is_some_and(|target| g.can_write_at(target))
     }
 }

@@ -5,7 +5,7 @@ use super::pick::{Candidate, Rules, candidates, pick, pick_any};
 use super::{Abort, Failover, Kind, Phase};
 use crate::core::group::{DataNode, Group, NodeIx, Report};
 use crate::core::links::Awaiting;
-use crate::core::monitor::{follows_stranger, is_foreign_member};
+use crate::core::monitor::takes_part;
 use crate::core::{Level, Sentinel, Subject, timing};
 use std::collections::BTreeMap;
 use tanist_protocol::{FenceRequest, NodeStatus, PickPolicy, Refusal, Request};
@@ -16,11 +16,8 @@ impl Sentinel {
     /// Sends `FENCE` to all nodes.
     pub(super) fn begin_fence(&mut self, g: &mut Group) {
         g.outage.unfinished = true;
-        // Only a running primary shows which log is the current one.
-        let is_switchover = g.failover.as_ref().is_some_and(|f| f.kind.is_switchover());
-        let takes_part =
-            |n: &&DataNode| !(is_foreign_member(g, n, self.me) || is_switchover && follows_stranger(g, n));
-        let ours: Vec<NodeIx> = g.nodes.values().filter(takes_part).map(|n| n.ix).collect();
+        let ours: Vec<NodeIx> =
+            g.nodes.values().filter(|n| takes_part(g, n, self.me)).map(|n| n.ix).collect();
         let answers = self.send_fence(g, &ours);
         if let Some(f) = &mut g.failover {
             f.enter(Phase::Fencing { answers, leased: BTreeMap::new() }, self.now.mono, timing::STATUS_GRACE);
@@ -192,7 +189,7 @@ impl Sentinel {
         let answer = |ix: &NodeIx| answers.get(ix).and_then(Option::as_ref);
         let end = answer(&g.primary).map(|primary| primary.log_end).or(g.end_of_unsaved_primary(self.me));
         let (Some(end), Some(has)) = (end, answer(&target)) else { return false };
-        let reports = g.nodes.values().filter(|n| answer(&n.ix).is_none() && !follows_stranger(g, n));
+        let reports = g.nodes.values().filter(|n| answer(&n.ix).is_none() && takes_part(g, n, self.me));
         let reports = reports.filter_map(|n| n.report.as_ref());
         if has.log_end < end
             || reports.into_iter().any(|r| r.status.log_end > has.log_end && !r.status.is_newcomer)
@@ -227,7 +224,7 @@ impl Sentinel {
     /// Returns the rules for a choice among these replies.
     pub(super) fn rules<'a>(&self, g: &'a Group, candidates: &[Candidate<'_>]) -> Rules<'a> {
         let absent = g.nodes.values().filter(|n| candidates.iter().all(|c| c.ix != n.ix));
-        let absent = absent.filter(|n| !is_foreign_member(g, n, self.me));
+        let absent = absent.filter(|n| takes_part(g, n, self.me));
         Rules {
             policy: g.pick_policy(),
             quorum: g.fence_quorum(),

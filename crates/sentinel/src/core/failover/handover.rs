@@ -4,7 +4,7 @@
 
 use crate::core::Sentinel;
 use crate::core::group::{Group, NodeIx};
-use tanist_types::Mono;
+use tanist_types::{Mono, RunId};
 
 impl Group {
     /// Whether the primary's last status requests a switchover.
@@ -13,12 +13,12 @@ impl Group {
     }
 
     /// Whether a requested switchover can begin.
-    pub(crate) fn is_handover_due(&self, now: Mono) -> bool {
+    pub(crate) fn is_handover_due(&self, me: RunId, now: Mono) -> bool {
         let is_due = self.is_handover_requested() && now >= self.handover_not_before;
         is_due
             && self.primary().is_reachable()
             && self.has_enough_voters()
-            && self.best_reported_replica().is_some()
+            && self.best_reported_replica(me).is_some()
     }
 }
 

@@ -5,20 +5,19 @@ use super::state::Pause;
 use super::{Abort, Kind, Phase};
 use crate::core::group::{DataNode, Group, NodeIx, Role};
 use crate::core::links::Awaiting;
+use crate::core::monitor::takes_part;
 use crate::core::{Level, Sentinel, timing};
 use tanist_protocol::Request;
 use tanist_resp::Value;
-use tanist_types::Epoch;
-
-impl DataNode {
-    /// Returns whether its last `INFO` makes it a possible target of a planned switchover.
-    pub(crate) fn can_take_over(&self) -> bool {
-        let info = &self.info;
-        self.is_reachable() && info.role == Some(Role::Replica) && info.priority != 0 && info.link_up
-    }
-}
+use tanist_types::{Epoch, RunId};
 
 impl Group {
+    /// Returns whether its last `INFO` makes a node a possible target of a planned switchover. `me` is this sentinel.
+    pub(crate) fn can_take_over(&self, n: &DataNode, me: RunId) -> bool {
+        let is_in_sync = n.info.role == Some(Role::Replica) && n.info.link_up;
+        n.is_reachable() && is_in_sync && n.info.priority != 0 && takes_part(self, n, me)
+    }
+
     /// Returns whether the running switchover, if any, may choose this node: the operator has named no other one.
     pub(super) fn may_switch_to(&self, ix: NodeIx) -> bool {
         !self.failover.as_ref().is_some_and(|f| matches!(f.kind, Kind::Planned(Some(named)) if named != ix))
@@ -30,7 +29,7 @@ impl Sentinel {
     /// then by priority, then by offset.
     pub(crate) fn planned_target(&self, g: &Group) -> Option<NodeIx> {
         g.replicas()
-            .filter(|n| n.can_take_over() && g.may_switch_to(n.ix))
+            .filter(|n| g.can_take_over(n, self.me) && g.may_switch_to(n.ix))
             .min_by_key(|n| (n.disk(), n.info.priority, std::cmp::Reverse(n.info.offset()), n.run_id))
             .map(|n| n.ix)
     }
@@ -138,7 +137,7 @@ impl Sentinel {
         self.request(&mut g.primary_mut().cmd, &request, Awaiting::Ignored);
     }
 
-    /// Ends the pause of a Redis or Valkey node that was replaced, so that clients that still write to it get an error at
+    /// Ends the `CLIENT PAUSE` of a node that was replaced, so that clients that still write to it get an error at
     /// once. The transaction that demotes it fails as a whole if `CONFIG` is renamed, so its main command is repeated.
     pub(super) fn release_classic(&mut self, g: &mut Group, old: NodeIx) {
         if !g.can_follow_primary(old) {

@@ -6,7 +6,7 @@
 use super::{Abort, Failover, Kind, Phase};
 use crate::core::group::{Group, NodeIx};
 use crate::core::links::Awaiting;
-use crate::core::monitor::is_foreign_member;
+use crate::core::monitor::takes_part;
 use crate::core::{Level, Sentinel, Subject, timing};
 use std::collections::BTreeSet;
 use tanist_protocol::{Preparation, PrepareRequest, Refusal, Request};
@@ -18,8 +18,7 @@ impl Sentinel {
     pub(super) fn begin_preparation(&mut self, g: &mut Group) {
         let now = self.now.mono;
         let Some(target) = g.failover.as_ref().and_then(|f| f.target) else { return };
-        let ours =
-            g.nodes.values().filter(|n| n.cmd.is_up() && !n.is_redis() && !is_foreign_member(g, n, self.me));
+        let ours = g.nodes.values().filter(|n| n.cmd.is_up() && !n.is_redis() && takes_part(g, n, self.me));
         let open: BTreeSet<NodeIx> = ours.map(|n| n.ix).collect();
         if !open.contains(&g.primary) || !open.contains(&target) {
             return self.fail(g, Abort::NodeFailed);

@@ -7,10 +7,11 @@
 use super::pick::Candidate;
 use super::{Abort, Kind, Phase};
 use crate::core::group::{Group, NodeIx};
-use crate::core::monitor::{follows_stranger, is_foreign_member};
+use crate::core::monitor::takes_part;
 use crate::core::{Sentinel, timing};
 use std::cmp::Reverse;
 use tanist_protocol::{LinkState, NodeRole, NodeStatus};
+use tanist_types::RunId;
 
 impl Sentinel {
     /// Requests the status of all nodes.
@@ -43,7 +44,7 @@ impl Sentinel {
         let since = f.since;
         let gone = g.primary().is_gone();
         let me = self.me;
-        let ours = || g.nodes.values().filter(|n| !is_foreign_member(g, n, me) && !n.is_redis());
+        let ours = || g.nodes.values().filter(|n| takes_part(g, n, me) && !n.is_redis());
         let answers: Vec<(NodeIx, &NodeStatus)> =
             ours().filter_map(|n| Some((n.ix, n.report_since(since)?))).collect();
         let all = ours().filter(|n| n.may_respond()).all(|n| n.report_since(since).is_some());
@@ -94,7 +95,7 @@ fn best_responding_replica(g: &Group, answers: &[(NodeIx, &NodeStatus)]) -> Opti
         .iter()
         .filter(|(ix, s)| *ix != g.primary && s.role == NodeRole::Replica && s.link == LinkState::Up)
         .filter(|(_, s)| s.priority != 0 && s.voting)
-        .filter(|(ix, _)| g.may_switch_to(*ix) && !follows_stranger(g, &g.nodes[ix]))
+        .filter(|(ix, _)| g.may_switch_to(*ix))
         .filter(|(_, s)| s.members.as_ref().is_none_or(|members| members.contains(&s.node_id)))
         .min_by_key(|(ix, s)| (g.nodes[ix].disk(), s.priority, Reverse(s.log_end), s.run_id))
         .map(|(ix, _)| *ix)
@@ -102,8 +103,8 @@ fn best_responding_replica(g: &Group, answers: &[(NodeIx, &NodeStatus)]) -> Opti
 
 impl Group {
     /// Returns the target that a survey would find, by the last reports of the reachable replicas.
-    pub(super) fn best_reported_replica(&self) -> Option<NodeIx> {
-        let replicas = self.replicas().filter(|n| n.is_reachable());
+    pub(super) fn best_reported_replica(&self, me: RunId) -> Option<NodeIx> {
+        let replicas = self.replicas().filter(|n| n.is_reachable() && takes_part(self, n, me));
         let reports: Vec<_> = replicas.filter_map(|n| Some((n.ix, n.status_of_run()?))).collect();
         best_responding_replica(self, &reports)
     }

@@ -3,7 +3,7 @@
 use crate::core::links::Addr;
 use tanist_protocol::info::{Member, field, is_replica};
 use tanist_protocol::{DiskCondition, NodeRole};
-use tanist_types::{NodeId, RunId};
+use tanist_types::{NodeId, ReplId, RunId};
 
 /// The role in `INFO`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -33,6 +33,8 @@ pub(crate) struct NodeInfo {
     /// Seconds since a replica lost its primary; -1 if it was never connected.
     pub(crate) link_down_secs: i64,
     pub(crate) priority: u32,
+    /// The replication id of its last entry.
+    pub(crate) log_id: Option<ReplId>,
     pub(crate) replica_offset: u64,
     pub(crate) primary_offset: u64,
     /// Whether a replica is to be listed (`replica-announced`).
@@ -72,6 +74,7 @@ impl NodeInfo {
                 "master_link_status" => info.link_up = value == "up",
                 "master_link_down_since_seconds" => info.link_down_secs = value.parse().unwrap_or(-1),
                 "slave_priority" => info.priority = value.parse().unwrap_or(100),
+                "master_replid" => info.log_id = value.parse().ok(),
                 "slave_repl_offset" => info.replica_offset = value.parse().unwrap_or(0),
                 "master_repl_offset" => info.primary_offset = value.parse().unwrap_or(0),
                 "replica_announced" => info.announced = value != "0",

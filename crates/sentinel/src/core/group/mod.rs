@@ -4,12 +4,14 @@
 //! Being the primary is a property of the group (`primary`), not of a node: a switch changes one field, and
 //! the links, detectors and reports of all nodes stay valid.
 
+mod history;
 mod identity;
 mod info;
 mod node;
 mod peer;
 mod shared;
 
+pub(crate) use history::History;
 use identity::Alias;
 pub(crate) use info::{NodeInfo, Role};
 pub(crate) use node::{DataNode, NodeIx, Report};
@@ -39,6 +41,7 @@ pub(crate) struct Group {
     pub(crate) settings: GroupSettings,
     pub(crate) config_epoch: ConfigEpoch,
     pub(crate) primary: NodeIx,
+    pub(crate) history: History,
     pub(crate) nodes: BTreeMap<NodeIx, DataNode>,
     pub(crate) peers: BTreeMap<PeerIx, Peer>,
     next_ix: u32,
@@ -87,6 +90,7 @@ impl Group {
             settings,
             config_epoch: ConfigEpoch(0),
             primary: ix,
+            history: History::default(),
             nodes: BTreeMap::from([(ix, DataNode::new(ix, primary, now))]),
             peers: BTreeMap::new(),
             next_ix: 1,

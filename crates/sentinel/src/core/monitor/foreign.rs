@@ -7,7 +7,7 @@
 //! - a primary that was never seen in the right role here, and has replicas of which none is ours;
 //! - a Tanist node that was in a group and is not the one that we knew at its address;
 //! - a member of quorum commit among other members, none of which we know;
-//! - a replica that has been given the later log of an unknown primary.
+//! - a replica that has been given the log of an unknown primary.
 
 use super::Evidence;
 use crate::core::failover::rules_out;
@@ -60,17 +60,29 @@ fn has_other_members(g: &Group, n: &DataNode, status: &NodeStatus) -> bool {
             || g.nodes.values().any(|m| m.confirmed_node == Some(*id))
     };
     n.ix != g.primary
-        && g.primary().confirmed_node.is_some()
+        && (g.primary().confirmed_node.is_some() || g.history.rules_out(status.history))
         && !status.is_restored
         && !members.iter().any(is_ours)
 }
 
-/// Returns whether an operator has given a replica a primary outside of the group, with another log than ours. Its offset
-/// says nothing about our writes. Unlike a foreign member, it is brought back.
-pub(crate) fn follows_stranger(g: &Group, n: &DataNode) -> bool {
-    let history = |n: &DataNode| n.status_of_run()?.history;
-    let is_outside = n.info.primary.as_ref().is_some_and(|addr| g.node_at(addr).is_none());
-    is_outside && history(n).zip(history(g.primary())).is_some_and(|(own, ours)| own != ours)
+/// Returns whether a node takes part in a failover. `me` is this sentinel.
+pub(crate) fn takes_part(g: &Group, n: &DataNode, me: RunId) -> bool {
+    !is_foreign_member(g, n, me) && !has_log_of_stranger(g, n, me)
+}
+
+/// Returns whether an operator has given a replica a primary outside of the group, and it has received that server's log.
+/// Its offset says nothing about our writes. Unlike a foreign member, it is brought back.
+fn has_log_of_stranger(g: &Group, n: &DataNode, me: RunId) -> bool {
+    let follows_outsider =
+        |n: &DataNode| n.info.primary.as_ref().is_some_and(|addr| g.node_at(addr).is_none());
+    let is_outside =
+        follows_outsider(n) || g.replicas().any(|other| n.follows(other) && follows_outsider(other));
+    // Another sentinel may have promoted a node that this one does not know.
+    let is_elected = |s: &NodeStatus| has_our_leader(g, s, me) && s.accepted.0 > g.config_epoch.0;
+    n.ix != g.primary
+        && is_outside
+        && g.history.rules_out(n.info.log_id)
+        && !n.status_of_run().is_some_and(is_elected)
 }
 
 /// Returns whether a replica has received a log of a later epoch than that of our primary.
@@ -94,6 +106,16 @@ fn has_our_replica(g: &Group, n: &DataNode) -> bool {
 }
 
 impl Sentinel {
+    /// Records the replication id in the `INFO` of the primary.
+    pub(super) fn record_log(&mut self, g: &mut Group) {
+        let info = &g.primary().info;
+        if let Some(id) = info.log_id.filter(|_| info.role == Some(Role::Primary))
+            && g.history.record(id)
+        {
+            self.disk.mark();
+        }
+    }
+
     /// Returns whether a hello is of another group: from an unknown sentinel, about a primary that is neither
     /// one of our nodes nor the one that our primary follows.
     pub(crate) fn is_foreign_hello(&self, g: &Group, hello: &Hello) -> bool {

@@ -12,7 +12,7 @@ mod repair;
 pub(crate) use busy::BusyScript;
 pub(crate) use detector::{Detector, Evidence};
 use foreign::record_place;
-pub(crate) use foreign::{follows_stranger, has_our_leader, is_foreign_member};
+pub(crate) use foreign::{has_our_leader, is_foreign_member, takes_part};
 pub(crate) use repair::Placement;
 
 use crate::core::failover::{Reconf, epoch_of_primary};
@@ -220,6 +220,7 @@ impl Sentinel {
             self.event(g, Level::Verbose, name, Subject::Node(ix), &more);
         }
         if new_role == Role::Primary && is_primary {
+            self.record_log(g);
             self.discover_replicas(g);
         }
         self.discover_members(g, ix);
