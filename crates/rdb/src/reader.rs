@@ -27,6 +27,11 @@ pub struct Limits {
     pub checksum: bool,
 }
 
+impl Limits {
+    /// Accepts every snapshot that a node may have written, whatever its settings were.
+    pub const ANY: Limits = Limits { max_string: u64::MAX, databases: u16::MAX, checksum: true };
+}
+
 impl Default for Limits {
     fn default() -> Self {
         Limits { max_string: 512 << 20, databases: 16, checksum: true }

@@ -182,6 +182,9 @@ fn declared_length_over_the_limit_is_rejected() {
     assert_eq!(reader.next_item(), Ok(None));
     bytes[13] = 0x7f;
     assert!(matches!(read(&bytes), Err(RdbError::TooLarge { limit, .. }) if limit == 512 << 20));
+    let mut reader = Reader::new(Limits::ANY);
+    reader.feed(&bytes);
+    assert_eq!(reader.next_item(), Ok(None));
 }
 
 #[test]

@@ -10,10 +10,6 @@ use tanist_keyspace::{Access, DuplicateKey, Keyspace, NewKeys, NewValue, StrValu
 use tanist_rdb::{Item, Limits, RdbError, RdbVersion, Reader, Str};
 use tanist_types::{DbIndex, LogPos, ReplId, UnixMs};
 
-/// Maximum length of a string in a snapshot, unless `proto-max-bulk-len` is higher. That directive limits what clients
-/// send, and may have been lowered since the snapshot was made.
-const MAX_STRING: u64 = 512 << 20;
-
 /// Maximum number of keys for which a snapshot of unknown size reserves memory: 100 MiB at most, if all expire.
 const MAX_RESERVED: u64 = 1 << 27;
 /// Size in bytes of the smallest key in a snapshot.
@@ -210,11 +206,9 @@ impl Loader {
         expires: bool,
         now: UnixMs,
     ) -> Loader {
-        let limits = Limits {
-            max_string: config.proto_max_bulk_len.max(MAX_STRING),
-            databases: data.databases(),
-            checksum: config.rdbchecksum && checksum,
-        };
+        // `proto-max-bulk-len` limits what clients send, and may have been higher when the snapshot was made.
+        let limits =
+            Limits { databases: data.databases(), checksum: config.rdbchecksum && checksum, ..Limits::ANY };
         let mut loader = Loader { is_lfu: usage.is_lfu(), ..Loader::new(data, limits, expires, now) };
         loader.reader.set_newer_versions(crate::values::newer_versions(config));
         loader

@@ -81,7 +81,7 @@ impl Contents {
 
     pub(super) async fn read(fs: &impl FileSystem, path: &Path) -> io::Result<Contents> {
         let file = fs.open(path, Mode::Read).await?;
-        let mut reader = Reader::new(Limits { databases: u16::MAX, ..Limits::default() });
+        let mut reader = Reader::new(Limits::ANY);
         let mut contents = Contents { len: fs.file_metadata(&file).await?.len, ..Contents::default() };
         let mut chunk = vec![0; CHUNK];
         let mut read = fs.read(&file, &mut chunk).await?;

@@ -177,7 +177,7 @@ impl Head {
     async fn read(fs: &impl FileSystem, path: &Path) -> io::Result<Head> {
         let (file, mut chunk) = (fs.open(path, Mode::Read).await?, vec![0; CHUNK]);
         let read = fs.read(&file, &mut chunk).await?;
-        let mut reader = Reader::new(Limits { databases: u16::MAX, ..Limits::default() });
+        let mut reader = Reader::new(Limits::ANY);
         reader.feed(&chunk[..read]);
         let mut head = Head { checksum: checksum(fs, path).await?, ..Head::default() };
         loop {

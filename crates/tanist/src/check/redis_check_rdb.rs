@@ -137,7 +137,7 @@ struct Counts {
 /// Reads the structure of a snapshot and prints its fields. Returns its length, or the offset of a fault and the cause.
 fn read(file: &mut File, counts: &mut Counts) -> Result<u64, (u64, String)> {
     let now = Clock::start().now().wall();
-    let mut reader = Reader::new(Limits { databases: u16::MAX, max_string: u64::MAX, checksum: true });
+    let mut reader = Reader::new(Limits::ANY);
     let mut chunk = vec![0; 256 * 1024];
     while !reader.done() {
         let read = file.read(&mut chunk).map_err(|error| (reader.position(), listen::describe(&error)))?;
