@@ -47,8 +47,8 @@ impl Node {
     pub(crate) fn positions(&self) -> Positions {
         let written = self.log.written(&self.config);
         let waits = written.is_some() || self.log.syncs_always(&self.config) || self.log.has_members();
-        let rule =
-            || self.copies().rule(written, self.log.file.is_stalled(), self.scripting.has_unlogged_effects());
+        let is_stalled = || self.log.file.is_stalled() || self.repl.awaits_stored_epoch(&self.log);
+        let rule = || self.copies().rule(written, is_stalled(), self.scripting.has_unlogged_effects());
         Positions { end: self.log.end(), rule: (waits && !self.is_replica()).then(rule) }
     }
 

@@ -26,10 +26,15 @@ impl Repl {
         }
     }
 
+    /// T1: whether this member has promoted itself, and its state file still lacks the epoch.
+    pub(crate) fn awaits_stored_epoch(&self, log: &Log) -> bool {
+        self.election.leads_unstored_epoch() && log.has_members()
+    }
+
     /// The end of the log that counts, if only synced entries do. After a full resync none does until the new base file
     /// is complete, and on a member that has promoted itself none does until its epoch is durable (T1).
     pub(crate) fn counted_on_disk(&self, log: &Log) -> Option<LogPos> {
-        if self.election.leads_unstored_epoch() && log.has_members() {
+        if self.awaits_stored_epoch(log) {
             return Some(LogPos::ZERO);
         }
         let is_limited = self.copy.counts_synced || self.election.relies_on_disk();

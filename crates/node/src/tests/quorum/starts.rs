@@ -73,6 +73,8 @@ fn member_that_promotes_itself_commits_only_once_its_epoch_is_durable() {
     c.members[0].world.replies(client, "SET a 1");
     c.run_until_idle();
     assert!(!c.members[0].replies.contains_key(&client));
+    let other = c.members[0].world.connect();
+    assert_eq!(c.members[0].world.replies(other, "PING").len(), 1, "a command without data does not wait");
     c.members[0].broken_disk = false;
     c.advance_ms(1_100);
     assert_eq!(c.members[0].replies.remove(&client).as_deref(), Some(&b"+OK\r\n"[..]));
