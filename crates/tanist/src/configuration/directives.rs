@@ -4,6 +4,8 @@ use std::collections::BTreeSet;
 
 use anyhow::{Context, Result, bail};
 use tanist_admin::output::print_stderr;
+use tanist_config::Included;
+use tanist_config::file::ConfigFile;
 use tanist_lab::group::layout::Layout;
 use tanist_lab::process::Program;
 use tanist_runtime::config_dir::ConfigDir;
@@ -49,12 +51,32 @@ fn check_line(layout: &Layout, line: Line<'_>) -> Result<Vec<String>> {
     match layout.members.iter().find(|m| m.kind == line.kind) {
         Some(member) if *layout.program(line.kind) == Program::Own => {
             let dir = ConfigDir::at(layout.member_dir(member));
-            line.check(&mut |pattern| dir.include(pattern))
+            line.check(&mut |pattern| {
+                let files = dir.include(pattern)?;
+                files.iter().find_map(leaves_the_group).map_or(Ok(files), Err)
+            })
         }
         // Directives of other programs are not checked.
         _ => Ok(Vec::new()),
     }
 }
+
+/// Returns the error for an included file that would give a member the data or the primary of a real deployment.
+fn leaves_the_group(file: &Included) -> Option<String> {
+    let parsed = ConfigFile::parse(&file.bytes).ok()?;
+    parsed.statements().find_map(|line| {
+        let why = match (line.name.as_str(), line.text_args().first().map(String::as_str)) {
+            ("dir", Some("." | "./")) => return None,
+            ("dir", _) => OWN_DIRECTORY,
+            ("replicaof" | "slaveof", _) => SENTINELS_DECIDE,
+            _ => return None,
+        };
+        Some(format!("line {} of {} sets {}, but {why}", line.line, file.path, line.name))
+    })
+}
+
+const OWN_DIRECTORY: &str = "every member has its own directory; choose the group's with --dir";
+const SENTINELS_DECIDE: &str = "the sentinels decide which node is the primary";
 
 /// Returns why this directive cannot be set: `tanist up` sets it differently for each member.
 fn why_reserved(layout: &Layout, kind: Kind, name: &str, args: &[String]) -> Option<&'static str> {
@@ -68,7 +90,7 @@ fn why_reserved(layout: &Layout, kind: Kind, name: &str, args: &[String]) -> Opt
     let first = args.first().map(|word| word.to_ascii_lowercase());
     match (kind, name, first.as_deref()) {
         (_, "port", _) => Some("every member has its own port; choose them with --port and --sentinel-port"),
-        (_, "dir", _) => Some("every member has its own directory; choose the group's with --dir"),
+        (_, "dir", _) => Some(OWN_DIRECTORY),
         (_, "daemonize", Some("yes")) => {
             Some("`tanist up` must see the members' processes; use --detach instead")
         }
@@ -76,7 +98,7 @@ fn why_reserved(layout: &Layout, kind: Kind, name: &str, args: &[String]) -> Opt
             Some(_) => "members connect to each other at 127.0.0.1; add that address",
             None => "every member has its own address; use 'bind *' for all",
         }),
-        (Kind::Node, "replicaof" | "slaveof", _) => Some("the sentinels decide which node is the primary"),
+        (Kind::Node, "replicaof" | "slaveof", _) => Some(SENTINELS_DECIDE),
         (_, "logfile", Some(file)) if !file.is_empty() => {
             Some("every member's log is the file 'log' in its directory")
         }
@@ -153,6 +175,14 @@ mod tests {
         assert_eq!(checked("bind * -::*"), Ok(()));
         assert!(checked("bind 127.0.0.1").unwrap_err().contains("'bind *'"));
         assert!(checked("replica-announce-ip 127.0.0.1").unwrap_err().contains("its own address"));
+    }
+
+    #[test]
+    fn included_file_must_not_name_another_directory_or_a_primary() {
+        let error = |text: &str| leaves_the_group(&Included { path: "a.conf".into(), bytes: text.into() });
+        assert_eq!(error("dir ./\nmaxmemory 1gb\n"), None);
+        assert!(error("save 60 1\nDIR /var/lib/redis\n").unwrap().starts_with("line 2 of a.conf sets dir"));
+        assert!(error("slaveof 10.0.0.1 6379").unwrap().ends_with(SENTINELS_DECIDE));
     }
 
     #[test]
