@@ -5,6 +5,7 @@
 //! `service` starts the sentinel, and `node` and `sentinel` configure the two processes with commands. Those save the changes in
 //! their configuration files themselves. Each step can be repeated.
 
+mod former_node;
 mod login;
 mod node;
 mod past;
@@ -94,6 +95,7 @@ impl Join {
         }
         sentinel.monitor(&plan, &logins.node)?;
         settings.report()?;
+        former_node::warn_of_lost_settings(&mut node.client)?;
         if plan.hosts < 3 {
             print_stderr(
                 "warning: with fewer than three hosts, no failover is possible when one is lost, because the remaining \

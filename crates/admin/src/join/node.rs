@@ -54,7 +54,7 @@ pub(super) fn require_tanist(process: &mut Client, what: &str) -> Result<()> {
     Ok(())
 }
 
-fn setting(node: &mut Client, name: &str) -> Result<String> {
+pub(super) fn setting(node: &mut Client, name: &str) -> Result<String> {
     Ok(fields(&node.request(&["CONFIG", "GET", name])?).text(name).to_owned())
 }
 
