@@ -207,6 +207,10 @@ pub trait Stopwatch {
     fn debug_link(&self) -> Option<&dyn DebugLink> {
         None
     }
+
+    /// Announces that only `TANIST HEARTBEAT` follows on the connection whose batch is running. A shell may then answer it
+    /// without the node.
+    fn expect_heartbeats(&self) {}
 }
 
 /// Connection to the client that debugs a script (`SCRIPT DEBUG`). It is used in the middle of a batch, while

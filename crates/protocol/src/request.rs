@@ -11,6 +11,9 @@ pub enum Request {
     Status,
     /// `PROBE <run>`: the reply is 1 if the process has this run id. `None` stands for an invalid id.
     Probe(Option<RunId>),
+    /// `HEARTBEAT`: the reply is the number of milliseconds for which the node has been busy. Afterwards the connection
+    /// serves only this request.
+    Heartbeat,
     /// `POLICY <group> <policy>`: sets the rule by which the sentinels choose a primary.
     Policy(String, PickPolicy),
     /// `FORGET <node>`: removes a member of quorum commit.
@@ -118,6 +121,7 @@ impl Request {
         }
         let mut words = match self {
             Request::Status => tanist!["STATUS"],
+            Request::Heartbeat => tanist!["HEARTBEAT"],
             Request::Probe(run) => tanist!["PROBE", id_or_dash(*run)],
             Request::Policy(group, policy) => tanist!["POLICY", group, policy.word()],
             Request::Forget(node) => tanist!["FORGET", node],
@@ -154,6 +158,7 @@ impl Request {
         let (name, args) = args.split_first().ok_or(BadRequest::Syntax)?;
         Ok(match (&name.to_ascii_uppercase()[..], args) {
             (b"STATUS", []) => Request::Status,
+            (b"HEARTBEAT", []) => Request::Heartbeat,
             (b"PROBE", [id]) => Request::Probe(RunId::parse(id).ok()),
             (b"POLICY", [g, word]) => {
                 let policy = PickPolicy::parse(&String::from_utf8_lossy(word).to_ascii_lowercase());

@@ -1,6 +1,7 @@
 //! A node's state in its group: the reply to `TANIST STATUS` and `TANIST FENCE`, a map of strings.
 
 use crate::{Address, Promise};
+use std::time::Duration;
 use tanist_resp::{Reply, Value};
 use tanist_types::{BootCount, Epoch, LogEnd, LogPos, NodeId, ReplId, RunId, Sighting};
 
@@ -62,6 +63,8 @@ pub struct NodeStatus {
     pub history: Option<ReplId>,
     pub link: LinkState,
     pub primary: Option<Address>,
+    /// The time since it has last received something from that primary, while the link is up.
+    pub heard: Option<Duration>,
     pub priority: u32,
     /// Whether it applies the majority policy; `None` for older versions.
     pub majority: Option<bool>,
@@ -146,6 +149,7 @@ impl NodeStatus {
             ("starting", flag(self.is_starting)),
             ("incomplete", flag(self.is_incomplete)),
             ("outdated", flag(self.has_outdated_files)),
+            ("heard-ms", self.heard.map(|time| time.as_millis()).and_then(text)),
         ];
         let present = || fields.iter().filter_map(|(name, value)| Some([*name, value.as_deref()?]));
         reply.map(present().count());
@@ -181,6 +185,7 @@ impl NodeStatus {
             history: text("replid").and_then(|id| id.parse().ok()),
             link: text("link").and_then(LinkState::parse).unwrap_or(LinkState::None),
             primary: host.zip(port).map(|(host, port)| Address { host: host.to_owned(), port }),
+            heard: number("heard-ms").map(Duration::from_millis),
             priority: number("priority").and_then(|n| u32::try_from(n).ok()).unwrap_or(100),
             majority: number("majority").map(|n| n == 1),
             members: list("members").map(|id| id.parse().ok()).collect(),

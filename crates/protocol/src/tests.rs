@@ -93,6 +93,7 @@ fn released_status_is_parsed_and_new_fields_follow_its_fields() {
         is_starting: false,
         is_incomplete: false,
         has_outdated_files: false,
+        heard: None,
     };
     assert_eq!(NodeStatus::parse(&status_reply(RELEASED_STATUS)), Some(released.clone()));
     let current = NodeStatus { disk: Some(DiskCondition::AppendOnlyFailed), is_misconf: true, ..released };
@@ -144,6 +145,7 @@ fn requests_have_their_released_words() {
     let follow = |node| Request::Follow(FollowRequest { group: g(), epoch, primary: at("h", 1), node });
     for (line, request) in [
         ("STATUS", Request::Status),
+        ("HEARTBEAT", Request::Heartbeat),
         ("PROBE <b>", Request::Probe(Some(run))),
         ("POLICY g majority", Request::Policy(g(), PickPolicy::Majority)),
         ("POLICY g best-effort", Request::Policy(g(), PickPolicy::BestEffort)),
@@ -357,6 +359,7 @@ proptest! {
             node_id, run_id, group, promised, accepted, log_end, floor, voting, ex_primary, history, primary, priority,
             majority, members, is_isolated, requests_handover, has_foreign_primary, is_restored, is_misconf,
             is_newcomer, is_starting, is_incomplete, has_outdated_files,
+            heard: is_starting.then_some(Duration::from_millis(7)),
         };
         for proto in [Proto::Resp2, Proto::Resp3] {
             prop_assert_eq!(NodeStatus::parse(&written(&status, proto)), Some(status.clone()));

@@ -130,7 +130,7 @@ impl Handle {
     }
 }
 
-/// The connection as a future, which completes when the connection is closed.
+/// The connection as a future, which completes when the connection is closed, or with `Some` if its successor is to go on.
 pub(crate) struct Connection {
     io: Rc<IoThread>,
     handle: Rc<Handle>,
@@ -145,8 +145,16 @@ pub(crate) struct Connection {
     reported: BufferUsage,
     /// The last poll stopped at its limit although complete commands may be buffered.
     has_more: bool,
-    /// A forked process uses the connection now; this process only closes its descriptor.
-    handed_over: bool,
+    successor: Option<Successor>,
+}
+
+/// Who uses a connection after its I/O thread.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Successor {
+    /// A forked process; this process only closes its descriptor.
+    Debugger,
+    /// The thread for heartbeats, as soon as no input and no output waits here.
+    Heartbeats,
 }
 
 /// Input that has been read and not executed yet.
@@ -180,19 +188,22 @@ struct BufferUsage {
 struct Closed;
 
 impl Future for Connection {
-    type Output = ();
+    type Output = Option<Successor>;
 
-    fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<()> {
+    fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Successor>> {
         match self.advance(cx) {
+            Ok(()) if self.successor == Some(Successor::Heartbeats) && self.is_at_rest() => {
+                Poll::Ready(self.successor)
+            }
             Ok(()) => {
                 self.handle.register_waker(cx);
                 Poll::Pending
             }
             Err(Closed) => {
-                if !self.handed_over {
+                if self.successor != Some(Successor::Debugger) {
                     self.stream.shutdown_write();
                 }
-                Poll::Ready(())
+                Poll::Ready(None)
             }
         }
     }
@@ -217,7 +228,7 @@ impl Connection {
             written: 0,
             reported: BufferUsage::default(),
             has_more: false,
-            handed_over: false,
+            successor: None,
         }
     }
 
@@ -250,6 +261,15 @@ impl Connection {
             Closing::Flush if !self.is_sent() => Ok(()),
             Closing::Flush | Closing::Now => Err(Closed),
         }
+    }
+
+    pub(crate) fn into_stream(self) -> Stream {
+        self.stream
+    }
+
+    /// Whether all commands are answered.
+    fn is_at_rest(&self) -> bool {
+        matches!(self.input, Input::Nothing) && self.is_sent() && self.handle.inbox.borrow().is_empty()
     }
 
     /// Whether the socket has accepted all output.
@@ -437,8 +457,9 @@ impl Connection {
 
     /// Runs a batch in the node.
     fn run_batch(&mut self, buffer: &Buffer, from: usize, out: &mut Vec<u8>) -> BatchResult {
-        let Connection { io, handle, session, stream, must_authenticate, reported, handed_over, .. } = self;
+        let Connection { io, handle, session, stream, must_authenticate, reported, successor, .. } = self;
         let link = Link::new(&io.shared, stream);
+        let mut begin = 0;
         let result = io.shared.run_batch(|node, now, outs| {
             // Output that was sent to this connection earlier must precede the replies of this batch.
             io.deliver();
@@ -446,6 +467,7 @@ impl Connection {
             if handle.is_aborted() {
                 return BatchResult { done: from, next: Next::Close };
             }
+            begin = out.len();
             let waiting = buffer.waiting();
             let result = node.run(now, *session, &buffer.batch, waiting, from, out, outs, &link);
             // The node has counted this input itself, so it needs no report.
@@ -457,10 +479,15 @@ impl Connection {
             }
             result
         });
-        if link.is_handed_over() {
+        match link.successor() {
+            None => {}
             // The forked process sends the replies.
-            *handed_over = true;
-            out.clear();
+            Some(Successor::Debugger) => {
+                *successor = Some(Successor::Debugger);
+                out.clear();
+            }
+            // If the node holds the reply, the next heartbeat moves the connection.
+            Some(Successor::Heartbeats) => *successor = (out.len() > begin).then_some(Successor::Heartbeats),
         }
         result
     }

@@ -1,5 +1,6 @@
 //! Blocking I/O on the connection of a script debugger (`SCRIPT DEBUG`), outside of the normal batch.
 
+use crate::connection::Successor;
 use crate::shared_node::SharedNode;
 use std::cell::{Cell, RefCell};
 use std::time::Duration;
@@ -15,17 +16,17 @@ const SEND_TIMEOUT: Duration = Duration::from_secs(5);
 pub(crate) struct Link<'a> {
     shared: &'a SharedNode,
     stream: RefCell<&'a mut Stream>,
-    handed_over: Cell<bool>,
+    successor: Cell<Option<Successor>>,
 }
 
 impl Link<'_> {
     pub(crate) fn new<'a>(shared: &'a SharedNode, stream: &'a mut Stream) -> Link<'a> {
-        Link { shared, stream: RefCell::new(stream), handed_over: Cell::new(false) }
+        Link { shared, stream: RefCell::new(stream), successor: Cell::new(None) }
     }
 
-    /// Whether a forked process uses the connection now.
-    pub(crate) fn is_handed_over(&self) -> bool {
-        self.handed_over.get()
+    /// Who uses the connection after this batch, if not its I/O thread.
+    pub(crate) fn successor(&self) -> Option<Successor> {
+        self.successor.get()
     }
 }
 
@@ -36,6 +37,10 @@ impl Stopwatch for Link<'_> {
 
     fn debug_link(&self) -> Option<&dyn DebugLink> {
         Some(self)
+    }
+
+    fn expect_heartbeats(&self) {
+        self.successor.set(self.successor.get().or(Some(Successor::Heartbeats)));
     }
 }
 
@@ -52,7 +57,7 @@ impl DebugLink for Link<'_> {
             Side::Child => Ok(Forked::Child),
             Side::Parent(pid) => {
                 tracing::info!("A script is debugged in process {pid}");
-                self.handed_over.set(true);
+                self.successor.set(Some(Successor::Debugger));
                 Ok(Forked::Parent)
             }
         }

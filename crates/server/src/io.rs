@@ -1,7 +1,7 @@
 //! One I/O thread: its runtime, connections and shared buffers.
 
 use crate::buffer::Buffer;
-use crate::connection::{Connection, Handle};
+use crate::connection::{Connection, Handle, Successor};
 use crate::mailbox::Mail;
 use crate::shared_node::{SharedNode, ThreadIndex};
 use crate::stream::Arrival;
@@ -163,7 +163,12 @@ impl IoThread {
                         io.handshakes.borrow_mut().push_back((Instant::now(), handle.clone()));
                         io.handshake_began.notify_one();
                     }
-                    Connection::new(io.clone(), stream, new_session, handle).await;
+                    let mut connection = Connection::new(io.clone(), stream, new_session, handle);
+                    if (&mut connection).await == Some(Successor::Heartbeats) {
+                        io.shared.heartbeats.adopt(connection.into_stream(), *io.shared.clock());
+                    } else {
+                        drop(connection);
+                    }
                     io.handles.borrow_mut().remove(&session);
                     io.shared.disconnect(io.thread, session);
                 }

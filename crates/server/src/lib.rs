@@ -26,6 +26,7 @@ mod control;
 mod debugging;
 mod disk;
 mod files;
+mod heartbeats;
 mod host;
 mod io;
 mod mailbox;

@@ -6,6 +6,7 @@
 
 use crate::disk::Disk;
 use crate::files::Files;
+use crate::heartbeats::Heartbeats;
 use crate::mailbox::{Mail, Mailbox};
 use crate::output_channels::{self, DeferredOutput, OutputChannels};
 use hashbrown::HashMap;
@@ -35,6 +36,7 @@ pub(crate) struct SharedNode {
     pub(crate) deadline_is_earlier: Notify,
     output_channels: OutputChannels,
     settings: Settings,
+    pub(crate) heartbeats: Heartbeats,
     /// Exit status, or `RUNNING`.
     status: AtomicI32,
     pub(crate) ended: Notify,
@@ -83,6 +85,7 @@ impl SharedNode {
             deadline_is_earlier: Notify::new(),
             output_channels,
             settings: Settings::default(),
+            heartbeats: Heartbeats::default(),
             status: AtomicI32::new(RUNNING),
             ended: Notify::new(),
         }
@@ -115,7 +118,9 @@ impl SharedNode {
         let Inner { node, outs, wall, .. } = &mut *inner;
         // Read under the lock: the node's time never goes back.
         let now = self.clock.now_cached(wall);
+        self.heartbeats.busy.begin(now.mono);
         let result = action(node, now, outs);
+        self.heartbeats.busy.end();
         let after_unlock = self.route_outputs(&mut inner);
         self.update_deadline(inner.node.next_deadline());
         drop(inner);

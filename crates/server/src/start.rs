@@ -384,7 +384,7 @@ fn default_io_threads() -> u16 {
 pub(crate) const RESERVED_FILES: u32 = 32;
 
 /// Builds a runtime without tokio's timers; see `tanist_runtime::alarm`.
-fn runtime() -> std::io::Result<LocalRuntime> {
+pub(crate) fn runtime() -> std::io::Result<LocalRuntime> {
     Builder::new_current_thread().enable_io().build_local(LocalOptions::default())
 }
 

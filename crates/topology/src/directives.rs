@@ -7,7 +7,7 @@ use tanist_text::words::{UnbalancedQuotes, split};
 use super::Kind;
 
 /// Settings of a group on its sentinels. Their lines need not contain `sentinel` and the name of the group.
-pub const GROUP_SETTINGS: [&str; 11] = [
+pub const GROUP_SETTINGS: [&str; 12] = [
     "auth-pass",
     "auth-user",
     "client-reconfig-script",
@@ -18,6 +18,7 @@ pub const GROUP_SETTINGS: [&str; 11] = [
     "notification-script",
     "parallel-syncs",
     "pick-policy",
+    "silent-after-milliseconds",
     "stale-view-timeout",
 ];
 

@@ -107,6 +107,7 @@ impl Repl {
         log: &Log,
         commit: &Commit,
         config: &ServerConfig,
+        now: Mono,
     ) -> tanist_protocol::NodeStatus {
         let s = self.status(log);
         let log_end = s.log_end;
@@ -126,6 +127,11 @@ impl Repl {
             history: Some(s.history),
             link: s.link,
             primary: s.primary.cloned(),
+            heard: self
+                .role
+                .upstream()
+                .filter(|up| up.link.is_streaming())
+                .map(|up| now.since(up.link.last_seen())),
             priority: self.priority(config),
             majority: Some(durable.majority),
             members: log.members().map(|members| members.nodes().iter().map(|m| m.id).collect()),

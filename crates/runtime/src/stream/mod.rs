@@ -106,6 +106,21 @@ impl Stream {
         }
     }
 
+    /// Registers a connection that another thread has served with the runtime of this one.
+    ///
+    /// # Errors
+    /// If no file descriptor is free, or the TLS handshake has not ended.
+    pub fn move_to_this_thread(&mut self) -> io::Result<()> {
+        let socket = self.descriptor().ok_or(io::ErrorKind::NotConnected)?.try_clone_to_owned()?;
+        match self {
+            Stream::Tcp(stream) => *stream = TcpStream::from_std(socket.into())?,
+            Stream::Tls(stream) => *stream.get_mut().0 = TcpStream::from_std(socket.into())?,
+            Stream::Unix(stream) => *stream = UnixStream::from_std(socket.into())?,
+            Stream::Accepting(_) => {}
+        }
+        Ok(())
+    }
+
     /// Reads once into `buffer`. Zero bytes mean the end of the stream.
     #[inline]
     pub fn poll_read(&mut self, cx: &mut Context<'_>, buffer: &mut [u8]) -> Poll<io::Result<usize>> {

@@ -26,6 +26,7 @@ impl Sentinel {
         }
         let long = late >= self.timing.tilt_trigger;
         for g in self.groups.values_mut() {
+            g.primary_mut().heartbeat.discount_delay(late, now.mono);
             let nodes = g.nodes.values_mut().map(|n| &mut n.detector);
             for d in nodes.chain(g.peers.values_mut().map(|p| &mut p.detector)) {
                 if long { d.restart(now.mono) } else { d.discount_delay(late, now.mono) }

@@ -1,7 +1,7 @@
 //! All timers. The shell only wakes the core at the earliest; the core determines what is due.
 
 use crate::core::failover::Failover;
-use crate::core::group::{Group, NodeIx, PeerIx};
+use crate::core::group::{DataNode, Group, NodeIx, PeerIx};
 use crate::core::links::{Awaiting, Link, LinkRole, connect_timeout};
 use crate::core::{Level, Sentinel};
 use tanist_types::Mono;
@@ -15,6 +15,11 @@ enum Due {
     Replace(LinkRole),
     PingNode(NodeIx),
     PingPeer(PeerIx),
+    Heartbeat(NodeIx),
+    /// The primary may have missed its heartbeats for too long.
+    Silence,
+    /// A node gets no more heartbeats.
+    EndHeartbeats(NodeIx),
     /// An instance may have been silent for too long, or evidence about it expires.
     DownNode(NodeIx),
     DownPeer(PeerIx),
@@ -100,6 +105,7 @@ impl Sentinel {
             if let Some(at) = n.detector.deadline(g.settings.down_after) {
                 f(at, Due::DownNode(n.ix));
             }
+            self.heartbeat_timers(g, n, f);
             if !n.cmd.is_up() {
                 continue;
             }
@@ -125,6 +131,17 @@ impl Sentinel {
             }
         }
         self.decision_timers(g, f);
+    }
+
+    fn heartbeat_timers(&self, g: &Group, n: &DataNode, f: &mut impl FnMut(Mono, Due)) {
+        if g.watches_silence_of(n) {
+            self.link_timers(g, &n.heartbeat.link, LinkRole::Heartbeat(n.ix), f);
+            let [next, silence] = g.heartbeat_deadlines(n);
+            next.into_iter().for_each(|at| f(at, Due::Heartbeat(n.ix)));
+            silence.into_iter().for_each(|at| f(at, Due::Silence));
+        } else if n.heartbeat.is_running() {
+            f(Mono::ZERO, Due::EndHeartbeats(n.ix));
+        }
     }
 
     fn decision_timers(&self, g: &Group, f: &mut impl FnMut(Mono, Due)) {
@@ -161,6 +178,7 @@ impl Sentinel {
         let silent = match role {
             LinkRole::Command(ix) => g.nodes.get(&ix).and_then(|n| n.detector.unanswered_since()),
             LinkRole::Peer(ix) => g.peers.get(&ix).and_then(|p| p.detector.unanswered_since()),
+            LinkRole::Heartbeat(ix) => g.nodes.get(&ix).and_then(|n| n.heartbeat.unanswered_since()),
             LinkRole::Channel(_) => None,
         };
         if let (Some(up), Some(silent)) = (link.up_since(), silent) {
@@ -175,6 +193,9 @@ impl Sentinel {
             Due::Replace(role) => self.drop_link(g, role),
             Due::PingNode(ix) => self.ping_node(g, ix),
             Due::PingPeer(ix) => self.ping_peer(g, ix),
+            Due::Heartbeat(ix) => self.send_heartbeat(g, ix),
+            Due::Silence => self.judge_silence(g),
+            Due::EndHeartbeats(ix) => self.end_heartbeats(g, ix),
             Due::DownNode(ix) => self.update_node_state(g, ix),
             Due::DownPeer(ix) => self.update_peer_state(g, ix),
             Due::Info(ix) => self.ask_info(g, ix),

@@ -141,6 +141,10 @@ pub(crate) const DISK_TIMEOUT: Duration = ms(1_000);
 pub(crate) const ABSTENTION: Duration = ms(11_000);
 /// Delays before the attempts to open a link.
 pub(crate) const RECONNECT: [Duration; 6] = [ms(0), ms(20), ms(50), ms(100), ms(200), ms(500)];
+/// How long the replicas may take to say whether they hear a primary that is silent for us.
+pub(crate) const SECOND_OPINION: Duration = ms(50);
+/// Time until a node that has refused a heartbeat gets the next one.
+pub(crate) const HEARTBEAT_RETRY: Duration = ms(2_000);
 /// Minimum and maximum time between two pings.
 pub(crate) const PING_RANGE: (Duration, Duration) = (ms(10), ms(1_000));
 /// How long a member may have promised a later epoch than its primary's before a failover repairs that.
@@ -166,6 +170,8 @@ pub(crate) fn back_off(repeats: u32) -> Duration {
 pub(crate) const MAX_NODES: usize = 1_024;
 /// Maximum number of other sentinels per group.
 pub(crate) const MAX_PEERS: usize = 256;
+/// Maximum number of unanswered heartbeats on a connection.
+pub(crate) const MAX_HEARTBEATS: usize = 32;
 /// Maximum number of aliases of a node.
 pub(crate) const MAX_ALIASES: usize = 8;
 /// Maximum number of cached host names.

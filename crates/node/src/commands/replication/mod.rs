@@ -66,6 +66,12 @@ pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("tanist|status", 2, Family::Server, tanist::from_sentinel, &[TANIST])
         .since("7.2.0")
         .about("Returns the node's state in elections.", "O(1)"),
+    TableEntry::new("tanist|heartbeat", 2, Family::Server, tanist::from_sentinel, &[TANIST])
+        .since("7.2.0")
+        .about(
+            "Returns how long the node has been busy, and reserves the connection for this command.",
+            "O(1)",
+        ),
     TableEntry::new("tanist|probe", 3, Family::Server, tanist::execute, &[TANIST, NO_AUTH])
         .since("7.2.0")
         .about("Returns whether the process has this run id.", "O(1)"),

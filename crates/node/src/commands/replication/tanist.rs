@@ -26,7 +26,10 @@ pub(super) fn help(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
             ("FORGET <host> <port>", "Do not ask this replica or sentinel for the role after a restart."),
             ("RESTORE", "Make this node the primary, and replace the data of its group with its own."),
             ("RESTORE FROM <host> <port>", "Copy the restored primary at this address, as a new node."),
-            ("FENCE, FOLLOW, PAUSE, POLICY, PREPARE, PROBE, PROMOTE, RESUME", "Only sentinels send these."),
+            (
+                "FENCE, FOLLOW, HEARTBEAT, PAUSE, POLICY, PREPARE, PROBE, PROMOTE, RESUME",
+                "Only sentinels send these.",
+            ),
         ],
     )
 }
@@ -46,8 +49,13 @@ pub(super) fn execute(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
         Request::Status => ctx
             .node
             .repl
-            .status_reply(&ctx.node.log, &ctx.node.commit, &ctx.node.config)
+            .status_reply(&ctx.node.log, &ctx.node.commit, &ctx.node.config, ctx.now.mono)
             .write(&mut ctx.reply()),
+        // A node that runs this command is not busy. The shell answers the next ones.
+        Request::Heartbeat => {
+            ctx.watch.expect_heartbeats();
+            ctx.reply().int(0);
+        }
         // A restarted node asks whether an address is its own. That requires no password, because the node may not
         // have that of another one.
         Request::Probe(run) => {

@@ -152,7 +152,7 @@ impl Node {
     fn apply_granted(&mut self, granted: Vec<Granted>, now: Now, outs: &mut Outputs) {
         for grant in granted {
             match grant {
-                Granted::Fence(grant) => self.answer_fence(grant, outs),
+                Granted::Fence(grant) => self.answer_fence(grant, now, outs),
                 Granted::Promote { id, epoch, force } => {
                     self.repl.end_claim();
                     self.change_role(NewRole::Primary(epoch), None, now, outs);
@@ -231,13 +231,13 @@ impl Node {
     }
 
     /// Replies to a fence whose promise is durable, with the current end of the log.
-    fn answer_fence(&mut self, grant: FenceGrant, outs: &mut Outputs) {
+    fn answer_fence(&mut self, grant: FenceGrant, now: Now, outs: &mut Outputs) {
         let answer = grant.answer(&self.repl.election, self.log.end_with_epoch());
         let session = SessionId(answer.id.0);
         let proto = self.clients.sessions.get(session).map_or(Proto::Resp2, |s| s.proto);
         let mut bytes = Vec::new();
         self.repl
-            .status_reply(&self.log, &self.commit, &self.config)
+            .status_reply(&self.log, &self.commit, &self.config, now.mono)
             .write(&mut Reply::new(&mut bytes, proto));
         self.clients.release(session, &bytes, outs);
     }

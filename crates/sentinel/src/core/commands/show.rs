@@ -103,6 +103,12 @@ impl Sentinel {
         if g.settings.stale_view != STALE_VIEW {
             f.push(("stale-view-timeout", g.settings.stale_view.as_millis().to_string()));
         }
+        if !g.settings.silent_after.is_zero() {
+            let beat = &g.primary().heartbeat;
+            f.push(("silent-after-milliseconds", g.settings.silent_after.as_millis().to_string()));
+            f.extend(beat.busy().map(|time| ("busy-milliseconds", time.as_millis().to_string())));
+            f.extend(beat.refusal().map(|error| ("heartbeat-refusal", error.to_owned())));
+        }
         f
     }
 

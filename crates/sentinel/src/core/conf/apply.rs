@@ -177,6 +177,7 @@ pub(crate) const GROUP_OPTIONS: &[&str] = &[
     "fast-crash-detection",
     "pick-policy",
     "stale-view-timeout",
+    "silent-after-milliseconds",
 ];
 
 /// Sets a setting of a group with a single value; also for `SENTINEL SET`.
@@ -197,6 +198,7 @@ pub(crate) fn set(s: &mut GroupSettings, name: &str, value: &str) -> Result<(), 
                 number(value).ok().and_then(|n| u32::try_from(n).ok()).filter(|n| *n > 0).ok_or(UNKNOWN)?;
         }
         "down-after-milliseconds" => s.down_after = time(false)?,
+        "silent-after-milliseconds" => s.silent_after = time(true)?,
         "failover-timeout" => s.failover_timeout = time(false)?,
         "parallel-syncs" => {
             s.parallel_syncs = number(value).ok().and_then(|n| u32::try_from(n).ok()).ok_or(UNKNOWN)?;

@@ -10,6 +10,8 @@ use tanist_types::RunId;
 pub(crate) struct GroupSettings {
     pub(crate) quorum: u32,
     pub(crate) down_after: Duration,
+    /// How long a Tanist primary may miss its heartbeats; zero turns them off.
+    pub(crate) silent_after: Duration,
     pub(crate) failover_timeout: Duration,
     pub(crate) parallel_syncs: u32,
     pub(crate) reboot_down_after: Duration,
@@ -40,6 +42,7 @@ impl GroupSettings {
             auth_user: None,
             auth_pass: None,
             renames: BTreeMap::new(),
+            silent_after: Duration::ZERO,
             fast_crash: true,
             pick: PickPolicy::BestEffort,
             stale_view: STALE_VIEW,

@@ -55,6 +55,7 @@ pub(crate) mod tests {
             is_starting: false,
             is_incomplete: false,
             has_outdated_files: false,
+            heard: None,
             has_foreign_primary: false,
             is_restored: false,
             boot: BootCount(1),

@@ -2,7 +2,7 @@
 
 use super::{Alias, NodeInfo};
 use crate::core::links::{Addr, Link};
-use crate::core::monitor::{BusyScript, Detector, Evidence, Placement};
+use crate::core::monitor::{BusyScript, Detector, Evidence, Heartbeat, Placement};
 use tanist_protocol::{NodeRole, NodeStatus};
 use tanist_types::{Mono, NodeId, RunId};
 
@@ -28,6 +28,7 @@ pub(crate) struct DataNode {
     pub(crate) cmd: Link,
     pub(crate) sub: Subscription,
     pub(crate) detector: Detector,
+    pub(crate) heartbeat: Heartbeat,
     pub(crate) script: BusyScript,
     pub(crate) info: NodeInfo,
     pub(crate) poll: InfoPoll,
@@ -86,6 +87,7 @@ impl DataNode {
             cmd: Link::new(now),
             sub: Subscription { link: Link::new(now), last_message: now, has_state: false },
             detector: Detector::new(now),
+            heartbeat: Heartbeat::new(now),
             script: BusyScript::None,
             info: NodeInfo::unknown(),
             poll: InfoPoll { asked: now, is_due: true, answered: None, text: String::new() },
@@ -100,6 +102,11 @@ impl DataNode {
     pub(crate) fn status_of_run(&self) -> Option<&NodeStatus> {
         let status = self.report.as_ref().map(|r| &r.status);
         status.filter(|status| Some(status.run_id) == self.run_id)
+    }
+
+    /// Returns its connections.
+    pub(crate) fn links(&self) -> [&Link; 3] {
+        [&self.cmd, &self.sub.link, &self.heartbeat.link]
     }
 
     /// Returns whether it is a Tanist node.

@@ -15,6 +15,7 @@ pub(crate) enum Awaiting {
     /// A repeated `AUTH`, which tests whether a new connection could log in.
     Login,
     Ping,
+    Heartbeat,
     Info,
     /// `PUBLISH` of a hello.
     Published,

@@ -22,6 +22,7 @@ use tanist_text::lossless::bytes;
 pub(crate) enum LinkRole {
     Command(NodeIx),
     Channel(NodeIx),
+    Heartbeat(NodeIx),
     Peer(PeerIx),
 }
 
@@ -29,7 +30,7 @@ impl LinkRole {
     /// Returns the instance at the other end.
     fn subject(self) -> Subject {
         match self {
-            LinkRole::Command(ix) | LinkRole::Channel(ix) => Subject::Node(ix),
+            LinkRole::Command(ix) | LinkRole::Channel(ix) | LinkRole::Heartbeat(ix) => Subject::Node(ix),
             LinkRole::Peer(ix) => Subject::Peer(ix),
         }
     }
@@ -38,7 +39,7 @@ impl LinkRole {
 impl Group {
     /// Returns the links to all instances.
     pub(crate) fn links(&self) -> impl Iterator<Item = &Link> {
-        let nodes = self.nodes.values().flat_map(|n| [&n.cmd, &n.sub.link]);
+        let nodes = self.nodes.values().flat_map(DataNode::links);
         nodes.chain(self.peers.values().map(|p| &p.link))
     }
 }
@@ -53,6 +54,7 @@ pub(crate) fn link_of(g: &Group, role: LinkRole) -> Option<&Link> {
     match role {
         LinkRole::Command(ix) => g.nodes.get(&ix).map(|n| &n.cmd),
         LinkRole::Channel(ix) => g.nodes.get(&ix).map(|n| &n.sub.link),
+        LinkRole::Heartbeat(ix) => g.nodes.get(&ix).map(|n| &n.heartbeat.link),
         LinkRole::Peer(ix) => g.peers.get(&ix).map(|p| &p.link),
     }
 }
@@ -61,6 +63,7 @@ fn link_of_mut(g: &mut Group, role: LinkRole) -> Option<&mut Link> {
     match role {
         LinkRole::Command(ix) => g.nodes.get_mut(&ix).map(|n| &mut n.cmd),
         LinkRole::Channel(ix) => g.nodes.get_mut(&ix).map(|n| &mut n.sub.link),
+        LinkRole::Heartbeat(ix) => g.nodes.get_mut(&ix).map(|n| &mut n.heartbeat.link),
         LinkRole::Peer(ix) => g.peers.get_mut(&ix).map(|p| &mut p.link),
     }
 }
@@ -84,7 +87,9 @@ impl Sentinel {
     /// Starts to open a link.
     pub(crate) fn open_link(&mut self, g: &mut Group, role: LinkRole) {
         let addr = match role {
-            LinkRole::Command(ix) | LinkRole::Channel(ix) => g.nodes.get(&ix).map(|n| n.addr.clone()),
+            LinkRole::Command(ix) | LinkRole::Channel(ix) | LinkRole::Heartbeat(ix) => {
+                g.nodes.get(&ix).map(|n| n.addr.clone())
+            }
             LinkRole::Peer(ix) => g.peers.get(&ix).map(|p| p.addr.clone()),
         };
         let (Some(addr), now) = (addr, self.now.mono) else { return };
@@ -115,7 +120,7 @@ impl Sentinel {
 
     /// Removes a node from its group, and closes its links.
     pub(crate) fn remove_node(&mut self, g: &mut Group, ix: NodeIx) -> Option<DataNode> {
-        g.nodes.remove(&ix).inspect(|n| [&n.cmd, &n.sub.link].into_iter().for_each(|l| self.close_link(l)))
+        g.nodes.remove(&ix).inspect(|n| n.links().into_iter().for_each(|l| self.close_link(l)))
     }
 
     /// Removes another sentinel from a group, and closes its link.
@@ -158,6 +163,11 @@ impl Sentinel {
                     if g.nodes.get(&ix).is_some_and(|n| n.sub.has_state) {
                         s.subscribe_node(g, ix, STATE_CHANNEL);
                     }
+                }
+                LinkRole::Heartbeat(ix) => {
+                    g.nodes.entry(ix).and_modify(|n| n.heartbeat.connected());
+                    s.send_handshake(g, role, "heartbeat");
+                    s.send_heartbeat(g, ix);
                 }
                 LinkRole::Peer(ix) => {
                     if let Some(p) = g.peers.get_mut(&ix) {
@@ -238,13 +248,16 @@ impl Sentinel {
                 }
             }
             LinkRole::Channel(_) => {}
+            LinkRole::Heartbeat(ix) => {
+                drop(g.nodes.entry(ix).and_modify(|n| n.heartbeat.link_lost(why, now)))
+            }
             LinkRole::Peer(ix) => {
                 if let Some(p) = g.peers.get_mut(&ix) {
                     p.detector.link_lost(now);
                 }
             }
         }
-        if why == LinkLoss::Unresolved && !matches!(role, LinkRole::Channel(_)) {
+        if why == LinkLoss::Unresolved && matches!(role, LinkRole::Command(_) | LinkRole::Peer(_)) {
             let line = format!("Could not resolve the address of {}", self.describe(g, role.subject()));
             self.log(Level::Verbose, line);
         }
@@ -258,8 +271,14 @@ impl Sentinel {
             (_, link) => match (role, link.and_then(Link::pop)) {
                 (LinkRole::Command(ix), Some(what)) => {
                     s.check_refusal(g, role, what, &value);
+                    s.node_spoke(g, ix);
                     s.node_replied(g, ix, what, &value);
                 }
+                (LinkRole::Heartbeat(ix), Some(what @ Awaiting::Heartbeat)) => {
+                    s.node_replied(g, ix, what, &value)
+                }
+                // If the login fails, so does the heartbeat.
+                (LinkRole::Heartbeat(_), Some(_)) => {}
                 (LinkRole::Peer(ix), Some(what)) => {
                     s.check_refusal(g, role, what, &value);
                     s.peer_replied(g, ix, what, &value);

@@ -6,6 +6,7 @@ mod detector;
 mod discovery;
 mod foreign;
 mod forks;
+mod heartbeat;
 mod real_primary;
 mod repair;
 
@@ -13,6 +14,7 @@ pub(crate) use busy::BusyScript;
 pub(crate) use detector::{Detector, Evidence};
 use foreign::record_place;
 pub(crate) use foreign::{has_our_leader, is_foreign_member, takes_part};
+pub(crate) use heartbeat::Heartbeat;
 pub(crate) use repair::Placement;
 
 use crate::core::failover::{Reconf, epoch_of_primary};
@@ -91,6 +93,7 @@ impl Sentinel {
             | Awaiting::IsDown
             | Awaiting::MayVote => {}
             Awaiting::Auth => self.refused_by(g, LinkRole::Command(ix), value),
+            Awaiting::Heartbeat => self.heartbeat_answered(g, ix, value),
             Awaiting::Ping => self.pong(g, ix, value),
             Awaiting::Info => self.info_arrived(g, ix, value),
             Awaiting::Status => self.status_arrived(g, ix, value),
@@ -139,7 +142,7 @@ impl Sentinel {
             && now.since(n.placement.role_since) > replica_timeout;
         let deposed = replica && !self.has_other_primary(g);
         let Some(n) = g.nodes.get_mut(&ix) else { return };
-        let down = deposed || n.detector.is_down(now, down_after);
+        let down = deposed || n.heartbeat.is_silent() || n.detector.is_down(now, down_after);
         if is_primary && down && !n.detector.down() && self.find_successor(g) {
             return;
         }
@@ -308,6 +311,7 @@ impl Sentinel {
         record_place(g, ix);
         self.check_replaced_primary(g);
         self.check_forks(g, ix);
+        self.judge_silence(g);
         if ix == g.primary {
             self.adopt_epoch_of_primary(g);
             self.note_disk_of_primary(g);
