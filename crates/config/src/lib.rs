@@ -20,8 +20,8 @@ pub mod units;
 
 pub use directive::{Directive, Mutability, Support};
 pub use load::{
-    CommandLine, IncludeReader, Included, LoadError, Loaded, MAX_INCLUDE_DEPTH, rewritten, rewritten_whole,
-    without_effect,
+    CommandLine, IncludeReader, Included, LoadError, Loaded, MAX_INCLUDE_DEPTH, override_includes, rewritten,
+    rewritten_whole, without_effect,
 };
 pub use repeated_directives::{Rename, RepeatedDirectives, UserLine};
 pub use server::{CheckedSet, ConfigError, SetError};

@@ -302,6 +302,24 @@ pub fn rewritten_whole(config: &ServerConfig, old: &[u8]) -> Result<Vec<u8>, Lin
     rewritten_with(config, old, true)
 }
 
+/// Appends to a rewritten file the settings that its included files would override. If they cannot be read, nothing is known
+/// about them.
+pub fn override_includes(config: &ServerConfig, text: &mut Vec<u8>, includes: &mut IncludeReader<'_>) {
+    let has_includes =
+        ConfigFile::parse(text).is_ok_and(|file| file.statements().any(|s| s.name == "include"));
+    let Some(Ok(loaded)) = has_includes.then(|| Loaded::read(text, includes)) else { return };
+    for directive in Directive::all().iter().filter(|d| loaded.config.value(d) != config.value(d)) {
+        let mut lines = (directive.lines)(config);
+        match directive.name {
+            "replicaof" if lines.is_empty() => lines.push("replicaof no one".to_owned()),
+            // Save points add up.
+            "save" if !config.save.is_empty() => lines.insert(0, "save \"\"".to_owned()),
+            _ => {}
+        }
+        lines.iter().for_each(|line| text.extend([line.as_bytes(), b"\n"].concat()));
+    }
+}
+
 fn rewritten_with(config: &ServerConfig, old: &[u8], with_defaults: bool) -> Result<Vec<u8>, LineError> {
     let file = ConfigFile::parse(old)?;
     let mut rewriter = rewrite::Rewriter::new(&file, rewrite::SIGNATURE, key);

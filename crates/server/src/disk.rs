@@ -105,7 +105,9 @@ fn rewrite(path: Option<&Path>, config: &ServerConfig, whole: bool) -> Result<()
     let old = durable::read_text(path).map_err(|error| describe(&error))?;
     let config = ServerConfig { dir: config_dir::written(config, path), ..config.clone() };
     let render = if whole { tanist_config::rewritten_whole } else { tanist_config::rewritten };
-    let new = render(&config, &old).map_err(|error| error.reason)?;
+    let mut new = render(&config, &old).map_err(|error| error.reason)?;
+    let base = config_dir::ConfigDir::of(Some(path), &new);
+    tanist_config::override_includes(&config, &mut new, &mut |pattern| base.include(pattern));
     durable::write_secret(path, &new).map_err(|error| describe(&error))
 }
 
