@@ -103,6 +103,8 @@ fn choose(g: &Group, me: RunId, since: Mono, now: Mono) -> Option<NodeIx> {
     g.replicas()
         .filter(|n| n.is_reachable() && n.poll.is_fresh(since) && takes_part(g, n, me))
         .filter(|n| n.info.role == Some(Role::Replica) && n.info.priority != 0)
+        // B7: a Tanist node that has never had the log of the group.
+        .filter(|n| forced || n.info.link_up || n.status_of_run().is_none_or(|status| !status.is_newcomer))
         .filter(|n| forced || n.info.link_down_secs < 0 || n.info.link_down_secs as u64 <= limit.as_secs())
         .min_by_key(|n| (n.info.priority, Reverse(n.info.offset()), n.run_id))
         .map(|n| n.ix)
