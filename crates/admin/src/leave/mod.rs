@@ -176,6 +176,15 @@ impl Leave {
         if !has_other_groups {
             sentinel.stop(self.limit())?;
         }
+        if node.client.status()?.is_some_and(|status| status.role == tanist_protocol::NodeRole::Primary) {
+            let (failover, leave) = (
+                group.access.suggest("failover"),
+                group.access.suggest(&format!("leave {}", departure.listed())),
+            );
+            bail!(
+                "not finished: the node has just become the primary. Run `{failover}`, stop the node, and run `{leave}`"
+            );
+        }
         // This comes last, because the other sentinels would redirect a node that keeps running.
         if let Err(e) = node.detach(&primary) {
             print_stderr(format_args!(
