@@ -53,6 +53,10 @@ pub(super) fn waitaof(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 
 /// The end of the session's last write. Fails if this node has been a replica since, and has replaced that log.
 fn last_write(ctx: &Ctx<'_>) -> Result<LogPos, Error> {
+    // The writes of the running transaction or script are logged after it, so no copy has them.
+    if !ctx.node.log.effects.is_empty() {
+        return Ok(LogPos(ctx.node.log.end().0 + 1));
+    }
     Some(ctx.session.last_write).filter(|pos| *pos != DISCARDED).ok_or(Error::UNBLOCKED)
 }
 

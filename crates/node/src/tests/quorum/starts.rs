@@ -208,3 +208,17 @@ fn one_election_settles_the_claims_of_all_restored_nodes() {
     );
     assert_eq!(members(&mut c, 0), 3);
 }
+
+#[test]
+fn wait_inside_a_transaction_confirms_none_of_its_writes() {
+    let mut c = Group::replicated(2);
+    c.run(0, "SET a 1");
+    c.advance_ms(1_100);
+    for (command, confirmed) in [("GET a", 1), ("SET a 2", 0)] {
+        let world = &mut c.members[0].world;
+        let client = world.connect();
+        ["MULTI", command, "WAIT 1 0"].iter().for_each(|line| drop(world.replies(client, line)));
+        let replies = world.replies(client, "EXEC");
+        assert_eq!(replies[0].as_items().unwrap()[1], tanist_resp::Value::Int(confirmed), "{command}");
+    }
+}
