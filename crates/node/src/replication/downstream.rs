@@ -255,6 +255,8 @@ impl Downstream {
             functions: if filter == SnapshotFilter::Nothing { Vec::new() } else { functions },
         };
         if filter != SnapshotFilter::All {
+            // Without the keys, it is the data of no position. A node that loads it must not continue the log.
+            let head = SnapshotInfo { log: None, lineage: None, ..head };
             self.links.feed_snapshot(&empty_snapshot(version, &head));
             self.links.complete_snapshot();
             return;
