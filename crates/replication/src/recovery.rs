@@ -31,6 +31,8 @@ use tanist_types::{Epoch, LogPos, Mono, ReplId};
 
 /// Time after which an unanswered question is sent again.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
+/// That time grows up to this one, because the repetition cancels the question, and a slow peer would never be heard.
+const MAX_ANSWER_TIMEOUT: Duration = Duration::from_secs(4);
 /// Pause before a question is repeated, because the peer was unreachable or its answer decided nothing.
 const RETRY: Duration = Duration::from_millis(100);
 /// After the first useful answer, a former replica that has no process is waited for no longer than this.
@@ -156,6 +158,8 @@ struct Peer {
     question: Question,
     /// When the unanswered question was sent.
     asked: Option<Mono>,
+    /// How long its answer may take.
+    patience: Duration,
     /// When the next question is due.
     next: Mono,
     answer: Option<Answer>,
@@ -165,11 +169,19 @@ struct Peer {
 
 impl Peer {
     fn new(address: Address, question: Question, now: Mono) -> Peer {
-        Peer { address, question, asked: None, next: now, answer: None, is_absent: false }
+        Peer {
+            address,
+            question,
+            asked: None,
+            patience: ANSWER_TIMEOUT,
+            next: now,
+            answer: None,
+            is_absent: false,
+        }
     }
 
     fn due(&self) -> Mono {
-        self.asked.map_or(self.next, |at| at + ANSWER_TIMEOUT)
+        self.asked.map_or(self.next, |at| at + self.patience)
     }
 }
 
@@ -373,7 +385,9 @@ impl Recovery {
         let mut due = Vec::new();
         for (ix, peer) in self.peers.iter_mut().enumerate().filter(|(_, p)| p.due() <= now) {
             peer.is_absent &= peer.asked.is_none();
-            peer.asked = Some(now);
+            if peer.asked.replace(now).is_some() {
+                peer.patience = (peer.patience * 3 / 2).min(MAX_ANSWER_TIMEOUT);
+            }
             due.push((PeerIx(ix), peer.address.clone(), peer.question.clone()));
         }
         due
@@ -419,6 +433,12 @@ impl Recovery {
         if let Some(peer) = self.peers.get_mut(ix.0) {
             peer.is_absent = true;
         }
+    }
+
+    /// Returns whether a former replica is searching for its role too.
+    #[must_use]
+    pub fn has_restarted_replica(&self) -> bool {
+        self.reports().iter().any(|(_, report)| report.role == ReplicaRole::Recovering)
     }
 
     /// Returns the former replicas that have not reported their positions.

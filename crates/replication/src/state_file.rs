@@ -127,6 +127,9 @@ pub fn encode_state(state: &PersistentState) -> Vec<u8> {
     if state.is_outsider {
         text.push_str("outsider yes\n");
     }
+    if state.has_former_files {
+        text.push_str("former-files yes\n");
+    }
     if state.has_outdated_files {
         text.push_str("outdated yes\n");
     }
@@ -193,6 +196,7 @@ pub fn decode_state(bytes: &[u8]) -> Result<PersistentState, StateFileError> {
         followed: None,
         is_outsider: false,
         has_outdated_files: false,
+        has_former_files: false,
     };
     if head == HEADER_V1 {
         return Ok(durable);
@@ -230,6 +234,7 @@ pub fn decode_state(bytes: &[u8]) -> Result<PersistentState, StateFileError> {
             }
             Some(("followed", id)) => durable.followed = Some(parse(("followed", id))?),
             Some(("outsider", value)) => durable.is_outsider = value == "yes",
+            Some(("former-files", value)) => durable.has_former_files = value == "yes",
             Some(("outdated", value)) => durable.has_outdated_files = value == "yes",
             Some(("departed", value)) => {
                 _ = peers.set_departed(&parse_with(("departed", value), parse_address)?, true)
@@ -384,7 +389,7 @@ mod tests {
         );
         durable.snapshots = OwnSnapshots::new(Some(vec![0, u64::MAX]));
         durable.majority = true;
-        (durable.is_outsider, durable.has_outdated_files) = (true, true);
+        (durable.is_outsider, durable.has_outdated_files, durable.has_former_files) = (true, true, true);
         durable.peers.set_departed(&address("a,b"), true);
         durable.followed = Some(tanist_types::NodeId::random(&mut rng));
         durable.closed = true;
@@ -483,6 +488,7 @@ mod tests {
             followed: None,
             is_outsider: false,
             has_outdated_files: false,
+            has_former_files: false,
             ..stored
         };
         assert_eq!(decode_state(old.as_bytes()), Ok(expected));

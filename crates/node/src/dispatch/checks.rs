@@ -318,7 +318,15 @@ impl Node {
 
     /// Returns why the node rejects reads, or all commands.
     fn refusal_of_state(&self, command: &Command, traits: CallTraits) -> Option<Error> {
-        if self.is_stale() && !traits.runs_stale() {
+        // A restarted primary copies its data back while the link is down. `PSYNC` refuses all others itself.
+        let is_exempt = || {
+            let copy = &self.repl.copy;
+            command.full_name == "psync"
+                && !self.repl.is_without_role()
+                && !copy.is_broken()
+                && !copy.is_outdated
+        };
+        if self.is_stale() && !traits.runs_stale() && !is_exempt() {
             match self.repl.is_without_role() {
                 // A node without a role answers `PING`: otherwise liveness probes would kill it, or an
                 // orchestrator would not start the nodes that it waits for.
@@ -347,7 +355,7 @@ impl Node {
         }
         // During a shutdown or switchover no writes are accepted, so that replicas can catch up. Messages
         // published by sentinels are not writes.
-        let frozen = self.repl.role.holds_writes() && (!session.is_sentinel() || traits.writes());
+        let frozen = self.repl.role.holds_writes() && (!session.is_sentinel() || traits.may_write());
         if (self.shutdown.holds_writes() || frozen) && traits.logs() {
             return true;
         }
@@ -362,7 +370,7 @@ impl Node {
             return true;
         }
         let awaits_rewrite = self.log.awaits_rewrite(&self.config) && self.log.rewrites.failures == 0;
-        let is_held = awaits_rewrite && !self.is_replica() && (!session.is_sentinel() || traits.writes());
+        let is_held = awaits_rewrite && !self.is_replica() && (!session.is_sentinel() || traits.may_write());
         if (self.log.holds_writes() || is_held) && traits.may_write() {
             return true;
         }

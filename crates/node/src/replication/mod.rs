@@ -133,7 +133,11 @@ impl Repl {
     ) -> (Repl, Log) {
         let is_known = durable.group.is_some() || durable.accepted > Epoch::ZERO || durable.had_replicas;
         // A new replica may have stopped before it received its first log, and with it the members.
-        let is_new_replica = matches!(durable.role, DurableRole::Replica(_)) && durable.end == LogPos::ZERO;
+        // A new node that was fenced has the name of its group, and nothing else.
+        let was_only_fenced =
+            durable.role == DurableRole::Idle && durable.accepted == Epoch::ZERO && !durable.had_replicas;
+        let is_new_replica = (matches!(durable.role, DurableRole::Replica(_)) || was_only_fenced)
+            && durable.end == LogPos::ZERO;
         let has_dependents = durable.has_dependents();
         let (mut repl, mut log) = Repl::with(config, ElectionState::start(durable, run), started, rng);
         // Other nodes may continue from the entries of its append-only file.

@@ -69,8 +69,11 @@ impl Repl {
         self.copy.is_outdated |= !self.is_replica() && (self.settings.wants_quorum || log.has_members());
         self.copy.is_outdated |= self.awaits_group(log);
         let was_primary = self.election.durable().role == DurableRole::Primary;
-        if self.may_have_other_log(config) && self.election.was_replaced(&log.lineage, log.end()) {
+        let is_backup = matches!(self.copy.loaded_file, LoadedFile::Snapshot(sum) if self.election.durable().snapshots.is_foreign(sum));
+        if self.may_have_other_log(config, is_backup) && self.election.was_replaced(&log.lineage, log.end()) {
             self.election.become_outsider();
+        } else if self.copy.loaded_file != LoadedFile::None {
+            self.election.note_stored_log();
         }
         let closed_at =
             self.election.take_file_end().filter(|_| self.copy.loaded_file == LoadedFile::AppendOnly);
@@ -90,20 +93,20 @@ impl Repl {
     }
 
     /// B7: whether this start may have found another log than the last process had. A full resync does not replace the
-    /// files of a replica at once, and any node can lose its files.
-    fn may_have_other_log(&self, config: &ServerConfig) -> bool {
+    /// files of a replica at once, which may be promoted before, and any node can lose its files.
+    fn may_have_other_log(&self, config: &ServerConfig, is_backup: bool) -> bool {
         let stored = self.election.durable();
-        let was_primary = stored.role == DurableRole::Primary;
+        let was_replica = stored.role != DurableRole::Primary || stored.has_former_files && !is_backup;
         if self.copy.loaded_file != LoadedFile::None {
-            return !was_primary;
+            return was_replica;
         }
         // With `pick-policy majority`, the floor of a node without files already keeps it from being elected.
         if stored.majority && stored.members().is_none() {
             return false;
         }
-        // A primary that has never saved has lost nothing that a replica can be expected to have on its disk.
+        // A first primary that has never saved has lost nothing that a replica can be expected to have on its disk.
         let has_saved = stored.snapshots.checksums().is_some_and(|sums| !sums.is_empty());
-        config.appendonly || !config.save.is_empty() && (has_saved || !was_primary)
+        config.appendonly || !config.save.is_empty() && (has_saved || was_replica)
     }
 
     /// Whether this is one of several members, and the loaded log has no history in common with the one that it had,

@@ -117,6 +117,8 @@ pub struct PersistentState {
     pub is_outsider: bool,
     /// B9: it was stopped as a replica whose disk had failed, so other nodes may have stored far more.
     pub has_outdated_files: bool,
+    /// B7: a full resync has replaced its log, and its data files may still have the former one.
+    pub has_former_files: bool,
 }
 
 /// The current role.

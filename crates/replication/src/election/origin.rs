@@ -60,7 +60,15 @@ impl ElectionState {
     /// Records that a full resync has replaced the log. The state file gets its lineage, by which the next process
     /// recognises older data files.
     pub fn note_new_log(&mut self) {
+        self.durable.has_former_files = true;
         self.changed();
+    }
+
+    /// Records that the file which the next start loads has the current log.
+    pub fn note_stored_log(&mut self) {
+        if std::mem::take(&mut self.durable.has_former_files) {
+            self.changed();
+        }
     }
 
     /// Returns whether a loaded log, which ends at `end`, is one that the last process had replaced.

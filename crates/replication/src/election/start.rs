@@ -42,6 +42,7 @@ impl PersistentState {
             followed: None,
             is_outsider: false,
             has_outdated_files: false,
+            has_former_files: false,
         }
     }
 

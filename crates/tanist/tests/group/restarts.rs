@@ -263,3 +263,25 @@ fn own_writes_of_a_promoted_replica_reach_its_files_and_its_replicas() {
     group.start(1);
     group.await_value(&[1], "n", "1101");
 }
+
+#[test]
+fn primary_copies_back_from_a_replica_that_serves_no_stale_data() {
+    assert_copies_back(&mut pair("stale", "replica-serve-stale-data no"));
+}
+
+#[test]
+fn primary_with_the_files_from_before_its_full_resync_waits_for_the_others() {
+    let mut group = Group::new("former-files", 2, "primary-resume-timeout 1");
+    group.set(&[0, 1], "k", "v");
+    assert_eq!(group.call(0, "SAVE"), "OK");
+    assert_eq!(group.call(0, "FAILOVER"), "OK");
+    group.await_primary(1, 2);
+    [0, 1].into_iter().for_each(|i| group.kill(i));
+    group.configure(1, &group.directives.clone());
+    group.start(1);
+    // Twice the timeout.
+    std::thread::sleep(std::time::Duration::from_secs(2));
+    assert!(!group.call(1, "INFO").contains("tanist_role:primary"));
+    group.start(0);
+    group.await_value(&[0, 1], "k", "v");
+}

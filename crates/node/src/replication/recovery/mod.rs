@@ -16,7 +16,7 @@ pub(crate) use questions::{POSITION, peer_password};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tanist_config::ServerConfig;
-use tanist_replication::{Address, Awaited, Observed, PeerIx, Recovery, Verdict};
+use tanist_replication::{Address, Awaited, DurableRole, Observed, PeerIx, Peers, Reason, Recovery, Verdict};
 use tanist_types::{Mono, Now, RunId};
 
 /// Flag in the numbers of exchanges that are questions; those of `MIGRATE` count from one.
@@ -81,8 +81,12 @@ impl Repl {
         // sentinels guarantee more than a node that resumes by itself can. B9: a state file that could not be written may
         // not show that this node has handed its role over.
         let is_replaced = !election.may_resume() && !self.settings.is_declared_primary;
+        let stored = election.durable();
+        // B7: its files are from before a full resync, or it has lost the record of the nodes that may have more.
+        let lacks_log = stored.has_former_files && stored.is_outsider;
+        let lacks_peers = stored.role == DurableRole::Idle && stored.peers == Peers::default();
         let is_unlimited =
-            election.durable().majority || is_replaced || election.durable().has_outdated_files;
+            stored.majority || is_replaced || stored.has_outdated_files || lacks_log || lacks_peers;
         let timeout = (seconds > 0 && !is_unlimited).then(|| super::secs(seconds));
         let mut recovery = Recovery::new(election.durable(), (&log.lineage, log.end()), timeout, now.mono);
         if let Some(primary) = configured.clone().filter(|_| !self.is_watched()) {
@@ -122,10 +126,18 @@ impl Repl {
         let assigning = clients.sessions.others().filter(|s| s.is_tanist_sentinel()).count();
         let hellos = self.named_in_hellos(clients, now.mono);
         let resumes = self.may_lead_unelected(log);
+        let is_fenced = !self.election.may_resume() && !self.settings.is_declared_primary;
         let search = self.role.search_mut()?;
         let observed = Observed { assigning, hellos: &hellos };
         let mut verdict = search.recovery.verdict(own, observed, now.mono);
         if !resumes && matches!(verdict, Verdict::Resume(_) | Verdict::Restore(_)) {
+            verdict = Verdict::Wait(Awaited::Assignment);
+        }
+        // Several nodes may have been fenced for the same leader, and each would begin the next epoch.
+        if is_fenced
+            && verdict == Verdict::Resume(Reason::Replicas)
+            && search.recovery.has_restarted_replica()
+        {
             verdict = Verdict::Wait(Awaited::Assignment);
         }
         // A copy has broken off after the node had deleted its own data for it.
