@@ -17,7 +17,7 @@ pub(crate) struct FailoverTimes {
     /// Number of drills for each cell
     #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u32).range(1..))]
     runs: u32,
-    /// down-after-milliseconds [default: that of deploy/sentinel.conf]
+    /// down-after-milliseconds, without heartbeats [default: the settings of deploy/sentinel.conf]
     #[arg(long, value_name = "MS")]
     down_after: Option<u64>,
     #[command(flatten)]
@@ -45,6 +45,10 @@ impl FailoverTimes {
         for name in ["failover-timeout", "parallel-syncs"] {
             options.push(format!("--sentinel-directive=sentinel {name} %name% {}", setting(&shipped, name)?));
         }
+        let silent_after = format!(
+            "--sentinel-directive=silent-after-milliseconds {}",
+            setting(&shipped, "silent-after-milliseconds")?
+        );
         let down_for = format!("--down-for={limit}");
 
         let mut table = String::new();
@@ -53,7 +57,10 @@ impl FailoverTimes {
             args.extend(options.iter().map(String::as_str));
             args.extend((fault == "cut-off").then_some(down_for.as_str()));
             let jobs: Vec<_> = (0..self.runs).flat_map(|_| &contenders).collect();
-            let reports = self.comparison.run_all(&jobs, |server| server.measure(&tanist, &args))?;
+            let reports = self.comparison.run_all(&jobs, |server| {
+                let own = (server.is_tanist() && self.down_after.is_none()).then_some(silent_after.as_str());
+                server.measure(&tanist, &[&args[..], own.as_slice()].concat())
+            })?;
             if table.is_empty() {
                 let version = |report: &Value| report["version"].as_str().unwrap_or_default().to_owned();
                 let versions: Vec<String> = reports[..contenders.len()].iter().map(version).collect();

@@ -51,6 +51,13 @@ impl Node {
         }
     }
 
+    /// Returns whether a script or transaction has begun and continues in a later step.
+    #[inline]
+    #[must_use]
+    pub fn has_suspended_work(&self) -> bool {
+        self.scripting.suspended.is_some()
+    }
+
     /// Returns the node's state in its group.
     #[must_use]
     pub fn node_status(&self) -> NodeStatus<'_> {

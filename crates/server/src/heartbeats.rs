@@ -24,7 +24,7 @@ const MAX_CONNECTIONS: usize = 32;
 const MAX_REQUEST: usize = 1024;
 const ONLY_HEARTBEATS: &[u8] = b"-ERR this connection serves only TANIST HEARTBEAT\r\n";
 
-/// Since when the node has been running its current step.
+/// Since when the node has been running its current step, or a script that takes many steps.
 #[derive(Debug, Default)]
 pub(crate) struct Busy {
     /// In nanoseconds; 0 between two steps.
@@ -34,12 +34,14 @@ pub(crate) struct Busy {
 impl Busy {
     #[inline]
     pub(crate) fn begin(&self, now: Mono) {
-        self.since.store(now.nanos(), Ordering::Relaxed);
+        if self.since.load(Ordering::Relaxed) == 0 {
+            self.since.store(now.nanos(), Ordering::Relaxed);
+        }
     }
 
     #[inline]
     pub(crate) fn end(&self) {
-        self.begin(Mono::ZERO);
+        self.since.store(0, Ordering::Relaxed);
     }
 
     fn duration(&self, now: Mono) -> Duration {

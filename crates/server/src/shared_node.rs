@@ -120,8 +120,10 @@ impl SharedNode {
         let now = self.clock.now_cached(wall);
         self.heartbeats.busy.begin(now.mono);
         let result = action(node, now, outs);
-        self.heartbeats.busy.end();
         let after_unlock = self.route_outputs(&mut inner);
+        if !inner.node.has_suspended_work() {
+            self.heartbeats.busy.end();
+        }
         self.update_deadline(inner.node.next_deadline());
         drop(inner);
         if let Some(after_unlock) = after_unlock {

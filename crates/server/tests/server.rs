@@ -8,6 +8,8 @@ mod daemon;
 mod debugging;
 #[path = "server/files.rs"]
 mod files;
+#[path = "server/heartbeats.rs"]
+mod heartbeats;
 #[path = "server/loading.rs"]
 mod loading;
 #[path = "server/metrics.rs"]

@@ -245,6 +245,8 @@ pub struct Settings {
     pub failover_timeout: u64,
     /// `parallel-syncs`.
     pub parallel_syncs: u64,
+    /// `silent-after-milliseconds`.
+    pub silent_after: u64,
     /// `fast-crash-detection`.
     pub fast_crash: bool,
     /// `pick-policy majority` instead of `best-effort`.
@@ -456,6 +458,7 @@ fn settings(r: &mut Rng, nodes: usize, sentinels: usize) -> Settings {
         down_after: *pick(r, &[200, 1_000, 2_000]),
         failover_timeout: *pick(r, &[3_000, 10_000]),
         parallel_syncs: 1 + r.below(3),
+        silent_after: 0,
         fast_crash: r.chance(3, 4),
         majority: r.chance(1, 3),
         commits: false,

@@ -56,6 +56,8 @@ pub enum Stage {
     Files,
     /// The disks of nodes fill up or fail, one or all of them. Primaries hand over; with quorum commit nodes also crash.
     FullDisks,
+    /// Hosts hang and are cut off, and the sentinels detect that by heartbeats. Every second group has quorum commit.
+    Silences,
 }
 
 impl Stage {
@@ -92,6 +94,9 @@ impl Stage {
             Stage::Cascades => vec![Kill, Kill, Pair, Pair, Pause],
             Stage::Switchovers => vec![Switchover],
             Stage::FullDisks => [vec![FaultKind::NodeDisk; 7], vec![Switchover]].concat(),
+            Stage::Silences => {
+                vec![Kill, Pause, Pause, Isolate, Isolate, Split, Pair, OneWay, Reset, Switchover]
+            }
             Stage::Cutoffs => vec![Isolate, Split],
             Stage::Distances => vec![Switchover],
             Stage::Stragglers => vec![Kill, Kill, Pause, Pair, Force],
@@ -184,6 +189,14 @@ impl Stage {
                     [("3600 1", ""), ("", "everysec")][seed as usize % 2];
                 if seed.is_multiple_of(7) {
                     plan.faults.kinds.extend([Kill, Pause, Pair]);
+                }
+            }
+            Stage::Silences => {
+                // Most faults are shorter than `down_after`.
+                (plan.settings.down_after, plan.settings.silent_after) =
+                    (2_000, [100, 300][seed as usize / 2 % 2]);
+                if seed.is_multiple_of(2) {
+                    (plan.settings.commits, plan.work.confirming, plan.work.reads_all) = (true, false, true);
                 }
             }
             Stage::FullDisks => crate::disk_failures::plan(&mut plan),

@@ -583,12 +583,14 @@ pub(crate) fn sentinel_conf(plan: &Plan) -> String {
         "port {SENTINEL_PORT}\n\
          sentinel monitor {GROUP} {primary} {NODE_PORT} {}\n\
          sentinel down-after-milliseconds {GROUP} {}\n\
+         sentinel silent-after-milliseconds {GROUP} {}\n\
          sentinel failover-timeout {GROUP} {}\n\
          sentinel parallel-syncs {GROUP} {}\n\
          sentinel fast-crash-detection {GROUP} {}\n\
          sentinel pick-policy {GROUP} {}\n",
         s.quorum,
         s.down_after,
+        s.silent_after,
         s.failover_timeout,
         s.parallel_syncs,
         yes(s.fast_crash),

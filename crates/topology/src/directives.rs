@@ -22,6 +22,9 @@ pub const GROUP_SETTINGS: [&str; 12] = [
     "stale-view-timeout",
 ];
 
+/// `silent-after-milliseconds` of a new group.
+pub const SILENT_AFTER_MS: u64 = 300;
+
 /// Lines of the members' configuration files, `name value`. Later ones override earlier ones.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Directives {
@@ -59,6 +62,18 @@ impl Directives {
             Kind::Node => all.cloned().collect(),
             Kind::Sentinel => all.map(|line| sentinel_line(line, group)).collect(),
         }
+    }
+
+    /// Returns whether these directives choose when the sentinels consider a node down. A new group has
+    /// [`SILENT_AFTER_MS`] only if they do not: it would cut short a timeout that is long on purpose.
+    pub fn set_detection(&self) -> bool {
+        let lines = self.sentinel.iter().chain(self.member.iter().map(|(_, _, line)| line));
+        let mut words = lines.flat_map(|line| line.split_ascii_whitespace().take(2));
+        words.any(|word| {
+            ["down-after-milliseconds", "silent-after-milliseconds"]
+                .iter()
+                .any(|name| word.eq_ignore_ascii_case(name))
+        })
     }
 
     /// Adds directives, which override these.
@@ -101,6 +116,13 @@ pub fn sentinel_line(line: &str, group: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn detection_is_set_by_either_timeout_in_any_form() {
+        let is_set = |line: &str| Directives::of_options(&[], &[line.to_owned()], None).set_detection();
+        assert!(is_set("DOWN-AFTER-MILLISECONDS 9") && is_set("sentinel silent-after-milliseconds %name% 0"));
+        assert!(!is_set("failover-timeout 9"));
+    }
 
     #[test]
     fn last_requirepass_line_wins() {

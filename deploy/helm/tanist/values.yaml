@@ -69,8 +69,10 @@ replica:
 sentinel:
   # The name that clients ask for
   masterSet: mymaster
-  # Silence that counts as a failure. A crash is detected at once
+  # Time without replies to commands that counts as a failure. A crash is detected at once
   downAfterMilliseconds: 5000
+  # The same for heartbeats, which a busy node still answers. 0 turns them off
+  silentAfterMilliseconds: 300
   failoverTimeout: 60000
   parallelSyncs: 1
   resources:

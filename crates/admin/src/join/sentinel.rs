@@ -16,8 +16,9 @@ use crate::output::{print_result, print_stderr};
 use crate::{host, sentinels};
 
 /// Settings of a group that a new sentinel copies from another one.
-const COPIED: [&str; 6] = [
+const COPIED: [&str; 7] = [
     "down-after-milliseconds",
+    "silent-after-milliseconds",
     "failover-timeout",
     "parallel-syncs",
     "fast-crash-detection",
@@ -218,6 +219,10 @@ impl Started {
             let mut settings = std::mem::take(&mut self.example);
             settings
                 .extend(self.picks_by_majority.then(|| ("pick-policy".to_owned(), "majority".to_owned())));
+            // The sentinels of an existing group show this setting only if they have it.
+            if !model.is_empty() {
+                settings.remove("silent-after-milliseconds");
+            }
             settings.extend(model);
             let mut config = new();
             config.node_login(user, password);

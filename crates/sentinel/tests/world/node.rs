@@ -60,6 +60,10 @@ pub(crate) struct Node {
     pub(crate) restored: bool,
     /// The replication id of its log, if `INFO` shows one.
     pub(crate) log: Option<String>,
+    /// Its error for a heartbeat, if any.
+    pub(crate) heartbeat: String,
+    /// Whether it reports that it has just heard its primary.
+    pub(crate) hears: bool,
     /// No election has told it the name of its group.
     pub(crate) unnamed: bool,
     /// Whether its status lists the members.
@@ -108,6 +112,8 @@ impl Node {
             members: Vec::new(),
             restored: false,
             log: None,
+            heartbeat: String::new(),
+            hears: false,
             unnamed: false,
             reports_members: false,
             joining: Vec::new(),
@@ -122,7 +128,7 @@ impl Node {
             "SLAVEOF" | "CLIENT" => words.get(1).is_none_or(|w| w != "KILL"),
             name if name == self.script => true,
             "TANIST" if words[1] == "PREPARE" => self.prepare != "PENDING",
-            "TANIST" => words[1] != "STATUS",
+            "TANIST" => words[1] != "STATUS" && words[1] != "HEARTBEAT",
             _ => false,
         }
     }
@@ -185,6 +191,8 @@ impl Node {
         let number = |i: usize| words[i].parse::<u64>().unwrap_or(0);
         match words[1].as_str() {
             "STATUS" => self.status(),
+            "HEARTBEAT" if self.heartbeat.is_empty() => Value::Int(0),
+            "HEARTBEAT" => Value::Error(self.heartbeat.clone().into_bytes()),
             "FENCE" => {
                 if number(3) <= self.promised && !(number(3) == self.promised && words[4] == self.leader) {
                     return Value::Error(format!("FENCED {} {}", self.promised, self.leader).into_bytes());
@@ -259,6 +267,7 @@ impl Node {
             ("node-id", self.id.clone()),
             ("run-id", self.run.clone()),
             ("boot", "1".into()),
+            ("heard-ms", if self.hears { "0" } else { "9000" }.into()),
             ("group", if self.restored || self.unnamed { "" } else { "mymaster" }.into()),
             ("restored", u8::from(self.restored).to_string()),
             ("newcomer", u8::from(self.is_newcomer).to_string()),

@@ -138,6 +138,8 @@ impl World {
                 "members" => n.members = value.split(',').map(str::to_owned).collect(),
                 "restored" => n.restored = value == "yes",
                 "log" => n.log = Some(long_id(value)),
+                "heartbeat" => n.heartbeat = value.replace('_', " "),
+                "hears" => n.hears = value == "yes",
                 "unnamed" => n.unnamed = value == "yes",
                 "reports-members" => n.reports_members = value == "yes",
                 "joining" => n.joining = value.split(',').map(str::to_owned).collect(),

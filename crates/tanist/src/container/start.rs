@@ -140,7 +140,14 @@ fn first_sentinel_file(group: &Group, primary: &Endpoint) -> String {
     if let Some(host) = &group.host {
         config.announce(host, None);
     }
-    config.monitor(primary, majority(group.topology.sentinels.len())).file()
+    config.monitor(primary, majority(group.topology.sentinels.len()));
+    if !group.topology.directives.set_detection() {
+        config.set_for_group(
+            "silent-after-milliseconds",
+            tanist_topology::directives::SILENT_AFTER_MS.to_string(),
+        );
+    }
+    config.file()
 }
 
 #[cfg(test)]
@@ -228,7 +235,8 @@ mod tests {
         let mut group = group("a");
         group.topology.sentinels = ["a", "b", "c"].map(|host| Endpoint::new(host, 26379)).to_vec();
         let text = first_sentinel_file(&group, &Endpoint::new("b", 6379));
-        assert!(text.ends_with("sentinel announce-ip a\nsentinel monitor mymaster b 6379 2\n"), "{text}");
+        let end = "announce-ip a\nsentinel monitor mymaster b 6379 2\nsentinel silent-after-milliseconds mymaster 300\n";
+        assert!(text.ends_with(end), "{text}");
         group.topology.nodes.clear();
         let options = sentinel_arguments(&group, vec!["tanist-sentinel".into()]).unwrap();
         assert_eq!(options, ["tanist-sentinel", "sentinel.conf"]);

@@ -238,6 +238,10 @@ impl Up {
         // The data of a lasting group survives a crash and a reboot, unless a later line turns this off.
         topology.directives.node.insert(0, "appendonly yes".to_owned());
         topology.directives.extend(self.directives());
+        if self.sentinel_bin.is_none() && !topology.directives.set_detection() {
+            let ms = tanist_topology::directives::SILENT_AFTER_MS;
+            topology.directives.sentinel.insert(0, format!("silent-after-milliseconds {ms}"));
+        }
         configuration::checked(GroupSpec {
             dir: self.dir.clone(),
             topology,
