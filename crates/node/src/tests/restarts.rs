@@ -253,7 +253,7 @@ fn restarted_primary_waits_for_a_slow_replica_although_another_one_has_answered(
     c.stop(0);
     (c.members[1].frozen, c.members[2].frozen) = (false, true);
     c.start(0, 2);
-    c.advance_ms(1_500);
+    [1_000, 500].into_iter().for_each(|ms| c.advance_ms(ms));
     assert_eq!(c.field(0, "role"), "idle");
     c.members[2].frozen = false;
     c.advance_ms(1_400);
