@@ -438,7 +438,7 @@ impl PrimaryLink {
                         let text = String::from_utf8_lossy(line).into_owned();
                         return incoming.push(Incoming::Failed(LinkFault::Auth(text)));
                     }
-                    Some(Expect::Pong) if line.starts_with(b"-") && !is_auth_error(line) => {
+                    Some(Expect::Pong) if line.starts_with(b"-") && !may_pass(line) => {
                         return incoming.push(refused(line));
                     }
                     Some(_) => {}
@@ -536,8 +536,12 @@ fn fault(what: &'static str) -> Incoming<'static> {
     Incoming::Failed(LinkFault::Protocol(what))
 }
 
-fn is_auth_error(line: &[u8]) -> bool {
-    [&b"-NOAUTH"[..], b"-NOPERM", b"-ERR operation not permitted"].iter().any(|p| line.starts_with(p))
+/// Whether `PSYNC` may succeed after this error for `PING`. A replica that serves no stale data still sends its log back to a
+/// restarted primary.
+fn may_pass(line: &[u8]) -> bool {
+    [&b"-NOAUTH"[..], b"-NOPERM", b"-ERR operation not permitted", b"-MASTERDOWN"]
+        .iter()
+        .any(|p| line.starts_with(p))
 }
 
 /// Passes on snapshot bytes except the last ones, which may be the mark. Returns whether they are.

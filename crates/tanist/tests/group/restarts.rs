@@ -266,7 +266,8 @@ fn own_writes_of_a_promoted_replica_reach_its_files_and_its_replicas() {
 
 #[test]
 fn primary_copies_back_from_a_replica_that_serves_no_stale_data() {
-    assert_copies_back(&mut pair("stale", "replica-serve-stale-data no"));
+    // Without a password, the `PING` of the handshake is refused too.
+    assert_copies_back(&mut pair("stale", "replica-serve-stale-data no\nrequirepass \"\"\nmasterauth \"\""));
 }
 
 #[test]
