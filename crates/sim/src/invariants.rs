@@ -433,6 +433,7 @@ mod tests {
             ex_primary: None,
             members: 0,
             is_member: false,
+            is_newcomer: false,
             is_starting: false,
             is_unsaved: false,
         }

@@ -246,11 +246,12 @@ impl World {
         }
         // Only elections keep a newcomer from serving as the primary.
         let has_elections = self.plan.sentinels > 0 || self.plan.schedules > 0;
-        let is_newcomer = |s: &NodeStatus<'_>| has_elections && is_newcomer(s);
+        let is_newcomer = |s: &NodeStatus<'_>| has_elections && (s.is_newcomer || is_newcomer(s));
         // With quorum commit, a new node that has replaced a lost one does not count before the others have added it.
-        let counts = |s: &NodeStatus<'_>| {
-            s.voting && if self.plan.settings.commits { s.is_member } else { !is_newcomer(s) }
-        };
+        // An operator may have turned it on.
+        let commits = self.plan.settings.commits
+            || self.nodes().filter_map(|id| self.node_status(id)).any(|s| s.is_member);
+        let counts = |s: &NodeStatus<'_>| s.voting && if commits { s.is_member } else { !is_newcomer(s) };
         // The roster may reveal an older state file that the node itself cannot recognise.
         let current = self.nodes().filter(|id| !self.outdated.contains(id));
         let voting = current.filter_map(|id| self.node_status(id)).filter(counts).count();

@@ -37,6 +37,8 @@ pub struct NodeStatus<'a> {
     pub members: usize,
     /// Whether it is one of them.
     pub is_member: bool,
+    /// Whether its log may have nothing in common with that of its group (B7).
+    pub is_newcomer: bool,
     /// Whether it still loads its files. It serves no client then, and its role is not final.
     pub is_starting: bool,
     /// Whether the last write of its state file has failed.
@@ -83,6 +85,7 @@ impl Repl {
             ex_primary: self.election.ex_primary(),
             members: log.members().map_or(0, |members| members.nodes().len()),
             is_member: log.members().is_some_and(|members| members.contains(durable.node)),
+            is_newcomer: self.election.origin() != tanist_replication::Origin::Group,
             is_starting: log.is_starting,
             is_unsaved: self.disk.state_error.is_some(),
         }
@@ -143,7 +146,7 @@ impl Repl {
             is_restored: self.claims_group(),
             disk: Some(self.disk.condition()),
             is_misconf: self.disk.refuses_writes,
-            is_newcomer: self.election.origin() != tanist_replication::Origin::Group,
+            is_newcomer: s.is_newcomer,
             is_starting: s.is_starting || self.loads_received_file(),
             has_outdated_files: durable.has_outdated_files,
             // After a fence its search has no timeout, and the leader knows its replicas.
