@@ -438,7 +438,7 @@ impl Recovery {
     /// Returns whether a former replica is searching for its role too.
     #[must_use]
     pub fn has_restarted_replica(&self) -> bool {
-        self.reports().iter().any(|(_, report)| report.role == ReplicaRole::Recovering)
+        self.peers.iter().any(|p| matches!(&p.answer, Some(Answer::Position(Some(report))) if report.role == ReplicaRole::Recovering))
     }
 
     /// Returns the former replicas that have not reported their positions.

@@ -135,7 +135,7 @@ impl Repl {
         }
         // Several nodes may have been fenced for the same leader, and each would begin the next epoch.
         if is_fenced
-            && verdict == Verdict::Resume(Reason::Replicas)
+            && matches!(verdict, Verdict::Resume(Reason::Replicas | Reason::Alone))
             && search.recovery.has_restarted_replica()
         {
             verdict = Verdict::Wait(Awaited::Assignment);
