@@ -249,7 +249,7 @@ impl Sentinel {
             }
             LinkRole::Channel(_) => {}
             LinkRole::Heartbeat(ix) => {
-                drop(g.nodes.entry(ix).and_modify(|n| n.heartbeat.link_lost(why, now)))
+                g.nodes.entry(ix).and_modify(|n| n.heartbeat.link_lost(why, now));
             }
             LinkRole::Peer(ix) => {
                 if let Some(p) = g.peers.get_mut(&ix) {
