@@ -304,20 +304,33 @@ pub fn rewritten_whole(config: &ServerConfig, old: &[u8]) -> Result<Vec<u8>, Lin
 
 /// Appends to a rewritten file the settings that its included files would override. If they cannot be read, nothing is known
 /// about them.
-pub fn override_includes(config: &ServerConfig, text: &mut Vec<u8>, includes: &mut IncludeReader<'_>) {
+///
+/// # Errors
+/// If one of them names a primary although the node has none; all other settings are appended. `replicaof no one` would also
+/// make it the primary after it has become a replica again.
+pub fn override_includes(
+    config: &ServerConfig,
+    text: &mut Vec<u8>,
+    includes: &mut IncludeReader<'_>,
+) -> Result<(), &'static str> {
     let has_includes =
         ConfigFile::parse(text).is_ok_and(|file| file.statements().any(|s| s.name == "include"));
-    let Some(Ok(loaded)) = has_includes.then(|| Loaded::read(text, includes)) else { return };
+    let Some(Ok(loaded)) = has_includes.then(|| Loaded::read(text, includes)) else { return Ok(()) };
+    let mut result = Ok(());
     for directive in Directive::all().iter().filter(|d| loaded.config.value(d) != config.value(d)) {
         let mut lines = (directive.lines)(config);
         match directive.name {
-            "replicaof" if lines.is_empty() => lines.push("replicaof no one".to_owned()),
+            "replicaof" if lines.is_empty() => {
+                result = Err("an included file sets replicaof, but this node is a primary: remove that line")
+            }
+            name if lines.is_empty() => lines.push(format!("{name} \"\"")),
             // Save points add up.
             "save" if !config.save.is_empty() => lines.insert(0, "save \"\"".to_owned()),
             _ => {}
         }
         lines.iter().for_each(|line| text.extend([line.as_bytes(), b"\n"].concat()));
     }
+    result
 }
 
 fn rewritten_with(config: &ServerConfig, old: &[u8], with_defaults: bool) -> Result<Vec<u8>, LineError> {

@@ -286,7 +286,7 @@ fn suspended_sync_of_every_write_causes_a_warning() {
 
 #[test]
 fn rewrite_overrides_included_files_once() {
-    let included = b"appendonly no\nreplicaof h 1\nsave 5 5\nmaxmemory 1gb\n";
+    let included = b"appendonly no\nmasterauth old\nsave 5 5\nmaxmemory 1gb\n";
     let mut reader =
         |path: &str| Ok(vec![tanist_config::Included { path: path.to_owned(), bytes: included.to_vec() }]);
     let mut config = tanist_config::ServerConfig::default();
@@ -296,9 +296,13 @@ fn rewrite_overrides_included_files_once() {
     let mut texts = vec![b"appendonly no\ninclude more.conf\n".to_vec()];
     for _ in 0..3 {
         let mut text = tanist_config::rewritten(&config, texts.last().unwrap()).unwrap();
-        tanist_config::override_includes(&config, &mut text, &mut reader);
+        tanist_config::override_includes(&config, &mut text, &mut reader).unwrap();
         assert_eq!(tanist_config::Loaded::read(&text, &mut reader).unwrap().config, config);
         texts.push(text);
     }
     assert_eq!(texts[2], texts[3], "the file does not grow");
+    let mut reader = |path: &str| {
+        Ok(vec![tanist_config::Included { path: path.to_owned(), bytes: b"replicaof h 1".to_vec() }])
+    };
+    assert!(tanist_config::override_includes(&config, &mut texts[3], &mut reader).is_err());
 }

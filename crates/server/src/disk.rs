@@ -107,8 +107,10 @@ fn rewrite(path: Option<&Path>, config: &ServerConfig, whole: bool) -> Result<()
     let render = if whole { tanist_config::rewritten_whole } else { tanist_config::rewritten };
     let mut new = render(&config, &old).map_err(|error| error.reason)?;
     let base = config_dir::ConfigDir::of(Some(path), &new);
-    tanist_config::override_includes(&config, &mut new, &mut |pattern| base.include(pattern));
-    durable::write_secret(path, &new).map_err(|error| describe(&error))
+    let overridden =
+        tanist_config::override_includes(&config, &mut new, &mut |pattern| base.include(pattern));
+    durable::write_secret(path, &new).map_err(|error| describe(&error))?;
+    Ok(overridden?)
 }
 
 /// Unnamed files by number. They hold snapshots that are sent to or received from other nodes.
