@@ -71,12 +71,14 @@ pub(crate) fn takes_part(g: &Group, n: &DataNode, me: RunId) -> bool {
 }
 
 /// Returns whether an operator has given a replica a primary outside of the group, and it has received that server's log.
-/// Its offset says nothing about our writes. Unlike a foreign member, it is brought back.
+/// Its offset says nothing about our writes. Unlike a foreign member, it is brought back, and counts again once
+/// it has our log.
 fn has_log_of_stranger(g: &Group, n: &DataNode, me: RunId) -> bool {
     let follows_outsider =
         |n: &DataNode| n.info.primary.as_ref().is_some_and(|addr| g.node_at(addr).is_none());
-    let is_outside =
-        follows_outsider(n) || g.replicas().any(|other| n.follows(other) && follows_outsider(other));
+    let is_outside = follows_outsider(n)
+        || g.replicas().any(|other| n.follows(other) && follows_outsider(other))
+        || n.placement.outside_log == n.info.log_id;
     // Another sentinel may have promoted a node that this one does not know.
     let is_elected = |s: &NodeStatus| has_our_leader(g, s, me) && s.accepted.0 > g.config_epoch.0;
     n.ix != g.primary
@@ -106,6 +108,13 @@ fn has_our_replica(g: &Group, n: &DataNode) -> bool {
 }
 
 impl Sentinel {
+    /// Records that a node has the log of a stranger, which it keeps for a while when it is brought back.
+    pub(super) fn record_outside_log(&self, g: &mut Group, ix: NodeIx) {
+        if g.nodes.get(&ix).is_some_and(|n| has_log_of_stranger(g, n, self.me)) {
+            g.nodes.entry(ix).and_modify(|n| n.placement.outside_log = n.info.log_id);
+        }
+    }
+
     /// Records the replication id in the `INFO` of the primary.
     pub(super) fn record_log(&mut self, g: &mut Group) {
         let info = &g.primary().info;

@@ -226,6 +226,7 @@ impl Sentinel {
             self.record_log(g);
             self.discover_replicas(g);
         }
+        self.record_outside_log(g, ix);
         self.discover_members(g, ix);
         record_place(g, ix);
         self.check_idle_primary(g, ix);

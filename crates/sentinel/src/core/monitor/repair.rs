@@ -25,6 +25,8 @@ pub(crate) struct Placement {
     stranded_since: Option<Mono>,
     /// When it was last reconfigured by a repair.
     fixed_at: Option<Mono>,
+    /// The replication id that it has received from a server outside of the group.
+    pub(super) outside_log: Option<tanist_types::ReplId>,
     /// When it was last logged as a node of another group.
     pub(super) foreign_logged: Option<Mono>,
 }
