@@ -423,7 +423,8 @@ impl Recovery {
         let Some(peer) = self.peers.get_mut(ix.0) else { return };
         peer.asked = None;
         peer.next = now + RETRY;
-        peer.answer = None;
+        // A replica with too many clients may close a connection without its error.
+        peer.answer.take_if(|answer| *answer != Answer::Loading);
         peer.is_absent = false;
     }
 
@@ -431,7 +432,7 @@ impl Recovery {
     pub fn absent(&mut self, ix: PeerIx, now: Mono) {
         self.failed(ix, now);
         if let Some(peer) = self.peers.get_mut(ix.0) {
-            peer.is_absent = true;
+            (peer.answer, peer.is_absent) = (None, true);
         }
     }
 

@@ -127,8 +127,8 @@ pub fn encode_state(state: &PersistentState) -> Vec<u8> {
     if state.is_outsider {
         text.push_str("outsider yes\n");
     }
-    if state.has_former_files {
-        text.push_str("former-files yes\n");
+    if let Some((id, end)) = state.resync {
+        text.push_str(&format!("resync {id} {end}\n"));
     }
     if state.has_outdated_files {
         text.push_str("outdated yes\n");
@@ -196,7 +196,7 @@ pub fn decode_state(bytes: &[u8]) -> Result<PersistentState, StateFileError> {
         followed: None,
         is_outsider: false,
         has_outdated_files: false,
-        has_former_files: false,
+        resync: None,
     };
     if head == HEADER_V1 {
         return Ok(durable);
@@ -234,7 +234,7 @@ pub fn decode_state(bytes: &[u8]) -> Result<PersistentState, StateFileError> {
             }
             Some(("followed", id)) => durable.followed = Some(parse(("followed", id))?),
             Some(("outsider", value)) => durable.is_outsider = value == "yes",
-            Some(("former-files", value)) => durable.has_former_files = value == "yes",
+            Some(("resync", value)) => durable.resync = Some(parse_with(("resync", value), parse_position)?),
             Some(("outdated", value)) => durable.has_outdated_files = value == "yes",
             Some(("departed", value)) => {
                 _ = peers.set_departed(&parse_with(("departed", value), parse_address)?, true)
@@ -308,6 +308,11 @@ fn parse_promise(value: &str) -> Option<Promise> {
 
 fn parse_floor(value: &str) -> Option<Option<AckFloor>> {
     if value == "-" { Some(None) } else { Some(Some(AckFloor(parse_log_end(value)?))) }
+}
+
+fn parse_position(value: &str) -> Option<(tanist_types::ReplId, LogPos)> {
+    let (id, pos) = value.split_once(' ')?;
+    Some((id.parse().ok()?, LogPos(pos.parse().ok()?)))
 }
 
 fn parse_log_end(value: &str) -> Option<LogEnd> {
@@ -389,7 +394,8 @@ mod tests {
         );
         durable.snapshots = OwnSnapshots::new(Some(vec![0, u64::MAX]));
         durable.majority = true;
-        (durable.is_outsider, durable.has_outdated_files, durable.has_former_files) = (true, true, true);
+        (durable.is_outsider, durable.has_outdated_files) = (true, true);
+        durable.resync = Some((durable.lineage.current().id, LogPos(7)));
         durable.peers.set_departed(&address("a,b"), true);
         durable.followed = Some(tanist_types::NodeId::random(&mut rng));
         durable.closed = true;
@@ -488,7 +494,7 @@ mod tests {
             followed: None,
             is_outsider: false,
             has_outdated_files: false,
-            has_former_files: false,
+            resync: None,
             ..stored
         };
         assert_eq!(decode_state(old.as_bytes()), Ok(expected));

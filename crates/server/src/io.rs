@@ -42,7 +42,7 @@ pub(crate) struct IoThread {
 /// A client must complete the TLS handshake in this time.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 /// So many refused TLS connections at a time get their error, each within this time. They use spare file descriptors.
-const MAX_REFUSALS: usize = 4;
+const MAX_REFUSALS: usize = 8;
 const REFUSAL_TIMEOUT: Duration = Duration::from_secs(1);
 /// Maximum number of pooled read buffers.
 const MAX_POOLED_BUFFERS: usize = 4;

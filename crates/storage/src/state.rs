@@ -324,7 +324,10 @@ fn nanos(time: SystemTime) -> Option<u128> {
 
 /// State of a new node with this role.
 fn new_node(role: DurableRole, rng: &mut Rng) -> PersistentState {
-    PersistentState { role, ..PersistentState::fresh(rng) }
+    match role {
+        DurableRole::Idle => PersistentState::after_loss(rng),
+        role => PersistentState { role, ..PersistentState::fresh(rng) },
+    }
 }
 
 /// Role of the new node if the old state file can be read but not replaced. It is not a primary if the old node had

@@ -46,13 +46,6 @@ impl Repl {
     /// Follows the settings and the progress of the append-only file. If the file is turned on at run time, entries count
     /// from memory until it is complete.
     pub(crate) fn track_durability(&mut self, log: &Log, config: &ServerConfig, now: Now) {
-        if config.appendonly
-            && log.file.durable().is_some()
-            && !log.is_starting
-            && !self.election.durable().is_outsider
-        {
-            self.election.note_stored_log();
-        }
         let syncs_all = config.appendonly
             && config.appendfsync == AppendFsync::Always
             && !config.no_appendfsync_on_rewrite;

@@ -69,12 +69,7 @@ impl Repl {
         self.copy.is_outdated |= !self.is_replica() && (self.settings.wants_quorum || log.has_members());
         self.copy.is_outdated |= self.awaits_group(log);
         let was_primary = self.election.durable().role == DurableRole::Primary;
-        let is_backup = matches!(self.copy.loaded_file, LoadedFile::Snapshot(sum) if self.election.durable().snapshots.is_foreign(sum));
-        if self.may_have_other_log(config, is_backup) && self.election.was_replaced(&log.lineage, log.end()) {
-            self.election.become_outsider();
-        } else if self.copy.loaded_file != LoadedFile::None {
-            self.election.note_stored_log();
-        }
+        self.check_loaded_log(log, config);
         let closed_at =
             self.election.take_file_end().filter(|_| self.copy.loaded_file == LoadedFile::AppendOnly);
         let is_replaced = self.check_snapshot_file();
@@ -92,13 +87,33 @@ impl Repl {
         };
     }
 
+    /// B7, B9: records whether the loaded log is another one than the last process had, or ends before its last full resync.
+    fn check_loaded_log(&mut self, log: &Log, config: &ServerConfig) {
+        let (stored, loaded) = (self.election.durable(), self.copy.loaded_file);
+        let was_primary = stored.role == DurableRole::Primary;
+        let is_backup =
+            matches!(loaded, LoadedFile::Snapshot(sum) if was_primary && stored.snapshots.is_foreign(sum));
+        let stores_data = loaded != LoadedFile::None || config.appendonly || !config.save.is_empty();
+        let is_older = stores_data && !is_backup && self.election.precedes_resync(&log.lineage, log.end());
+        let may_resume = was_primary && !stored.majority;
+        if self.may_have_other_log(config, !was_primary || is_older)
+            && self.election.was_replaced(&log.lineage, log.end())
+        {
+            self.election.become_outsider();
+        } else if is_older && may_resume {
+            self.election.note_outdated_files();
+        }
+        if !is_older {
+            self.election.forget_resync();
+        }
+    }
+
     /// B7: whether this start may have found another log than the last process had. A full resync does not replace the
     /// files of a replica at once, which may be promoted before, and any node can lose its files.
-    fn may_have_other_log(&self, config: &ServerConfig, is_backup: bool) -> bool {
+    fn may_have_other_log(&self, config: &ServerConfig, has_files_of_replica: bool) -> bool {
         let stored = self.election.durable();
-        let was_replica = stored.role != DurableRole::Primary || stored.has_former_files && !is_backup;
         if self.copy.loaded_file != LoadedFile::None {
-            return was_replica;
+            return has_files_of_replica;
         }
         // With `pick-policy majority`, the floor of a node without files already keeps it from being elected.
         if stored.majority && stored.members().is_none() {
@@ -106,7 +121,7 @@ impl Repl {
         }
         // A first primary that has never saved has lost nothing that a replica can be expected to have on its disk.
         let has_saved = stored.snapshots.checksums().is_some_and(|sums| !sums.is_empty());
-        config.appendonly || !config.save.is_empty() && (has_saved || was_replica)
+        config.appendonly || !config.save.is_empty() && (has_saved || has_files_of_replica)
     }
 
     /// Whether this is one of several members, and the loaded log has no history in common with the one that it had,

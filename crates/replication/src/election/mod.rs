@@ -35,7 +35,7 @@ use crate::peers::Peers;
 use crate::roster::Roster;
 use durability::Durability;
 use prepare::Prepared;
-use tanist_types::{BootCount, Epoch, LogPos, NodeId, RunId};
+use tanist_types::{BootCount, Epoch, LogPos, NodeId, ReplId, RunId};
 
 /// A log whose end is at least this contains everything that the node ever acknowledged.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -117,8 +117,8 @@ pub struct PersistentState {
     pub is_outsider: bool,
     /// B9: it was stopped as a replica whose disk had failed, so other nodes may have stored far more.
     pub has_outdated_files: bool,
-    /// B7: a full resync has replaced its log, and its data files may still have the former one.
-    pub has_former_files: bool,
+    /// B7: the end of the log after its last full resync. Its data files may be older, until a start has found them newer.
+    pub resync: Option<(ReplId, LogPos)>,
 }
 
 /// The current role.

@@ -2,7 +2,7 @@
 
 use super::{ElectionState, Restoration};
 use crate::lineage::{Lineage, Relation};
-use tanist_types::LogPos;
+use tanist_types::{LogPos, ReplId};
 
 /// Where the log of a node comes from.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -57,16 +57,24 @@ impl ElectionState {
         self.become_outsider();
     }
 
-    /// Records that a full resync has replaced the log. The state file gets its lineage, by which the next process
-    /// recognises older data files.
-    pub fn note_new_log(&mut self) {
-        self.durable.has_former_files = true;
+    /// Records that a full resync has replaced the log by one that ends here. The state file also gets its lineage. By both,
+    /// the next process recognises older data files.
+    pub fn note_new_log(&mut self, id: ReplId, end: LogPos) {
+        self.durable.resync = Some((id, end));
         self.changed();
     }
 
-    /// Records that the file which the next start loads has the current log.
-    pub fn note_stored_log(&mut self) {
-        if std::mem::take(&mut self.durable.has_former_files) {
+    /// Returns whether a loaded log, which ends at `end`, lacks what the last full resync has brought.
+    #[must_use]
+    pub fn precedes_resync(&self, loaded: &Lineage, end: LogPos) -> bool {
+        self.durable.resync.is_some_and(|(id, at)| {
+            end < at || loaded.segments().iter().all(|s| s.id != id) && self.was_replaced(loaded, end)
+        })
+    }
+
+    /// Removes the record of the last full resync: the data files are newer, or an operator has chosen them.
+    pub fn forget_resync(&mut self) {
+        if self.durable.resync.take().is_some() {
             self.changed();
         }
     }
@@ -95,7 +103,7 @@ impl ElectionState {
 mod tests {
     use super::*;
     use crate::PersistentState;
-    use tanist_types::{Epoch, ReplId, Rng, RunId};
+    use tanist_types::{Epoch, Rng, RunId};
 
     /// A lineage from the id, the epoch and the start of each segment.
     fn lineage(segments: &[(u64, u64, u64)]) -> Lineage {

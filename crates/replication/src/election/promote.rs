@@ -67,6 +67,11 @@ impl ElectionState {
         if let Role::Primary(current) = self.role {
             return current;
         }
+        // B7: the files that a restarted primary had from before its full resync are the data of the group now.
+        if self.durable.role == DurableRole::Primary && self.durable.resync.take().is_some() {
+            self.enter_group();
+        }
+        self.durable.has_outdated_files = false;
         let known = self.durable.promised.epoch.max(self.durable.accepted);
         self.prepared = None;
         let epoch = if known == Epoch::ZERO { known } else { known.next().unwrap_or(known) };

@@ -55,6 +55,7 @@ impl ElectionState {
             self.durable.promised = Promise { epoch: Epoch(last_skipped), leader: None };
         }
         self.role = Role::Idle;
+        self.forget_resync();
         self.enter_group();
         self.stop_relying_on_disk();
         let had_replicas = self.durable.had_replicas;

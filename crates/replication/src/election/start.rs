@@ -42,14 +42,15 @@ impl PersistentState {
             followed: None,
             is_outsider: false,
             has_outdated_files: false,
-            has_former_files: false,
+            resync: None,
         }
     }
 
-    /// The state of a node whose file was unreadable (B2): a new node without a role.
+    /// The state of a node whose file was unreadable (B2): a new node without a role. Nodes that it no longer knows may
+    /// have more than its data files (B9).
     #[must_use]
     pub fn after_loss(rng: &mut Rng) -> PersistentState {
-        PersistentState { role: DurableRole::Idle, ..PersistentState::fresh(rng) }
+        PersistentState { role: DurableRole::Idle, has_outdated_files: true, ..PersistentState::fresh(rng) }
     }
 
     /// Returns whether others may rely on what this node acknowledged.

@@ -275,6 +275,13 @@ fn primary_with_the_files_from_before_its_full_resync_waits_for_the_others() {
     let mut group = Group::new("former-files", 2, "primary-resume-timeout 1");
     group.set(&[0, 1], "k", "v");
     assert_eq!(group.call(0, "SAVE"), "OK");
+    assert_waits_after_a_takeover(&mut group);
+}
+
+/// Node 1 becomes the primary before it has saved the key `k`. Both nodes crash, and it starts first.
+fn assert_waits_after_a_takeover(group: &mut Group) {
+    group.await_value(&[0, 1], "k", "v");
+    group.await_primary(0, 2);
     assert_eq!(group.call(0, "FAILOVER"), "OK");
     group.await_primary(1, 2);
     [0, 1].into_iter().for_each(|i| group.kill(i));
@@ -285,4 +292,16 @@ fn primary_with_the_files_from_before_its_full_resync_waits_for_the_others() {
     assert!(!group.call(1, "INFO").contains("tanist_role:primary"));
     group.start(0);
     group.await_value(&[0, 1], "k", "v");
+}
+
+#[test]
+fn primary_whose_files_are_an_earlier_state_than_its_full_resync_waits_for_the_others() {
+    let mut group = Group::new("earlier-files", 2, "primary-resume-timeout 1\nrepl-backlog-size 16384");
+    group.set(&[0, 1], "k", "old");
+    group.stop(1);
+    (0..20).for_each(|_| drop(group.call(0, &format!("SET k {}", "v".repeat(100_000)))));
+    group.set(&[0], "k", "v");
+    assert_eq!(group.call(0, "SAVE"), "OK");
+    group.start(1);
+    assert_waits_after_a_takeover(&mut group);
 }

@@ -87,9 +87,6 @@ impl Node {
     /// Records the checksum of the current snapshot file.
     pub(crate) fn note_snapshot_file(&mut self, checksum: Option<u64>, now: Now, outs: &mut Outputs) {
         self.repl.election.set_snapshot(Some(self.repl.identity_of_snapshot(checksum)));
-        if !self.config.appendonly && !self.repl.election.durable().is_outsider {
-            self.repl.election.note_stored_log();
-        }
         self.after_replication(now, outs);
     }
 

@@ -16,7 +16,7 @@ pub(crate) use questions::{POSITION, peer_password};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tanist_config::ServerConfig;
-use tanist_replication::{Address, Awaited, DurableRole, Observed, PeerIx, Peers, Reason, Recovery, Verdict};
+use tanist_replication::{Address, Awaited, Observed, PeerIx, Reason, Recovery, Verdict};
 use tanist_types::{Mono, Now, RunId};
 
 /// Flag in the numbers of exchanges that are questions; those of `MIGRATE` count from one.
@@ -82,11 +82,9 @@ impl Repl {
         // not show that this node has handed its role over.
         let is_replaced = !election.may_resume() && !self.settings.is_declared_primary;
         let stored = election.durable();
-        // B7: its files are from before a full resync, or it has lost the record of the nodes that may have more.
-        let lacks_log = stored.has_former_files && stored.is_outsider;
-        let lacks_peers = stored.role == DurableRole::Idle && stored.peers == Peers::default();
-        let is_unlimited =
-            stored.majority || is_replaced || stored.has_outdated_files || lacks_log || lacks_peers;
+        // B7: its files are from before a full resync.
+        let lacks_log = stored.resync.is_some() && stored.is_outsider;
+        let is_unlimited = stored.majority || is_replaced || stored.has_outdated_files || lacks_log;
         let timeout = (seconds > 0 && !is_unlimited).then(|| super::secs(seconds));
         let mut recovery = Recovery::new(election.durable(), (&log.lineage, log.end()), timeout, now.mono);
         if let Some(primary) = configured.clone().filter(|_| !self.is_watched()) {
