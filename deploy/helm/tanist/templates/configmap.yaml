@@ -15,8 +15,8 @@ data:
     node {{ include "tanist.name" $ }}-{{ $i }}.{{ include "tanist.domain" $ }}
     {{- end }}
     sentinel-directive down-after-milliseconds {{ include "tanist.number" (list "sentinel.downAfterMilliseconds" .Values.sentinel.downAfterMilliseconds) }}
-    {{- with .Values.sentinel.silentAfterMilliseconds }}
-    sentinel-directive silent-after-milliseconds {{ include "tanist.number" (list "sentinel.silentAfterMilliseconds" .) }}
+    {{- if not (kindIs "invalid" .Values.sentinel.silentAfterMilliseconds) }}
+    sentinel-directive silent-after-milliseconds {{ include "tanist.number" (list "sentinel.silentAfterMilliseconds" .Values.sentinel.silentAfterMilliseconds) }}
     {{- end }}
     sentinel-directive failover-timeout {{ include "tanist.number" (list "sentinel.failoverTimeout" .Values.sentinel.failoverTimeout) }}
     sentinel-directive parallel-syncs {{ include "tanist.number" (list "sentinel.parallelSyncs" .Values.sentinel.parallelSyncs) }}

@@ -80,7 +80,10 @@ impl Sentinel {
         setting(!s.fast_crash, "fast-crash-detection", if s.fast_crash { "yes" } else { "no" });
         setting(s.pick != PickPolicy::default(), "pick-policy", s.pick.word());
         setting(s.stale_view != STALE_VIEW, "stale-view-timeout", &ms(s.stale_view));
-        setting(!s.silent_after.is_zero(), "silent-after-milliseconds", &ms(s.silent_after));
+        // Without the line, earlier versions can read the file.
+        if !s.silent_after.is_zero() {
+            setting(true, "silent-after-milliseconds", &ms(s.silent_after));
+        }
         setting(true, "config-epoch", &g.config_epoch.to_string());
         setting(true, "leader-epoch", &g.ballot.vote.epoch.to_string());
         if !g.history.is_empty() {
