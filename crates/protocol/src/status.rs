@@ -93,7 +93,7 @@ pub struct NodeStatus {
     /// It has restarted, and one of its former replicas has or may have newer data. Or it has deleted its data for a full
     /// resync that has not ended, and its files have more.
     pub is_incomplete: bool,
-    /// It was stopped while its disk could not store what it received, and has not caught up since.
+    /// Its files lack much of what it had, as after a stop with a failed disk, and it has not caught up since.
     pub has_outdated_files: bool,
 }
 

@@ -115,7 +115,8 @@ pub struct PersistentState {
     pub followed: Option<NodeId>,
     /// B7: its log may be unrelated to that of its group. It reports that it is a newcomer.
     pub is_outsider: bool,
-    /// B9: it was stopped as a replica whose disk had failed, so other nodes may have stored far more.
+    /// B9: other nodes may have stored far more. Its disk had failed, its files precede its last full resync, or it has lost
+    /// its state file.
     pub has_outdated_files: bool,
     /// B7: the end of the log after its last full resync. Its data files may be older, until a start has found them newer.
     pub resync: Option<(ReplId, LogPos)>,

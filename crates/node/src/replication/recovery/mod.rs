@@ -291,7 +291,7 @@ impl Repl {
                 "It has deleted its data from memory for a copy that is not complete. A restart loads its files again."
             }
             Membership::None if self.election.durable().has_outdated_files => {
-                "Its files are outdated, because its disk had failed. Start the other nodes."
+                "Its files are outdated or damaged, so others may have more. Start the other nodes."
             }
             Membership::None => {
                 "'REPLICAOF NO ONE' makes it the primary with the data it has now. To restore a backup, see 'tanist \
