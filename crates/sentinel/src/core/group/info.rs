@@ -35,6 +35,8 @@ pub(crate) struct NodeInfo {
     pub(crate) priority: u32,
     /// The replication id of its last entry.
     pub(crate) log_id: Option<ReplId>,
+    /// The one before.
+    pub(crate) previous_log_id: Option<ReplId>,
     pub(crate) replica_offset: u64,
     pub(crate) primary_offset: u64,
     /// Whether a replica is to be listed (`replica-announced`).
@@ -75,6 +77,7 @@ impl NodeInfo {
                 "master_link_down_since_seconds" => info.link_down_secs = value.parse().unwrap_or(-1),
                 "slave_priority" => info.priority = value.parse().unwrap_or(100),
                 "master_replid" => info.log_id = value.parse().ok(),
+                "master_replid2" => info.previous_log_id = value.parse().ok(),
                 "slave_repl_offset" => info.replica_offset = value.parse().unwrap_or(0),
                 "master_repl_offset" => info.primary_offset = value.parse().unwrap_or(0),
                 "replica_announced" => info.announced = value != "0",

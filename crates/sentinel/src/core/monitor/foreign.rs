@@ -79,11 +79,16 @@ fn has_log_of_stranger(g: &Group, n: &DataNode, me: RunId) -> bool {
     let is_outside = follows_outsider(n)
         || g.replicas().any(|other| n.follows(other) && follows_outsider(other))
         || n.placement.outside_log == n.info.log_id;
+    // The role may have moved while the sentinels were down. Only a running primary shows that it has not.
+    let has_moved = g.primary().detector.down()
+        && n.info.previous_log_id.is_some()
+        && !g.history.rules_out(n.info.previous_log_id);
     // Another sentinel may have promoted a node that this one does not know.
     let is_elected = |s: &NodeStatus| has_our_leader(g, s, me) && s.accepted.0 > g.config_epoch.0;
     n.ix != g.primary
         && is_outside
         && g.history.rules_out(n.info.log_id)
+        && !has_moved
         && !n.status_of_run().is_some_and(is_elected)
 }
 
