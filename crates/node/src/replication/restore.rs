@@ -100,12 +100,11 @@ impl Repl {
             && self.election.was_replaced(&log.lineage, log.end())
         {
             self.election.become_outsider();
-        } else if is_older && may_resume {
+        }
+        if is_older && may_resume {
             self.election.note_outdated_files();
         }
-        if !is_older {
-            self.election.forget_resync();
-        }
+        self.election.forget_resync();
     }
 
     /// B7: whether this start may have found another log than the last process had. A full resync does not replace the

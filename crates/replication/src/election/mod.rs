@@ -118,7 +118,7 @@ pub struct PersistentState {
     /// B9: other nodes may have stored far more. Its disk had failed, its files precede its last full resync, or it has lost
     /// its state file.
     pub has_outdated_files: bool,
-    /// B7: the end of the log after its last full resync. Its data files may be older, until a start has found them newer.
+    /// B7: the end of the log after its last full resync. The next start compares the data files with it.
     pub resync: Option<(ReplId, LogPos)>,
 }
 

@@ -72,7 +72,7 @@ impl ElectionState {
         })
     }
 
-    /// Removes the record of the last full resync: the data files are newer, or an operator has chosen them.
+    /// Removes the record of the last full resync: a start has checked the data files, or an operator has chosen them.
     pub fn forget_resync(&mut self) {
         if self.durable.resync.take().is_some() {
             self.changed();

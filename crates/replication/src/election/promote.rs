@@ -68,7 +68,7 @@ impl ElectionState {
             return current;
         }
         // B7: the files that a restarted primary had from before its full resync are the data of the group now.
-        if self.durable.role == DurableRole::Primary && self.durable.resync.take().is_some() {
+        if self.durable.role == DurableRole::Primary && self.durable.has_outdated_files {
             self.enter_group();
         }
         self.durable.has_outdated_files = false;

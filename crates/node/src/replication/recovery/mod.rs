@@ -82,9 +82,10 @@ impl Repl {
         // not show that this node has handed its role over.
         let is_replaced = !election.may_resume() && !self.settings.is_declared_primary;
         let stored = election.durable();
-        // B7: its files are from before a full resync.
-        let lacks_log = stored.resync.is_some() && stored.is_outsider;
-        let is_unlimited = stored.majority || is_replaced || stored.has_outdated_files || lacks_log;
+        // After the loss of the state file, the configuration can still decide.
+        let is_declared =
+            self.settings.is_declared_primary && stored.role == tanist_replication::DurableRole::Idle;
+        let is_unlimited = stored.majority || is_replaced || stored.has_outdated_files && !is_declared;
         let timeout = (seconds > 0 && !is_unlimited).then(|| super::secs(seconds));
         let mut recovery = Recovery::new(election.durable(), (&log.lineage, log.end()), timeout, now.mono);
         if let Some(primary) = configured.clone().filter(|_| !self.is_watched()) {
@@ -291,7 +292,8 @@ impl Repl {
                 "It has deleted its data from memory for a copy that is not complete. A restart loads its files again."
             }
             Membership::None if self.election.durable().has_outdated_files => {
-                "Its files are outdated or damaged, so others may have more. Start the other nodes."
+                "Its files are outdated or damaged, so others may have more. Start the other nodes, or make it the primary with \
+                 the data it has now by 'REPLICAOF NO ONE'."
             }
             Membership::None => {
                 "'REPLICAOF NO ONE' makes it the primary with the data it has now. To restore a backup, see 'tanist \
