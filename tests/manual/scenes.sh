@@ -73,6 +73,7 @@ hosts() {
         printf 'requirepass "%s"\nmasterauth "%s"\n' "$password" "$password" >host-$number/tanist.conf
         [ $number = 1 ] || echo "replicaof 10.0.0.1 6379" >>host-$number/tanist.conf
         printf 'sentinel %s\n' "monitor mymaster 10.0.0.1 6379 2" "down-after-milliseconds mymaster 5000" \
+            "silent-after-milliseconds mymaster 300" \
             ${password:+"auth-pass mymaster $password"} >host-$number/sentinel.conf
         tanist-server "$PWD"/host-$number/tanist.conf "${own[@]}" --logfile node.log --pidfile node.pid
         tanist-sentinel "$PWD"/host-$number/sentinel.conf "${own[@]}" --logfile sentinel.log --pidfile sentinel.pid
