@@ -47,6 +47,7 @@ errors! {
     NO_REPLICAS = "NOREPLICAS Not enough good replicas to write.";
     NO_QUORUM = "NOQUORUM The majority of the members is not connected. The command was not executed.";
     NO_GROUP = "NOQUORUM This node does not know its group. If it has lost its files, start the other members. If it is the first primary of a new group, start that with: CONFIG SET quorum-commit yes. To restore a backup, see: tanist restore --help";
+    FORMING = "NOQUORUM This group is still forming (quorum-commit-forming). It accepts writes when quorum commit has a second member.";
     SOUGHT = "NOQUORUM The members of a group expect their primary at this address, so this node has probably lost its files. It joins them when their sentinels have elected another primary. To replace their data, see: tanist restore --help";
     UNBLOCKED = "UNBLOCKED force unblock from blocking operation, instance state changed (master -> replica?)";
     MISCONF = "MISCONF Tanist is configured to save RDB snapshots, but it's currently unable to persist to disk. Commands that may modify the data set are disabled, because this instance is configured to report errors during writes if RDB snapshotting fails (stop-writes-on-bgsave-error option). Please check the Tanist logs for details about the RDB error.";

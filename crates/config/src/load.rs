@@ -339,6 +339,10 @@ fn rewritten_with(config: &ServerConfig, old: &[u8], with_defaults: bool) -> Res
     let default = ServerConfig::default();
     for directive in Directive::all() {
         rewriter.mark(directive.name);
+        // The line is removed when the group has formed, because earlier versions would refuse the file.
+        if directive.name == "quorum-commit-forming" && !config.quorum_commit_forming && !with_defaults {
+            continue;
+        }
         let default_lines = (directive.lines)(&default);
         let changed = config.value(directive) != default.value(directive);
         for line in (directive.lines)(config) {

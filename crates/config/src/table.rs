@@ -312,6 +312,8 @@ directives! {
     /// Whether the group acknowledges a write only when a majority of its nodes has it. Applies to a primary; its group
     /// keeps it after a failover.
     "quorum-commit" [] quorum_commit: bool = false, Bool, Runtime, Active;
+    /// Whether the node refuses writes until quorum commit has a second member. The node then turns this off.
+    "quorum-commit-forming" [] quorum_commit_forming: bool = false, Bool, Runtime, Active;
     /// Milliseconds for which the members of a group with quorum commit let their primary reply to reads without asking
     /// them; 0 for none. They take part in no election meanwhile.
     "quorum-commit-lease" [] quorum_commit_lease: u32 = 0, Int::new(0, 1000), Runtime, Active;

@@ -6,13 +6,14 @@ use tanist_config::{Directive, Loaded, Mutability, ServerConfig, rewritten};
 const OWN_DEFAULT: [(&str, &str); 1] = [("syslog-ident", "the program's own name")];
 
 /// Directives that Valkey does not have.
-const OWN: [&str; 7] = [
+const OWN: [&str; 8] = [
     "config-relative-paths",
     "lua-memory-limit",
     "metrics-port",
     "metrics-tls",
     "primary-resume-timeout",
     "quorum-commit",
+    "quorum-commit-forming",
     "quorum-commit-lease",
 ];
 
@@ -283,4 +284,10 @@ fn process_title_needs_known_variables_and_text() {
         let why = "template format is invalid or contains unknown variables";
         assert_eq!(set("proc-title-template", bad), why, "{bad}");
     }
+}
+
+#[test]
+fn formed_group_leaves_no_line_that_earlier_versions_refuse() {
+    let text = rewritten(&ServerConfig::default(), b"quorum-commit-forming yes\n").unwrap();
+    assert!(!String::from_utf8(text).unwrap().contains("forming"));
 }

@@ -304,6 +304,8 @@ impl Node {
             Some(Error::new(format!("MISCONF Errors writing to the AOF file: {why}")))
         });
         let alone = (!self.is_replica() && !self.repl.replicas.are_enough).then_some(Error::NO_REPLICAS);
+        let alone =
+            (!self.is_replica() && self.config.quorum_commit_forming).then_some(Error::FORMING).or(alone);
         if in_script { alone.or(unsaved) } else { unsaved.or(alone) }
     }
 
@@ -441,6 +443,7 @@ impl Node {
             || self.saving.reloading.is_some()
             || self.is_replica()
             || self.cannot_save()
+            || self.config.quorum_commit_forming
             || self.config.min_replicas_to_write > 0;
         match (has_any, self.log.has_members()) {
             (false, true) => Conditions::Quorum,

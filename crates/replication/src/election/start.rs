@@ -53,6 +53,16 @@ impl PersistentState {
         PersistentState { role: DurableRole::Idle, has_outdated_files: true, ..PersistentState::fresh(rng) }
     }
 
+    /// Returns whether the node has only waited so far, for a role or for its first log. A sentinel may have fenced it.
+    #[must_use]
+    pub fn is_blank(&self) -> bool {
+        self.role != DurableRole::Primary
+            && self.accepted == Epoch::ZERO
+            && !self.had_replicas
+            && self.members().is_none()
+            && self.end == LogPos::ZERO
+    }
+
     /// Returns whether others may rely on what this node acknowledged.
     #[must_use]
     pub fn has_dependents(&self) -> bool {
@@ -81,11 +91,7 @@ impl ElectionState {
             durable.floor = Some(AckFloor::after(durable.accepted));
         }
         // A node that waited for its role in vain has a state file, too.
-        let is_unassigned = durable.role == DurableRole::Idle
-            && durable.accepted == Epoch::ZERO
-            && !durable.had_replicas
-            && durable.members().is_none()
-            && durable.end == LogPos::ZERO;
+        let is_unassigned = durable.role == DurableRole::Idle && durable.is_blank();
         // So has the founder of a group that no other node has joined.
         let is_founder = durable.role == DurableRole::Primary
             && durable.accepted == Epoch::ZERO

@@ -57,6 +57,13 @@ impl Node {
         self.repl.settings.wants_quorum = self.config.quorum_commit;
     }
 
+    /// Turns `quorum-commit-forming` off once no node can commit an entry alone.
+    pub(crate) fn end_forming(&mut self) {
+        if self.config.quorum_commit_forming && self.repl.needs_confirmation(&self.log) {
+            self.config.quorum_commit_forming = false;
+        }
+    }
+
     /// Turns `quorum-commit` on if the files of this start list members. Otherwise the configuration decides.
     pub(crate) fn adopt_stored_setting(&mut self) {
         if self.repl.latest_members(&self.log).is_some() {

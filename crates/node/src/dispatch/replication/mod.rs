@@ -69,6 +69,7 @@ impl Node {
             self.rewrite_if_due(now, outs);
         }
         self.tend_members(now, outs);
+        self.end_forming();
         if self.repl.election.has_waiters() {
             let granted = self.repl.election.granted_now();
             self.apply_granted(granted, now, outs);

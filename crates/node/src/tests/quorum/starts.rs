@@ -222,3 +222,20 @@ fn wait_inside_a_transaction_confirms_none_of_its_writes() {
         assert_eq!(replies[0].as_items().unwrap()[1], tanist_resp::Value::Int(confirmed), "{command}");
     }
 }
+
+#[test]
+fn forming_group_accepts_writes_only_with_a_second_member() {
+    let mut c = Group::new(2);
+    for i in 0..2 {
+        c.run(i, "CONFIG SET quorum-commit-forming yes");
+    }
+    let is_refused = |c: &mut Group| c.run(0, "SET a 1").starts_with("-NOQUORUM This group is still forming");
+    assert!(is_refused(&mut c), "without members");
+    c.run(0, "CONFIG SET quorum-commit yes");
+    c.advance_ms(100);
+    assert!(is_refused(&mut c), "alone");
+    c.follow(1, 0);
+    c.advance_ms(100);
+    assert_eq!(c.run(0, "SET a 1"), "OK");
+    assert!(c.members.iter().all(|member| !member.world.node.config.quorum_commit_forming));
+}
