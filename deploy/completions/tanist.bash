@@ -377,7 +377,7 @@ _tanist() {
             return 0
             ;;
         tanist__subcmd__join)
-            opts="-h --name --existing --discard-data --own-settings --sentinel-port --user --sentinel-user --tls --cacert --cert --key --any-host --help"
+            opts="-h --name --existing --quorum-commit --discard-data --own-settings --sentinel-port --user --sentinel-user --tls --cacert --cert --key --any-host --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0

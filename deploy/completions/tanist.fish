@@ -68,6 +68,7 @@ complete -c tanist -n "__fish_tanist_using_subcommand join" -l cacert -d 'Certif
 complete -c tanist -n "__fish_tanist_using_subcommand join" -l cert -d 'Certificate to show to the servers (tls-auth-clients)' -r
 complete -c tanist -n "__fish_tanist_using_subcommand join" -l key -d 'Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted' -r
 complete -c tanist -n "__fish_tanist_using_subcommand join" -l existing -d 'Fail instead of beginning a new group; use it on a host that was reinstalled'
+complete -c tanist -n "__fish_tanist_using_subcommand join" -l quorum-commit -d 'Use quorum commit as soon as all listed hosts have joined; a new, empty group refuses writes until then [default: TANIST_QUORUM_COMMIT]'
 complete -c tanist -n "__fish_tanist_using_subcommand join" -l discard-data -d 'Replace the data of this host\'s node with that of the group'
 complete -c tanist -n "__fish_tanist_using_subcommand join" -l own-settings -d 'Do not copy the users and settings of the group\'s nodes'
 complete -c tanist -n "__fish_tanist_using_subcommand join" -l tls -d 'Connect with TLS; a temporary group then uses it, too'
@@ -152,7 +153,7 @@ complete -c tanist -n "__fish_tanist_using_subcommand drill" -l rate -d 'Maximum
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -l warm-up -d 'Time of writing before the fault, in milliseconds' -r
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -l patience -d 'Time limit for the failover, and then for the recovery, in seconds' -r
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -l down-for -d 'How long the primary stays down, stopped or cut off, in milliseconds [default: 0 for reboot and outage, 8000 for cut-off, else until the failover is complete]' -r
-complete -c tanist -n "__fish_tanist_using_subcommand drill" -l down-after -d 'down-after-milliseconds of the sentinels [default: 1000]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand drill" -l down-after -d 'down-after-milliseconds of the sentinels [default: 1000, and silent-after-milliseconds 300]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -l nodes -d 'Number of nodes, at least 2 [default: 3]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -l sentinels -d 'Number of sentinels [default: 3]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -l port -d 'First port of the temporary group; the others follow [default: any free ports]' -r
@@ -177,7 +178,7 @@ outage\t'Kill all nodes at once and start them again'
 full-disk\t'Let all writes to the primary\'s files fail until the failover; no write may be lost'"
 complete -c tanist -n "__fish_tanist_using_subcommand durability" -l writers -d 'Number of clients that write' -r
 complete -c tanist -n "__fish_tanist_using_subcommand durability" -l rate -d 'Maximum writes per second and client [default: no limit]' -r
-complete -c tanist -n "__fish_tanist_using_subcommand durability" -l down-after -d 'down-after-milliseconds of the sentinels [default: 1000]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand durability" -l down-after -d 'down-after-milliseconds of the sentinels [default: 1000, and silent-after-milliseconds 300]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand durability" -l nodes -d 'Number of nodes, at least 2 [default: 3]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand durability" -l sentinels -d 'Number of sentinels [default: 3]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand durability" -l port -d 'First port of the temporary group; the others follow [default: any free ports]' -r

@@ -59,6 +59,7 @@ _arguments "${_arguments_options[@]}" : \
 '--cert=[Certificate to show to the servers (tls-auth-clients)]:FILE:_default' \
 '--key=[Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted]:FILE:_default' \
 '--existing[Fail instead of beginning a new group; use it on a host that was reinstalled]' \
+'--quorum-commit[Use quorum commit as soon as all listed hosts have joined; a new, empty group refuses writes until then \[default\: TANIST_QUORUM_COMMIT\]]' \
 '--discard-data[Replace the data of this host'\''s node with that of the group]' \
 '--own-settings[Do not copy the users and settings of the group'\''s nodes]' \
 '--tls[Connect with TLS; a temporary group then uses it, too]' \
@@ -180,7 +181,7 @@ _arguments "${_arguments_options[@]}" : \
 '--warm-up=[Time of writing before the fault, in milliseconds]:MS:_default' \
 '--patience=[Time limit for the failover, and then for the recovery, in seconds]:S:_default' \
 '--down-for=[How long the primary stays down, stopped or cut off, in milliseconds \[default\: 0 for reboot and outage, 8000 for cut-off, else until the failover is complete\]]:MS:_default' \
-'--down-after=[down-after-milliseconds of the sentinels \[default\: 1000\]]:MS:_default' \
+'--down-after=[down-after-milliseconds of the sentinels \[default\: 1000, and silent-after-milliseconds 300\]]:MS:_default' \
 '--nodes=[Number of nodes, at least 2 \[default\: 3\]]:NODES:_default' \
 '--sentinels=[Number of sentinels \[default\: 3\]]:SENTINELS:_default' \
 '--port=[First port of the temporary group; the others follow \[default\: any free ports\]]:PORT:_default' \
@@ -217,7 +218,7 @@ outage\:"Kill all nodes at once and start them again"
 full-disk\:"Let all writes to the primary'\''s files fail until the failover; no write may be lost"))' \
 '--writers=[Number of clients that write]:WRITERS:_default' \
 '--rate=[Maximum writes per second and client \[default\: no limit\]]:RATE:_default' \
-'--down-after=[down-after-milliseconds of the sentinels \[default\: 1000\]]:MS:_default' \
+'--down-after=[down-after-milliseconds of the sentinels \[default\: 1000, and silent-after-milliseconds 300\]]:MS:_default' \
 '--nodes=[Number of nodes, at least 2 \[default\: 3\]]:NODES:_default' \
 '--sentinels=[Number of sentinels \[default\: 3\]]:SENTINELS:_default' \
 '--port=[First port of the temporary group; the others follow \[default\: any free ports\]]:PORT:_default' \

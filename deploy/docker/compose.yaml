@@ -1,6 +1,6 @@
 # Three data nodes with a sentinel each, and a proxy that leads clients without sentinel support to the primary.
 #
-#     docker compose -f deploy/docker/compose.yaml up --detach --wait
+#     TANIST_QUORUM_COMMIT=yes docker compose -f deploy/docker/compose.yaml up --detach --wait
 #
 # All containers run on one host, so this protects from crashes, not from the loss of the host.
 
@@ -11,6 +11,7 @@ x-member: &member
   environment:
     TANIST_TOPOLOGY: /etc/tanist/topology.conf
     TANIST_PASSWORD: ${TANIST_PASSWORD:-}
+    TANIST_QUORUM_COMMIT: ${TANIST_QUORUM_COMMIT:-}
   configs:
     - source: topology
       target: /etc/tanist/topology.conf

@@ -6,19 +6,15 @@ Usage: chart.py [--print]    # --print shows the objects
 Needs `helm` (or its path in HELM) and python3 with venv. The schemas are installed with pip.
 """
 
+import http.server
 import json
-import os
-import pathlib
-import shutil
 import subprocess
 import sys
+import tempfile
+import threading
 
-from lab import ROOT, TARGET
+from chart_tools import CHART, HELM, require_tools
 
-CHART = ROOT / "deploy/helm/tanist"
-VENV = TARGET / "chart-venv"
-HELM = os.environ.get("HELM", "helm")
-REQUIREMENTS = pathlib.Path(__file__).with_name("requirements.txt")
 # The oldest version that Chart.yaml accepts, and a recent one.
 VERSIONS = ["1.25", "1.37"]
 
@@ -36,7 +32,12 @@ CASES = [
     ),
     (
         {"auth": {"existingSecret": "mine", "existingSecretPasswordKey": "key"}, "replica": {"replicaCount": 5}},
-        ['secretName: "mine"', 'key: "key"', "\n    node r-tanist-2.r-tanist-headless.ns.svc.cluster.local\n"],
+        [
+            'secretName: "mine"',
+            'key: "key"',
+            "\n    node r-tanist-2.r-tanist-headless.ns.svc.cluster.local\n",
+            "\n    r-tanist-4.r-tanist-headless.ns.svc.cluster.local\n",
+        ],
     ),
     (
         {"tls": {"enabled": True, "existingSecret": "certificates", "certCAFilename": "own.crt", "authClients": False}},
@@ -110,6 +111,8 @@ OPTIONS = [
     ("auth.password=007", '"MDA3"'),
     ("auth.password=123456789012345678", '"MTIzNDU2Nzg5MDEyMzQ1Njc4"'),
     ("replica.persistence.storageClass=-", 'storageClassName: ""'),
+    ("quorumCommit=true", "\n    quorum-commit yes\n"),
+    ("sentinel.silentAfterMilliseconds=0", "silent-after-milliseconds 0\n"),
     ("pdb.minAvailable=2", "spec:\n  minAvailable: 2\n  selector"),
     ("metrics.enabled=true,metrics.podMonitor.enabled=true,metrics.podMonitor.additionalLabels.a=1", 'a: "1"'),
 ]
@@ -122,21 +125,57 @@ REFUSED = [
     ({"auth": {"password": True}}, "auth.password was not read as text"),
     ({"auth": {"password": 12345678901234567890}}, "auth.password was not read as text"),
     ({"sentinel": {"downAfterMilliseconds": "5s"}}, "sentinel.downAfterMilliseconds must be a whole number"),
+    ({"quorumCommit": "maybe"}, "quorumCommit must be true or false"),
     ({"sentinel": {"masterSet": "my master"}}, "sentinel.masterSet must be a name"),
 ]
 
 # Values of `replica`, and for how many seconds each container then keeps serving after SIGTERM.
 DRAINS = [({}, "5"), ({"drainSeconds": None}, "5"), ({"drainSeconds": 0}, "0"), ({"terminationGracePeriodSeconds": 6}, "3")]
 
+# With quorum commit: the number of running pods, and the minimum to which an upgrade may reduce it.
+MINIMUM_PODS = [(2, 2), (3, 2), (4, 3), (5, 3), (7, 5)]
 
-def install():
-    """Runs this program again with the packages that it needs."""
-    stamp = VENV / "installed"
-    if not stamp.exists() or stamp.read_text() != REQUIREMENTS.read_text():
-        subprocess.run([sys.executable, "-m", "venv", "--clear", VENV], check=True)
-        subprocess.run([VENV / "bin/pip", "install", "--quiet", "-r", REQUIREMENTS], check=True)
-        stamp.write_text(REQUIREMENTS.read_text())
-    sys.exit(subprocess.run([VENV / "bin/python", __file__, *sys.argv[1:]]).returncode)
+
+class Api(http.server.BaseHTTPRequestHandler):
+    """The part of the Kubernetes API through which the chart finds its StatefulSet."""
+
+    replicas = 0
+
+    def do_GET(self):
+        version = {"groupVersion": "apps/v1", "version": "v1"}
+        sets = {"name": "statefulsets", "kind": "StatefulSet", "namespaced": True, "verbs": ["get"]}
+        core = [sets | {"name": f"{kind.lower()}s", "kind": kind} for kind in ("ConfigMap", "Service")]
+        running = {"apiVersion": "apps/v1", "kind": "StatefulSet", "spec": {"replicas": self.replicas}}
+        replies = {
+            "/version": {"major": "1", "minor": "37", "gitVersion": "v1.37.0"},
+            "/api": {"versions": ["v1"]},
+            "/api/v1": {"groupVersion": "v1", "resources": core},
+            "/apis": {"groups": [{"name": "apps", "versions": [version], "preferredVersion": version}]},
+            "/apis/apps/v1": {"groupVersion": "apps/v1", "resources": [sets]},
+            "/apis/apps/v1/namespaces/default/statefulsets/r-tanist": running,
+        }
+        reply = replies.get(self.path.split("?")[0])
+        self.send_response(200 if reply else 404)
+        self.send_header("Content-Type", "application/json")
+        self.end_headers()
+        self.wfile.write(json.dumps(reply or {}).encode())
+
+    def log_message(self, *_):
+        pass
+
+
+def check_scaling():
+    """An upgrade must not remove the majority of quorum commit."""
+    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Api) as server, tempfile.NamedTemporaryFile() as empty:
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        cluster = [f"--kubeconfig={empty.name}", f"--kube-apiserver=http://127.0.0.1:{server.server_port}", "--namespace=default"]
+        template = ["template", "r", CHART, "--dry-run=server", "--disable-openapi-validation", "--take-ownership", *cluster]
+        for Api.replicas, minimum in MINIMUM_PODS:
+            for count in (minimum, minimum - 1):
+                values = {"quorumCommit": True, "auth": {"enabled": False}, "pdb": None, "replica": {"replicaCount": count}}
+                text = helm(*template, values=values, fails=count < minimum)
+                assert count == minimum or f"must be at least {minimum} " in text, text
+        server.shutdown()
 
 
 def helm(*arguments, values, fails=False):
@@ -149,10 +188,7 @@ def helm(*arguments, values, fails=False):
 
 
 def main():
-    if not shutil.which(HELM):
-        sys.exit(print(f"skipped: the program '{HELM}' is missing. Install Helm, or set HELM to its path"))
-    if pathlib.Path(sys.prefix) != VENV:
-        install()
+    require_tools()
     import kubernetes_validate
     import yaml
 
@@ -181,6 +217,7 @@ def main():
         assert pod["metadata"]["labels"]["app.kubernetes.io/instance"] == "on"
         drain = {"name": "TANIST_DRAIN_SECONDS", "value": seconds}
         assert [drain in container["env"] for container in pod["spec"]["containers"]] == [True] * 3, values
+    check_scaling()
     print(f"{objects} objects are valid")
 
 

@@ -66,10 +66,14 @@ class Release:
             group = watch.status(self.program, SENTINELS, self.password)
             return (len(group["nodes"]), len(group["sentinels"])) == (members, members)
 
-        # A sentinel that was told to forget needs a moment to find the others again.
         wait(f"a group of {members}", agree, timeout=30)
         self.count += 1
         assert self.redis("INCR", "count") == str(self.count), "the data is not that of before"
+
+    def others(self, pod):
+        """Returns the number of other sentinels that the sentinel of a pod lists."""
+        listed = self.redis("SENTINEL", "SENTINELS", "mymaster", host=f"{pod}.tanist-headless", port=26379)
+        return listed.split().count("runid")
 
     def writing(self, what):
         return watch.writing(self.program, SENTINELS, self.password, what)
@@ -119,7 +123,7 @@ def encrypt(release, directory, commands):
     release.check()
 
 
-def operate(release, install, forget):
+def operate(release, install, scale):
     """Changes the release in all ways."""
     cluster = release.cluster
     release.check()
@@ -136,12 +140,14 @@ def operate(release, install, forget):
         evict(release)
     release.check()
     with release.writing("from three to five pods"):
-        release.upgrade(replicaCount=5)
+        subprocess.run(["bash", "-eu", "-c", scale], check=True, cwd=ROOT, stdout=subprocess.DEVNULL)
+        release.settle()
     release.check(5)
     with release.writing("from five to three pods"):
         release.upgrade(replicaCount=3)
         cluster.kubectl("wait", "--for=delete", *(f"pod/{pod}" for pod in PODS[3:]), f"--timeout={kubernetes.TIMEOUT}s")
-        cluster.command("bash", "-eu", "-c", forget)
+        # The kubelet passes on the new list of nodes at its next periodic update.
+        wait("the removal of two pods", lambda: all(release.others(pod) == 2 for pod in PODS[:3]))
     release.check()
     # All at once. kubectl sometimes keeps waiting after pods of the same names have started.
     cluster.kubectl("delete", "pod", *PODS[:3], "--timeout=60s", check=False)
@@ -160,7 +166,7 @@ def main():
     archive = pathlib.Path(sys.argv[1]).resolve()
     isolate()
     page = Page("start/kubernetes.md")
-    [install], [change_to_tls], [forget] = (page.blocks(title, 1) for title in ("Install", "TLS", "Scale down"))
+    [install], [change_to_tls], [scale] = (page.blocks(title, 1) for title in ("Install", "TLS", "Scale"))
     page.require_complete()
     with tempfile.TemporaryDirectory(dir=TARGET) as directory:
         directory = pathlib.Path(directory)
@@ -173,7 +179,7 @@ def main():
             cluster.load(images)
             cluster.volumes(len(PODS))
             release = Release(cluster, directory / "tanist", install)
-            operate(release, install, forget)
+            operate(release, install, scale)
             encrypt(release, directory, change_to_tls)
     print("1 passed, 0 failed")
 

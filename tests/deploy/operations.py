@@ -25,9 +25,9 @@ from procedures import maintenance, replace_valkey
 
 OLD_VERSION = "0.0.9"
 # The longest ones come first.
-COVERING = ["maintenance+quorum+tls+named", "maintenance", "valkey+named", "single"]
+COVERING = ["maintenance+quorum+tls+named", "maintenance", "valkey+quorum+named", "single"]
 OTHERS = ["maintenance+quorum+named", "maintenance+tls+named", "maintenance+named", "valkey+quorum+tls+named", "valkey+tls",
-          "valkey+quorum"]
+          "valkey+named"]
 
 
 def old_package(package, program, directory):

@@ -42,10 +42,18 @@ def require_protected_sentinels(group):
         assert output.count("NOAUTH") == len(changes), output
 
 
+def require_saved_quorum_commit(group):
+    for host in group.hosts:
+        lines = [line for line in group.run(host, FILES).splitlines() if line.startswith("quorum-commit")]
+        assert lines == ["quorum-commit yes"], lines
+
+
 def install(group):
     [block] = group.tutorial.blocks("1. Install and join", 1)
     assert len(block.splitlines()) == 2, "at most six commands for a group on three hosts"
     first, second, third = group.hosts
+    if not group.kind.quorum:
+        block = block.replace(" --quorum-commit", "")
     if group.kind.named:
         # As with keepalived: every host can bind every address.
         for host in group.all:
@@ -63,7 +71,12 @@ def install(group):
     alone = "(unset REDISCLI_AUTH; redis-cli CONFIG SET maxmemory-samples 7)"
     expect(f"this host has the primary of {group.name}", group.run(first, block.replace(join, f"{alone}\n{join}")))
     expect("samples\n7", group.run(second, "redis-cli CONFIG GET maxmemory-samples"))
-    expect("this host has a replica of 10.0.0.1:6379 and has its data", group.run(third, block))
+    expect("still forming" if group.kind.quorum else "OK", group.run(first, "redis-cli FLUSHALL || true"))
+    output = group.run(third, block)
+    expect("this host has a replica of 10.0.0.1:6379 and has its data", output)
+    if group.kind.quorum:
+        expect("quorum commit is on, with 3 of 3 nodes", output)
+        require_saved_quorum_commit(group)
     [check] = group.tutorial.blocks("2. Check the group", 1)
     expect(check.splitlines()[-1], group.run(third, commands(check)))
     # The repetition changes nothing.
@@ -74,12 +87,11 @@ def install(group):
 
 
 def turn_on_quorum_commit(group):
-    switch, _ = group.tutorial.blocks("3. Turn on quorum commit", 2)
+    [switch] = group.tutorial.blocks("3. Turn on quorum commit", 1)
     if group.kind.quorum:
-        primary, _ = group.primary()
-        group.run(primary, commands(switch).replace("10.0.0.1", primary.address))
-        group.wait(primary, "tanist status --sentinel 127.0.0.1:26379 | grep '3 of 3 members connected'")
-        group.each("redis-cli CONFIG REWRITE")
+        with group.writing("turn on quorum commit"):
+            expect(switch.splitlines()[-1], group.run(group.primary()[1][0], commands(switch)))
+        require_saved_quorum_commit(group)
 
 
 def lose_a_host(group):
@@ -292,6 +304,7 @@ def replace_valkey(group):
             expect("copied users: app", group.run(host, replace))
             group.status(host)
             if host is replicas[0]:
+                refused(group, host, f"{replace.splitlines()[-1]} --quorum-commit", "is Redis or Valkey")
                 # Valkey's sentinels have no command that removes one member.
                 group.run(host, "tanist leave\nsystemctl enable --now tanist-server\n" + replace.splitlines()[-1])
                 group.status(host)

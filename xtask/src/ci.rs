@@ -78,6 +78,7 @@ fn test_real_processes() -> Result<()> {
     let mut maintenance = Command::new(root().join("tests/deploy/operations.py"));
     maintenance.arg(&package).arg("--old").arg(released_binary()?);
     step("maintenance", &mut maintenance)?;
+    step("pods of the chart", script("chart_pods.py").arg(&tanist))?;
     drills(&tanist)?;
     for (name, args) in [
         ("registers under faults", &["--seconds", "20"][..]),

@@ -4,10 +4,10 @@ use std::io;
 
 use anyhow::{Context, Result};
 use clap::Args;
-use tanist_topology::Kind;
 use tanist_topology::directives::words;
+use tanist_topology::{Endpoint, Kind};
 
-use crate::client::Client;
+use crate::client::{Client, Login};
 use crate::environment::Group;
 
 /// Options for a group whose user `default` is switched off or lacks permissions.
@@ -88,6 +88,13 @@ impl Account {
             Some(user) => server.request(&["AUTH", user, password.unwrap_or_default()]).map(drop),
             None => server.authenticate(password),
         }
+    }
+
+    /// Connects to the first address of a member that accepts, and logs in.
+    pub fn reach(&self, member: &Endpoint) -> Result<Client> {
+        let mut client = member.login(None)?;
+        self.log_in(&mut client)?;
+        Ok(client)
     }
 
     /// Connects to a member and logs in.

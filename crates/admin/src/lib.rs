@@ -9,6 +9,7 @@ pub mod client;
 pub mod diagnosis;
 pub mod environment;
 pub mod failover;
+pub mod founding;
 pub mod health;
 pub mod host;
 #[cfg(feature = "join")]

@@ -75,7 +75,7 @@ pub(crate) fn log_in(address: SocketAddr, account: &Account) -> Result<Client> {
 }
 
 /// Finds the node on this port and logs in. Returns its address too. Fails if several nodes share the port.
-pub(crate) fn find(port: u16, account: &Account) -> Result<(SocketAddr, Client)> {
+pub fn find(port: u16, account: &Account) -> Result<(SocketAddr, Client)> {
     // The certificate need not name all addresses of the node.
     let mut results = addresses(port).into_iter().map(|at| log_in(at, account).map(|client| (at, client)));
     let mut found = results.next().context("the node has no address")?;

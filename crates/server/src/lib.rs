@@ -43,7 +43,7 @@ mod stream;
 mod timer;
 
 pub use check::{check_config, check_snapshot, check_users, command_check, measure_snapshot};
-pub use start::main;
+pub use start::{main, main_with};
 pub use tanist_node::{Census, DatabaseCensus, Statistics, TypeStatistics};
 
 #[global_allocator]

@@ -40,6 +40,12 @@ use tokio::runtime::{Builder, LocalOptions, LocalRuntime};
 /// The `tanist-server` program. `args` start with the program name. The exit status is zero after a clean shutdown.
 #[must_use]
 pub fn main(args: Vec<OsString>) -> ExitCode {
+    main_with(args, || ())
+}
+
+/// Like [`main`]. Calls `on_start` as soon as the process has its log and may start threads.
+#[must_use]
+pub fn main_with(args: Vec<OsString>, on_start: impl FnOnce()) -> ExitCode {
     let args: Vec<String> = args.into_iter().skip(1).map(|a| lossless::text(a.as_bytes())).collect();
     match args.first().map(String::as_str) {
         Some("-v" | "--version") => {
@@ -50,7 +56,7 @@ pub fn main(args: Vec<OsString>) -> ExitCode {
             println!("{USAGE}");
             ExitCode::SUCCESS
         }
-        _ => match start(&args) {
+        _ => match start(&args, on_start) {
             Ok(status) => ExitCode::from(u8::try_from(status).unwrap_or(1)),
             Err(text) => {
                 // The reader of standard error may be gone.
@@ -69,7 +75,7 @@ const USAGE: &str = "Usage: tanist-server [/path/to/tanist.conf] [options] [-]
 Options are the directives of the configuration file: --port 7777 --replicaof 127.0.0.1 8888";
 
 /// Runs a server. The error is for standard error, since there is no log yet.
-fn start(args: &[String]) -> Result<i32, String> {
+fn start(args: &[String], on_start: impl FnOnce()) -> Result<i32, String> {
     let line = CommandLine::parse(args);
     let options = Options::read(&line)?;
     let config = &options.loaded.config;
@@ -93,6 +99,7 @@ fn start(args: &[String]) -> Result<i32, String> {
     unsafe {
         title::start(config, options.file.as_deref(), "");
     }
+    on_start();
     Ok(serve(options, log, &supervisor, &startup).unwrap_or_else(|text| {
         for line in text.lines() {
             tracing::warn!("{line}");

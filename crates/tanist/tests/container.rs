@@ -7,13 +7,31 @@ use std::fs;
 use std::net::SocketAddr;
 
 use tanist_admin::client::{Client, fields};
-use tanist_lab::TIMEOUT;
+use tanist_lab::{TIMEOUT, wait_until};
 
 use containers::{Group, PASSWORD, check_restarts};
 
 #[test]
 fn containers_form_a_group_and_survive_restarts_and_a_lost_disk() {
     check_restarts(Group::new("variables").with_lists().started());
+}
+
+#[test]
+fn containers_found_a_group_with_quorum_commit_that_survives_a_crash_of_all() {
+    let group = Group::new("quorum");
+    let lines = (0..6).map(|i| format!("{} 127.0.0.1 {}\n", ["node", "sentinel"][i / 3], group.ports[i]));
+    let file = group.dir.join("topology.conf");
+    fs::write(&file, lines.collect::<String>() + "node-directive appendonly yes\n").unwrap();
+    let variables = vec![
+        ("TANIST_QUORUM_COMMIT", "yes".to_owned()),
+        ("TANIST_TOPOLOGY", file.display().to_string()),
+        ("TANIST_PASSWORD", PASSWORD.to_owned()),
+    ];
+    let group = group.with(variables).started();
+    wait_until("three members", || {
+        group.call(0, &["INFO", "replication"]).is_some_and(|info| info.contains("tanist_quorum_members:3"))
+    });
+    check_restarts(group);
 }
 
 #[test]

@@ -23,7 +23,7 @@ pub const GROUP_SETTINGS: [&str; 12] = [
 ];
 
 /// `silent-after-milliseconds` of a new group.
-pub const SILENT_AFTER_MS: u64 = 300;
+const SILENT_AFTER_MS: u64 = 300;
 
 /// Lines of the members' configuration files, `name value`. Later ones override earlier ones.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -64,9 +64,20 @@ impl Directives {
         }
     }
 
-    /// Returns whether these directives choose when the sentinels consider a node down. A new group has
-    /// [`SILENT_AFTER_MS`] only if they do not: it would cut short a timeout that is long on purpose.
-    pub fn set_detection(&self) -> bool {
+    /// Returns `silent-after-milliseconds` for a new group. It has none if these directives set a timeout, which may be long
+    /// on purpose.
+    pub fn silent_after_default(&self) -> Option<u64> {
+        (!self.set_detection()).then_some(SILENT_AFTER_MS)
+    }
+
+    /// Adds [`Directives::silent_after_default`], which only Tanist's sentinels accept.
+    pub fn add_silent_after_default(&mut self) {
+        let line = self.silent_after_default().map(|ms| format!("silent-after-milliseconds {ms}"));
+        self.sentinel.splice(..0, line);
+    }
+
+    /// Returns whether these directives choose when the sentinels consider a node down.
+    fn set_detection(&self) -> bool {
         let lines = self.sentinel.iter().chain(self.member.iter().map(|(_, _, line)| line));
         let mut words = lines.flat_map(|line| line.split_ascii_whitespace().take(2));
         words.any(|word| {

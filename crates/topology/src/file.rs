@@ -5,10 +5,10 @@ use tanist_config::file::{ConfigFile, Statement};
 use tanist_text::lossless;
 use tanist_text::words::quote_if_needed;
 
-use super::{DEFAULT_NAME, Directives, Endpoint, Kind, Topology, VALID_NAME, is_valid_name};
+use super::{DEFAULT_NAME, Directives, Endpoint, Kind, Topology, VALID_NAME, is_valid_name, yes_or_no};
 
-const LINES: &str = "expected 'group NAME', 'node HOST [PORT]', 'sentinel HOST [PORT]', 'node-directive NAME VALUE', \
-                     'sentinel-directive NAME VALUE' or 'member-directive HOST PORT NAME VALUE'";
+const LINES: &str = "expected 'group NAME', 'node HOST [PORT]', 'sentinel HOST [PORT]', 'quorum-commit yes', \
+                     'node-directive NAME VALUE', 'sentinel-directive NAME VALUE' or 'member-directive HOST PORT NAME VALUE'";
 
 impl Topology {
     /// Reads the text of the file at `path`.
@@ -24,6 +24,7 @@ impl Topology {
             nodes: Vec::new(),
             sentinels: Vec::new(),
             directives: Directives::default(),
+            quorum_commit: false,
         };
         // Directives of a member may come before it.
         let (of_members, others): (Vec<_>, Vec<_>) =
@@ -45,6 +46,7 @@ impl Topology {
         match (statement.name.as_str(), args.as_slice()) {
             ("group", [name]) if is_valid_name(name) => self.name.clone_from(name),
             ("group", [_]) => return Err(VALID_NAME.to_owned()),
+            ("quorum-commit", [word]) => self.quorum_commit = yes_or_no(word).ok_or("expected yes or no")?,
             ("node", [host, port @ ..]) => self.add(Kind::Node, host, port)?,
             ("sentinel", [host, port @ ..]) => self.add(Kind::Sentinel, host, port)?,
             ("node-directive", [_, ..]) => {
@@ -154,6 +156,7 @@ mod tests {
             ("node", "expected 'group NAME'"),
             ("node b 1 2", "expected 'group NAME'"),
             ("node-directive", "expected 'group NAME'"),
+            ("quorum-commit on", "expected yes or no"),
             ("group a,b", "without spaces, commas"),
             ("node b:7000", "the port is a word of its own"),
             ("node b 70000", "'70000' is no port from 1 to 65535"),
@@ -192,8 +195,9 @@ mod tests {
                 nodes: hosts("n", counts.0),
                 sentinels: hosts("s", counts.1),
                 directives: Directives::default(),
+                quorum_commit: form % 5 == 0,
             };
-            let mut text = format!("group g{end}");
+            let mut text = format!("group g{end}quorum-commit {}{end}", if group.quorum_commit { "YES" } else { "no" });
             for (word, kind) in [("node", Kind::Node), ("SENTINEL", Kind::Sentinel)] {
                 for member in group.members(kind) {
                     text += &format!("{word} {} {}{end}", written(member.host.as_bytes(), form), member.port);

@@ -98,6 +98,8 @@ pub struct Topology {
     pub sentinels: Vec<Endpoint>,
     /// Directives of its members.
     pub directives: Directives,
+    /// Whether its nodes start quorum commit by themselves.
+    pub quorum_commit: bool,
 }
 
 impl Topology {
@@ -124,7 +126,13 @@ impl Topology {
                 both.port
             );
         }
-        Ok(Topology { name: name.to_owned(), nodes, sentinels, directives: Directives::default() })
+        Ok(Topology {
+            name: name.to_owned(),
+            nodes,
+            sentinels,
+            directives: Directives::default(),
+            quorum_commit: false,
+        })
     }
 
     /// Returns the members of one kind.
@@ -147,6 +155,18 @@ impl Topology {
         }
         self
     }
+}
+
+/// The default of the nodes in a group with [`Topology::quorum_commit`]. With it, the group needs no operator after a crash of
+/// all nodes.
+pub const SYNC_ALWAYS: &str = "appendfsync always";
+
+/// Parses `yes` or `no`.
+pub fn yes_or_no(word: &str) -> Option<bool> {
+    [("yes", true), ("no", false)]
+        .into_iter()
+        .find(|(name, _)| word.eq_ignore_ascii_case(name))
+        .map(|(_, is)| is)
 }
 
 /// Whether a group can have this name. It is a field between commas in the sentinels' hello messages, and a word in their

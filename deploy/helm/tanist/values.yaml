@@ -30,6 +30,10 @@ tls:
   # Clients need a certificate too
   authClients: true
 
+# Recommended: no failure of a minority of the pods loses an acknowledged write. Starts a new group with quorum commit, or
+# converts a running one. Setting it back does not turn quorum commit off; see docs/operate/quorum-commit.md
+quorumCommit: false
+
 # Directives for all data nodes
 commonConfiguration: |-
   appendonly yes
@@ -71,8 +75,9 @@ sentinel:
   masterSet: mymaster
   # Time without replies to commands that counts as a failure. A crash is detected at once
   downAfterMilliseconds: 5000
-  # The same for heartbeats, which a busy node still answers. 0 turns them off
-  silentAfterMilliseconds: 300
+  # The same for heartbeats, which a busy node still answers. 0 turns them off. Default: 300 in a new group; an existing group
+  # keeps what it has
+  silentAfterMilliseconds: ""
   failoverTimeout: 60000
   parallelSyncs: 1
   resources:

@@ -3,13 +3,13 @@
 mod tls;
 
 use std::collections::BTreeMap;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::mpsc::channel;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
 use tanist_runtime::durable;
-use tanist_topology::{DEFAULT_NAME, Directives, Endpoint, Kind, TlsFiles, Topology};
+use tanist_topology::{DEFAULT_NAME, Directives, Endpoint, Kind, TlsFiles, Topology, yes_or_no};
 
 use crate::client::{self, Client, Login};
 
@@ -34,6 +34,10 @@ pub struct Group {
     pub sentinel_password: Option<String>,
     /// The members use TLS only.
     pub tls: Option<TlsFiles>,
+    /// `TANIST_ALL_NODES_FILE`: a list of all nodes, which changes with the size of the group.
+    pub all_nodes_file: Option<PathBuf>,
+    /// `silent-after-milliseconds` if the group is new: `TANIST_SILENT_AFTER_DEFAULT`, or that of the topology.
+    pub silent_after_default: Option<u64>,
 }
 
 impl Group {
@@ -73,7 +77,7 @@ impl Group {
             let text = std::fs::read_to_string(&path).with_context(|| format!("{name}_FILE: {path}"))?;
             Ok(Some(text.trim_end_matches(['\r', '\n']).to_owned()).filter(|text| !text.is_empty()))
         };
-        let topology = match variable("TANIST_TOPOLOGY") {
+        let mut topology = match variable("TANIST_TOPOLOGY") {
             Some(path) => {
                 if let Some(other) = DESCRIPTION.into_iter().find(|name| variable(name).is_some()) {
                     bail!("{other} and TANIST_TOPOLOGY are both set; remove one of them");
@@ -82,6 +86,13 @@ impl Group {
             }
             None => from_variables(&variable)?,
         };
+        if let Some(word) = variable("TANIST_QUORUM_COMMIT") {
+            topology.quorum_commit = yes_or_no(&word)
+                .with_context(|| format!("TANIST_QUORUM_COMMIT is '{word}'; set it to yes or no"))?;
+        }
+        let silent_after = variable("TANIST_SILENT_AFTER_DEFAULT").map(|ms| ms.parse()).transpose();
+        let silent_after =
+            silent_after.context("TANIST_SILENT_AFTER_DEFAULT must be a number of milliseconds")?;
         let host_name = || rustix::system::uname().nodename().to_str().ok().map(str::to_owned);
         let password = |kind| topology.directives.password(kind);
         Ok(Group {
@@ -89,10 +100,29 @@ impl Group {
             password: secret("TANIST_PASSWORD")?.or_else(|| password(Kind::Node)),
             sentinel_password: secret("TANIST_SENTINEL_PASSWORD")?.or_else(|| password(Kind::Sentinel)),
             tls: tls::read(&variable)?,
+            // A node changes its working directory.
+            all_nodes_file: variable("TANIST_ALL_NODES_FILE").map(std::path::absolute).transpose()?,
+            silent_after_default: silent_after.or(topology.directives.silent_after_default()),
             is_from_file: variable("TANIST_TOPOLOGY").is_some(),
             is_named: variable("TANIST_TOPOLOGY").or_else(|| variable("TANIST_GROUP")).is_some(),
             topology,
         })
+    }
+
+    /// Returns the nodes of the topology, and those that [`Group::all_nodes_file`] lists at this time.
+    pub fn all_nodes(&self) -> Result<Vec<Endpoint>> {
+        let mut nodes = self.topology.nodes.clone();
+        let Some(path) = &self.all_nodes_file else { return Ok(nodes) };
+        let read = || -> Result<Vec<Endpoint>> {
+            let listed = endpoints(&std::fs::read_to_string(path)?, Kind::Node)?;
+            if listed.is_empty() {
+                bail!("it lists no node");
+            }
+            Ok(listed)
+        };
+        let listed = read().with_context(|| format!("TANIST_ALL_NODES_FILE: {}", path.display()))?;
+        nodes.retain(|node| !listed.iter().any(|other| other.is(node)));
+        Ok([listed, nodes].concat())
     }
 
     /// Returns the name of the group, if the variables have one.
@@ -119,23 +149,40 @@ impl Group {
     /// Asks all sentinels for the primary and returns the most frequent answer. `None` if none of them names one, as in
     /// a new group.
     pub fn ask_for_primary(&self) -> Option<Endpoint> {
+        let mut votes = BTreeMap::new();
+        for answer in self.ask_sentinels(Group::primary_of) {
+            *votes.entry(answer).or_insert(0) += 1;
+        }
+        self.choose(votes)
+    }
+
+    /// Returns `silent-after-milliseconds` for a sentinel without a file: that of the running sentinels, which may have none.
+    /// If none replies, the group is taken for a new one.
+    pub fn ask_for_silent_after(&self) -> Option<u64> {
+        let values = self.ask_sentinels(|group, sentinel| {
+            let view = client::fields(&sentinel.request(&["SENTINEL", "MASTER", &group.topology.name])?);
+            Ok(view.get("silent-after-milliseconds").and_then(|ms| ms.parse().ok()))
+        });
+        values.into_iter().max().unwrap_or(self.silent_after_default)
+    }
+
+    /// Asks all sentinels at once. Returns the results of those that reply in time and without an error.
+    fn ask_sentinels<T: Send + 'static>(&self, ask: fn(&Group, &mut Client) -> Result<T>) -> Vec<T> {
         let (sender, answers) = channel();
         for sentinel in self.topology.sentinels.clone() {
             let (group, sender) = (self.clone(), sender.clone());
             // A name lookup can take longer than the timeout, so the thread may outlive this function.
             std::thread::spawn(move || {
                 let client = sentinel.login(group.sentinel_password.as_deref());
-                let answer = client.and_then(|mut client| group.primary_of(&mut client));
-                let _ = sender.send(answer.ok().flatten());
+                if let Ok(answer) = client.and_then(|mut client| ask(&group, &mut client)) {
+                    let _ = sender.send(answer);
+                }
             });
         }
         drop(sender);
         let deadline = Instant::now() + ANSWER_TIMEOUT;
-        let mut votes = BTreeMap::new();
-        while let Ok(answer) = answers.recv_timeout(deadline.saturating_duration_since(Instant::now())) {
-            *votes.entry(answer).or_insert(0) += 1;
-        }
-        self.choose(votes)
+        let next = || answers.recv_timeout(deadline.saturating_duration_since(Instant::now())).ok();
+        std::iter::from_fn(next).collect()
     }
 
     /// Of two equally frequent answers, the first node loses: sentinels without a state of their own name it.
@@ -165,17 +212,21 @@ pub fn read_topology(path: &Path) -> Result<Topology> {
 /// Variables that describe a group without a file.
 const DESCRIPTION: [&str; 3] = ["TANIST_NODES", "TANIST_SENTINELS", "TANIST_GROUP"];
 
+/// Parses a list of members.
+fn endpoints(text: &str, kind: Kind) -> Result<Vec<Endpoint>> {
+    let words = text.split([',', ' ', '\r', '\n']).filter(|word| !word.is_empty());
+    words.map(|word| Endpoint::parse(word, kind.default_port())).collect()
+}
+
 fn from_variables(variable: &dyn Fn(&str) -> Option<String>) -> Result<Topology> {
-    let list = |name: &str, kind: Kind| -> Result<Vec<Endpoint>> {
-        let text = variable(name).unwrap_or_default();
-        let words = text.split([',', ' ', '\n']).filter(|word| !word.is_empty());
-        words.map(|word| Endpoint::parse(word, kind.default_port()).context(name.to_owned())).collect()
-    };
+    let list =
+        |name: &str, kind| endpoints(&variable(name).unwrap_or_default(), kind).context(name.to_owned());
     let topology = Topology {
         name: variable("TANIST_GROUP").unwrap_or_else(|| DEFAULT_NAME.to_owned()),
         nodes: list("TANIST_NODES", Kind::Node)?,
         sentinels: list("TANIST_SENTINELS", Kind::Sentinel)?,
         directives: Directives::default(),
+        quorum_commit: false,
     };
     let mut topology = topology.with_sentinels();
     if topology.sentinels.is_empty() {
@@ -222,6 +273,29 @@ mod tests {
         assert_eq!([a.port(Kind::Node), a.port(Kind::Sentinel)], [7000, 26379]);
         assert_eq!((b.position(Kind::Node, 7001), b.port(Kind::Node)), (Some(3), 6379), "it has two nodes");
         assert!(both.contains("TANIST_GROUP and TANIST_TOPOLOGY are both set"), "{both}");
+    }
+
+    #[test]
+    fn variable_for_quorum_commit_overrides_the_file() {
+        let path = tempfile::NamedTempFile::new().unwrap().into_temp_path();
+        std::fs::write(&path, "node a\nquorum-commit yes\n").unwrap();
+        let with = |word| {
+            let read = group(&[("TANIST_TOPOLOGY", path.to_str().unwrap()), ("TANIST_QUORUM_COMMIT", word)]);
+            read.ok().map(|group| group.topology.quorum_commit)
+        };
+        assert_eq!(["", "no", "Yes", "1"].map(with), [Some(true), Some(false), Some(true), None]);
+    }
+
+    #[test]
+    fn missing_or_empty_list_of_all_nodes_is_an_error() {
+        let path = tempfile::NamedTempFile::new().unwrap().into_temp_path();
+        let group =
+            group(&[("TANIST_NODES", "a b"), ("TANIST_ALL_NODES_FILE", path.to_str().unwrap())]).unwrap();
+        assert!(group.all_nodes().is_err());
+        std::fs::write(&path, "A\nc\n").unwrap();
+        assert_eq!(group.all_nodes().unwrap(), ["A", "c", "b"].map(|host| Endpoint::new(host, 6379)));
+        std::fs::remove_file(&path).unwrap();
+        assert!(group.all_nodes().is_err());
     }
 
     #[test]

@@ -1,9 +1,10 @@
 //! `tanist join`: makes the node and the sentinel of this host members of a group.
 //!
-//! Everything is checked before the first change: `survey` asks the hosts, `plan` finds the group and its primary, `past`
-//! protects the data of a replica, `primary` checks that a primary can take its role, and `settings` compares the nodes. Then
-//! `service` starts the sentinel, and `node` and `sentinel` configure the two processes with commands. Those save the changes in
-//! their configuration files themselves. Each step can be repeated.
+//! Everything is checked before the first change: `survey` asks the hosts, `plan` finds the group and its primary, `version`
+//! checks that its data can be copied, `past` protects the data of a replica, `primary` checks that a primary can take its role,
+//! and `settings` compares the nodes. Then `service` starts the sentinel, and `node` and `sentinel` configure the two processes
+//! with commands. Those save the changes in their configuration files themselves. `quorum` starts quorum commit when all hosts
+//! have joined. Each step can be repeated.
 
 mod former_node;
 mod login;
@@ -12,6 +13,7 @@ mod past;
 mod plan;
 mod primary;
 mod probe;
+mod quorum;
 #[cfg(test)]
 mod scene;
 mod sentinel;
@@ -19,6 +21,7 @@ mod sentinel_file;
 mod service;
 mod settings;
 mod survey;
+mod version;
 
 use std::fmt::Display;
 
@@ -60,6 +63,10 @@ pub struct Join {
     /// Fail instead of beginning a new group; use it on a host that was reinstalled
     #[arg(long)]
     existing: bool,
+    /// Use quorum commit as soon as all listed hosts have joined; a new, empty group refuses writes until then [default:
+    /// TANIST_QUORUM_COMMIT]
+    #[arg(long)]
+    quorum_commit: bool,
     /// Replace the data of this host's node with that of the group
     #[arg(long)]
     discard_data: bool,
@@ -89,6 +96,7 @@ impl Join {
             self.check(&group, &mut logins).context("nothing was changed")?;
         plan.founding_warning().into_iter().for_each(warn);
         let mut sentinel = sentinel.start(&plan, &logins)?;
+        let wants_quorum = quorum::prepare(&group.topology, &plan, &mut node, &mut survey)?;
         node.configure(&plan, &mut settings)?;
         if !plan.follows() && !self.own_settings {
             node.share_settings(&plan, &mut survey)?;
@@ -102,12 +110,17 @@ impl Join {
                  sentinels are no majority. Add a third host",
             );
         }
-        if !plan.follows() {
-            return Ok(print_result(format_args!("this host has the primary of {}", plan.name))?);
+        if plan.follows() {
+            let state =
+                if node.await_data(&plan, &survey)? { "has its data" } else { "waits for it: no reply yet" };
+            print_result(format_args!("this host has a replica of {} and {state}", plan.primary))?;
+        } else {
+            print_result(format_args!("this host has the primary of {}", plan.name))?;
         }
-        let state =
-            if node.await_data(&plan, &survey)? { "has its data" } else { "waits for it: no reply yet" };
-        Ok(print_result(format_args!("this host has a replica of {} and {state}", plan.primary))?)
+        if wants_quorum {
+            quorum::start(&group.topology.nodes, &plan, &logins.node)?;
+        }
+        Ok(())
     }
 
     fn check(
@@ -131,6 +144,7 @@ impl Join {
                  primary, and try again"
             );
         }
+        version::require_readable(&mut node.client, &plan, &mut survey)?;
         if plan.follows() {
             past::require_no_other_group(&node.state, &plan, &survey)?;
             node.check_data(&plan, &survey, self.discard_data)?;
@@ -139,6 +153,9 @@ impl Join {
         }
         if let Some(primary) = survey.model(&plan).filter(|_| plan.is_primary_up) {
             node.check_membership(&plan, &mut primary.client)?;
+        }
+        if group.topology.quorum_commit {
+            quorum::require_tanist(&mut survey)?;
         }
         let mut settings = Settings::default();
         if let Some(model) = survey.model(&plan).filter(|_| plan.follows() && !self.own_settings) {
@@ -154,6 +171,7 @@ impl Join {
         let variable = |name: &str| match name {
             "TANIST_NODES" => Some(hosts.clone()),
             "TANIST_GROUP" if self.name.is_some() => self.name.clone(),
+            "TANIST_QUORUM_COMMIT" if self.quorum_commit => Some("yes".to_owned()),
             "TANIST_SENTINELS" | "TANIST_TOPOLOGY" => None,
             _ => std::env::var(name).ok(),
         };

@@ -25,9 +25,9 @@ use crate::{host, local_node};
 /// Time limit of a reply; some wait for the disk.
 pub(super) const REPLY_TIMEOUT: Duration = Duration::from_secs(30);
 /// The first copy of the data may make no progress for this long.
-const SYNC_TIMEOUT: Duration = Duration::from_secs(60);
+pub(super) const SYNC_TIMEOUT: Duration = Duration::from_secs(60);
 /// Quorum commit has at most this many members.
-const MAX_MEMBERS: usize = 5;
+pub(super) const MAX_MEMBERS: usize = 5;
 
 pub(super) struct LocalNode {
     pub(super) client: Client,

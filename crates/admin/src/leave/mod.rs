@@ -6,6 +6,7 @@
 mod checks;
 mod local;
 mod removal;
+pub mod scaling;
 mod turn;
 
 use std::thread::sleep;

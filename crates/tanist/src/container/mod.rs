@@ -2,9 +2,10 @@
 //!
 //! The arguments are those of the images of Redis and Valkey: options or a `.conf` file start a data node, everything
 //! else is a program and its arguments. If a file or environment variables describe a group (see [`Group`]), nodes and
-//! sentinels join it.
+//! sentinels join it: `start` has their options, and `steward` does later what an operator would.
 
 mod start;
+mod steward;
 
 use std::ffi::OsString;
 use std::os::unix::ffi::{OsStrExt, OsStringExt};
@@ -16,6 +17,7 @@ use tanist_admin::environment::Group;
 use tanist_admin::output::print_stderr;
 use tanist_text::{lossless, words};
 
+use self::steward::Steward;
 use crate::roles::{self, Role};
 
 /// Variables with more arguments; the second is that of Valkey's image.
@@ -42,10 +44,10 @@ fn run(args: &[OsString]) -> Result<ExitCode> {
     match roles::role(&args) {
         Some((Role::Server, args)) => {
             let mut args = texts(args);
-            args.extend(start::server_options(&group()?, &args[1..]));
-            Ok(tanist_server::main(
-                args.iter().map(|a| OsString::from_vec(lossless::bytes(a).into())).collect(),
-            ))
+            let (options, steward) = start::server(&group()?, &args[1..]);
+            args.extend(options);
+            let args = args.iter().map(|a| OsString::from_vec(lossless::bytes(a).into())).collect();
+            Ok(tanist_server::main_with(args, || steward.into_iter().for_each(Steward::spawn)))
         }
         Some((Role::Sentinel, args)) => {
             Ok(tanist_sentinel::main(start::sentinel_arguments(&group()?, texts(args))?))

@@ -1,24 +1,28 @@
 //! Options that nodes and sentinels in a container get in addition to their own.
 
 use std::collections::BTreeSet;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
 use tanist_admin::environment::Group;
 use tanist_config::file::ConfigFile;
 use tanist_config::{CommandLine, Loaded};
+use tanist_replication::decode_state;
 use tanist_runtime::config_dir::ConfigDir;
 use tanist_runtime::durable;
 use tanist_text::lossless;
-use tanist_topology::{Configuration, Endpoint, Kind, majority};
+use tanist_topology::{Configuration, Endpoint, Kind, SYNC_ALWAYS, majority};
+
+use super::steward::{Quorum, Steward};
 
 /// The configuration of a sentinel that was started without one, in the working directory.
 const SENTINEL_FILE: &str = "sentinel.conf";
 
-/// Returns the options for a data node with these arguments. What the user has set is not changed.
-pub(super) fn server_options(group: &Group, args: &[String]) -> Vec<String> {
+/// Returns the options for a data node with these arguments, and its steward if it needs one. What the user has set is not
+/// changed.
+pub(super) fn server(group: &Group, args: &[String]) -> (Vec<String>, Option<Steward>) {
     // The server reports errors in its configuration itself.
-    let Ok(own) = load(args) else { return Vec::new() };
+    let Ok(own) = load(args) else { return (Vec::new(), None) };
     let is_port_set = ["port", "tls-port"].iter().any(|name| own.seen.contains_key(name));
     let port = if is_port_set { own.config.main_port() } else { group.port(Kind::Node) };
     let mut set: BTreeSet<&str> = own.seen.keys().copied().collect();
@@ -46,13 +50,49 @@ pub(super) fn server_options(group: &Group, args: &[String]) -> Vec<String> {
         // must not resume as a second primary.
         defaults.set("primary-resume-timeout", "0");
     }
+    let mut steward = None;
     if let Some(host) = &group.host {
+        let this = Endpoint::new(host, port);
         defaults.announce(host, None);
-        if let Some(primary) = first_primary(group, &own, &Endpoint::new(host, port)) {
-            defaults.follow(&primary);
+        let primary = first_primary(group, &own, &this);
+        if let Some(primary) = &primary {
+            defaults.follow(primary);
         }
+        let is_replica = primary.is_some() || set.contains("replicaof");
+        let quorum = (group.topology.quorum_commit && !group.topology.nodes.is_empty())
+            .then(|| prepare_quorum(group, &state_file(&own, &this), &this, is_replica, &mut defaults));
+        steward = Steward::new(group, this, &own.config.requirepass, quorum);
     }
-    [config.options(), defaults.omit(&set).options()].concat()
+    ([config.options(), defaults.omit(&set).options()].concat(), steward)
+}
+
+/// Adds the directives for quorum commit. Returns how the node may start it.
+fn prepare_quorum(
+    group: &Group,
+    state_file: &Path,
+    this: &Endpoint,
+    is_replica: bool,
+    config: &mut Configuration,
+) -> Quorum {
+    config.line(SYNC_ALWAYS);
+    let state = std::fs::read(state_file).ok().and_then(|bytes| decode_state(&bytes).ok());
+    let is_new = state.as_ref().is_none_or(|state| state.is_blank());
+    if is_new {
+        // It serves no data until it has a group. Any other node has the setting in its files if its group has it; with the
+        // directive, the nodes of a group that is not converted yet would wait for an operator after a restart of all.
+        config.set("quorum-commit", "yes");
+    }
+    let may_found = is_new && !is_replica && group.topology.nodes.first().is_some_and(|first| first.is(this));
+    let is_alone =
+        state.is_some_and(|state| state.members().is_some_and(|members| members.is_only(state.node)));
+    if (may_found || is_alone) && !group.all_nodes().is_ok_and(|nodes| nodes.len() == 1) {
+        config.set("quorum-commit-forming", "yes");
+    }
+    if may_found { Quorum::FoundOrConvert } else { Quorum::Convert }
+}
+
+fn state_file(own: &Loaded, this: &Endpoint) -> PathBuf {
+    lossless::path(&own.config.dir).join(format!("tanist-{}.state", this.port))
 }
 
 /// Returns the directives in the description of the group for its member at this port of this host.
@@ -75,8 +115,7 @@ fn load(args: &[String]) -> Result<Loaded> {
 /// Returns the primary for the first start of the node at `this` address; `None` if it is the primary itself. Later
 /// the node and the sentinels know the roles.
 fn first_primary(group: &Group, own: &Loaded, this: &Endpoint) -> Option<Endpoint> {
-    let state = lossless::path(&own.config.dir).join(format!("tanist-{}.state", this.port));
-    if group.topology.nodes.is_empty() || state.exists() {
+    if group.topology.nodes.is_empty() || state_file(own, this).exists() {
         return None;
     }
     // The node may replace one that has lost its disk, while another is the primary.
@@ -131,21 +170,19 @@ fn create(group: &Group, file: &Path) -> Result<()> {
     let Some(primary) = group.ask_for_primary().or_else(|| group.topology.nodes.first().cloned()) else {
         return Ok(());
     };
-    Ok(durable::write_secret(file, first_sentinel_file(group, &primary).as_bytes())?)
+    let text = first_sentinel_file(group, &primary, group.ask_for_silent_after());
+    Ok(durable::write_secret(file, text.as_bytes())?)
 }
 
-fn first_sentinel_file(group: &Group, primary: &Endpoint) -> String {
+fn first_sentinel_file(group: &Group, primary: &Endpoint, silent_after: Option<u64>) -> String {
     let mut config = Configuration::new(Kind::Sentinel, &group.topology.name);
     config.resolve_names().announce_names();
     if let Some(host) = &group.host {
         config.announce(host, None);
     }
     config.monitor(primary, majority(group.topology.sentinels.len()));
-    if !group.topology.directives.set_detection() {
-        config.set_for_group(
-            "silent-after-milliseconds",
-            tanist_topology::directives::SILENT_AFTER_MS.to_string(),
-        );
+    if let Some(ms) = silent_after {
+        config.set_for_group("silent-after-milliseconds", ms.to_string());
     }
     config.file()
 }
@@ -166,7 +203,7 @@ mod tests {
 
     fn options(host: &str, args: &[&str]) -> Vec<String> {
         let args: Vec<String> = args.iter().map(|&a| a.to_owned()).collect();
-        server_options(&group(host), &args)
+        server(&group(host), &args).0
     }
 
     #[test]
@@ -197,6 +234,22 @@ mod tests {
     }
 
     #[test]
+    fn only_the_first_node_of_a_new_group_may_found_it() {
+        let start = |host, is_replica, state: &Path| {
+            let mut config = Configuration::new(Kind::Node, "g");
+            let quorum =
+                prepare_quorum(&group(host), state, &Endpoint::new(host, 6379), is_replica, &mut config);
+            (quorum, config.options()[1..].join(" "))
+        };
+        let missing = Path::new("/nonexistent");
+        let founder = (Quorum::FoundOrConvert, "--quorum-commit yes --quorum-commit-forming yes".to_owned());
+        let other = (Quorum::Convert, "--quorum-commit yes".to_owned());
+        assert_eq!(start("a", false, missing), founder);
+        assert_eq!(start("a", true, missing), other, "the sentinels name another primary");
+        assert_eq!(start("b", false, missing), other);
+    }
+
+    #[test]
     fn port_is_that_of_the_file_unless_the_user_sets_one() {
         let dir = tanist_lab::Directory::new("container").unwrap();
         let [topology, own] = ["topology.conf", "own.conf"].map(|name| dir.join(name).display().to_string());
@@ -213,7 +266,7 @@ mod tests {
         of_nodes.topology.sentinels.clear();
         let has = |options: &[String], option: &str| options.iter().any(|given| given == option);
         let server = |args: &[&str]| {
-            server_options(&of_nodes, &args.iter().map(|&arg| arg.to_owned()).collect::<Vec<_>>())
+            super::server(&of_nodes, &args.iter().map(|&arg| arg.to_owned()).collect::<Vec<_>>()).0
         };
         let sentinel = |args: &[&str]| {
             let args = ["tanist-sentinel"].iter().chain(args).map(|&arg| arg.to_owned()).collect();
@@ -234,7 +287,7 @@ mod tests {
     fn new_sentinel_monitors_the_group() {
         let mut group = group("a");
         group.topology.sentinels = ["a", "b", "c"].map(|host| Endpoint::new(host, 26379)).to_vec();
-        let text = first_sentinel_file(&group, &Endpoint::new("b", 6379));
+        let text = first_sentinel_file(&group, &Endpoint::new("b", 6379), group.silent_after_default);
         let end = "announce-ip a\nsentinel monitor mymaster b 6379 2\nsentinel silent-after-milliseconds mymaster 300\n";
         assert!(text.ends_with(end), "{text}");
         group.topology.nodes.clear();

@@ -20,7 +20,7 @@ use tanist_admin::suggest::DEFAULT_DIR;
 use tanist_lab::group::{GroupSpec, Layout, LocalGroup};
 use tanist_lab::process::{Identity, Program, Signal};
 use tanist_topology::hosts::loopback_addresses;
-use tanist_topology::{Directives, Network, Topology};
+use tanist_topology::{Directives, Network, SYNC_ALWAYS, Topology};
 
 use crate::configuration;
 
@@ -119,8 +119,12 @@ impl Up {
     }
 
     fn prepare(&self) -> Result<LocalGroup> {
-        let topology = self.topology.as_deref().map(read_topology).transpose()?;
-        if let Some(topology) = &topology {
+        let mut topology = self.topology.as_deref().map(read_topology).transpose()?;
+        if let Some(topology) = &mut topology {
+            if topology.quorum_commit {
+                // As in a container, the directives of the file override these.
+                topology.directives.node.splice(..0, [SYNC_ALWAYS, "quorum-commit yes"].map(str::to_owned));
+            }
             explain_hosts(topology)?;
         }
         if !Layout::exists(&self.dir) {
@@ -238,9 +242,8 @@ impl Up {
         // The data of a lasting group survives a crash and a reboot, unless a later line turns this off.
         topology.directives.node.insert(0, "appendonly yes".to_owned());
         topology.directives.extend(self.directives());
-        if self.sentinel_bin.is_none() && !topology.directives.set_detection() {
-            let ms = tanist_topology::directives::SILENT_AFTER_MS;
-            topology.directives.sentinel.insert(0, format!("silent-after-milliseconds {ms}"));
+        if self.sentinel_bin.is_none() {
+            topology.directives.add_silent_after_default();
         }
         configuration::checked(GroupSpec {
             dir: self.dir.clone(),

@@ -68,6 +68,14 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{- min $seconds (div (.Values.replica.terminationGracePeriodSeconds | default 30 | int) 2) }}
 {{- end }}
 
+{{/* Not empty if the group uses quorum commit. The text "false" would count as true in a condition. */}}
+{{- define "tanist.quorumCommit" -}}
+{{- $value := include "tanist.text" .Values.quorumCommit }}
+{{- if has $value (list "true" "yes") }}yes
+{{- else if not (has $value (list "false" "no" "")) }}{{ fail (printf "quorumCommit must be true or false, not '%s'" $value) }}
+{{- end }}
+{{- end }}
+
 {{/* Domain of the pods' host names, by which all members know each other. */}}
 {{- define "tanist.domain" -}}
 {{ include "tanist.name" . }}-headless.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
@@ -96,6 +104,10 @@ env:
     value: $(POD_NAME).{{ include "tanist.domain" . }}
   - name: TANIST_TOPOLOGY
     value: /etc/tanist/topology.conf
+  - name: TANIST_ALL_NODES_FILE
+    value: /etc/tanist/nodes/all
+  - name: TANIST_SILENT_AFTER_DEFAULT
+    value: "300"
   - name: TANIST_DRAIN_SECONDS
     value: {{ include "tanist.drain" . | quote }}
   {{- with .Values.tls }}
@@ -124,6 +136,9 @@ env:
 - name: config
   mountPath: /etc/tanist/topology.conf
   subPath: topology.conf
+- name: nodes
+  mountPath: /etc/tanist/nodes
+  readOnly: true
 {{- if .Values.auth.enabled }}
 - name: secret
   mountPath: /etc/tanist/secret

@@ -14,9 +14,12 @@ data:
     {{- range $i := until (min 3 .Values.replica.replicaCount | int) }}
     node {{ include "tanist.name" $ }}-{{ $i }}.{{ include "tanist.domain" $ }}
     {{- end }}
+    {{- if include "tanist.quorumCommit" . }}
+    quorum-commit yes
+    {{- end }}
     sentinel-directive down-after-milliseconds {{ include "tanist.number" (list "sentinel.downAfterMilliseconds" .Values.sentinel.downAfterMilliseconds) }}
-    {{- if not (kindIs "invalid" .Values.sentinel.silentAfterMilliseconds) }}
-    sentinel-directive silent-after-milliseconds {{ include "tanist.number" (list "sentinel.silentAfterMilliseconds" .Values.sentinel.silentAfterMilliseconds) }}
+    {{- with include "tanist.text" .Values.sentinel.silentAfterMilliseconds }}
+    sentinel-directive silent-after-milliseconds {{ include "tanist.number" (list "sentinel.silentAfterMilliseconds" .) }}
     {{- end }}
     sentinel-directive failover-timeout {{ include "tanist.number" (list "sentinel.failoverTimeout" .Values.sentinel.failoverTimeout) }}
     sentinel-directive parallel-syncs {{ include "tanist.number" (list "sentinel.parallelSyncs" .Values.sentinel.parallelSyncs) }}

@@ -153,6 +153,9 @@ spec:
         - name: config
           configMap:
             name: {{ $name }}
+        - name: nodes
+          configMap:
+            name: {{ $name }}-nodes
         {{- if .Values.auth.enabled }}
         - name: secret
           secret:

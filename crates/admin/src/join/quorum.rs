@@ -1,0 +1,144 @@
+//! Starts quorum commit, in a new group or a running one, when all listed nodes have the log of the primary.
+//!
+//! The hosts join in any order, and no command waits for a host that has not joined. So the nodes of a new group store
+//! `quorum-commit-forming` and refuse writes, and the command that completes the group starts quorum commit for all of them.
+
+use std::thread::sleep;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, bail};
+use tanist_topology::{Endpoint, Topology};
+
+use super::login::Login;
+use super::node::{LocalNode, MAX_MEMBERS, REPLY_TIMEOUT, SYNC_TIMEOUT, setting};
+use super::plan::{Origin, Plan};
+use super::survey::Survey;
+use crate::account::Account;
+use crate::client::Client;
+use crate::diagnosis::QuorumMember;
+use crate::founding::{self, Report};
+use crate::host;
+use crate::output::print_result;
+
+const FORMING: &str = "quorum-commit-forming";
+/// Pause between two attempts.
+const RETRY: Duration = Duration::from_millis(50);
+
+/// Fails if a node or sentinel of another host is Redis or Valkey, which cannot take part in quorum commit.
+pub(super) fn require_tanist(survey: &mut Survey) -> Result<()> {
+    let nodes = survey.nodes.iter_mut().map(|node| (&node.address, &mut node.client));
+    let sentinels = survey.sentinels.iter_mut().map(|sentinel| (&sentinel.address, &mut sentinel.client));
+    for (address, client) in nodes.chain(sentinels) {
+        if !client.info("server")?.contains_key("tanist_version") {
+            bail!(
+                "{address} is Redis or Valkey. Add --quorum-commit when all nodes and sentinels are Tanist's"
+            );
+        }
+    }
+    Ok(())
+}
+
+/// Makes the node of this host refuse writes if its group is still forming. Returns whether the group is to use quorum commit:
+/// this command or an earlier one has requested it.
+pub(super) fn prepare(
+    topology: &Topology,
+    plan: &Plan,
+    node: &mut LocalNode,
+    survey: &mut Survey,
+) -> Result<bool> {
+    // A single server with data has clients, which must not be refused. It is converted like a running group.
+    let has_data = match survey.node(&plan.primary) {
+        Some(primary) => primary.state.has_data,
+        None => !plan.follows() && node.state.has_data,
+    };
+    let node = &mut node.client;
+    let is_set = |node: &mut Client| setting(node, FORMING).is_ok_and(|value| value == "yes");
+    let was_forming = match plan.origin {
+        Origin::Existing if plan.follows() => {
+            survey.model(plan).is_some_and(|model| is_set(&mut model.client))
+        }
+        Origin::Existing => is_set(node),
+        _ => is_set(node) || survey.nodes.iter_mut().any(|other| is_set(&mut other.client)),
+    };
+    let is_new = topology.quorum_commit && plan.origin != Origin::Existing;
+    let is_forming = (was_forming || is_new) && !has_data && topology.nodes.len() > 1;
+    if is_forming != is_set(node) {
+        node.request(&["CONFIG", "SET", FORMING, if is_forming { "yes" } else { "no" }])?;
+    }
+    Ok(was_forming || topology.quorum_commit)
+}
+
+/// Starts quorum commit if all nodes have joined, and saves it in their files. Otherwise prints what is missing.
+pub(super) fn start(listed: &[Endpoint], plan: &Plan, login: &Login) -> Result<()> {
+    let account = Account { user: login.user.clone(), password: Some(login.password.clone()) };
+    let mut nodes = vec![plan.primary.clone()];
+    nodes.extend(listed.iter().filter(|node| !host::is_same_member(node, &plan.primary)).cloned());
+    let mut primary = match retry(|| start_at(&nodes, &account))? {
+        Ok(primary) => primary,
+        Err(missing) => {
+            let members =
+                account.reach(&plan.primary).ok().and_then(|mut primary| primary.status().ok()??.members);
+            let text = match members {
+                Some(_) => "quorum commit is on",
+                None => "quorum commit starts when this command has run on all listed hosts",
+            };
+            return Ok(print_result(format_args!("{text}; {missing:#}"))?);
+        }
+    };
+    let expected = nodes.len().min(MAX_MEMBERS);
+    let members = retry(|| match QuorumMember::all(&primary.info("replication")?).len() {
+        members if members < expected => bail!("quorum commit counts only {members} of {expected} nodes"),
+        members => Ok(members),
+    })?;
+    for address in &nodes {
+        retry(|| save(address, &account).with_context(|| format!("{address} has not saved quorum commit")))?;
+    }
+    Ok(print_result(format_args!(
+        "quorum commit is on, with {members} of {} nodes",
+        members.max(nodes.len())
+    ))?)
+}
+
+/// Starts quorum commit on the first node, and returns the connection to it. The inner error is a host that has not joined; the
+/// outer one may pass, such as a replica that is still receiving the data.
+fn start_at(nodes: &[Endpoint], account: &Account) -> Result<Result<Client>> {
+    let ask = || -> Result<_> {
+        let no_report = || format!("no report from {}", nodes[0]);
+        let mut client = account.reach(&nodes[0]).with_context(no_report)?;
+        let primary = Report::read(&nodes[0], &mut client).with_context(no_report)?;
+        let others = primary.of_others(nodes, account)?;
+        match others.iter().find(|other| !other.follows(&nodes[0])) {
+            Some(other) => bail!("{} is not a replica of {}", other.address, nodes[0]),
+            None => Ok((client, primary, others)),
+        }
+    };
+    let (mut client, primary, others) = match ask() {
+        Ok(all) => all,
+        Err(missing) => return Ok(Err(missing)),
+    };
+    founding::require_replicas(&primary, &others)?;
+    client.set_timeout(Some(REPLY_TIMEOUT))?;
+    client.request(&founding::START)?;
+    Ok(Ok(client))
+}
+
+/// Saves the setting, once the node has received it. It then refuses commands if it ever loses its data files.
+fn save(address: &Endpoint, account: &Account) -> Result<()> {
+    let mut node = account.reach(address)?;
+    node.set_timeout(Some(REPLY_TIMEOUT))?;
+    if setting(&mut node, "quorum-commit")? != "yes" || setting(&mut node, FORMING)? == "yes" {
+        bail!("it has not received the members");
+    }
+    Ok(node.request(&["CONFIG", "REWRITE"]).map(drop)?)
+}
+
+/// Repeats a step until it succeeds, for up to [`SYNC_TIMEOUT`].
+fn retry<T>(mut step: impl FnMut() -> Result<T>) -> Result<T> {
+    let start = Instant::now();
+    loop {
+        match step() {
+            Err(_) if start.elapsed() < SYNC_TIMEOUT => sleep(RETRY),
+            result => return result.context("quorum commit is not complete; you can repeat the command"),
+        }
+    }
+}

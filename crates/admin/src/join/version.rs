@@ -1,0 +1,54 @@
+//! Checks that the node of this host can load the snapshots of a running Redis group.
+
+use anyhow::{Result, bail};
+
+use super::node::setting;
+use super::plan::Plan;
+use super::survey::Survey;
+use super::warn;
+use crate::client::{Client, Fields, Lookup};
+
+/// The first version of Redis whose snapshots Tanist cannot load. Valkey reports 7.2, and sends a replica what it can read.
+const UNREADABLE_REDIS: (u32, u32) = (8, 6);
+
+/// Fails if the node would have to copy such a server. Warns of one that may become the primary later.
+pub(super) fn require_readable(node: &mut Client, plan: &Plan, survey: &mut Survey) -> Result<()> {
+    if setting(node, "rdb-version-check").is_ok_and(|check| check == "relaxed") {
+        return Ok(());
+    }
+    let source = survey.model(plan).filter(|_| plan.follows()).map(|model| model.address.clone());
+    for other in &mut survey.nodes {
+        let info = other.client.info("server")?;
+        let Some(version) = unreadable(&info) else { continue };
+        let fact = format!("{} is Redis {version}, whose snapshots Tanist cannot load", other.address);
+        if source.as_ref() == Some(&other.address) {
+            let (major, minor) = UNREADABLE_REDIS;
+            bail!(
+                "{fact}, so the node on this host could not copy it. Only groups before Redis {major}.{minor} can be joined"
+            );
+        }
+        warn(format_args!("{fact}. The node on this host cannot copy it if it becomes the primary"));
+    }
+    Ok(())
+}
+
+/// Returns the version in this `INFO server` if its snapshots cannot be loaded.
+fn unreadable(info: &Fields) -> Option<&str> {
+    let version = info.text("redis_version");
+    let mut numbers = version.split('.').map(|number| number.parse().ok());
+    let is_later = (numbers.next()??, numbers.next()??) >= UNREADABLE_REDIS;
+    (is_later && !info.contains_key("tanist_version")).then_some(version)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn versions_are_compared_as_numbers() {
+        let is_refused =
+            |version: &str| unreadable(&[("redis_version".into(), version.into())].into()).is_some();
+        assert_eq!(["7.2.4", "7.10.0", "8.4.9", ""].map(is_refused), [false; 4]);
+        assert_eq!(["8.6.0", "8.10.1", "10.0.0"].map(is_refused), [true; 3]);
+    }
+}

@@ -1,0 +1,80 @@
+//! Removes the hosts that an orchestrator has taken away from a group of numbered hosts, such as the pods of a StatefulSet.
+//!
+//! The list of nodes may be outdated. So a host is removed only while it is down and all listed sentinels reply: a partition
+//! never lets its smaller side forget the larger one. A host that is removed by mistake is added again when it returns.
+
+use anyhow::{Context, Result};
+use tanist_topology::{Endpoint, Kind};
+
+use super::Leave;
+use crate::account::{Account, Users};
+use crate::client::{Client, TlsOptions};
+use crate::diagnosis::QuorumMember;
+use crate::environment::Group;
+use crate::sentinels;
+
+/// Time limit of each step of a removal, in seconds.
+const STEP_TIMEOUT: u64 = 10;
+
+/// Removes the hosts that this host's sentinel or `node` still counts, but that are down and no longer in the list of all
+/// nodes. `account` is that for the sentinels. Returns the hosts.
+pub fn remove_surplus(group: &Group, node: &mut Client, account: &Account) -> Result<Vec<String>> {
+    let (listed, port) = (group.all_nodes()?, group.port(Kind::Sentinel));
+    let is_listed = |host: &&String| listed.iter().any(|node| node.host.eq_ignore_ascii_case(host));
+    let Some(own) = group.host.as_ref().filter(is_listed) else { return Ok(Vec::new()) };
+    let own = Endpoint::new(own, port);
+    let mut sentinel = account.reach(&own).with_context(|| format!("sentinel {own}"))?;
+    let lost = QuorumMember::all(&node.info("replication")?).into_iter().filter(|member| member.is_lost);
+    let mut down: Vec<Endpoint> = lost.filter_map(|member| member.address).collect();
+    for kind in ["REPLICAS", "SENTINELS"] {
+        let members = sentinels::members(&mut sentinel, kind, &group.topology.name)?;
+        down.extend(
+            members.iter().filter(|member| !sentinels::is_usable(member)).filter_map(sentinels::endpoint),
+        );
+    }
+    let mut gone: Vec<String> = down.into_iter().map(|member| member.host).collect();
+    gone.retain(|host| !is_listed(&host) && differ_by_number(host, &own.host));
+    gone.sort();
+    gone.dedup();
+    if gone.is_empty() {
+        return Ok(gone);
+    }
+    for node in &listed {
+        let address = Endpoint::new(&node.host, port);
+        let ask = || -> Result<_> { Ok(account.reach(&address)?.request(&["PING"])?) };
+        ask().with_context(|| format!("sentinel {address}"))?;
+    }
+    let leave = Leave {
+        gone,
+        sentinel: own.to_string(),
+        name: Some(group.topology.name.clone()),
+        port: None,
+        timeout: STEP_TIMEOUT,
+        users: Users::default(),
+        tls: TlsOptions::default(),
+    };
+    leave.execute().map(|()| leave.gone)
+}
+
+/// Whether two host names are the same but for one number. Other hosts were added by an operator, and stay.
+fn differ_by_number(a: &str, b: &str) -> bool {
+    let same_kind = |x: &u8, y: &u8| x.is_ascii_digit() == y.is_ascii_digit();
+    let [a, b] = [a, b].map(|host| Vec::from_iter(host.as_bytes().chunk_by(same_kind)));
+    let differences: Vec<_> = a.iter().zip(&b).filter(|(x, y)| !x.eq_ignore_ascii_case(y)).collect();
+    a.len() == b.len()
+        && matches!(differences[..], [(x, y)] if x[0].is_ascii_digit() && y[0].is_ascii_digit())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_hosts_of_the_same_series_are_removed() {
+        let is_sibling = |host| differ_by_number(host, "r1-0.r1-headless");
+        assert!(is_sibling("r1-12.r1-headless"));
+        for other in ["r1-0.r1-headless", "r2-0.r2-headless", "r1-0.r1-other", "r1-3", "10.0.0.3", ""] {
+            assert!(!is_sibling(other), "{other}");
+        }
+    }
+}

@@ -1,0 +1,140 @@
+//! A thread beside the node of a container that sends the commands of an operator: it starts quorum commit, and removes the
+//! hosts that the group was scaled down by. It uses only the network, like any other tool.
+
+use std::thread::sleep;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result};
+use tanist_admin::account::{Account, Users};
+use tanist_admin::environment::Group;
+use tanist_admin::founding::{self, Report};
+use tanist_admin::leave::scaling;
+use tanist_admin::local_node;
+use tanist_protocol::NodeRole;
+use tanist_topology::{Endpoint, Kind};
+
+/// Pause between two attempts to start quorum commit.
+const QUORUM_INTERVAL: Duration = Duration::from_millis(250);
+/// Pause between two searches for hosts that are gone.
+const SCALING_INTERVAL: Duration = Duration::from_secs(2);
+/// An obstacle is logged when it has lasted this long. Short ones are usual while containers start.
+const PATIENCE: Duration = Duration::from_secs(2);
+
+/// How a node may start quorum commit.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Quorum {
+    /// Only as the primary of a running group.
+    Convert,
+    /// Also in a new group: it is the first node of the list, and has no past itself.
+    FoundOrConvert,
+}
+
+/// The duties of one node.
+pub(super) struct Steward {
+    group: Group,
+    this: Endpoint,
+    node_account: Account,
+    sentinel_account: Account,
+    /// `None` if quorum commit is not requested, or once the node has seen it. An operator can then turn it off.
+    quorum: Option<Quorum>,
+}
+
+impl Steward {
+    /// Returns `None` if there is nothing to do. `requirepass` is that of the node's own arguments or file.
+    pub(super) fn new(
+        group: &Group,
+        this: Endpoint,
+        requirepass: &str,
+        quorum: Option<Quorum>,
+    ) -> Option<Steward> {
+        let [mut node_account, sentinel_account] =
+            [Kind::Node, Kind::Sentinel].map(|kind| Users::default().account(kind, group));
+        if node_account.user.is_none() && !requirepass.is_empty() {
+            node_account.password = Some(requirepass.to_owned());
+        }
+        let steward = Steward { group: group.clone(), this, node_account, sentinel_account, quorum };
+        steward.pause().map(|_| steward)
+    }
+
+    /// Starts the thread. It ends with its duties, or with the process.
+    pub(super) fn spawn(self) {
+        if let Err(error) = std::thread::Builder::new().name("steward".into()).spawn(|| self.run()) {
+            tracing::warn!("Can't start the thread that starts quorum commit and removes hosts: {error}");
+        }
+    }
+
+    /// Returns the time until the next attempt; `None` if no duty is left.
+    fn pause(&self) -> Option<Duration> {
+        let scaling = self.group.all_nodes_file.as_ref().map(|_| SCALING_INTERVAL);
+        self.quorum.map(|_| QUORUM_INTERVAL).or(scaling)
+    }
+
+    fn run(mut self) {
+        let (mut of_quorum, mut of_scaling) = (Obstacle::default(), Obstacle::default());
+        let mut last_search = Instant::now();
+        while let Some(pause) = self.pause() {
+            sleep(pause);
+            of_quorum.note(self.start_quorum().context("Quorum commit cannot start yet"));
+            if self.group.all_nodes_file.is_some() && last_search.elapsed() >= SCALING_INTERVAL {
+                last_search = Instant::now();
+                of_scaling.note(self.remove_surplus().context("Cannot remove hosts that are gone"));
+            }
+        }
+    }
+
+    fn start_quorum(&mut self) -> Result<()> {
+        let Some(quorum) = self.quorum else { return Ok(()) };
+        let (_, mut node) = local_node::find(self.this.port, &self.node_account)?;
+        let own = Report::read(&self.this, &mut node)?;
+        if own.status.is_starting {
+            return Ok(());
+        }
+        if own.status.members.is_some() {
+            self.quorum = None;
+            return Ok(());
+        }
+        let others = || own.of_others(&self.group.all_nodes()?, &self.node_account);
+        match own.status.role {
+            NodeRole::Primary => {
+                founding::require_replicas(&own, &others()?)?;
+                founding::require_tanist_sentinels(&self.group, &self.sentinel_account)?;
+                tracing::info!("All nodes have the data of this primary: starting quorum commit");
+            }
+            NodeRole::Idle if quorum == Quorum::FoundOrConvert => {
+                founding::require_new(&own, &others()?)?;
+                founding::require_new_sentinels(&self.group, &self.sentinel_account)?;
+                tracing::info!("All nodes are new: founding a group with quorum commit");
+            }
+            _ => return Ok(()),
+        }
+        Ok(node.request(&founding::START).map(drop)?)
+    }
+
+    fn remove_surplus(&self) -> Result<()> {
+        let (_, mut node) = local_node::find(self.this.port, &self.node_account)?;
+        for host in scaling::remove_surplus(&self.group, &mut node, &self.sentinel_account)? {
+            tracing::info!("Removed {host} from the group: it is down, and no longer in the list of nodes");
+        }
+        Ok(())
+    }
+}
+
+/// The reason for which a duty keeps failing.
+#[derive(Default)]
+struct Obstacle {
+    text: String,
+    /// When it began; `None` once it is logged.
+    since: Option<Instant>,
+}
+
+impl Obstacle {
+    /// Logs an error once, when it has lasted for [`PATIENCE`].
+    fn note(&mut self, result: Result<()>) {
+        let text = result.err().map(|error| format!("{error:#}")).unwrap_or_default();
+        if text != self.text {
+            *self = Obstacle { since: (!text.is_empty()).then(Instant::now), text };
+        } else if self.since.take_if(|since| since.elapsed() >= PATIENCE).is_some() {
+            tracing::warn!("{}", self.text);
+        }
+    }
+}
