@@ -392,6 +392,10 @@ fn drill_crash_keeps_confirmed_writes() {
     assert_ne!(run["old_primary"], run["new_primary"], "{report:#}");
     assert!(run["writes"]["confirmed"].as_u64().unwrap() > 0, "{report:#}");
     assert_eq!(run["writes"]["lost_confirmed"], 0);
+    assert_eq!(
+        run["directives"]["sentinels"]["sentinel-1"]["silent-after-milliseconds"], "300",
+        "{report:#}"
+    );
 }
 
 /// Longer than a failover, or too short for the sentinels to detect.
@@ -400,7 +404,7 @@ fn drill_down_for_sets_the_downtime() {
     for (fault, down_for, moves) in [("crash", 3000, true), ("reboot", 3000, true), ("hang", 200, false)] {
         let down_for_arg = down_for.to_string();
         let args = ["--json", "--rate", "200", "--warm-up", "100", "--down-for", &down_for_arg];
-        let report = json_of(tanist(&[&["drill", fault], &args[..]].concat()));
+        let report = json_of(tanist(&[&["drill", fault, "--down-after", "1000"], &args[..]].concat()));
         let run = &report["runs"][0];
         assert!(run["times"]["returned_ms"].as_f64().unwrap() >= f64::from(down_for), "{report:#}");
         assert_eq!(run["old_primary"] != run["new_primary"], moves, "{fault}: {report:#}");
@@ -435,6 +439,8 @@ fn durability_names_the_worst_fault() {
     let args = ["durability", "--json", "--rate", "200", "--fault", "planned", "--fault", "cut-off"];
     let report = json_of(drill_in(&dir, &args).output().unwrap());
     assert_eq!(report["faults"].as_array().unwrap().len(), 2, "{report:#}");
+    let active = report["active_settings"].as_array().unwrap();
+    assert_eq!(active.last().unwrap(), "silent-after-milliseconds 300");
     let worst = &report["worst"];
     assert_eq!(worst["fault"], "cut-off", "{report:#}");
     assert!(worst["lost"].as_u64().unwrap() > 0 && worst["lost_ms"].as_f64().unwrap() > 0.0, "{report:#}");

@@ -36,6 +36,9 @@ const DURABILITY_DIRECTIVES: usize = 6;
 const SENTINEL_DIRECTIVES: [&str; 4] =
     ["down-after-milliseconds", "quorum", "failover-timeout", "parallel-syncs"];
 
+/// The setting of heartbeats. Only sentinels that have them report it.
+const SILENT_AFTER: &str = "silent-after-milliseconds";
+
 /// Values by directive; `None` if an additional directive is not reported.
 type Values = BTreeMap<String, Option<String>>;
 
@@ -128,10 +131,12 @@ impl Settings {
     }
 
     /// Returns the directives that decide which acknowledged writes are kept, with the values that the nodes report, such
-    /// as `appendonly no`. Values that differ between nodes are joined with "or".
+    /// as `appendonly no`. Values that differ between nodes are joined with "or". The last one is the timeout for
+    /// heartbeats, if the sentinels have one.
     pub fn durability(&self) -> Vec<String> {
         let values = |name: &str| -> BTreeSet<&str> {
-            self.nodes.iter().filter_map(|(_, values)| values.as_ref()?.get(name)?.as_deref()).collect()
+            let members = if name == SILENT_AFTER { &self.sentinels } else { &self.nodes };
+            members.iter().filter_map(|(_, values)| values.as_ref()?.get(name)?.as_deref()).collect()
         };
         let has_effect = |name: &&str| match *name {
             "appendfsync" => values("appendonly").contains("yes"),
@@ -143,7 +148,8 @@ impl Settings {
                 values(name).iter().map(|v| if v.is_empty() { "\"\"" } else { *v }).collect();
             format!("{name} {}", shown.join(" or "))
         };
-        NODE_DIRECTIVES[..DURABILITY_DIRECTIVES].iter().copied().filter(has_effect).map(line).collect()
+        let names = NODE_DIRECTIVES[..DURABILITY_DIRECTIVES].iter().copied().chain([SILENT_AFTER]);
+        names.filter(has_effect).map(line).collect()
     }
 
     /// The maximum `down-after-milliseconds` of all sentinels.
@@ -259,7 +265,9 @@ fn read_node(client: &mut Client, extra_directives: &[String]) -> io::Result<Val
 
 fn read_sentinel(client: &mut Client, group: &str, extra_directives: &[String]) -> io::Result<Values> {
     let reported = fields(&client.call(&["SENTINEL", "MASTER", group])?);
-    let names = SENTINEL_DIRECTIVES.into_iter().chain(extra_directives.iter().map(String::as_str));
+    let heartbeats = reported.contains_key(SILENT_AFTER).then_some(SILENT_AFTER);
+    let names =
+        SENTINEL_DIRECTIVES.into_iter().chain(heartbeats).chain(extra_directives.iter().map(String::as_str));
     let value = |name: &str| reported.get(name).map(|value| hide_secret(name, value.clone()));
     let result = names.map(|name| (name.to_owned(), value(name)));
     Ok(result.collect())

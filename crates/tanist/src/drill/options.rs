@@ -21,7 +21,7 @@ use crate::configuration;
 /// Size, programs and settings of a temporary group.
 #[derive(Args, Clone, Debug)]
 pub(crate) struct GroupOptions {
-    /// down-after-milliseconds of the sentinels [default: 1000]
+    /// down-after-milliseconds of the sentinels [default: 1000, and silent-after-milliseconds 300]
     #[arg(long, value_name = "MS", value_parser = clap::value_parser!(u64).range(1..=u64::from(u32::MAX)))]
     pub(super) down_after: Option<u64>,
     /// Number of nodes, at least 2 [default: 3]
@@ -173,8 +173,11 @@ impl GroupOptions {
         let sentinel_port =
             port.checked_add(self.nodes()).context("--port is too high: the last port is 65535")?;
         let topology = Topology::local("drill", (self.nodes(), port), (self.sentinels(), sentinel_port))?;
-        let directives =
-            Directives::of_options(&self.directive, &self.sentinel_directive, Some(self.down_after()));
+        let mut directives =
+            Directives::of_options(&self.directive, &self.sentinel_directive, self.down_after);
+        if self.sentinel_bin.is_none() {
+            directives.add_silent_after_default();
+        }
         Ok(GroupSpec {
             network,
             server: Program::given(self.server_bin.as_ref()),
