@@ -135,6 +135,16 @@ impl Topology {
         })
     }
 
+    /// Adds the directives with which a local group starts quorum commit, if it is requested. As in a container, the other
+    /// directives override them.
+    #[must_use]
+    pub fn for_local_group(mut self) -> Topology {
+        if self.quorum_commit {
+            self.directives.node.splice(..0, [SYNC_ALWAYS, "quorum-commit yes"].map(str::to_owned));
+        }
+        self
+    }
+
     /// Returns the members of one kind.
     pub fn members(&self, kind: Kind) -> &[Endpoint] {
         match kind {

@@ -83,7 +83,7 @@ impl Setting {
     pub(crate) fn spec(&self, name: &str, network: Network) -> Result<GroupSpec> {
         let mut topology = match &self.topology {
             Some(file) => {
-                let topology = read_topology(file)?;
+                let topology = read_topology(file)?.for_local_group();
                 let smallest = topology.nodes.len().min(topology.sentinels.len());
                 ensure!(smallest >= 2, "{}: the test needs two nodes and two sentinels", file.display());
                 topology

@@ -42,7 +42,40 @@ fn unreadable(info: &Fields) -> Option<&str> {
 
 #[cfg(test)]
 mod tests {
+    use std::io::{Read, Write};
+    use std::net::TcpListener;
+    use std::time::Duration;
+
+    use super::super::scene::Scene;
     use super::*;
+
+    /// Connects to a server whose only reply is this text.
+    fn server(text: String) -> Client {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let client = Client::connect(listener.local_addr().unwrap(), Duration::from_secs(60)).unwrap();
+        std::thread::spawn(move || {
+            let (mut stream, _) = listener.accept().unwrap();
+            while stream.read(&mut [0; 100]).is_ok_and(|length| length > 0) {
+                stream.write_all(text.as_bytes()).unwrap();
+            }
+        });
+        client
+    }
+
+    #[test]
+    fn only_the_node_that_would_be_copied_stops_the_command() {
+        let passes = |versions: [&str; 2], check: &str| {
+            let mut scene = Scene::of("3; 1 log=a replicas; 2 of=1 log=a");
+            let plan = scene.plan().unwrap();
+            for (node, version) in scene.survey.nodes.iter_mut().zip(versions) {
+                node.client = server(format!("+redis_version:{version}\r\n"));
+            }
+            let mut own = server(format!("*2\r\n+rdb-version-check\r\n+{check}\r\n"));
+            require_readable(&mut own, &plan, &mut scene.survey).is_ok()
+        };
+        assert!(!passes(["8.6.0", "8.4.0"], "strict"));
+        assert!(passes(["8.4.0", "8.6.0"], "strict") && passes(["8.6.0", "8.6.0"], "relaxed"));
+    }
 
     #[test]
     fn versions_are_compared_as_numbers() {

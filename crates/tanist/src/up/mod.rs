@@ -20,7 +20,7 @@ use tanist_admin::suggest::DEFAULT_DIR;
 use tanist_lab::group::{GroupSpec, Layout, LocalGroup};
 use tanist_lab::process::{Identity, Program, Signal};
 use tanist_topology::hosts::loopback_addresses;
-use tanist_topology::{Directives, Network, SYNC_ALWAYS, Topology};
+use tanist_topology::{Directives, Network, Topology};
 
 use crate::configuration;
 
@@ -119,12 +119,9 @@ impl Up {
     }
 
     fn prepare(&self) -> Result<LocalGroup> {
-        let mut topology = self.topology.as_deref().map(read_topology).transpose()?;
-        if let Some(topology) = &mut topology {
-            if topology.quorum_commit {
-                // As in a container, the directives of the file override these.
-                topology.directives.node.splice(..0, [SYNC_ALWAYS, "quorum-commit yes"].map(str::to_owned));
-            }
+        let topology =
+            self.topology.as_deref().map(read_topology).transpose()?.map(Topology::for_local_group);
+        if let Some(topology) = &topology {
             explain_hosts(topology)?;
         }
         if !Layout::exists(&self.dir) {
