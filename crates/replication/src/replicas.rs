@@ -10,10 +10,10 @@ use crate::replica_info::{ReplicaInfo, SnapshotFilter};
 use crate::replica_link::{Fault, Framing, LinkId, LinkPhase, ReplicaLink, State};
 use crate::transfer::{MAX_BUFFERED, Spill, Transfer};
 use crate::wait_rule::Acked;
-use crate::wire::{self, Ack, PrimaryState, PsyncRequest, Sender};
+use crate::wire::{self, Ack, Marker, PrimaryState, PsyncRequest, Sender};
 use std::collections::BTreeMap;
 use std::time::Duration;
-use tanist_types::{Epoch, LogPos, Mono, NodeId, Rng};
+use tanist_types::{Epoch, LogPos, Mono, NodeId, ReplId, Rng};
 
 /// Settings of the primary's side.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -78,6 +78,25 @@ pub struct Served<'a> {
     pub backlog: &'a Backlog,
 }
 
+impl Served<'_> {
+    /// Whether each segment after that of `id` begins with its marker. One that was taken from a Redis or Valkey primary
+    /// does not, nor one that a standalone node began after loading its append-only file. An empty one need not, unless it
+    /// is the last.
+    fn has_markers_after(&self, id: ReplId) -> bool {
+        let mut later =
+            self.lineage.segments().iter().skip_while(|segment| segment.id != id).skip(1).peekable();
+        while let Some(segment) = later.next() {
+            let is_empty = later.peek().is_some_and(|next| next.start == segment.start);
+            let mut bytes = Vec::new();
+            self.backlog.read(segment.start, Marker::MAX_LENGTH, &mut bytes);
+            if !is_empty && Marker::at_start_of(&bytes).is_none_or(|marker| marker.id != segment.id) {
+                return false;
+            }
+        }
+        true
+    }
+}
+
 /// Result of a `PSYNC`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum SyncDecision {
@@ -98,6 +117,8 @@ pub enum FullSyncReason {
     Diverged,
     /// The backlog no longer has the missing entries.
     BacklogGone,
+    /// A replication id begins without a marker, so a Tanist replica would continue under the old one (R4).
+    NoMarker,
 }
 
 /// An action that is due.
@@ -219,6 +240,11 @@ impl Replicas {
             PsyncRequest::Full => None,
             PsyncRequest::From { id: history, pos } | PsyncRequest::TakeOver { id: history, pos } => {
                 match lineage.relation(history, pos, backlog.end()) {
+                    Relation::Prefix
+                        if backlog.holds(pos) && link.info.tanist && !log.has_markers_after(history) =>
+                    {
+                        Some(FullSyncReason::NoMarker)
+                    }
                     Relation::Prefix if backlog.holds(pos) => {
                         let end = backlog.end();
                         let primary = link.info.tanist.then_some(PrimaryState { epoch, sender, node, end });

@@ -280,6 +280,14 @@ pub struct Marker {
 
 impl Marker {
     const PREFIX: &'static [u8] = b"TANIST1:";
+    /// Enough bytes for the command with the longest name of a group.
+    pub(crate) const MAX_LENGTH: usize = 512;
+
+    /// Returns the marker with which these entries begin, if they do.
+    pub(crate) fn at_start_of(entries: &[u8]) -> Option<Marker> {
+        let mut lines = entries.strip_prefix(b"*2\r\n$4\r\nPING\r\n")?.split(|byte| *byte == b'\n');
+        Marker::parse(lines.nth(1)?.trim_ascii_end())
+    }
 
     /// Appends the marker as a command.
     pub fn put(&self, out: &mut Vec<u8>) {

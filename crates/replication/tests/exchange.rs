@@ -126,6 +126,9 @@ impl World {
         let id = ReplId::random(&mut self.rng);
         let store = &mut self.primary.store;
         store.lineage.start_segment(id, Epoch(0), store.backlog.end());
+        let mut marker = Vec::new();
+        tanist_replication::Marker { group: "-".into(), epoch: Epoch(0), id }.put(&mut marker);
+        store.append(&marker);
     }
 
     fn served(store: &Store) -> Served<'_> {

@@ -172,9 +172,11 @@ impl Log {
     pub(crate) fn begin_history(&mut self, marker: Marker, length: usize, outs: &mut Outputs) -> bool {
         let current = self.lineage.current();
         let at = LogPos(self.end().0 - length as u64);
-        if marker.id == current.id || marker.epoch < current.epoch || at < current.start {
+        if marker.id == current.id || at < current.start {
             return false;
         }
+        // The log may have begun with the files of another group, whose epochs its primary has lowered too.
+        self.lineage.limit_epochs(marker.epoch);
         self.lineage.start_segment(marker.id, marker.epoch, at);
         outs.log(
             LogLevel::Notice,

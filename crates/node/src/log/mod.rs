@@ -21,8 +21,8 @@ use effects::Effects;
 use file::AppendOnlyFile;
 use load::FileLoad;
 use rewrite::Rewrites;
-use tanist_replication::{AckRequest, Backlog, Lineage, LogEnd, Members};
-use tanist_types::{DbIndex, LogPos, Mono, ReplId};
+use tanist_replication::{AckRequest, Backlog, Lineage, LogEnd, Marker, Members, Segment};
+use tanist_types::{DbIndex, Epoch, LogPos, Mono, ReplId};
 
 /// The log, and the entry that is being built.
 #[derive(Debug)]
@@ -139,6 +139,22 @@ impl Log {
         if let Some(recorded) = &mut self.recorded {
             recorded.extend_from_slice(entries);
         }
+    }
+
+    /// Begins a replication id of this node as the primary of `epoch`.
+    pub(crate) fn begin_segment(&mut self, id: ReplId, epoch: Epoch) {
+        // The log may be the backup of another group, or that of a node that has lost its state file.
+        self.lineage.limit_epochs(epoch);
+        self.lineage.start_segment(id, epoch, self.backlog.end());
+        // A replica that continues from here may not have received the last `SELECT` of the old log.
+        self.selected = None;
+    }
+
+    /// Appends the marker of a segment that has just begun.
+    pub(crate) fn append_marker(&mut self, group: Option<&str>) {
+        let (Segment { id, epoch, .. }, mut marker) = (self.lineage.current(), Vec::new());
+        Marker { group: group.unwrap_or("-").to_owned(), epoch, id }.put(&mut marker);
+        self.append(&marker);
     }
 
     /// Appends a request for acknowledgements.

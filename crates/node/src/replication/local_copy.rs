@@ -85,9 +85,16 @@ impl Repl {
         // After a migration from a Redis replica there is no state file, and only the configuration says that this node
         // is a replica. A node whose log has members does not stay a primary (B5).
         if !self.is_replica() && config.replicaof.is_none() && !log.has_members() {
-            let epoch = log.lineage.current().epoch;
-            let id = ReplId::random(rng);
-            log.lineage.start_segment(id, epoch, pos);
+            log.begin_segment(ReplId::random(rng), self.election.epoch());
+        }
+    }
+
+    /// Lets the replicas of the server that saved the loaded snapshot continue from it: they take the replication id of
+    /// this primary only from a marker (R4). Called when the log accepts entries.
+    pub(crate) fn mark_loaded_snapshot(&self, log: &mut Log) {
+        let has_left_id = log.lineage.previous().is_some_and(|(_, end)| end == log.end());
+        if has_left_id && matches!(self.copy.loaded_file, LoadedFile::Snapshot(_)) {
+            log.append_marker(self.election.durable().group.as_deref());
         }
     }
 

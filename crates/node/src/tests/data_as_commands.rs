@@ -244,6 +244,8 @@ fn base_file_of_commands_has_the_log_position() {
     let base = super::saving::save_all(&mut w).expect("a base file");
     assert!(base.starts_with(b"#TS:1700000000\r\n#TANIST-LOG:"));
     let mut restarted = World::with(config());
+    // A primary would select its database again.
+    restarted.node.config.replicaof = Some(tanist_config::PrimaryAddr { host: "h".into(), port: 1 });
     restarted.node.load_files_begin(base.len() as u64, w.now, &mut restarted.outs);
     for bytes in base.chunks(100) {
         restarted.node.load_file_bytes(w.now, bytes, &mut restarted.outs).expect("a valid file");

@@ -45,6 +45,7 @@ mod replication;
 mod restarts;
 mod saving;
 mod scripting;
+mod seeded;
 mod sets;
 mod shutdown;
 mod snapshots;

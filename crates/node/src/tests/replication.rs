@@ -546,7 +546,7 @@ fn client_list_and_kill_include_the_primary_link() {
 }
 
 /// Runs a command in database 3. The log contains a `SELECT` only when the database changes.
-fn in_database_3(c: &mut Group, i: usize, line: &str) -> String {
+pub(super) fn in_database_3(c: &mut Group, i: usize, line: &str) -> String {
     let world = &mut c.members[i].world;
     let id = world.connect();
     world.replies(id, "SELECT 3");

@@ -78,7 +78,10 @@ fn expired_keys_in_snapshot_are_removed_and_logged() {
     assert_eq!(restarted.run(c, "INCR a"), ":1");
     assert_eq!(restarted.run(c, "RPUSH l 2"), ":1");
     let log = restarted.recorded();
-    assert_eq!(log, ["MULTI", "UNLINK a", "INCR a", "EXEC", "MULTI", "UNLINK l", "RPUSH l 2", "EXEC"]);
+    assert_eq!(
+        log,
+        ["SELECT 0", "MULTI", "UNLINK a", "INCR a", "EXEC", "MULTI", "UNLINK l", "RPUSH l 2", "EXEC"]
+    );
 }
 
 #[test]

@@ -16,7 +16,7 @@ use crate::node::Node;
 use crate::output::{LogLevel, Outputs};
 use crate::replication::{Primary, Recovering, Replica, Role, TakeOver, Upstream, Waiters};
 use std::time::Duration;
-use tanist_replication::{Address, Marker};
+use tanist_replication::Address;
 use tanist_types::{Epoch, Now, ReplId};
 
 /// Maximum time that clients wait for the address of the new primary.
@@ -130,22 +130,15 @@ impl Node {
             self.restart_file(now, outs);
         }
 
-        let (id, at) = (ReplId::random(&mut self.rng), self.log.end());
-        // The log may be the backup of another group, or that of a node that has lost its state file.
-        self.log.lineage.limit_epochs(epoch);
-        self.log.lineage.start_segment(id, epoch, at);
+        let id = ReplId::random(&mut self.rng);
+        self.log.begin_segment(id, epoch);
         self.log.backlog.activate();
-        let group = self.repl.election.durable().group.clone().unwrap_or_else(|| "-".into());
-        let mut marker = Vec::new();
-        Marker { group, epoch, id }.put(&mut marker);
-        self.log.append(&marker);
+        self.log.append_marker(self.repl.election.durable().group.as_deref());
         if has_unlogged {
             let end = self.log.end_with_epoch();
             self.log.backlog.reset(end.pos);
             self.repl.election.end_unlogged_changes(end);
         }
-        // A replica that continues from here may not have received the last `SELECT` of the old log.
-        self.log.selected = None;
         self.log.backlog.note_replicas(self.repl.replicas.links.any_attached(), now.mono);
 
         self.commit.begin_epoch(self.log.end(), now.mono);

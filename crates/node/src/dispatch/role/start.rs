@@ -80,6 +80,7 @@ impl Node {
             }
             _ => {
                 self.repl.copy.is_outdated = false;
+                self.repl.mark_loaded_snapshot(&mut self.log);
                 self.log.backlog.note_replicas(self.repl.replicas.links.any_attached(), now.mono);
             }
         }

@@ -1,0 +1,72 @@
+//! Groups that begin with the snapshot of another server, and so with its replication id and epochs.
+
+use super::replication::{in_database_3, leader, promote_line};
+use super::*;
+
+/// Returns a snapshot of a group in epoch 5. Its log continues in database 3.
+fn snapshot() -> Vec<u8> {
+    let mut c = Group::replicated(2);
+    elect(&mut c, 0, 5);
+    assert_eq!([in_database_3(&mut c, 0, "SET a old"), c.run(0, "SAVE")], ["OK"; 2]);
+    c.members[0].dump.clone().expect("a snapshot")
+}
+
+/// Starts node `i` with this snapshot and without a state file; as a replica of node 0, unless it is that one.
+fn start(c: &mut Group, i: usize, snapshot: &[u8]) {
+    let fresh = crate::PersistentState::fresh(&mut tanist_types::Rng::from_seed(50 + i as u64));
+    (c.members[i].states, c.members[i].dump) = (vec![crate::encode_state(&fresh)], Some(snapshot.to_vec()));
+    let primary = (i > 0).then(|| tanist_config::PrimaryAddr { host: "h".into(), port: 7000 });
+    c.start_with(i, 7, |node| node.config.replicaof = primary);
+    c.advance_ms(100);
+}
+
+fn elect(c: &mut Group, primary: usize, epoch: u64) {
+    let nodes = 0..c.members.len();
+    nodes.clone().for_each(|i| _ = c.run(i, &format!("TANIST FENCE g {epoch} {} 0", leader("1"))));
+    let promotion = promote_line(c, primary, epoch);
+    assert_eq!(c.run(primary, &promotion), "OK");
+    for i in nodes.filter(|i| *i != primary) {
+        assert_eq!(c.run(i, &format!("TANIST FOLLOW g {epoch} h {} -", 7000 + primary)), "OK");
+    }
+    c.advance_ms(100);
+}
+
+fn assert_same_log(c: &mut Group, epoch: &str) {
+    let id = c.field(0, "replid");
+    for i in 0..c.members.len() {
+        assert_eq!([c.field(i, "replid"), c.field(i, "last-epoch")], [&*id, epoch], "node {i}");
+    }
+}
+
+#[test]
+fn replica_with_the_same_snapshot_continues_under_the_id_and_epoch_of_its_primary() {
+    let (mut c, snapshot) = (Group::new(2), snapshot());
+    start(&mut c, 0, &snapshot);
+    assert_eq!(c.run(0, "SET a new"), "OK");
+    start(&mut c, 1, &snapshot);
+    assert!(c.run(0, "INFO stats").contains("sync_full:0"));
+    assert_same_log(&mut c, "0");
+    elect(&mut c, 1, 1);
+    assert_same_log(&mut c, "1");
+}
+
+#[test]
+fn first_write_selects_its_database() {
+    let mut c = Group::new(1);
+    start(&mut c, 0, &snapshot());
+    assert_eq!(c.members[0].world.node.log.selected, None);
+}
+
+/// As after a failover of the Redis primary that node 0 follows, or a start from an append-only file.
+#[test]
+fn replica_does_not_continue_across_an_id_without_a_marker() {
+    let mut c = Group::replicated(2);
+    c.fill(0, "a", 3);
+    let id = tanist_types::ReplId::random(&mut tanist_types::Rng::from_seed(9));
+    c.members[0].world.node.log.begin_segment(id, tanist_types::Epoch::ZERO);
+    c.cut(0);
+    c.fill(0, "b", 3);
+    c.advance_times(3, 1_000);
+    assert_eq!(c.run(1, "DBSIZE"), ":6");
+    assert_same_log(&mut c, "0");
+}
