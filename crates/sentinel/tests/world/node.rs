@@ -60,6 +60,7 @@ pub(crate) struct Node {
     pub(crate) restored: bool,
     /// The replication id of its log, if `INFO` shows one.
     pub(crate) log: Option<String>,
+    pub(crate) previous_log: Option<String>,
     /// Its error for a heartbeat, if any.
     pub(crate) heartbeat: String,
     /// Whether it reports that it has just heard its primary.
@@ -112,6 +113,7 @@ impl Node {
             members: Vec::new(),
             restored: false,
             log: None,
+            previous_log: None,
             heartbeat: String::new(),
             hears: false,
             unnamed: false,
@@ -323,6 +325,7 @@ impl Node {
         out.push_str(&format!("slave_repl_offset:{}\r\nslave_priority:{}\r\n", self.offset, self.priority));
         out.push_str(&format!("master_repl_offset:{}\r\n", self.offset));
         out.extend(self.log.iter().map(|id| format!("master_replid:{id}\r\n")));
+        out.extend(self.previous_log.iter().map(|id| format!("master_replid2:{id}\r\n")));
         for (i, addr) in self.replicas.iter().enumerate() {
             let (host, port) = addr.rsplit_once(':').unwrap_or(("", ""));
             out.push_str(&format!("slave{i}:ip={host},port={port},state=online,offset=1,lag=0\r\n"));

@@ -138,6 +138,7 @@ impl World {
                 "members" => n.members = value.split(',').map(str::to_owned).collect(),
                 "restored" => n.restored = value == "yes",
                 "log" => n.log = Some(long_id(value)),
+                "previous-log" => n.previous_log = Some(long_id(value)),
                 "heartbeat" => n.heartbeat = value.replace('_', " "),
                 "hears" => n.hears = value == "yes",
                 "unnamed" => n.unnamed = value == "yes",

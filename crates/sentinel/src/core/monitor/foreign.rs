@@ -79,8 +79,10 @@ fn has_log_of_stranger(g: &Group, n: &DataNode, me: RunId) -> bool {
     let is_outside = follows_outsider(n)
         || g.replicas().any(|other| n.follows(other) && follows_outsider(other))
         || n.placement.outside_log == n.info.log_id;
-    // The role may have moved while the sentinels were down. Only a running primary shows that it has not.
+    // The role may have moved while this sentinel was down, unless it has seen the primary since. A server that began with
+    // a backup of the group has the same ids as such a successor.
     let has_moved = g.primary().detector.down()
+        && g.primary().confirmed_run.is_none()
         && n.info.previous_log_id.is_some()
         && !g.history.rules_out(n.info.previous_log_id);
     // Another sentinel may have promoted a node that this one does not know.
