@@ -95,13 +95,14 @@ impl Repl {
             matches!(loaded, LoadedFile::Snapshot(sum) if was_primary && stored.snapshots.is_foreign(sum));
         let stores_data = loaded != LoadedFile::None || config.appendonly || !config.save.is_empty();
         let is_older = stores_data && !is_backup && self.election.precedes_resync(&log.lineage, log.end());
-        let may_resume = was_primary && !stored.majority;
+        // With a majority, its floor keeps such a node from being elected.
+        let has_no_floor = !stored.majority;
         if self.may_have_other_log(config, !was_primary || is_older)
             && self.election.was_replaced(&log.lineage, log.end())
         {
             self.election.become_outsider();
         }
-        if is_older && may_resume {
+        if is_older && has_no_floor {
             self.election.note_outdated_files();
         }
         self.election.forget_resync();

@@ -519,3 +519,22 @@ fn primary_that_has_deleted_its_data_for_a_copy_keeps_its_files_and_does_not_res
         assert!(c.members[0].has_exited && c.members[0].dump == own, "{breaks_off}");
     }
 }
+
+/// B9
+#[test]
+fn replica_with_files_from_before_its_full_resync_is_outdated_until_it_has_caught_up() {
+    let mut c = Group::replicated(2);
+    assert_eq!([c.run(1, "SAVE"), c.run(0, "CONFIG SET repl-backlog-size 16kb")], ["OK"; 2]);
+    c.stop(1);
+    c.fill(0, "a", 5_000);
+    c.start(1, 2);
+    c.advance_ms(1_000);
+    assert_eq!((c.run(1, "DBSIZE"), c.field(1, "outdated")), (":5000".into(), "0".into()));
+    c.stop(1);
+    c.members[0].down = true;
+    c.start(1, 3);
+    assert_eq!(c.field(1, "outdated"), "1");
+    c.members[0].down = false;
+    c.advance_times(3, 1_000);
+    assert_eq!(c.field(1, "outdated"), "0");
+}
