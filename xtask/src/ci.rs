@@ -17,7 +17,7 @@ const SEEDS: &str = "1000";
 /// The same for the short schedules of quorum commit.
 const QUORUM_SEEDS: &str = "600";
 
-/// The same for the stages that load files again and again.
+/// The same for the stages that load files again and again, and for that of the witnesses.
 const FILE_SEEDS: &str = "200";
 
 /// Seconds per fuzz target. The eleven targets run in parallel on all cores: 75 seconds on two.
@@ -57,6 +57,7 @@ pub(crate) fn ci() -> Result<()> {
         IdleStep::new("sim of starts", &simulator, &["--seeds", FILE_SEEDS, "--stage", "starts"]),
         IdleStep::new("sim of disk faults", &simulator, &["--seeds", FILE_SEEDS, "--stage", "append-only"]),
         IdleStep::new("sim of one node", &simulator, &["--seeds", FILE_SEEDS, "--stage", "lone-node"]),
+        IdleStep::new("sim of witnesses", &simulator, &["--seeds", FILE_SEEDS, "--stage", "witnesses"]),
         IdleStep::new("sabotage", &xtask, &["sabotage"]),
         IdleStep::new("fuzz targets", &xtask, &["fuzz", "--seconds", FUZZ_SECONDS, "--seed", FUZZ_SEED]),
     ];

@@ -317,6 +317,9 @@ directives! {
     /// Milliseconds for which the members of a group with quorum commit let their primary reply to reads without asking
     /// them; 0 for none. They take part in no election meanwhile.
     "quorum-commit-lease" [] quorum_commit_lease: u32 = 0, Int::new(0, 1000), Runtime, Active;
+    /// Whether the primary of a group with quorum commit and two data nodes makes its sentinels witnesses, so that the group
+    /// continues without one of the nodes.
+    "quorum-commit-witnesses" [] quorum_commit_witnesses: bool = true, Bool, Runtime, Active;
     /// The primary to replicate; `None` if this node is a primary.
     "replicaof" ["slaveof"] replicaof: Option<PrimaryAddr> = None, ReplicaOf, Startup, Active;
 

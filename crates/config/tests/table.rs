@@ -6,7 +6,7 @@ use tanist_config::{Directive, Loaded, Mutability, ServerConfig, rewritten};
 const OWN_DEFAULT: [(&str, &str); 1] = [("syslog-ident", "the program's own name")];
 
 /// Directives that Valkey does not have.
-const OWN: [&str; 8] = [
+const OWN: [&str; 9] = [
     "config-relative-paths",
     "lua-memory-limit",
     "metrics-port",
@@ -15,6 +15,7 @@ const OWN: [&str; 8] = [
     "quorum-commit",
     "quorum-commit-forming",
     "quorum-commit-lease",
+    "quorum-commit-witnesses",
 ];
 
 fn facts() -> Vec<(&'static str, &'static str, &'static str)> {

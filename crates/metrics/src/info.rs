@@ -51,6 +51,9 @@ fn instance(fields: &HashMap<&str, &str>, text: &mut Text) {
     for (name, help) in [
         ("tanist_epoch", "Current epoch, which increases with each failover."),
         ("tanist_quorum_members", "Nodes that quorum commit counts."),
+        ("tanist_quorum_in_sync", "Members that are in sync. At 1, acknowledged writes have a single copy."),
+        ("tanist_quorum_witnesses", "Sentinels that count as witnesses."),
+        ("tanist_quorum_witnesses_connected", "Witnesses that have reported to this primary recently."),
         ("tanist_quorum_reached", "1 if the majority of the members is connected to this primary."),
     ] {
         if let Some(value) = number(field(name)) {

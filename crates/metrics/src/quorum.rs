@@ -13,6 +13,10 @@ pub struct QuorumStatus {
     pub pending: u64,
     #[allow(missing_docs)]
     pub members: Vec<QuorumMember>,
+    /// Number of members that are in sync.
+    pub in_sync: usize,
+    /// Number of witnesses, and of those that are connected.
+    pub witnesses: (usize, usize),
     /// What writes wait for: `members`, `disk`, `majority`, or empty.
     waits_for: String,
 }
@@ -31,6 +35,9 @@ struct QuorumJson {
     committed: u64,
     pending: u64,
     members: Vec<QuorumMember>,
+    in_sync: usize,
+    witnesses: usize,
+    witnesses_connected: usize,
     summary: String,
     trouble: String,
 }
@@ -42,6 +49,9 @@ impl From<QuorumStatus> for QuorumJson {
             committed: status.committed,
             pending: status.pending,
             members: status.members,
+            in_sync: status.in_sync,
+            witnesses: status.witnesses.0,
+            witnesses_connected: status.witnesses.1,
             summary,
             trouble,
         }
@@ -53,6 +63,8 @@ impl QuorumStatus {
     pub fn read<'i>(field: impl Fn(&str) -> Option<&'i str>) -> Option<QuorumStatus> {
         let number = |name: &str| field(name)?.parse::<u64>().ok();
         let committed = number("tanist_committed_offset")?;
+        let count = |name: &str| field(name)?.parse::<usize>().ok();
+        let members = count("tanist_quorum_members")?;
         let member = |member: Member<'_>| QuorumMember {
             address: member.address.into(),
             state: member.state.map_or("", MemberState::word).into(),
@@ -61,10 +73,12 @@ impl QuorumStatus {
         Some(QuorumStatus {
             committed,
             pending: number("master_repl_offset").unwrap_or(0).saturating_sub(committed),
-            members: Member::all(&field)
-                .take(number("tanist_quorum_members")? as usize)
-                .map(member)
-                .collect(),
+            members: Member::all(&field).take(members).map(member).collect(),
+            in_sync: count("tanist_quorum_in_sync").unwrap_or(members),
+            witnesses: (
+                count("tanist_quorum_witnesses").unwrap_or(0),
+                count("tanist_quorum_witnesses_connected").unwrap_or(0),
+            ),
             waits_for: waits_for.unwrap_or_default().to_owned(),
         })
     }
@@ -77,20 +91,36 @@ impl QuorumStatus {
     #[must_use]
     pub fn summary(&self) -> String {
         let (all, connected) = (self.members.len(), self.connected());
-        match self.committed {
-            0 => {
-                format!("{connected} of {all} members connected, this primary has not committed an entry yet")
-            }
-            end => format!("{connected} of {all} members connected, committed up to {end}"),
-        }
+        let witnesses = match self.witnesses {
+            (0, _) => String::new(),
+            (all, connected) => format!(" and {connected} of {all} witnesses"),
+        };
+        let log = match self.committed {
+            0 => "this primary has not committed an entry yet".to_owned(),
+            end => format!("committed up to {end}"),
+        };
+        format!("{connected} of {all} members{witnesses} connected, {log}")
     }
 
-    /// Returns why writes wait or are refused; empty if they do not.
+    /// Whether the primary continues with its witnesses, and no other node.
+    #[must_use]
+    pub fn has_single_copy(&self) -> bool {
+        self.witnesses.0 > 0 && self.in_sync == 1
+    }
+
+    /// Returns why writes wait, are refused or have a single copy; otherwise nothing.
     #[must_use]
     pub fn trouble(&self) -> String {
         let (all, pending) = (self.members.len(), self.pending);
         match self.waits_for.as_str() {
+            "" if self.has_single_copy() => {
+                "only one copy is left: the primary acknowledges writes alone".to_owned()
+            }
             "" => String::new(),
+            "majority" if self.witnesses.0 > 0 => {
+                "commands are refused: the primary needs the other member, or most of the witnesses"
+                    .to_owned()
+            }
             "majority" => {
                 let (connected, needed) = (self.connected(), all / 2 + 1);
                 format!("commands are refused: {connected} of {all} members connected, {needed} needed")
@@ -134,6 +164,16 @@ mod tests {
         let summary = read("nothing").map(|quorum| quorum.summary());
         assert_eq!(summary.as_deref(), Some("1 of 3 members connected, committed up to 100"));
         assert!(QuorumStatus::default().summary().ends_with("has not committed an entry yet"));
+    }
+
+    #[test]
+    fn single_copy_is_shown() {
+        let status = read("nothing").map(|status| QuorumStatus { in_sync: 1, witnesses: (3, 2), ..status });
+        let text = status.map(|status| status.text()).unwrap_or_default();
+        assert!(
+            text.contains("members and 2 of 3 witnesses connected") && text.contains("only one copy"),
+            "{text}"
+        );
     }
 
     #[test]

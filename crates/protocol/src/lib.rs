@@ -38,6 +38,7 @@ mod status;
 #[cfg(test)]
 mod tests;
 mod vote;
+mod witness;
 
 pub use address::Address;
 pub use hello::{HELLO_CHANNEL, Hello};
@@ -48,3 +49,4 @@ pub use request::{
 };
 pub use status::{DiskCondition, LinkState, NodeRole, NodeStatus};
 pub use vote::{DownReply, DownRequest, SENTINEL_PREFIX, Vote, connection_name, is_connection_of};
+pub use witness::{MAX_WITNESSES, WitnessCall, WitnessFence, WitnessRecord};

@@ -19,6 +19,8 @@ words! {
         ReplicaLeft = "replica-left",
         /// The target of a switchover has received the whole log.
         CaughtUp = "caught-up",
+        /// A primary wants witnesses, or has an entry for them.
+        Witness = "witness",
         /// A reason that a later version has added.
         Other = "other",
     }

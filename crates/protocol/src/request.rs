@@ -1,6 +1,6 @@
 //! The subcommands of `TANIST`, which sentinels, tools and restarted nodes send to a node.
 
-use crate::Address;
+use crate::{Address, WitnessRecord};
 use std::time::Duration;
 use tanist_types::{Epoch, Id, LogEnd, LogPos, NodeId, RunId};
 
@@ -34,6 +34,9 @@ pub enum Request {
     Pause(String, Duration, Option<Address>),
     /// `RESUME <group>`: cancels a pause and a preparation.
     Resume(String),
+    /// `WITNESS <group> <record>`: a sentinel reports what it has stored as a witness; the reply is a
+    /// [`WitnessCall`](crate::WitnessCall).
+    Witness(String, WitnessRecord),
 }
 
 words! {
@@ -70,7 +73,7 @@ pub struct PrepareRequest {
     pub target: bool,
 }
 
-/// `PROMOTE <group> <epoch> <leader> <node> <run> <last-epoch> <offset> [FORCE]`.
+/// `PROMOTE <group> <epoch> <leader> <node> <run> <last-epoch> <offset> [FORCE|ALONE]`.
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[allow(missing_docs)]
 pub struct PromoteRequest {
@@ -84,6 +87,8 @@ pub struct PromoteRequest {
     pub log_end: LogEnd,
     /// Whether to promote it even if its log lacks entries that it has acknowledged: an operator accepts the loss.
     pub force: bool,
+    /// In a group with witnesses: the other data node is not about to follow, so that nothing should wait for it.
+    pub alone: bool,
 }
 
 /// `FOLLOW <group> <epoch> <host> <port> <node>|-`.
@@ -138,10 +143,12 @@ impl Request {
             }
             Request::Pause(group, time, _) => tanist!["PAUSE", group, time.as_millis()],
             Request::Resume(group) => tanist!["RESUME", group],
+            Request::Witness(group, record) => tanist!["WITNESS", group, record],
         };
         match self {
             Request::Prepare(r) if r.target => words.push("TARGET".to_owned()),
             Request::Promote(r) if r.force => words.push("FORCE".to_owned()),
+            Request::Promote(r) if r.alone => words.push("ALONE".to_owned()),
             Request::Pause(_, _, Some(target)) => {
                 words.extend([target.host.clone(), target.port.to_string()])
             }
@@ -178,7 +185,8 @@ impl Request {
                 Request::Prepare(PrepareRequest { group, epoch, leader, time: time(ms)?, target })
             }
             (b"PROMOTE", [g, e, l, n, r, last, offset, rest @ ..]) => Request::Promote(PromoteRequest {
-                force: flag(rest, b"force")?,
+                force: flag(rest, b"force").or_else(|_| flag(rest, b"alone").map(|_| false))?,
+                alone: flag(rest, b"alone") == Ok(true),
                 group: group(g)?,
                 epoch: epoch(e)?,
                 leader: run(l)?,
@@ -198,6 +206,10 @@ impl Request {
                 _ => return Err(BadRequest::Syntax),
             },
             (b"RESUME", [g]) => Request::Resume(group(g)?),
+            (b"WITNESS", [g, record]) => {
+                let record = std::str::from_utf8(record).ok().and_then(WitnessRecord::parse);
+                Request::Witness(group(g)?, record.ok_or(BadRequest::Invalid("record"))?)
+            }
             _ => return Err(BadRequest::Syntax),
         })
     }

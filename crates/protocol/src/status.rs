@@ -3,7 +3,7 @@
 use crate::{Address, Promise};
 use std::time::Duration;
 use tanist_resp::{Reply, Value};
-use tanist_types::{BootCount, Epoch, LogEnd, LogPos, NodeId, ReplId, RunId, Sighting};
+use tanist_types::{BootCount, Epoch, LogEnd, LogPos, NodeId, ReplId, RunId, Sighting, WitnessId};
 
 words! {
     /// The role of a node.
@@ -70,6 +70,12 @@ pub struct NodeStatus {
     pub majority: Option<bool>,
     /// The members of the group at the end of its log, if it uses quorum commit.
     pub members: Option<Vec<NodeId>>,
+    /// The witnesses in that list. Together they count as one more member.
+    pub witnesses: Vec<WitnessId>,
+    /// The member that is not in sync by that list.
+    pub dropped: Option<NodeId>,
+    /// As the primary it has witnesses, or wants some.
+    pub seeks_witnesses: bool,
     /// Whether its group uses quorum commit, even if it has lost its log.
     pub quorum_commit: bool,
     /// As the primary it has lost the majority of the members.
@@ -102,6 +108,15 @@ impl NodeStatus {
     #[must_use]
     pub fn cannot_save(&self) -> bool {
         self.disk >= Some(DiskCondition::AppendOnlyFailed)
+    }
+
+    /// WI1: returns whether these members are a majority of its list, with or without the witnesses. Returns false without
+    /// quorum commit.
+    #[must_use]
+    pub fn is_majority(&self, members: usize, with_witnesses: bool) -> bool {
+        let witnesses = usize::from(!self.witnesses.is_empty());
+        let all = self.members.as_ref().map(|members| members.len() + witnesses);
+        all.is_some_and(|all| members + witnesses * usize::from(with_witnesses) > all / 2)
     }
 
     /// F5: whether this reply to a fence counts for no majority. A node that has not received the policy yet replies
@@ -150,6 +165,9 @@ impl NodeStatus {
             ("incomplete", flag(self.is_incomplete)),
             ("outdated", flag(self.has_outdated_files)),
             ("heard-ms", self.heard.map(|time| time.as_millis()).and_then(text)),
+            ("witnesses", list(&self.witnesses).filter(|ids| !ids.is_empty())),
+            ("dropped", self.dropped.and_then(text)),
+            ("seeks-witnesses", flag(true).filter(|_| self.seeks_witnesses)),
         ];
         let present = || fields.iter().filter_map(|(name, value)| Some([*name, value.as_deref()?]));
         reply.map(present().count());
@@ -189,6 +207,9 @@ impl NodeStatus {
             priority: number("priority").and_then(|n| u32::try_from(n).ok()).unwrap_or(100),
             majority: number("majority").map(|n| n == 1),
             members: list("members").map(|id| id.parse().ok()).collect(),
+            witnesses: list("witnesses").filter_map(|id| id.parse().ok()).collect(),
+            dropped: text("dropped").and_then(|id| id.parse().ok()),
+            seeks_witnesses: flag("seeks-witnesses"),
             // Older versions send only the members.
             quorum_commit: flag("quorum-commit") || text("members").is_some_and(|ids| !ids.is_empty()),
             is_isolated: flag("isolated"),

@@ -80,6 +80,9 @@ fn released_status_is_parsed_and_new_fields_follow_its_fields() {
         primary: Some(at("::1", 6379)),
         priority: 90,
         majority: Some(true),
+        witnesses: Vec::new(),
+        dropped: None,
+        seeks_witnesses: false,
         members: Some(vec![id('a'), id('e')]),
         quorum_commit: true,
         is_isolated: false,
@@ -140,8 +143,18 @@ fn requests_have_their_released_words() {
     let (g, epoch, leader, time) = (|| "g".to_owned(), Epoch(7), id('c'), Duration::from_millis(1500));
     let prepare = |target| Request::Prepare(PrepareRequest { group: g(), epoch, leader, time, target });
     let (node, run, log_end) = (id('a'), id('b'), end(5, 400));
-    let promote =
-        |force| Request::Promote(PromoteRequest { group: g(), epoch, leader, node, run, log_end, force });
+    let promote = |force| {
+        Request::Promote(PromoteRequest {
+            group: g(),
+            epoch,
+            leader,
+            node,
+            run,
+            log_end,
+            force,
+            alone: false,
+        })
+    };
     let follow = |node| Request::Follow(FollowRequest { group: g(), epoch, primary: at("h", 1), node });
     for (line, request) in [
         ("STATUS", Request::Status),
@@ -359,6 +372,9 @@ proptest! {
             node_id, run_id, group, promised, accepted, log_end, floor, voting, ex_primary, history, primary, priority,
             majority, members, is_isolated, requests_handover, has_foreign_primary, is_restored, is_misconf,
             is_newcomer, is_starting, is_incomplete, has_outdated_files,
+            witnesses: vec![id('d'); usize::from(is_isolated) * 3],
+            dropped: is_restored.then_some(node_id),
+            seeks_witnesses: is_misconf,
             heard: is_starting.then_some(Duration::from_millis(7)),
         };
         for proto in [Proto::Resp2, Proto::Resp3] {
@@ -379,7 +395,7 @@ proptest! {
             Request::Restore(address.clone()),
             Request::Fence(FenceRequest { group: group(), epoch, leader }),
             Request::Prepare(PrepareRequest { group: group(), epoch, leader, time, target: flag }),
-            Request::Promote(PromoteRequest { group: group(), epoch, leader, node, run, log_end, force: flag }),
+            Request::Promote(PromoteRequest { group: group(), epoch, leader, node, run, log_end, force: flag, alone: !flag }),
             Request::Follow(FollowRequest { group: group(), epoch, primary, node: flag.then_some(node) }),
             Request::Pause(group(), time, address),
             Request::Resume(group()),

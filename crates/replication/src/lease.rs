@@ -64,7 +64,7 @@ impl Leases {
         }
         self.granted.retain(|(id, _)| members.contains(*id));
         let times = self.granted.iter().map(|(id, until)| (*id, LogPos(until.nanos())));
-        let reached = members.reached_by_majority(times.chain([(own, LogPos(u64::MAX))]));
+        let reached = members.reached(times.chain([(own, LogPos(u64::MAX))])).by_majority(LogPos::ZERO);
         self.valid_until = Mono::from_nanos(reached.0);
     }
 

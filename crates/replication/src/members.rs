@@ -2,12 +2,16 @@
 //!
 //! The list is part of the log, like the data: an entry changes it, and it is in force from that entry on (rule M1 in
 //! `docs/internals/invariants.md`). So a node's own log says which majority its entries need.
+//!
+//! A group of two data nodes also lists witnesses, which count as one member together (WI1). With them, it may drop one
+//! data node from those that are in sync (WI6).
 
 use crate::election::Address;
 use std::fmt;
 use std::str::FromStr;
+use tanist_protocol::MAX_WITNESSES;
 use tanist_resp::encode_command;
-use tanist_types::{LogPos, NodeId};
+use tanist_types::{LogPos, NodeId, WitnessId};
 
 /// Maximum number of members.
 pub const MAX_MEMBERS: usize = 5;
@@ -24,11 +28,14 @@ pub struct Member {
     pub address: Option<Address>,
 }
 
-/// The members of a group. Two lists that follow each other differ by one node, so that their majorities overlap.
+/// The members of a group. Two lists that follow each other differ by one id, so that their majorities overlap.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Members {
     version: u64,
     nodes: Vec<Member>,
+    witnesses: Vec<WitnessId>,
+    /// The node that is not in sync. Without witnesses there is none.
+    dropped: Option<NodeId>,
 }
 
 /// The text is not a valid list of members.
@@ -40,7 +47,19 @@ impl Members {
     /// The first list of a group, or one that replaces an unknown one: only this node.
     #[must_use]
     pub fn founded_by(node: Member, previous: Option<&Members>) -> Members {
-        Members { version: previous.map_or(1, |members| members.version + 1), nodes: vec![node] }
+        Members { nodes: vec![node], ..Members::empty(previous.map_or(1, |members| members.version + 1)) }
+    }
+
+    fn empty(version: u64) -> Members {
+        Members { version, nodes: Vec::new(), witnesses: Vec::new(), dropped: None }
+    }
+
+    /// The next version of the list, after a change.
+    fn changed(&self, change: impl FnOnce(&mut Members)) -> Members {
+        let mut next = Members { version: self.version.saturating_add(1), ..self.clone() };
+        change(&mut next);
+        next.dropped = next.dropped.filter(|node| next.has_witnesses() && next.contains(*node));
+        next
     }
 
     /// The list with one more node; `None` if it is full or has the node.
@@ -49,8 +68,7 @@ impl Members {
         if self.nodes.len() >= MAX_MEMBERS || self.contains(node.id) {
             return None;
         }
-        let nodes = self.nodes.iter().cloned().chain([node]).collect();
-        Some(Members { version: self.version + 1, nodes })
+        Some(self.changed(|next| next.nodes.push(node)))
     }
 
     /// The list without a node; `None` if it does not have the node, or no other one.
@@ -59,18 +77,36 @@ impl Members {
         if self.nodes.len() < 2 || !self.contains(node) {
             return None;
         }
-        let nodes = self.nodes.iter().filter(|other| other.id != node).cloned().collect();
-        Some(Members { version: self.version + 1, nodes })
+        Some(self.changed(|next| next.nodes.retain(|other| other.id != node)))
     }
 
     /// The list with the address of a member that had none.
     #[must_use]
     pub fn located(&self, node: NodeId, address: Address) -> Members {
-        let mut members = Members { version: self.version + 1, nodes: self.nodes.clone() };
-        if let Some(member) = members.nodes.iter_mut().find(|member| member.id == node) {
-            member.address = Some(address);
-        }
-        members
+        self.changed(|next| {
+            if let Some(member) = next.nodes.iter_mut().find(|member| member.id == node) {
+                member.address = Some(address);
+            }
+        })
+    }
+
+    /// The list with one more witness; `None` if it has enough, or this one.
+    #[must_use]
+    pub fn with_witness(&self, witness: WitnessId) -> Option<Members> {
+        let fits = self.witnesses.len() < MAX_WITNESSES && !self.witnesses.contains(&witness);
+        fits.then(|| self.changed(|next| next.witnesses.push(witness)))
+    }
+
+    /// The list without a witness. Without the last one, all nodes are in sync.
+    #[must_use]
+    pub fn without_witness(&self, witness: WitnessId) -> Members {
+        self.changed(|next| next.witnesses.retain(|other| *other != witness))
+    }
+
+    /// WI6: the list in which all nodes but this one are in sync.
+    #[must_use]
+    pub fn with_dropped(&self, node: Option<NodeId>) -> Members {
+        self.changed(|next| next.dropped = node)
     }
 
     /// Number of the list, ascending.
@@ -85,35 +121,95 @@ impl Members {
         &self.nodes
     }
 
+    /// The witnesses.
+    #[must_use]
+    pub fn witnesses(&self) -> &[WitnessId] {
+        &self.witnesses
+    }
+
+    /// Whether there is a witness.
+    #[inline]
+    #[must_use]
+    pub fn has_witnesses(&self) -> bool {
+        !self.witnesses.is_empty()
+    }
+
+    /// The node that is not in sync.
+    #[must_use]
+    pub fn dropped(&self) -> Option<NodeId> {
+        self.dropped
+    }
+
+    /// The nodes that are in sync.
+    pub fn in_sync(&self) -> impl Iterator<Item = NodeId> {
+        self.nodes.iter().map(|member| member.id).filter(|id| Some(*id) != self.dropped)
+    }
+
     /// Whether a node is a member.
     #[must_use]
     pub fn contains(&self, node: NodeId) -> bool {
         self.nodes.iter().any(|member| member.id == node)
     }
 
-    /// Whether a node is the only member.
+    /// Whether a node is the only member, also without witnesses.
     #[must_use]
     pub fn is_only(&self, node: NodeId) -> bool {
-        self.nodes.len() == 1 && self.contains(node)
+        self.nodes.len() == 1 && self.contains(node) && !self.has_witnesses()
     }
 
-    /// Number of nodes in a majority (G1).
+    /// Number of members in a majority (G1). The witnesses are one of them (WI1).
     #[must_use]
     pub fn majority(&self) -> usize {
-        self.nodes.len() / 2 + 1
+        (self.nodes.len() + usize::from(self.has_witnesses())) / 2 + 1
     }
 
-    /// The position up to which a majority has the log, given the position of each node. Others than members do not
-    /// count, and a member counts once.
-    pub fn reached_by_majority(&self, positions: impl Iterator<Item = (NodeId, LogPos)>) -> LogPos {
-        let mut reached = [LogPos::ZERO; MAX_MEMBERS];
+    /// WI1: whether something holds for the witnesses as a member, because it holds for more than half of them.
+    pub fn most_witnesses(&self, holds: impl Fn(WitnessId) -> bool) -> bool {
+        self.witnesses.iter().filter(|id| holds(**id)).count() > self.witnesses.len() / 2
+    }
+
+    /// Whether the nodes and the witnesses for which these functions return true are a majority.
+    pub fn is_majority(&self, node: impl Fn(NodeId) -> bool, witness: impl Fn(WitnessId) -> bool) -> bool {
+        let nodes = self.nodes.iter().filter(|member| node(member.id)).count();
+        nodes + usize::from(self.most_witnesses(witness)) >= self.majority()
+    }
+
+    /// Returns how far the members have the log, given the position of each node. Others than members do not count, and a
+    /// member counts once.
+    pub fn reached(&self, positions: impl Iterator<Item = (NodeId, LogPos)>) -> Reached<'_> {
+        let mut nodes = [LogPos::ZERO; MAX_MEMBERS];
         for (node, pos) in positions {
             if let Some(i) = self.nodes.iter().position(|member| member.id == node) {
-                reached[i] = reached[i].max(pos);
+                nodes[i] = nodes[i].max(pos);
             }
         }
+        Reached { members: self, nodes }
+    }
+}
+
+/// How far each node of a list has the log.
+#[derive(Clone, Copy, Debug)]
+pub struct Reached<'a> {
+    members: &'a Members,
+    nodes: [LogPos; MAX_MEMBERS],
+}
+
+impl Reached<'_> {
+    /// The position up to which a majority has the log, if the witnesses have acknowledged it up to `witnessed`.
+    #[must_use]
+    pub fn by_majority(&self, witnessed: LogPos) -> LogPos {
+        let mut reached = [witnessed; MAX_MEMBERS + 1];
+        reached[..MAX_MEMBERS].copy_from_slice(&self.nodes);
         reached.sort_unstable_by(|a, b| b.cmp(a));
-        reached[self.majority() - 1]
+        reached[self.members.majority() - 1]
+    }
+
+    /// The position up to which all nodes in sync have it.
+    #[must_use]
+    pub fn by_all_in_sync(&self) -> LogPos {
+        let nodes = self.members.nodes.iter().zip(self.nodes);
+        let in_sync = nodes.filter(|(member, _)| Some(member.id) != self.members.dropped);
+        in_sync.map(|(_, pos)| pos).min().unwrap_or_default()
     }
 }
 
@@ -141,7 +237,8 @@ impl MembersEntry {
     }
 }
 
-/// Text form: `version:id@host:port+id@host:port`. Unknown addresses are left out.
+/// Text form: `version:id@host:port+id@host:port`. Unknown addresses are left out. Witnesses follow as `/id+id`, and after
+/// them a dropped node as `/id`.
 impl fmt::Display for Members {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}", self.version)?;
@@ -151,7 +248,10 @@ impl fmt::Display for Members {
                 write!(f, "@{address}")?;
             }
         }
-        Ok(())
+        for (i, id) in self.witnesses.iter().enumerate() {
+            write!(f, "{}{id}", if i == 0 { '/' } else { '+' })?;
+        }
+        self.dropped.map_or(Ok(()), |id| write!(f, "/{id}"))
     }
 }
 
@@ -163,8 +263,9 @@ fn is_plain(host: &str) -> bool {
 impl FromStr for Members {
     type Err = BadMembers;
     fn from_str(text: &str) -> Result<Members, BadMembers> {
-        let (version, nodes) = text.split_once(':').ok_or(BadMembers)?;
-        let mut members = Members { version: version.parse().map_err(|_| BadMembers)?, nodes: Vec::new() };
+        let mut parts = text.splitn(3, '/');
+        let (version, nodes) = parts.next().and_then(|text| text.split_once(':')).ok_or(BadMembers)?;
+        let mut members = Members::empty(version.parse().map_err(|_| BadMembers)?);
         for part in nodes.split('+') {
             let (id, address) = match part.split_once('@') {
                 Some((id, address)) => (id, Some(parse_address(address).ok_or(BadMembers)?)),
@@ -175,6 +276,13 @@ impl FromStr for Members {
                 return Err(BadMembers);
             }
             members.nodes.push(Member { id, address });
+        }
+        for id in parts.next().into_iter().flat_map(|ids| ids.split('+')) {
+            let id = id.parse().map_err(|_| BadMembers)?;
+            members.witnesses = members.with_witness(id).ok_or(BadMembers)?.witnesses;
+        }
+        if let Some(id) = parts.next() {
+            members.dropped = Some(id.parse().ok().filter(|id| members.contains(*id)).ok_or(BadMembers)?);
         }
         Ok(members)
     }
@@ -215,12 +323,51 @@ mod tests {
         let ids: [NodeId; 4] = ids();
         let reached = |positions: &[(usize, u64)]| {
             let positions = positions.iter().map(|(i, pos)| (ids[*i], LogPos(*pos)));
-            members(&ids[..3]).reached_by_majority(positions)
+            members(&ids[..3]).reached(positions).by_majority(LogPos::ZERO)
         };
         assert_eq!(reached(&[(0, 90), (1, 50), (2, 70)]), LogPos(70));
         assert_eq!(reached(&[(0, 90)]), LogPos::ZERO, "one of three is no majority");
         assert_eq!(reached(&[(0, 90), (0, 80)]), LogPos::ZERO, "two connections of one member");
         assert_eq!(reached(&[(0, 90), (3, 90)]), LogPos::ZERO, "no member");
+    }
+
+    /// Two nodes with three witnesses.
+    fn witnessed() -> (Members, [NodeId; 2], [WitnessId; 3]) {
+        let (ids, rng) = (ids(), &mut Rng::from_seed(8));
+        let witnesses = std::array::from_fn(|_| WitnessId::random(rng));
+        (witnesses.iter().fold(members(&ids), |all, id| all.with_witness(*id).unwrap()), ids, witnesses)
+    }
+
+    #[test]
+    fn witnesses_count_as_one_member() {
+        let (members, ids, witnesses) = witnessed();
+        for (nodes, present, expected) in [(2, 0, true), (1, 2, true), (1, 1, false), (0, 3, false)] {
+            let is_majority =
+                members.is_majority(|id| ids[..nodes].contains(&id), |id| witnesses[..present].contains(&id));
+            assert_eq!(is_majority, expected, "{nodes} nodes, {present} witnesses");
+        }
+        let positions = || [(ids[0], LogPos(90)), (ids[1], LogPos(50))].into_iter();
+        let reached = members.reached(positions());
+        assert_eq!([0, 70].map(|witnessed| reached.by_majority(LogPos(witnessed)).0), [50, 70]);
+        assert_eq!(reached.by_all_in_sync(), LogPos(50));
+        assert_eq!(members.with_dropped(Some(ids[1])).reached(positions()).by_all_in_sync(), LogPos(90));
+    }
+
+    #[test]
+    fn node_is_dropped_only_while_it_is_a_member_and_there_are_witnesses() {
+        let (members, ids, witnesses) = witnessed();
+        let dropped = members.with_dropped(Some(ids[1]));
+        assert_eq!(dropped.to_string().parse(), Ok(dropped.clone()));
+        assert_eq!(
+            witnesses.iter().fold(dropped.clone(), |all, id| all.without_witness(*id)).dropped(),
+            None
+        );
+        let single = dropped.without(ids[1]).unwrap();
+        assert_eq!((single.dropped(), single.is_only(ids[0]), single.majority()), (None, false, 2));
+        let (text, [w, ..]) = (single.to_string(), witnesses);
+        for bad in [format!("{text}/{}", ids[1]), format!("{text}/"), format!("1:{}/{w}+{w}", ids[0])] {
+            assert_eq!(bad.parse::<Members>(), Err(BadMembers), "{bad}");
+        }
     }
 
     #[test]

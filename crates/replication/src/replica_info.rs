@@ -43,6 +43,8 @@ pub struct ReplicaInfo {
     pub psync2: bool,
     /// It is a Tanist node.
     pub tanist: bool,
+    /// It can read lists of members that have witnesses.
+    pub reads_witnesses: bool,
     /// Its version as major, minor, patch.
     pub version: Option<[u32; 3]>,
     /// It needs only a snapshot, no log.
@@ -85,7 +87,7 @@ pub(crate) fn replconf_commands(h: &Handshake) -> Vec<Vec<String>> {
     let commands = [
         Some(replconf!["listening-port", h.port]),
         h.announce_ip.as_ref().map(|ip| replconf!["ip-address", ip]),
-        Some(replconf!["capa", "eof", "capa", "psync2", "capa", "tanist"]),
+        Some(replconf!["capa", "eof", "capa", "psync2", "capa", "tanist", "capa", "witnesses"]),
         Some(replconf!["version", h.version]),
         Some(replconf!["tanist-id", h.group.as_deref().unwrap_or("-"), h.node, h.run, h.boot.0]),
         Some(replconf!["tanist-pos", h.epochs.0, h.epochs.1]),
@@ -153,6 +155,7 @@ impl ReplicaInfo {
             b"eof" => self.eof = true,
             b"psync2" => self.psync2 = true,
             b"tanist" => self.tanist = true,
+            b"witnesses" => self.reads_witnesses = true,
             _ => {}
         }
     }

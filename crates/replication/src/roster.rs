@@ -82,8 +82,7 @@ impl PersistentState {
     /// and acknowledged since, so it becomes a new node. Returns whether it did.
     pub fn note_copied(&mut self, rng: &mut Rng) -> bool {
         // The stored list may be from before this node was added.
-        let has_others = |members: &Members| members.nodes().iter().any(|member| member.id != self.node);
-        let is_new = !self.closed && self.members().is_some_and(has_others);
+        let is_new = !self.closed && self.members().is_some_and(|members| !members.is_only(self.node));
         if is_new {
             self.node = NodeId::random(rng);
         }

@@ -249,9 +249,13 @@ impl World {
             FaultKind::Switchover => {
                 // Its target may have a failed disk, and pass the role on.
                 self.allow_moves(2);
-                let sentinel = HostId::sentinel(self.fault_rng.below(self.plan.sentinels as u64) as usize);
+                let sentinel = self.any_sentinel();
                 self.order(sentinel, &[b"SENTINEL", b"FAILOVER", GROUP.as_bytes()]);
                 None
+            }
+            FaultKind::ForgetWitness => {
+                let sentinel = self.any_sentinel();
+                self.forget_witness(sentinel)
             }
             FaultKind::Elect => {
                 self.elect(Reach::Some);
@@ -270,8 +274,7 @@ impl World {
             }
             FaultKind::Force => {
                 for _ in 0..1 + self.fault_rng.below(2) {
-                    let sentinel =
-                        HostId::sentinel(self.fault_rng.below(self.plan.sentinels as u64) as usize);
+                    let sentinel = self.any_sentinel();
                     self.order(sentinel, &[b"SENTINEL", b"FAILOVER", GROUP.as_bytes(), b"FORCE"]);
                 }
                 None
@@ -316,7 +319,7 @@ impl World {
         }
     }
 
-    fn cut(&mut self, links: Vec<(HostId, HostId)>) -> Option<ActiveFault> {
+    pub(crate) fn cut(&mut self, links: Vec<(HostId, HostId)>) -> Option<ActiveFault> {
         for (from, to) in &links {
             self.net.set_cut(self.now, *from, *to, true, &mut self.queue);
         }
@@ -325,6 +328,10 @@ impl World {
 
     pub(crate) fn any_node(&mut self) -> HostId {
         HostId::node(self.fault_rng.below(self.plan.nodes as u64) as usize)
+    }
+
+    pub(crate) fn any_sentinel(&mut self) -> HostId {
+        HostId::sentinel(self.fault_rng.below(self.plan.sentinels as u64) as usize)
     }
 
     /// Draws a data node or sentinel; the primary is more likely than others.

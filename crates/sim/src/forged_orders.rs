@@ -63,8 +63,16 @@ impl World {
             self.observe(node, &Request::Status.words().iter().map(String::as_bytes).collect::<Vec<_>>());
         let Some(id) = status.as_ref().and_then(NodeStatus::parse).map(|s| s.node_id) else { return };
         let extra = ByteLen(1 + self.fault_rng.below(10_000));
-        let mut request =
-            PromoteRequest { group: GROUP.into(), epoch, leader, node: id, run, log_end, force: false };
+        let mut request = PromoteRequest {
+            group: GROUP.into(),
+            epoch,
+            leader,
+            node: id,
+            run,
+            log_end,
+            force: false,
+            alone: false,
+        };
         match wrong {
             _ if is_unfit => {}
             3 => request.leader = other_run,

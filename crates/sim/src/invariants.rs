@@ -7,6 +7,7 @@ mod claims;
 mod commits;
 mod data_history;
 pub(crate) mod files;
+mod witnesses;
 
 use crate::net::{ConnId, HostId};
 use claims::Claims;

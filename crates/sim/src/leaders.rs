@@ -122,7 +122,7 @@ impl World {
         let (host, NodeStatus { node_id: node, run_id: run, log_end, .. }) = leader.answers[index];
         leader.target = Some((host, node));
         let (group, epoch, leader) = (GROUP.into(), leader.epoch, leader.id);
-        let request = PromoteRequest { group, epoch, leader, node, run, log_end, force: false };
+        let request = PromoteRequest { group, epoch, leader, node, run, log_end, force: false, alone: false };
         self.order_as_leader(host, &Request::Promote(request), number, Command::Promote);
     }
 

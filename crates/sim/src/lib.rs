@@ -9,7 +9,8 @@
 //! - `world`, `queue`: time and events; `net`, `disk`, `volume`, `clock`: parts of hosts.
 //! - `host`: a process and its access to the world; `node`, `sentinel`, `client`: the processes.
 //! - `threads`, `calls`: run the server's file code on the simulated disk; `operators`: commands that concern files.
-//! - `faults`: injected faults; `leaders`: elections without sentinels; `starts`: operators who disturb starts.
+//! - `faults`: injected faults; `leaders`: elections without sentinels; `starts`: operators who disturb starts;
+//!   `witnesses`: situations of a group with two data nodes.
 //! - `invariants`, `oracle`: invariants and client guarantees.
 //! - `run`: the phases of a run; `batch`: many runs; `stage`: plans for one kind of fault.
 
@@ -39,6 +40,7 @@ mod starts;
 mod threads;
 mod trace;
 mod volume;
+mod witnesses;
 mod world;
 
 pub use batch::{Batch, Outcome};

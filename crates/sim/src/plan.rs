@@ -40,6 +40,8 @@ pub struct Plan {
     pub checks_files: bool,
     /// Whether the first node starts with a snapshot file of another server, in which keys have expired.
     pub starts_from_snapshot: bool,
+    /// The run begins with situations in which the rules of witnesses matter.
+    pub tests_witnesses: bool,
     /// Whether data nodes have a planted bug that the simulator must find. Never set by a seed.
     pub canary: bool,
 }
@@ -174,6 +176,8 @@ pub enum FaultKind {
     ChangeQuorum,
     /// Operators send `FLUSHALL`.
     Flush,
+    /// A sentinel restarts without its record as a witness, but with the rest of its file.
+    ForgetWitness,
 }
 
 impl FaultKind {
@@ -349,6 +353,7 @@ impl Plan {
             scale: 1,
             checks_files: false,
             starts_from_snapshot: false,
+            tests_witnesses: false,
             canary: false,
         };
         // A single lost packet must not count as a failure of the node.

@@ -76,6 +76,9 @@ impl World {
             self.order_all(HostId::node(0), &fill());
             self.run_for(ms(100))?;
         }
+        if self.plan.tests_witnesses {
+            self.test_witnesses()?;
+        }
         self.faults_enabled = true;
         self.schedule_first_fault();
         let until = self.now + self.plan.trouble;
@@ -375,7 +378,7 @@ impl World {
     }
 
     /// Returns the core of a running data node.
-    fn node(&self, id: HostId) -> Option<&Node> {
+    pub(crate) fn node(&self, id: HostId) -> Option<&Node> {
         match &self.hosts.get(id)?.process {
             Some(Process::Node(n)) => Some(&n.node),
             _ => None,
@@ -412,7 +415,7 @@ impl World {
     }
 
     /// Whether all sentinels agree on one primary and all other nodes follow it.
-    fn is_settled(&self) -> bool {
+    pub(crate) fn is_settled(&self) -> bool {
         let Some(primary) = self.primary() else { return false };
         (0..self.plan.sentinels).all(|i| self.view(HostId::sentinel(i)) == Some(primary))
             && self.node_status(primary).is_some_and(|s| s.role == NodeRole::Primary)

@@ -9,7 +9,7 @@ use crate::trace::Text;
 use crate::world::{SENTINEL_PORT, sentinel_conf};
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr};
-use tanist_protocol::{DownReply, Vote};
+use tanist_protocol::{DownReply, Vote, WitnessRecord};
 use tanist_resp::{Batch, Decoder, Limits, Value};
 use tanist_sentinel::core::{
     Config, Input, Level, LinkId, LinkLoss, Output, PersistId, ProcessInfo, Sentinel, SessionId,
@@ -17,7 +17,7 @@ use tanist_sentinel::core::{
 use tanist_types::{Mono, Now, Rng, RunId};
 
 /// The sentinel's configuration file.
-const FILE: &str = "/data/sentinel.conf";
+pub(crate) const FILE: &str = "/data/sentinel.conf";
 
 /// A connection to the sentinel.
 struct Session {
@@ -115,11 +115,13 @@ impl SentinelProcess {
                 }
             }
             Output::Send { link, bytes } => {
+                check_revealed_record(&bytes, b"*4\r\n$6\r\nTANIST\r\n$7\r\nWITNESS\r\n", ctx);
                 if let Some(l) = self.links.get(&link) {
                     ctx.send(l.conn, Side::Opener, bytes);
                 }
             }
             Output::Reply { session, bytes } => {
+                check_revealed_record(&bytes, b"$", ctx);
                 if let Some(epoch) = vote_in_reply(&bytes) {
                     ctx.watch.check_revealed_vote(ctx.me, epoch);
                 }
@@ -255,6 +257,30 @@ pub(crate) fn vote_in_file(file: &[u8]) -> Option<u64> {
     const STATEMENT: &str = "sentinel leader-epoch ";
     let text = std::str::from_utf8(file).ok()?;
     text.lines().filter_map(|line| line.strip_prefix(STATEMENT)?.split(' ').nth(1)?.parse().ok()).max()
+}
+
+/// Whether a line of a sentinel's file has the record of a witness.
+pub(crate) fn is_record_of_witness(line: &[u8]) -> bool {
+    line.starts_with(b"#tanist witness ")
+}
+
+/// Returns the record of the witness in a sentinel's file.
+pub(crate) fn witness_in(file: &[u8]) -> Option<WitnessRecord> {
+    record_at_end(file.split(|byte| *byte == b'\n').find(|line| is_record_of_witness(line))?)
+}
+
+fn record_at_end(text: &[u8]) -> Option<WitnessRecord> {
+    WitnessRecord::parse(std::str::from_utf8(text).ok()?.split_ascii_whitespace().next_back()?)
+}
+
+/// W31: checks a message that begins with `start`, if it ends with the record of a witness.
+fn check_revealed_record(message: &[u8], start: &[u8], ctx: &mut Ctx<'_>) {
+    if let Some((record, commits)) =
+        message.strip_prefix(start).and_then(record_at_end).zip(ctx.watch.commits.as_ref())
+    {
+        let result = commits.witnesses.revealed(record);
+        ctx.watch.fail_on_error(result);
+    }
 }
 
 /// Returns the epoch and the leader if this is a reply with a vote.

@@ -58,6 +58,8 @@ pub enum Stage {
     FullDisks,
     /// Hosts hang and are cut off, and the sentinels detect that by heartbeats. Every second group has quorum commit.
     Silences,
+    /// Two data nodes have quorum commit, and their sentinels are witnesses.
+    Witnesses,
 }
 
 impl Stage {
@@ -96,6 +98,22 @@ impl Stage {
             Stage::FullDisks => [vec![FaultKind::NodeDisk; 7], vec![Switchover]].concat(),
             Stage::Silences => {
                 vec![Kill, Pause, Pause, Isolate, Isolate, Split, Pair, OneWay, Reset, Switchover]
+            }
+            Stage::Witnesses => {
+                vec![
+                    Kill,
+                    Power,
+                    Pause,
+                    Isolate,
+                    Split,
+                    Pair,
+                    Pair,
+                    OneWay,
+                    Reset,
+                    Switchover,
+                    Force,
+                    FaultKind::ForgetWitness,
+                ]
             }
             Stage::Cutoffs => vec![Isolate, Split],
             Stage::Distances => vec![Switchover],
@@ -200,6 +218,7 @@ impl Stage {
                 }
             }
             Stage::FullDisks => crate::disk_failures::plan(&mut plan),
+            Stage::Witnesses => crate::witnesses::plan(&mut plan),
             Stage::QuorumShort => shorten(&mut plan),
             Stage::Files => {
                 shorten(&mut plan);

@@ -15,7 +15,7 @@ use crate::node::NodeProcess;
 use crate::oracle::Oracle;
 use crate::plan::{FaultKind, MAX_LAG, Plan};
 use crate::queue::Queue;
-use crate::sentinel::{SentinelProcess, vote_in_file};
+use crate::sentinel::{SentinelProcess, vote_in_file, witness_in};
 use crate::trace::{Text, Trace, Tracing};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -405,8 +405,13 @@ impl World {
             }
             DiskStep::Sync { file, token } => {
                 host.disk.volume.borrow_mut().sync_names();
-                if let Some(epoch) = host.disk.read(file).as_deref().and_then(vote_in_file) {
+                let text = host.disk.read(file).unwrap_or_default();
+                if let Some(epoch) = vote_in_file(&text) {
                     self.watch.record_durable_vote(id, epoch);
+                }
+                if let Some((record, commits)) = witness_in(&text).zip(self.watch.commits.as_mut()) {
+                    let result = commits.witnesses.saved(record);
+                    self.watch.fail_on_error(result);
                 }
                 (token, Ok(()))
             }

@@ -21,6 +21,9 @@ pub enum RunKind {}
 /// Type parameter of [`NodeId`].
 #[derive(Debug)]
 pub enum NodeKind {}
+/// Type parameter of [`WitnessId`].
+#[derive(Debug)]
+pub enum WitnessKind {}
 
 /// Replication id: names one history of the replication log. Each promotion begins a new one.
 pub type ReplId = Id<ReplKind>;
@@ -28,6 +31,8 @@ pub type ReplId = Id<ReplKind>;
 pub type RunId = Id<RunKind>;
 /// Node id: stored in the state file of a data node, independent of its address.
 pub type NodeId = Id<NodeKind>;
+/// Witness id: generated and stored together with the record of a witness, so that it is lost with it.
+pub type WitnessId = Id<WitnessKind>;
 
 /// Number of starts of a node with its current state file.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Debug)]

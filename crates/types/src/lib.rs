@@ -12,7 +12,7 @@ mod sighting;
 mod time;
 
 pub use epoch::{ConfigEpoch, Epoch, EpochOverflow};
-pub use id::{BadId, BootCount, Id, NodeId, ReplId, RunId};
+pub use id::{BadId, BootCount, Id, NodeId, ReplId, RunId, WitnessId};
 pub use position::{ByteLen, DbIndex, LogEnd, LogPos};
 pub use rng::Rng;
 pub use sighting::Sighting;

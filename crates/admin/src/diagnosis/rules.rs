@@ -5,6 +5,7 @@
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
+use tanist_metrics::QuorumStatus;
 use tanist_protocol::{NodeRole, NodeStatus};
 
 use super::{Facts, Node, QuorumMember, Rejection, Sentinel};
@@ -286,8 +287,8 @@ fn lack_of_voters(nodes: &[&Node], silent: usize) -> Option<String> {
     if nodes.iter().zip(&all).any(works) || all.iter().any(may_change) {
         return None;
     }
-    let members =
-        all.iter().max_by_key(|status| (status.log_end, status.members.is_some()))?.members.as_ref();
+    let newest = all.iter().max_by_key(|status| (status.log_end, status.members.is_some()))?;
+    let members = newest.members.as_ref();
     if !all.iter().any(|status| status.quorum_commit || status.majority == Some(true)) {
         let has_data = |status: &&NodeStatus| !status.is_newcomer && (status.voting || !status.is_incomplete);
         let longest =
@@ -302,9 +303,15 @@ fn lack_of_voters(nodes: &[&Node], silent: usize) -> Option<String> {
         voter.voting && (voter.ex_primary >= Some(other.accepted) || voter.log_end.epoch > other.accepted)
     };
     let counts = |status: &NodeStatus| status.voting || all.iter().any(|voter| covers(voter, status));
-    let voters = all.iter().filter(|status| is_member(status) && counts(status)).count();
+    let voters = all.iter().filter(|status| is_member(status) && counts(status));
+    if !newest.witnesses.is_empty() && voters.clone().all(|status| Some(status.node_id) == newest.dropped) {
+        return Some(
+            "no node that was in sync replies and can prove which writes it has acknowledged".to_owned(),
+        );
+    }
+    let voters = voters.count();
     let size = members.map_or(all.len() + silent, Vec::len);
-    (voters <= size / 2).then(|| {
+    (voters <= size / 2 && !newest.is_majority(voters, true)).then(|| {
         format!("only {voters} of the {size} nodes reply and can prove which writes they have acknowledged, which is no majority")
     })
 }
@@ -320,7 +327,7 @@ fn lost_majority(name: &str, nodes: &[&Node], silent: usize) -> Option<String> {
     // A primary may have members that the sentinels have not found yet.
     let has_majority = best.info.text("tanist_quorum_reached") == "1";
     let has_new_node = present < statuses().count();
-    (has_new_node && !has_majority && present + unknown <= members.len() / 2).then(|| {
+    (has_new_node && !has_majority && !newest.is_majority(present + unknown, true)).then(|| {
         format!(
             "the majority of quorum commit is lost: at most {} of its {} members still have their files, so no write is \
              acknowledged and the members cannot be changed. If you cannot bring back the files of the others, send \
@@ -350,7 +357,14 @@ fn quorum_commit(facts: &Facts) -> Option<String> {
     let connected: Vec<&QuorumMember> = members.iter().filter(|member| !member.is_lost).collect();
     let host_of = |member: &&QuorumMember| super::host_of(&member.address.as_ref()?.to_string());
     let left = connected.len().saturating_sub(worst_loss(facts, connected.iter().map(host_of)));
-    if left > members.len() / 2 {
+    let quorum =
+        QuorumStatus::read(|name| facts.primary.info.get(name).map(String::as_str)).unwrap_or_default();
+    let (witnesses, witnesses_connected) = quorum.witnesses;
+    // The hosts of the sentinels are checked with their votes.
+    let are_witnesses_left = witnesses_connected.saturating_sub(1) > witnesses / 2;
+    let is_majority_left =
+        left + usize::from(are_witnesses_left) > (members.len() + usize::from(witnesses > 0)) / 2;
+    if is_majority_left && !quorum.has_single_copy() {
         return None;
     }
     let remedy = match members.iter().find(|member| member.is_lost) {
@@ -363,8 +377,19 @@ fn quorum_commit(facts: &Facts) -> Option<String> {
         Some(QuorumMember { id, .. }) => {
             format!("Start the lost node, or send `TANIST FORGET {id}` to the primary")
         }
+        None if quorum.has_single_copy() => {
+            "The replica has not caught up; `--wait` waits for that".to_owned()
+        }
+        None if members.len() == 2 && left == 1 => format!(
+            "Two members need three Tanist sentinels as witnesses and `quorum-commit-witnesses yes`, and \
+             {witnesses_connected} are connected. {}",
+            facts.access.add_host()
+        ),
         None => facts.access.add_host(),
     };
+    if quorum.has_single_copy() {
+        return Some(format!("only one copy is left: the primary acknowledges writes alone. {remedy}"));
+    }
     Some(format!(
         "after the next failure, {left} of the {} members of quorum commit would be no majority. {remedy}",
         members.len()

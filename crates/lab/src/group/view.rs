@@ -9,6 +9,7 @@ use std::time::Duration;
 use tanist_admin::client::{Client, fields, items, text};
 use tanist_admin::suggest::command;
 use tanist_metrics::QuorumStatus;
+use tanist_protocol::MAX_WITNESSES;
 use tanist_protocol::info::{is_replica, part};
 use tanist_topology::Kind;
 
@@ -182,7 +183,19 @@ impl View {
         let primary = self.named_primary()?;
         self.nodes_follow(primary)?;
         self.sentinels_know_all(primary)?;
+        self.witnesses_are_ready()?;
         Ok(primary)
+    }
+
+    /// A group that has begun to add witnesses survives a failure only with all of them, and with both nodes in sync.
+    fn witnesses_are_ready(&self) -> Result<(), String> {
+        let Some(quorum) = self.quorum().filter(|quorum| quorum.witnesses.0 > 0) else { return Ok(()) };
+        let (connected, expected) = (quorum.witnesses.1, self.sentinels.len().min(MAX_WITNESSES));
+        match quorum.has_single_copy() {
+            true if self.nodes.len() > 1 => Err("the replica is not in sync yet".to_owned()),
+            _ if connected < expected => Err(format!("{connected} of {expected} witnesses are connected")),
+            _ => Ok(()),
+        }
     }
 
     /// Returns the primary that all sentinels name.

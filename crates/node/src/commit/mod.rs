@@ -5,19 +5,23 @@
 //! - `positions`: how far the log is written, durable or committed.
 //! - `gate`: holds and releases output; `held`: its queues; `recent_changes`: which reads need not wait for writes.
 //! - `quorum`: whether the majority of the members is connected, and their next change; `leases`: reads without it.
+//! - `witnesses`: the sentinels that count beside two data nodes; `in_sync`: which of these nodes writes wait for.
 
 mod gate;
 mod held;
+mod in_sync;
 mod leases;
 mod positions;
 mod quorum;
 mod recent_changes;
 #[cfg(test)]
 mod tests;
+mod witnesses;
 
 pub(crate) use gate::BatchReply;
 pub(crate) use positions::{Copies, Positions, counted};
 pub(crate) use quorum::SILENCE;
+pub(crate) use witnesses::Witnesses;
 
 /// The output that waits, and the state of a primary that decides about it.
 #[derive(Debug, Default)]
@@ -25,5 +29,6 @@ pub(crate) struct Commit {
     gate: gate::ReplyGate,
     pub(crate) recent_changes: recent_changes::RecentChanges,
     pub(crate) quorum: quorum::Quorum,
+    pub(crate) in_sync: in_sync::InSync,
     pub(crate) leases: leases::ReadLeases,
 }

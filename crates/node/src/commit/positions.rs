@@ -1,6 +1,7 @@
-//! How far the log is written, durable or committed (rule C1 in `docs/internals/invariants.md`).
+//! How far the log is written, durable or committed (rules C1, WI2 and WI8 in `docs/internals/invariants.md`).
 
-use tanist_replication::{Acked, Lineage, Members, PersistentState, ReplicaLink, Replicas};
+use super::Witnesses;
+use tanist_replication::{Acked, Lineage, Members, PersistentState, Reached, ReplicaLink, Replicas};
 use tanist_types::{LogPos, NodeId};
 
 /// The copies of a primary's log: its own, and those that its replicas have acknowledged.
@@ -10,6 +11,8 @@ pub(crate) struct Copies<'a> {
     pub(crate) lineage: &'a Lineage,
     /// The end of the log in memory.
     pub(crate) end: LogPos,
+    /// The end of its last configuration entry.
+    pub(crate) configured_at: LogPos,
     /// The end of the own copy that counts for a majority.
     pub(crate) counted: LogPos,
     /// The primary syncs every entry.
@@ -17,6 +20,7 @@ pub(crate) struct Copies<'a> {
     /// The id of the primary, and the last known addresses.
     pub(crate) own: &'a PersistentState,
     pub(crate) replicas: &'a Replicas,
+    pub(crate) witnesses: &'a Witnesses,
 }
 
 /// All that decides whether an output may leave.
@@ -49,7 +53,7 @@ pub(super) enum Guarantee {
     Written,
     /// They are durable (`appendfsync always`).
     Durable,
-    /// The only member of quorum commit has them.
+    /// The only member of quorum commit has them, or the only one in sync, which no other can replace.
     OnlyMember,
     /// A majority of several members has them, and has confirmed that this node is still the primary.
     Majority,
@@ -66,7 +70,7 @@ impl<'a> Copies<'a> {
     #[inline]
     pub(crate) fn rule(&self, written: Option<LogPos>, is_stalled: bool, has_unlogged: bool) -> Rule {
         let guarantee = match self.members() {
-            Some(members) if members.majority() > 1 => Guarantee::Majority,
+            Some(members) if members.majority() > 1 && !self.decides_alone() => Guarantee::Majority,
             Some(_) => Guarantee::OnlyMember,
             None if self.syncs => Guarantee::Durable,
             None => Guarantee::Written,
@@ -80,21 +84,54 @@ impl<'a> Copies<'a> {
 
     /// Returns the end of the part of the log that a majority has, each member as durably as its settings demand.
     pub(crate) fn committed(&self) -> LogPos {
-        self.reached_by_majority(self.counted, |acked| counted(acked, self.syncs))
+        self.stored().map_or(self.counted, |stored| self.decided(stored, stored))
     }
 
     /// Returns the end of the part of the log that a majority has at least in memory.
     pub(crate) fn received(&self) -> LogPos {
-        self.reached_by_majority(self.end, |acked| acked.received)
+        let Some(received) = self.reached(self.end, |acked| acked.received) else { return self.end };
+        let stored = if self.has_witnesses() { self.stored() } else { None };
+        self.decided(received, stored.unwrap_or(received))
     }
 
-    /// Entries of earlier epochs count only together with this epoch's marker.
-    fn reached_by_majority(&self, own: LogPos, position: impl Fn(Acked) -> LogPos) -> LogPos {
-        let Some(members) = self.members() else { return own };
+    /// How far the members have the log as durably as their settings demand.
+    pub(super) fn stored(&self) -> Option<Reached<'a>> {
+        self.reached(self.counted, |acked| counted(acked, self.syncs))
+    }
+
+    fn reached(&self, own: LogPos, position: impl Fn(Acked) -> LogPos) -> Option<Reached<'a>> {
+        let members = self.members()?;
         let replicas = self.replicas.online();
         let replicas = replicas.filter_map(|(_, link)| Some((node_of(link)?, position(link.acked()))));
-        let reached = members.reached_by_majority(replicas.chain([(self.own.node, own)]));
+        Some(members.reached(replicas.chain([(self.own.node, own)])))
+    }
+
+    /// WI2: the nodes in sync can take the place of a majority, once that has `stored` the last configuration entry.
+    /// Entries of earlier epochs count only together with this epoch's marker.
+    fn decided(&self, copies: Reached<'_>, stored: Reached<'_>) -> LogPos {
+        let witnessed = self.witnessed();
+        let mut reached = copies.by_majority(witnessed);
+        if self.has_witnesses() && stored.by_majority(witnessed) >= self.configured_at {
+            reached = reached.max(copies.by_all_in_sync());
+        }
         if reached > self.lineage.current().start { reached } else { LogPos::ZERO }
+    }
+
+    /// WI8: whether this node is the only one in sync, and that is committed. No other can be elected until it is fenced.
+    #[inline]
+    pub(crate) fn decides_alone(&self) -> bool {
+        self.is_only_copy() && self.committed() >= self.configured_at
+    }
+
+    /// Whether witnesses let this node continue without another one.
+    #[inline]
+    pub(crate) fn is_only_copy(&self) -> bool {
+        self.has_witnesses() && self.members().is_some_and(|all| all.in_sync().eq([self.own.node]))
+    }
+
+    #[inline]
+    fn has_witnesses(&self) -> bool {
+        self.members().is_some_and(Members::has_witnesses)
     }
 }
 

@@ -1,6 +1,7 @@
-//! Whether a primary has the majority of its members, and their next change (rule M2 in `docs/internals/invariants.md`).
+//! Whether a primary has the majority of its members, and their next change (rules M2 and WI9 in `docs/internals/invariants.md`).
 
 use super::Commit;
+use super::in_sync::InSync;
 use super::positions::{Copies, counted, node_of};
 use std::time::Duration;
 use tanist_replication::{Address, Leases, Member, Members};
@@ -18,30 +19,31 @@ pub(crate) struct Quorum {
     is_reached: bool,
     /// Until then, the members of a new primary may still be connecting.
     connecting_until: Mono,
-    /// The end of the last entry that changed the members, or of the marker of this primary's epoch.
-    changed_at: LogPos,
-    /// That entry is committed, also if the majority was lost since.
+    /// The last configuration entry is committed, also if the majority was lost since.
     is_settled: bool,
     /// The highest position that this primary has seen committed. Only reports use it.
     highest_committed: LogPos,
+    /// The group has witnesses, or should have some.
+    seeks_witnesses: bool,
 }
 
 impl Commit {
-    /// Called when this node becomes the primary or founds a group, after the entry for that, which ends at `end`.
-    pub(crate) fn begin_epoch(&mut self, end: LogPos, now: Mono) {
+    /// Called when this node becomes the primary or founds a group.
+    pub(crate) fn begin_epoch(&mut self, now: Mono) {
         self.quorum = Quorum {
             is_reached: true,
             connecting_until: now + CONNECT,
-            changed_at: end,
             is_settled: false,
             highest_committed: LogPos::ZERO,
+            seeks_witnesses: false,
         };
+        self.in_sync = InSync::new(now);
         self.leases.granted = Leases::default();
     }
 
-    /// Records that the members were changed by the entry that ends at `end`.
-    pub(crate) fn note_members_changed(&mut self, end: LogPos) {
-        (self.quorum.changed_at, self.quorum.is_settled) = (end, false);
+    /// Records that the members were changed.
+    pub(crate) fn note_members_changed(&mut self) {
+        self.quorum.is_settled = false;
         self.leases.granted.members_changed();
     }
 }
@@ -58,23 +60,46 @@ impl Quorum {
         self.is_reached && self.is_settled
     }
 
-    /// Updates whether the majority is connected. Returns whether it was just lost.
-    pub(crate) fn refresh(&mut self, copies: Copies<'_>, now: Mono) -> bool {
+    /// Whether the group has witnesses, or should have some.
+    pub(crate) fn seeks_witnesses(&self) -> bool {
+        self.seeks_witnesses
+    }
+
+    /// Updates whether the majority is connected. Returns whether it was just lost. `uses_witnesses` is the setting.
+    pub(crate) fn refresh(&mut self, copies: Copies<'_>, uses_witnesses: bool, now: Mono) -> bool {
         let Some(members) = copies.members() else { return false };
         self.is_settled = self.may_change_members(copies);
-        let present = members.nodes().iter().filter(|member| copies.is_present(member.id, now)).count();
-        let is_reached = present >= members.majority() || now < self.connecting_until;
+        self.seeks_witnesses = members.has_witnesses() || copies.wants_witnesses(uses_witnesses);
+        let is_reached =
+            copies.reaches_majority(members, now) || copies.decides_alone() || now < self.connecting_until;
         std::mem::replace(&mut self.is_reached, is_reached) && !is_reached
     }
 
     /// Whether the previous change of the members and this epoch's marker are committed.
     pub(crate) fn may_change_members(&self, copies: Copies<'_>) -> bool {
-        self.is_settled || copies.committed() >= self.changed_at
+        self.is_settled || copies.committed() >= copies.configured_at
     }
 
     /// Returns the next list of members, if one is due and allowed.
-    pub(crate) fn next_members(&self, copies: Copies<'_>, now: Mono) -> Option<Members> {
-        self.may_change_members(copies).then(|| copies.next_members(now, self.changed_at))?
+    pub(crate) fn next_members(
+        &self,
+        copies: Copies<'_>,
+        uses_witnesses: bool,
+        now: Mono,
+    ) -> Option<Members> {
+        let members = copies.members().filter(|_| self.may_change_members(copies))?;
+        // A primary that continues alone must not begin to wait for a majority that is not there.
+        let is_possible = |next: &Members| {
+            !members.has_witnesses() && !next.has_witnesses() || copies.reaches_majority(next, now)
+        };
+        if members.has_witnesses() && !copies.admits_witnesses() {
+            return copies.without_a_witness(now).filter(is_possible);
+        }
+        let of_witnesses = || match copies.wants_witnesses(uses_witnesses) {
+            true => copies.with_better_witnesses(now >= self.connecting_until, now),
+            false => copies.without_a_witness(now).filter(|_| members.dropped().is_none()),
+        };
+        copies.next_nodes(now).filter(is_possible).or_else(|| of_witnesses().filter(is_possible))
     }
 
     pub(super) fn note_committed(&mut self, up_to: LogPos) {
@@ -89,9 +114,14 @@ impl Quorum {
 }
 
 impl<'a> Copies<'a> {
-    /// M2: returns the next list of members, if one is due. Only one node changes at a time. A new node replaces the lost
-    /// one at its address.
-    fn next_members(&self, now: Mono, changed_at: LogPos) -> Option<Members> {
+    /// Whether the group should have witnesses. `uses_witnesses` is the setting.
+    fn wants_witnesses(&self, uses_witnesses: bool) -> bool {
+        uses_witnesses && self.members().is_some_and(|all| all.nodes().len() == 2) && self.admits_witnesses()
+    }
+
+    /// M2: returns the list with the next change of its nodes, if one is due. Only one node changes at a time. A new node
+    /// replaces the lost one at its address.
+    fn next_nodes(&self, now: Mono) -> Option<Members> {
         let members = self.members()?;
         // The first member did not know its own address yet.
         let missing = members.nodes().iter().filter(|member| member.address.is_none());
@@ -100,7 +130,7 @@ impl<'a> Copies<'a> {
         }
         for (_, link) in self.replicas.online() {
             let Some(id) = node_of(link).filter(|id| !members.contains(*id)) else { continue };
-            if !link.info.keeps_data() || counted(link.acked(), false) < changed_at {
+            if !link.info.keeps_data() || counted(link.acked(), false) < self.configured_at {
                 continue;
             }
             let address = self.address_of(id);

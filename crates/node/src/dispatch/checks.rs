@@ -303,7 +303,8 @@ impl Node {
             let why = self.log.write_failure(&self.config)?;
             Some(Error::new(format!("MISCONF Errors writing to the AOF file: {why}")))
         });
-        let alone = (!self.is_replica() && !self.repl.replicas.are_enough).then_some(Error::NO_REPLICAS);
+        let lacks_replicas = !self.repl.replicas.are_enough || self.refuses_single_copy();
+        let alone = (!self.is_replica() && lacks_replicas).then_some(Error::NO_REPLICAS);
         let alone =
             (!self.is_replica() && self.config.quorum_commit_forming).then_some(Error::FORMING).or(alone);
         if in_script { alone.or(unsaved) } else { unsaved.or(alone) }

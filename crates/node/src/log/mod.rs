@@ -30,6 +30,8 @@ pub(crate) struct Log {
     pub(crate) backlog: Backlog,
     /// The replication ids of the log.
     pub(crate) lineage: Lineage,
+    /// On a primary, the end of its last configuration entry: the marker of its epoch, or a list of members.
+    pub(crate) configured_at: LogPos,
     /// Database selected at its end; `None` if the next entry must select one.
     pub(crate) selected: Option<DbIndex>,
     /// Effects of the running command or transaction.
@@ -60,6 +62,7 @@ impl Log {
         Log {
             backlog,
             lineage,
+            configured_at: LogPos::ZERO,
             selected: None,
             effects: Effects::default(),
             dirty: 0,

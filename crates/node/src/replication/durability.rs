@@ -19,10 +19,12 @@ impl Repl {
         Copies {
             lineage: &log.lineage,
             end: log.end(),
+            configured_at: log.configured_at,
             counted: synced.or(confirmed).unwrap_or(log.end()),
             syncs: confirmed.is_some(),
             own: self.election.durable(),
             replicas: &self.replicas.links,
+            witnesses: &self.witnesses,
         }
     }
 

@@ -40,7 +40,7 @@ impl Repl {
         let has_begun = self.role.hold().is_some() || self.is_replica();
         self.needs_confirmation(log)
             && self.role.upstream().is_none()
-            && (has_begun || commit.quorum.is_reached())
+            && (has_begun || commit.quorum.is_reached() && !self.copies(log).is_only_copy())
             && clients.pubsub.channels.contains_key(STATE_CHANNEL.as_bytes())
     }
 

@@ -62,6 +62,11 @@ impl Repl {
             && self.replicas.links.attached().all(|(_, link)| link.is_online())
     }
 
+    /// Whether this node is a primary that has witnesses, or wants some.
+    pub(crate) fn seeks_witnesses(&self, log: &Log, commit: &Commit) -> bool {
+        commit.quorum.seeks_witnesses() && self.commits_by_quorum(log)
+    }
+
     /// Records that the log has other members now. A member must not become the primary by itself after a restart.
     pub(crate) fn note_members(&mut self, log: &Log) {
         match log.members() {

@@ -51,6 +51,7 @@ pub(crate) use sync::{Dataset, FullSync, LoadPlan, SyncStart};
 pub(crate) use upstream::{HeldBy, Upstream, attach_request, attempt_of};
 pub(crate) use wait::{Waiter, Waiters, write_count};
 
+use crate::commit::Witnesses;
 use crate::log::Log;
 use crate::output::Outputs;
 use std::time::Duration;
@@ -68,6 +69,8 @@ pub(crate) struct Repl {
     pub(crate) role: Role,
     /// The links to replicas, which nodes of any role may have.
     pub(crate) replicas: downstream::Downstream,
+    /// What the witnesses have reported to this node since it last became the primary.
+    pub(crate) witnesses: Witnesses,
     pub(crate) copy: local_copy::LocalCopy,
     pub(crate) state_file: state_file::StateFile,
     pub(crate) disk: disk::Disk,
@@ -158,6 +161,7 @@ impl Repl {
             // A replica follows its primary when its files are loaded.
             role: if leads { Role::Primary(Primary::default()) } else { Role::default() },
             replicas: downstream::Downstream::new(config),
+            witnesses: Witnesses::default(),
             copy: local_copy::LocalCopy::default(),
             state_file: state_file::StateFile::default(),
             disk: disk::Disk::default(),

@@ -7,7 +7,7 @@ use crate::commit::Commit;
 use crate::log::Log;
 use tanist_config::ServerConfig;
 use tanist_protocol::{LinkState, NodeRole};
-use tanist_replication::{Address, Lineage, LogEnd, Promise, Role};
+use tanist_replication::{Address, Lineage, LogEnd, Members, Promise, Role};
 use tanist_types::{Epoch, LogPos, Mono, NodeId, ReplId, RunId};
 
 /// State of a node in its group.
@@ -138,6 +138,9 @@ impl Repl {
             priority: self.priority(config),
             majority: Some(durable.majority),
             members: log.members().map(|members| members.nodes().iter().map(|m| m.id).collect()),
+            witnesses: log.members().map_or_else(Vec::new, |members| members.witnesses().to_vec()),
+            dropped: log.members().and_then(Members::dropped),
+            seeks_witnesses: self.seeks_witnesses(log, commit),
             quorum_commit: self.expects_members(log),
             is_isolated: self.is_isolated(log, commit),
             processes: durable.roster.0.iter().map(|known| known.process).collect(),

@@ -10,7 +10,7 @@ use tanist_config::ServerConfig;
 use tanist_protocol::info::{Member, MemberState};
 use tanist_protocol::{Address, DiskCondition, LinkState, NodeRole, STATE_CHANNEL, StateChange, StatePush};
 use tanist_text::line::{ListValue, OneLine};
-use tanist_types::Now;
+use tanist_types::{LogPos, Now};
 
 /// The state that was last published to sentinels.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -22,6 +22,9 @@ pub(super) struct LastReport {
     online: (usize, u64),
     is_isolated: bool,
     requests_handover: bool,
+    seeks_witnesses: bool,
+    /// The end of the entry that waits for the witnesses.
+    witness_entry: Option<LogPos>,
     /// Its condition, and whether writes are refused because of it. `None` while it works.
     disk: Option<(DiskCondition, bool)>,
 }
@@ -98,6 +101,13 @@ impl Repl {
                 line("tanist_committed_offset", &commit.quorum.reported_committed(copies));
                 line("tanist_writes_wait_for", &commit.unusual_wait(copies.received(), now.mono));
             }
+            line("tanist_quorum_in_sync", &members.in_sync().count());
+            line("tanist_quorum_witnesses", &members.witnesses().len());
+            if is_primary {
+                let connected =
+                    members.witnesses().iter().filter(|id| copies.is_witness_present(**id, now.mono));
+                line("tanist_quorum_witnesses_connected", &connected.count());
+            }
             for (i, member) in members.nodes().iter().enumerate() {
                 let address = copies.last_address(member).map(|at| ListValue(at).to_string());
                 let state = is_primary.then(|| match member.id {
@@ -171,7 +181,10 @@ impl Repl {
         }
         let before = std::mem::replace(&mut self.last_report, report);
         let has_joined = report.online.0 > before.online.0;
+        let calls_witnesses = report.seeks_witnesses && !before.seeks_witnesses
+            || report.witness_entry.is_some() && report.witness_entry != before.witness_entry;
         let changes = [
+            (StateChange::Witness, calls_witnesses),
             (StateChange::Role, before.role != report.role),
             (StateChange::Quorum, before.is_isolated != report.is_isolated),
             (StateChange::Handover, before.requests_handover != report.requests_handover),
@@ -195,7 +208,19 @@ impl Repl {
         let (is_isolated, requests_handover) = (self.is_isolated(log, commit), self.requests_handover(log));
         let disk = self.disk.condition();
         let disk = (disk != DiskCondition::Working).then_some((disk, self.disk.refuses_writes));
-        LastReport { link, role, online, is_isolated, requests_handover, disk }
+        let seeks_witnesses = self.seeks_witnesses(log, commit);
+        let may_wait = seeks_witnesses && !commit.quorum.is_settled();
+        let witness_entry = if may_wait { self.copies(log).entry_for_witnesses() } else { None };
+        LastReport {
+            link,
+            role,
+            online,
+            is_isolated,
+            requests_handover,
+            seeks_witnesses,
+            witness_entry,
+            disk,
+        }
     }
 
     /// Whether the sentinels have been sent every change.

@@ -145,7 +145,7 @@ pub struct RequestId(pub u64);
 #[derive(Clone, PartialEq, Eq, Debug)]
 enum Pending {
     Fence { id: RequestId, epoch: Epoch },
-    Promote { id: RequestId, epoch: Epoch, force: bool },
+    Promote { id: RequestId, epoch: Epoch, force: bool, alone: bool },
     Follow { id: RequestId },
     Attach { id: RequestId },
 }
@@ -164,6 +164,8 @@ pub enum Granted {
         epoch: Epoch,
         /// Whether entries that others have acknowledged may be lost.
         force: bool,
+        /// The other data node of a group with witnesses is not about to follow.
+        alone: bool,
     },
     /// A later decision has replaced the fence or promotion: reply with this error.
     Superseded {
@@ -401,7 +403,7 @@ impl ElectionState {
     fn grant(&mut self, pending: Pending) -> Granted {
         match pending {
             Pending::Fence { id, epoch } => self.grant_fence(id, epoch),
-            Pending::Promote { id, epoch, force } => self.grant_promote(id, epoch, force),
+            Pending::Promote { id, epoch, force, alone } => self.grant_promote(id, epoch, force, alone),
             Pending::Follow { id } => Granted::Follow(id),
             Pending::Attach { id } => Granted::Attach(id),
         }

@@ -44,18 +44,19 @@ impl ElectionState {
         self.durable.role = DurableRole::Primary;
         self.changed();
         let state = self.prepared_acceptance(promised).unwrap_or(self.newest);
-        self.wait_for(state, Pending::Promote { id, epoch: request.epoch, force: request.force });
+        let PromoteRequest { epoch, force, alone, .. } = *request;
+        self.wait_for(state, Pending::Promote { id, epoch, force, alone });
         Ok(())
     }
 
-    pub(super) fn grant_promote(&mut self, id: RequestId, epoch: Epoch, force: bool) -> Granted {
+    pub(super) fn grant_promote(&mut self, id: RequestId, epoch: Epoch, force: bool, alone: bool) -> Granted {
         if self.durable.promised.epoch != epoch || self.role != Role::Idle {
             return Granted::Superseded { id, refusal: Refusal::NoPromise(self.durable.promised) };
         }
         self.role = Role::Primary(epoch);
         self.resumed = false;
         self.enter_group();
-        Granted::Promote { id, epoch, force }
+        Granted::Promote { id, epoch, force, alone }
     }
 
     /// Becomes a primary on an operator's command, whatever the log contains. Leaves the group.

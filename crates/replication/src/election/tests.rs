@@ -59,6 +59,7 @@ impl World {
             run: self.election.run(),
             log_end: self.log_end(),
             force: false,
+            alone: false,
         }
     }
 

@@ -12,6 +12,7 @@
 //! | `peers` | the other sentinels: hello messages, agreement that a primary is down |
 //! | `election` | epochs, votes, and when this sentinel runs for leader |
 //! | `failover` | the steps of the leader, from the survey to the new primary |
+//! | `witness` | this sentinel as a witness of a group with two data nodes |
 //! | `clients`, `commands` | incoming connections and their users; the commands |
 //! | `conf` | settings, and `sentinel.conf`, which must be durable before a vote or an epoch is sent |
 //!
@@ -34,6 +35,7 @@ mod scripts;
 mod tilt;
 mod timers;
 mod timing;
+mod witness;
 
 pub use clients::acl::ANONYMOUS_USER;
 pub use conf::{BadConfig, Config};
@@ -54,6 +56,7 @@ use std::net::IpAddr;
 use tanist_types::{Epoch, Mono, Now, Rng, RunId};
 use tilt::Tilt;
 use timing::Timing;
+use witness::Witness;
 
 /// Process information from the shell, mostly for `INFO`.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -96,6 +99,8 @@ pub struct Sentinel {
     /// Boxed, so that [`Sentinel::with_group`] moves only a pointer.
     groups: BTreeMap<GroupId, Box<Group>>,
     next_group: u32,
+    /// By the name under which the nodes know their group.
+    witnesses: BTreeMap<String, Witness>,
     links: BTreeMap<LinkId, (GroupId, LinkRole)>,
     next_link: u64,
     sessions: Sessions,
@@ -137,6 +142,7 @@ impl Sentinel {
             epoch: loaded.epoch,
             groups: BTreeMap::new(),
             next_group: 0,
+            witnesses: BTreeMap::new(),
             links: BTreeMap::new(),
             next_link: 1,
             sessions: Sessions::default(),

@@ -145,6 +145,8 @@ pub(crate) const RECONNECT: [Duration; 6] = [ms(0), ms(20), ms(50), ms(100), ms(
 pub(crate) const SECOND_OPINION: Duration = ms(50);
 /// Time until a node that has refused a heartbeat gets the next one.
 pub(crate) const HEARTBEAT_RETRY: Duration = ms(2_000);
+/// Minimum time between two regular reports of a witness. They follow the pings.
+pub(crate) const WITNESS_REPORT: Duration = ms(400);
 /// Minimum and maximum time between two pings.
 pub(crate) const PING_RANGE: (Duration, Duration) = (ms(10), ms(1_000));
 /// How long a member may have promised a later epoch than its primary's before a failover repairs that.

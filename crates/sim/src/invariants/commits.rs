@@ -2,6 +2,7 @@
 //!
 //! These fail as soon as a write could be lost or a read could be outdated, whether or not a client would notice it.
 
+use super::witnesses::Witnesses;
 use crate::clock::Clock;
 use crate::net::HostId;
 use std::collections::BTreeMap;
@@ -19,6 +20,7 @@ pub(crate) struct Commits {
     grants: BTreeMap<NodeId, Mono>,
     /// The end of each node's log after its last step.
     ends: BTreeMap<HostId, LogPos>,
+    pub(crate) witnesses: Witnesses,
 }
 
 /// A node that takes itself for the primary.
@@ -44,6 +46,9 @@ impl Commits {
         clock: &Clock,
         now: Mono,
     ) -> Result<(), String> {
+        if s.committed.is_some() {
+            self.witnesses.note_primary(s);
+        }
         self.check_log(id, s)?;
         self.check_members(id, s)?;
         let in_world = |time: Mono| if time == Mono::ZERO { time } else { clock.world(time) };
@@ -82,7 +87,8 @@ impl Commits {
         Ok(())
     }
 
-    /// W25: one member changes at a time, after a majority had the previous change and the marker.
+    /// W25: one member changes at a time, after a majority had the previous change and the marker. The nodes in
+    /// sync may change at any time.
     fn check_members(&mut self, id: HostId, s: &QuorumStatus<'_>) -> Result<(), String> {
         let current = s.lineage.current();
         let end_before = self.ends.insert(id, s.end).unwrap_or_default();
@@ -99,11 +105,21 @@ impl Commits {
             None => current.start,
             Some(p) if p.members.version() == members.version() => return Ok(()),
             Some(p) => {
-                let lacking =
-                    |a: &Members, b: &Members| a.nodes().iter().filter(|m| !b.contains(m.id)).count() as u64;
+                let lacking = |a: &Members, b: &Members| {
+                    let witnesses = a.witnesses().iter().filter(|id| !b.witnesses().contains(id));
+                    (a.nodes().iter().filter(|m| !b.contains(m.id)).count() + witnesses.count()) as u64
+                };
                 let changed = lacking(&p.members, members) + lacking(members, &p.members);
-                let informed = 1 + p.informed.iter().filter(|node| p.members.contains(**node)).count();
-                if changed > members.version() - p.members.version() || informed < p.members.majority() {
+                let previous = LogEnd { epoch: current.epoch, pos: p.changed_after };
+                let witnessed =
+                    p.members.witnesses().iter().filter(|id| self.witnesses.has_passed(**id, previous));
+                let informed = 1
+                    + p.informed.iter().filter(|node| p.members.contains(**node)).count()
+                    + usize::from(witnessed.count() > p.members.witnesses().len() / 2);
+                let is_of_sync = changed == 0 && p.members.dropped() != members.dropped();
+                if changed > members.version() - p.members.version()
+                    || informed < p.members.majority() && !is_of_sync
+                {
                     return Err(format!(
                         "W25: {id} changes the members {}, which {informed} have, to {members}",
                         p.members

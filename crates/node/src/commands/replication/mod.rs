@@ -104,6 +104,9 @@ pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("tanist|pause", -4, Family::Server, tanist::from_sentinel, &[TANIST])
         .since("7.2.0")
         .about("Holds writes for a switchover.", "O(1)"),
+    TableEntry::new("tanist|witness", 4, Family::Server, tanist::from_sentinel, &[TANIST])
+        .since("7.2.0")
+        .about("Reports what a sentinel has stored as a witness.", "O(1)"),
     TableEntry::new("tanist|resume", 3, Family::Server, tanist::from_sentinel, &[TANIST])
         .since("7.2.0")
         .about("Resumes held writes.", "O(N) with the number of held clients"),

@@ -7,7 +7,7 @@ use crate::replication::Source;
 use std::time::Duration;
 use tanist_protocol::{
     Address, FenceRequest, FollowRequest, PickPolicy, Preparation, PrepareRequest, PromoteRequest, Refusal,
-    Request,
+    Request, WitnessCall, WitnessRecord,
 };
 use tanist_replication::RequestId;
 use tanist_types::NodeId;
@@ -27,7 +27,7 @@ pub(super) fn help(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
             ("RESTORE", "Make this node the primary, and replace the data of its group with its own."),
             ("RESTORE FROM <host> <port>", "Copy the restored primary at this address, as a new node."),
             (
-                "FENCE, FOLLOW, HEARTBEAT, PAUSE, POLICY, PREPARE, PROBE, PROMOTE, RESUME",
+                "FENCE, FOLLOW, HEARTBEAT, PAUSE, POLICY, PREPARE, PROBE, PROMOTE, RESUME, WITNESS",
                 "Only sentinels send these.",
             ),
         ],
@@ -77,6 +77,7 @@ pub(super) fn execute(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
         Request::Promote(request) => promote(ctx, &request)?,
         Request::Follow(request) => follow(ctx, request)?,
         Request::Pause(_, time, target) => pause(ctx, time.min(MAX_PAUSE), target)?,
+        Request::Witness(group, record) => witness(ctx, &group, record),
         Request::Resume(_) => {
             ctx.node.repl.forget_prepared();
             ctx.node.resume_writes(ctx.outs);
@@ -104,6 +105,21 @@ fn forget(ctx: &mut Ctx<'_>, id: NodeId) -> Outcome {
     node.set_members(members, ctx.outs);
     ctx.reply().ok();
     Ok(())
+}
+
+/// Records the report of a witness, or of a sentinel that could become one. Replies with what it is to acknowledge.
+fn witness(ctx: &mut Ctx<'_>, group: &str, record: WitnessRecord) {
+    let node = &mut *ctx.node;
+    let is_ours = node.repl.election.durable().group.as_deref().is_none_or(|own| own == group);
+    let members =
+        node.log.members().filter(|_| is_ours && node.repl.seeks_witnesses(&node.log, &node.commit));
+    let Some(members) = members else { return ctx.reply().null() };
+    node.repl.witnesses.note_report(record, members, ctx.now.mono);
+    node.repl.unsettle();
+    let is_listed = members.witnesses().contains(&record.id);
+    let entry = node.copies().entry_for_witnesses().filter(|_| is_listed);
+    let call = WitnessCall { log_end: node.log.end_with_epoch(), entry };
+    ctx.reply().bulk_str(&call.to_string());
 }
 
 fn fence(ctx: &mut Ctx<'_>, request: &FenceRequest) -> Outcome {

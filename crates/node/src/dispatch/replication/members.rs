@@ -18,20 +18,68 @@ impl Node {
                 self.spread_unlogged_changes(now, outs);
                 let members = Members::founded_by(self.copies().own_membership(), None);
                 self.set_members(Some(members), outs);
-                self.commit.begin_epoch(self.log.end(), now.mono);
+                self.commit.begin_epoch(now.mono);
             }
             None => return,
             Some(_) => {
-                if let Some(members) = self.commit.quorum.next_members(self.copies(), now.mono) {
-                    self.set_members(Some(members), outs);
+                let (copies, uses_witnesses) =
+                    (self.repl.copies(&self.log), self.config.quorum_commit_witnesses);
+                let next = self.commit.in_sync.next_members(copies, now.mono);
+                if let Some(members) =
+                    next.or_else(|| self.commit.quorum.next_members(copies, uses_witnesses, now.mono))
+                {
+                    self.change_members(members, outs);
                 }
             }
         }
         self.repl.update_roster(&mut self.log);
-        if self.commit.quorum.refresh(self.repl.copies(&self.log), now.mono) {
+        if self.commit.quorum.refresh(
+            self.repl.copies(&self.log),
+            self.config.quorum_commit_witnesses,
+            now.mono,
+        ) {
             outs.log(LogLevel::Warning, "The majority of the members is lost: commands for data are refused");
             self.commit.close_held_sessions();
         }
+    }
+
+    /// Puts the next list of members into force.
+    fn change_members(&mut self, members: Members, outs: &mut Outputs) {
+        let was_only_copy = self.copies().is_only_copy();
+        self.set_members(Some(members), outs);
+        match (was_only_copy, self.copies().is_only_copy()) {
+            (false, true) => {
+                outs.log(LogLevel::Warning, "Only one copy is left: this node continues with its witnesses")
+            }
+            (true, false) if self.repl.needs_confirmation(&self.log) => {
+                outs.log(LogLevel::Notice, "Writes wait for a second copy again");
+            }
+            _ => {}
+        }
+        if !was_only_copy && self.refuses_single_copy() {
+            self.commit.close_held_sessions();
+        }
+    }
+
+    /// WI6: a new primary of two data nodes continues without the other one, which the leader has not found working.
+    pub(super) fn drop_other_node(&mut self, outs: &mut Outputs) {
+        let own = self.repl.election.durable().node;
+        let Some(members) = self.log.members().filter(|all| all.has_witnesses() && all.nodes().len() == 2)
+        else {
+            return;
+        };
+        let other = members.nodes().iter().map(|member| member.id).find(|id| *id != own);
+        if members.dropped() != other {
+            self.change_members(members.with_dropped(other), outs);
+        }
+    }
+
+    /// Whether a write would be committed with a single copy, although `min-replicas-to-write` demands more. The lag of a
+    /// dropped replica may still be within `min-replicas-max-lag`.
+    pub(crate) fn refuses_single_copy(&self) -> bool {
+        self.config.min_replicas_to_write > 0
+            && self.config.min_replicas_max_lag > 0
+            && self.copies().is_only_copy()
     }
 
     /// M3: if the data of this primary has changes that are not in its log, the replicas get them with a full resync.
@@ -104,7 +152,8 @@ impl Node {
         self.log.append(&entry);
         self.log.lineage.set_members(members);
         self.repl.note_members(&self.log);
-        self.commit.note_members_changed(self.log.end());
+        self.log.configured_at = self.log.end();
+        self.commit.note_members_changed();
         self.repl.unsettle();
     }
 }

@@ -154,7 +154,7 @@ impl Node {
         for grant in granted {
             match grant {
                 Granted::Fence(grant) => self.answer_fence(grant, now, outs),
-                Granted::Promote { id, epoch, force } => {
+                Granted::Promote { id, epoch, force, alone } => {
                     self.repl.end_claim();
                     self.change_role(NewRole::Primary(epoch), None, now, outs);
                     if let Some(primary) = self.repl.role.primary_mut() {
@@ -162,6 +162,8 @@ impl Node {
                     }
                     if force {
                         self.found_again(outs);
+                    } else if alone {
+                        self.drop_other_node(outs);
                     }
                     self.close_clients(Some(SessionId(id.0)), outs);
                     self.answer(id, b"+OK\r\n", outs);

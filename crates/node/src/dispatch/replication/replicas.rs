@@ -63,7 +63,10 @@ impl Node {
         if ack.lease.is_some() {
             self.commit.leases.note_ack(link, ack, self.repl.copies(&self.log));
         }
-        let may_change_members = self.log.has_members() && (is_new || !self.commit.quorum.is_settled());
+        let may_change_members = self
+            .log
+            .members()
+            .is_some_and(|members| is_new || !self.commit.quorum.is_settled() || members.dropped().is_some());
         if !was_online || self.repl.role.hold().is_some() || may_change_members {
             self.repl.unsettle();
         }

@@ -12,6 +12,7 @@ mod restore;
 mod start;
 
 use crate::clients::session::SessionId;
+use crate::commit::Witnesses;
 use crate::node::Node;
 use crate::output::{LogLevel, Outputs};
 use crate::replication::{Primary, Recovering, Replica, Role, TakeOver, Upstream, Waiters};
@@ -141,7 +142,9 @@ impl Node {
         }
         self.log.backlog.note_replicas(self.repl.replicas.links.any_attached(), now.mono);
 
-        self.commit.begin_epoch(self.log.end(), now.mono);
+        self.log.configured_at = self.log.end();
+        self.repl.witnesses = Witnesses::default();
+        self.commit.begin_epoch(now.mono);
         // What earlier primaries have appended is committed together with the marker.
         self.clients.changed_keys.add_all();
         if self.log.has_members() {

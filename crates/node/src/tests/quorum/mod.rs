@@ -9,6 +9,7 @@ mod identity;
 mod silence;
 mod starts;
 mod unlogged;
+mod witnesses;
 
 use super::replication::{leader, promote_line};
 use super::*;

@@ -149,6 +149,7 @@ impl Sentinel {
     pub(crate) fn cmd_remove(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Outcome {
         let id = self.named(call)?.id;
         if let Some(g) = self.groups.remove(&id) {
+            self.witnesses.remove(&g.name);
             self.event(&g, Level::Warning, "-monitor", Subject::Group, "");
             g.links().for_each(|link| self.close_link(link));
         }

@@ -1,13 +1,13 @@
 //! Converts the lines of the file to settings and state. Settings that concern all groups come first, then
 //! the groups, then their settings: the order of the lines does not matter.
 
-use super::file::{File, Line, canonical};
+use super::file::{File, KNOWN_LOG, Line, canonical};
 use super::{BadConfig, GroupSettings, Loaded, LoadedGroup, server_directives, users};
 use crate::core::links::Addr;
 use crate::core::timing::Timing;
 use std::time::Duration;
 use tanist_config::LoadError;
-use tanist_protocol::PickPolicy;
+use tanist_protocol::{PickPolicy, WitnessRecord};
 use tanist_types::{ConfigEpoch, Epoch};
 
 /// Applies the whole file.
@@ -47,16 +47,19 @@ pub(crate) fn load(file: &File) -> Result<Loaded, BadConfig> {
             pass(&mut loaded, line, &canonical(name), args).map_err(|why| line.bad(why))?;
         }
     }
-    file.lines().filter_map(|line| line.note.as_deref()).for_each(|note| apply_note(&mut loaded, note));
+    file.lines().for_each(|line| apply_note(&mut loaded, line));
     Ok(loaded)
 }
 
 /// Applies a note, unless it is invalid or its group is gone: people and other versions keep it as a comment.
-fn apply_note(loaded: &mut Loaded, note: &[String]) {
-    if let [_, group, ids] = note
-        && let Some(g) = loaded.groups.iter_mut().find(|g| g.name == *group)
-    {
-        g.history = ids.parse().unwrap_or_default();
+fn apply_note(loaded: &mut Loaded, line: &Line) {
+    let Some([name, group, value]) = line.note.as_deref() else { return };
+    let Some(g) = loaded.groups.iter_mut().find(|g| g.name == *group) else { return };
+    if name == KNOWN_LOG {
+        g.history = value.parse().unwrap_or_default();
+    } else if !line.included {
+        // WI4: an included file is never written, so it could only have an outdated record, or that of another sentinel.
+        g.witness = WitnessRecord::parse(value);
     }
 }
 

@@ -243,6 +243,9 @@ impl Sentinel {
             self.release_replies(saved);
         }
         self.elections_persisted(id, counts);
+        if saved {
+            self.witnesses_persisted(id);
+        }
     }
 
     /// Sends the queued replies. New votes are only sent if they are durable or kept in memory.

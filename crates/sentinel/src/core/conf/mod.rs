@@ -21,6 +21,7 @@ use crate::core::timing::Timing;
 use crate::core::{Level, Sentinel, Subject};
 use std::fmt;
 use tanist_config::IncludeReader;
+use tanist_protocol::WitnessRecord;
 use tanist_types::{ConfigEpoch, Epoch, RunId};
 
 /// An invalid line of the configuration.
@@ -69,6 +70,7 @@ pub(crate) struct LoadedGroup {
     pub(crate) config_epoch: ConfigEpoch,
     pub(crate) leader_epoch: Epoch,
     pub(crate) history: History,
+    pub(crate) witness: Option<WitnessRecord>,
     pub(crate) replicas: Vec<Addr>,
     pub(crate) peers: Vec<(RunId, Addr)>,
 }
@@ -86,6 +88,7 @@ impl LoadedGroup {
             config_epoch,
             leader_epoch,
             history,
+            witness: None,
             replicas,
             peers,
         }
@@ -209,6 +212,9 @@ impl Sentinel {
         g.ballot.vote.epoch = loaded.leader_epoch;
         g.ballot.durable = g.ballot.vote;
         self.epoch = self.epoch.max(loaded.leader_epoch);
+        if let Some(record) = loaded.witness {
+            self.store_witness(loaded.name, record);
+        }
         for addr in loaded.replicas {
             if g.node_at(&addr).is_none() {
                 g.add_node(addr, now);

@@ -9,7 +9,7 @@
 use super::Phase;
 use crate::core::group::{DataNode, Group, NodeIx};
 use crate::core::{Level, PersistId, Sentinel, Subject, timing};
-use tanist_protocol::{DiskCondition, NodeRole, PickPolicy};
+use tanist_protocol::{DiskCondition, NodeRole, NodeStatus, PickPolicy};
 use tanist_types::{LogEnd, Mono, RunId};
 
 /// The state of a group while its primary refuses writes because of its disk.
@@ -57,11 +57,14 @@ impl Group {
     }
 
     /// Returns the number of durable promises that a switchover needs besides that of its target: a majority, if the
-    /// policy demands one.
+    /// policy demands one. Witnesses are expected to be a part of it.
     pub(super) fn promises_needed(&self) -> usize {
-        let members = self.primary().status_of_run().and_then(|status| status.members.as_ref());
+        let of_members =
+            |status: &NodeStatus| (1..=status.members.as_ref()?.len()).find(|n| status.is_majority(*n, true));
         match self.pick_policy() {
-            PickPolicy::Majority => members.map_or(self.fence_quorum(), |members| members.len() / 2 + 1),
+            PickPolicy::Majority => {
+                self.primary().status_of_run().and_then(of_members).unwrap_or(self.fence_quorum())
+            }
             PickPolicy::BestEffort => 0,
         }
     }

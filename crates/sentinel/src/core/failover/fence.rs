@@ -2,6 +2,7 @@
 //! epoch, and reports the end of its log. The node to promote is chosen from these reports.
 
 use super::pick::{Candidate, Rules, candidates, pick, pick_any};
+use super::witnesses::Witnesses;
 use super::{Abort, Failover, Kind, Phase};
 use crate::core::group::{DataNode, Group, NodeIx, Report};
 use crate::core::links::Awaiting;
@@ -24,6 +25,7 @@ impl Sentinel {
             // Only the end of a lease needs another request.
             f.check_at = None;
         }
+        self.fence_witnesses(g);
     }
 
     /// Sends `FENCE` to these nodes if they are connected. Returns them, without replies.
@@ -172,7 +174,8 @@ impl Sentinel {
             let end = g.nodes.get(ix).and_then(|n| n.report.as_ref()).map(|report| report.status.log_end);
             chosen.is_none() || g.pick_policy() == PickPolicy::BestEffort && end > chosen
         };
-        let is_slow = answers.iter().any(|(ix, a)| a.is_none() && may_respond(ix) && is_needed(ix));
+        let is_slow = answers.iter().any(|(ix, a)| a.is_none() && may_respond(ix) && is_needed(ix))
+            || chosen.is_none() && f.witnesses.is_open();
         if is_slow && self.now.mono < f.since + timing::PROMOTION {
             return self.await_answers(g);
         }
@@ -209,7 +212,11 @@ impl Sentinel {
         let rules = self.rules(g, candidates);
         // A primary that the members could not reach stays only if they cannot do without it.
         let connected: Vec<_> = candidates.iter().filter(|c| !c.status.is_isolated).copied().collect();
-        let choice = [&connected, candidates].into_iter().find_map(|c| pick(c, &rules, preferred));
+        let pick_by =
+            |rules: &Rules<'_>| [&connected, candidates].into_iter().find_map(|c| pick(c, rules, preferred));
+        // If both data nodes have replied, the one with more data is chosen, whatever the witnesses would permit.
+        let choice = pick_by(&Rules { witnesses: Witnesses::Replied(&[]), ..rules.clone() })
+            .or_else(|| pick_by(&rules));
         let accepts_loss = g.failover.as_ref().is_some_and(|f| f.kind == Kind::AcceptLoss);
         let waited = g.last_resort().is_some_and(|at| self.now.mono >= at);
         let is_last_resort = rules.policy == PickPolicy::BestEffort && (rules.is_complete || waited);
@@ -225,7 +232,9 @@ impl Sentinel {
     pub(super) fn rules<'a>(&self, g: &'a Group, candidates: &[Candidate<'_>]) -> Rules<'a> {
         let absent = g.nodes.values().filter(|n| candidates.iter().all(|c| c.ix != n.ix));
         let absent = absent.filter(|n| takes_part(g, n, self.me));
+        let fenced = g.failover.as_ref().filter(|f| matches!(f.phase, Phase::Fencing { .. }));
         Rules {
+            witnesses: fenced.map_or(Witnesses::Expected, |f| Witnesses::Replied(&f.witnesses.replies)),
             policy: g.pick_policy(),
             quorum: g.fence_quorum(),
             is_complete: candidates.len() == g.nodes.len(),
@@ -252,6 +261,8 @@ impl Group {
         let replicas = self.replicas().filter(|n| n.may_respond());
         let reports: Vec<_> =
             replicas.filter_map(|n| Some(Candidate::new(n.ix, &n.report.as_ref()?.status))).collect();
-        pick(&reports, &Rules::new(PickPolicy::Majority, self.fence_quorum()), None).is_some()
+        let rules =
+            Rules { witnesses: Witnesses::Expected, ..Rules::new(PickPolicy::Majority, self.fence_quorum()) };
+        pick(&reports, &rules, None).is_some()
     }
 }

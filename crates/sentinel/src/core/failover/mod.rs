@@ -7,7 +7,7 @@
 //!   switchover:   election →                    pause →         promote → switch → repoint
 //! ```
 //! Each step has a file of that name, and ends with the next step or with `abort`. `pick` and `compare` choose the node;
-//! `handover` and `disk_failure` are reasons for a switchover.
+//! `witnesses` is a part of the fence; `handover` and `disk_failure` are reasons for a switchover.
 //!
 //! Every failover has its own epoch, and at most one node is promoted in an epoch (S-FO1). If anything fails after that,
 //! the next attempt opens a new epoch.
@@ -26,6 +26,7 @@ mod repoint;
 mod state;
 mod survey;
 mod switch;
+mod witnesses;
 
 pub(crate) use abort::Abort;
 pub(crate) use compare::rules_out;

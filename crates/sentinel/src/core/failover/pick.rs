@@ -1,6 +1,7 @@
-//! Chooses the node to promote from the replies to a fence: rules S1 to S3, then Redis' order.
+//! Chooses the node to promote from the replies to a fence: rules S1 to S3 and WI7, then Redis' order.
 
 use super::compare::{dominates, rules_out};
+use super::witnesses::Witnesses;
 use crate::core::group::NodeIx;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -43,7 +44,11 @@ impl<'a> Candidate<'a> {
                 if others.any(|other| self.is_superseded_by(other, &covered)) {
                     return false;
                 }
-                is_member(self.status) && covered.len() > members.len() / 2
+                // WI7: only a node in sync is sure to have what was committed without a majority.
+                let covers_sync = covered.iter().any(|id| Some(*id) != self.status.dropped);
+                let is_majority =
+                    self.status.is_majority(covered.len(), rules.witnesses.support(self.status));
+                is_member(self.status) && is_majority && covers_sync
             }
             None => {
                 // The log of a foreign node can be longer than those of the members without containing them.
@@ -91,12 +96,13 @@ pub(super) struct Rules<'a> {
     pub(super) is_complete: bool,
     /// The last reports of the nodes that have not.
     pub(super) absent: Vec<&'a NodeStatus>,
+    pub(super) witnesses: Witnesses<'a>,
 }
 
 impl Rules<'_> {
     /// The rules if nothing is known but the replies.
     pub(super) fn new(policy: PickPolicy, quorum: usize) -> Self {
-        Rules { policy, quorum, is_complete: true, absent: Vec::new() }
+        Rules { policy, quorum, is_complete: true, absent: Vec::new(), witnesses: Witnesses::Replied(&[]) }
     }
 
     /// B7, B9: whether a node may be chosen without an operator. A newcomer or a node with outdated files would erase the
@@ -456,6 +462,36 @@ mod tests {
         assert_eq!(picked(&s, PickPolicy::BestEffort, 2, Some(1)), Some(2));
         assert_eq!(picked(&s[..2], PickPolicy::BestEffort, 2, Some(1)), Some(1));
         assert_eq!(picked(&s[..2], PickPolicy::BestEffort, 2, Some(0)), Some(0));
+    }
+
+    #[test]
+    fn witnesses_replace_a_node_unless_the_other_one_may_lack_writes() {
+        let rng = &mut tanist_types::Rng::from_seed(5);
+        let ids: [_; 3] = std::array::from_fn(|_| tanist_types::WitnessId::random(rng));
+        let members = Some([1, 2].map(|n| status(n, 0, 0).node_id).to_vec());
+        let replica = NodeStatus { members, witnesses: ids.to_vec(), ..status(1, 1, 90) };
+        let dropped = NodeStatus { dropped: Some(replica.node_id), ..replica.clone() };
+        for (node, floors, expected) in [
+            (&replica, &[0, 90][..], true),
+            (&replica, &[0], false),
+            (&replica, &[0, 100, 100], false),
+            (&replica, &[0, 0, 100], true),
+            (&dropped, &[0, 0, 0], false),
+        ] {
+            let reply = |(id, pos): (&_, &u64)| tanist_protocol::WitnessRecord {
+                id: *id,
+                promised: node.promised,
+                floor: LogEnd { epoch: Epoch(1), pos: LogPos(*pos) },
+            };
+            let replies: Vec<_> = ids.iter().zip(floors).map(reply).collect();
+            let rules =
+                Rules { witnesses: Witnesses::Replied(&replies), ..Rules::new(PickPolicy::Majority, 2) };
+            assert_eq!(
+                pick(&[Candidate::new(NodeIx(0), node)], &rules, None).is_some(),
+                expected,
+                "{floors:?}"
+            );
+        }
     }
 
     #[test]

@@ -22,6 +22,7 @@ impl Sentinel {
         // It may lack entries that others have acknowledged, which only an operator or the last resort accepts.
         let is_forced =
             f.kind == Kind::AcceptLoss && pick(&answers, &self.rules(g, &answers), None).is_none();
+        let alone = answer.as_ref().is_some_and(|chosen| f.leaves_alone(chosen, &answers));
         let Some(f) = &mut g.failover else { return };
         f.enter(Phase::Promoting, now, timing::PROMOTION);
         // Only a classic node is asked for its role while its reply is missing.
@@ -38,7 +39,8 @@ impl Sentinel {
                 }
                 let (group, force) = (self.names_for_nodes(g)[&target].clone(), is_forced || !answer.voting);
                 let (node, run, log_end) = (answer.node_id, answer.run_id, answer.log_end);
-                let request = PromoteRequest { group, epoch, leader: self.me, node, run, log_end, force };
+                let request =
+                    PromoteRequest { group, epoch, leader: self.me, node, run, log_end, force, alone };
                 let Some(n) = g.nodes.get_mut(&target) else { return };
                 self.request(&mut n.cmd, &Request::Promote(request), Awaiting::Promote(epoch))
             }

@@ -1,5 +1,6 @@
 //! The state of a running failover: its reason, its step, and what an abort must undo.
 
+use super::witnesses::WitnessRound;
 use crate::core::group::NodeIx;
 use crate::core::{PersistId, timing};
 use std::collections::{BTreeMap, BTreeSet};
@@ -24,6 +25,7 @@ pub(crate) struct Failover {
     pub(crate) target: Option<NodeIx>,
     /// Nodes that did not reply to the survey; later steps do not wait for them.
     pub(super) silent: Vec<NodeIx>,
+    pub(super) witnesses: WitnessRound,
     pub(super) undo: Undo,
     /// The completed steps and their duration.
     pub(crate) steps: Vec<(&'static str, Duration)>,
@@ -141,6 +143,7 @@ impl Failover {
             check_at: None,
             target: None,
             silent: vec![],
+            witnesses: WitnessRound::default(),
             undo,
             steps: vec![],
         }

@@ -74,6 +74,8 @@ pub(crate) struct Outage {
     pub(crate) odown_since: Option<Mono>,
     /// Since when it has reported that it is idle.
     pub(crate) idle_since: Option<Mono>,
+    /// Since when our witness has been of no use to it, because that is ahead of its epoch or log.
+    pub(crate) witness_ahead_since: Option<Mono>,
     /// Set while it refuses writes because of its disk.
     pub(crate) disk_failure: Option<DiskFailure>,
     /// Whether a failed failover has left fenced nodes behind, which need another one.

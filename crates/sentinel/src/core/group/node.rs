@@ -34,6 +34,8 @@ pub(crate) struct DataNode {
     pub(crate) poll: InfoPoll,
     pub(crate) report: Option<Report>,
     pub(crate) status_asked: Mono,
+    /// When it was last sent the record of our witness.
+    pub(crate) witness_reported: Mono,
     /// The replication id under which it was a primary beside the real one.
     pub(crate) fork: Option<tanist_types::ReplId>,
     pub(crate) placement: Placement,
@@ -93,6 +95,7 @@ impl DataNode {
             poll: InfoPoll { asked: now, is_due: true, answered: None, text: String::new() },
             report: None,
             status_asked: now,
+            witness_reported: Mono::ZERO,
             fork: None,
             placement: Placement::new(now),
         }

@@ -65,7 +65,7 @@ impl Sentinel {
                 (what, &["NOPERM"])
             }
             // These are not repeated, so nothing would end their record.
-            (Awaiting::Fence(_) | Awaiting::Follow, _) if is_denial(reply) => {
+            (Awaiting::Fence(_) | Awaiting::Follow | Awaiting::Witness(_), _) if is_denial(reply) => {
                 return self.refused_by(g, role, reply);
             }
             _ => return,

@@ -3,7 +3,7 @@
 
 use crate::core::{LinkId, timing};
 use std::collections::VecDeque;
-use tanist_types::{Epoch, Mono};
+use tanist_types::{Epoch, Mono, WitnessId};
 
 /// The command that a reply belongs to.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -23,8 +23,10 @@ pub(crate) enum Awaiting {
     /// A request that tests whether another sentinel permits requests for votes.
     MayVote,
     Status,
-    /// `FENCE` with this epoch.
+    /// `FENCE` with this epoch, or `FENCE-WITNESS`.
     Fence(Epoch),
+    /// The report of this witness.
+    Witness(WitnessId),
     /// `PREPARE` with this epoch.
     Prepare(Epoch),
     /// `PROMOTE` with this epoch.

@@ -98,6 +98,7 @@ impl Sentinel {
             Awaiting::Info => self.info_arrived(g, ix, value),
             Awaiting::Status => self.status_arrived(g, ix, value),
             Awaiting::Fence(epoch) => self.fence_answered(g, ix, epoch, value),
+            Awaiting::Witness(id) => self.witness_called(g, ix, id, value),
             Awaiting::Prepare(epoch) => self.prepare_answered(g, ix, epoch, value),
             Awaiting::Promote(epoch) => self.promote_answered(g, ix, epoch, value),
             Awaiting::ClassicPromote(epoch) => self.classic_promote_answered(g, ix, epoch, value),
@@ -117,6 +118,9 @@ impl Sentinel {
         self.check_access(g, LinkRole::Command(ix), value);
         self.update_node_state(g, ix);
         self.kill_busy_script(g, ix);
+        if ix == g.primary {
+            self.remind_of_witness(g);
+        }
     }
 
     /// Handles a refused connection to a port that has worked: the process is gone.
@@ -312,6 +316,9 @@ impl Sentinel {
         record_place(g, ix);
         self.check_replaced_primary(g);
         self.check_forks(g, ix);
+        if role == NodeRole::Primary {
+            self.report_as_witness(g, ix, false);
+        }
         self.judge_silence(g);
         if ix == g.primary {
             self.adopt_epoch_of_primary(g);
@@ -368,6 +375,9 @@ impl Sentinel {
     }
 
     fn state_pushed(&mut self, g: &mut Group, ix: NodeIx, change: StateChange) {
+        if change == StateChange::Witness {
+            self.report_as_witness(g, ix, true);
+        }
         self.request_status(g, ix);
         if change == StateChange::CaughtUp {
             self.caught_up(g, ix);

@@ -132,20 +132,20 @@ impl Sentinel {
     }
 
     /// Returns whether a node has been stranded for too long: a member has promised a later epoch than its primary's and
-    /// cannot follow any more, or the primary has lost a majority that this sentinel can reach. A node with a restored
-    /// backup needs an election at once.
+    /// cannot follow any more, or the primary has lost a majority that this sentinel can reach. The same holds for our
+    /// witness. A node with a restored backup needs an election at once.
     pub(crate) fn needs_new_epoch(&self, g: &Group) -> bool {
         let now = self.now.mono;
-        let is_stranded = |n: &DataNode| {
-            n.placement.stranded_since.is_some_and(|at| now.since(at) >= timing::EPOCH_AHEAD_LIMIT)
-        };
+        let has_lasted =
+            |since: Option<Mono>| since.is_some_and(|at| now.since(at) >= timing::EPOCH_AHEAD_LIMIT);
         let is_restored = |n: &DataNode| {
             claim_of(g, n) == Some(Claim::Valid)
                 && n.may_respond()
                 && g.is_tanist()
                 && !is_foreign_member(g, n, self.me)
         };
-        g.nodes.values().any(|n| is_stranded(n) || is_restored(n))
+        g.nodes.values().any(|n| has_lasted(n.placement.stranded_since) || is_restored(n))
+            || has_lasted(g.outage.witness_ahead_since) && g.primary_is_up(now)
     }
 
     /// Records since when each node has been stranded, for [`Sentinel::needs_new_epoch`].

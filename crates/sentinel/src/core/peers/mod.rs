@@ -45,6 +45,7 @@ impl Sentinel {
                 self.check_vote_access(g, ix, value);
                 self.down_report_received(g, ix, value);
             }
+            Awaiting::Fence(epoch) => self.witness_fenced(g, ix, epoch, value),
             Awaiting::MayVote => self.check_vote_access(g, ix, value),
             Awaiting::Published => self.test_vote_access(g, ix, value),
             Awaiting::Auth => self.refused_by(g, LinkRole::Peer(ix), value),

@@ -165,6 +165,7 @@ pub(crate) const TABLE: &[Spec] = &[
             sub("config", -4, "Configures the sentinel.", Sentinel::cmd_config),
             sub("debug", -2, "Lists or updates time parameters.", Sentinel::cmd_debug),
             sub("failover", -3, "Makes a replica the primary.", Sentinel::cmd_failover),
+            sub("fence-witness", -5, "Requests the promise of a witness.", Sentinel::cmd_fence_witness),
             sub("flushconfig", 2, "Rewrites the configuration file.", Sentinel::cmd_flushconfig),
             sub("forget", 5, "Removes one replica or sentinel from a group.", Sentinel::cmd_forget),
             sub("get-master-addr-by-name", 3, "Returns the address of a primary.", Sentinel::cmd_get_addr),

@@ -1,0 +1,85 @@
+//! When a primary with witnesses stops waiting for a replica, and when it waits for it again (rule WI6 in
+//! `docs/internals/invariants.md`).
+//!
+//! The primary measures a replica in rounds. Each begins with the end of the log at that time, and ends when the replica
+//! has stored that much. So a replica whose disk is stuck is dropped like one that is gone, although it is connected.
+
+use super::positions::{Copies, counted, node_of};
+use super::quorum::SILENCE;
+use std::time::Duration;
+use tanist_replication::Members;
+use tanist_types::{LogPos, Mono, NodeId};
+
+/// Time that a replica has to connect to a new primary, before it is dropped.
+const JOIN: Duration = Duration::from_secs(1);
+/// A dropped replica is added again when it ends a round within this time.
+const CAUGHT_UP: Duration = Duration::from_millis(500);
+
+/// The progress of the replicas that are members.
+#[derive(Debug, Default)]
+pub(crate) struct InSync {
+    /// Until then, replicas may still be connecting to this new primary.
+    joining_until: Mono,
+    rounds: Vec<Round>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Round {
+    node: NodeId,
+    goal: LogPos,
+    since: Mono,
+}
+
+/// How a replica keeps up.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+enum Pace {
+    /// It is not connected, or has not stored anything for too long.
+    Lost,
+    Following,
+    CaughtUp,
+}
+
+impl InSync {
+    /// The state of a new primary.
+    pub(super) fn new(now: Mono) -> InSync {
+        InSync { joining_until: now + JOIN, rounds: Vec::new() }
+    }
+
+    /// Returns the list with other nodes in sync, if that is due. This need not wait for earlier changes.
+    pub(crate) fn next_members(&mut self, copies: Copies<'_>, now: Mono) -> Option<Members> {
+        let members = copies.members().filter(|members| members.has_witnesses())?;
+        // WI7: an election can choose the dropped node, if the other one has taken part.
+        if members.dropped() == Some(copies.own.node) {
+            return Some(members.with_dropped(None));
+        }
+        self.rounds.retain(|round| members.contains(round.node));
+        // Without the witnesses the drop would not be committed, and might only keep the replica from being elected.
+        let may_drop = members.dropped().is_none()
+            && now >= self.joining_until
+            && members.most_witnesses(|id| copies.is_witness_present(id, now));
+        let mut replicas = members.nodes().iter().map(|member| member.id).filter(|id| *id != copies.own.node);
+        replicas.find_map(|node| match self.measure(node, copies, now) {
+            Pace::Lost if may_drop => Some(members.with_dropped(Some(node))),
+            Pace::CaughtUp if members.dropped() == Some(node) => Some(members.with_dropped(None)),
+            _ => None,
+        })
+    }
+
+    fn measure(&mut self, node: NodeId, copies: Copies<'_>, now: Mono) -> Pace {
+        let last = self.rounds.extract_if(.., |round| round.node == node).next();
+        if !copies.is_present(node, now) {
+            return Pace::Lost;
+        }
+        let links = copies.replicas.online().filter(|(_, link)| node_of(link) == Some(node));
+        let stored = links.map(|(_, link)| counted(link.acked(), copies.syncs)).max().unwrap_or_default();
+        let next = Round { node, goal: copies.end, since: now };
+        let round = last.unwrap_or(next);
+        let (has_ended, time) = (stored >= round.goal, now.since(round.since));
+        self.rounds.push(if has_ended { next } else { round });
+        match has_ended {
+            true if time < CAUGHT_UP => Pace::CaughtUp,
+            false if time >= SILENCE => Pace::Lost,
+            _ => Pace::Following,
+        }
+    }
+}

@@ -1,0 +1,122 @@
+//! A primary with one replica and witnesses. The tests act as the sentinels.
+
+use super::*;
+use tanist_protocol::{WitnessCall, WitnessRecord};
+use tanist_types::{LogEnd, WitnessId};
+
+fn number(c: &mut Group, field: &str) -> usize {
+    let (info, name) = (c.run(0, "INFO replication"), format!("tanist_quorum_{field}:"));
+    info.lines().find_map(|line| line.strip_prefix(&name)?.parse().ok()).expect("the field")
+}
+
+/// Lets a witness report to node 0, and acknowledge what that requests. Returns whether it requested anything.
+fn report(c: &mut Group, witness: &mut WitnessRecord) -> bool {
+    let reply = c.run(0, &format!("TANIST WITNESS g {witness}"));
+    let call = WitnessCall::parse(&tanist_resp::Value::Bulk(reply.into_bytes()));
+    let Some(WitnessCall { log_end, entry: Some(pos) }) = call else { return false };
+    witness.floor = LogEnd { pos, ..log_end };
+    c.run(0, &format!("TANIST WITNESS g {witness}"));
+    true
+}
+
+fn new_witness(seed: u64) -> WitnessRecord {
+    let id = WitnessId::random(&mut tanist_types::Rng::from_seed(seed));
+    WitnessRecord { id, promised: Default::default(), floor: LogEnd::default() }
+}
+
+/// Returns a group of `n` nodes in which node 0 is the primary, node 1 its replica, and three witnesses count.
+fn witnessed(n: usize) -> (Group, [WitnessRecord; 3]) {
+    let mut c = Group::new(n);
+    assert_eq!(c.run(0, "CONFIG SET quorum-commit yes"), "OK");
+    c.follow(1, 0);
+    c.advance_ms(1_500);
+    let mut witnesses = [1, 2, 3].map(new_witness);
+    for witness in &mut witnesses {
+        assert!(!report(&mut c, witness), "both nodes are a majority");
+    }
+    assert_eq!((number(&mut c, "witnesses"), number(&mut c, "in_sync")), (3, 2));
+    (c, witnesses)
+}
+
+#[test]
+fn primary_continues_alone_once_most_witnesses_have_the_drop() {
+    let (mut c, [mut a, mut b, _]) = witnessed(2);
+    c.stop(1);
+    let id = c.members[0].world.connect();
+    c.members[0].world.replies(id, "SET a 1");
+    assert!(report(&mut c, &mut a));
+    assert_eq!((c.members[0].replies.remove(&id), c.run(0, "GET b")), (None, "(none)".into()));
+    assert!(report(&mut c, &mut b));
+    assert_eq!(c.members[0].replies.remove(&id).as_deref(), Some(&b"+OK\r\n"[..]));
+
+    c.advance_times(5, 1_000);
+    assert_eq!((number(&mut c, "witnesses_connected"), number(&mut c, "in_sync")), (0, 1));
+    let end = c.end(0);
+    assert_eq!((c.run(0, "GET a"), c.end(0)), ("1".into(), end), "a read needs no confirmation");
+    assert_eq!(c.run(0, "SET a 2"), "OK", "only the drop needs the witnesses");
+
+    c.start(1, 2);
+    c.advance_times(5, 100);
+    assert_eq!(number(&mut c, "in_sync"), 2);
+    freeze(&mut c, &[1], true);
+    assert_eq!(c.run(0, "SET a 3"), "(none)");
+}
+
+#[test]
+fn min_replicas_refuses_a_single_copy_although_the_lag_is_small() {
+    let (mut c, mut witnesses) = witnessed(2);
+    assert_eq!(c.run(0, "CONFIG SET min-replicas-to-write 1"), "OK");
+    freeze(&mut c, &[1], true);
+    let id = c.members[0].world.connect();
+    c.members[0].world.replies(id, "SET a 1");
+    for _ in 0..6 {
+        c.advance_ms(500);
+        witnesses.iter_mut().for_each(|witness| _ = report(&mut c, witness));
+    }
+    assert_eq!((number(&mut c, "in_sync"), c.members[0].replies.get(&id)), (1, None));
+    assert!(c.run(0, "SET a 2").starts_with("-NOREPLICAS"));
+    assert_eq!(c.run(0, "EXISTS b"), ":0");
+}
+
+/// WI9
+#[test]
+fn witnesses_leave_for_a_third_node_or_by_the_setting() {
+    let (mut c, _) = witnessed(3);
+    c.follow(2, 0);
+    c.advance_times(3, 100);
+    assert_eq!((members(&mut c, 0), number(&mut c, "witnesses")), (3, 0));
+
+    let (mut c, [mut witness, ..]) = witnessed(2);
+    assert_eq!(c.run(0, "CONFIG SET quorum-commit-witnesses no"), "OK");
+    c.advance_times(3, 100);
+    report(&mut c, &mut witness);
+    assert_eq!(number(&mut c, "witnesses"), 0);
+}
+
+#[test]
+fn absent_witness_is_replaced_by_another_sentinel() {
+    let (mut c, [lost, mut b, mut d]) = witnessed(2);
+    let mut new = new_witness(4);
+    for _ in 0..8 {
+        c.advance_ms(500);
+        [&mut b, &mut d, &mut new].into_iter().for_each(|witness| _ = report(&mut c, witness));
+    }
+    let listed = c.field(1, "witnesses");
+    assert!(listed.contains(&new.id.to_string()) && !listed.contains(&lost.id.to_string()), "{listed}");
+    assert_eq!(number(&mut c, "witnesses_connected"), 3);
+}
+
+#[test]
+fn witness_with_a_later_promise_or_of_another_group_is_not_added() {
+    let mut c = group(2);
+    let mut ahead = new_witness(1);
+    ahead.promised.epoch = tanist_types::Epoch(4);
+    report(&mut c, &mut ahead);
+    for i in 0..2 {
+        c.run(i, &format!("TANIST FENCE ours 1 {} 0", leader("1")));
+    }
+    let promotion = promote_line(&mut c, 0, 1).replace(" g ", " ours ");
+    assert_eq!([c.run(0, &promotion), c.run(1, "TANIST FOLLOW ours 1 h 7000 -")], ["OK"; 2]);
+    report(&mut c, &mut new_witness(2));
+    assert_eq!(number(&mut c, "witnesses"), 0);
+}
