@@ -41,6 +41,8 @@ const GRACE: Duration = Duration::from_millis(500);
 const ASSIGNMENT_TIME: Duration = Duration::from_secs(1);
 /// Time in which Tanist sentinels replace a node that has moved.
 const REPLACEMENT_TIME: Duration = Duration::from_secs(60);
+/// A former replica that was loading counts as silent when it has not said so again for this long.
+const LOADING_SILENCE: Duration = Duration::from_secs(15);
 /// Pause after a failed attempt to copy missing data.
 const COPY_RETRY: Duration = Duration::from_secs(1);
 
@@ -163,6 +165,8 @@ struct Peer {
     /// When the next question is due.
     next: Mono,
     answer: Option<Answer>,
+    /// When it last answered.
+    heard: Mono,
     /// Its host has refused the last connection, so no process has its data in memory.
     is_absent: bool,
 }
@@ -176,6 +180,7 @@ impl Peer {
             patience: ANSWER_TIMEOUT,
             next: now,
             answer: None,
+            heard: now,
             is_absent: false,
         }
     }
@@ -412,7 +417,7 @@ impl Recovery {
         };
         let Some(peer) = self.peers.get_mut(ix.0) else { return };
         (peer.asked, peer.next, peer.answer) = (None, now + RETRY, Some(answer));
-        peer.is_absent = false;
+        (peer.heard, peer.is_absent) = (now, false);
         if informs {
             self.informed.get_or_insert(now);
         }
@@ -467,6 +472,9 @@ impl Recovery {
     /// Returns what to do now.
     pub fn verdict(&mut self, own: Position, observed: Observed<'_>, now: Mono) -> Verdict {
         self.last_verdict = now;
+        for peer in self.peers.iter_mut().filter(|peer| now.since(peer.heard) >= LOADING_SILENCE) {
+            peer.answer.take_if(|answer| *answer == Answer::Loading);
+        }
         if let Some(verdict) = self.consult_configured(now) {
             return verdict;
         }

@@ -298,6 +298,16 @@ fn replica_that_is_loading_is_waited_for() {
 }
 
 #[test]
+fn replica_that_falls_silent_while_it_loads_is_not_waited_for_without_end() {
+    let mut w = World::new(0, &[REPLICA]);
+    w.ask(100_000, |_, _| Some(Answer::Loading));
+    // With too many clients, it may close a connection without its error.
+    w.ask(110_000, |_, _| None);
+    assert_eq!(w.verdict(114_000), Verdict::Wait(Awaited::Replicas));
+    assert_eq!(w.verdict(115_000), Verdict::Resume(Reason::Timeout));
+}
+
+#[test]
 fn sentinels_that_refuse_the_password_get_time_to_promote_a_replica() {
     let mut w = World::new(3, &[REPLICA]);
     for (ms, role, verdict) in [
