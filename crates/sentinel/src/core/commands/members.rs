@@ -105,6 +105,11 @@ impl Sentinel {
         if let Some(ix) = node {
             self.remove_replica(g, ix);
         }
+        // The last `INFO` of a node may be from before the removal, and would add the member again.
+        for n in g.nodes.values_mut() {
+            n.info.members.retain(|(_, member)| !member.same(addr));
+            n.info.replicas.retain(|replica| !replica.same(addr));
+        }
         let at_address = g.peers.values().filter(|p| p.lost_addr.as_ref().unwrap_or(&p.addr).same(addr));
         let peers: Vec<PeerIx> = at_address.map(|p| p.ix).collect();
         for ix in &peers {
