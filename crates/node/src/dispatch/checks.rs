@@ -349,10 +349,12 @@ impl Node {
 
     /// Whether the command must wait for another operation to end.
     fn must_wait(&self, session: &Session, command: &'static Command, traits: CallTraits) -> bool {
+        // A replica does not log the hello of a sentinel, and the commands of a failover would wait behind it.
+        let is_local_hello = || self.is_replica() && session.is_sentinel() && !traits.may_write();
         if let Some(pause) = self.clients.pause
             && session.kind == crate::SessionKind::Normal
             && !command.flags.has(Flags::NO_AUTH)
-            && (pause.all && command.name != "client" || traits.logs())
+            && (pause.all && command.name != "client" || traits.logs() && !is_local_hello())
         {
             return true;
         }

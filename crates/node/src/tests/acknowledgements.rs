@@ -62,3 +62,14 @@ fn switchover_gets_prompt_acknowledgements() {
     assert_eq!(c.run(0, "TANIST PAUSE g 1000 h 7001"), "OK");
     assert_eq!(unacknowledged(&mut c), 0, "acknowledged at once while writes are held");
 }
+
+#[test]
+fn paused_replica_takes_part_in_a_failover() {
+    let mut c = Group::replicated(2);
+    assert_eq!(c.run(1, "CLIENT PAUSE 40000 WRITE"), "OK");
+    let world = &mut c.members[1].world;
+    let sentinel = world.connect();
+    world.run(sentinel, "CLIENT SETNAME sentinel-1a2b3c4d-cmd");
+    assert_eq!(world.replies(sentinel, "PUBLISH __sentinel__:hello x").len(), 1);
+    assert_eq!(c.run(1, "PUBLISH news x"), "(none)", "other clients wait");
+}
