@@ -23,7 +23,7 @@ pub use load::{
     CommandLine, IncludeReader, Included, LoadError, Loaded, MAX_INCLUDE_DEPTH, override_includes, rewritten,
     rewritten_whole, without_effect,
 };
-pub use repeated_directives::{Rename, RepeatedDirectives, UserLine};
+pub use repeated_directives::{Origin, Rename, RepeatedDirectives, UserLine};
 pub use server::{CheckedSet, ConfigError, SetError};
 pub use special::{
     BufferLimit, BufferLimits, NotifyFlags, PercentOrBytes, PrimaryAddr, SavePoint, ShutdownFlags,

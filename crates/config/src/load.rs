@@ -12,14 +12,17 @@ use thiserror::Error;
 use crate::choice::AppendFsync;
 use crate::codec::Source;
 use crate::directive::Directive;
-use crate::file::{ConfigFile, LineError, SourceLine, Statement};
-use crate::repeated_directives::{OtherDirective, Rename, UserLine, other_directive};
+use crate::file::{ConfigFile, Line, LineError, SourceLine, Statement};
+use crate::repeated_directives::{Origin, OtherDirective, Rename, UserLine, other_directive};
 use crate::{ServerConfig, rewrite};
 use tanist_text::lossless;
 use tanist_text::words::quote;
 
 /// Maximum depth of nested includes.
 pub const MAX_INCLUDE_DEPTH: usize = 16;
+
+/// The comment that ends the file in the text of [`CommandLine::text`].
+const OPTIONS: &[u8] = b"# Standard input and options of the command line";
 
 /// An included file.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -122,6 +125,10 @@ impl CommandLine {
         let mut text = file.to_vec();
         for more in [stdin, &*lossless::bytes(&self.lines)] {
             if !more.is_empty() {
+                // The comment takes an empty line, so the lines keep their numbers.
+                if text.ends_with(b"\n") {
+                    text.extend_from_slice(OPTIONS);
+                }
                 text.push(b'\n');
                 text.extend_from_slice(more);
             }
@@ -185,8 +192,17 @@ impl Loaded {
         includes: &mut IncludeReader<'_>,
         depth: usize,
     ) -> Result<(), LoadError> {
-        for statement in ConfigFile::parse(text)?.statements() {
-            self.apply(statement, includes, depth)?;
+        let mut origin = if depth == 0 { Origin::File } else { Origin::Included };
+        for line in &ConfigFile::parse(text)?.lines {
+            match line {
+                Line::Comment(text) if depth == 0 && text == OPTIONS => origin = Origin::Options,
+                // Arguments of `user` may be any bytes, so they are not converted to text.
+                Line::Statement(line) if is_user(line) => {
+                    self.config.lists.users.push(UserLine::read(line, origin))
+                }
+                Line::Statement(line) => self.apply(line, includes, depth)?,
+                Line::Comment(_) | Line::Blank => {}
+            }
         }
         Ok(())
     }
@@ -196,6 +212,10 @@ impl Loaded {
     /// # Errors
     /// If the line is invalid or is an `include`.
     pub fn apply_line(&mut self, statement: &Statement) -> Result<(), LoadError> {
+        if is_user(statement) {
+            self.config.lists.users.push(UserLine::read(statement, Origin::File));
+            return Ok(());
+        }
         self.apply(statement, &mut |_| Err("include is not allowed here".to_owned()), 0)
     }
 
@@ -239,11 +259,6 @@ impl Loaded {
         depth: usize,
     ) -> Result<(), LoadError> {
         let bad = || LineError::at(line, "Unknown directive or wrong number of arguments");
-        if other_directive(&line.name) == Some(OtherDirective::User) && !line.args.is_empty() {
-            // Arguments of `user` may be any bytes, so they are not converted to text.
-            self.config.lists.users.push(UserLine::read(line));
-            return Ok(());
-        }
         let args = line.text_args();
         match (other_directive(&line.name).ok_or_else(bad)?, args.as_slice()) {
             (OtherDirective::Include, [pattern]) => return self.include(line, pattern, includes, depth),
@@ -284,6 +299,10 @@ impl Loaded {
         }
         Ok(())
     }
+}
+
+fn is_user(line: &Statement) -> bool {
+    other_directive(&line.name) == Some(OtherDirective::User) && !line.args.is_empty()
 }
 
 /// Updates the file `old` with the values and users of `config`, for `CONFIG REWRITE`.

@@ -9,7 +9,21 @@ use tanist_text::words::quote;
 pub struct UserLine {
     /// Name and rules, separated as in the line: without quotes, the selector `(+get ~a)` is two arguments.
     pub args: Vec<Vec<u8>>,
+    /// Where it was read.
+    pub origin: Origin,
     source_line: SourceLine,
+}
+
+/// The part of the configuration that has a line. Each may define a user once, and the last of these wins: `CONFIG REWRITE`
+/// can only write to the file.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Origin {
+    /// A file named by `include`.
+    Included,
+    /// The configuration file.
+    File,
+    /// Standard input and the command line.
+    Options,
 }
 
 impl UserLine {
@@ -17,11 +31,11 @@ impl UserLine {
     #[must_use]
     pub fn new(args: Vec<Vec<u8>>) -> UserLine {
         let words = args.iter().flat_map(|arg| arg.split(|&b| b == b' ')).map(<[u8]>::to_vec).collect();
-        UserLine { args: words, source_line: SourceLine::default() }
+        UserLine { args: words, origin: Origin::File, source_line: SourceLine::default() }
     }
 
-    pub(crate) fn read(statement: &Statement) -> UserLine {
-        UserLine { args: statement.args.clone(), source_line: SourceLine::of(statement) }
+    pub(crate) fn read(statement: &Statement, origin: Origin) -> UserLine {
+        UserLine { args: statement.args.clone(), origin, source_line: SourceLine::of(statement) }
     }
 
     /// Returns an error message that quotes this line.

@@ -437,6 +437,34 @@ fn config_rewrite_keeps_and_adds_users() {
 }
 
 #[test]
+fn users_of_includes_and_options_are_loaded_after_a_rewrite() {
+    let start = |file: &[u8], password: &str| {
+        let included = ["kept", "changed", "deleted"].map(|name| format!("user {name} on >{password}\n"));
+        let included = tanist_config::Included { path: "users".into(), bytes: included.concat().into() };
+        let options = tanist_config::CommandLine::parse(&["--user", "option", "on", &format!(">{password}")]);
+        let loaded =
+            tanist_config::Loaded::read(&options.text(file, b""), &mut |_| Ok(vec![included.clone()]));
+        let mut w = World::with(loaded.expect("a valid file").config);
+        w.node.load_users(None, &mut w.outs).expect("valid users");
+        w
+    };
+    let mut file = b"user own on >old\ninclude users\n".to_vec();
+    let mut w = start(&file, "old");
+    assert_eq!(w.ask("ACL SETUSER changed resetpass >set"), "OK");
+    assert_eq!(w.ask("ACL DELUSER deleted"), ":1");
+    for _ in 0..2 {
+        file = tanist_config::rewritten(&w.node.config_with_users(), &file).expect("a valid file");
+        w = start(&file, "new");
+        for login in ["own old", "kept new", "changed set", "option new"] {
+            assert_eq!(w.ask(&format!("AUTH {login}")), "OK", "{login}");
+        }
+        for login in ["kept old", "changed new", "deleted new", "option old"] {
+            assert!(w.ask(&format!("AUTH {login}")).starts_with("-WRONGPASS"), "{login}");
+        }
+    }
+}
+
+#[test]
 fn invalid_user_in_config_file_prevents_startup() {
     for (text, why) in [
         ("user a +nonsense", "'+nonsense': Unknown command or category name in ACL"),

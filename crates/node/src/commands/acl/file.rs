@@ -8,7 +8,7 @@ use crate::commands::prelude::*;
 use crate::node::Node;
 use crate::output::{LogLevel, Output, Outputs};
 use std::collections::BTreeSet;
-use tanist_config::{ServerConfig, UserLine};
+use tanist_config::{Origin, ServerConfig, UserLine};
 
 pub(crate) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("acl|load", 2, Family::Server, load, &[OPERATOR, NO_DATA]).since("6.0.0").about(
@@ -75,10 +75,11 @@ impl Node {
             }
             Some(bytes) => self.clients.users = self.read_users(bytes)?,
             None => {
-                let lines = std::mem::take(&mut self.config.lists.users);
+                let mut lines = std::mem::take(&mut self.config.lists.users);
+                lines.sort_by_key(|line| line.origin);
                 let mut seen = BTreeSet::new();
                 for line in &lines {
-                    if !seen.insert(line.args.first()) {
+                    if !seen.insert((line.origin, line.args.first())) {
                         return Err(line.error(&RuleError::DuplicateUser.to_string()));
                     }
                     self.configure_user(line, outs)?;
@@ -114,15 +115,24 @@ impl Node {
     pub(crate) fn config_with_users(&self) -> Box<ServerConfig> {
         let mut config = Box::new(self.config.clone());
         config.lists.users = match config.aclfile.is_empty() {
-            true => self
-                .clients
-                .users
-                .iter()
-                .map(|user| UserLine::new([vec![user.name.to_vec()], user.words()].concat()))
-                .collect(),
+            true => self.user_lines(),
             false => Vec::new(),
         };
         config
+    }
+
+    /// Returns the `user` lines of the configuration file. A user of an included file gets one only if it has changed. No
+    /// line can delete such a user, so a deleted one is switched off and loses its permissions.
+    fn user_lines(&self) -> Vec<UserLine> {
+        let (users, context) = (&self.clients.users, surroundings(&self.table, &self.config));
+        let lines = self.config.lists.users.iter().filter(|line| line.origin == Origin::Included);
+        let included: Vec<User> =
+            lines.filter_map(|line| User::from_line(&line.args, context).ok()).collect();
+        // `acl-pubsub-default` may have changed since the start, so the line is compared as the next start will read it.
+        let changed = users.iter().filter(|user| !included.contains(user)).map(|user| (**user).clone());
+        let deleted = included.iter().filter(|user| users.get(&user.name).is_none());
+        let all = changed.chain(deleted.map(|user| User::without_permissions(&user.name, false)));
+        all.map(|user| UserLine::new([vec![user.name.to_vec()], user.words()].concat())).collect()
     }
 
     /// Handles the result of reading the ACL file: loads the users and replies to the client.
