@@ -1,6 +1,6 @@
 //! Creates users from the rules of `ACL SETUSER` and of `user` lines.
 
-use super::{AclContext, User, Users, has_spaces, merged};
+use super::{AclContext, RuleError, User, Users, has_spaces, merged};
 use tanist_types::Rng;
 
 impl Users {
@@ -19,6 +19,30 @@ impl Users {
         self.changed(name, &rules, context).map_err(|(at, error)| {
             format!("ERR Error in ACL SETUSER modifier '{}': {error}", quoted(&rules[at]))
         })
+    }
+
+    /// Like [`Users::edited`], for a user that may have the result already: a password that the rules remove may be
+    /// gone, and a selector is not added twice.
+    ///
+    /// # Errors
+    /// The error reply for the first invalid rule.
+    pub fn edited_again(
+        &self,
+        name: &[u8],
+        words: &[&[u8]],
+        context: AclContext<'_>,
+    ) -> Result<User, String> {
+        let Ok(mut rules) = merged(words.iter().copied()) else { return self.edited(name, words, context) };
+        while let Err((at, RuleError::NoSuchPassword)) = self.changed(name, &rules, context) {
+            rules.remove(at);
+        }
+        let mut user = self.edited(name, &rules.iter().map(Vec::as_slice).collect::<Vec<_>>(), context)?;
+        for selector in user.selectors.split_off(1) {
+            if !user.selectors[1..].contains(&selector) {
+                user.selectors.push(selector);
+            }
+        }
+        Ok(user)
     }
 }
 

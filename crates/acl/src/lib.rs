@@ -11,6 +11,7 @@
 //! - `denied`: the errors of denied commands.
 //! - `log`: the entries of `ACL LOG`.
 //! - `file`: the ACL file.
+//! - `replicated`: changes of users as entries of a replication log.
 //! - `reply`: the replies of `ACL GETUSER` and `ACL LOG`.
 //!
 //! Syntax, meaning and error texts are those of Valkey 9.1.
@@ -22,6 +23,7 @@ mod denied;
 mod edit;
 mod file;
 mod log;
+mod replicated;
 mod reply;
 mod rules;
 mod selector;
@@ -30,6 +32,7 @@ mod user;
 pub use denied::{Denied, Reason};
 pub use edit::random_password;
 pub use log::{Context, Denial, Denials, Entry};
+pub use replicated::{ReplicatedUsers, UserChange, UsersEntry};
 pub use rules::{RuleError, merged};
 pub use selector::Selector;
 pub use user::{Password, User};

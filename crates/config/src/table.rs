@@ -320,6 +320,9 @@ directives! {
     /// Whether the primary of a group with quorum commit and two data nodes makes its sentinels witnesses, so that the group
     /// continues without one of the nodes.
     "quorum-commit-witnesses" [] quorum_commit_witnesses: bool = true, Bool, Runtime, Active;
+    /// Whether changes of users are replicated and stored with the data. Applies to a primary; its group keeps it after a
+    /// failover.
+    "replicate-users" [] replicate_users: bool = false, Bool, Runtime, Active;
     /// The primary to replicate; `None` if this node is a primary.
     "replicaof" ["slaveof"] replicaof: Option<PrimaryAddr> = None, ReplicaOf, Startup, Active;
 

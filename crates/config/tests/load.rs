@@ -306,3 +306,8 @@ fn rewrite_overrides_included_files_once() {
     };
     assert!(tanist_config::override_includes(&config, &mut texts[3], &mut reader).is_err());
 }
+
+#[test]
+fn rewrite_removes_a_default_that_earlier_versions_refuse() {
+    assert_eq!(rewritten(&tanist_config::ServerConfig::default(), b"replicate-users yes\n").unwrap(), b"");
+}

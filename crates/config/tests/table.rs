@@ -6,7 +6,7 @@ use tanist_config::{Directive, Loaded, Mutability, ServerConfig, rewritten};
 const OWN_DEFAULT: [(&str, &str); 1] = [("syslog-ident", "the program's own name")];
 
 /// Directives that Valkey does not have.
-const OWN: [&str; 9] = [
+const OWN: [&str; 10] = [
     "config-relative-paths",
     "lua-memory-limit",
     "metrics-port",
@@ -16,6 +16,7 @@ const OWN: [&str; 9] = [
     "quorum-commit-forming",
     "quorum-commit-lease",
     "quorum-commit-witnesses",
+    "replicate-users",
 ];
 
 fn facts() -> Vec<(&'static str, &'static str, &'static str)> {

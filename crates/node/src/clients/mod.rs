@@ -22,7 +22,7 @@ pub(crate) mod tracking;
 mod waiting;
 pub(crate) mod watch;
 
-use acl::{Denials, Users};
+use acl::{Denials, ReplicatedUsers, Users};
 use blocking::Blocking;
 use buffers::Buffers;
 use changed_keys::ChangedKeys;
@@ -37,6 +37,8 @@ use watch::Watchers;
 pub(crate) struct Clients {
     pub(crate) sessions: Sessions,
     pub(crate) users: Users,
+    /// The changes of `users` that the log contains; `None` if it does not replicate users.
+    pub(crate) replicated_users: Option<ReplicatedUsers>,
     pub(crate) denials: Denials,
     pub(crate) pubsub: Pubsub,
     /// Classes of keyspace events that are published (`notify-keyspace-events`).
@@ -72,6 +74,7 @@ impl Clients {
         Clients {
             sessions: Sessions::default(),
             users: Users::new(&config.requirepass),
+            replicated_users: config.replicate_users.then(ReplicatedUsers::default),
             denials: Denials::default(),
             pubsub: Pubsub::default(),
             events: config.notify_keyspace_events,

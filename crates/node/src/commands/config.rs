@@ -153,6 +153,10 @@ impl Node {
         if ends_quorum && self.repl.commits_by_quorum(&self.log) {
             self.set_members(None, outs);
         }
+        if self.config.replicate_users != self.clients.replicated_users.is_some() {
+            // The end of the step logs it.
+            self.repl.unsettle();
+        }
         self.clients.memory.configure(&self.config);
         self.repl.follow_paths(&self.config);
         self.configure_file(now, outs);

@@ -22,7 +22,7 @@ const DRAIN_TIME: Duration = Duration::from_secs(1);
 const EXTERNAL: [&str; 5] = ["bind", "dir", "oom-score-adj", "oom-score-adj-values", "port"];
 
 /// Directives that decide what a starting node does with its files.
-const START: [&str; 3] = ["appendonly", "dbfilename", "quorum-commit"];
+const START: [&str; 4] = ["appendonly", "dbfilename", "quorum-commit", "replicate-users"];
 
 impl Node {
     /// Whether a change must wait until the node has started.

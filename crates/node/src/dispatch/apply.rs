@@ -143,6 +143,10 @@ impl Node {
         run: &mut Run<'_>,
     ) -> Result<(), ApplyError> {
         if !applier.must_run(kind, args) {
+            // Unlike other notes, this one can be part of a transaction.
+            if let Some(note) = applier.note(kind, args) {
+                self.apply_users_entry(note, run.outs);
+            }
             return Ok(());
         }
         let (index, command) = match self.resolve_logged(args, prepared) {

@@ -118,6 +118,11 @@ impl Node {
         {
             return CallTraits::of_script(command, declared_flags);
         }
+        if command.flags.has(Flags::ADMIN) && self.is_logged_user_change(command, args) {
+            // It waits like a write, but no lack of replicas refuses it: it may repair their login.
+            let flags = command.flags.without(Flags::LOADING).and(Flags::MAY_REPLICATE);
+            return CallTraits { flags, ..CallTraits::of(command) };
+        }
         CallTraits::of(command)
     }
 

@@ -57,13 +57,15 @@ impl Node {
     /// If the file is incomplete.
     pub fn load_end(&mut self, now: Now, outs: &mut Outputs) -> Result<u64, LoadError> {
         let Some(loader) = self.loading.take() else { return Ok(0) };
-        let Loaded { data, log, lineage, stream_db, functions, keys, expired, empty, checksum, .. } =
-            loader.finish()?;
+        let Loaded {
+            data, log, lineage, stream_db, functions, users, keys, expired, empty, checksum, ..
+        } = loader.finish()?;
         if empty > 0 {
             let text = format!("Skipped {empty} keys of the snapshot that have no elements");
             outs.push(Output::Log(LogLevel::Warning, text));
         }
         self.replace_libraries(&functions, outs).map_err(LoadError::Functions)?;
+        self.load_snapshot_users(users.as_deref(), outs);
         outs.push(Output::Discard(self.data.replace(data)));
         self.note_loaded(keys, now);
         self.stats.load_expired_keys = expired;
@@ -118,6 +120,7 @@ impl Node {
             self.replace_libraries(&base.functions, outs)
                 .map_err(|why| FileError::Snapshot(LoadError::Functions(why)))?;
             outs.push(Output::Discard(self.data.replace(base.data)));
+            self.load_snapshot_users(base.users.as_deref().filter(|_| load.is_start()), outs);
             if load.is_start()
                 && let Some((id, position)) = base.log
             {

@@ -7,7 +7,7 @@
 //!
 //! Work on files that affects several components is directed here too: [`saves`], [`loads`] and [`file_check`] for snapshots,
 //! [`append_only`] for the append-only file, [`shutdown`] for the end of the process. [`apply`] runs the commands of a
-//! log, [`script`] those of scripts, and [`suspended`] continues scripts after a pause.
+//! log, [`script`] those of scripts, and [`suspended`] continues scripts after a pause. [`users`] replicates users.
 
 mod append_only;
 mod apply;
@@ -29,6 +29,7 @@ mod saves;
 pub(crate) mod script;
 mod shutdown;
 mod suspended;
+mod users;
 mod window;
 
 use crate::clients::buffers::{close_for_large_replies, reply_limit};

@@ -32,6 +32,7 @@ impl Node {
             is_base,
             lineage: self.log.snapshot_lineage(),
             functions: self.library_codes(),
+            users: self.snapshot_users(),
         }
     }
 

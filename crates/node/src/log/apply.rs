@@ -160,7 +160,7 @@ impl Applier {
     }
 
     /// Returns the argument of a `PING`, if applied entries are appended to this node's log. It can be a marker or a change
-    /// of the group's members.
+    /// of the group's members or users.
     #[inline]
     pub(crate) fn note<'a>(&self, kind: Kind, args: Args<'_, 'a>) -> Option<&'a [u8]> {
         (kind == Kind::Ping && self.records && args.len() == 2).then(|| args.at(1))

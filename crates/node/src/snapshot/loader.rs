@@ -65,6 +65,8 @@ pub(crate) struct Loaded {
     pub(crate) stream_db: Option<DbIndex>,
     /// Source code of the function libraries.
     pub(crate) functions: Vec<Vec<u8>>,
+    /// The replicated users, as the argument of their entry in a log.
+    pub(crate) users: Option<Vec<u8>>,
     pub(crate) keys: u64,
     /// Number of expired keys.
     pub(crate) expired: u64,
@@ -235,6 +237,7 @@ impl Loader {
                 lineage: None,
                 stream_db: None,
                 functions: Vec::new(),
+                users: None,
                 keys: 0,
                 expired: 0,
                 empty: 0,
@@ -293,6 +296,7 @@ impl Loader {
                 Item::Aux { key, value } => match key {
                     b"repl-id" => self.repl_id = ReplId::parse(&value.to_vec()).ok(),
                     b"tanist-lineage" => self.loaded.lineage = String::from_utf8(value.to_vec()).ok(),
+                    b"tanist-users" => self.loaded.users = Some(value.to_vec()),
                     b"repl-offset" => {
                         self.repl_offset = number(value).and_then(|n| n.try_into().ok()).map(LogPos)
                     }
@@ -438,6 +442,7 @@ mod tests {
             is_base: false,
             lineage: None,
             functions: vec![b"code".to_vec()],
+            users: None,
         }
     }
 

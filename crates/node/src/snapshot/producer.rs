@@ -6,6 +6,7 @@ use crate::values::commands::{CommandEncoder, put_library};
 use tanist_aof::{Header, put_timestamp};
 use tanist_keyspace::Keyspace;
 use tanist_rdb::RdbVersion;
+use tanist_resp::encode_command;
 use tanist_types::{DbIndex, LogPos, ReplId, UnixMs};
 
 /// Size in bytes above which a collection is written in pieces, so that encoding it does not delay clients.
@@ -33,7 +34,7 @@ pub(crate) struct RdbFormat {
     pub(crate) stored_use: StoredUse,
 }
 
-/// Metadata of a snapshot. Commands are written with time, log position and libraries only.
+/// Metadata of a snapshot. Commands are written with time, log position, libraries and users only.
 #[derive(Clone, Debug)]
 pub(crate) struct SnapshotInfo {
     /// Time of its start.
@@ -48,6 +49,8 @@ pub(crate) struct SnapshotInfo {
     pub(crate) lineage: Option<String>,
     /// Source code of the function libraries.
     pub(crate) functions: Vec<Vec<u8>>,
+    /// The replicated users, as the argument of their entry in a log.
+    pub(crate) users: Option<Vec<u8>>,
 }
 
 /// A snapshot being produced. The keyspace keeps the matching state until [`Producer::slice`] returns true.
@@ -97,6 +100,7 @@ impl Producer {
                 // Also at the beginning: that shows who wrote the file.
                 head.extend_from_slice(&position);
                 info.functions.iter().for_each(|code| put_library(code, &mut head));
+                info.users.iter().for_each(|users| encode_command(&mut head, &[b"PING", users]));
                 Encoder::Commands { encoder: CommandEncoder::default(), head, position }
             }
         };

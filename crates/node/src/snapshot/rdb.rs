@@ -46,6 +46,9 @@ impl RdbEncoder {
         if let Some(lineage) = &info.lineage {
             writer.aux("tanist-lineage", Aux::Text(lineage.as_bytes()));
         }
+        if let Some(users) = &info.users {
+            writer.aux("tanist-users", Aux::Text(users));
+        }
         writer.aux("aof-base", Aux::Number(info.is_base.into()));
         for code in &info.functions {
             writer.function(code);

@@ -653,3 +653,29 @@ fn loading_keeps_what_is_known_about_the_snapshot_file() {
     copy.node.start_replication(copy.now, &mut copy.outs);
     assert_eq!(copy.node.repl.election.durable().snapshots.checksums(), Some(&[7][..]));
 }
+
+#[test]
+fn replicated_users_survive_restarts_and_rewrites() {
+    let restarted = |files: &Files| {
+        let mut w = files.load(config(AppendFsync::No));
+        w.node.start_replication(w.now, &mut w.outs);
+        (w.ask("ACL USERS"), w.node.config.replicate_users)
+    };
+    for preamble in ["yes", "no"] {
+        let (mut w, mut files, c) = start(AppendFsync::No);
+        w.run(c, &format!("CONFIG SET replicate-users yes aof-use-rdb-preamble {preamble}"));
+        w.run_all(
+            c,
+            &["ACL SETUSER a on", "MULTI", "ACL SETUSER b on", "ACL SETUSER c on", "ACL DELUSER a", "EXEC"],
+        );
+        files.run_for(&mut w, 200);
+        assert_eq!(restarted(&files), ("[b c default]".into(), true));
+        w.run(c, "BGREWRITEAOF");
+        files.run_for(&mut w, 500);
+        assert_eq!(w.info(c, "aof_rewrites"), "1");
+        assert_eq!(restarted(&files), ("[b c default]".into(), true), "{preamble}");
+        w.run(c, "CONFIG SET replicate-users no");
+        files.run_for(&mut w, 200);
+        assert_eq!(restarted(&files), ("[default]".into(), false), "{preamble}");
+    }
+}

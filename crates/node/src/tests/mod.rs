@@ -41,6 +41,7 @@ mod quorum;
 mod refusals;
 mod replay;
 mod replica_links;
+mod replicated_users;
 mod replication;
 mod restarts;
 mod saving;

@@ -10,7 +10,9 @@ mod check;
 mod denials;
 
 pub(crate) use check::{AccessRequest, denial, sentence};
-pub(crate) use tanist_acl::{Context, DEFAULT, Denials, Denied, RuleError, User, Users};
+pub(crate) use tanist_acl::{
+    Context, DEFAULT, Denials, Denied, ReplicatedUsers, RuleError, User, UserChange, Users, UsersEntry,
+};
 
 use tanist_acl::{AclContext, Selector};
 

@@ -2,7 +2,7 @@
 //!
 //! The shell reads and writes the file; the client is blocked until it is done.
 
-use crate::clients::acl::{RuleError, User, Users, surroundings};
+use crate::clients::acl::{RuleError, User, UserChange, Users, surroundings};
 use crate::clients::session::{SessionId, Waiting};
 use crate::commands::prelude::*;
 use crate::node::Node;
@@ -145,11 +145,8 @@ impl Node {
         let users = result
             .map_err(|why| format!("Error loading ACLs, opening file '{}': {why}", self.config.aclfile))
             .and_then(|bytes| self.read_users(&bytes));
-        let reply = match users {
-            Ok(users) => {
-                self.clients.users = users;
-                "+OK\r\n".to_owned()
-            }
+        let reply = match users.and_then(|users| self.replace_users(users, session, outs)) {
+            Ok(()) => "+OK\r\n".to_owned(),
             Err(why) => {
                 self.stats.count_error("ERR");
                 format!("-ERR {}\r\n", why.replace(['\r', '\n'], " "))
@@ -157,6 +154,27 @@ impl Node {
         };
         self.clients.release(session, reply.as_bytes(), outs);
         self.adopt_users(outs);
+    }
+
+    /// Puts the users of `ACL LOAD` into effect. On a primary with `replicate-users`, they become those of the group.
+    fn replace_users(&mut self, users: Users, by: SessionId, outs: &mut Outputs) -> Result<(), String> {
+        if !self.logs_users() {
+            self.replace_own_users(users, outs);
+            return Ok(());
+        }
+        if !self.may_append_users() {
+            return Err("The users cannot be replicated during a script, switchover or shutdown. Try again"
+                .to_owned());
+        }
+        let changes = UserChange::between(&self.clients.users, &users);
+        self.clients.users = users;
+        self.log_users(changes, self.log.selected_db(), outs);
+        self.log.commit_effects();
+        self.stats.dirty_since_save += 1;
+        if let Some(session) = self.clients.sessions.get_mut(by) {
+            (session.last_write, session.uses_data) = (self.log.end(), true);
+        }
+        Ok(())
     }
 
     /// Handles the result of writing the ACL file.

@@ -1,11 +1,13 @@
 //! `ACL SETUSER`, `GETUSER`, `DELUSER`, `LIST` and `USERS`.
 
-use crate::clients::acl::{DEFAULT, User, surroundings};
+use crate::clients::acl::{DEFAULT, User, UserChange, Users, surroundings};
 use crate::clients::session::{Session, SessionId};
 use crate::commands::prelude::*;
 use crate::node::Node;
 use crate::output::{Output, Outputs};
+use std::collections::BTreeSet;
 use std::sync::Arc;
+use tanist_types::LogPos;
 
 pub(crate) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("acl|deluser", -3, Family::Server, deluser, &[OPERATOR, NO_DATA])
@@ -70,8 +72,21 @@ fn getuser(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 fn setuser(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let rules: Vec<&[u8]> = args.skip(3).iter().collect();
     let surroundings = surroundings(&ctx.node.table, &ctx.node.config);
-    let user = ctx.node.clients.users.edited(args.at(2), &rules, surroundings).map_err(Error::new)?;
-    ctx.node.clients.users.put(user);
+    let (name, clients) = (args.at(2), &ctx.node.clients);
+    // A script may send the command to every node, so a replica may have its result already.
+    let is_repeated =
+        ctx.node.is_replica() && clients.replicated_users.as_ref().is_some_and(|all| all.contains(name));
+    let edit = if is_repeated { Users::edited_again } else { Users::edited };
+    let user = edit(&clients.users, name, &rules, surroundings).map_err(Error::new)?;
+    if ctx.node.logs_users() && name != DEFAULT {
+        let change = UserChange::define(&user);
+        change
+            .user(surroundings)
+            .map_err(|why| Error::new(format!("ERR These rules cannot be replicated: {why}")))?;
+        ctx.log_users(vec![change]);
+    } else {
+        ctx.node.clients.users.put(user);
+    }
     ctx.adopt_users();
     ctx.reply().ok();
     Ok(())
@@ -83,16 +98,31 @@ fn deluser(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     if names.iter().any(|name| name == DEFAULT) {
         return Err(Error::new("ERR The 'default' user cannot be removed"));
     }
-    let mut removed = 0;
-    for name in names.iter() {
-        removed += i64::from(ctx.node.clients.users.remove(name));
+    let names: BTreeSet<&[u8]> = names.iter().collect();
+    let removed = names.iter().filter(|name| ctx.node.clients.users.get(name).is_some()).count();
+    if ctx.node.logs_users() {
+        // Also the users that this node lacks: the files of others may define them.
+        ctx.log_users(names.into_iter().map(UserChange::delete).collect());
+    } else {
+        names.into_iter().for_each(|name| _ = ctx.node.clients.users.remove(name));
     }
     ctx.adopt_users();
-    ctx.reply().int(removed);
+    ctx.reply().int(removed as i64);
     Ok(())
 }
 
 impl Ctx<'_> {
+    /// Changes users through the log. The reply waits for the commit, like that of a write.
+    fn log_users(&mut self, changes: Vec<UserChange>) {
+        self.node.log_users(changes, self.session.db, self.outs);
+        self.no_effect();
+        self.node.log.dirty += 1;
+        self.session.uses_data = true;
+        if self.node.repl.commits_by_quorum(&self.node.log) {
+            self.node.commit.observe(LogPos(u64::MAX));
+        }
+    }
+
     /// Applies changed users to all sessions, including the running one. Closes a session whose user was
     /// deleted or may no longer read a channel that it is subscribed to.
     pub(crate) fn adopt_users(&mut self) {

@@ -70,6 +70,7 @@ impl Node {
         }
         self.tend_members(now, outs);
         self.end_forming();
+        self.tend_users(outs);
         if self.repl.election.has_waiters() {
             let granted = self.repl.election.granted_now();
             self.apply_granted(granted, now, outs);

@@ -124,9 +124,10 @@ impl Node {
         self.repl.replicas.tend_links(&mut self.log, pings, now, outs);
         let is_due = self.repl.replicas.links.snapshot_due().is_some_and(|at| at <= now.mono);
         if is_due && !self.snapshot_running() {
-            let functions = self.library_codes();
+            let (functions, users) = (self.library_codes(), self.snapshot_users());
             let stored_use = StoredUse::new(&self.config);
-            let source = SnapshotSource { data: &mut self.data, functions, stored_use, rng: &mut self.rng };
+            let source =
+                SnapshotSource { data: &mut self.data, functions, users, stored_use, rng: &mut self.rng };
             // After the snapshot, a primary's log begins by selecting a database. A replica's log continues in the last
             // selected one.
             self.log.selected.take_if(|_| self.log.takes_effects);

@@ -126,6 +126,7 @@ impl Node {
             self.adopt_group_setting();
         }
         self.repl.election.end_unlogged_changes(self.log.end_with_epoch());
+        self.sync_users(loaded.users.as_deref(), outs);
         self.memory.local_expiries = LocalExpiries::default();
         self.repl.copy.is_inherited = true;
         self.repl.copy.is_outdated = false;

@@ -23,6 +23,7 @@ impl Node {
     /// Resumes the stored role, or starts to search for one. Called once, after the data is loaded.
     pub fn start_replication(&mut self, now: Now, outs: &mut Outputs) {
         self.log.is_starting = false;
+        self.start_users(outs);
         let configured =
             self.config.replicaof.as_ref().map(|p| Address { host: p.host.clone(), port: p.port });
         let is_requested = self.repl.take_restore_request(outs);

@@ -1,0 +1,166 @@
+//! `replicate-users`: puts changes of users into the log, and applies those of logs and snapshots.
+//!
+//! The setting belongs to the group: `clients.replicated_users` is its state at the end of the log. A primary logs a changed
+//! directive, and the directive of other nodes follows the log. Design: `2026-12-27-replicated-users.md` among the decisions.
+
+use crate::clients::acl::{DEFAULT, ReplicatedUsers, UserChange, Users, UsersEntry, surroundings};
+use crate::clients::session::SessionId;
+use crate::command::Command;
+use crate::node::Node;
+use crate::output::{LogLevel, Output, Outputs};
+use tanist_resp::Args;
+use tanist_types::DbIndex;
+
+impl Node {
+    /// Whether commands that change users become entries of this node's log.
+    #[inline]
+    pub(crate) fn logs_users(&self) -> bool {
+        self.config.replicate_users && !self.is_replica()
+    }
+
+    /// Whether a command logs a change of users.
+    #[cold]
+    pub(super) fn is_logged_user_change(&self, command: &Command, args: Args<'_, '_>) -> bool {
+        self.logs_users()
+            && match command.full_name {
+                "acl|setuser" => args.at(2) != DEFAULT,
+                name => matches!(name, "acl|deluser" | "acl|load"),
+            }
+    }
+
+    /// Whether an entry can be appended between commands.
+    pub(crate) fn may_append_users(&self) -> bool {
+        !self.is_log_frozen()
+            && !self.is_loading()
+            && !self.scripting.is_suspended()
+            && self.log.effects.is_empty()
+    }
+
+    /// Applies changes on a primary, and adds them to the entry that is being built. The first entry has all users. The
+    /// caller updates the sessions.
+    pub(crate) fn log_users(&mut self, mut changes: Vec<UserChange>, db: DbIndex, outs: &mut Outputs) {
+        if self.clients.replicated_users.is_none() {
+            outs.log(LogLevel::Notice, "Users are replicated from now on");
+            changes.splice(..0, UserChange::between(&Users::new(""), &self.clients.users));
+        }
+        self.log.add_effect(db, &[b"PING", &UsersEntry::Changes(changes.clone()).encode()]);
+        self.change_users(changes, outs);
+    }
+
+    /// Logs a change of the directive on a primary.
+    pub(crate) fn tend_users(&mut self, outs: &mut Outputs) {
+        let is_logged = self.config.replicate_users == self.clients.replicated_users.is_some();
+        if is_logged || self.is_replica() || !self.may_append_users() {
+            return;
+        }
+        let db = self.log.selected_db();
+        if self.config.replicate_users {
+            self.log_users(Vec::new(), db, outs);
+        } else {
+            self.log.add_effect(db, &[b"PING", &UsersEntry::End.encode()]);
+            self.end_replicated_users(outs);
+        }
+        self.log.commit_effects();
+        self.stats.dirty_since_save += 1;
+    }
+
+    /// Applies the argument of a `PING` of the primary or of the append-only file, if it changes users.
+    pub(super) fn apply_users_entry(&mut self, argument: &[u8], outs: &mut Outputs) {
+        let Some(entry) = UsersEntry::parse(argument) else { return };
+        let is_start = self.log.is_replaying;
+        match entry {
+            UsersEntry::Changes(changes) => {
+                self.config.replicate_users |= !is_start && self.clients.replicated_users.is_none();
+                self.change_users(changes, outs);
+            }
+            // As after any start without the directive, the node has the users of its configuration.
+            UsersEntry::End if is_start => self.revert_users(),
+            UsersEntry::End => self.end_replicated_users(outs),
+        }
+        self.stats.dirty_since_save += 1;
+        self.adopt_users(outs);
+    }
+
+    /// Returns the replicated users for a snapshot; `None` if users are not replicated.
+    pub(crate) fn snapshot_users(&self) -> Option<Vec<u8>> {
+        self.clients.replicated_users.as_ref().map(|users| UsersEntry::Changes(users.changes()).encode())
+    }
+
+    /// Replaces the replicated users by those of a snapshot, if it has any. Returns whether it has.
+    pub(super) fn load_snapshot_users(&mut self, field: Option<&[u8]>, outs: &mut Outputs) -> bool {
+        let Some(UsersEntry::Changes(changes)) = field.and_then(UsersEntry::parse) else { return false };
+        self.revert_users();
+        self.change_users(changes, outs);
+        self.adopt_users(outs);
+        true
+    }
+
+    /// Takes the users and the setting of the primary from the snapshot of a full resync.
+    pub(super) fn sync_users(&mut self, field: Option<&[u8]>, outs: &mut Outputs) {
+        if self.load_snapshot_users(field, outs) {
+            self.config.replicate_users = true;
+        } else {
+            self.end_replicated_users(outs);
+        }
+    }
+
+    /// Ends the start: the directive is on if the data files have replicated users, and these override the configuration.
+    pub(super) fn start_users(&mut self, outs: &mut Outputs) {
+        if self.config.replicate_users {
+            self.clients.replicated_users.get_or_insert_default();
+        }
+        let Some(replicated) = &self.clients.replicated_users else { return };
+        self.config.replicate_users = true;
+        for name in replicated.overridden(&self.clients.users) {
+            let text = format!(
+                "The definition of the user '{}' in the configuration has no effect, because that user was changed or \
+                 deleted with replicate-users. To change it, send a command to the primary",
+                String::from_utf8_lossy(&name)
+            );
+            outs.log(LogLevel::Warning, text);
+            // While the files were loaded, a client could log in with a password that has been removed.
+            let sessions = self.clients.sessions.others().filter(|session| session.user.name == name);
+            let mut ids: Vec<SessionId> = sessions.map(|session| session.id).collect();
+            ids.sort_unstable();
+            for session in ids {
+                self.closed(session);
+                outs.push(Output::Close { session, flush: false });
+            }
+        }
+    }
+
+    /// Replaces this node's own users. The replicated ones still override them. The caller updates the sessions.
+    pub(crate) fn replace_own_users(&mut self, users: Users, outs: &mut Outputs) {
+        self.clients.users = users;
+        if let Some(replicated) = self.clients.replicated_users.take() {
+            self.change_users(replicated.changes(), outs);
+        }
+    }
+
+    fn change_users(&mut self, changes: Vec<UserChange>, outs: &mut Outputs) {
+        let context = surroundings(&self.table, &self.config);
+        let replicated = self.clients.replicated_users.get_or_insert_with(ReplicatedUsers::default);
+        for change in changes {
+            if let Err(why) = replicated.apply(change, &mut self.clients.users, context) {
+                outs.log(LogLevel::Warning, why);
+            }
+        }
+    }
+
+    fn revert_users(&mut self) {
+        if let Some(replicated) = self.clients.replicated_users.take() {
+            replicated.revert(&mut self.clients.users);
+        }
+    }
+
+    /// Turns the directive off. The current users become this node's own.
+    fn end_replicated_users(&mut self, outs: &mut Outputs) {
+        if self.clients.replicated_users.take().is_some() {
+            outs.log(
+                LogLevel::Notice,
+                "Users are not replicated, because the primary has replicate-users off",
+            );
+        }
+        self.config.replicate_users = false;
+    }
+}
