@@ -391,7 +391,7 @@ fn rewritten_with(config: &ServerConfig, old: &[u8], with_defaults: bool) -> Res
 }
 
 /// Directives that earlier versions refuse. With the default value, their lines are removed, so that those can start.
-const OMITTED: [&str; 1] = ["replicate-users"];
+const OMITTED: [&str; 2] = ["repl-throttling-enabled", "replicate-users"];
 
 const LIMITS: &str = "client-output-buffer-limit";
 

@@ -320,6 +320,8 @@ directives! {
     /// Whether the primary of a group with quorum commit and two data nodes makes its sentinels witnesses, so that the group
     /// continues without one of the nodes.
     "quorum-commit-witnesses" [] quorum_commit_witnesses: bool = true, Bool, Runtime, Active;
+    /// Whether writers are slowed down before a replica reaches its output buffer limit.
+    "repl-throttling-enabled" [] repl_throttling_enabled: bool = true, Bool, Runtime, Active;
     /// Whether changes of users are replicated and stored with the data. Applies to a primary; its group keeps it after a
     /// failover.
     "replicate-users" [] replicate_users: bool = false, Bool, Runtime, Active;

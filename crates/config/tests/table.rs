@@ -6,7 +6,7 @@ use tanist_config::{Directive, Loaded, Mutability, ServerConfig, rewritten};
 const OWN_DEFAULT: [(&str, &str); 1] = [("syslog-ident", "the program's own name")];
 
 /// Directives that Valkey does not have.
-const OWN: [&str; 10] = [
+const OWN: [&str; 11] = [
     "config-relative-paths",
     "lua-memory-limit",
     "metrics-port",
@@ -16,6 +16,7 @@ const OWN: [&str; 10] = [
     "quorum-commit-forming",
     "quorum-commit-lease",
     "quorum-commit-witnesses",
+    "repl-throttling-enabled",
     "replicate-users",
 ];
 

@@ -68,6 +68,7 @@ pub fn node(info: &str, config: Config, slow_log: SlowLog) -> String {
     errors(lines(), &mut text);
     replication(lines(), &field, &mut text);
     stalls(&field, &mut text);
+    throttle(&field, &mut text);
     text.finish()
 }
 
@@ -222,6 +223,16 @@ fn stalls<'i>(field: &impl Fn(&str) -> &'i str, text: &mut Text) {
     }
 }
 
+fn throttle<'i>(field: &impl Fn(&str) -> &'i str, text: &mut Text) {
+    if let Some(ms) = number(field("tanist_throttle_ms")) {
+        let metric = counter(
+            "tanist_throttled_seconds_total",
+            "Time in which a slow replica has limited the writers.",
+        );
+        text.put(metric, &[], ms / 1e3);
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -231,7 +242,7 @@ mod tests {
         slave0:ip=10.0.0.1,port=7001,state=online,offset=93,lag=1,type=replica\r\nslave_priority:100\r\n\
         cmdstat_set:calls=3,usec=1500000,usec_per_call=0.5,rejected_calls=1,failed_calls=0\r\n\
         tls_server_cert_serial:0A\r\ntls_server_cert_expires_in_seconds:86400\r\ntls_ca_cert_serial:none\r\n\
-        errorstat_OOM:count=4\r\nlatency_percentiles_usec_set:p50=1.003,p99=2,p99.9=5\r\n\
+        tanist_throttle_ms:2500\r\nerrorstat_OOM:count=4\r\nlatency_percentiles_usec_set:p50=1.003,p99=2,p99.9=5\r\n\
         db0:keys=2,expires=1,avg_ttl=1500\r\n";
 
     #[test]
@@ -240,6 +251,7 @@ mod tests {
             node(INFO, Config { databases: 2, maxclients: 10_000, ..Config::default() }, SlowLog::default());
         for line in [
             "redis_up 1",
+            "tanist_throttled_seconds_total 2.5",
             "redis_start_time_seconds 999990",
             "redis_rdb_last_bgsave_status 1",
             "redis_config_maxclients 10000",

@@ -29,6 +29,9 @@ impl Node {
             self.confirm_reads();
         }
         self.send_log(now, outs);
+        if self.repl.replicas.links.may_lag() {
+            self.throttle_writers(now, outs);
+        }
         self.output_removed_values(outs);
         self.clients.count_sent(outs, before, &mut self.stats);
         self.follow_up(outs);

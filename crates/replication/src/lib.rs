@@ -21,6 +21,7 @@ mod lease;
 mod lineage;
 mod members;
 mod own_snapshots;
+mod pace;
 mod peers;
 mod primary_link;
 mod recovery;

@@ -7,6 +7,7 @@
 //! - R3: acknowledgements count only after `+CONTINUE` or the snapshot.
 
 use crate::backlog::Backlog;
+use crate::pace::Pace;
 use crate::replica_info::ReplicaInfo;
 use crate::transfer::Transfer;
 use crate::wait_rule::Acked;
@@ -69,6 +70,7 @@ pub struct ReplicaLink {
     pub(crate) unsent: u64,
     /// Since when its pending data exceeds the soft limit.
     pub(crate) above_soft: Option<Mono>,
+    pub(crate) pace: Pace,
     /// This node would not remember it after a restart: it is sent nothing, and its acknowledgements do not count.
     pub(crate) is_held: bool,
 }
@@ -124,6 +126,7 @@ impl ReplicaLink {
             last_keepalive: now,
             unsent: 0,
             above_soft: None,
+            pace: Pace::Free,
             is_held: false,
         }
     }

@@ -6,6 +6,7 @@
 
 use crate::backlog::Backlog;
 use crate::lineage::{Lineage, Relation};
+use crate::pace::Pace;
 use crate::replica_info::{ReplicaInfo, SnapshotFilter};
 use crate::replica_link::{Fault, Framing, LinkId, LinkPhase, ReplicaLink, State};
 use crate::transfer::{MAX_BUFFERED, Spill, Transfer};
@@ -29,6 +30,8 @@ pub struct ReplicasConfig {
     pub sync_max: usize,
     /// Limits of a replica's pending data (`client-output-buffer-limit replica`).
     pub limit: WaitingLimit,
+    /// Pending bytes from which a replica slows the writers down (`repl-throttling-enabled`); `None` for never.
+    pub throttle_from: Option<u64>,
 }
 
 /// Limits of the pending data of one replica, in bytes; zero for unlimited.
@@ -50,6 +53,7 @@ impl Default for ReplicasConfig {
             sync_delay: Duration::from_secs(5),
             sync_max: 0,
             limit: WaitingLimit::default(),
+            throttle_from: None,
         }
     }
 }
@@ -160,6 +164,8 @@ pub struct Replicas {
     pinged: Option<Mono>,
     /// Number of snapshot bytes that are buffered for the fastest link.
     max_buffered: u64,
+    /// A link may have enough pending data to slow the writers down.
+    may_lag: bool,
 }
 
 impl Replicas {
@@ -173,6 +179,7 @@ impl Replicas {
             paused: false,
             pinged: None,
             max_buffered: MAX_BUFFERED,
+            may_lag: false,
         }
     }
 
@@ -403,6 +410,7 @@ impl Replicas {
         let mut slow = Vec::new();
         for (&id, link) in &mut self.links {
             let waiting = link.waiting(end);
+            self.may_lag |= self.config.throttle_from.is_some_and(|from| waiting >= from);
             if soft == 0 || waiting < soft {
                 link.above_soft = None;
             } else {
@@ -414,6 +422,32 @@ impl Replicas {
             }
         }
         slow
+    }
+
+    /// Whether [`Replicas::room`] must be called. [`Replicas::too_slow`] detects that.
+    #[inline]
+    #[must_use]
+    pub fn may_lag(&self) -> bool {
+        self.may_lag
+    }
+
+    /// Records the progress of the replicas that lag. Returns by how many bytes the log may grow from `end`; `None` for no
+    /// limit.
+    pub fn room(&mut self, end: LogPos, now: Mono) -> Option<u64> {
+        let threshold = self.config.throttle_from;
+        let room = |link: &mut ReplicaLink| match (link.state, threshold) {
+            // Tools that only watch the log never replace the primary.
+            (State::Online { cursor }, Some(threshold)) if link.info.keeps_data() && !link.plain_sync => {
+                link.pace.update(cursor, end.0.saturating_sub(cursor.0), threshold, now)
+            }
+            _ => {
+                link.pace = Pace::Free;
+                None
+            }
+        };
+        let room = self.links.values_mut().filter_map(room).min();
+        self.may_lag = self.links.values().any(|link| link.pace != Pace::Free);
+        room
     }
 
     /// Bytes of the running snapshot in memory.

@@ -677,6 +677,7 @@ fn config(index: usize, plan: &Plan) -> ServerConfig {
         ("repl-diskless-load", vec![s.load]),
         ("save", s.save.split(' ').collect()),
         ("client-output-buffer-limit", ["replica"].into_iter().chain(s.replica_limit).collect()),
+        ("repl-throttling-enabled", vec!["no"]),
         ("enable-protected-configs", vec!["yes"]),
         ("enable-debug-command", vec!["yes"]),
         ("appendonly", vec![if s.fsync.is_empty() { "no" } else { "yes" }]),

@@ -21,6 +21,7 @@ mod quorum;
 mod replica;
 mod results;
 mod server;
+mod slow_replica;
 mod snapshot;
 mod stalls;
 mod steal_time;
@@ -29,7 +30,7 @@ mod tls;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, bail};
-use clap::Parser;
+use clap::{Parser, Subcommand};
 use xtask::shell::{release_binary, target_dir};
 
 use measurements::{MEASUREMENTS, Measurement};
@@ -81,6 +82,15 @@ struct Bench {
     /// First of several consecutive ports for the servers
     #[arg(long, default_value_t = 21900)]
     port: u16,
+    #[command(subcommand)]
+    check: Option<Check>,
+}
+
+/// A long run of Tanist alone, which passes or fails.
+#[derive(Subcommand, Debug)]
+enum Check {
+    /// Check that a replica with half the primary's speed needs no full resync under full write load
+    SlowReplica(slow_replica::SlowReplica),
 }
 
 /// A measured server.
@@ -140,6 +150,11 @@ impl Bench {
         }
         let scratch = target_dir().join("bench");
         std::fs::create_dir_all(&scratch)?;
+        if let Some(Check::SlowReplica(check)) = &self.check {
+            let (setting, contenders) = self.prepare(scratch)?;
+            return check
+                .run(&setting, contenders.iter().find(|c| c.own()).context("this check needs Tanist")?);
+        }
         let file = scratch.join(if self.quick { "quick.json" } else { "results.json" });
         let results = if self.render { Results::load(&file)? } else { self.measure(scratch, &file)? };
         for measurement in &MEASUREMENTS {
@@ -160,12 +175,7 @@ impl Bench {
     /// Makes the selected measurements, and stores the results in `file` after each of them.
     fn measure(&self, scratch: PathBuf, file: &Path) -> Result<Results> {
         let selected = self.selected()?;
-        let tanist = self.tanist.clone().map_or_else(release_binary, Ok)?;
-        // It is started in other directories.
-        let tanist = tanist.canonicalize().with_context(|| format!("no binary at {}", tanist.display()))?;
-        let contenders = self.contenders(&tanist, &scratch)?;
-        let connections = usize::from(self.connections);
-        let setting = Setting { tanist, port: self.port, quick: self.quick, connections, scratch };
+        let (setting, contenders) = self.prepare(scratch)?;
         let code = match self.tanist {
             Some(_) => "a given binary of an unknown commit".to_owned(),
             None => format!("commit {}", machine::commit()),
@@ -193,6 +203,17 @@ impl Bench {
             results.save(file)?;
         }
         Ok(results)
+    }
+
+    /// Builds Tanist unless a binary is given, and finds the servers.
+    fn prepare(&self, scratch: PathBuf) -> Result<(Setting, Vec<Contender>)> {
+        let tanist = self.tanist.clone().map_or_else(release_binary, Ok)?;
+        // It is started in other directories.
+        let tanist = tanist.canonicalize().with_context(|| format!("no binary at {}", tanist.display()))?;
+        let contenders = self.contenders(&tanist, &scratch)?;
+        let connections = usize::from(self.connections);
+        let setting = Setting { tanist, port: self.port, quick: self.quick, connections, scratch };
+        Ok((setting, contenders))
     }
 
     fn selected(&self) -> Result<Vec<&'static Measurement>> {

@@ -179,6 +179,13 @@ impl Node {
         if self.must_wait(session, command, traits) || reveals_log && self.holds_reads() {
             return Verdict::Hold;
         }
+        // A blocked client has had its turn.
+        if self.repl.replicas.throttle.is_closed()
+            && !run.is_retry
+            && self.waits_for_turn(session, command, traits)
+        {
+            return Verdict::Hold;
+        }
         if traits.uses_data() && self.repl.commits_by_quorum(&self.log) {
             self.observe(session, command, traits, args);
         } else if reveals_log {
@@ -383,6 +390,14 @@ impl Node {
         (self.migration.running.is_some() || self.saving.reloading.is_some()) && traits.may_write()
     }
 
+    /// Whether a command must wait because a replica lags, and queues its session then. A transaction waits at its `EXEC`.
+    #[cold]
+    fn waits_for_turn(&mut self, session: &Session, command: &Command, traits: CallTraits) -> bool {
+        let runs_now = session.multi.is_none() || command.full_name == "exec";
+        let is_exempt = command.flags.has(Flags::ADMIN) || session.is_sentinel() && !traits.may_write();
+        traits.logs() && runs_now && !is_exempt && self.repl.replicas.throttle.delay(session)
+    }
+
     /// Whether all commands for data must wait.
     fn holds_reads(&self) -> bool {
         // With quorum commit a read needs entries too: for its confirmation, and to remove expired data.
@@ -442,6 +457,7 @@ impl Node {
             || self.log.file.would_mislead_start()
             || self.log.holds_writes()
             || self.is_log_frozen()
+            || self.repl.replicas.throttle.is_closed()
             || self.migration.running.is_some()
             || self.saving.reloading.is_some()
             || self.is_replica()

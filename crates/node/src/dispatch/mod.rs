@@ -116,6 +116,7 @@ impl Node {
         self.stats.net_out += written;
         let has_written = session.last_write != last_write && self.log.changes != changes;
         self.clients.sessions.put_back(session);
+        self.repl.replicas.throttle.end_turn(id);
         self.clients.count_client(id, now.mono, &mut self.stats, outs);
         let at = self.positions();
         if !self.commit.is_open(at) {

@@ -1,5 +1,6 @@
 //! The links to replicas: snapshots in slices, sending the log, acknowledgements.
 
+use super::throttle::Throttle;
 use super::{Numbers, secs};
 use crate::clients::session::SessionId;
 use crate::log::Log;
@@ -28,6 +29,8 @@ const SLICE: usize = 64 << 10;
 #[derive(Debug)]
 pub(crate) struct Downstream {
     pub(crate) links: Replicas,
+    /// The writers that wait for a link.
+    pub(crate) throttle: Throttle,
     /// Bytes in flight for each link: passed to the shell, and not reported as written.
     pub(super) credits: BTreeMap<LinkId, Credit>,
     /// The snapshot being produced; its bytes are added to `links`.
@@ -69,6 +72,7 @@ impl Downstream {
     pub(super) fn new(config: &ServerConfig) -> Downstream {
         Downstream {
             links: Replicas::new(replicas_config(config)),
+            throttle: Throttle::default(),
             credits: BTreeMap::new(),
             producing: None,
             spill: None,
@@ -456,11 +460,14 @@ fn waiting_limit(config: &ServerConfig) -> WaitingLimit {
 }
 
 fn replicas_config(config: &ServerConfig) -> ReplicasConfig {
+    let limit = waiting_limit(config);
+    let lower = [limit.soft, limit.hard].into_iter().filter(|bytes| *bytes > 0).min();
     ReplicasConfig {
         timeout: secs(config.repl_timeout),
         ping_period: secs(config.repl_ping_replica_period),
         sync_delay: secs(config.repl_diskless_sync_delay),
         sync_max: config.repl_diskless_sync_max_replicas as usize,
-        limit: waiting_limit(config),
+        limit,
+        throttle_from: lower.map(|bytes| bytes / 2).filter(|_| config.repl_throttling_enabled),
     }
 }

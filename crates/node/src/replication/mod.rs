@@ -5,7 +5,8 @@
 //! - `role`: the three roles. A primary has `wait` (clients that wait for replicas), `failover` and `handover` (requests
 //!   for a switchover); a replica has `upstream` (the link to the primary) and `sync` (receiving its snapshot); a
 //!   restarted node has `recovery` (the search for a role, with the nodes that `peers` and `hello` have recorded).
-//! - `downstream`: sends snapshots and the log to replicas; `attach`: accepts them; `clones`: those that must not count.
+//! - `downstream`: sends snapshots and the log to replicas; `attach`: accepts them; `clones`: those that must not count;
+//!   `throttle`: writers that wait for them.
 //! - `local_copy`: how far the data can be trusted; `stall`: entries that cannot be applied; `backoff`: pauses between
 //!   full resyncs that fail; `durability`: what counts for a majority; `restore`: backups.
 //! - `membership`: how far quorum commit binds this node; `foreign`: nodes of other groups.
@@ -33,6 +34,7 @@ mod role;
 mod stall;
 mod state_file;
 mod sync;
+mod throttle;
 mod upstream;
 mod wait;
 

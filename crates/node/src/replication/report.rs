@@ -93,6 +93,7 @@ impl Repl {
         let retry_at = self.role.upstream().map_or(now.mono, |up| up.not_before.max(now.mono));
         self.copy.stalls.info(retry_at.since(now.mono), &mut line);
         self.disk.info(&mut line);
+        self.replicas.throttle.info(now.mono, &mut line);
         if let Some(members) = log.members() {
             let (is_primary, copies) = (!self.is_replica(), self.copies(log));
             line("tanist_quorum_members", &members.nodes().len());

@@ -53,6 +53,7 @@ mod snapshots;
 mod sort;
 mod stalls;
 mod streams;
+mod throttling;
 mod traces;
 mod tracking;
 mod transactions;

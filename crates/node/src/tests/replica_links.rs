@@ -2,7 +2,7 @@
 
 use super::*;
 
-fn primary(limit: &[&str]) -> World {
+pub(super) fn primary(limit: &[&str]) -> World {
     let mut config =
         ServerConfig { save: Vec::new(), repl_diskless_sync_delay: 0, ..ServerConfig::default() };
     if !limit.is_empty() {
@@ -40,7 +40,7 @@ impl World {
     }
 
     /// Connects a replica and completes its full sync.
-    fn replica(&mut self) -> SessionId {
+    pub(super) fn replica(&mut self) -> SessionId {
         let link = self.connect();
         self.raw(link, &encode(&["REPLCONF capa eof capa psync2", "PSYNC ? -1"]));
         assert!(self.received_by(link).starts_with(b"+FULLRESYNC "));

@@ -76,6 +76,13 @@ impl Node {
         self.repl.replicas.send_to_link(link, &self.log, &mut self.stats, now, outs);
     }
 
+    /// Admits the writes for which the replicas that lag leave room.
+    #[cold]
+    pub(crate) fn throttle_writers(&mut self, now: Now, outs: &mut Outputs) {
+        let room = self.repl.replicas.links.room(self.log.end(), now.mono).filter(|_| !self.is_replica());
+        self.repl.replicas.throttle.admit(room, &mut self.clients.sessions, now.mono, outs);
+    }
+
     /// Holds writes until a time, or until `target` has caught up and a sentinel resumes them (`TANIST PAUSE`).
     pub(crate) fn hold_writes(&mut self, until: Mono, target: Option<Address>) {
         // They would delay the election of the new primary.
