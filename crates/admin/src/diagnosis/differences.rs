@@ -1,10 +1,26 @@
 //! Differences between the nodes that applications would notice after a failover. They may be intended, so they are warnings.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::rules::rejected_login;
 use super::{Facts, Node};
 use crate::client::Lookup;
+
+/// Directives whose value matters after a failover, besides `appendonly`.
+const SETTINGS: [&str; 12] = [
+    "appendfsync",
+    "save",
+    "quorum-commit",
+    "quorum-commit-witnesses",
+    "replicate-users",
+    "min-replicas-to-write",
+    "min-replicas-max-lag",
+    "maxmemory",
+    "maxmemory-policy",
+    "databases",
+    "notify-keyspace-events",
+    "proto-max-bulk-len",
+];
 
 /// Returns a warning for each difference between the primary and a replica that may be promoted.
 pub(super) fn warnings(facts: &Facts) -> Vec<String> {
@@ -23,24 +39,50 @@ pub(super) fn warnings(facts: &Facts) -> Vec<String> {
                 users.join(", ")
             ));
         }
-        let [here, there] =
-            [primary, replica].map(|node| if node.info.text("aof_enabled") == "1" { "yes" } else { "no" });
-        if here != there {
+        let mut surplus = different_users(replica, primary);
+        surplus.retain(|name| !users.contains(name));
+        if !surplus.is_empty() {
             all.push(format!(
-                "appendonly is {here} on the primary, but {there} on {address}, which may replace it. Change it with \
-                 `CONFIG SET` and `CONFIG REWRITE`"
+                "{address} admits users that the primary does not: {}. They could write after a failover. Send the same \
+                 `ACL SETUSER` or `ACL DELUSER` to every node",
+                surplus.join(", ")
+            ));
+        }
+        for (name, here, there) in different_settings(primary, replica) {
+            let remedy = match name {
+                "databases" => "Change it in the configuration file, and restart the node",
+                _ => "Change it with `CONFIG SET` and `CONFIG REWRITE`",
+            };
+            let [here, there] = [here, there].map(|value| if value.is_empty() { "empty" } else { value });
+            all.push(format!(
+                "{name} is {here} on the primary, but {there} on {address}, which may replace it. {remedy}"
             ));
         }
     }
     all
 }
 
-/// Returns the names of the enabled users of the primary that the replica lacks or defines differently.
-fn different_users<'n>(primary: &'n Node, replica: &'n Node) -> Vec<&'n str> {
-    let (Some(here), Some(there)) = (&primary.users, &replica.users) else { return Vec::new() };
+/// Returns the directives that both nodes report with different values, and those values.
+fn different_settings<'n>(primary: &'n Node, replica: &'n Node) -> Vec<(&'static str, &'n str, &'n str)> {
+    let appends = |node: &Node| if node.info.text("aof_enabled") == "1" { "yes" } else { "no" };
+    let values =
+        |name: &'static str| Some((name, &**primary.settings.get(name)?, &**replica.settings.get(name)?));
+    let differs = |&(name, here, there): &(&str, &str, &str)| match name {
+        "appendfsync" if appends(primary) == "no" => false,
+        // Other programs print the same classes in another order.
+        "notify-keyspace-events" => BTreeSet::from_iter(here.chars()) != BTreeSet::from_iter(there.chars()),
+        _ => here != there,
+    };
+    let all = [("appendonly", appends(primary), appends(replica))].into_iter();
+    all.chain(SETTINGS.into_iter().filter_map(values)).filter(differs).collect()
+}
+
+/// Returns the names of the enabled users of a node that the other one lacks or defines differently.
+fn different_users<'n>(node: &'n Node, other: &'n Node) -> Vec<&'n str> {
+    let (Some(here), Some(there)) = (&node.users, &other.users) else { return Vec::new() };
     // Other programs and versions print the same permissions in other words.
     let versions = ["tanist_version", "valkey_version", "redis_version"];
-    let is_same_program = versions.iter().all(|field| primary.info.get(*field) == replica.info.get(*field));
+    let is_same_program = versions.iter().all(|field| node.info.get(*field) == other.info.get(*field));
     let is_compared = |rule: &&str| match *rule {
         "on" | "nopass" => true,
         _ => rule.starts_with('#') || is_same_program && !rule.ends_with("sanitize-payload"),

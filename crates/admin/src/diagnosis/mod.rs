@@ -80,6 +80,8 @@ struct Node {
     status: Option<NodeStatus>,
     /// `min-replicas-to-write`, if it is in effect.
     min_replicas: usize,
+    /// Its directives, if `CONFIG GET` is permitted.
+    settings: Fields,
     /// `ACL LIST`, if that is permitted.
     users: Option<Vec<String>>,
     login: Login,
@@ -215,11 +217,9 @@ impl Members<'_> {
         info.append(&mut client.info("memory")?);
         let is_tanist = info.contains_key("tanist_role");
         let status = if is_tanist { client.status()? } else { None };
-        let mut min_replicas = 0;
-        if info.contains_key("min_slaves_good_slaves") {
-            let setting = "min-replicas-to-write";
-            min_replicas = fields(&client.call(&["CONFIG", "GET", setting])?).number(setting);
-        }
+        let settings = fields(&client.call(&["CONFIG", "GET", "*"])?);
+        let needs_replicas = info.contains_key("min_slaves_good_slaves");
+        let min_replicas = if needs_replicas { settings.number("min-replicas-to-write") } else { 0 };
         let users = Some(client.call(&["ACL", "LIST"])?).filter(|reply| reply.as_error().is_none());
         Ok(Node {
             address: address.to_owned(),
@@ -227,6 +227,7 @@ impl Members<'_> {
             info,
             status,
             min_replicas,
+            settings,
             users: users.map(|users| items(&users).iter().filter_map(text).collect()),
             login: Login::read(&mut client)?,
             rejected_by: BTreeMap::new(),

@@ -191,6 +191,23 @@ fn differences_between_nodes_are_warnings() {
     );
     let stored = warnings(["a", "a"], |f| set(&mut f.replicas[1].info, "aof_enabled", "1"));
     assert!(stored.starts_with("appendonly is no on the primary, but yes on 10.0.0.3"), "{stored}");
+    assert!(warnings(["a off", "a on #1"], |_| ()).contains("admits users that the primary does not: a."));
+    let settings = warnings(["a", "a"], |f| {
+        let values = [
+            ("appendfsync", "always", "no"),
+            ("notify-keyspace-events", "xE", "Ex"),
+            ("port", "1", "2"),
+            ("maxmemory-policy", "noeviction", "allkeys-lru"),
+        ];
+        for (name, here, there) in values {
+            set(&mut f.primary.settings, name, here);
+            set(&mut f.replicas[0].settings, name, there);
+        }
+    });
+    assert!(
+        settings.starts_with("maxmemory-policy is noeviction on the primary, but allkeys-lru on 10.0.0.2")
+    );
+    assert_eq!(settings.lines().count(), 1, "{settings}");
     let rejected = warnings(["a", "a"], |f| {
         set(&mut f.primary.info, "role", "master");
         f.primary.rejected_by.insert("10.0.0.2:6379".into(), Rejection::Password);
