@@ -99,6 +99,11 @@ fn status_names_what_is_missing_and_the_remedy_helps() {
     assert_eq!(call(&primary, "DBSIZE"), "0", "the check writes nothing");
 
     let statuses = ["status".to_owned(), format!("status --sentinel {}", group.sentinel(0))];
+    assert_eq!(call(&primary, "ACL SETUSER shared on >secret"), "OK");
+    tanist_lab::wait_until("a new group replicates users", || {
+        call(&group.node(1), "AUTH shared secret") == "OK"
+    });
+    assert_eq!(call(&primary, "CONFIG SET replicate-users no"), "OK");
     assert_eq!(call(&primary, "ACL SETUSER app on >secret"), "OK");
     group.expect("status --wait 60", 0, &format!("warning: {} lacks users", group.node(1)));
     assert!([&primary, &sentinel].iter().all(|member| call(member, "INFO").contains("tanist_disk_free:")));

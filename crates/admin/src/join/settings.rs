@@ -62,9 +62,10 @@ pub(super) struct Settings {
 fn is_shared(directive: &Directive) -> bool {
     let name = directive.name;
     let is_own = OWN.iter().any(|own| name.starts_with(own)) || name.ends_with("-cpulist");
-    // Quorum commit arrives through the replication log, and `quorum::prepare` decides whether the group is forming.
+    // Quorum commit and `replicate-users` arrive through the replication log, and `quorum::prepare` decides whether the
+    // group is forming.
     directive.state.has_effect()
-        && !["quorum-commit", "quorum-commit-forming"].contains(&name)
+        && !["quorum-commit", "quorum-commit-forming", "replicate-users"].contains(&name)
         && (!is_own || name.starts_with("tls-auth-clients"))
 }
 

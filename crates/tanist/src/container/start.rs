@@ -59,6 +59,10 @@ pub(super) fn server(group: &Group, args: &[String]) -> (Vec<String>, Option<Ste
             defaults.follow(primary);
         }
         let is_replica = primary.is_some() || set.contains("replicaof");
+        if !is_replica && !group.topology.nodes.is_empty() && !state_file(&own, &this).exists() {
+            // A new group. The replicas and the data files keep this setting for later starts.
+            defaults.set("replicate-users", "yes");
+        }
         let quorum = (group.topology.quorum_commit && !group.topology.nodes.is_empty())
             .then(|| prepare_quorum(group, &state_file(&own, &this), &this, is_replica, &mut defaults));
         steward = Steward::new(group, this, &own.config.requirepass, quorum);
@@ -212,7 +216,7 @@ mod tests {
         let common = [&["--protected-mode no"], &password[..], &["--primary-resume-timeout 0"]].concat();
         assert_eq!(
             options("a", &["--dir", "/nonexistent"]),
-            [&common[..], &["--replica-announce-ip a"]].concat()
+            [&common[..], &["--replica-announce-ip a", "--replicate-users yes"]].concat()
         );
         let replica = ["--replica-announce-ip b", "--replicaof a 6379"];
         assert_eq!(options("b", &["--dir", "/nonexistent"]), [&common[..], &replica].concat());
@@ -231,6 +235,8 @@ mod tests {
         std::fs::write(dir.join("tanist-6379.state"), "").unwrap();
         let options = options("b", &["--dir", dir.to_str().unwrap()]);
         assert!(!options.iter().any(|option| option.starts_with("--replicaof")), "{options:?}");
+        let first = self::options("a", &["--dir", dir.to_str().unwrap()]);
+        assert!(!first.iter().any(|option| option.starts_with("--replicate-users")), "{first:?}");
     }
 
     #[test]

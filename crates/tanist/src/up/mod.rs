@@ -238,6 +238,9 @@ impl Up {
         let mut topology = topology.map_or_else(by_options, Ok)?;
         // The data of a lasting group survives a crash and a reboot, unless a later line turns this off.
         topology.directives.node.insert(0, "appendonly yes".to_owned());
+        if self.server_bin.is_none() {
+            topology.directives.node.insert(1, "replicate-users yes".to_owned());
+        }
         topology.directives.extend(self.directives());
         if self.sentinel_bin.is_none() {
             topology.directives.add_silent_after_default();
