@@ -358,10 +358,6 @@ fn rewritten_with(config: &ServerConfig, old: &[u8], with_defaults: bool) -> Res
     let default = ServerConfig::default();
     for directive in Directive::all() {
         rewriter.mark(directive.name);
-        // The line is removed when the group has formed, because earlier versions would refuse the file.
-        if directive.name == "quorum-commit-forming" && !config.quorum_commit_forming && !with_defaults {
-            continue;
-        }
         let default_lines = (directive.lines)(&default);
         let changed = config.value(directive) != default.value(directive);
         if !changed && !with_defaults && OMITTED.contains(&directive.name) {
@@ -391,7 +387,7 @@ fn rewritten_with(config: &ServerConfig, old: &[u8], with_defaults: bool) -> Res
 }
 
 /// Directives that earlier versions refuse. With the default value, their lines are removed, so that those can start.
-const OMITTED: [&str; 2] = ["repl-throttling-enabled", "replicate-users"];
+const OMITTED: [&str; 3] = ["quorum-commit-forming", "repl-throttling-enabled", "replicate-users"];
 
 const LIMITS: &str = "client-output-buffer-limit";
 
