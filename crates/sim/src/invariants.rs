@@ -437,6 +437,7 @@ mod tests {
             is_newcomer: false,
             is_starting: false,
             is_unsaved: false,
+            is_state_pending: false,
         }
     }
 

@@ -199,7 +199,12 @@ impl World {
         for id in rest {
             self.start(id);
         }
-        self.wait_until("the new group is ready", ms(20_000), |w| w.is_settled())
+        // `pick-policy majority` binds a node once it has stored that policy.
+        let awaits_policy = self.plan.settings.majority && !self.plan.settings.commits;
+        self.wait_until("the new group is ready", ms(20_000), |w| {
+            let is_saving = |id| w.node_status(id).is_some_and(|s| s.is_state_pending);
+            w.is_settled() && !(awaits_policy && w.nodes().any(is_saving))
+        })
     }
 
     /// Waits for the repaired group to recover by itself. If it rightly waits for the operator, accepts the

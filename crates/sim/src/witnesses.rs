@@ -20,6 +20,9 @@ use tanist_replication::Members;
 /// Number of situations that a run causes before its random faults.
 const SITUATIONS: usize = 3;
 
+/// Time after which a disk that has failed is trusted again (S-FO7), and a sentinel's former id is forgotten (S-PE1).
+const AFTERMATH: Duration = Duration::from_secs(11);
+
 /// A situation, given the primary and its replica.
 type Situation = fn(&mut World, HostId, HostId) -> Result<(), Failure>;
 
@@ -34,6 +37,9 @@ pub(crate) fn plan(plan: &mut Plan) {
     plan.settings.fsync = ["always", "", "always", "everysec"][seed as usize % 4];
     plan.settings.lease = [0, 0, 400][seed as usize % 3];
     plan.faults.at_once = 1 + seed as usize / 4 % 3;
+    if seed.is_multiple_of(7) {
+        plan.faults.kinds.push(FaultKind::Wipe);
+    }
     if seed.is_multiple_of(5) {
         (plan.sentinels, plan.settings.quorum) = (5, 3);
     }
@@ -57,7 +63,7 @@ impl World {
             choose(&mut self.fault_rng, &situations)(self, primary, replica)?;
             self.heal();
         }
-        Ok(())
+        self.await_health().map(drop)
     }
 
     /// Waits until both nodes have been in sync with three witnesses for a while. Returns the primary and its replica.
@@ -106,7 +112,12 @@ impl World {
                 _ => self.end(id, StopKind::Process),
             }
         }
-        self.await_writes("a single failure")
+        self.await_writes("a single failure")?;
+        if matches!(how, 1 | 4) {
+            self.heal();
+            self.run_for(AFTERMATH)?;
+        }
+        Ok(())
     }
 
     fn await_writes(&mut self, after: &str) -> Result<(), Failure> {

@@ -43,6 +43,8 @@ pub struct NodeStatus<'a> {
     pub is_starting: bool,
     /// Whether the last write of its state file has failed.
     pub is_unsaved: bool,
+    /// Whether its state file lacks a change.
+    pub is_state_pending: bool,
 }
 
 /// A node's part in quorum commit.
@@ -88,6 +90,7 @@ impl Repl {
             is_newcomer: self.election.origin() != tanist_replication::Origin::Group,
             is_starting: log.is_starting,
             is_unsaved: self.disk.state_error.is_some(),
+            is_state_pending: self.state_is_pending(),
         }
     }
 
