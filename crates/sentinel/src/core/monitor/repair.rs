@@ -113,6 +113,7 @@ impl Sentinel {
     fn repair_delay(&self, g: &Group, n: &DataNode, what: Misplaced) -> Duration {
         let confirmed = g.is_confirmed(self.now.mono);
         let leader = g.ballot.vote.leader == Some(self.me) && g.ballot.vote.epoch.0 == g.config_epoch.0;
+        let is_chained = g.replicas().any(|other| n.follows(other));
         match what {
             // It waits for an assignment, and rejects one of an outdated epoch itself.
             Misplaced::Idle if leader => Duration::ZERO,
@@ -120,6 +121,10 @@ impl Sentinel {
             Misplaced::Primary if n.placement.promoted_while_up => timing::REPAIR_DELAY,
             Misplaced::Idle | Misplaced::Primary if confirmed => timing::REPAIR_DELAY_CONFIRMED,
             Misplaced::Idle | Misplaced::Primary => timing::REPAIR_DELAY,
+            // With quorum commit the leader moves all members at once, and one that it has missed does not count meanwhile.
+            Misplaced::WrongPrimary if confirmed && g.commits_by_quorum() && is_chained => {
+                timing::REPAIR_DELAY_CONFIRMED
+            }
             // The leader may be moving the replicas one by one; other sentinels must not interfere.
             Misplaced::WrongPrimary if confirmed && leader => timing::REPAIR_DELAY_CONFIRMED,
             Misplaced::WrongPrimary => g.settings.failover_timeout.max(timing::REPAIR_DELAY),
