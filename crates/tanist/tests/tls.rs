@@ -100,9 +100,9 @@ fn drills_do_not_use_the_certificates_of_earlier_ones() {
     }
 }
 
-#[test]
-fn certificate_for_a_host_name_is_accepted_under_that_name() {
-    let dir = directory("tls-name");
+/// Starts a node with a certificate for `localhost`. Returns it, and the file with the certificate and its key.
+fn node_on_localhost(name: &str, options: &[&str]) -> (Server, String) {
+    let dir = directory(name);
     let own = rcgen::generate_simple_self_signed(["localhost".to_owned()]).unwrap();
     let file = dir.join("both.pem").display().to_string();
     std::fs::write(&file, own.cert.pem() + &own.signing_key.serialize_pem()).unwrap();
@@ -110,8 +110,30 @@ fn certificate_for_a_host_name_is_accepted_under_that_name() {
     let mut server = command();
     server.current_dir(&dir).args(["server", "--port", "0", "--tls-port", &port.to_string()]);
     server.args(["--tls-cert-file", &file, "--tls-key-file", &file, "--tls-auth-clients", "no"]);
+    server.args(options);
     let server = Server::spawn(server, port, dir).unwrap();
     wait_until("it listens", || TcpStream::connect(server.addr).is_ok());
+    (server, file)
+}
+
+/// A restarted primary must be able to tell a full replica from a dead one.
+#[test]
+fn client_beyond_maxclients_gets_the_error() {
+    let (server, file) = node_on_localhost("tls-full", &["--maxclients", "1"]);
+    let address = format!("localhost:{}", server.addr.port());
+    let mut others = Vec::new();
+    wait_until("the error arrives", || {
+        others.truncate(1);
+        others.push(TcpStream::connect(server.addr).unwrap());
+        let status = tanist(&["status", "--sentinel", &address, "--tls", "--cacert", &file]);
+        text(&status).contains("max number of clients")
+    });
+}
+
+#[test]
+fn certificate_for_a_host_name_is_accepted_under_that_name() {
+    let (server, file) = node_on_localhost("tls-name", &[]);
+    let port = server.addr.port();
     let status = |host| {
         text(&tanist(&["status", "--sentinel", &format!("{host}:{port}"), "--tls", "--cacert", &file]))
     };

@@ -821,6 +821,8 @@ fn functions_only_sync_is_not_a_replica() {
         c.run_until_idle();
     }
     assert!(c.run(0, "INFO replication").contains("connected_slaves:1"));
+    let snapshot = String::from_utf8_lossy(&c.members[0].replies[&listener]).into_owned();
+    assert!(snapshot.contains("redis-ver") && !snapshot.contains("repl-id"), "no node may continue from it");
     let has_replicas =
         |c: &Group| c.members[0].states.iter().any(|s| s.windows(16).any(|w| w == b"had-replicas yes"));
     assert!(!has_replicas(&c));

@@ -538,3 +538,38 @@ fn replica_with_files_from_before_its_full_resync_is_outdated_until_it_has_caugh
     c.advance_times(3, 1_000);
     assert_eq!(c.field(1, "outdated"), "0");
 }
+
+/// B2, B9
+#[test]
+fn node_with_a_damaged_state_file_waits_unless_it_is_declared_the_primary() {
+    for (is_declared, role) in [(false, "idle"), (true, "primary")] {
+        let mut c = pair();
+        (0..2).for_each(|i| c.stop(i));
+        let state = crate::PersistentState::after_loss(&mut tanist_types::Rng::from_seed(9));
+        c.members[0].states = vec![crate::encode_state(&state)];
+        c.start_with(0, 2, |node| node.repl.settings.is_declared_primary = is_declared);
+        c.advance_times(10, 1_000);
+        assert_eq!(c.field(0, "role"), role);
+    }
+}
+
+#[test]
+fn record_of_a_full_resync_is_used_at_one_start_only() {
+    let mut c = pair();
+    let record = |c: &Group| c.members[1].world.node.repl.election.durable().resync;
+    assert!(record(&c).is_some());
+    (0..2).for_each(|i| c.stop(i));
+    c.start(1, 2);
+    assert_eq!(record(&c), None, "the group may continue from older files, which are then complete");
+}
+
+#[test]
+fn script_of_a_client_with_the_name_of_a_sentinel_waits_during_a_switchover() {
+    let mut c = pair();
+    assert_eq!(c.run(0, "TANIST PAUSE g 1000"), "OK");
+    let world = &mut c.members[0].world;
+    let client = world.connect();
+    world.run(client, "CLIENT SETNAME sentinel-worker");
+    assert_eq!(world.replies(client, "EVAL \"return redis.call('SET', 'k', 1)\" 0"), []);
+    assert_eq!(c.run(0, "EXISTS k"), ":0");
+}

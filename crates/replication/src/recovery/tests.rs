@@ -298,6 +298,14 @@ fn replica_that_is_loading_is_waited_for() {
 }
 
 #[test]
+fn slow_replica_gets_more_time_for_each_answer() {
+    let mut w = World::with_timeout(0, &[REPLICA], None);
+    let asked: Vec<u64> =
+        (0..9_000).step_by(250).filter(|ms| !w.recovery.questions(at(*ms)).is_empty()).collect();
+    assert_eq!(asked, [0, 1_000, 2_500, 4_750, 8_250]);
+}
+
+#[test]
 fn replica_that_falls_silent_while_it_loads_is_not_waited_for_without_end() {
     let mut w = World::new(0, &[REPLICA]);
     w.ask(100_000, |_, _| Some(Answer::Loading));

@@ -49,6 +49,19 @@ fn new_replica_that_stopped_before_its_first_log_founds_no_group() {
 }
 
 #[test]
+fn new_node_that_was_only_fenced_founds_no_group() {
+    let mut c = Group::new(1);
+    c.run(0, &format!("TANIST FENCE g 4 {} 0", leader("1")));
+    c.stop(0);
+    c.start_with(0, 2, |node| node.config.quorum_commit = true);
+    wait(&mut c);
+    assert_eq!(
+        (c.field(0, "role"), c.field(0, "voting"), members(&mut c, 0)),
+        ("idle".into(), "0".into(), 0)
+    );
+}
+
+#[test]
 fn snapshot_from_before_quorum_commit_without_a_state_file_founds_no_group() {
     for replicaof in [None, Some(tanist_config::PrimaryAddr { host: "h".into(), port: 7001 })] {
         let mut c = Group::replicated(2);
