@@ -16,21 +16,23 @@ use tanist_topology::Kind;
 use crate::group::{Layout, Member};
 
 /// Directives of nodes that affect which writes are kept. Servers do not report those that they do not have.
-const NODE_DIRECTIVES: [&str; 10] = [
+const NODE_DIRECTIVES: [&str; 12] = [
     "quorum-commit",
+    "quorum-commit-witnesses",
     "min-replicas-to-write",
     "min-replicas-max-lag",
     "appendonly",
     "appendfsync",
     "save",
     "repl-*",
+    "replicate-users",
     "primary-resume-timeout",
     "maxmemory",
     "maxmemory-policy",
 ];
 
 /// Number of the first [`NODE_DIRECTIVES`] that every summary names.
-const DURABILITY_DIRECTIVES: usize = 6;
+const DURABILITY_DIRECTIVES: usize = 7;
 
 /// Settings of the group on a sentinel that affect failovers.
 const SENTINEL_DIRECTIVES: [&str; 4] =
@@ -139,6 +141,9 @@ impl Settings {
             members.iter().filter_map(|(_, values)| values.as_ref()?.get(name)?.as_deref()).collect()
         };
         let has_effect = |name: &&str| match *name {
+            "quorum-commit-witnesses" => {
+                self.nodes.len() == 2 && values("quorum-commit").contains("yes") && !values(name).is_empty()
+            }
             "appendfsync" => values("appendonly").contains("yes"),
             "min-replicas-max-lag" => values("min-replicas-to-write").iter().any(|count| *count != "0"),
             _ => !values(name).is_empty(),
