@@ -142,7 +142,8 @@ impl Sentinel {
             self.with_each_group(|s, g| {
                 s.own_witness_saved(g);
                 let nodes: Vec<NodeIx> = g.nodes.keys().copied().collect();
-                nodes.into_iter().for_each(|ix| s.report_as_witness(g, ix, true));
+                let is_witness = s.witnesses.contains_key(&g.name);
+                nodes.into_iter().for_each(|ix| s.report_as_witness(g, ix, is_witness));
             });
         }
     }
