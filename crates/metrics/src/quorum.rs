@@ -15,8 +15,10 @@ pub struct QuorumStatus {
     pub members: Vec<QuorumMember>,
     /// Number of members that are in sync.
     pub in_sync: usize,
-    /// Number of witnesses, and of those that are connected.
-    pub witnesses: (usize, usize),
+    /// Number of witnesses.
+    pub witnesses: usize,
+    /// Number of those that are connected; `None` if the primary neither has nor wants any.
+    pub witnesses_connected: Option<usize>,
     /// What writes wait for: `members`, `disk`, `majority`, or empty.
     waits_for: String,
 }
@@ -50,8 +52,8 @@ impl From<QuorumStatus> for QuorumJson {
             pending: status.pending,
             members: status.members,
             in_sync: status.in_sync,
-            witnesses: status.witnesses.0,
-            witnesses_connected: status.witnesses.1,
+            witnesses: status.witnesses,
+            witnesses_connected: status.witnesses_connected.unwrap_or(0),
             summary,
             trouble,
         }
@@ -75,10 +77,8 @@ impl QuorumStatus {
             pending: number("master_repl_offset").unwrap_or(0).saturating_sub(committed),
             members: Member::all(&field).take(members).map(member).collect(),
             in_sync: count("tanist_quorum_in_sync").unwrap_or(members),
-            witnesses: (
-                count("tanist_quorum_witnesses").unwrap_or(0),
-                count("tanist_quorum_witnesses_connected").unwrap_or(0),
-            ),
+            witnesses: count("tanist_quorum_witnesses").unwrap_or(0),
+            witnesses_connected: count("tanist_quorum_witnesses_connected"),
             waits_for: waits_for.unwrap_or_default().to_owned(),
         })
     }
@@ -91,7 +91,7 @@ impl QuorumStatus {
     #[must_use]
     pub fn summary(&self) -> String {
         let (all, connected) = (self.members.len(), self.connected());
-        let witnesses = match self.witnesses {
+        let witnesses = match (self.witnesses, self.witnesses_connected.unwrap_or(0)) {
             (0, _) => String::new(),
             (all, connected) => format!(" and {connected} of {all} witnesses"),
         };
@@ -105,7 +105,7 @@ impl QuorumStatus {
     /// Whether the primary continues with its witnesses, and no other node.
     #[must_use]
     pub fn has_single_copy(&self) -> bool {
-        self.witnesses.0 > 0 && self.in_sync == 1
+        self.witnesses > 0 && self.in_sync == 1
     }
 
     /// Returns why writes wait, are refused or have a single copy; otherwise nothing.
@@ -117,7 +117,7 @@ impl QuorumStatus {
                 "only one copy is left: the primary acknowledges writes alone".to_owned()
             }
             "" => String::new(),
-            "majority" if self.witnesses.0 > 0 => {
+            "majority" if self.witnesses > 0 => {
                 "commands are refused: the primary needs the other member, or most of the witnesses"
                     .to_owned()
             }
@@ -168,7 +168,12 @@ mod tests {
 
     #[test]
     fn single_copy_is_shown() {
-        let status = read("nothing").map(|status| QuorumStatus { in_sync: 1, witnesses: (3, 2), ..status });
+        let status = read("nothing").map(|status| QuorumStatus {
+            in_sync: 1,
+            witnesses: 3,
+            witnesses_connected: Some(2),
+            ..status
+        });
         let text = status.map(|status| status.text()).unwrap_or_default();
         assert!(
             text.contains("members and 2 of 3 witnesses connected") && text.contains("only one copy"),

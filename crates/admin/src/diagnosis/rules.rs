@@ -359,7 +359,7 @@ fn quorum_commit(facts: &Facts) -> Option<String> {
     let left = connected.len().saturating_sub(worst_loss(facts, connected.iter().map(host_of)));
     let quorum =
         QuorumStatus::read(|name| facts.primary.info.get(name).map(String::as_str)).unwrap_or_default();
-    let (witnesses, witnesses_connected) = quorum.witnesses;
+    let (witnesses, witnesses_connected) = (quorum.witnesses, quorum.witnesses_connected.unwrap_or(0));
     // The hosts of the sentinels are checked with their votes.
     let are_witnesses_left = witnesses_connected.saturating_sub(1) > witnesses / 2;
     let is_majority_left =

@@ -13,6 +13,8 @@ use tanist_protocol::MAX_WITNESSES;
 use tanist_protocol::info::{is_replica, part};
 use tanist_topology::Kind;
 
+use crate::process::Program;
+
 use super::layout::{Layout, Member, reported_at};
 
 /// State that a node reports.
@@ -84,6 +86,8 @@ pub struct View {
     pub nodes: Vec<NodeView>,
     /// Sentinels in order.
     pub sentinels: Vec<SentinelView>,
+    /// Number of witnesses that a primary of two nodes will get, as far as the program of the sentinels is known.
+    pub expected_witnesses: usize,
 }
 
 impl NodeView {
@@ -187,10 +191,12 @@ impl View {
         Ok(primary)
     }
 
-    /// A group that has begun to add witnesses survives a failure only with all of them, and with both nodes in sync.
+    /// A group of two survives a failure only with its witnesses, and with both nodes in sync.
     fn witnesses_are_ready(&self) -> Result<(), String> {
-        let Some(quorum) = self.quorum().filter(|quorum| quorum.witnesses.0 > 0) else { return Ok(()) };
-        let (connected, expected) = (quorum.witnesses.1, self.sentinels.len().min(MAX_WITNESSES));
+        let Some(quorum) = self.quorum() else { return Ok(()) };
+        let (Some(connected), expected) = (quorum.witnesses_connected, self.expected_witnesses) else {
+            return Ok(());
+        };
         match quorum.has_single_copy() {
             true if self.nodes.len() > 1 => Err("the replica is not in sync yet".to_owned()),
             _ if connected < expected => Err(format!("{connected} of {expected} witnesses are connected")),
@@ -300,6 +306,9 @@ impl Watcher {
                 Kind::Node => view.nodes.push(self.node(layout, member)),
                 Kind::Sentinel => view.sentinels.push(self.sentinel(layout, member)),
             }
+        }
+        if layout.sentinel == Program::Own {
+            view.expected_witnesses = view.sentinels.len().min(MAX_WITNESSES);
         }
         finish(&mut view);
         view

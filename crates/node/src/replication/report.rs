@@ -104,7 +104,7 @@ impl Repl {
             }
             line("tanist_quorum_in_sync", &members.in_sync().count());
             line("tanist_quorum_witnesses", &members.witnesses().len());
-            if is_primary {
+            if self.seeks_witnesses(log, commit) {
                 let connected =
                     members.witnesses().iter().filter(|id| copies.is_witness_present(**id, now.mono));
                 line("tanist_quorum_witnesses_connected", &connected.count());
