@@ -37,13 +37,13 @@ impl Copies<'_> {
         if is_witnessed { self.configured_at } else { LogPos::ZERO }
     }
 
-    /// WI5: the end of the entry that the witnesses are to acknowledge. All nodes in sync have it, but they are no
-    /// majority.
+    /// WI5: the end of the last configuration entry, for the witnesses, once all nodes in sync have stored it. They also get
+    /// an entry that has a majority without them: their floors then rule out older copies of a node's files (B4).
     pub(crate) fn entry_for_witnesses(&self) -> Option<LogPos> {
         self.members().filter(|members| members.has_witnesses())?;
         let (stored, entry) = (self.stored()?, self.configured_at);
         let is_stored = stored.by_all_in_sync().min(self.counted) >= entry;
-        (is_stored && stored.by_majority(LogPos::ZERO) < entry).then_some(entry)
+        is_stored.then_some(entry)
     }
 
     /// The sentinels that have reported recently, and would acknowledge an entry.

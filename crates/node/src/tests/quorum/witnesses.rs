@@ -14,6 +14,9 @@ fn report(c: &mut Group, witness: &mut WitnessRecord) -> bool {
     let reply = c.run(0, &format!("TANIST WITNESS g {witness}"));
     let call = WitnessCall::parse(&tanist_resp::Value::Bulk(reply.into_bytes()));
     let Some(WitnessCall { log_end, entry: Some(pos) }) = call else { return false };
+    if witness.floor == (LogEnd { pos, ..log_end }) {
+        return false;
+    }
     witness.floor = LogEnd { pos, ..log_end };
     c.run(0, &format!("TANIST WITNESS g {witness}"));
     true
@@ -31,9 +34,7 @@ fn witnessed(n: usize) -> (Group, [WitnessRecord; 3]) {
     c.follow(1, 0);
     c.advance_ms(1_500);
     let mut witnesses = [1, 2, 3].map(new_witness);
-    for witness in &mut witnesses {
-        assert!(!report(&mut c, witness), "both nodes are a majority");
-    }
+    witnesses.iter_mut().for_each(|witness| _ = report(&mut c, witness));
     assert_eq!((number(&mut c, "witnesses"), number(&mut c, "in_sync")), (3, 2));
     (c, witnesses)
 }
@@ -60,6 +61,18 @@ fn primary_continues_alone_once_most_witnesses_have_the_drop() {
     assert_eq!(number(&mut c, "in_sync"), 2);
     freeze(&mut c, &[1], true);
     assert_eq!(c.run(0, "SET a 3"), "(none)");
+}
+
+/// B4
+#[test]
+fn floors_follow_each_epoch_although_both_nodes_are_a_majority() {
+    let (mut c, [mut witness, ..]) = witnessed(2);
+    (0..2).for_each(|i| _ = c.run(i, &format!("TANIST FENCE g 4 {} 0", leader("1"))));
+    let promotion = promote_line(&mut c, 0, 4);
+    assert_eq!([c.run(0, &promotion), c.run(1, "TANIST FOLLOW g 4 h 7000 -")], ["OK"; 2]);
+    assert_eq!(c.run(0, "SET a 1"), "OK");
+    assert!(report(&mut c, &mut witness));
+    assert_eq!(witness.floor.epoch.0, 4);
 }
 
 #[test]
