@@ -102,6 +102,12 @@ impl QuorumStatus {
         format!("{connected} of {all} members{witnesses} connected, {log}")
     }
 
+    /// Whether the group has witnesses, and too few of them are connected to count.
+    #[must_use]
+    pub fn has_lost_witnesses(&self) -> bool {
+        self.witnesses > 0 && self.witnesses_connected.unwrap_or(0) <= self.witnesses / 2
+    }
+
     /// Whether the primary continues with its witnesses, and no other node.
     #[must_use]
     pub fn has_single_copy(&self) -> bool {

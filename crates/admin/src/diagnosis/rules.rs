@@ -368,6 +368,11 @@ fn quorum_commit(facts: &Facts) -> Option<String> {
         return None;
     }
     let remedy = match members.iter().find(|member| member.is_lost) {
+        Some(_) if quorum.has_lost_witnesses() => format!(
+            "Start the lost node, or the sentinels that were witnesses. If all of them are gone for good, send `SENTINEL \
+             FAILOVER {} ACCEPT-LOSS` to a sentinel: this primary then continues with its data",
+            facts.name
+        ),
         Some(QuorumMember { address: Some(address), .. }) => {
             format!(
                 "Start {address}, or remove it with `{}`",
@@ -381,8 +386,7 @@ fn quorum_commit(facts: &Facts) -> Option<String> {
             "The replica has not caught up; `--wait` waits for that".to_owned()
         }
         None if members.len() == 2 && left == 1 => format!(
-            "Two members need three Tanist sentinels as witnesses and `quorum-commit-witnesses yes`, and \
-             {witnesses_connected} are connected. {}",
+            "Two members need three running Tanist sentinels as witnesses, and `quorum-commit-witnesses yes`. {}",
             facts.access.add_host()
         ),
         None => facts.access.add_host(),

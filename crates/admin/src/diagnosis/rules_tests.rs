@@ -105,6 +105,28 @@ fn lost_majority_has_only_the_remedy_that_works() {
 }
 
 #[test]
+fn two_members_survive_a_failure_with_three_witnesses() {
+    for (replica, in_sync, connected, expected) in [
+        ("online", "2", "3", ""),
+        ("online", "2", "2", "need three running Tanist sentinels"),
+        ("online", "1", "3", "only one copy is left"),
+        ("lost", "1", "3", "Start 10.0.0.2:6379"),
+        ("lost", "1", "1", "ACCEPT-LOSS"),
+    ] {
+        let mut facts = Facts::default();
+        members(&mut facts, &["primary", replica]);
+        let numbers =
+            [("members", "2"), ("witnesses", "3"), ("in_sync", in_sync), ("witnesses_connected", connected)];
+        numbers
+            .iter()
+            .for_each(|(name, n)| set(&mut facts.primary.info, &format!("tanist_quorum_{name}"), n));
+        set(&mut facts.primary.info, "tanist_committed_offset", "1");
+        let finding = quorum_commit(&facts).unwrap_or_default();
+        assert!(finding.contains(expected) && finding.is_empty() == expected.is_empty(), "{finding}");
+    }
+}
+
+#[test]
 fn group_without_an_electable_node_has_only_remedies_that_work() {
     // One letter for each node that replies, of three: a primary, one that is cut off, a voter, a restarted node, a restarted
     // primary that waits for its replicas, a node that loads its files, and a new one.

@@ -3,9 +3,10 @@
 use std::io::ErrorKind;
 
 use anyhow::{Context, Result, bail};
+use tanist_metrics::QuorumStatus;
 use tanist_topology::Endpoint;
 
-use crate::client::{Client, Lookup, fields};
+use crate::client::{Client, Fields, Lookup, fields};
 use crate::diagnosis::{QuorumMember, has_disk_fault};
 use crate::remote::Group;
 use crate::sentinels::{PASSWORD_HINT, USER_HINT};
@@ -38,11 +39,34 @@ pub(super) fn require_permission(sentinel: &mut Client, address: &str) -> Result
     }
 }
 
+fn info_of_primary(group: &mut Group) -> Result<Fields> {
+    let primary = group.primary()?.to_string();
+    group
+        .node_account
+        .connect(&primary)?
+        .info("replication")
+        .with_context(|| format!("the primary {primary}"))
+}
+
 /// Returns the members of quorum commit; none if the group does not use it.
 pub(super) fn quorum_members(group: &mut Group) -> Result<Vec<QuorumMember>> {
-    let primary = group.primary()?.to_string();
-    let info = group.node_account.connect(&primary)?.info("replication");
-    Ok(QuorumMember::all(&info.with_context(|| format!("the primary {primary}"))?))
+    Ok(QuorumMember::all(&info_of_primary(group)?))
+}
+
+/// Fails if the removal of a stopped node would need witnesses that are missing.
+pub(super) fn require_witnesses(group: &mut Group) -> Result<()> {
+    let info = info_of_primary(group)?;
+    if QuorumStatus::read(|name| info.get(name).map(String::as_str))
+        .is_some_and(|quorum| quorum.has_lost_witnesses())
+    {
+        bail!(
+            "nothing was changed: most of the witnesses are missing, so no member can be removed. First start their sentinels. \
+             If they are gone for good, send `SENTINEL FAILOVER {} ACCEPT-LOSS` to a sentinel: the primary then continues with \
+             its data",
+            group.name
+        );
+    }
+    Ok(())
 }
 
 /// Fails if the primary would have fewer replicas than `min-replicas-to-write` without this node.

@@ -17,7 +17,8 @@ use clap::Args;
 use tanist_topology::{Endpoint, Kind};
 
 use self::checks::{
-    quorum_members, require_commit, require_majority, require_permission, require_replicas, require_sentinels,
+    quorum_members, require_commit, require_majority, require_permission, require_replicas,
+    require_sentinels, require_witnesses,
 };
 use self::local::Local;
 use self::removal::{Departure, Remaining};
@@ -247,6 +248,9 @@ impl Leave {
             }
         }
         require_commit(&group.name, &members, &departure.ids)?;
+        if !departure.ids.is_empty() {
+            require_witnesses(group)?;
+        }
         Ok((remaining, departure))
     }
 

@@ -307,8 +307,8 @@ impl Watcher {
                 Kind::Sentinel => view.sentinels.push(self.sentinel(layout, member)),
             }
         }
-        if layout.sentinel == Program::Own {
-            view.expected_witnesses = view.sentinels.len().min(MAX_WITNESSES);
+        if layout.sentinel == Program::Own && view.sentinels.len() >= MAX_WITNESSES {
+            view.expected_witnesses = MAX_WITNESSES;
         }
         finish(&mut view);
         view

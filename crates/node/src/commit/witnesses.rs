@@ -4,7 +4,7 @@
 
 use super::positions::{Copies, node_of};
 use super::quorum::SILENCE;
-use tanist_protocol::WitnessRecord;
+use tanist_protocol::{MAX_WITNESSES, WitnessRecord};
 use tanist_replication::{Members, ReplicaLink};
 use tanist_types::{LogPos, Mono, WitnessId};
 
@@ -58,7 +58,7 @@ impl Copies<'_> {
     }
 
     /// Whether a majority of this list is connected.
-    pub(super) fn reaches_majority(&self, members: &Members, now: Mono) -> bool {
+    pub(crate) fn reaches_majority(&self, members: &Members, now: Mono) -> bool {
         members.is_majority(|id| self.is_present(id, now), |id| self.is_witness_present(id, now))
     }
 
@@ -81,8 +81,13 @@ impl Copies<'_> {
     /// sentinel can take its place.
     pub(super) fn with_better_witnesses(&self, may_replace: bool, now: Mono) -> Option<Members> {
         let members = self.members()?;
-        // A member that is away may be of a version that could not read them.
-        if !members.has_witnesses() && !members.in_sync().all(|id| self.is_present(id, now)) {
+        // A member that is away may be of a version that could not read them. Fewer than three would be lost together with
+        // one host, and the members could then no longer be changed.
+        let may_begin = || {
+            members.in_sync().all(|id| self.is_present(id, now))
+                && self.present_witnesses(now).count() >= MAX_WITNESSES
+        };
+        if !members.has_witnesses() && !may_begin() {
             return None;
         }
         let candidate = self.present_witnesses(now).find(|id| !members.witnesses().contains(id))?;

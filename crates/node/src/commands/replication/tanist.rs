@@ -102,6 +102,12 @@ fn forget(ctx: &mut Ctx<'_>, id: NodeId) -> Outcome {
         return Err(Error::new("ERR the previous change is not committed yet: try again"));
     }
     let members = members.without(id);
+    if members
+        .as_ref()
+        .is_some_and(|next| next.has_witnesses() && !node.copies().reaches_majority(next, ctx.now.mono))
+    {
+        return Err(Error::new("ERR most of the witnesses are missing: start their sentinels first"));
+    }
     node.set_members(members, ctx.outs);
     ctx.reply().ok();
     Ok(())

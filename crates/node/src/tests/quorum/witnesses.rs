@@ -120,16 +120,29 @@ fn absent_witness_is_replaced_by_another_sentinel() {
 }
 
 #[test]
-fn witness_with_a_later_promise_or_of_another_group_is_not_added() {
+fn group_takes_witnesses_only_if_three_can_serve_it() {
     let mut c = group(2);
-    let mut ahead = new_witness(1);
+    (0..2).for_each(|i| _ = c.run(i, &format!("TANIST FENCE g 1 {} 0", leader("1"))));
+    let promotion = promote_line(&mut c, 0, 1);
+    assert_eq!([c.run(0, &promotion), c.run(1, "TANIST FOLLOW g 1 h 7000 -")], ["OK"; 2]);
+    let [mut a, mut b, mut ahead, foreign, mut third] = [1, 2, 3, 4, 5].map(new_witness);
     ahead.promised.epoch = tanist_types::Epoch(4);
-    report(&mut c, &mut ahead);
-    for i in 0..2 {
-        c.run(i, &format!("TANIST FENCE ours 1 {} 0", leader("1")));
-    }
-    let promotion = promote_line(&mut c, 0, 1).replace(" g ", " ours ");
-    assert_eq!([c.run(0, &promotion), c.run(1, "TANIST FOLLOW ours 1 h 7000 -")], ["OK"; 2]);
-    report(&mut c, &mut new_witness(2));
+    [&mut a, &mut b, &mut ahead].into_iter().for_each(|witness| _ = report(&mut c, witness));
+    c.run(0, &format!("TANIST WITNESS other {foreign}"));
     assert_eq!(number(&mut c, "witnesses"), 0);
+    report(&mut c, &mut third);
+    assert_eq!(number(&mut c, "witnesses"), 3);
+}
+
+#[test]
+fn lost_member_is_not_forgotten_while_the_witnesses_are_missing() {
+    let (mut c, mut witnesses) = witnessed(2);
+    let forget = format!("TANIST FORGET {}", c.field(1, "node-id"));
+    c.stop(1);
+    witnesses.iter_mut().for_each(|witness| _ = report(&mut c, witness));
+    c.advance_times(3, 1_000);
+    assert!(c.run(0, &forget).contains("witnesses are missing"));
+    assert_eq!(c.run(0, "SET a 1"), "OK");
+    witnesses.iter_mut().for_each(|witness| _ = report(&mut c, witness));
+    assert_eq!(c.run(0, &forget), "OK");
 }
