@@ -24,7 +24,12 @@ impl Node {
             Some(_) => {
                 let (copies, uses_witnesses) =
                     (self.repl.copies(&self.log), self.config.quorum_commit_witnesses);
-                let next = self.commit.in_sync.next_members(copies, now.mono);
+                // A suspended script or transaction has passed `min-replicas-to-write`, and may still write.
+                let next = self
+                    .commit
+                    .in_sync
+                    .next_members(copies, now.mono)
+                    .filter(|_| !self.scripting.is_suspended());
                 if let Some(members) =
                     next.or_else(|| self.commit.quorum.next_members(copies, uses_witnesses, now.mono))
                 {
