@@ -72,7 +72,10 @@ pub fn require_safe(layout: &Layout, options: &Options) -> Result<()> {
 pub fn require_majority(layout: &Layout, fault: Fault) -> Result<()> {
     let needs_majority = |node: &Member| {
         let status = layout.login(node).and_then(|mut client| client.status());
-        status.ok().flatten().is_some_and(|status| status.quorum_commit || status.majority == Some(true))
+        status
+            .ok()
+            .flatten()
+            .is_some_and(|s| (s.quorum_commit || s.majority == Some(true)) && s.witnesses.is_empty())
     };
     let loses_vote = || match fault {
         Fault::Reboot => true,
@@ -82,7 +85,7 @@ pub fn require_majority(layout: &Layout, fault: Fault) -> Result<()> {
     if layout.nodes().count() < 3 && loses_vote() && layout.nodes().any(needs_majority) {
         bail!(
             "{} would leave the group in {} without a primary: with quorum commit or pick-policy majority, one of two nodes \
-             cannot elect one. Nothing was changed. Use a group with three nodes, or omit --dir to drill a temporary group",
+             cannot elect one without witnesses. Nothing was changed. Use a group with three nodes, or omit --dir to drill a temporary group",
             fault.name(),
             layout.dir.display()
         );
