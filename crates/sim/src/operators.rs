@@ -21,7 +21,7 @@ pub(crate) fn plan(plan: &mut Plan) {
     settings.fsync = ["always", "always", "everysec", "no"][rng.below(4) as usize];
     (settings.backlog, settings.lease) = (16 * 1024, 0);
     (plan.schedules, plan.clients, plan.work.first_reader) = (30, 2, usize::MAX);
-    (plan.checks_files, plan.starts_from_snapshot) = (true, rng.chance(1, 2));
+    (plan.checks_files, plan.seeded_nodes) = (true, usize::from(rng.chance(1, 2)));
     plan.disk.slow_ppm = [0, 20_000][rng.below(2) as usize];
     plan.net.split_ppm = 0;
     // Scheduled rewrites and repeated writes begin after longer times.

@@ -38,8 +38,10 @@ pub struct Plan {
     pub scale: usize,
     /// Whether each step of a data node is followed by a check of what a power failure would leave (W27).
     pub checks_files: bool,
-    /// Whether the first node starts with a snapshot file of another server, in which keys have expired.
-    pub starts_from_snapshot: bool,
+    /// Number of nodes that begin with a snapshot.
+    pub seeded_nodes: usize,
+    /// That snapshot has the replication id and the epoch of another group.
+    pub copies_snapshot: bool,
     /// The run begins with situations in which the rules of witnesses matter.
     pub tests_witnesses: bool,
     /// Whether data nodes have a planted bug that the simulator must find. Never set by a seed.
@@ -352,7 +354,8 @@ impl Plan {
             schedules: 0,
             scale: 1,
             checks_files: false,
-            starts_from_snapshot: false,
+            seeded_nodes: 0,
+            copies_snapshot: false,
             tests_witnesses: false,
             canary: false,
         };
@@ -394,6 +397,13 @@ impl Plan {
             .any(|kind| matches!(kind, Wipe | LoseLog | LoseState | Rollback | ChangeDir | Damage));
         let stops_cleanly = self.faults.kinds == [FaultKind::Shutdown];
         self.settings.commits && (stops_cleanly || self.syncs_always() && !loses_entries)
+    }
+
+    /// In every sixteenth plan, lets the first node or all of them begin with the snapshot of another group.
+    pub(crate) fn copy_snapshot(&mut self) {
+        if self.seed % 16 == 15 {
+            (self.copies_snapshot, self.seeded_nodes) = (true, [1, self.nodes][self.seed as usize / 16 % 2]);
+        }
     }
 
     /// Turns on append-only files, in some plans with faulty disks.

@@ -174,9 +174,13 @@ impl World {
 
     /// Starts the group in the usual order: nodes, sentinels, clients.
     pub(crate) fn boot(&mut self) -> Result<(), Failure> {
-        if let Some(host) = self.hosts.get_mut(HostId::node(0)).filter(|_| self.plan.starts_from_snapshot) {
+        for id in self.nodes().take(self.plan.seeded_nodes) {
+            let Some(host) = self.hosts.get_mut(id) else { continue };
             let mut volume = host.disk.volume.borrow_mut();
-            volume.create_synced("/data/dump.rdb", &crate::client::snapshot_with_expired_keys());
+            volume.create_synced(
+                "/data/dump.rdb",
+                &crate::client::snapshot_with_expired_keys(self.plan.copies_snapshot),
+            );
             volume.sync_names();
         }
         for id in self.nodes() {

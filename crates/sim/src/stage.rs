@@ -223,10 +223,12 @@ impl Stage {
             Stage::Files => {
                 shorten(&mut plan);
                 crate::operators::plan(&mut plan);
+                plan.copy_snapshot();
             }
             Stage::Starts => {
                 shorten(&mut plan);
                 crate::starts::plan(&mut plan);
+                plan.copy_snapshot();
             }
             Stage::Restarts => {
                 (plan.sentinels, plan.settings.resumes, plan.faults.at_once) = (0, true, 1);

@@ -82,6 +82,9 @@ impl Repl {
         let pos = log.end();
         self.replicas.sent_up_to = pos;
         self.copy.is_inherited = true;
+        if let Some(epoch) = self.election.durable().epoch_of(&log.lineage) {
+            log.lineage.limit_epochs(epoch);
+        }
         // After a migration from a Redis replica there is no state file, and only the configuration says that this node
         // is a replica. A node whose log has members does not stay a primary (B5).
         if !self.is_replica() && config.replicaof.is_none() && !log.has_members() {

@@ -51,6 +51,18 @@ fn replica_with_the_same_snapshot_continues_under_the_id_and_epoch_of_its_primar
 }
 
 #[test]
+fn snapshot_keeps_the_lower_epoch_and_gives_no_vote_after_a_crash() {
+    for crashes in 0..2 {
+        let (mut c, snapshot) = (Group::new(2), snapshot());
+        (0..2).for_each(|i| start(&mut c, i, &snapshot));
+        assert_eq!(c.run(0, "SET a new"), "OK");
+        (0..2).for_each(|i| c.stop(i));
+        c.start(crashes, 8);
+        assert_eq!([c.field(crashes, "last-epoch"), c.field(crashes, "voting")], ["0"; 2], "node {crashes}");
+    }
+}
+
+#[test]
 fn first_write_selects_its_database() {
     let mut c = Group::new(1);
     start(&mut c, 0, &snapshot());

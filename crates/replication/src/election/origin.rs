@@ -1,8 +1,8 @@
 //! B7: whether the log of a node has anything in common with that of another node.
 
-use super::{ElectionState, Restoration};
+use super::{ElectionState, PersistentState, Restoration};
 use crate::lineage::{Lineage, Relation};
-use tanist_types::{LogPos, ReplId};
+use tanist_types::{Epoch, LogPos, ReplId};
 
 /// Where the log of a node comes from.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -15,6 +15,19 @@ pub enum Origin {
     Sought,
     /// It shares its log with other nodes, or did so before a restart.
     Group,
+}
+
+impl PersistentState {
+    /// R4: returns the epoch that the end of a loaded log has in this group, if this node has had that log. The files may
+    /// still be the copy of another group's, with which this one began. With its epoch they would outrank all later writes.
+    #[must_use]
+    pub fn epoch_of(&self, loaded: &Lineage) -> Option<Epoch> {
+        let known = self.lineage.segments().iter().find(|segment| segment.id == loaded.current().id)?;
+        // A replica may have stored the lineage before it received the marker that lowers it.
+        let epoch = if known.epoch > self.accepted { Epoch::ZERO } else { known.epoch };
+        // No group begins with members. A node that has lost its state file keeps their epoch, by which they recognise it.
+        loaded.members().is_none().then_some(epoch)
+    }
 }
 
 impl ElectionState {
@@ -102,8 +115,7 @@ impl ElectionState {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::PersistentState;
-    use tanist_types::{Epoch, Rng, RunId};
+    use tanist_types::{Rng, RunId};
 
     /// A lineage from the id, the epoch and the start of each segment.
     fn lineage(segments: &[(u64, u64, u64)]) -> Lineage {

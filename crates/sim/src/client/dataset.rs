@@ -71,11 +71,17 @@ pub(crate) fn counting_write(rng: &mut Rng) -> Vec<String> {
     }
 }
 
-/// Returns a snapshot without a log position, in which the keys of [`counting_write`] have expired long ago.
-pub(crate) fn snapshot_with_expired_keys() -> Vec<u8> {
+/// Returns a snapshot in which the keys of [`counting_write`] have expired long ago. It has no log position, unless it
+/// `is_copied` from a group in a late epoch.
+pub(crate) fn snapshot_with_expired_keys(is_copied: bool) -> Vec<u8> {
     let string = |text: &str| [&[text.len() as u8], text.as_bytes()].concat();
     let expired = [&[0xfc][..], &1_000_u64.to_le_bytes()].concat();
-    let mut file = b"REDIS0009\xfe\x00".to_vec();
+    let (mut file, id) = (b"REDIS0009".to_vec(), "c".repeat(40));
+    let position = [("repl-id", &*id), ("repl-offset", "900"), ("tanist-lineage", &format!("5000:{id}:800"))];
+    for (name, value) in position.into_iter().filter(|_| is_copied) {
+        file.extend([&[0xfa][..], &string(name), &string(value)].concat());
+    }
+    file.extend([0xfe, 0]);
     for key in ["count", "text"] {
         file.extend([&expired[..], &[0], &string(key), &string("7")].concat());
     }
