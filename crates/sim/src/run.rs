@@ -279,7 +279,15 @@ impl World {
             }) && !self.plan.settings.commits
         };
         let primary = (0..self.plan.sentinels).filter_map(|i| self.view(HostId::sentinel(i))).any(is_primary);
-        voting < needed && !primary
+        (voting < needed || self.latest_members_cannot_vote()) && !primary
+    }
+
+    /// Whether the voters are no majority of the members in the latest log. Nodes with earlier logs may have other lists.
+    fn latest_members_cannot_vote(&self) -> bool {
+        let nodes = || self.nodes().filter_map(|id| self.node(id));
+        let latest = nodes().max_by_key(|node| node.node_status().log_end).map(Node::quorum_status);
+        let votes = |id| nodes().any(|node| node.quorum_status().node == id && node.node_status().voting);
+        latest.and_then(|s| s.lineage.members()).is_some_and(|members| !members.is_majority(votes, |_| true))
     }
 
     /// Time limit for the recovery of a repaired group.
