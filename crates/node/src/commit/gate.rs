@@ -95,6 +95,8 @@ impl Commit {
         let condition = match at.rule {
             // The log follows the reply to `PSYNC` at once.
             _ if session.kind == SessionKind::Replica => None,
+            // The next commit may need this sentinel as a witness, whose commands would wait behind the reply.
+            Some(rule) if rule.guarantee == Guarantee::OnlyMember && session.is_only_sentinel() => None,
             Some(rule) if rule.has_unlogged && session.waiting == Some(Waiting::Suspended) => {
                 Some(Condition::ScriptEnd)
             }

@@ -91,3 +91,10 @@ fn held_reply_is_never_sent_if_its_guarantee_ends() {
     b.commit.close_held_sessions();
     assert_eq!(b.step(Positions { end: LogPos(20), rule: None }), ["closed"]);
 }
+
+#[test]
+fn only_member_holds_no_reply_to_a_sentinel() {
+    let mut b = Bench::new();
+    b.clients.sessions.get_mut(b.session).expect("the session").sentinel = true;
+    assert!(b.reply(at(Guarantee::OnlyMember, 20, 10), "PONG"));
+}
