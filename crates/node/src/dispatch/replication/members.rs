@@ -4,7 +4,7 @@ use crate::node::Node;
 use crate::output::{LogLevel, Outputs};
 use crate::replication::QuorumStatus;
 use tanist_replication::{Members, MembersEntry};
-use tanist_types::{Now, ReplId};
+use tanist_types::{Epoch, Now, ReplId};
 
 impl Node {
     /// Tends the members of a primary: founds the group if an operator has asked for it, and adds its nodes one after the
@@ -110,9 +110,17 @@ impl Node {
         self.repl.settings.wants_quorum = self.config.quorum_commit;
     }
 
-    /// Turns `quorum-commit-forming` off once no node can commit an entry alone.
+    /// Turns `quorum-commit-forming` off once no node can commit an entry alone, or if this node is in a group that is not
+    /// new: one that serves data without quorum commit, or that has elected its only member.
     pub(crate) fn end_forming(&mut self) {
-        if self.config.quorum_commit_forming && self.repl.needs_confirmation(&self.log) {
+        let is_old = || {
+            let has_elected = self.repl.election.durable().accepted > Epoch::ZERO;
+            match self.log.has_members() {
+                true => has_elected,
+                false => (has_elected || self.repl.is_fresh_replica()) && self.data.total_keys() > 0,
+            }
+        };
+        if self.config.quorum_commit_forming && (self.repl.needs_confirmation(&self.log) || is_old()) {
             self.config.quorum_commit_forming = false;
         }
     }

@@ -252,3 +252,21 @@ fn forming_group_accepts_writes_only_with_a_second_member() {
     assert_eq!(c.run(0, "SET a 1"), "OK");
     assert!(c.members.iter().all(|member| !member.world.node.config.quorum_commit_forming));
 }
+
+#[test]
+fn node_of_a_group_that_is_in_use_stops_forming() {
+    let mut c = Group::new(2);
+    c.run(1, "CONFIG SET quorum-commit-forming yes");
+    c.follow(1, 0);
+    assert!(c.members[1].world.node.config.quorum_commit_forming, "its primary may be forming too");
+    c.run(0, "SET a 1");
+    assert_eq!([c.run(1, "REPLICAOF NO ONE"), c.run(1, "SET a 2")], ["OK"; 2]);
+
+    let mut c = group(3);
+    freeze(&mut c, &[0, 2], true);
+    c.run(1, &format!("TANIST FENCE g 4 {} 0", leader("1")));
+    let promotion = promote_line(&mut c, 1, 4) + " FORCE";
+    assert_eq!([c.run(1, &promotion), c.run(1, "CONFIG SET quorum-commit-forming yes")], ["OK"; 2]);
+    c.advance_ms(100);
+    assert_eq!(c.run(1, "SET a 1"), "OK", "the only member after ACCEPT-LOSS");
+}
