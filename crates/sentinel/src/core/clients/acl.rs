@@ -67,6 +67,10 @@ pub(crate) fn check(user: &User, command: &str, args: &[Vec<u8>]) -> Result<(), 
     if user.has_all_permissions() {
         return Ok(());
     }
+    // Rules for sentinels were written before there were witnesses. Whoever may request a vote may request this promise.
+    if command == "sentinel|fence-witness" && check(user, "sentinel|is-master-down-by-addr", args).is_ok() {
+        return Ok(());
+    }
     let row = Table.find(command.as_bytes()).unwrap_or(usize::MAX);
     let mut why = Denied { reason: Reason::Command, arg: 0 };
     for selector in &user.selectors {

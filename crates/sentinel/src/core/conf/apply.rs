@@ -1,7 +1,7 @@
 //! Converts the lines of the file to settings and state. Settings that concern all groups come first, then
 //! the groups, then their settings: the order of the lines does not matter.
 
-use super::file::{File, KNOWN_LOG, Line, canonical};
+use super::file::{File, KNOWN_LOG, Line, WITNESS, canonical};
 use super::{BadConfig, GroupSettings, Loaded, LoadedGroup, server_directives, users};
 use crate::core::links::Addr;
 use crate::core::timing::Timing;
@@ -53,13 +53,16 @@ pub(crate) fn load(file: &File) -> Result<Loaded, BadConfig> {
 
 /// Applies a note, unless it is invalid or its group is gone: people and other versions keep it as a comment.
 fn apply_note(loaded: &mut Loaded, line: &Line) {
-    let Some([name, group, value]) = line.note.as_deref() else { return };
+    let Some([name, group, values @ ..]) = line.note.as_deref() else { return };
     let Some(g) = loaded.groups.iter_mut().find(|g| g.name == *group) else { return };
-    if name == KNOWN_LOG {
-        g.history = value.parse().unwrap_or_default();
-    } else if !line.included {
-        // WI4: an included file is never written, so it could only have an outdated record, or that of another sentinel.
-        g.witness = WitnessRecord::parse(value);
+    let is_own = |id: &String| loaded.globals.id.is_some_and(|own| id.parse() == Ok(own));
+    match values {
+        [ids] if name == KNOWN_LOG => g.history = ids.parse().unwrap_or_default(),
+        // WI4: an included file is never written, and a copied one has the record of another sentinel.
+        [id, record] if name == WITNESS && is_own(id) && !line.included => {
+            g.witness = WitnessRecord::parse(record)
+        }
+        _ => {}
     }
 }
 

@@ -90,7 +90,12 @@ impl Sentinel {
             out.add_line(NOTE.trim_end(), true, 2, &[KNOWN_LOG, name, &g.history.to_string()]);
         }
         if let Some(witness) = self.witnesses.get(name) {
-            out.add_line(NOTE.trim_end(), true, 2, &[WITNESS, name, &witness.record.to_string()]);
+            out.add_line(
+                NOTE.trim_end(),
+                true,
+                2,
+                &[WITNESS, name, &self.me.to_string(), &witness.record.to_string()],
+            );
         }
         for n in g.replicas() {
             let (host, port) = self.written(&n.addr);
