@@ -304,7 +304,12 @@ fn lack_of_voters(nodes: &[&Node], silent: usize) -> Option<String> {
     };
     let counts = |status: &NodeStatus| status.voting || all.iter().any(|voter| covers(voter, status));
     let voters = all.iter().filter(|status| is_member(status) && counts(status));
-    if !newest.witnesses.is_empty() && voters.clone().all(|status| Some(status.node_id) == newest.dropped) {
+    // A node may not know that it was dropped. A leader has then fenced it without promoting it.
+    let was_passed_over = |status: &NodeStatus| {
+        silent > 0 && status.role == NodeRole::Idle && status.promised.epoch > status.accepted
+    };
+    let is_behind = |status: &&NodeStatus| Some(status.node_id) == newest.dropped || was_passed_over(status);
+    if !newest.witnesses.is_empty() && voters.clone().all(is_behind) {
         return Some(
             "no node that was in sync replies and can prove which writes it has acknowledged".to_owned(),
         );
