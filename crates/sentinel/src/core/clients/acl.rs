@@ -67,7 +67,7 @@ pub(crate) fn check(user: &User, command: &str, args: &[Vec<u8>]) -> Result<(), 
     if user.has_all_permissions() {
         return Ok(());
     }
-    // Rules for sentinels were written before there were witnesses. Whoever may request a vote may request this promise.
+    // Existing rules for sentinels do not name this command. A user who may request a vote may also fence a witness.
     if command == "sentinel|fence-witness" && check(user, "sentinel|is-master-down-by-addr", args).is_ok() {
         return Ok(());
     }
