@@ -6,8 +6,33 @@
 use std::time::Duration;
 use tanist_types::{LogPos, Mono};
 
-/// A replica that has taken no bytes for this long no longer limits the log.
-const PROGRESS_TIMEOUT: Duration = Duration::from_millis(500);
+/// A replica without progress limits the log at least this long, and at most that long.
+const MIN_PATIENCE: Duration = Duration::from_millis(500);
+const MAX_PATIENCE: Duration = Duration::from_millis(2_500);
+
+/// How far a replica is. The socket of a slow link takes bytes in bursts, seconds apart; between them only
+/// acknowledgements show progress.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) struct Progress {
+    pub(crate) sent: LogPos,
+    pub(crate) acked: LogPos,
+}
+
+/// The last progress of a replica that lags.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) struct LastProgress {
+    progress: Progress,
+    at: Mono,
+    /// How long it may pause: twice its longest pause so far, within the limits.
+    patience: Duration,
+}
+
+impl LastProgress {
+    fn followed_by(self, progress: Progress, now: Mono) -> LastProgress {
+        let patience = (2 * now.since(self.at)).clamp(self.patience, MAX_PATIENCE);
+        LastProgress { progress, at: now, patience }
+    }
+}
 
 /// Whether one replica limits the log.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -15,36 +40,35 @@ pub(crate) enum Pace {
     /// Its lag is small.
     #[default]
     Free,
-    /// Its lag has reached the threshold, and it has made no progress from `cursor` since.
-    Stalled { cursor: LogPos },
-    /// It has reached `cursor` at the time `at`, and its lag may grow to `max_lag` bytes.
-    Limiting { cursor: LogPos, at: Mono, max_lag: u64 },
+    /// Its lag has reached the threshold, and it makes no progress.
+    Stalled(LastProgress),
+    /// It makes progress, and its lag may grow to `max_lag` bytes.
+    Limiting { last: LastProgress, max_lag: u64 },
 }
 
 impl Pace {
-    /// Records that the replica has been sent the log up to `sent`, and lacks `lag` bytes. Returns by how many bytes the log
-    /// may grow; `None` for no limit.
-    pub(crate) fn update(&mut self, sent: LogPos, lag: u64, threshold: u64, now: Mono) -> Option<u64> {
+    /// Records how far the replica is, and that it lacks `lag` bytes. Returns by how many bytes the log may grow; `None` for
+    /// no limit.
+    pub(crate) fn update(&mut self, progress: Progress, lag: u64, threshold: u64, now: Mono) -> Option<u64> {
         *self = match *self {
-            Pace::Free | Pace::Stalled { .. } if lag < threshold => Pace::Free,
-            Pace::Free => Pace::Stalled { cursor: sent },
-            Pace::Stalled { cursor } if sent > cursor => {
-                Pace::Limiting { cursor: sent, at: now, max_lag: lag }
+            Pace::Free | Pace::Stalled(_) if lag < threshold => Pace::Free,
+            Pace::Free => Pace::Stalled(LastProgress { progress, at: now, patience: MIN_PATIENCE }),
+            Pace::Stalled(last) if progress != last.progress => {
+                Pace::Limiting { last: last.followed_by(progress, now), max_lag: lag }
             }
             Pace::Limiting { .. } if lag < threshold / 2 => Pace::Free,
             // Above the threshold, writers get half of the progress, and the other half reduces the lag.
-            Pace::Limiting { cursor, max_lag, .. } if sent > cursor => {
-                let max_lag = max_lag.saturating_sub((sent.0 - cursor.0) / 2).max(threshold);
-                Pace::Limiting { cursor: sent, at: now, max_lag }
+            Pace::Limiting { last, max_lag } if progress != last.progress => {
+                let gain = progress.sent.0.saturating_sub(last.progress.sent.0);
+                let max_lag = max_lag.saturating_sub(gain / 2).max(threshold);
+                Pace::Limiting { last: last.followed_by(progress, now), max_lag }
             }
-            Pace::Limiting { cursor, at, .. } if now.since(at) >= PROGRESS_TIMEOUT => {
-                Pace::Stalled { cursor }
-            }
+            Pace::Limiting { last, .. } if now.since(last.at) >= last.patience => Pace::Stalled(last),
             unchanged => unchanged,
         };
         match *self {
             Pace::Limiting { max_lag, .. } => Some(max_lag.saturating_sub(lag)),
-            Pace::Free | Pace::Stalled { .. } => None,
+            Pace::Free | Pace::Stalled(_) => None,
         }
     }
 }
@@ -69,7 +93,20 @@ mod tests {
             (902, 800, 80, Some(20)),
             (903, 900, 49, None),
         ] {
-            assert_eq!(pace.update(LogPos(sent), lag, 100, Mono::from_millis(ms)), room, "at {ms} ms");
+            let progress = Progress { sent: LogPos(sent), acked: LogPos::ZERO };
+            assert_eq!(pace.update(progress, lag, 100, Mono::from_millis(ms)), room, "at {ms} ms");
+        }
+    }
+
+    #[test]
+    fn replica_on_a_slow_link_limits_the_log_between_its_acknowledgements() {
+        let mut pace = Pace::default();
+        // Milliseconds, bytes acknowledged, and the allowed growth.
+        for (ms, acked, room) in
+            [(0, 0, None), (1_000, 1, Some(0)), (1_999, 1, Some(0)), (2_000, 2, Some(0)), (4_000, 2, None)]
+        {
+            let progress = Progress { sent: LogPos(9), acked: LogPos(acked) };
+            assert_eq!(pace.update(progress, 200, 100, Mono::from_millis(ms)), room, "at {ms} ms");
         }
     }
 }

@@ -6,7 +6,7 @@
 
 use crate::backlog::Backlog;
 use crate::lineage::{Lineage, Relation};
-use crate::pace::Pace;
+use crate::pace::{Pace, Progress};
 use crate::replica_info::{ReplicaInfo, SnapshotFilter};
 use crate::replica_link::{Fault, Framing, LinkId, LinkPhase, ReplicaLink, State};
 use crate::transfer::{MAX_BUFFERED, Spill, Transfer};
@@ -438,7 +438,8 @@ impl Replicas {
         let room = |link: &mut ReplicaLink| match (link.state, threshold) {
             // Tools that only watch the log never replace the primary.
             (State::Online { cursor }, Some(threshold)) if link.info.keeps_data() && !link.plain_sync => {
-                link.pace.update(cursor, end.0.saturating_sub(cursor.0), threshold, now)
+                let progress = Progress { sent: cursor, acked: link.acked.received };
+                link.pace.update(progress, end.0.saturating_sub(cursor.0), threshold, now)
             }
             _ => {
                 link.pace = Pace::Free;
