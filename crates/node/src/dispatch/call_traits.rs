@@ -16,6 +16,8 @@ pub(crate) struct CallTraits {
     no_script_flags: bool,
     /// The reply may depend on data whatever the flags are: a script with flags, or `EXEC` after `WATCH`.
     may_read: bool,
+    /// It changes users, in a group that replicates them.
+    changes_users: bool,
 }
 
 /// Flags that allow a command in a certain state of the node.
@@ -25,7 +27,7 @@ impl CallTraits {
     /// Returns the traits of a command itself.
     pub(crate) fn of(command: &Command) -> CallTraits {
         let no_script_flags = command.family == Family::Scripting && command.flags.has(Flags::MAY_REPLICATE);
-        CallTraits { flags: command.flags, no_script_flags, may_read: false }
+        CallTraits { flags: command.flags, no_script_flags, may_read: false, changes_users: false }
     }
 
     /// Returns the traits of a script or function with these flags. Without `no-writes` it counts as a write.
@@ -39,7 +41,7 @@ impl CallTraits {
             .and(Flags::WRITE.when(writes))
             .and(Flags::DENYOOM.when(writes && !declared_flags.has(ScriptFlags::ALLOW_OOM)))
             .and(Flags::STALE.when(stale));
-        CallTraits { flags, no_script_flags: false, may_read: true }
+        CallTraits { flags, no_script_flags: false, may_read: true, changes_users: false }
     }
 
     /// Combines the traits of two commands.
@@ -49,6 +51,7 @@ impl CallTraits {
             flags: self.flags.and(other.flags).without(refused),
             no_script_flags: self.no_script_flags || other.no_script_flags,
             may_read: self.may_read || other.may_read,
+            changes_users: self.changes_users || other.changes_users,
         }
     }
 
@@ -70,6 +73,11 @@ impl CallTraits {
     /// Whether it may read or change data.
     pub(crate) fn uses_data(self) -> bool {
         self.reads() || self.may_write() || self.may_read
+    }
+
+    /// Whether it changes users, in a group that replicates them.
+    pub(crate) fn changes_users(self) -> bool {
+        self.changes_users
     }
 
     /// Whether it may add data.
@@ -118,10 +126,11 @@ impl Node {
         {
             return CallTraits::of_script(command, declared_flags);
         }
-        if command.flags.has(Flags::ADMIN) && self.is_logged_user_change(command, args) {
-            // It waits like a write, but no lack of replicas refuses it: it may repair their login.
-            let flags = command.flags.without(Flags::LOADING).and(Flags::MAY_REPLICATE);
-            return CallTraits { flags, ..CallTraits::of(command) };
+        if command.flags.has(Flags::ADMIN) && self.changes_replicated_users(command, args) {
+            // On a primary it waits like a write, but no lack of replicas refuses it: it may repair their login.
+            let logged = command.flags.without(Flags::LOADING).and(Flags::MAY_REPLICATE);
+            let flags = if self.logs_users() { logged } else { command.flags };
+            return CallTraits { flags, changes_users: true, ..CallTraits::of(command) };
         }
         CallTraits::of(command)
     }

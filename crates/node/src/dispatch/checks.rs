@@ -171,6 +171,11 @@ impl Node {
         if let Some(error) = self.refusal_of_state(command, traits) {
             return Verdict::Refuse(error);
         }
+        if traits.changes_users()
+            && let Some(error) = self.refusal_of_user_change(session)
+        {
+            return Verdict::Refuse(error);
+        }
         if let Some(busy) = self.scripting.busy()
             && !self.may_interrupt_script(command)
         {
@@ -300,6 +305,7 @@ impl Node {
         self.redirection(session, traits)
             .or_else(|| self.refusal_of_write(session.last_exec.obstacle.clone()).filter(|_| traits.writes()))
             .or_else(|| self.refusal_of_state(command, traits))
+            .or_else(|| traits.changes_users().then(|| self.refusal_of_user_change(session))?)
     }
 
     /// Returns what keeps the node from accepting writes for now: its disk, or a lack of replicas. If both do, a command
@@ -410,10 +416,11 @@ impl Node {
     /// will be redirected.
     #[cold]
     fn waits_for_primary(&self, session: &Session, command: &'static Command, traits: CallTraits) -> bool {
-        if session.redirects && (traits.writes() || traits.uses_data() && !session.readonly) {
+        let writes = traits.writes() || traits.changes_users();
+        if session.redirects && (writes || traits.uses_data() && !session.readonly) {
             return true;
         }
-        let waits = traits.writes()
+        let waits = writes
             || traits.logs() && !session.is_sentinel()
             || command.flags.has(Flags::BLOCKING) && !traits.reads()
             || self.is_stale() && !traits.runs_stale();
@@ -432,11 +439,15 @@ impl Node {
     /// Returns the redirection to the primary for clients that support it. Reads and scripts are redirected too, except
     /// after `READONLY`.
     pub(crate) fn redirection(&self, session: &Session, traits: CallTraits) -> Option<Error> {
+        let reads = traits.uses_data() && !session.readonly;
+        (reads || traits.writes()).then(|| self.redirection_to_primary(session))?
+    }
+
+    /// The error that names the primary, if this node knows it and the client follows redirections.
+    pub(super) fn redirection_to_primary(&self, session: &Session) -> Option<Error> {
         let primary =
             self.repl.role.upstream().filter(|_| session.redirects && !self.repl.is_without_role())?;
-        let reads = traits.uses_data() && !session.readonly;
-        let address = &primary.address;
-        (reads || traits.writes()).then(|| Error::new(format!("REDIRECT {}:{}", address.host, address.port)))
+        Some(Error::new(format!("REDIRECT {}:{}", primary.address.host, primary.address.port)))
     }
 
     /// Whether writes are rejected because the last save failed: they would be lost with the process. Unlike

@@ -4,28 +4,42 @@
 //! directive, and the directive of other nodes follows the log. Design: `2026-12-27-replicated-users.md` among the decisions.
 
 use crate::clients::acl::{DEFAULT, ReplicatedUsers, UserChange, Users, UsersEntry, surroundings};
-use crate::clients::session::SessionId;
+use crate::clients::session::{Session, SessionId};
 use crate::command::Command;
+use crate::error::Error;
 use crate::node::Node;
 use crate::output::{LogLevel, Output, Outputs};
 use tanist_resp::Args;
 use tanist_types::DbIndex;
 
 impl Node {
-    /// Whether commands that change users become entries of this node's log.
+    /// Whether commands that change users become entries of this node's log. They do until the end is logged.
     #[inline]
     pub(crate) fn logs_users(&self) -> bool {
-        self.config.replicate_users && !self.is_replica()
+        (self.config.replicate_users || self.clients.replicated_users.is_some()) && !self.is_replica()
     }
 
-    /// Whether a command logs a change of users.
+    /// Whether a command changes users that a primary would log.
     #[cold]
-    pub(super) fn is_logged_user_change(&self, command: &Command, args: Args<'_, '_>) -> bool {
-        self.logs_users()
+    pub(super) fn changes_replicated_users(&self, command: &Command, args: Args<'_, '_>) -> bool {
+        (self.config.replicate_users || self.logs_users())
             && match command.full_name {
                 "acl|setuser" => args.at(2) != DEFAULT,
                 name => matches!(name, "acl|deluser" | "acl|load"),
             }
+    }
+
+    /// Returns the error for such a command if the change would not reach the group, and its client may take this node for
+    /// the primary. A change of the role closes the other clients, so they have connected to a replica.
+    #[cold]
+    pub(super) fn refusal_of_user_change(&self, session: &Session) -> Option<Error> {
+        if self.is_replica() && self.repl.is_without_role() {
+            return Some(self.repl.no_role_error(&self.log));
+        }
+        if !self.is_replica() {
+            return self.repl.awaits_group(&self.log).then(|| self.repl.no_group_error(&self.log));
+        }
+        self.redirection_to_primary(session).or_else(|| session.outlived_role.then_some(Error::READ_ONLY))
     }
 
     /// Whether an entry can be appended between commands.

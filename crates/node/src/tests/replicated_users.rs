@@ -189,3 +189,43 @@ fn reply_waits_for_the_commit_and_needs_no_majority_to_take_effect() {
         assert_eq!(c.members[0].replies[&id], reply.as_bytes(), "{line}");
     }
 }
+
+#[test]
+fn change_is_redirected_after_a_switchover() {
+    let mut c = group(2);
+    let redirected = c.members[0].world.connect();
+    c.members[0].world.run(redirected, "CLIENT CAPA redirect");
+    assert_eq!(c.run(0, "FAILOVER"), "OK");
+    c.advance_ms(1_000);
+    let w = &mut c.members[0].world;
+    for line in ["ACL SETUSER app on >secret", "ACL DELUSER app"] {
+        assert!(w.run(redirected, line).starts_with("-REDIRECT"), "{line}");
+    }
+    assert_eq!(w.run(redirected, "ACL SETUSER default +get"), "OK");
+    assert_eq!([c.run(0, "ACL USERS"), c.run(0, "ACL SETUSER local on")], ["[default]", "OK"]);
+}
+
+#[test]
+fn restarted_primary_refuses_changes_until_it_has_a_role() {
+    let mut c = Group::new(3);
+    c.run(0, "CONFIG SET quorum-commit yes replicate-users yes");
+    (1..3).for_each(|i| c.follow(i, 0));
+    c.advance_ms(100);
+    c.run(0, "SAVE");
+    (0..3).for_each(|i| c.stop(i));
+    c.start_with(0, 2, |_| {});
+    assert!(c.run(0, "ACL SETUSER app on").starts_with("-MASTERDOWN"));
+    c.run(0, "CONFIG SET replicate-users no");
+    assert_eq!(c.run(0, "ACL SETUSER app on"), "OK", "the way to repair a login");
+}
+
+#[test]
+fn change_between_turning_it_off_and_on_in_one_batch_is_replicated() {
+    let mut c = group(2);
+    c.run(0, "ACL SETUSER app on >secret");
+    let id = c.members[0].world.connect();
+    let batch = "CONFIG SET replicate-users no\r\nACL DELUSER app\r\nCONFIG SET replicate-users yes\r\n";
+    c.members[0].world.raw(id, batch.as_bytes());
+    c.run_until_idle();
+    assert!(!logs_in(&mut c, 1, "app secret"));
+}
