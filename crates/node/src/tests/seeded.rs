@@ -82,3 +82,22 @@ fn replica_does_not_continue_across_an_id_without_a_marker() {
     assert_eq!(c.run(1, "DBSIZE"), ":6");
     assert_same_log(&mut c, "0");
 }
+
+#[test]
+fn replica_with_a_snapshot_of_its_own_group_gets_the_epoch_back() {
+    let mut c = Group::replicated(2);
+    elect(&mut c, 0, 5);
+    c.fill(0, "a", 3);
+    assert_eq!(c.run(0, "SAVE"), "OK");
+    let snapshot = c.members[0].dump.clone().expect("a snapshot");
+    c.stop(1);
+    // The state file of a process that has loaded the snapshot, but never reached the primary.
+    let mut state = crate::PersistentState::fresh(&mut tanist_types::Rng::from_seed(51));
+    state.lineage = c.members[0].world.node.log.lineage.clone();
+    (c.members[1].states, c.members[1].dump) = (vec![crate::encode_state(&state)], Some(snapshot));
+    c.start(1, 8);
+    assert_eq!(c.field(1, "last-epoch"), "0");
+    c.follow(1, 0);
+    c.advance_times(3, 1_000);
+    assert_same_log(&mut c, "5");
+}

@@ -4,8 +4,8 @@ use crate::log::failure::Tolerance;
 use crate::node::Node;
 use crate::output::{LogLevel, Outputs};
 use crate::replication::{Upstream, attach_request};
-use tanist_replication::{AttachKind, Incoming, LinkFault, Sender};
-use tanist_types::{LogPos, Now, ReplId};
+use tanist_replication::{AttachKind, Incoming, LinkFault, PrimaryState, Sender};
+use tanist_types::{Epoch, LogPos, Now, ReplId};
 
 impl Node {
     /// Handles a failed or closed connection to the primary.
@@ -136,6 +136,11 @@ impl Node {
             Incoming::Continue { .. } if self.repl.copy.stalls.is_stalled() => {
                 return Err(LinkFault::Protocol("+CONTINUE instead of the requested snapshot"));
             }
+            Incoming::Continue { id, primary: Some(primary) } if self.understates_epoch(id, primary) => {
+                self.repl.copy.needs_full_resync = true;
+                let why = "the log of this node lacks the epoch of its primary, so it needs a full resync";
+                return Err(LinkFault::Connection(why.into()));
+            }
             Incoming::Continue { id, primary } => {
                 self.repl.attach(up, &self.log, primary, AttachKind::Partial)?;
                 self.continue_stream(up, id, now, outs);
@@ -163,6 +168,14 @@ impl Node {
             Incoming::Failed(fault) => return Err(fault),
         }
         Ok(())
+    }
+
+    /// R4: whether this node has taken its files for those of another group, although they have the primary's replication
+    /// id. No marker would correct their epoch, and with epoch zero the node would lose elections against shorter logs.
+    fn understates_epoch(&self, id: Option<ReplId>, primary: PrimaryState) -> bool {
+        let own = self.log.lineage.current();
+        let is_current = primary.sender == Sender::Primary && id == Some(own.id);
+        is_current && own.epoch == Epoch::ZERO && primary.epoch > Epoch::ZERO
     }
 
     /// Handles that an attach is durable: acknowledgements may be sent.
