@@ -18,7 +18,7 @@ const CAUGHT_UP: Duration = Duration::from_millis(500);
 /// The progress of the replicas that are members.
 #[derive(Debug, Default)]
 pub(crate) struct InSync {
-    /// Until then, replicas may still be connecting to this new primary.
+    /// Until then no replica is dropped: it may still be connecting to this new primary, or its messages may be unread.
     joining_until: Mono,
     rounds: Vec<Round>,
 }
@@ -43,6 +43,11 @@ impl InSync {
     /// The state of a new primary.
     pub(super) fn new(now: Mono) -> InSync {
         InSync { joining_until: now + JOIN, rounds: Vec::new() }
+    }
+
+    /// Drops no replica before that time.
+    pub(super) fn wait_until(&mut self, until: Mono) {
+        self.joining_until = self.joining_until.max(until);
     }
 
     /// Returns the list with other nodes in sync, if that is due. This need not wait for earlier changes.

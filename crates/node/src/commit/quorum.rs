@@ -11,14 +11,20 @@ use tanist_types::{LogPos, Mono, NodeId};
 pub(crate) const SILENCE: Duration = Duration::from_millis(2_500);
 /// Time that the members have to connect to a new primary, before it refuses commands.
 const CONNECT: Duration = Duration::from_secs(3);
+/// A primary that has not run for this long cannot judge the silence of others, because their messages are unread.
+const STALL: Duration = Duration::from_secs(1);
+/// Time in which it reads them.
+const CATCH_UP: Duration = Duration::from_millis(500);
 
 /// The majority of the members, as the primary sees it or has last seen it.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Quorum {
     /// The majority is connected.
     is_reached: bool,
-    /// Until then, the members of a new primary may still be connecting.
+    /// Until then, the members of a new primary may still be connecting, or their messages may be unread.
     connecting_until: Mono,
+    /// The time of the last check, if that has found the majority.
+    found_at: Option<Mono>,
     /// The last configuration entry is committed, also if the majority was lost since.
     is_settled: bool,
     /// The highest position that this primary has seen committed. Only reports use it.
@@ -33,12 +39,21 @@ impl Commit {
         self.quorum = Quorum {
             is_reached: true,
             connecting_until: now + CONNECT,
+            found_at: None,
             is_settled: false,
             highest_committed: LogPos::ZERO,
             seeks_witnesses: false,
         };
         self.in_sync = InSync::new(now);
         self.leases.granted = Leases::default();
+    }
+
+    /// Keeps a slow command, or a pause of this process, from counting as the silence of members and witnesses.
+    pub(crate) fn excuse_own_stall(&mut self, now: Mono) {
+        if self.quorum.found_at.take().is_some_and(|at| now.since(at) >= STALL) {
+            self.quorum.connecting_until = self.quorum.connecting_until.max(now + CATCH_UP);
+            self.in_sync.wait_until(now + CATCH_UP);
+        }
     }
 
     /// Records that the members were changed.
@@ -70,8 +85,8 @@ impl Quorum {
         let Some(members) = copies.members() else { return false };
         self.is_settled = self.may_change_members(copies);
         self.seeks_witnesses = members.has_witnesses() || copies.wants_witnesses(uses_witnesses);
-        let is_reached =
-            copies.reaches_majority(members, now) || copies.decides_alone() || now < self.connecting_until;
+        self.found_at = copies.reaches_majority(members, now).then_some(now);
+        let is_reached = self.found_at.is_some() || copies.decides_alone() || now < self.connecting_until;
         std::mem::replace(&mut self.is_reached, is_reached) && !is_reached
     }
 

@@ -70,10 +70,13 @@ impl Copies<'_> {
             && !self.replicas.online().any(|(_, link)| is_older(link))
     }
 
-    /// WI9: the list without one of its witnesses, preferably an absent one.
+    /// WI9: the list without one of its witnesses: an absent one, or else the one with the oldest report. That may have just
+    /// failed, and a list of two needs both.
     pub(super) fn without_a_witness(&self, now: Mono) -> Option<Members> {
         let members = self.members()?;
-        let witness = members.witnesses().iter().min_by_key(|id| self.is_witness_present(**id, now))?;
+        let reported_at = |id| self.witnesses.0.iter().find(|(record, _)| record.id == id).map(|(_, at)| *at);
+        let rank = |id: &&WitnessId| (self.is_witness_present(**id, now), reported_at(**id));
+        let witness = members.witnesses().iter().min_by_key(rank)?;
         Some(members.without_witness(*witness))
     }
 

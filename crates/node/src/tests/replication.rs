@@ -172,11 +172,14 @@ impl Group {
 
     /// Advances the clocks of all nodes.
     pub(super) fn advance_ms(&mut self, millis: u64) {
+        const STEP_MS: u64 = 999;
         for member in &mut self.members {
             if member.frozen {
                 member.world.now.mono = member.world.now.mono + Duration::from_millis(millis);
             } else {
-                member.world.advance_ms(millis);
+                // A node that has not run for a second would excuse the silence of the others.
+                (0..millis / STEP_MS).for_each(|_| member.world.advance_ms(STEP_MS));
+                member.world.advance_ms(millis % STEP_MS);
             }
         }
         self.run_until_idle();

@@ -13,6 +13,7 @@ impl Node {
         if self.is_replica() || self.is_log_frozen() || self.is_loading() {
             return;
         }
+        self.commit.excuse_own_stall(now.mono);
         match self.log.members() {
             None if self.config.quorum_commit && self.repl.copy.may_found => {
                 self.spread_unlogged_changes(now, outs);

@@ -107,6 +107,27 @@ fn witnesses_leave_for_a_third_node_or_by_the_setting() {
 }
 
 #[test]
+fn third_node_joins_just_after_the_host_of_the_replica_and_a_witness_has_failed() {
+    for lost in 0..3 {
+        let (mut c, mut witnesses) = witnessed(3);
+        let mut advance = |c: &mut Group, ms| {
+            for _ in 0..ms / 100 {
+                c.advance_ms(100);
+                for (_, witness) in witnesses.iter_mut().enumerate().filter(|(i, _)| *i != lost) {
+                    report(c, witness);
+                }
+            }
+        };
+        c.stop(1);
+        advance(&mut c, 500);
+        c.follow(2, 0);
+        advance(&mut c, 4_000);
+        assert_eq!((members(&mut c, 0), number(&mut c, "witnesses")), (3, 0), "witness {lost}");
+        assert_eq!(c.run(0, "SET a 1"), "OK");
+    }
+}
+
+#[test]
 fn absent_witness_is_replaced_by_another_sentinel() {
     let (mut c, [lost, mut b, mut d]) = witnessed(2);
     let mut new = new_witness(4);
@@ -145,4 +166,21 @@ fn lost_member_is_not_forgotten_while_the_witnesses_are_missing() {
     assert_eq!(c.run(0, "SET a 1"), "OK");
     witnesses.iter_mut().for_each(|witness| _ = report(&mut c, witness));
     assert_eq!(c.run(0, &forget), "OK");
+}
+
+#[test]
+fn primary_that_was_busy_keeps_its_majority_and_its_replica() {
+    let (mut c, mut witnesses) = witnessed(2);
+    c.advance_ms(900);
+    c.advance_ms(900);
+    witnesses.iter_mut().for_each(|witness| _ = report(&mut c, witness));
+    c.members[1].frozen = true;
+    let id = c.members[0].world.connect();
+    c.members[0].world.replies(id, "SET a 1");
+    c.members[0].world.advance_ms(3_000);
+    witnesses.iter_mut().for_each(|witness| _ = report(&mut c, witness));
+    assert_eq!((number(&mut c, "reached"), number(&mut c, "in_sync")), (1, 2));
+    c.members[1].frozen = false;
+    c.run_until_idle();
+    assert_eq!(c.members[0].replies[&id], b"+OK\r\n");
 }
