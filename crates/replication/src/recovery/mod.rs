@@ -19,13 +19,17 @@
 //!
 //! This is a pure state machine: the caller sends the questions and passes in the answers.
 
+mod answers;
+mod histories;
 #[cfg(test)]
 mod tests;
 
-use crate::Marker;
+pub use answers::{Answer, Question, ReplicaReport, ReplicaRole};
+
 use crate::election::{Address, DurableRole, PersistentState, Restoration};
-use crate::lineage::{Lineage, Segment};
+use crate::lineage::Lineage;
 use crate::peers::Peers;
+use histories::last_written;
 use std::time::Duration;
 use tanist_types::{Epoch, LogPos, Mono, ReplId};
 
@@ -45,69 +49,6 @@ const REPLACEMENT_TIME: Duration = Duration::from_secs(60);
 const LOADING_SILENCE: Duration = Duration::from_secs(15);
 /// Pause after a failed attempt to copy missing data.
 const COPY_RETRY: Duration = Duration::from_secs(1);
-
-/// A question to a peer.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub enum Question {
-    /// To a sentinel: what is the address of the group's primary?
-    Primary {
-        /// The name under which it monitors the group.
-        group: String,
-    },
-    /// To a former replica: what are your role and log position?
-    Position,
-    /// To the process at the primary's reported address: are you this very process?
-    Identity,
-}
-
-/// The answer to a [`Question`].
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub enum Answer {
-    /// The peer is a Tanist sentinel, which assigns roles itself. It names this primary.
-    Assigns(Option<Address>),
-    /// The primary that a sentinel names; `None` if it does not monitor the group.
-    Primary(Option<Address>),
-    /// The state of a former replica; `None` if the address leads to this process now.
-    Position(Option<ReplicaReport>),
-    /// Whether the address leads to this process.
-    Identity(bool),
-    /// The peer is a running sentinel or Tanist node, but does not accept this node's password.
-    Refused,
-    /// The former replica is running but cannot report yet: it loads its data, or has too many clients.
-    Loading,
-}
-
-/// Current role of a former replica.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub enum ReplicaRole {
-    /// It was promoted.
-    Primary,
-    /// It waits for its primary.
-    Waiting,
-    /// Its link to this primary is up.
-    Following(Address),
-    /// It has also restarted and has no role yet.
-    Recovering,
-}
-
-/// Report of a former replica.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct ReplicaReport {
-    /// Its role.
-    pub role: ReplicaRole,
-    /// Replication id of its last entry.
-    pub history: ReplId,
-    /// The earlier replication ids of its log, the latest first. Redis and Valkey report only one.
-    pub earlier: Vec<ReplId>,
-    /// The end of its log.
-    pub end: LogPos,
-    /// The latest epoch whose primary it has accepted; zero for Redis and Valkey.
-    pub epoch: Epoch,
-    /// Whether its data has changes of its own, such as evictions or the writes of its clients.
-    pub has_own_changes: bool,
-    /// Whether it can send back missing data. Redis and Valkey replicas refuse while their primary is down.
-    pub restores: bool,
-}
 
 /// What the node does next.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -188,15 +129,6 @@ impl Peer {
     fn due(&self) -> Mono {
         self.asked.map_or(self.next, |at| at + self.patience)
     }
-}
-
-/// The place of a position among the histories of a node.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-struct Rank {
-    index: usize,
-    /// It is in a history that continues the one with this index, and that the node does not know.
-    is_branch: bool,
-    end: LogPos,
 }
 
 /// The primary that the configuration names.
@@ -353,22 +285,6 @@ impl Recovery {
             }
             None if !is_due => Some(Verdict::Wait(Awaited::Replicas)),
             Some(false) | None => Some(Verdict::Follow(address, Reason::Configuration)),
-        }
-    }
-
-    /// Adds the replication ids of a log, in its order. The state file may lack the latest ones.
-    fn learn(&mut self, lineage: &Lineage) {
-        let mut next = 0;
-        for id in lineage.segments().iter().map(|segment| segment.id) {
-            let known = self.histories.iter().position(|known| *known == id);
-            if known.is_none() && self.is_restored && next == 0 {
-                continue;
-            }
-            let at = known.unwrap_or(next);
-            if known.is_none() {
-                self.histories.insert(at, id);
-            }
-            next = at + 1;
         }
     }
 
@@ -692,56 +608,6 @@ impl Recovery {
         let mut ahead = self.reports().into_iter().filter(|(_, report)| self.has_more(report, own));
         ahead.next().map(|(address, _)| address)
     }
-
-    /// The reports of former replicas. Processes with another history are left out: they have taken over the address of
-    /// a replica. So are those that have left this node and begun a history of their own.
-    fn reports(&self) -> Vec<(Address, ReplicaReport)> {
-        let reports = self.peers.iter().filter_map(|p| match &p.answer {
-            Some(Answer::Position(Some(report))) => Some((p.address.clone(), report.clone())),
-            _ => None,
-        });
-        let is_related = |(address, report): &(Address, ReplicaReport)| match self.departed.contains(address)
-        {
-            true => self.histories.contains(&report.history) && report.role != ReplicaRole::Primary,
-            // Only sentinels or an operator can choose between a branch and what this node has written since.
-            false => self
-                .rank(report)
-                .is_some_and(|rank| !rank.is_branch || Some(rank.index) >= self.index(self.last_written)),
-        };
-        reports.filter(is_related).collect()
-    }
-
-    /// Orders positions by this node's lineage; `None` for unrelated ones. A history that has branched off ranks between
-    /// the one that it has left and the next one of this node.
-    fn rank(&self, report: &ReplicaReport) -> Option<Rank> {
-        let rank =
-            |history, is_branch| Some(Rank { index: self.index(history)?, is_branch, end: report.end });
-        rank(report.history, false).or_else(|| report.earlier.iter().find_map(|id| rank(*id, true)))
-    }
-
-    fn index(&self, history: ReplId) -> Option<usize> {
-        self.histories.iter().position(|id| *id == history)
-    }
-
-    /// Whether this node should copy the log of a former replica from [`Recovery::reports`]. The branches among those
-    /// continue everything that this node has written.
-    fn has_more(&self, report: &ReplicaReport, (history, end): Position) -> bool {
-        let own = self.index(history).map(|index| Rank { index, is_branch: false, end });
-        self.rank(report).is_some_and(|rank| rank.is_branch || Some(rank) > own)
-    }
-}
-
-/// Returns the last replication id of a log under which it has more than a marker, or else its first one.
-fn last_written(lineage: &Lineage, mut end: LogPos, group: Option<&str>) -> ReplId {
-    for &Segment { id, epoch, start } in lineage.segments().iter().rev() {
-        let mut marker = Vec::new();
-        Marker { group: group.unwrap_or("-").into(), epoch, id }.put(&mut marker);
-        if end.0.saturating_sub(start.0) > marker.len() as u64 {
-            return id;
-        }
-        end = start;
-    }
-    lineage.segments()[0].id
 }
 
 /// Returns the address that occurs at least `majority` times.

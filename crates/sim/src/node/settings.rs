@@ -1,0 +1,52 @@
+//! The configuration that a plan gives a data node.
+
+use crate::net::HostId;
+use crate::plan::{MAX_LAG, Plan};
+use crate::world::NODE_PORT;
+use tanist_config::ServerConfig;
+
+/// The node's configuration.
+pub(super) fn config(index: usize, plan: &Plan) -> ServerConfig {
+    let s = &plan.settings;
+    let mut config = ServerConfig::default();
+    let backlog = s.backlog.to_string();
+    let (min, delay) = (s.min_replicas.to_string(), s.sync_delay.to_string());
+    let (lag, lease) = (MAX_LAG.to_string(), s.lease.to_string());
+    let primary = HostId::node(0).address();
+    let port = NODE_PORT.to_string();
+    let mut lines: Vec<(&str, Vec<&str>)> = vec![
+        ("repl-backlog-size", vec![&backlog]),
+        ("min-replicas-to-write", vec![&min]),
+        ("min-replicas-max-lag", vec![&lag]),
+        ("repl-timeout", vec!["5"]),
+        ("repl-ping-replica-period", vec!["1"]),
+        ("repl-diskless-sync-delay", vec![&delay]),
+        ("repl-diskless-load", vec![s.load]),
+        ("save", s.save.split(' ').collect()),
+        ("client-output-buffer-limit", ["replica"].into_iter().chain(s.replica_limit).collect()),
+        ("repl-throttling-enabled", vec!["no"]),
+        ("enable-protected-configs", vec!["yes"]),
+        ("enable-debug-command", vec!["yes"]),
+        ("appendonly", vec![if s.fsync.is_empty() { "no" } else { "yes" }]),
+        ("appendfsync", vec![if s.fsync.is_empty() { "everysec" } else { s.fsync }]),
+        ("auto-aof-rewrite-min-size", vec!["16kb"]),
+        ("list-max-listpack-size", vec!["8"]),
+        ("set-max-listpack-entries", vec!["8"]),
+        ("hash-max-listpack-entries", vec!["8"]),
+        ("zset-max-listpack-entries", vec!["8"]),
+        ("stream-node-max-entries", vec!["8"]),
+        ("quorum-commit", vec![if s.commits { "yes" } else { "no" }]),
+        ("quorum-commit-lease", vec![&lease]),
+        ("primary-resume-timeout", vec![if s.resumes { "3" } else { "0" }]),
+    ];
+    if plan.work.second_database && index + 1 == plan.nodes {
+        lines.push(("databases", vec!["1"]));
+    }
+    if index > 0 {
+        lines.push(("replicaof", vec![&primary, &port]));
+    }
+    for (name, args) in lines {
+        config.set(name, &args).unwrap_or_else(|e| panic!("{name}: {e}"));
+    }
+    config
+}
