@@ -94,20 +94,22 @@ impl Steward {
             return Ok(());
         }
         let others = || own.of_others(&self.group.all_nodes()?, &self.node_account);
-        match own.status.role {
+        let event = match own.status.role {
             NodeRole::Primary => {
                 founding::require_replicas(&own, &others()?)?;
                 founding::require_tanist_sentinels(&self.group, &self.sentinel_account)?;
-                tracing::info!("All nodes have the data of this primary: starting quorum commit");
+                "All nodes have the data of this primary: starting quorum commit"
             }
             NodeRole::Idle if quorum == Quorum::FoundOrConvert => {
                 founding::require_new(&own, &others()?)?;
                 founding::require_new_sentinels(&self.group, &self.sentinel_account)?;
-                tracing::info!("All nodes are new: founding a group with quorum commit");
+                "All nodes are new: founding a group with quorum commit"
             }
             _ => return Ok(()),
-        }
-        Ok(node.request(&founding::START).map(drop)?)
+        };
+        node.request(&founding::START).context("the node must accept 'CONFIG SET quorum-commit yes'")?;
+        tracing::info!("{event}");
+        Ok(())
     }
 
     fn remove_surplus(&self) -> Result<()> {
