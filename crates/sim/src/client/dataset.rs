@@ -4,7 +4,10 @@
 //! Clients never read it, but all nodes must agree on it. The result of each change depends on the old value
 //! or on other elements, so a key or element that a snapshot leaves out stays wrong.
 
-use tanist_types::Rng;
+use tanist_types::{Epoch, Rng};
+
+/// The epoch of the group from which a snapshot is copied. No simulated group gets that far.
+pub(crate) const COPIED_EPOCH: Epoch = Epoch(5_000);
 
 /// Number of strings.
 const STRINGS: u64 = 48;
@@ -77,7 +80,11 @@ pub(crate) fn snapshot_with_expired_keys(is_copied: bool) -> Vec<u8> {
     let string = |text: &str| [&[text.len() as u8], text.as_bytes()].concat();
     let expired = [&[0xfc][..], &1_000_u64.to_le_bytes()].concat();
     let (mut file, id) = (b"REDIS0009".to_vec(), "c".repeat(40));
-    let position = [("repl-id", &*id), ("repl-offset", "900"), ("tanist-lineage", &format!("5000:{id}:800"))];
+    let position = [
+        ("repl-id", &*id),
+        ("repl-offset", "900"),
+        ("tanist-lineage", &format!("{}:{id}:800", COPIED_EPOCH.0)),
+    ];
     for (name, value) in position.into_iter().filter(|_| is_copied) {
         file.extend([&[0xfa][..], &string(name), &string(value)].concat());
     }

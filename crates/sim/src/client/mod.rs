@@ -12,7 +12,7 @@ use crate::host::{Ctx, ProcessEvent};
 use crate::net::{ConnId, HostId, Side};
 use crate::oracle::Outcome;
 use crate::plan::WorkPlan;
-pub(crate) use dataset::{counting_write, fill, snapshot_with_expired_keys};
+pub(crate) use dataset::{COPIED_EPOCH, counting_write, fill, snapshot_with_expired_keys};
 use op::Op;
 pub(crate) use op::{is_pair, number_in, second_key};
 use std::time::Duration;

@@ -2,6 +2,7 @@
 //! claims.
 
 use super::Seen;
+use crate::client::COPIED_EPOCH;
 use crate::net::HostId;
 use std::collections::{BTreeMap, BTreeSet};
 use tanist_replication::LogEnd;
@@ -47,6 +48,8 @@ impl Claims {
 
     /// Records that others may rely on a data node's log up to here.
     pub(super) fn counts(&mut self, id: HostId, end: LogEnd) {
+        // R4: a replica acknowledges a copied snapshot before the marker that lowers its epoch.
+        let end = if end.epoch == COPIED_EPOCH { LogEnd { epoch: Epoch::ZERO, ..end } } else { end };
         let highest = self.highest.entry(id).or_insert(end);
         *highest = end.max(*highest);
     }
