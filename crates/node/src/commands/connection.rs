@@ -202,7 +202,8 @@ fn hello(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
         ctx.session.name = name.into();
     }
     ctx.session.proto = proto;
-    let role = if ctx.node.is_replica() && !ctx.node.repl.is_resuming() { "replica" } else { "master" };
+    let is_primary = ctx.node.repl.appears_as_primary(&ctx.node.log, &ctx.node.config);
+    let role = if is_primary { "master" } else { "replica" };
     let id = ctx.session.id.0 as i64;
     let zone = ctx.node.config.availability_zone.clone();
     let mut reply = ctx.reply();

@@ -30,6 +30,22 @@ pub(super) struct LastReport {
 }
 
 impl Repl {
+    /// Whether clients are told that this node is a primary. They keep such a connection, so a node must not say it
+    /// while it loads its files and is configured to be a replica.
+    pub(crate) fn appears_as_primary(&self, log: &Log, config: &ServerConfig) -> bool {
+        let will_follow = log.is_starting && config.replicaof.is_some();
+        !self.is_replica() && !will_follow || self.is_resuming()
+    }
+
+    /// The host and port that a replica shows for its primary.
+    pub(crate) fn shown_primary<'a>(&'a self, log: &Log, config: &'a ServerConfig) -> (&'a str, u16) {
+        match (self.role.upstream(), &config.replicaof) {
+            (Some(up), _) => (&up.address.host, up.address.port),
+            (None, Some(configured)) if log.is_starting => (&configured.host, configured.port),
+            _ => ("", 0),
+        }
+    }
+
     /// Writes the lines of `INFO replication`, without the heading.
     pub(crate) fn info(&self, log: &Log, commit: &Commit, config: &ServerConfig, now: Now, out: &mut String) {
         let mut line = |name: &str, value: &dyn std::fmt::Display| {
@@ -37,10 +53,10 @@ impl Repl {
             let _ = write!(out, "{name}:{}\r\n", OneLine(value));
         };
         let end = log.end();
-        if self.is_replica() && !self.is_resuming() {
-            self.info_upstream(log, config, now, &mut line);
-        } else {
+        if self.appears_as_primary(log, config) {
             line("role", &"master");
+        } else {
+            self.info_upstream(log, config, now, &mut line);
         }
         line("connected_slaves", &self.replicas.links.attached().count());
         if config.min_replicas_to_write > 0 && config.min_replicas_max_lag > 0 {
@@ -136,8 +152,9 @@ impl Repl {
         let streaming = up.is_some_and(|up| up.link.is_streaming());
         let syncing = up.is_some_and(|up| up.link.is_syncing());
         line("role", &"slave");
-        line("master_host", &up.map_or("", |up| up.address.host.as_str()));
-        line("master_port", &up.map_or(0, |up| up.address.port));
+        let (host, port) = self.shown_primary(log, config);
+        line("master_host", &host);
+        line("master_port", &port);
         line("master_link_status", &if streaming { "up" } else { "down" });
         let last_seen =
             up.filter(|_| streaming).map_or(-1, |up| now.mono.since(up.link.last_seen()).as_secs() as i64);

@@ -362,6 +362,17 @@ fn new_replica_gets_nothing_before_its_primary_remembers_it() {
     assert_eq!(c.run(2, "DBSIZE"), ":1");
 }
 
+/// A client would keep the connection, and read outdated values from a replica.
+#[test]
+fn configured_replica_does_not_appear_as_a_primary_while_it_loads() {
+    let mut c = Group::new(1);
+    let node = &mut c.members[0].world.node;
+    node.config.replicaof = Some(tanist_config::PrimaryAddr { host: "h".into(), port: 7001 });
+    node.begin_start();
+    assert!(c.run(0, "INFO replication").contains("role:slave\r\nmaster_host:h\r\nmaster_port:7001"));
+    assert!(c.run(0, "ROLE").contains("slave") && c.run(0, "HELLO").contains("replica"));
+}
+
 /// The rest of its files would be applied to the primary's data.
 #[test]
 fn loading_node_neither_connects_nor_is_promoted() {

@@ -223,7 +223,7 @@ const MEMBER: Error = Error::fixed(
 /// `ROLE`
 fn role(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
     let end = ctx.node.log.end().0 as i64;
-    if matches!(ctx.node.repl.election.role(), Role::Primary(_)) || ctx.node.repl.is_resuming() {
+    if ctx.node.repl.appears_as_primary(&ctx.node.log, &ctx.node.config) {
         let lines: Vec<(String, u16, u64)> = ctx
             .node
             .repl
@@ -247,7 +247,8 @@ fn role(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
         return Ok(());
     }
     let up = ctx.node.repl.role.upstream();
-    let address = up.map(|up| up.address.clone()).unwrap_or(Address { host: String::new(), port: 0 });
+    let (host, port) = ctx.node.repl.shown_primary(&ctx.node.log, &ctx.node.config);
+    let address = Address { host: host.to_owned(), port };
     let state = up.map_or("connect", |up| up.link.role_word());
     // Redis reports an offset only while the log is received; `INFO` has it in any state.
     let offset = if up.is_some_and(|up| up.link.is_streaming()) { end } else { -1 };
