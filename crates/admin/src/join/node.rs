@@ -159,7 +159,7 @@ impl LocalNode {
             None => {}
         }
         if plan.follows() && self.state.follows.is_none() && setting(node, "replicate-users")? == "yes" {
-            // The full resync brings the value of the group. Copied users must be the node's own to outlast it.
+            // The resync brings the value of the group. Copied users must be the node's own to outlast it.
             node.request(&["CONFIG", "SET", "replicate-users", "no"])?;
         }
         settings.apply(node)?;

@@ -2,6 +2,7 @@
 
 use anyhow::{Context, Result, bail};
 use tanist_config::{Directive, Mutability, ServerConfig};
+use tanist_protocol::NodeRole;
 use tanist_topology::Endpoint;
 
 use super::warn;
@@ -232,6 +233,18 @@ fn name_and_rules(line: &[u8], settings: &Fields) -> Vec<Vec<u8>> {
 
 /// Checks rules on the node, and returns them as its `ACL LIST` would show them after a user's name.
 fn normalized(node: &mut Client, rules: &[Vec<u8>]) -> Result<Vec<u8>> {
+    let is_idle = node.status()?.is_some_and(|status| status.role == NodeRole::Idle);
+    if !is_idle || node.setting("replicate-users")? != "yes" {
+        return try_rules(node, rules);
+    }
+    // Without a role, the node refuses changes of replicated users.
+    node.request(&["CONFIG", "SET", "replicate-users", "no"])?;
+    let result = try_rules(node, rules);
+    node.request(&["CONFIG", "SET", "replicate-users", "yes"])?;
+    result
+}
+
+fn try_rules(node: &mut Client, rules: &[Vec<u8>]) -> Result<Vec<u8>> {
     set_user(node, TRIAL_USER, rules, &[b"off"])?;
     let list = node.request(&["ACL", "LIST"]);
     node.request(&[b"ACL", &b"DELUSER"[..], TRIAL_USER])?;

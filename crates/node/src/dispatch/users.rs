@@ -61,6 +61,12 @@ impl Node {
         self.change_users(changes, outs);
     }
 
+    /// Turns the directive on if the log replicates users. It may have been turned off on this node alone, which must not
+    /// end the setting for the group when the node is promoted.
+    pub(super) fn adopt_users_setting(&mut self) {
+        self.config.replicate_users |= self.clients.replicated_users.is_some();
+    }
+
     /// Logs a change of the directive on a primary.
     pub(crate) fn tend_users(&mut self, outs: &mut Outputs) {
         let is_logged = self.config.replicate_users == self.clients.replicated_users.is_some();

@@ -229,3 +229,18 @@ fn change_between_turning_it_off_and_on_in_one_batch_is_replicated() {
     c.run_until_idle();
     assert!(!logs_in(&mut c, 1, "app secret"));
 }
+
+#[test]
+fn replica_takes_the_setting_of_its_group_when_it_reconnects_or_is_promoted() {
+    let mut c = group(2);
+    c.run(0, "ACL SETUSER app on >secret");
+    c.run(1, "CONFIG SET replicate-users no");
+    c.run(1, "CLIENT KILL TYPE master");
+    c.advance_times(3, 500);
+    assert!(is_on(&mut c, 1));
+    c.run(1, "CONFIG SET replicate-users no");
+    c.run(1, "REPLICAOF NO ONE");
+    c.follow(0, 1);
+    c.advance_times(3, 500);
+    assert!(is_on(&mut c, 0) && is_on(&mut c, 1));
+}

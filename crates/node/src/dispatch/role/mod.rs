@@ -150,6 +150,7 @@ impl Node {
         if self.log.has_members() {
             self.adopt_group_setting();
         }
+        self.adopt_users_setting();
         self.config.replicaof = None;
         outs.log(
             LogLevel::Notice,
