@@ -157,6 +157,12 @@ impl Members {
         self.nodes.len() == 1 && self.contains(node) && !self.has_witnesses()
     }
 
+    /// Whether no earlier list can have had a second node: this is the first one, or the one with the founder's address.
+    #[must_use]
+    pub fn is_founding(&self) -> bool {
+        self.nodes.len() == 1 && self.version <= 2
+    }
+
     /// Number of members in a majority (G1). The witnesses are one of them (WI1).
     #[must_use]
     pub fn majority(&self) -> usize {

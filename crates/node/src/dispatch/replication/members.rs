@@ -112,13 +112,13 @@ impl Node {
     }
 
     /// Turns `quorum-commit-forming` off once no node can commit an entry alone, or if this node is in a group that is not
-    /// new: one that serves data without quorum commit, or that has elected its only member.
+    /// new: one that serves data without quorum commit, or that has elected the last one of several members.
     pub(crate) fn end_forming(&mut self) {
         let is_old = || {
             let has_elected = self.repl.election.durable().accepted > Epoch::ZERO;
-            match self.log.has_members() {
-                true => has_elected,
-                false => (has_elected || self.repl.is_fresh_replica()) && self.data.total_keys() > 0,
+            match self.log.lineage.members() {
+                Some(members) => has_elected && !members.is_founding(),
+                None => (has_elected || self.repl.is_fresh_replica()) && self.data.total_keys() > 0,
             }
         };
         if self.config.quorum_commit_forming && (self.repl.needs_confirmation(&self.log) || is_old()) {

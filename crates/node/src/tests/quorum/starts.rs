@@ -270,3 +270,14 @@ fn node_of_a_group_that_is_in_use_stops_forming() {
     c.advance_ms(100);
     assert_eq!(c.run(1, "SET a 1"), "OK", "the only member after ACCEPT-LOSS");
 }
+
+#[test]
+fn founder_keeps_forming_after_an_election() {
+    let mut c = Group::new(1);
+    assert_eq!(c.run(0, "CONFIG SET quorum-commit-forming yes quorum-commit yes"), "OK");
+    c.run(0, &format!("TANIST FENCE g 4 {} 0", leader("1")));
+    let promotion = promote_line(&mut c, 0, 4);
+    assert_eq!(c.run(0, &promotion), "OK");
+    c.advance_ms(100);
+    assert!(c.run(0, "SET a 1").contains("still forming"));
+}
