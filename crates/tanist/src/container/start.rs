@@ -5,9 +5,10 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
 use tanist_admin::environment::Group;
+use tanist_admin::output::print_stderr;
 use tanist_config::file::ConfigFile;
 use tanist_config::{CommandLine, Loaded};
-use tanist_replication::decode_state;
+use tanist_replication::{PersistentState, decode_state};
 use tanist_runtime::config_dir::ConfigDir;
 use tanist_runtime::durable;
 use tanist_text::lossless;
@@ -65,6 +66,14 @@ pub(super) fn server(group: &Group, args: &[String]) -> (Vec<String>, Option<Ste
         }
         let quorum = (group.topology.quorum_commit && !group.topology.nodes.is_empty())
             .then(|| prepare_quorum(group, &state_file(&own, &this), &this, is_replica, &mut defaults));
+        let is_member =
+            || read_state(&state_file(&own, &this)).is_some_and(|state| state.members().is_some());
+        if quorum.is_none() && !set.contains("quorum-commit") && is_member() {
+            print_stderr(format_args!(
+                "warning: this node is a member of quorum commit, but TANIST_QUORUM_COMMIT is not set. Set it, so that \
+                 the node syncs each write, and does not start as an empty primary if it loses its files"
+            ));
+        }
         steward = Steward::new(group, this, &own.config.requirepass, quorum);
     }
     ([config.options(), defaults.omit(&set).options()].concat(), steward)
@@ -79,7 +88,7 @@ fn prepare_quorum(
     config: &mut Configuration,
 ) -> Quorum {
     config.line(SYNC_ALWAYS);
-    let state = std::fs::read(state_file).ok().and_then(|bytes| decode_state(&bytes).ok());
+    let state = read_state(state_file);
     let is_new = state.as_ref().is_none_or(|state| state.is_blank());
     if is_new {
         // It serves no data until it has a group. Any other node has the setting in its files if its group has it; with the
@@ -93,6 +102,10 @@ fn prepare_quorum(
         config.set("quorum-commit-forming", "yes");
     }
     if may_found { Quorum::FoundOrConvert } else { Quorum::Convert }
+}
+
+fn read_state(file: &Path) -> Option<PersistentState> {
+    decode_state(&std::fs::read(file).ok()?).ok()
 }
 
 fn state_file(own: &Loaded, this: &Endpoint) -> PathBuf {
