@@ -391,7 +391,8 @@ fn quorum_commit(facts: &Facts) -> Option<String> {
             "The replica has not caught up; `--wait` waits for that".to_owned()
         }
         None if members.len() == 2 && left == 1 => format!(
-            "Two members need three running Tanist sentinels as witnesses, and `quorum-commit-witnesses yes`. {}",
+            "Two members need three running Tanist sentinels as witnesses, a version with witnesses on all hosts, and \
+             `quorum-commit-witnesses yes`. {}",
             facts.access.add_host()
         ),
         None => facts.access.add_host(),
