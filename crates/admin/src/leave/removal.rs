@@ -42,6 +42,12 @@ impl Leave {
                 Ok(forget_member(group, &primary, id).unwrap_or_else(|e| Some(format!("{e:#}"))))
             })?;
         }
+        // The primary lists a failed host for as long as its connection is open, and the sentinels would add it again.
+        if let Some(sentinel) = remaining.first_mut() {
+            let named = fields(&sentinel.client.request(&["SENTINEL", "MASTER", name])?);
+            // A failure is reported below.
+            _ = sentinels::endpoint(&named).map(|primary| forget_peers(group, &primary, departure));
+        }
         // A message that was on its way can add a member again, so the lists must be clean twice in a row.
         let mut was_clean = false;
         self.retry(|| {
@@ -56,7 +62,15 @@ impl Leave {
         let Some(sentinel) = remaining.first_mut() else { return Ok(()) };
         let mut nodes = sentinels::members(&mut sentinel.client, "REPLICAS", name)?;
         nodes.push(fields(&sentinel.client.request(&["SENTINEL", "MASTER", name])?));
-        nodes.iter().filter_map(sentinels::endpoint).for_each(|node| forget_peers(group, &node, departure));
+        for node in nodes.iter().filter_map(sentinels::endpoint) {
+            if let Err(why) = forget_peers(group, &node, departure) {
+                for gone @ Endpoint { host, port } in &departure.addresses {
+                    print_stderr(format_args!(
+                        "warning: {node} may ask {gone} for its role after a restart ({why:#}). Send it `TANIST FORGET {host} {port}` later"
+                    ));
+                }
+            }
+        }
         Ok(())
     }
 
@@ -166,26 +180,17 @@ fn forget_member(group: &Group, primary: &Endpoint, id: &str) -> Result<Option<S
     Ok(None)
 }
 
-/// Removes the members from those that a node asks for its role after a restart. Prints a warning if that fails.
-fn forget_peers(group: &Group, node: &Endpoint, departure: &Departure) {
-    let mut client = group.node_account.connect(&node.to_string());
-    for gone in &departure.addresses {
-        let request = Request::ForgetPeer(Address { host: gone.host.clone(), port: gone.port }).words();
-        let result = match &mut client {
-            // Redis and Valkey have no such list.
-            Ok(client) => match client.status() {
-                Ok(None) => return,
-                _ => client.request(&request).map(drop).map_err(|e| e.to_string()),
-            },
-            Err(e) => Err(format!("{e:#}")),
-        };
-        if let Err(why) = result {
-            print_stderr(format_args!(
-                "warning: {node} may ask {gone} for its role after a restart ({why}). Send it `TANIST FORGET {} {}` later",
-                gone.host, gone.port
-            ));
+/// Removes the members from those that a node asks for its role after a restart, and closes their connections to it.
+fn forget_peers(group: &Group, node: &Endpoint, departure: &Departure) -> Result<()> {
+    let mut client = group.node_account.connect(&node.to_string())?;
+    // Redis and Valkey have no such list.
+    if client.status()?.is_some() {
+        for gone in &departure.addresses {
+            let address = Address { host: gone.host.clone(), port: gone.port };
+            client.request(&Request::ForgetPeer(address).words())?;
         }
     }
+    Ok(())
 }
 
 /// Lowers a quorum that is more than the majority of the remaining sentinels.

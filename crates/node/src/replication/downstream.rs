@@ -420,7 +420,13 @@ impl Downstream {
 
     /// Closes the links of all replicas. Nothing more is sent to them.
     pub(crate) fn close_all(&mut self, outs: &mut Outputs) {
-        let links: Vec<LinkId> = self.links.attached().map(|(id, _)| id).collect();
+        self.close_at(|_, _| true, outs);
+    }
+
+    /// Closes the connections of the replicas with a host and port that `matches` selects.
+    pub(crate) fn close_at(&mut self, matches: impl Fn(&str, u16) -> bool, outs: &mut Outputs) {
+        let selected = self.links.attached().filter(|(_, link)| matches(link.address().0, link.address().1));
+        let links: Vec<LinkId> = selected.map(|(id, _)| id).collect();
         for link in links {
             self.credits.remove(&link);
             self.links.remove(link);

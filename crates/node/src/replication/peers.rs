@@ -2,6 +2,7 @@
 
 use super::Repl;
 use crate::log::Log;
+use crate::output::Outputs;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tanist_replication::{Address, KnownSentinel, LinkId};
@@ -87,8 +88,11 @@ impl Repl {
     }
 
     /// Removes a replica or sentinel that has left the group. Its address may serve another group by the next start.
-    pub(crate) fn forget_peer(&mut self, gone: &Address) {
-        let stays = |at: &Address| at.port != gone.port || !at.host.eq_ignore_ascii_case(&gone.host);
+    pub(crate) fn forget_peer(&mut self, gone: &Address, outs: &mut Outputs) {
+        let is_gone = |host: &str, port| port == gone.port && host.eq_ignore_ascii_case(&gone.host);
+        // A failed host leaves its connection open, and the sentinels would find it again in `INFO`.
+        self.replicas.close_at(is_gone, outs);
+        let stays = |at: &Address| !is_gone(&at.host, at.port);
         self.election.retain_peers(|sentinel| stays(&sentinel.address), stays);
     }
 

@@ -584,3 +584,15 @@ fn script_of_a_client_with_the_name_of_a_sentinel_waits_during_a_switchover() {
     assert_eq!(world.replies(client, "EVAL \"return redis.call('SET', 'k', 1)\" 0"), []);
     assert_eq!(c.run(0, "EXISTS k"), ":0");
 }
+
+#[test]
+fn forgotten_replica_of_a_silent_host_is_not_listed() {
+    let mut c = Group::replicated(3);
+    c.members[1].frozen = true;
+    let info = c.run(0, "INFO replication");
+    let line = info.lines().find(|line| line.contains("port=7001")).expect("the replica");
+    let host = line.split(['=', ',']).nth(1).expect("its address");
+    assert_eq!(c.run(0, &format!("TANIST FORGET {host} 7001")), "OK");
+    let info = c.run(0, "INFO replication");
+    assert!(!info.contains("port=7001") && info.contains("port=7002"), "{info}");
+}

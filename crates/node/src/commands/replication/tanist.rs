@@ -68,7 +68,7 @@ pub(super) fn execute(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
         }
         Request::Forget(id) => forget(ctx, id)?,
         Request::ForgetPeer(address) => {
-            ctx.node.repl.forget_peer(&address);
+            ctx.node.repl.forget_peer(&address, ctx.outs);
             ctx.reply().ok();
         }
         Request::Restore(from) => super::replicaof::restore(ctx, from)?,
