@@ -131,6 +131,22 @@ def small_group(program, system, directory):
     return release
 
 
+def grown_group(program, system, directory):
+    """New pods join a group that is not converted yet, and must be able to take over from its primary."""
+    release = Release(system, directory, COMMON | {COUNT: 1})
+    operator = Operator(program, release)
+    release.settle()
+    wait("a group of one", lambda: operator.redis(0, "SET", "key", "value") == "OK", TIMEOUT)
+    release.render({COUNT: 3, "quorumCommit": True})
+    release.create([1, 2])
+    for number in (1, 2):
+        wait(f"the vote of pod {number}", lambda n=number: "voting\n1" in operator.redis(n, "TANIST", "STATUS"), TIMEOUT)
+    release.settle()
+    operator.await_group()
+    assert operator.redis(operator.primary(), "GET", "key") == "value"
+    return release
+
+
 def existing_group(program, system, directory):
     """The release has TLS, and at first neither heartbeats nor quorum commit."""
     certificate, key, authority = files = [directory.parent / name for name in ("tls.crt", "tls.key", "ca.crt")]
@@ -161,7 +177,7 @@ def main():
     require_tools()
     program = pathlib.Path(sys.argv[1]).resolve()
     isolate()
-    scenarios = {scenario.__name__: scenario for scenario in (new_group, small_group, existing_group)}
+    scenarios = {scenario.__name__: scenario for scenario in (new_group, small_group, grown_group, existing_group)}
     names = sys.argv[2:] or list(scenarios)
     directory = pathlib.Path(tempfile.mkdtemp(prefix="pods-", dir=TARGET))
     print(f"after a failure, the logs and volumes stay in {directory}", flush=True)

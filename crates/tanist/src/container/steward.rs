@@ -10,7 +10,7 @@ use tanist_admin::environment::Group;
 use tanist_admin::founding::{self, Report};
 use tanist_admin::leave::scaling;
 use tanist_admin::local_node;
-use tanist_protocol::NodeRole;
+use tanist_protocol::{LinkState, NodeRole};
 use tanist_topology::{Endpoint, Kind};
 
 /// Pause between two attempts to start quorum commit.
@@ -104,6 +104,12 @@ impl Steward {
                 founding::require_new(&own, &others()?)?;
                 founding::require_new_sentinels(&self.group, &self.sentinel_account)?;
                 "All nodes are new: founding a group with quorum commit"
+            }
+            // A new node begins with the setting. In a group that is not converted yet, it would have no vote with it.
+            NodeRole::Replica
+                if own.status.link == LinkState::Up && node.setting("quorum-commit")? == "yes" =>
+            {
+                return Ok(node.request(&["CONFIG", "SET", "quorum-commit", "no"]).map(drop)?);
             }
             _ => return Ok(()),
         };
