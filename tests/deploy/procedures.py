@@ -62,6 +62,8 @@ def install(group):
     # Any order is possible, and only the host that begins needs the name. A mistake there can be corrected.
     named = block.replace("tanist join", "tanist join --name mymaster" if group.kind.named else "tanist join")
     two_hosts = named.replace(f"={PASSWORD}", "=mistyped").replace(f" {third.address}", "")
+    # A new node has often been tried out.
+    two_hosts = two_hosts.replace("\n", "\n(unset REDISCLI_AUTH; redis-cli SET test 1)\n", 1).rstrip() + " --discard-data"
     expect("fewer than three hosts", group.run(second, two_hosts))
     join = block.splitlines()[1]
     expect("rejects the password", group.run(second, join, status=2))

@@ -96,6 +96,7 @@ impl Join {
             self.check(&group, &mut logins).context("nothing was changed")?;
         plan.founding_warning().into_iter().for_each(warn);
         let mut sentinel = sentinel.start(&plan, &logins)?;
+        node.discard_data()?;
         let wants_quorum = quorum::prepare(&group.topology, &plan, &mut node, &mut survey)?;
         node.configure(&plan, &mut settings)?;
         if !plan.follows() && !self.own_settings {

@@ -136,6 +136,15 @@ impl LocalNode {
         Ok(status.map(|status| status.node_id.to_string()).unwrap_or_default())
     }
 
+    /// Deletes data that is not the group's. A node of a forming group would refuse that.
+    pub(super) fn discard_data(&mut self) -> Result<()> {
+        if self.past == Past::Data {
+            self.client.request(&["FLUSHALL"]).context("FLUSHALL")?;
+            self.client.request(&["FUNCTION", "FLUSH"]).context("FUNCTION FLUSH")?;
+        }
+        Ok(())
+    }
+
     pub(super) fn configure(&mut self, plan: &Plan, settings: &mut Settings) -> Result<()> {
         let (node, password) = (&mut self.client, self.login.password.as_str());
         // The password comes first, so that the node is never open to other hosts without one. A node that accepts it keeps its
@@ -167,10 +176,6 @@ impl LocalNode {
             node.configure(config(plan).announce(&plan.this.host, None))?;
         }
         let Endpoint { host, port } = &plan.primary;
-        if self.past == Past::Data {
-            node.request(&["FLUSHALL"]).context("FLUSHALL")?;
-            node.request(&["FUNCTION", "FLUSH"]).context("FUNCTION FLUSH")?;
-        }
         if self.past != Past::Nothing {
             node.request(&Request::Restore(Some(Address { host: host.clone(), port: *port })).words())?;
         } else if plan.follows()
