@@ -32,7 +32,7 @@ mod user;
 pub use denied::{Denied, Reason};
 pub use edit::random_password;
 pub use log::{Context, Denial, Denials, Entry};
-pub use replicated::{ReplicatedUsers, UserChange, UsersEntry};
+pub use replicated::{ReplicatedUsers, UserChange, UsersBasis, UsersEntry};
 pub use rules::{RuleError, merged};
 pub use selector::Selector;
 pub use user::{Password, User};

@@ -44,6 +44,18 @@ pub struct ReplicatedUsers {
     deleted: VecDeque<Name>,
     /// For each name in the two above, the user that this node had before.
     own: BTreeMap<Name, Option<Arc<User>>>,
+    /// What has turned the setting on.
+    pub basis: UsersBasis,
+}
+
+/// Why a node replicates users.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub enum UsersBasis {
+    /// Only the directive says so. Files that the node has begun with do not.
+    #[default]
+    Directive,
+    /// Its log or snapshot says so.
+    Log,
 }
 
 impl UserChange {

@@ -3,14 +3,16 @@
 //! The setting belongs to the group: `clients.replicated_users` is its state at the end of the log. A primary logs a changed
 //! directive, and the directive of other nodes follows the log. Design: `2026-12-27-replicated-users.md` among the decisions.
 
-use crate::clients::acl::{DEFAULT, ReplicatedUsers, UserChange, Users, UsersEntry, surroundings};
+use crate::clients::acl::{
+    DEFAULT, ReplicatedUsers, UserChange, Users, UsersBasis, UsersEntry, surroundings,
+};
 use crate::clients::session::{Session, SessionId};
 use crate::command::Command;
 use crate::error::Error;
 use crate::node::Node;
 use crate::output::{LogLevel, Output, Outputs};
 use tanist_resp::Args;
-use tanist_types::DbIndex;
+use tanist_types::{DbIndex, LogPos};
 
 impl Node {
     /// Whether commands that change users become entries of this node's log. They do until the end is logged.
@@ -67,9 +69,14 @@ impl Node {
         self.config.replicate_users |= self.clients.replicated_users.is_some();
     }
 
-    /// Logs a change of the directive on a primary.
+    /// Logs a change of the directive on a primary. That of the start is logged once the node is no longer blank, because
+    /// the next start may lack it.
     pub(crate) fn tend_users(&mut self, outs: &mut Outputs) {
-        let is_logged = self.config.replicate_users == self.clients.replicated_users.is_some();
+        let is_blank = || self.log.end() == LogPos::ZERO && self.data.total_keys() == 0;
+        let is_logged = match &self.clients.replicated_users {
+            Some(users) => self.config.replicate_users && (users.basis == UsersBasis::Log || is_blank()),
+            None => !self.config.replicate_users,
+        };
         if is_logged || self.is_replica() || !self.may_append_users() {
             return;
         }
@@ -154,12 +161,14 @@ impl Node {
         self.clients.users = users;
         if let Some(replicated) = self.clients.replicated_users.take() {
             self.change_users(replicated.changes(), outs);
+            self.clients.replicated_users.get_or_insert_default().basis = replicated.basis;
         }
     }
 
     fn change_users(&mut self, changes: Vec<UserChange>, outs: &mut Outputs) {
         let context = surroundings(&self.table, &self.config);
         let replicated = self.clients.replicated_users.get_or_insert_with(ReplicatedUsers::default);
+        replicated.basis = UsersBasis::Log;
         for change in changes {
             if let Err(why) = replicated.apply(change, &mut self.clients.users, context) {
                 outs.log(LogLevel::Warning, why);

@@ -244,3 +244,17 @@ fn replica_takes_the_setting_of_its_group_when_it_reconnects_or_is_promoted() {
     c.advance_times(3, 500);
     assert!(is_on(&mut c, 0) && is_on(&mut c, 1));
 }
+
+/// The snapshot of another server stays the base of the append-only file, and containers pass the directive only once.
+#[test]
+fn directive_of_the_start_is_logged_once_the_node_has_data() {
+    let mut w = World::with(ServerConfig { replicate_users: true, ..ServerConfig::default() });
+    let entries = |w: &mut World| w.recorded().concat().matches("TANIST-USERS").count();
+    w.record();
+    w.advance_ms(1_000);
+    assert_eq!(entries(&mut w), 0, "a new node must not get a past");
+    let c = w.connect();
+    w.run(c, "SET a 1");
+    (0..3).for_each(|_| w.advance_ms(1_000));
+    assert_eq!(entries(&mut w), 1);
+}

@@ -11,7 +11,8 @@ mod denials;
 
 pub(crate) use check::{AccessRequest, denial, sentence};
 pub(crate) use tanist_acl::{
-    Context, DEFAULT, Denials, Denied, ReplicatedUsers, RuleError, User, UserChange, Users, UsersEntry,
+    Context, DEFAULT, Denials, Denied, ReplicatedUsers, RuleError, User, UserChange, Users, UsersBasis,
+    UsersEntry,
 };
 
 use tanist_acl::{AclContext, Selector};
