@@ -141,6 +141,8 @@ pub(crate) const DISK_TIMEOUT: Duration = ms(1_000);
 pub(crate) const ABSTENTION: Duration = ms(11_000);
 /// Delays before the attempts to open a link.
 pub(crate) const RECONNECT: [Duration; 6] = [ms(0), ms(20), ms(50), ms(100), ms(200), ms(500)];
+/// A connection that ends sooner does not show that the instance works.
+pub(crate) const BRIEF_CONNECTION: Duration = ms(100);
 /// How long the replicas may take to say whether they hear a primary that is silent for us.
 pub(crate) const SECOND_OPINION: Duration = ms(50);
 /// Time until a node that has refused a heartbeat gets the next one.

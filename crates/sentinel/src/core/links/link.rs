@@ -5,6 +5,9 @@ use crate::core::{LinkId, timing};
 use std::collections::VecDeque;
 use tanist_types::{Epoch, Mono, WitnessId};
 
+/// So many connections in a row may end at once before the next attempt is delayed.
+const TOLERATED_BRIEF_CONNECTIONS: usize = 3;
+
 /// The command that a reply belongs to.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Awaiting {
@@ -61,6 +64,8 @@ enum State {
 pub(crate) struct Link {
     state: State,
     attempts: usize,
+    /// How many connections in a row have ended at once.
+    brief_connections: usize,
     /// An earlier connection to this address worked. If it now refuses, the process is gone.
     answered: bool,
     /// The host name had no address at the last attempt.
@@ -78,6 +83,7 @@ impl Link {
         Link {
             state: State::Waiting { until: now },
             attempts: 0,
+            brief_connections: 0,
             answered: false,
             unresolved: false,
             access: Access::Granted,
@@ -170,9 +176,11 @@ impl Link {
             State::Up { awaiting, .. } => std::mem::take(awaiting).into(),
             _ => Vec::new(),
         };
-        let was_up = self.is_up();
-        if was_up {
-            self.attempts = 0;
+        if let Some(since) = self.up_since() {
+            // A proxy in front of a stopped member accepts every connection and closes it.
+            let is_brief = now.since(since) < timing::BRIEF_CONNECTION;
+            self.brief_connections = if is_brief { self.brief_connections + 1 } else { 0 };
+            self.attempts = self.brief_connections.saturating_sub(TOLERATED_BRIEF_CONNECTIONS);
         }
         let pause = timing::RECONNECT[self.attempts.min(timing::RECONNECT.len() - 1)];
         self.attempts += 1;
@@ -253,6 +261,20 @@ mod tests {
             pauses.push(link.attempt_at().unwrap().since(now).as_millis());
         }
         assert_eq!(pauses, [20, 50, 100, 200, 500, 500, 500]);
+    }
+
+    #[test]
+    fn connections_that_end_at_once_are_retried_with_growing_delays() {
+        let mut link = Link::new(Mono::ZERO);
+        let mut pause_after = |lifetime| {
+            let end = Mono::from_millis(lifetime);
+            link.opening(LinkId(1), Mono::ZERO);
+            link.opened(Mono::ZERO);
+            link.lost(end);
+            link.attempt_at().unwrap().since(end).as_millis()
+        };
+        assert_eq!([1; 9].map(&mut pause_after), [0, 0, 0, 20, 50, 100, 200, 500, 500]);
+        assert_eq!(pause_after(100), 0);
     }
 
     #[test]
