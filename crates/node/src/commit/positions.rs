@@ -129,6 +129,12 @@ impl<'a> Copies<'a> {
         self.has_witnesses() && self.members().is_some_and(|all| all.in_sync().eq([self.own.node]))
     }
 
+    /// Whether this node is the last one of several members, and a replica is about to join it.
+    pub(crate) fn awaits_successor(&self) -> bool {
+        self.members().is_some_and(|members| members.nodes().len() == 1 && !members.is_founding())
+            && self.replicas.online().any(|(_, link)| node_of(link).is_some() && link.info.keeps_data())
+    }
+
     #[inline]
     fn has_witnesses(&self) -> bool {
         self.members().is_some_and(Members::has_witnesses)

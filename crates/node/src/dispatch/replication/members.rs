@@ -51,7 +51,7 @@ impl Node {
 
     /// Puts the next list of members into force.
     fn change_members(&mut self, members: Members, outs: &mut Outputs) {
-        let was_only_copy = self.copies().is_only_copy();
+        let (was_only_copy, was_refused) = (self.copies().is_only_copy(), self.refuses_single_copy());
         self.set_members(Some(members), outs);
         match (was_only_copy, self.copies().is_only_copy()) {
             (false, true) => {
@@ -62,7 +62,7 @@ impl Node {
             }
             _ => {}
         }
-        if !was_only_copy && self.refuses_single_copy() {
+        if !was_refused && self.refuses_single_copy() {
             self.commit.close_held_sessions();
         }
     }
@@ -81,11 +81,11 @@ impl Node {
     }
 
     /// Whether a write would be committed with a single copy, although `min-replicas-to-write` demands more. The lag of a
-    /// dropped replica may still be within `min-replicas-max-lag`.
+    /// dropped replica may still be within `min-replicas-max-lag`, and so may that of a successor that does not count yet.
     pub(crate) fn refuses_single_copy(&self) -> bool {
         self.config.min_replicas_to_write > 0
             && self.config.min_replicas_max_lag > 0
-            && self.copies().is_only_copy()
+            && (self.copies().is_only_copy() || self.copies().awaits_successor())
     }
 
     /// M3: if the data of this primary has changes that are not in its log, the replicas get them with a full resync.

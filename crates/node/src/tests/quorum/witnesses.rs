@@ -91,6 +91,35 @@ fn min_replicas_refuses_a_single_copy_although_the_lag_is_small() {
     assert_eq!(c.run(0, "EXISTS b"), ":0");
 }
 
+#[test]
+fn min_replicas_refuses_a_single_copy_until_the_successor_counts() {
+    let (mut c, mut witnesses) = witnessed(2);
+    assert_eq!(c.run(0, "CONFIG SET min-replicas-to-write 1"), "OK");
+    let lost = c.field(1, "node-id");
+    c.stop(1);
+    let mut advance = |c: &mut Group| {
+        for _ in 0..5 {
+            c.advance_ms(100);
+            witnesses.iter_mut().for_each(|witness| _ = report(c, witness));
+        }
+    };
+    advance(&mut c);
+    // The successor connects, but acknowledges nothing.
+    let id = c.members[0].world.connect();
+    let node = "1".repeat(40);
+    let handshake =
+        format!("REPLCONF listening-port 7002 capa tanist capa psync2 tanist-id - {node} {node} 1");
+    assert_eq!(c.run(0, &format!("TANIST FORGET {lost}")), "OK");
+    advance(&mut c);
+    let (history, end) = (c.field(0, "replid"), c.end(0));
+    c.members[0].world.replies(id, &handshake);
+    c.members[0].world.replies(id, &format!("PSYNC {history} {}", end + 1));
+    advance(&mut c);
+    assert!(c.run(0, "INFO replication").contains("min_slaves_good_slaves:1"));
+    assert_eq!((members(&mut c, 0), number(&mut c, "witnesses")), (1, 0));
+    assert!(c.run(0, "SET a 1").starts_with("-NOREPLICAS"));
+}
+
 /// WI9
 #[test]
 fn witnesses_leave_for_a_third_node_or_by_the_setting() {
