@@ -4,10 +4,12 @@ use std::io::ErrorKind;
 
 use anyhow::Result;
 use clap::Args;
+use tanist_protocol::NodeStatus;
 use tanist_topology::Kind;
 
 use crate::account::Account;
 use crate::client::{Client, TlsOptions};
+use crate::diagnosis::MAX_MEMBERS;
 use crate::environment::Group;
 use crate::local_node;
 
@@ -20,7 +22,7 @@ pub struct Health {
     /// Port of the node or sentinel [default: that of the node in TANIST_TOPOLOGY, or 6379]
     #[arg(long)]
     port: Option<u16>,
-    /// Also require that a node can serve clients: as a primary, or as a replica in sync
+    /// Also require that a node can serve clients: as a primary, or as a replica in sync that counts for quorum commit
     #[arg(long)]
     ready: bool,
     #[command(flatten)]
@@ -46,7 +48,7 @@ impl Health {
         let group = group?;
         group.use_tls()?;
         let mut client = login(group.password.as_deref())?;
-        match reason_not_ready(&mut client)? {
+        match reason_not_ready(&mut client, group.all_nodes().map_or(0, |nodes| nodes.len()))? {
             None => Ok(true),
             Some(reason) => {
                 crate::output::print_stderr(reason);
@@ -56,7 +58,8 @@ impl Health {
     }
 }
 
-fn reason_not_ready(client: &mut Client) -> Result<Option<String>> {
+/// `listed` is the number of nodes in the description of the group; 0 if there is none.
+fn reason_not_ready(client: &mut Client, listed: usize) -> Result<Option<String>> {
     let reply = client.call(&["PING"])?;
     if let Some(error) = reply.as_error() {
         return Ok(Some(String::from_utf8_lossy(error).into_owned()));
@@ -66,7 +69,44 @@ fn reason_not_ready(client: &mut Client) -> Result<Option<String>> {
     Ok(match (get("tanist_role").or(get("role")), get("master_link_status")) {
         (Some("idle"), _) => Some("the node has no role yet".into()),
         (_, Some("down")) => Some("the replica is not in sync with its primary".into()),
+        // Otherwise a rolling update would stop the next member before this one can stand in for it.
+        (_, Some(_)) if client.status()?.is_some_and(|status| is_joining(&status, listed)) => {
+            Some("the replica does not count for quorum commit yet".into())
+        }
         // Also a sentinel, which has no role.
         _ => None,
     })
+}
+
+/// Whether a replica should count for quorum commit, and does not.
+fn is_joining(status: &NodeStatus, listed: usize) -> bool {
+    let Some(members) = &status.members else { return false };
+    match members.contains(&status.node_id) {
+        true => !status.voting || status.dropped == Some(status.node_id),
+        // A full list may still have the predecessor of this node.
+        false => members.len() < MAX_MEMBERS || listed == MAX_MEMBERS,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use tanist_resp::Value;
+
+    #[test]
+    fn replica_is_joining_until_it_is_a_member_in_sync() {
+        let [own, other] = ["a", "b"].map(|digit| digit.repeat(40));
+        let words = format!(
+            "node-id {own} run-id {own} role replica promised-epoch 1 accepted-epoch 1 last-epoch 1 offset 0 voting 1"
+        );
+        let reply = Value::Array(words.split(' ').map(|word| Value::Bulk(word.into())).collect());
+        let alone = NodeStatus::parse(&reply).unwrap();
+        let (own, other) = (alone.node_id, other.parse().unwrap());
+        let with = |members: &[_]| NodeStatus { members: Some(members.to_vec()), ..alone.clone() };
+        assert!(!is_joining(&alone, 3) && !is_joining(&with(&[own, other]), 3));
+        assert!(is_joining(&with(&[other]), 0));
+        assert!(is_joining(&NodeStatus { dropped: Some(own), ..with(&[own, other]) }, 2));
+        assert!(is_joining(&NodeStatus { voting: false, ..with(&[own, other]) }, 2));
+        assert!(is_joining(&with(&[other; 5]), 5) && !is_joining(&with(&[other; 5]), 6));
+    }
 }

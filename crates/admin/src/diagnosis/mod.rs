@@ -49,6 +49,9 @@ pub struct Members<'a> {
     pub sentinel_account: &'a Account,
 }
 
+/// Quorum commit has at most this many members.
+pub(crate) const MAX_MEMBERS: usize = 5;
+
 /// A node that counts for quorum commit.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct QuorumMember {

@@ -18,7 +18,7 @@ use super::settings::Settings;
 use super::survey::{self, NodeState, Survey};
 use super::warn;
 use crate::client::{self, Client, Fields, Lookup, fields};
-use crate::diagnosis::{QuorumMember, is_disk_full};
+use crate::diagnosis::{MAX_MEMBERS, QuorumMember, is_disk_full};
 use crate::output::print_result;
 use crate::{host, local_node};
 
@@ -26,8 +26,6 @@ use crate::{host, local_node};
 pub(super) const REPLY_TIMEOUT: Duration = Duration::from_secs(30);
 /// The first copy of the data may make no progress for this long.
 pub(super) const SYNC_TIMEOUT: Duration = Duration::from_secs(60);
-/// Quorum commit has at most this many members.
-pub(super) const MAX_MEMBERS: usize = 5;
 
 pub(super) struct LocalNode {
     pub(super) client: Client,

@@ -10,12 +10,12 @@ use anyhow::{Context, Result, bail};
 use tanist_topology::{Endpoint, Topology};
 
 use super::login::Login;
-use super::node::{LocalNode, MAX_MEMBERS, REPLY_TIMEOUT, SYNC_TIMEOUT, setting};
+use super::node::{LocalNode, REPLY_TIMEOUT, SYNC_TIMEOUT, setting};
 use super::plan::{Origin, Plan};
 use super::survey::Survey;
 use crate::account::Account;
 use crate::client::Client;
-use crate::diagnosis::QuorumMember;
+use crate::diagnosis::{MAX_MEMBERS, QuorumMember};
 use crate::founding::{self, Report};
 use crate::host;
 use crate::output::print_result;
