@@ -38,6 +38,8 @@ struct Peer {
     votes: String,
     /// The commands that it does not permit, separated by commas.
     denies: String,
+    /// The replicas that it knows, separated by commas.
+    replicas: String,
 }
 
 /// How the disk behaves.
@@ -265,6 +267,13 @@ impl World {
                 vec![Value::Error(b"NOPERM User has no permissions to run this command".to_vec())]
             }
             "PUBLISH" => vec![Value::Int(1)],
+            "SENTINEL" if words[1] == "REPLICAS" => {
+                let entry = |(ip, port): (&str, &str)| {
+                    Value::Array(["ip", ip, "port", port].map(|word| Value::Bulk(word.into())).into())
+                };
+                let known = self.peers[addr].replicas.split(',').filter_map(|addr| addr.split_once(':'));
+                vec![Value::Array(known.map(entry).collect())]
+            }
             "SENTINEL" => vec![self.down_reply(addr, words)],
             _ => {
                 let Some(node) = self.nodes.get_mut(addr) else { return ok() };

@@ -23,6 +23,8 @@ pub(crate) enum Awaiting {
     /// `PUBLISH` of a hello.
     Published,
     IsDown,
+    /// The replicas that another sentinel knows.
+    Replicas,
     /// A request that tests whether another sentinel permits requests for votes.
     MayVote,
     Status,

@@ -1,9 +1,12 @@
-//! Adds the nodes that the primary and the members of quorum commit list in `INFO`, and removes replicas.
+//! Adds the nodes that the primary, the members of quorum commit and other sentinels list, and removes replicas.
 
 use super::is_foreign_member;
-use crate::core::group::{Group, NodeIx, Role};
-use crate::core::links::Addr;
+use crate::core::group::{Group, NodeIx, PeerIx, Role};
+use crate::core::links::{Addr, Awaiting};
+use crate::core::peers::usable;
 use crate::core::{Level, Sentinel, Subject};
+use tanist_protocol::Address;
+use tanist_resp::Value;
 
 impl Sentinel {
     /// Adds the replicas that the primary lists.
@@ -33,6 +36,28 @@ impl Sentinel {
             if g.nodes.values().all(|n| n.node_id() != Some(id)) {
                 self.discover(g, addr);
             }
+        }
+    }
+
+    /// Asks a sentinel with the same primary for its replicas, if this one knows none and cannot ask the primary. On a
+    /// replaced host, it would otherwise take the empty primary for all that is left of the group.
+    pub(crate) fn ask_for_replicas(&mut self, g: &mut Group, ix: PeerIx) {
+        if g.replicas().next().is_none()
+            && g.primary().detector.down()
+            && let Some(p) = g.peers.get_mut(&ix).filter(|p| !p.link.awaits(Awaiting::Replicas))
+        {
+            self.send(&mut p.link, &["SENTINEL", "REPLICAS", &g.name], Awaiting::Replicas);
+        }
+    }
+
+    /// Handles the reply to [`Sentinel::ask_for_replicas`].
+    pub(crate) fn replicas_listed(&mut self, g: &mut Group, list: &Value) {
+        let address = |replica: &Value| {
+            let text = |name| replica.field(name)?.as_str();
+            usable(&Address::from_fields(text("ip")?, text("port")?)?)
+        };
+        if g.primary().detector.down() {
+            list.as_items().into_iter().flatten().filter_map(address).for_each(|addr| self.discover(g, addr));
         }
     }
 

@@ -23,8 +23,9 @@ enum Silence {
     Since(Mono),
     /// That has lasted too long, and the replicas were asked at this time.
     Doubted(Mono),
-    /// They have not heard it either. It is down until it replies again, even if it is replaced.
-    Confirmed,
+    /// They have not heard it either. It is down until it replies again, even if it is replaced. The time is that of the
+    /// verdict, until another sentinel is heard.
+    Confirmed(Option<Mono>),
 }
 
 /// The heartbeats to one node.
@@ -52,12 +53,12 @@ impl Heartbeat {
 
     /// Returns whether the node is down because of its silence.
     pub(crate) fn is_silent(&self) -> bool {
-        self.silence == Silence::Confirmed
+        matches!(self.silence, Silence::Confirmed(_))
     }
 
     /// Returns whether there is a connection or a timeout to end if the node gets no more heartbeats.
     pub(crate) fn is_running(&self) -> bool {
-        self.link.id().is_some() || !matches!(self.silence, Silence::Unknown | Silence::Confirmed)
+        self.link.id().is_some() || !matches!(self.silence, Silence::Unknown | Silence::Confirmed(_))
     }
 
     /// Returns when the last heartbeat was sent, if it has no reply.
@@ -85,7 +86,7 @@ impl Heartbeat {
     /// Records the end of the connection, or of an attempt. A host can fall silent just after its process has ended.
     pub(crate) fn link_lost(&mut self, why: LinkLoss, now: Mono) {
         self.silence = match (self.silence, why) {
-            (Silence::Confirmed, _) => Silence::Confirmed,
+            (confirmed @ Silence::Confirmed(_), _) => confirmed,
             (_, LinkLoss::Refused) => Silence::Unknown,
             (Silence::None, _) => Silence::Since(now),
             (silence, _) => silence,
@@ -104,7 +105,7 @@ impl Heartbeat {
         match self.silence {
             Silence::Since(at) => Some(at + silent_after),
             Silence::Doubted(at) => Some(at + timing::SECOND_OPINION),
-            Silence::Unknown | Silence::None | Silence::Confirmed => None,
+            Silence::Unknown | Silence::None | Silence::Confirmed(_) => None,
         }
     }
 }
@@ -177,11 +178,26 @@ impl Sentinel {
             Silence::Unknown | Silence::None => {}
             Silence::Since(_) | Silence::Doubted(_) if beat.link.is_up() => beat.silence = Silence::None,
             Silence::Since(_) | Silence::Doubted(_) => beat.silence = Silence::Unknown,
-            Silence::Confirmed => {
+            Silence::Confirmed(_) => {
                 beat.silence = Silence::Unknown;
                 self.update_node_state(g, ix);
             }
         }
+    }
+
+    /// Records that another sentinel has sent its view of the primary. If none could for a while after the verdict, the
+    /// network was down. Old connections recover slowly from that, so the primary gets a new one and its time again.
+    pub(crate) fn sentinel_spoke(&mut self, g: &mut Group) {
+        let (now, silent_after) = (self.now.mono, g.settings.silent_after);
+        let beat = &mut g.primary_mut().heartbeat;
+        let Silence::Confirmed(Some(verdict)) = beat.silence else { return };
+        if now.since(verdict) < silent_after / 2 {
+            beat.silence = Silence::Confirmed(None);
+            return;
+        }
+        beat.silence = Silence::Since(now);
+        self.reopen_link(&mut beat.link);
+        self.update_node_state(g, g.primary);
     }
 
     /// Judges the silence of the primary, when its time is over or a replica has replied.
@@ -204,7 +220,7 @@ impl Sentinel {
         g.primary_mut().heartbeat.silence = match listeners(g).filter_map(heard).max() {
             Some(heard) if heard + silent_after > now => Silence::Since(heard),
             _ if is_open && now < asked + timing::SECOND_OPINION => Silence::Doubted(asked),
-            _ => Silence::Confirmed,
+            _ => Silence::Confirmed(Some(now)),
         };
         if g.primary().heartbeat.is_silent() {
             let primary = self.describe(g, Subject::Node(g.primary));

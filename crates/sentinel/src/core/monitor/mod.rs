@@ -91,6 +91,7 @@ impl Sentinel {
             | Awaiting::Login
             | Awaiting::Published
             | Awaiting::IsDown
+            | Awaiting::Replicas
             | Awaiting::MayVote => {}
             Awaiting::Auth => self.refused_by(g, LinkRole::Command(ix), value),
             Awaiting::Heartbeat => self.heartbeat_answered(g, ix, value),

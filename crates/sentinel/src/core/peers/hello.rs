@@ -14,7 +14,8 @@ pub(crate) fn parse_hello(message: &[u8]) -> Option<Hello> {
     Some(Hello { addr: usable(&addr)?, run_id, epoch, group, primary: usable(&primary)?, config_epoch })
 }
 
-fn usable(Address { host, port }: &Address) -> Option<Addr> {
+/// Returns an address from another sentinel, if it can be monitored and saved.
+pub(crate) fn usable(Address { host, port }: &Address) -> Option<Addr> {
     let plain = !host.is_empty() && host.len() < 256 && host.bytes().all(|b| b.is_ascii_graphic());
     (*port != 0 && plain).then(|| Addr::new(host, *port))
 }

@@ -5,7 +5,7 @@ mod hello;
 mod majority;
 mod odown;
 
-pub(crate) use hello::{Hello, parse_hello};
+pub(crate) use hello::{Hello, parse_hello, usable};
 pub(crate) use majority::Majorities;
 
 use crate::core::failover::Abort;
@@ -46,6 +46,7 @@ impl Sentinel {
                 self.down_report_received(g, ix, value);
             }
             Awaiting::Fence(epoch) => self.witness_fenced(g, ix, epoch, value),
+            Awaiting::Replicas => self.replicas_listed(g, value),
             Awaiting::MayVote => self.check_vote_access(g, ix, value),
             Awaiting::Published => self.test_vote_access(g, ix, value),
             Awaiting::Auth => self.refused_by(g, LinkRole::Peer(ix), value),
@@ -140,6 +141,9 @@ impl Sentinel {
                 self.abort_failover(g, Abort::Superseded);
                 self.switch_to(g, &hello.primary, false);
             }
+        }
+        if g.primary().is_at(&hello.primary) {
+            self.ask_for_replicas(g, ix);
         }
     }
 

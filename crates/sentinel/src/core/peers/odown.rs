@@ -54,6 +54,7 @@ impl Sentinel {
 
     /// Handles the reply to [`Sentinel::ask_peer`]: the state of the primary, and a vote.
     pub(crate) fn down_report_received(&mut self, g: &mut Group, ix: PeerIx, value: &Value) {
+        self.sentinel_spoke(g);
         let (Some(reply), Some(p)) = (DownReply::parse(value), g.peers.get_mut(&ix)) else { return };
         p.down_reported_at = reply.is_down.then_some(self.now.mono);
         if let Some(leader) = reply.vote.leader {
@@ -98,6 +99,7 @@ impl Sentinel {
     }
 
     fn record_report(&mut self, g: &mut Group, is_sender: impl Fn(RunId) -> bool) {
+        self.sentinel_spoke(g);
         if let Some(p) = g.peers.values_mut().find(|p| is_sender(p.run_id)) {
             p.down_reported_at = Some(self.now.mono);
             self.update_odown(g);
