@@ -60,15 +60,20 @@ pub(super) fn server(group: &Group, args: &[String]) -> (Vec<String>, Option<Ste
             defaults.follow(primary);
         }
         let is_replica = primary.is_some() || set.contains("replicaof");
-        if !is_replica && !group.topology.nodes.is_empty() && !state_file(&own, &this).exists() {
+        let state = read_state(&state_file(&own, &this));
+        let is_first = group.topology.nodes.first().is_some_and(|first| first.is(&this));
+        let has_waited = is_first && state.as_ref().is_some_and(PersistentState::is_blank);
+        if !is_replica
+            && !group.topology.nodes.is_empty()
+            && (has_waited || !state_file(&own, &this).exists())
+        {
             // A new group. The replicas and the data files keep this setting for later starts.
             defaults.set("replicate-users", "yes");
         }
         let quorum = (group.topology.quorum_commit && !group.topology.nodes.is_empty())
             .then(|| prepare_quorum(group, &state_file(&own, &this), &this, is_replica, &mut defaults));
-        let is_member =
-            || read_state(&state_file(&own, &this)).is_some_and(|state| state.members().is_some());
-        if quorum.is_none() && !set.contains("quorum-commit") && is_member() {
+        let is_member = state.is_some_and(|state| state.members().is_some());
+        if quorum.is_none() && !set.contains("quorum-commit") && is_member {
             print_stderr(format_args!(
                 "warning: this node is a member of quorum commit, but TANIST_QUORUM_COMMIT is not set. Set it, so that \
                  the node syncs each write, and does not start as an empty primary if it loses its files"
@@ -250,6 +255,17 @@ mod tests {
         assert!(!options.iter().any(|option| option.starts_with("--replicaof")), "{options:?}");
         let first = self::options("a", &["--dir", dir.to_str().unwrap()]);
         assert!(!first.iter().any(|option| option.starts_with("--replicate-users")), "{first:?}");
+    }
+
+    #[test]
+    fn first_node_that_has_only_waited_still_begins_with_replicated_users() {
+        let dir = tanist_lab::Directory::new("container").unwrap();
+        let mut state = PersistentState::fresh(&mut tanist_types::Rng::from_seed(1));
+        state.role = tanist_replication::DurableRole::Idle;
+        std::fs::write(dir.join("tanist-6379.state"), tanist_replication::encode_state(&state)).unwrap();
+        let has_users =
+            |host| options(host, &["--dir", dir.to_str().unwrap()]).contains(&"--replicate-users yes".into());
+        assert!(has_users("a") && !has_users("b"));
     }
 
     #[test]
