@@ -97,6 +97,9 @@ pub(super) fn writes(primary: &Node, refusal: Option<&str>, access: &Access) -> 
         "OOM" => "Delete keys, or raise the limit with `CONFIG SET maxmemory`",
         "MISCONF" => &format!("Repair its disk, or {move_primary}"),
         "NOREPLICAS" => "Start a replica, or lower `min-replicas-to-write` with `CONFIG SET`",
+        "NOQUORUM" if refusal.contains("still forming") => {
+            "Start all listed nodes. If they run and come from the package, repeat `tanist join` on one of their hosts"
+        }
         "NOQUORUM" => {
             "Start the missing members of quorum commit, or correct what keeps them from connecting"
         }

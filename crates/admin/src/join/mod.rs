@@ -96,6 +96,7 @@ impl Join {
             self.check(&group, &mut logins).context("nothing was changed")?;
         plan.founding_warning().into_iter().for_each(warn);
         let mut sentinel = sentinel.start(&plan, &logins)?;
+        let was_member = node.state.is_linked || node.state.has_replicas;
         node.discard_data()?;
         let wants_quorum = quorum::prepare(&group.topology, &plan, &mut node, &mut survey)?;
         node.configure(&plan, &mut settings)?;
@@ -119,7 +120,7 @@ impl Join {
             print_result(format_args!("this host has the primary of {}", plan.name))?;
         }
         if wants_quorum {
-            quorum::start(&group.topology.nodes, &plan, &logins.node)?;
+            quorum::start(&group.topology.nodes, &plan, &logins.node, was_member)?;
         }
         Ok(())
     }

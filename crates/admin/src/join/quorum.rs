@@ -68,19 +68,26 @@ pub(super) fn prepare(
     Ok(was_forming || topology.quorum_commit)
 }
 
-/// Starts quorum commit if all nodes have joined, and saves it in their files. Otherwise prints what is missing.
-pub(super) fn start(listed: &[Endpoint], plan: &Plan, login: &Login) -> Result<()> {
+/// Starts quorum commit if all nodes have joined, and saves it in their files. Otherwise prints what is missing. That is an
+/// error if this host `was_member` of a running group: no command on another host will follow.
+pub(super) fn start(listed: &[Endpoint], plan: &Plan, login: &Login, was_member: bool) -> Result<()> {
     let account = Account { user: login.user.clone(), password: Some(login.password.clone()) };
     let mut nodes = vec![plan.primary.clone()];
     nodes.extend(listed.iter().filter(|node| !host::is_same_member(node, &plan.primary)).cloned());
     let mut primary = match retry(|| start_at(&nodes, &account))? {
         Ok(primary) => primary,
         Err(missing) => {
-            let members =
-                account.reach(&plan.primary).ok().and_then(|mut primary| primary.status().ok()??.members);
+            let mut primary = account.reach(&plan.primary).ok();
+            let members = primary.as_mut().and_then(|primary| primary.status().ok()??.members);
+            let is_running =
+                primary.is_some_and(|mut primary| setting(&mut primary, FORMING).is_ok_and(|is| is == "no"));
             let text = match members {
                 Some(_) => "quorum commit is on",
-                None => "quorum commit starts when this command has run on all listed hosts",
+                None if was_member && is_running => {
+                    return Err(missing
+                        .context("quorum commit is not on; repeat this command when all listed hosts run"));
+                }
+                None => "quorum commit starts when this command runs while all listed hosts have joined",
             };
             return Ok(print_result(format_args!("{text}; {missing:#}"))?);
         }
