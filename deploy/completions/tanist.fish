@@ -201,7 +201,7 @@ complete -c tanist -n "__fish_tanist_using_subcommand health" -l port -d 'Port o
 complete -c tanist -n "__fish_tanist_using_subcommand health" -l cacert -d 'Certificates of the authorities that issued those of the servers [default: the authorities of this system]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand health" -l cert -d 'Certificate to show to the servers (tls-auth-clients)' -r
 complete -c tanist -n "__fish_tanist_using_subcommand health" -l key -d 'Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted' -r
-complete -c tanist -n "__fish_tanist_using_subcommand health" -l ready -d 'Also require that a node can serve clients: as a primary, or as a replica in sync'
+complete -c tanist -n "__fish_tanist_using_subcommand health" -l ready -d 'Also require that a node can serve clients: as a primary, or as a replica in sync that counts for quorum commit'
 complete -c tanist -n "__fish_tanist_using_subcommand health" -l tls -d 'Connect with TLS; a temporary group then uses it, too'
 complete -c tanist -n "__fish_tanist_using_subcommand health" -l any-host -d 'Accept certificates of the authorities for any host'
 complete -c tanist -n "__fish_tanist_using_subcommand health" -s h -l help -d 'Print help (see more with \'--help\')'

@@ -260,7 +260,7 @@ _arguments "${_arguments_options[@]}" : \
 '--cacert=[Certificates of the authorities that issued those of the servers \[default\: the authorities of this system\]]:FILE:_default' \
 '--cert=[Certificate to show to the servers (tls-auth-clients)]:FILE:_default' \
 '--key=[Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted]:FILE:_default' \
-'--ready[Also require that a node can serve clients\: as a primary, or as a replica in sync]' \
+'--ready[Also require that a node can serve clients\: as a primary, or as a replica in sync that counts for quorum commit]' \
 '--tls[Connect with TLS; a temporary group then uses it, too]' \
 '--any-host[Accept certificates of the authorities for any host]' \
 '-h[Print help (see more with '\''--help'\'')]' \

@@ -264,6 +264,23 @@ def renew_certificates(group):
         group.status()
 
 
+def keep_two_nodes(group):
+    [block] = group.page.blocks("Keep only two data nodes", 1)
+    [healthy] = group.page.blocks("Check the health of a group", 1)
+    first, _, third, _ = group.all
+    with group.writing("keep two data nodes"):
+        group.run(third, block)
+        group.run(third, healthy)
+    if group.kind.quorum:
+        group.run(third, f"tanist failover --sentinel 127.0.0.1:26379 --to {first.address}:6379")
+        group.run(third, healthy)
+        with group.writing("lose one of two data nodes", third):
+            first.connect(False)
+            group.wait(third, "tanist status --sentinel 127.0.0.1:26379 | grep 'only one copy is left'")
+            first.connect(True)
+            group.run(third, healthy)
+
+
 def maintenance(group, old):
     """Installs a group on three of the four hosts, and runs all procedures on it."""
     for host in group.all:
@@ -274,6 +291,7 @@ def maintenance(group, old):
         step(group)
         print(f"{step.__name__}: {time.monotonic() - start:.0f} s", flush=True)
     assert bool(group.status()["quorum"]) == group.kind.quorum
+    keep_two_nodes(group)
     group.page.require_complete()
     group.tutorial.require_complete()
 
