@@ -3,7 +3,7 @@
 //!
 //! Rules (`docs/internals/invariants.md`): B5, B7, M3, T6.
 
-use super::Repl;
+use super::{Repl, Upstream};
 use crate::commit::Commit;
 use crate::error::Error;
 use crate::log::Log;
@@ -35,9 +35,23 @@ impl Repl {
         self.settings.wants_quorum && !self.copy.may_found && log.members().or_else(stored).is_none()
     }
 
+    /// Whether the log has the current members of the group: this node is the primary, or has received all that its primary
+    /// had when it connected. Until then it may be at a position from before quorum commit.
+    pub(crate) fn has_current_members(&self, log: &Log) -> bool {
+        let is_complete = |up: &Upstream| up.primary_state.is_none_or(|primary| log.end() >= primary.end);
+        !self.is_replica() || self.is_fresh_replica() && self.role.upstream().is_some_and(is_complete)
+    }
+
+    /// Removes the members from the state file of a replica whose group has turned out to have none.
+    pub(crate) fn drop_stored_members(&mut self, log: &Log) {
+        if !log.has_members() && !self.is_resuming() && self.has_current_members(log) {
+            self.election.note_no_members();
+        }
+    }
+
     /// Whether the group uses quorum commit, also if this node has lost the log with its members.
     pub(crate) fn expects_members(&self, log: &Log) -> bool {
-        let may_have_lost = self.is_replica() && !self.is_fresh_replica();
+        let may_have_lost = !self.has_current_members(log);
         let had_members = self.election.durable().members().is_some();
         log.has_members()
             || may_have_lost && (had_members || self.awaits_group(log) && self.may_lack_members(log))
@@ -80,10 +94,9 @@ impl Repl {
         }
     }
 
-    /// The lists of members in the log and in the state file. A primary and its streaming replicas have the current
-    /// one in their logs.
+    /// The lists of members in the log and in the state file.
     pub(super) fn known_members<'a>(&'a self, log: &'a Log) -> impl Iterator<Item = &'a Members> + Clone {
-        let may_lack = self.is_replica() && !self.is_fresh_replica();
+        let may_lack = !self.has_current_members(log);
         let stored = self.election.durable().members().filter(|_| may_lack);
         log.members().into_iter().chain(stored)
     }

@@ -73,7 +73,7 @@ impl Repl {
             false => (log.end(), log.lineage.clone()),
         };
         // A log that was lost in a restart does not say that the group has ended.
-        let knows_members = !self.is_replica() || self.is_fresh_replica();
+        let knows_members = self.has_current_members(log);
         if lineage.members().is_none() && !knows_members {
             lineage.set_members(stored.members().cloned());
         }

@@ -66,7 +66,7 @@ impl ElectionState {
 
     /// Records that the log has no members of quorum commit, so that the state file does not keep an old list.
     pub fn note_no_members(&mut self) {
-        if self.durable.members().is_some() {
+        if self.durable.members().is_some() && self.closed_floor.is_none() {
             self.changed();
         }
     }

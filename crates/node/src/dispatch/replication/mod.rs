@@ -62,6 +62,7 @@ impl Node {
         if self.repl.is_fresh_replica() {
             self.repl.election.enter_group();
             self.repl.restrict_source();
+            self.repl.drop_stored_members(&self.log);
         }
         self.repl.track_durability(&self.log, &self.config, now);
         if self.log.file.stage == Stage::Planned && self.log.rewrites.last_ok && self.log.has_members() {
