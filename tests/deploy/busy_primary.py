@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Counts the failovers of a group whose primary is busy, but not lost. There must be none.
 
-Usage: busy_primary.py PROGRAM [CASE...] [--minutes N] [--keys N]    # PROGRAM is `tanist`; needs root, openssl and nft
+Usage: busy_primary.py PROGRAM [CASE...] [OPTION...]    # PROGRAM is `tanist`; needs root, openssl and nft
 
 The sentinels have the timeouts of the package, and a client writes all the time. Everything runs in a network of its own.
 """
@@ -111,11 +111,12 @@ class Trial:
         subprocess.run(["nft", "delete table ip loss"], check=True)
 
     def saturation(self):
-        """One endless loop for each core."""
-        loop = [sys.executable, "-c", "while True: pass"]
-        loops = [self.machine.start(self.machine.directory / "loops", loop) for _ in os.sched_getaffinity(0)]
+        """One busy process for each core."""
+        commands = [["sh", "-c", self.options.load, "load", str(core)] for core in os.sched_getaffinity(0)]
+        loops = [self.machine.start(self.machine.directory / "loops", command) for command in commands]
         time.sleep(60 * self.options.minutes)
         for process in loops:
+            assert process.poll() is None, "the load has ended early"
             process.kill()
 
     def write_until(self, is_over):
@@ -133,6 +134,7 @@ def main():
     parser.add_argument("program", type=os.path.abspath)
     parser.add_argument("cases", nargs="*", metavar="case", help=", ".join(CASES))
     parser.add_argument("--minutes", type=float, default=30, help="duration of the saturation")
+    parser.add_argument("--load", default="while :; do :; done", help="shell command that keeps the core $1 busy")
     parser.add_argument("--keys", type=int, default=10_000_000, help="number of keys in the last three cases")
     options = parser.parse_args()
     if unknown := set(options.cases) - set(CASES):
