@@ -143,6 +143,25 @@ fn primary_with_quorum_commit_has_a_successor_before_it_ends() {
     wait_until("the successor", || dir.status()["nodes"][1]["role"] == "primary");
 }
 
+#[test]
+fn up_turns_quorum_commit_on_and_off_in_an_existing_group() {
+    let dir = GroupDir::started("up-convert", &[]);
+    connect_to_primary(&dir).call(&["SET", "kept", "1"]).unwrap();
+    for (options, members) in [
+        (&["--quorum-commit"][..], Some("3")),
+        (&[], Some("3")),
+        (&["--directive", "quorum-commit no"], None),
+    ] {
+        dir.down();
+        let up = dir.up_command(options).arg("--detach").output().unwrap();
+        assert!(up.status.success(), "{}", text(&up));
+        let mut primary = connect_to_primary(&dir);
+        let info = primary.info("replication").unwrap();
+        assert_eq!(info.get("tanist_quorum_members").map(String::as_str).filter(|n| *n != "0"), members);
+        assert_eq!(primary.call(&["GET", "kept"]).unwrap(), Reply::Bulk(b"1".to_vec()));
+    }
+}
+
 /// After a restart of all nodes, `pick-policy majority` finds no node that surely has all writes.
 #[test]
 fn up_without_a_primary_suggests_accept_loss() {

@@ -50,7 +50,7 @@ pub struct Members<'a> {
 }
 
 /// Quorum commit has at most this many members.
-pub(crate) const MAX_MEMBERS: usize = 5;
+pub const MAX_MEMBERS: usize = 5;
 
 /// A node that counts for quorum commit.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,16 +1,43 @@
-//! Starts quorum commit in a new group. Nodes never do that by themselves: a primary without its data would take itself
-//! for a new group.
+//! Starts quorum commit in a new group, and turns it on or off in a running one. Nodes never do that by themselves: a primary
+//! without its data would take itself for a new group.
 
+use std::net::SocketAddr;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use anyhow::{Result, bail};
+use anyhow::{Context, Result, bail};
 use tanist_admin::client::Lookup;
+use tanist_admin::diagnosis::MAX_MEMBERS;
 
-use super::{Layout, Member};
+use super::{Layout, LocalGroup, Member};
 
 /// Time between two attempts.
 const PAUSE: Duration = Duration::from_millis(10);
+
+impl LocalGroup {
+    /// Turns quorum commit on or off in the running group with this primary, and saves that in the files of its nodes.
+    pub fn set_quorum_commit(&self, primary: SocketAddr, is_on: bool, limit: Duration) -> Result<()> {
+        let (layout, value) = (&self.layout, if is_on { "yes" } else { "no" });
+        let primary = layout
+            .nodes()
+            .find(|node| node.addr() == primary)
+            .context("the primary is no node of the group")?;
+        layout.login_within(primary, limit)?.request(&["CONFIG", "SET", "quorum-commit", value])?;
+        wait_members(layout, primary, limit, || Ok(()))?;
+        let deadline = Instant::now() + limit;
+        for node in layout.nodes() {
+            let mut client = layout.login_within(node, limit)?;
+            while client.setting("quorum-commit")? != value {
+                if Instant::now() >= deadline {
+                    bail!("{} has not received the change of quorum commit", node.label());
+                }
+                sleep(PAUSE);
+            }
+            client.request(&["CONFIG", "REWRITE"])?;
+        }
+        Ok(())
+    }
+}
 
 /// Starts quorum commit on the primary, if its configuration has it. Its replicas can only connect after that. The
 /// caller finds out why a node does not reply. `check_stopped` is called repeatedly, and its error ends the wait.
@@ -39,11 +66,11 @@ fn begin_at(layout: &Layout, primary: &Member) -> Result<()> {
 /// Waits until all nodes count.
 pub(super) fn wait_members(
     layout: &Layout,
+    primary: &Member,
     limit: Duration,
     mut check_stopped: impl FnMut() -> Result<()>,
 ) -> Result<()> {
-    let Some(primary) = layout.nodes().next() else { return Ok(()) };
-    let (all, deadline) = (layout.nodes().count(), Instant::now() + limit);
+    let (all, deadline) = (layout.nodes().count().min(MAX_MEMBERS), Instant::now() + limit);
     loop {
         match missing_members(layout, primary, all) {
             Ok(0) => return Ok(()),

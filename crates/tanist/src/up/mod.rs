@@ -81,12 +81,16 @@ impl Up {
     /// Starts the group. In the foreground, returns after it has been stopped.
     pub(crate) fn execute(&self) -> Result<()> {
         let stop = signals::stop_flag()?;
-        let mut group = self.prepare()?;
+        let (mut group, quorum_commit) = self.prepare()?;
         // Until the group is ready, `tanist down` stops this process, which then stops the members that it has
         // started.
         let previous_supervisor =
             group.layout.supervisor.replace(Identity::of(std::process::id() as i32).context("/proc")?);
-        let primary = match self.start_members(&mut group, &stop) {
+        let started = self.start_members(&mut group, &stop).and_then(|primary| {
+            quorum_commit.map_or(Ok(()), |is_on| group.set_quorum_commit(primary, is_on, START_TIMEOUT))?;
+            Ok(primary)
+        });
+        let primary = match started {
             Ok(primary) => primary,
             Err(e) => {
                 // Members that were already running continue.
@@ -118,14 +122,15 @@ impl Up {
         result
     }
 
-    fn prepare(&self) -> Result<LocalGroup> {
+    /// Also returns the value of `quorum-commit` that an existing group must get when it runs.
+    fn prepare(&self) -> Result<(LocalGroup, Option<bool>)> {
         let topology =
             self.topology.as_deref().map(read_topology).transpose()?.map(Topology::for_local_group);
         if let Some(topology) = &topology {
             explain_hosts(topology)?;
         }
         if !Layout::exists(&self.dir) {
-            return LocalGroup::create(&self.spec(topology)?);
+            return Ok((LocalGroup::create(&self.spec(topology)?)?, None));
         }
         let mut group = LocalGroup::open(&self.dir)?;
         let mut directives = Directives::default();
@@ -141,8 +146,9 @@ impl Up {
         if self.tls && !group.layout.tls {
             bail!("the group in {} was created without --tls; choose another --dir", self.dir.display());
         }
+        let quorum_commit = restart::take_quorum_commit(&mut directives);
         restart::prepare(&mut group, &directives)?;
-        Ok(group)
+        Ok((group, quorum_commit))
     }
 
     /// Returns the directives that were given as options.

@@ -68,6 +68,19 @@ pub(super) fn prepare(group: &mut LocalGroup, directives: &Directives) -> Result
     layout.save()
 }
 
+/// Removes `quorum-commit` from the directives, and returns its last value. The setting belongs to the group, so only a
+/// command to the primary changes it; with the line alone, the nodes would wait for members that they never had.
+pub(super) fn take_quorum_commit(directives: &mut Directives) -> Option<bool> {
+    let value = |line: &String| {
+        let words = tanist_text::words::split(line.to_ascii_lowercase().as_bytes()).ok()?;
+        let [name, value] = <[Vec<u8>; 2]>::try_from(words).ok()?;
+        (name == b"quorum-commit" && (value == b"yes" || value == b"no")).then_some(value == b"yes")
+    };
+    let last = directives.node.iter().rev().find_map(value);
+    directives.node.retain(|line| value(line).is_none());
+    last
+}
+
 /// Returns the lines to append for a later start; later lines win. A new password of the nodes is also set on the other
 /// nodes and the sentinels, which must send it.
 fn addition(layout: &Layout, member: &Member, directives: &Directives) -> String {
