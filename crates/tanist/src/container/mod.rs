@@ -44,7 +44,9 @@ fn run(args: &[OsString]) -> Result<ExitCode> {
     match roles::role(&args) {
         Some((Role::Server, args)) => {
             let mut args = texts(args);
-            let (options, steward) = start::server(&group()?, &args[1..]);
+            let group = group()?;
+            start::require_steward_access(&group, &args[1..])?;
+            let (options, steward) = start::server(&group, &args[1..]);
             args.extend(options);
             let args = args.iter().map(|a| OsString::from_vec(lossless::bytes(a).into())).collect();
             Ok(tanist_server::main_with(args, || steward.into_iter().for_each(Steward::spawn)))

@@ -3,11 +3,12 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, bail};
+use tanist_admin::account::Users;
 use tanist_admin::environment::Group;
 use tanist_admin::output::print_stderr;
 use tanist_config::file::ConfigFile;
-use tanist_config::{CommandLine, Loaded};
+use tanist_config::{CommandLine, Loaded, UserLine};
 use tanist_replication::{PersistentState, decode_state};
 use tanist_runtime::config_dir::ConfigDir;
 use tanist_runtime::durable;
@@ -24,8 +25,7 @@ const SENTINEL_FILE: &str = "sentinel.conf";
 pub(super) fn server(group: &Group, args: &[String]) -> (Vec<String>, Option<Steward>) {
     // The server reports errors in its configuration itself.
     let Ok(own) = load(args) else { return (Vec::new(), None) };
-    let is_port_set = ["port", "tls-port"].iter().any(|name| own.seen.contains_key(name));
-    let port = if is_port_set { own.config.main_port() } else { group.port(Kind::Node) };
+    let port = node_port(group, &own);
     let mut set: BTreeSet<&str> = own.seen.keys().copied().collect();
     let mut config = of_file(group, Kind::Node, port);
     config.omit(&set);
@@ -82,6 +82,39 @@ pub(super) fn server(group: &Group, args: &[String]) -> (Vec<String>, Option<Ste
         steward = Steward::new(group, this, &own.config.requirepass, quorum);
     }
     ([config.options(), defaults.omit(&set).options()].concat(), steward)
+}
+
+/// Fails if quorum commit is requested and not on yet, but the steward could not send its command to the node with these
+/// arguments. The group would run without the guarantee.
+pub(super) fn require_steward_access(group: &Group, args: &[String]) -> Result<()> {
+    let (Ok(own), Some(host)) = (load(args), &group.host) else { return Ok(()) };
+    let state = read_state(&state_file(&own, &Endpoint::new(host, node_port(group, &own))));
+    if !group.topology.quorum_commit || state.is_some_and(|state| state.members().is_some()) {
+        return Ok(());
+    }
+    // The directives of the topology file apply unless the node has its own.
+    let options = of_file(group, Kind::Node, node_port(group, &own)).options();
+    let config = load(&[args, &options].concat()).map_or(own.config, |all| all.config);
+    let is_off = |user: &UserLine| {
+        user.args.first().is_some_and(|name| name == b"default") && user.args.contains(&b"off".to_vec())
+    };
+    let obstacle = if config.lists.renames.iter().any(|rename| rename.old.eq_ignore_ascii_case("config")) {
+        "CONFIG is renamed. Remove that rename-command, and deny the command with ACL rules instead"
+    } else if config.port == 0 && group.tls.is_none() {
+        "the node only accepts TLS. Name the certificate, its key and the authority in the variables TANIST_TLS_*"
+    } else if config.lists.users.iter().any(is_off)
+        && Users::default().account(Kind::Node, group).user.is_none()
+    {
+        "the user default is off. Name another one in TANIST_USER"
+    } else {
+        return Ok(());
+    };
+    bail!("quorum commit is requested, but the container could not turn it on: {obstacle}")
+}
+
+fn node_port(group: &Group, own: &Loaded) -> u16 {
+    let is_port_set = ["port", "tls-port"].iter().any(|name| own.seen.contains_key(name));
+    if is_port_set { own.config.main_port() } else { group.port(Kind::Node) }
 }
 
 /// Adds the directives for quorum commit. Returns how the node may start it.
@@ -266,6 +299,23 @@ mod tests {
         let has_users =
             |host| options(host, &["--dir", dir.to_str().unwrap()]).contains(&"--replicate-users yes".into());
         assert!(has_users("a") && !has_users("b"));
+    }
+
+    #[test]
+    fn node_that_could_not_start_quorum_commit_is_refused() {
+        let mut group = group("a");
+        let check = |group: &Group, line: &str| {
+            let args: Vec<String> =
+                format!("--dir /nonexistent {line}").split(' ').map(String::from).collect();
+            require_steward_access(group, &args).map_err(|e| e.to_string()).err().unwrap_or_default()
+        };
+        assert_eq!(check(&group, "--rename-command CONFIG x"), "", "it is not requested");
+        group.topology.quorum_commit = true;
+        assert_eq!(check(&group, "--rename-command FLUSHALL x"), "");
+        assert!(check(&group, "--rename-command config x").contains("CONFIG is renamed"));
+        assert!(check(&group, "--port 0 --tls-port 6379").contains("TANIST_TLS_"));
+        group.topology.directives.node.push("user default off".into());
+        assert!(check(&group, "--maxclients 9").contains("TANIST_USER"));
     }
 
     #[test]
