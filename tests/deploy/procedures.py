@@ -266,13 +266,13 @@ def renew_certificates(group):
 
 def keep_two_nodes(group):
     [block] = group.page.blocks("Keep only two data nodes", 1)
-    [healthy] = group.page.blocks("Check the health of a group", 1)
-    first, _, third, _ = group.all
+    healthy = "tanist status --sentinel 127.0.0.1:26379 --wait 60"
+    first, second, third, _ = group.all
     with group.writing("keep two data nodes"):
         group.run(third, block)
         group.run(third, healthy)
     if group.kind.quorum:
-        group.run(third, f"tanist failover --sentinel 127.0.0.1:26379 --to {first.address}:6379")
+        group.run(second, "tanist step-down")
         group.run(third, healthy)
         with group.writing("lose one of two data nodes", third):
             first.connect(False)

@@ -98,7 +98,7 @@ pub(super) fn writes(primary: &Node, refusal: Option<&str>, access: &Access) -> 
         "MISCONF" => &format!("Repair its disk, or {move_primary}"),
         "NOREPLICAS" => "Start a replica, or lower `min-replicas-to-write` with `CONFIG SET`",
         "NOQUORUM" if refusal.contains("still forming") => {
-            "Start all listed nodes. If they run and come from the package, repeat `tanist join` on one of their hosts"
+            "Start all listed nodes. If they run and come from the package, repeat `tanist join` on each of their hosts"
         }
         "NOQUORUM" => {
             "Start the missing members of quorum commit, or correct what keeps them from connecting"
@@ -308,8 +308,9 @@ fn lack_of_voters(nodes: &[&Node], silent: usize) -> Option<String> {
     let counts = |status: &NodeStatus| status.voting || all.iter().any(|voter| covers(voter, status));
     let voters = all.iter().filter(|status| is_member(status) && counts(status));
     // A node may not know that it was dropped. A leader has then fenced it without promoting it.
+    let lacks_voter = silent > 0 || members.is_some_and(|ids| voters.clone().count() < ids.len());
     let was_passed_over = |status: &NodeStatus| {
-        silent > 0 && status.role == NodeRole::Idle && status.promised.epoch > status.accepted
+        lacks_voter && status.role == NodeRole::Idle && status.promised.epoch > status.accepted
     };
     let is_behind = |status: &&NodeStatus| Some(status.node_id) == newest.dropped || was_passed_over(status);
     if !newest.witnesses.is_empty() && voters.clone().all(is_behind) {
@@ -381,6 +382,11 @@ fn quorum_commit(facts: &Facts) -> Option<String> {
              FAILOVER {} ACCEPT-LOSS` to a sentinel: this primary then continues with its data",
             facts.name
         ),
+        Some(QuorumMember { address: Some(address), .. })
+            if facts.replicas.iter().any(|node| node.address == address.to_string()) =>
+        {
+            format!("{address} runs, but does not count. Repair its disk or its connection to the primary")
+        }
         Some(QuorumMember { address: Some(address), .. }) => {
             format!(
                 "Start {address}, or remove it with `{}`",

@@ -160,6 +160,20 @@ fn group_without_an_electable_node_has_only_remedies_that_work() {
 }
 
 #[test]
+fn replica_that_was_passed_over_needs_an_operator_although_the_restarted_primary_replies() {
+    let mut nodes = [Node::default(), Node::default()];
+    let ids = ["a", "b"].map(|digit| digit.repeat(40).parse().unwrap());
+    for (node, id) in nodes.iter_mut().zip(ids) {
+        let status = status(node);
+        (status.node_id, status.role, status.quorum_commit) = (id, NodeRole::Idle, true);
+        (status.members, status.witnesses) = (Some(ids.to_vec()), vec!["c".repeat(40).parse().unwrap()]);
+        (status.voting, status.promised.epoch.0) = (id == ids[1], 2);
+    }
+    let finding = no_election("shop", &nodes.iter().collect::<Vec<_>>(), 0).unwrap_or_default();
+    assert!(finding.contains("shop ACCEPT-LOSS`"), "{finding}");
+}
+
+#[test]
 fn harmless_differences_are_healthy() {
     let mut facts = group(&[1, 2, 3]);
     rename(&mut facts);

@@ -115,7 +115,9 @@ fn start_at(nodes: &[Endpoint], account: &Account) -> Result<Result<Client>> {
         let primary = Report::read(&nodes[0], &mut client).with_context(no_report)?;
         let others = primary.of_others(nodes, account)?;
         match others.iter().find(|other| !other.follows(&nodes[0])) {
-            Some(other) => bail!("{} is not a replica of {}", other.address, nodes[0]),
+            Some(other) => {
+                bail!("{} is not a replica of {}; run this command on its host", other.address, nodes[0])
+            }
             None => Ok((client, primary, others)),
         }
     };
