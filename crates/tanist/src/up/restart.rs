@@ -101,6 +101,7 @@ pub(crate) fn next(layout: &Layout, member: &Member, addition: &str) -> Result<V
     if addition.is_empty() {
         return Ok(text);
     }
+    let text = without_users_of(&text, addition);
     let whole = [&text[..], with_line_break(&text, addition).as_bytes()].concat();
     require_usable(layout, member, &whole).context("with these directives")?;
     Ok(whole)
@@ -121,6 +122,7 @@ fn missing(text: &[u8], addition: &str) -> String {
     let subject = |statement: &Statement| match statement.name.as_str() {
         // A setting of a group.
         "sentinel" => (statement.name.clone(), statement.args.iter().take(2).cloned().collect()),
+        "user" => (statement.name.clone(), statement.args.iter().take(1).cloned().collect()),
         _ => (statement.name.clone(), Vec::new()),
     };
     let lines_about = |file: &ConfigFile, wanted: &Statement| -> Vec<Vec<Vec<u8>>> {
@@ -129,6 +131,19 @@ fn missing(text: &[u8], addition: &str) -> String {
     };
     let is_missing = |line: &&Statement| !lines_about(&old, line).ends_with(&lines_about(&new, line));
     new.statements().filter(is_missing).map(|line| lossless::text(&line.raw) + "\n").collect()
+}
+
+/// Returns the text without the users that the additional lines define. A file may define a user only once.
+fn without_users_of(text: &[u8], addition: &str) -> Vec<u8> {
+    let (Ok(old), Ok(new)) = (ConfigFile::parse(text), ConfigFile::parse(&lossless::bytes(addition))) else {
+        return text.to_vec();
+    };
+    let user = |line: &Statement| line.args.first().filter(|_| line.name == "user").cloned();
+    let users: Vec<_> = new.statements().filter_map(user).collect();
+    let is_replaced = |line: &&Statement| user(line).is_some_and(|name| users.contains(&name));
+    let replaced: Vec<usize> = old.statements().filter(is_replaced).map(|line| line.line).collect();
+    let lines = (1..).zip(text.split_inclusive(|byte| *byte == b'\n'));
+    lines.filter(|(number, _)| !replaced.contains(number)).flat_map(|(_, line)| line).copied().collect()
 }
 
 /// Returns the additional lines, with a line break before them if needed.
@@ -160,6 +175,14 @@ mod tests {
             missing(text, "port 1\nmaxclients 9\nport 1\nport 1\n"),
             "port 1\nmaxclients 9\nport 1\nport 1\n"
         );
+    }
+
+    #[test]
+    fn changed_user_replaces_its_line() {
+        let text = b"user app on >one\r\nport 1\nuser other on\n";
+        let addition = missing(text, "user other on\nuser app on >two\nuser new on\n");
+        assert_eq!(addition, "user app on >two\nuser new on\n");
+        assert_eq!(without_users_of(text, &addition), b"port 1\nuser other on\n");
     }
 
     #[test]
