@@ -52,6 +52,14 @@ fn ping(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     if args.len() > 2 {
         return Err(ctx.arity_error());
     }
+    // Sentinels take this for a node that is alive but stuck, and replace it.
+    if ctx.node.commit.in_sync.is_own_disk_stuck(ctx.now.mono)
+        && ctx.node.repl.commits_by_quorum(&ctx.node.log)
+    {
+        return Err(Error::fixed(
+            "MISCONF The disk of this primary hangs, and no write can be committed without it",
+        ));
+    }
     if ctx.session.is_subscribed() && ctx.session.proto == Proto::Resp2 {
         let mut reply = ctx.reply();
         reply.array(2);

@@ -21,6 +21,8 @@ pub(crate) struct InSync {
     /// Until then no replica is dropped: it may still be connecting to this new primary, or its messages may be unread.
     joining_until: Mono,
     rounds: Vec<Round>,
+    /// The end of this node's own copy while a replica in sync has stored more, and since when that is so.
+    overtaken: Option<(LogPos, Mono)>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -42,7 +44,7 @@ enum Pace {
 impl InSync {
     /// The state of a new primary.
     pub(super) fn new(now: Mono) -> InSync {
-        InSync { joining_until: now + JOIN, rounds: Vec::new() }
+        InSync { joining_until: now + JOIN, ..InSync::default() }
     }
 
     /// Drops no replica before that time.
@@ -68,6 +70,22 @@ impl InSync {
             Pace::CaughtUp if members.dropped() == Some(node) => Some(members.with_dropped(None)),
             _ => None,
         })
+    }
+
+    /// Records whether the commit waits only for this node's disk. With two data nodes, it cannot do without that.
+    pub(crate) fn watch_own_disk(&mut self, copies: Copies<'_>, now: Mono) {
+        let needs_both = copies.members().is_some_and(|all| all.has_witnesses() && all.dropped().is_none());
+        let is_overtaken = needs_both
+            && copies.replicas.online().any(|(_, link)| {
+                node_of(link).is_some() && counted(link.acked(), copies.syncs) > copies.counted
+            });
+        let since = self.overtaken.filter(|(end, _)| *end == copies.counted).map_or(now, |(_, since)| since);
+        self.overtaken = is_overtaken.then_some((copies.counted, since));
+    }
+
+    /// Whether this node's disk has held up all commits for so long that the replica should take over.
+    pub(crate) fn is_own_disk_stuck(&self, now: Mono) -> bool {
+        self.overtaken.is_some_and(|(_, since)| now.since(since) >= SILENCE) && now >= self.joining_until
     }
 
     fn measure(&mut self, node: NodeId, copies: Copies<'_>, now: Mono) -> Pace {

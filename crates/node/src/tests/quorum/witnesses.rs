@@ -2,7 +2,7 @@
 
 use super::*;
 use tanist_protocol::{WitnessCall, WitnessRecord};
-use tanist_types::{LogEnd, WitnessId};
+use tanist_types::{LogEnd, LogPos, WitnessId};
 
 fn number(c: &mut Group, field: &str) -> usize {
     let (info, name) = (c.run(0, "INFO replication"), format!("tanist_quorum_{field}:"));
@@ -212,4 +212,24 @@ fn primary_that_was_busy_keeps_its_majority_and_its_replica() {
     c.members[1].frozen = false;
     c.run_until_idle();
     assert_eq!(c.members[0].replies[&id], b"+OK\r\n");
+}
+
+#[test]
+fn primary_whose_disk_holds_up_the_commit_fails_its_pings() {
+    let (mut c, _) = witnessed(2);
+    let stored = LogPos(c.end(0));
+    assert_eq!(c.run(0, "SET a 1"), "OK");
+    let world = &mut c.members[0].world;
+    let id = world.connect();
+    let mut ping_after = |counted: LogPos, wait_ms| {
+        let node = &mut world.node;
+        let copies = crate::commit::Copies { counted, ..node.repl.copies(&node.log) };
+        node.commit.in_sync.watch_own_disk(copies, world.now.mono);
+        world.now.mono = world.now.mono + std::time::Duration::from_millis(wait_ms);
+        world.run(id, "PING")
+    };
+    assert_eq!(ping_after(stored, 2_000), "PONG");
+    assert_eq!(ping_after(LogPos(stored.0 + 1), 2_000), "PONG", "it makes progress");
+    assert!(ping_after(stored, 2_500).starts_with("-MISCONF The disk of this primary hangs"));
+    assert_eq!(ping_after(LogPos(u64::MAX), 2_500), "PONG");
 }
