@@ -6,9 +6,10 @@
 //! a random time.
 
 use crate::core::failover::{Abort, Kind};
-use crate::core::group::Group;
+use crate::core::group::{DataNode, Group};
 use crate::core::{Sentinel, timing};
 use std::time::Duration;
+use tanist_protocol::{Promise, Vote};
 use tanist_types::{Mono, RunId};
 
 /// The schedule of our next election in a group.
@@ -108,12 +109,24 @@ impl Sentinel {
             return;
         }
         // With a failed disk its own vote would not count, and the others would wait for its failover.
-        if self.is_failed_over_elsewhere(g) || !self.disk.can_vote() {
+        if self.is_failed_over_elsewhere(g) || !self.disk.can_vote() || self.awaits_leader(g) {
             return self.retry_election(g, timing::RANK_STEP * 2, timing::RANK_STEP * 4);
         }
         if let Some(kind) = self.reason_for_failover(g) {
             self.start_election(g, kind);
         }
+    }
+
+    /// S-FO9: whether the sentinel that has our vote has fenced nodes, and may still be waiting for a slow disk. Another
+    /// election would make that disk start again.
+    fn awaits_leader(&self, g: &Group) -> bool {
+        let Vote { epoch, leader } = g.ballot.vote;
+        let mut statuses = g.nodes.values().filter_map(DataNode::status_of_run);
+        g.ballot.was_asked(self.now.mono, g.promise_timeout() * 2)
+            && g.peers.values().any(|p| Some(p.run_id) == leader && p.is_reachable())
+            && g.config_epoch.0 < epoch.0
+            // A leader that was overtaken knows that nodes are being fenced.
+            && (g.outage.unfinished || statuses.any(|status| status.promised == Promise { epoch, leader }))
     }
 
     /// Delays our own election: another sentinel has our vote and may run its failover.

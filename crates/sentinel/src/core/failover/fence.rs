@@ -9,6 +9,7 @@ use crate::core::links::Awaiting;
 use crate::core::monitor::takes_part;
 use crate::core::{Level, Sentinel, Subject, timing};
 use std::collections::BTreeMap;
+use std::time::Duration;
 use tanist_protocol::{FenceRequest, NodeStatus, PickPolicy, Refusal, Request};
 use tanist_resp::Value;
 use tanist_types::Epoch;
@@ -176,7 +177,10 @@ impl Sentinel {
         };
         let is_slow = answers.iter().any(|(ix, a)| a.is_none() && may_respond(ix) && is_needed(ix))
             || chosen.is_none() && f.witnesses.is_open();
-        if is_slow && self.now.mono < f.since + timing::PROMOTION {
+        // B6: the election of another node would undo the restore.
+        let awaits_restored =
+            answers.iter().any(|(ix, a)| a.is_none() && may_respond(ix) && g.nodes[ix].has_restored_data());
+        if awaits_restored || is_slow && self.now.mono < f.since + timing::PROMOTION {
             return self.await_answers(g);
         }
         if self.set_target(g, choice) {
@@ -245,9 +249,9 @@ impl Sentinel {
     /// Waits longer: for the primary's promise, without which a switchover could lose writes, or for a node
     /// that may be a primary or have more data.
     fn await_answers(&mut self, g: &mut Group) {
-        let now = self.now.mono;
+        let (now, timeout) = (self.now.mono, g.promise_timeout());
         let Some(f) = &mut g.failover else { return };
-        let last = f.since + timing::PROMOTION;
+        let last = f.since + timeout;
         if now >= last {
             return self.fail(g, Abort::NodeFailed);
         }
@@ -255,7 +259,19 @@ impl Sentinel {
     }
 }
 
+impl DataNode {
+    fn has_restored_data(&self) -> bool {
+        self.status_of_run().is_some_and(|status| status.is_restored)
+    }
+}
+
 impl Group {
+    /// Returns how long a leader waits for a promise that it needs.
+    pub(crate) fn promise_timeout(&self) -> Duration {
+        let is_restored = self.nodes.values().any(|n| n.may_respond() && n.has_restored_data());
+        if is_restored { timing::RESTORED_PROMISE } else { timing::PROMOTION }
+    }
+
     /// Whether, by their last reports, the responding replicas are a majority that can elect one of them.
     pub(crate) fn can_do_without_primary(&self) -> bool {
         let replicas = self.replicas().filter(|n| n.may_respond());

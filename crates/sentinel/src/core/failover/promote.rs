@@ -24,7 +24,10 @@ impl Sentinel {
             f.kind == Kind::AcceptLoss && pick(&answers, &self.rules(g, &answers), None).is_none();
         let alone = answer.as_ref().is_some_and(|chosen| f.leaves_alone(chosen, &answers));
         let Some(f) = &mut g.failover else { return };
-        f.enter(Phase::Promoting, now, timing::PROMOTION);
+        // A disk that was slow with the promise is as slow with the promotion.
+        let timeout =
+            if answer.is_some() { timing::PROMOTION.max(now.since(f.since) * 2) } else { timing::PROMOTION };
+        f.enter(Phase::Promoting, now, timeout);
         // Only a classic node is asked for its role while its reply is missing.
         f.check_at = f.check_at.filter(|_| !tanist);
         self.event(g, Level::Notice, "+failover-state-send-slaveof-noone", Subject::Node(target), "");

@@ -6,7 +6,7 @@
 
 use super::pick::Candidate;
 use super::{Abort, Kind, Phase};
-use crate::core::group::{Group, NodeIx};
+use crate::core::group::{DataNode, Group, NodeIx};
 use crate::core::monitor::takes_part;
 use crate::core::{Sentinel, timing};
 use std::cmp::Reverse;
@@ -76,7 +76,9 @@ impl Sentinel {
         let choice =
             if planned { best_responding_replica(g, &answers) } else { self.choose(g, &candidates, None) };
         let choice = choice.filter(|target| f.kind != Kind::DiskFailure || g.can_write_at(*target));
-        let silent = ours().filter(|n| n.report_since(since).is_none()).map(|n| n.ix).collect();
+        // The status of a node that is still saving for an earlier attempt waits behind that reply.
+        let is_silent = |n: &&DataNode| n.report_since(since).is_none() && !n.cmd.awaits_disk();
+        let silent = ours().filter(is_silent).map(|n| n.ix).collect();
         if let Some(f) = &mut g.failover {
             f.silent = silent;
         }

@@ -241,6 +241,12 @@ impl Link {
     pub(crate) fn awaits(&self, what: Awaiting) -> bool {
         matches!(&self.state, State::Up { awaiting, .. } if awaiting.contains(&what))
     }
+
+    /// Returns whether the next reply is one that waits for the disk of a node.
+    pub(crate) fn awaits_disk(&self) -> bool {
+        let State::Up { awaiting, .. } = &self.state else { return false };
+        matches!(awaiting.front(), Some(Awaiting::Fence(_) | Awaiting::Promote(_)))
+    }
 }
 
 #[cfg(test)]
