@@ -8,7 +8,7 @@ use crate::output::{FileTask, LogLevel, Output, Outputs};
 use crate::replication::{LoadedFile, SavedLog};
 use crate::snapshot::{LoadError, Loaded, Loader, Reload, ReloadKeep, SaveKind, key_delay};
 use std::time::Duration;
-use tanist_types::{Now, UnixMs};
+use tanist_types::{Now, ReplId, UnixMs};
 
 impl Node {
     /// Whether data is being loaded from files.
@@ -124,14 +124,20 @@ impl Node {
             if load.is_start()
                 && let Some((id, position)) = base.log
             {
+                match base.lineage {
+                    Some(_) => _ = load.note_position(),
+                    None => load.note_foreign_position(),
+                }
                 self.log.continue_from(id, position, base.lineage);
                 self.log.selected = base.stream_db;
-                load.note_position();
             }
         }
         while let Some(entry) = load.next_entry()? {
             match entry {
-                Entry::Commands { applier, batch, bytes, at } => {
+                Entry::Commands { applier, batch, bytes, at, ends_history } => {
+                    if ends_history {
+                        self.log.continue_from(ReplId::random(&mut self.rng), self.log.end(), None);
+                    }
                     applier.tolerance = Tolerance::of_file(&self.config);
                     self.apply_batch(applier, batch, bytes, now, outs)
                         .map_err(|error| FileError::of_commands(at, error))?;

@@ -81,6 +81,9 @@ pub(crate) struct FileLoad {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Position {
     Unknown,
+    /// The snapshot of another server has named a position. Commands of that server do not continue it: its files lack
+    /// parts of its log, such as `PING`.
+    Foreign,
     /// A snapshot or a header has named a position, so the end of the log shows what was loaded since.
     Known,
     /// The next header must name that end.
@@ -110,6 +113,11 @@ impl FileLoad {
     /// Records that the files name a position. Returns whether it must be the end of the loaded log.
     pub(crate) fn note_position(&mut self) -> bool {
         std::mem::replace(&mut self.position, Position::Known) == Position::Promised
+    }
+
+    /// Records that the snapshot of another server names a position.
+    pub(crate) fn note_foreign_position(&mut self) {
+        self.position = Position::Foreign;
     }
 
     /// Number of commands and keys loaded so far.
@@ -178,10 +186,16 @@ impl FileLoad {
         Ok(match scanner.next().map_err(FileError::Format)? {
             Some(Item::Commands { batch, bytes, at }) => {
                 self.entries += batch.len() as u64;
-                Some(Entry::Commands { applier: &mut self.applier, batch, bytes, at })
+                let ends_history = self.position == Position::Foreign;
+                if ends_history {
+                    self.position = Position::Unknown;
+                }
+                Some(Entry::Commands { applier: &mut self.applier, batch, bytes, at, ends_history })
             }
             Some(Item::Note { line, .. }) => {
-                if self.position == Position::Known && line.trim_ascii_end() == NO_GAP.trim_ascii_end() {
+                if matches!(self.position, Position::Known | Position::Foreign)
+                    && line.trim_ascii_end() == NO_GAP.trim_ascii_end()
+                {
                     self.position = Position::Promised;
                 }
                 Some(Entry::Note(Header::parse(line).filter(|_| self.is_start)))
@@ -236,6 +250,8 @@ pub(crate) enum Entry<'a> {
         bytes: &'a [u8],
         /// Their offset in the file.
         at: u64,
+        /// With them, the data is no longer at a position in the history of the snapshot.
+        ends_history: bool,
     },
     /// An annotation, and the position at which the log continues, if it names one.
     Note(Option<Header>),

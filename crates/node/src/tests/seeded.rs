@@ -101,3 +101,20 @@ fn replica_with_a_snapshot_of_its_own_group_gets_the_epoch_back() {
     c.advance_times(3, 1_000);
     assert_same_log(&mut c, "5");
 }
+
+/// Valkey keeps the snapshot of a full resync as the base file, and leaves parts of the log out of the later files.
+#[test]
+fn commands_of_another_server_do_not_continue_the_position_of_its_base_file() {
+    let id = "c".repeat(40);
+    let base =
+        [b"REDIS0009\xfa\x07repl-id\x28", id.as_bytes(), b"\xfa\x0brepl-offset\x03900\xff", &[0; 8]].concat();
+    for (commands, keeps_id) in [("", true), ("*2\r\n$4\r\nINCR\r\n$1\r\nn\r\n", false)] {
+        let mut w = World::with(ServerConfig { appendonly: true, ..ServerConfig::default() });
+        w.node.load_files_begin(0, w.now, &mut w.outs);
+        for (file, is_last) in [(&base[..], false), (commands.as_bytes(), true)] {
+            w.node.load_file_bytes(w.now, file, &mut w.outs).expect("a valid file");
+            w.node.load_file_end(w.now, is_last, &mut w.outs).expect("a whole file");
+        }
+        assert_eq!(w.node.log.lineage.current().id.to_string() == id, keeps_id);
+    }
+}
