@@ -21,8 +21,8 @@ pub(crate) struct InSync {
     /// Until then no replica is dropped: it may still be connecting to this new primary, or its messages may be unread.
     joining_until: Mono,
     rounds: Vec<Round>,
-    /// The end of this node's own copy while a replica in sync has stored more, and since when that is so.
-    overtaken: Option<(LogPos, Mono)>,
+    /// While writes wait for this node's disk: the end of its own copy, and since when that has not moved.
+    held_up: Option<(LogPos, Mono)>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -72,20 +72,22 @@ impl InSync {
         })
     }
 
-    /// Records whether the commit waits only for this node's disk. With two data nodes, it cannot do without that.
-    pub(crate) fn watch_own_disk(&mut self, copies: Copies<'_>, now: Mono) {
+    /// Records whether writes wait for this node's disk while a replica could take over. They do if its file `is_slow`,
+    /// and with two data nodes also if the replica has stored more.
+    pub(crate) fn watch_own_disk(&mut self, copies: Copies<'_>, is_slow: bool, now: Mono) {
         let needs_both = copies.members().is_some_and(|all| all.has_witnesses() && all.dropped().is_none());
-        let is_overtaken = needs_both
-            && copies.replicas.online().any(|(_, link)| {
-                node_of(link).is_some() && counted(link.acked(), copies.syncs) > copies.counted
-            });
-        let since = self.overtaken.filter(|(end, _)| *end == copies.counted).map_or(now, |(_, since)| since);
-        self.overtaken = is_overtaken.then_some((copies.counted, since));
+        let mut stored = copies.replicas.online().map(|(_, link)| counted(link.acked(), copies.syncs));
+        let waits_at = match is_slow {
+            true => (stored.next().is_some() && !copies.is_only_copy()).then_some(LogPos::ZERO),
+            false => (needs_both && stored.any(|end| end > copies.counted)).then_some(copies.counted),
+        };
+        let last = self.held_up.filter(|(end, _)| is_slow || Some(*end) == waits_at);
+        self.held_up = waits_at.map(|end| (end, last.map_or(now, |(_, since)| since)));
     }
 
     /// Whether this node's disk has held up all commits for so long that the replica should take over.
     pub(crate) fn is_own_disk_stuck(&self, now: Mono) -> bool {
-        self.overtaken.is_some_and(|(_, since)| now.since(since) >= SILENCE) && now >= self.joining_until
+        self.held_up.is_some_and(|(_, since)| now.since(since) >= SILENCE) && now >= self.joining_until
     }
 
     fn measure(&mut self, node: NodeId, copies: Copies<'_>, now: Mono) -> Pace {

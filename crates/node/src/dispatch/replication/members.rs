@@ -25,7 +25,7 @@ impl Node {
             Some(_) => {
                 let (copies, uses_witnesses) =
                     (self.repl.copies(&self.log), self.config.quorum_commit_witnesses);
-                self.commit.in_sync.watch_own_disk(copies, now.mono);
+                self.commit.in_sync.watch_own_disk(copies, self.log.file.is_slow, now.mono);
                 // A suspended script or transaction has passed `min-replicas-to-write`, and may still write.
                 let next = self
                     .commit

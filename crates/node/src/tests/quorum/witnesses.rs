@@ -221,15 +221,16 @@ fn primary_whose_disk_holds_up_the_commit_fails_its_pings() {
     assert_eq!(c.run(0, "SET a 1"), "OK");
     let world = &mut c.members[0].world;
     let id = world.connect();
-    let mut ping_after = |counted: LogPos, wait_ms| {
+    let mut ping_after = |counted: LogPos, is_slow, wait_ms| {
         let node = &mut world.node;
         let copies = crate::commit::Copies { counted, ..node.repl.copies(&node.log) };
-        node.commit.in_sync.watch_own_disk(copies, world.now.mono);
+        node.commit.in_sync.watch_own_disk(copies, is_slow, world.now.mono);
         world.now.mono = world.now.mono + std::time::Duration::from_millis(wait_ms);
         world.run(id, "PING")
     };
-    assert_eq!(ping_after(stored, 2_000), "PONG");
-    assert_eq!(ping_after(LogPos(stored.0 + 1), 2_000), "PONG", "it makes progress");
-    assert!(ping_after(stored, 2_500).starts_with("-MISCONF The disk of this primary hangs"));
-    assert_eq!(ping_after(LogPos(u64::MAX), 2_500), "PONG");
+    assert_eq!(ping_after(stored, false, 2_000), "PONG");
+    assert_eq!(ping_after(LogPos(stored.0 + 1), false, 2_000), "PONG", "it makes progress");
+    assert!(ping_after(stored, false, 2_500).starts_with("-MISCONF The disk of this primary hangs"));
+    assert_eq!(ping_after(LogPos(u64::MAX), false, 2_500), "PONG");
+    assert!(ping_after(LogPos(u64::MAX), true, 2_500).starts_with("-MISCONF"), "a sync is overdue");
 }
