@@ -165,7 +165,9 @@ impl LocalNode {
             }
             None => {}
         }
-        if plan.follows() && self.state.follows.is_none() && setting(node, "replicate-users")? == "yes" {
+        let had_users =
+            plan.follows() && self.state.follows.is_none() && setting(node, "replicate-users")? == "yes";
+        if had_users {
             // The resync brings the value of the group. Copied users must be the node's own to outlast it.
             node.request(&["CONFIG", "SET", "replicate-users", "no"])?;
         }
@@ -182,6 +184,10 @@ impl LocalNode {
             node.configure(config(plan).follow(&plan.primary)).context("REPLICAOF")?;
         } else if !plan.follows() && (self.state.follows.is_some() || self.state.detached_from.is_some()) {
             node.request(&["REPLICAOF", "NO", "ONE"]).context("REPLICAOF")?;
+        }
+        if had_users && !plan.is_primary_up {
+            // The resync may never come, and this node may then begin the group.
+            node.request(&["CONFIG", "SET", "replicate-users", "yes"])?;
         }
         // This comes after the role, or former replicas could copy an empty primary at this address.
         if setting(node, "bind")?.split(' ').all(host::is_loopback) {
