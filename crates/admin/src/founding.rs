@@ -84,6 +84,30 @@ pub fn require_new(founder: &Report, others: &[Report]) -> Result<()> {
     Ok(())
 }
 
+/// Names all other listed nodes to the sentinels if one of them has a past. Sentinels learn nodes only from a primary, so
+/// new ones would take the founder for the whole group, and `ACCEPT-LOSS` would promote it over nodes with more data.
+pub fn reveal_earlier_group(
+    founder: &Endpoint,
+    group: &Group,
+    [of_nodes, of_sentinels]: [&Account; 2],
+) -> Result<()> {
+    let others: Vec<Endpoint> = group.all_nodes()?.into_iter().filter(|node| !node.is(founder)).collect();
+    let report = |node: &Endpoint| Report::read(node, &mut of_nodes.reach(node).ok()?).ok();
+    if !others.iter().filter_map(report).any(|report| !report.status.is_starting && report.has_past()) {
+        return Ok(());
+    }
+    let name = &group.topology.name;
+    // A sentinel that does not reply learns them from the others, or at the next attempt.
+    for mut sentinel in group.topology.sentinels.iter().filter_map(|at| of_sentinels.reach(at).ok()) {
+        if fields(&sentinel.request(&["SENTINEL", "MASTER", name])?).number("num-slaves") == 0 {
+            for Endpoint { host, port } in &others {
+                sentinel.request(&["SENTINEL", "LEARN", name, host, &port.to_string()])?;
+            }
+        }
+    }
+    Ok(())
+}
+
 /// Fails unless the founder is a primary, and all other nodes are receiving its log.
 pub fn require_replicas(founder: &Report, others: &[Report]) -> Result<()> {
     if founder.status.role != NodeRole::Primary {

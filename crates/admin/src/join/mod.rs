@@ -117,9 +117,7 @@ impl Join {
                 if node.await_data(&plan, &survey)? { "has its data" } else { "waits for it: no reply yet" };
             print_result(format_args!("this host has a replica of {} and {state}", plan.primary))?;
             if !plan.is_primary_up && plan.origin == Origin::Existing {
-                warn(
-                    "the primary is down. If another node replaces it, repeat this command, or the sentinels never find this node",
-                );
+                sentinel.learn_own_node(&plan)?;
             }
         } else {
             print_result(format_args!("this host has the primary of {}", plan.name))?;

@@ -101,7 +101,14 @@ impl Steward {
                 "All nodes have the data of this primary: starting quorum commit"
             }
             NodeRole::Idle if quorum == Quorum::FoundOrConvert => {
-                founding::require_new(&own, &others()?)?;
+                if let Err(obstacle) = others().and_then(|others| founding::require_new(&own, &others)) {
+                    founding::reveal_earlier_group(
+                        &self.this,
+                        &self.group,
+                        [&self.node_account, &self.sentinel_account],
+                    )?;
+                    return Err(obstacle);
+                }
                 founding::require_new_sentinels(&self.group, &self.sentinel_account)?;
                 "All nodes are new: founding a group with quorum commit"
             }

@@ -1,9 +1,10 @@
-//! Operator commands that change the primary or the members of a group: `SENTINEL FAILOVER` and `SENTINEL FORGET`.
+//! Operator commands that change the primary or the members of a group: `SENTINEL FAILOVER`, `LEARN` and `FORGET`.
 
 use super::{Call, Done, Outcome};
 use crate::core::failover::{Abort, Failover, Kind, Phase};
 use crate::core::group::{DataNode, Group, NodeIx, PeerIx};
 use crate::core::links::Addr;
+use crate::core::peers::usable;
 use crate::core::{Level, Sentinel, Subject};
 use tanist_resp::Reply;
 use tanist_types::RunId;
@@ -76,6 +77,22 @@ impl Sentinel {
         });
         r.ok();
         Ok(Done::Now)
+    }
+
+    /// `SENTINEL LEARN <group> <host> <port>`: adds a replica that no primary can list, because the group has none.
+    pub(crate) fn cmd_learn(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Outcome {
+        let (id, addr) = (self.named(call)?.id, address(call, 3)?);
+        let addr = usable(&addr.announced(true)).ok_or("ERR Invalid address")?;
+        if addr.is_name() && !self.globals.resolve_hostnames {
+            return Err("ERR A host name needs 'sentinel resolve-hostnames yes'".into());
+        }
+        self.with_group(id, |s, g| {
+            if g.node_at(&addr).is_none() {
+                s.add_replica(g, addr);
+            }
+        });
+        r.ok();
+        Ok(Done::Saving)
     }
 
     /// `SENTINEL FORGET <group> <host> <port>`: removes the replica or the sentinels at this address, and replies with their

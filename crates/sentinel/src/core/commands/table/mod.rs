@@ -191,6 +191,7 @@ pub(crate) const TABLE: &[Spec] = &[
                 "Returns whether a primary is down, and requests a vote.",
                 Sentinel::cmd_is_down,
             ),
+            sub("learn", 5, "Adds a replica to a group.", Sentinel::cmd_learn),
             sub("master", 3, "Returns the state of a primary.", Sentinel::cmd_master),
             sub("masters", 2, "Returns a list of primaries.", Sentinel::cmd_masters),
             sub("monitor", 6, "Starts monitoring a group.", Sentinel::cmd_monitor),
