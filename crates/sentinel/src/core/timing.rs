@@ -105,8 +105,8 @@ pub(crate) const STATUS_GRACE: Duration = ms(200);
 pub(crate) const MAX_LEASE: Duration = ms(1_001);
 /// Timeout of a promotion.
 pub(crate) const PROMOTION: Duration = ms(2_000);
-/// How long a leader waits for the promise of a restored node. Its disk is busy with the restored data.
-pub(crate) const RESTORED_PROMISE: Duration = ms(10_000);
+/// How long a leader waits at most for the promise of a node that is restored or has the most data.
+pub(crate) const SLOW_PROMISE: Duration = ms(10_000);
 /// Timeout of the durable writes that precede the pause of a planned switchover.
 pub(crate) const PREPARE: Duration = ms(5_000);
 /// How long nodes keep a prepared epoch.

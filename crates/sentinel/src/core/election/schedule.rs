@@ -120,6 +120,11 @@ impl Sentinel {
     /// S-FO9: whether the sentinel that has our vote has fenced nodes, and may still be waiting for a slow disk. Another
     /// election would make that disk start again.
     fn awaits_leader(&self, g: &Group) -> bool {
+        // The first reply of a primary that was promoted again may wait for that disk too.
+        let is_new = |at| self.now.mono.since(at) < timing::PROMOTION * 2;
+        if g.outage.reelected_at.is_some_and(is_new) && g.primary().cmd.is_up() {
+            return true;
+        }
         let Vote { epoch, leader } = g.ballot.vote;
         let mut statuses = g.nodes.values().filter_map(DataNode::status_of_run);
         g.ballot.was_asked(self.now.mono, g.promise_timeout() * 2)

@@ -180,8 +180,16 @@ impl Sentinel {
         // B6: the election of another node would undo the restore.
         let awaits_restored =
             answers.iter().any(|(ix, a)| a.is_none() && may_respond(ix) && g.nodes[ix].has_restored_data());
-        if awaits_restored || is_slow && self.now.mono < f.since + timing::PROMOTION {
+        if awaits_restored {
             return self.await_answers(g);
+        }
+        // Choosing another node would lose writes, so this one gets the time that makes a node count as down.
+        let patience = match chosen {
+            Some(_) => g.settings.down_after.clamp(timing::PROMOTION, timing::SLOW_PROMISE),
+            None => timing::PROMOTION,
+        };
+        if is_slow && self.now.mono < f.since + patience {
+            return self.await_answers_for(g, patience);
         }
         if self.set_target(g, choice) {
             self.next_step(g);
@@ -249,7 +257,11 @@ impl Sentinel {
     /// Waits longer: for the primary's promise, without which a switchover could lose writes, or for a node
     /// that may be a primary or have more data.
     fn await_answers(&mut self, g: &mut Group) {
-        let (now, timeout) = (self.now.mono, g.promise_timeout());
+        self.await_answers_for(g, g.promise_timeout());
+    }
+
+    fn await_answers_for(&mut self, g: &mut Group, timeout: Duration) {
+        let now = self.now.mono;
         let Some(f) = &mut g.failover else { return };
         let last = f.since + timeout;
         if now >= last {
@@ -269,7 +281,7 @@ impl Group {
     /// Returns how long a leader waits for a promise that it needs.
     pub(crate) fn promise_timeout(&self) -> Duration {
         let is_restored = self.nodes.values().any(|n| n.may_respond() && n.has_restored_data());
-        if is_restored { timing::RESTORED_PROMISE } else { timing::PROMOTION }
+        if is_restored { timing::SLOW_PROMISE } else { timing::PROMOTION }
     }
 
     /// Whether, by their last reports, the responding replicas are a majority that can elect one of them.

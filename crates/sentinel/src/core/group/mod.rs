@@ -74,6 +74,8 @@ pub(crate) struct Outage {
     pub(crate) odown_since: Option<Mono>,
     /// Since when it has reported that it is idle.
     pub(crate) idle_since: Option<Mono>,
+    /// When another leader promoted the same primary again, while it was still down for us.
+    pub(crate) reelected_at: Option<Mono>,
     /// Since when our witness has been of no use to it, because that is ahead of its epoch or log.
     pub(crate) witness_ahead_since: Option<Mono>,
     /// Set while it refuses writes because of its disk.

@@ -140,6 +140,8 @@ impl Sentinel {
                 self.event(g, Level::Warning, "+config-update-from", Subject::Peer(ix), "");
                 self.abort_failover(g, Abort::Superseded);
                 self.switch_to(g, &hello.primary, false);
+            } else if g.is_odown() {
+                g.outage.reelected_at = Some(self.now.mono);
             }
         }
         if g.primary().is_at(&hello.primary) {

@@ -129,7 +129,7 @@ impl Sentinel {
             self.event(g, Level::Warning, "+odown", Subject::Group, &more);
             self.plan_election(g);
         } else if !odown && g.is_odown() {
-            g.outage.odown_since = None;
+            (g.outage.odown_since, g.outage.reelected_at) = (None, None);
             g.candidacy.failed_attempts = 0;
             self.event(g, Level::Warning, "-odown", Subject::Group, "");
             if g.failover.is_none() {
