@@ -124,10 +124,7 @@ impl Node {
             if load.is_start()
                 && let Some((id, position)) = base.log
             {
-                match base.lineage {
-                    Some(_) => _ = load.note_position(),
-                    None => load.note_foreign_position(),
-                }
+                load.note_position_of_base();
                 self.log.continue_from(id, position, base.lineage);
                 self.log.selected = base.stream_db;
             }

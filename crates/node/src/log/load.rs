@@ -8,7 +8,7 @@ use super::Log;
 use super::apply::{Applier, ApplyError};
 use crate::snapshot::{LoadError, Loaded, Loader, Progress};
 use std::ops::Range;
-use tanist_aof::{Header, Item, NO_GAP, ScanError, Scanner, begins_with_snapshot};
+use tanist_aof::{FIRST_LINE, Header, Item, NO_GAP, ScanError, Scanner, begins_with_snapshot};
 use tanist_replication::Lineage;
 use tanist_resp::Batch;
 use tanist_types::{Epoch, LogPos, Now, ReplId};
@@ -81,10 +81,10 @@ pub(crate) struct FileLoad {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Position {
     Unknown,
-    /// The snapshot of another server has named a position. Commands of that server do not continue it: its files lack
-    /// parts of its log, such as `PING`.
-    Foreign,
-    /// A snapshot or a header has named a position, so the end of the log shows what was loaded since.
+    /// The base file has named a position, and no file of Tanist has followed yet. The commands of another server do not
+    /// continue it: its files lack parts of the log, such as `PING`, and its base may be a snapshot that Tanist has sent.
+    OfBase,
+    /// Files of Tanist have named a position, so the end of the log shows what was loaded since.
     Known,
     /// The next header must name that end.
     Promised,
@@ -115,9 +115,9 @@ impl FileLoad {
         std::mem::replace(&mut self.position, Position::Known) == Position::Promised
     }
 
-    /// Records that the snapshot of another server names a position.
-    pub(crate) fn note_foreign_position(&mut self) {
-        self.position = Position::Foreign;
+    /// Records that the base file names a position.
+    pub(crate) fn note_position_of_base(&mut self) {
+        self.position = Position::OfBase;
     }
 
     /// Number of commands and keys loaded so far.
@@ -186,14 +186,17 @@ impl FileLoad {
         Ok(match scanner.next().map_err(FileError::Format)? {
             Some(Item::Commands { batch, bytes, at }) => {
                 self.entries += batch.len() as u64;
-                let ends_history = self.position == Position::Foreign;
+                let ends_history = self.position == Position::OfBase;
                 if ends_history {
                     self.position = Position::Unknown;
                 }
                 Some(Entry::Commands { applier: &mut self.applier, batch, bytes, at, ends_history })
             }
             Some(Item::Note { line, .. }) => {
-                if matches!(self.position, Position::Known | Position::Foreign)
+                if self.position == Position::OfBase && line.trim_ascii_end() == FIRST_LINE.trim_ascii_end() {
+                    self.position = Position::Known;
+                }
+                if matches!(self.position, Position::Known | Position::OfBase)
                     && line.trim_ascii_end() == NO_GAP.trim_ascii_end()
                 {
                     self.position = Position::Promised;

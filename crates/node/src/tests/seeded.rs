@@ -105,10 +105,11 @@ fn replica_with_a_snapshot_of_its_own_group_gets_the_epoch_back() {
 /// Valkey keeps the snapshot of a full resync as the base file, and leaves parts of the log out of the later files.
 #[test]
 fn commands_of_another_server_do_not_continue_the_position_of_its_base_file() {
-    let id = "c".repeat(40);
-    let base =
-        [b"REDIS0009\xfa\x07repl-id\x28", id.as_bytes(), b"\xfa\x0brepl-offset\x03900\xff", &[0; 8]].concat();
-    for (commands, keeps_id) in [("", true), ("*2\r\n$4\r\nINCR\r\n$1\r\nn\r\n", false)] {
+    let mut c = Group::replicated(2);
+    assert_eq!([c.run(0, "SET n 1"), c.run(0, "SAVE")], ["OK"; 2]);
+    let (id, base) = (c.field(0, "replid"), c.members[0].dump.clone().expect("a snapshot"));
+    let incr = "*2\r\n$4\r\nINCR\r\n$1\r\nn\r\n";
+    for (commands, keeps_id) in [("", true), (incr, false), (&format!("#TS:1\r\n{incr}"), false)] {
         let mut w = World::with(ServerConfig { appendonly: true, ..ServerConfig::default() });
         w.node.load_files_begin(0, w.now, &mut w.outs);
         for (file, is_last) in [(&base[..], false), (commands.as_bytes(), true)] {
