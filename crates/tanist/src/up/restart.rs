@@ -9,6 +9,7 @@ use tanist_lab::ports;
 use tanist_lab::process::Identity;
 use tanist_runtime::durable;
 use tanist_text::lossless;
+use tanist_text::words::quote;
 use tanist_topology::{Configuration, Directives, Kind, Network};
 
 use super::relocate::relative;
@@ -101,6 +102,7 @@ pub(crate) fn next(layout: &Layout, member: &Member, addition: &str) -> Result<V
     if addition.is_empty() {
         return Ok(text);
     }
+    let addition = &(addition.clone() + &default_user_with_password(&text, addition).unwrap_or_default());
     let text = without_users_of(&text, addition);
     let whole = [&text[..], with_line_break(&text, addition).as_bytes()].concat();
     require_usable(layout, member, &whole).context("with these directives")?;
@@ -133,6 +135,19 @@ fn missing(text: &[u8], addition: &str) -> String {
     new.statements().filter(is_missing).map(|line| lossless::text(&line.raw) + "\n").collect()
 }
 
+/// Returns the line of the user `default` with the password that the additional lines set. `CONFIG REWRITE` writes that line,
+/// and it overrides `requirepass`.
+fn default_user_with_password(text: &[u8], addition: &str) -> Option<String> {
+    let (old, new) = (ConfigFile::parse(text).ok()?, ConfigFile::parse(&lossless::bytes(addition)).ok()?);
+    let is_default =
+        |line: &&Statement| line.name == "user" && line.args.first().is_some_and(|name| name == b"default");
+    let password = new.statements().filter(|line| line.name == "requirepass").last()?.args.first()?;
+    let line =
+        old.statements().find(is_default).filter(|_| !new.statements().any(|line| is_default(&line)))?;
+    let rule = if password.is_empty() { "nopass".to_owned() } else { quote(&[b">", &password[..]].concat()) };
+    Some(format!("{} resetpass {rule}\n", lossless::text(&line.raw)))
+}
+
 /// Returns the text without the users that the additional lines define. A file may define a user only once.
 fn without_users_of(text: &[u8], addition: &str) -> Vec<u8> {
     let (Ok(old), Ok(new)) = (ConfigFile::parse(text), ConfigFile::parse(&lossless::bytes(addition))) else {
@@ -155,7 +170,6 @@ fn with_line_break(text: &[u8], addition: &str) -> String {
 #[cfg(test)]
 mod tests {
     use tanist_lab::group::config::{first, read_node};
-    use tanist_text::words::quote;
 
     use super::*;
 
@@ -183,6 +197,17 @@ mod tests {
         let addition = missing(text, "user other on\nuser app on >two\nuser new on\n");
         assert_eq!(addition, "user app on >two\nuser new on\n");
         assert_eq!(without_users_of(text, &addition), b"port 1\nuser other on\n");
+    }
+
+    #[test]
+    fn new_password_replaces_that_of_a_saved_default_user() {
+        let line = |addition| default_user_with_password(b"user default on >old ~* +@all\n", addition);
+        assert_eq!(
+            line("requirepass 'a b'\n").unwrap(),
+            "user default on >old ~* +@all resetpass \">a b\"\n"
+        );
+        assert!(line("requirepass ''\n").unwrap().ends_with("resetpass nopass\n"));
+        assert_eq!([line("port 1\n"), line("requirepass x\nuser default on\n")], [None, None]);
     }
 
     #[test]
