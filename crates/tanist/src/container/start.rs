@@ -60,18 +60,16 @@ pub(super) fn server(group: &Group, args: &[String]) -> (Vec<String>, Option<Ste
             defaults.follow(primary);
         }
         let is_replica = primary.is_some() || set.contains("replicaof");
-        let state = read_state(&state_file(&own, &this));
+        let file = state_file(&own, &this);
+        let state = read_state(&file);
         let is_first = group.topology.nodes.first().is_some_and(|first| first.is(&this));
         let has_waited = is_first && state.as_ref().is_some_and(PersistentState::is_blank);
-        if !is_replica
-            && !group.topology.nodes.is_empty()
-            && (has_waited || !state_file(&own, &this).exists())
-        {
+        if !is_replica && !group.topology.nodes.is_empty() && (has_waited || !file.exists()) {
             // A new group. The replicas and the data files keep this setting for later starts.
             defaults.set("replicate-users", "yes");
         }
         let quorum = (group.topology.quorum_commit && !group.topology.nodes.is_empty())
-            .then(|| prepare_quorum(group, &state_file(&own, &this), &this, is_replica, &mut defaults));
+            .then(|| prepare_quorum(group, state.as_ref(), &this, is_replica, &mut defaults));
         let is_member = state.is_some_and(|state| state.members().is_some());
         if quorum.is_none() && !set.contains("quorum-commit") && is_member {
             print_stderr(format_args!(
@@ -87,13 +85,15 @@ pub(super) fn server(group: &Group, args: &[String]) -> (Vec<String>, Option<Ste
 /// Fails if quorum commit is requested and not on yet, but the steward could not send its command to the node with these
 /// arguments. The group would run without the guarantee.
 pub(super) fn require_steward_access(group: &Group, args: &[String]) -> Result<()> {
-    let (Ok(own), Some(host)) = (load(args), &group.host) else { return Ok(()) };
-    let state = read_state(&state_file(&own, &Endpoint::new(host, node_port(group, &own))));
-    if !group.topology.quorum_commit || state.is_some_and(|state| state.members().is_some()) {
+    let Some(host) = group.host.as_ref().filter(|_| group.topology.quorum_commit) else { return Ok(()) };
+    let Ok(own) = load(args) else { return Ok(()) };
+    let port = node_port(group, &own);
+    let state = read_state(&state_file(&own, &Endpoint::new(host, port)));
+    if state.is_some_and(|state| state.members().is_some()) {
         return Ok(());
     }
     // The directives of the topology file apply unless the node has its own.
-    let options = of_file(group, Kind::Node, node_port(group, &own)).options();
+    let options = of_file(group, Kind::Node, port).options();
     let config = load(&[args, &options].concat()).map_or(own.config, |all| all.config);
     let is_off = |user: &UserLine| {
         user.args.first().is_some_and(|name| name == b"default") && user.args.contains(&b"off".to_vec())
@@ -120,14 +120,13 @@ fn node_port(group: &Group, own: &Loaded) -> u16 {
 /// Adds the directives for quorum commit. Returns how the node may start it.
 fn prepare_quorum(
     group: &Group,
-    state_file: &Path,
+    state: Option<&PersistentState>,
     this: &Endpoint,
     is_replica: bool,
     config: &mut Configuration,
 ) -> Quorum {
     config.line(SYNC_ALWAYS);
-    let state = read_state(state_file);
-    let is_new = state.as_ref().is_none_or(|state| state.is_blank());
+    let is_new = state.is_none_or(PersistentState::is_blank);
     if is_new {
         // It serves no data until it has a group. Any other node has the setting in its files if its group has it; with the
         // directive, the nodes of a group that is not converted yet would wait for an operator after a restart of all.
@@ -320,13 +319,13 @@ mod tests {
 
     #[test]
     fn only_the_first_node_of_a_new_group_may_found_it() {
-        let start = |host, is_replica, state: &Path| {
+        let start = |host, is_replica, state| {
             let mut config = Configuration::new(Kind::Node, "g");
             let quorum =
                 prepare_quorum(&group(host), state, &Endpoint::new(host, 6379), is_replica, &mut config);
             (quorum, config.options()[1..].join(" "))
         };
-        let missing = Path::new("/nonexistent");
+        let missing = None;
         let founder = (Quorum::FoundOrConvert, "--quorum-commit yes --quorum-commit-forming yes".to_owned());
         let other = (Quorum::Convert, "--quorum-commit yes".to_owned());
         assert_eq!(start("a", false, missing), founder);
