@@ -117,7 +117,9 @@ impl Join {
                 if node.await_data(&plan, &survey)? { "has its data" } else { "waits for it: no reply yet" };
             print_result(format_args!("this host has a replica of {} and {state}", plan.primary))?;
             if !plan.is_primary_up && plan.origin == Origin::Existing {
-                sentinel.learn_own_node(&plan)?;
+                warn(
+                    "the primary is down. If another node replaces it, repeat this command, or the sentinels never find this node",
+                );
             }
         } else {
             print_result(format_args!("this host has the primary of {}", plan.name))?;

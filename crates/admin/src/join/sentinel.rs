@@ -246,13 +246,6 @@ impl Started {
         Ok(self.client.configure(new().node_login(user, password))?)
     }
 
-    /// Makes the sentinel monitor the node of this host. It would never find one whose primary is replaced before it connects.
-    pub(super) fn learn_own_node(&mut self, plan: &Plan) -> Result<()> {
-        let (host, port) = (&plan.this.host, plan.this.port.to_string());
-        self.client.request(&["SENTINEL", "LEARN", &plan.name, host, &port]).context("SENTINEL LEARN")?;
-        Ok(())
-    }
-
     fn set_quorum_of_others(&mut self, name: &str, quorum: &str) -> Result<()> {
         for other in &mut self.others {
             if let Err(e) = other
