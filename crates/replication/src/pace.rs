@@ -6,6 +6,9 @@
 use std::time::Duration;
 use tanist_types::{LogPos, Mono};
 
+/// The threshold in bytes for a member of two that is not in sync. It takes a tenth of a second on a link of 20 Mbit/s.
+pub(crate) const MAX_LAG_OUT_OF_SYNC: u64 = 256 << 10;
+
 /// A replica without progress limits the log at least this long, and at most that long.
 const MIN_PATIENCE: Duration = Duration::from_millis(500);
 const MAX_PATIENCE: Duration = Duration::from_millis(2_500);

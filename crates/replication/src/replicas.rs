@@ -6,7 +6,7 @@
 
 use crate::backlog::Backlog;
 use crate::lineage::{Lineage, Relation};
-use crate::pace::{Pace, Progress};
+use crate::pace::{MAX_LAG_OUT_OF_SYNC, Pace, Progress};
 use crate::replica_info::{ReplicaInfo, SnapshotFilter};
 use crate::replica_link::{Fault, Framing, LinkId, LinkPhase, ReplicaLink, State};
 use crate::transfer::{MAX_BUFFERED, Spill, Transfer};
@@ -431,15 +431,24 @@ impl Replicas {
         self.may_lag
     }
 
+    /// Requests a call of [`Replicas::room`], whatever the lag is.
+    pub fn check_lag(&mut self) {
+        self.may_lag = true;
+    }
+
     /// Records the progress of the replicas that lag. Returns by how many bytes the log may grow from `end`; `None` for no
-    /// limit.
-    pub fn room(&mut self, end: LogPos, now: Mono) -> Option<u64> {
+    /// limit. The node `out_of_sync` must catch up completely before it counts again, so the bytes on their way to it are lag too.
+    pub fn room(&mut self, end: LogPos, out_of_sync: Option<NodeId>, now: Mono) -> Option<u64> {
         let threshold = self.config.throttle_from;
         let room = |link: &mut ReplicaLink| match (link.state, threshold) {
             // Tools that only watch the log never replace the primary.
             (State::Online { cursor }, Some(threshold)) if link.info.keeps_data() && !link.plain_sync => {
-                let progress = Progress { sent: cursor, acked: link.acked.received };
-                link.pace.update(progress, end.0.saturating_sub(cursor.0), threshold, now)
+                let acked = link.acked.received;
+                let (sent, threshold) = match &link.info.id {
+                    Some(id) if Some(id.node) == out_of_sync => (acked, threshold.min(MAX_LAG_OUT_OF_SYNC)),
+                    _ => (cursor, threshold),
+                };
+                link.pace.update(Progress { sent, acked }, end.0.saturating_sub(sent.0), threshold, now)
             }
             _ => {
                 link.pace = Pace::Free;

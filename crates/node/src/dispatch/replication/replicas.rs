@@ -63,10 +63,12 @@ impl Node {
         if ack.lease.is_some() {
             self.commit.leases.note_ack(link, ack, self.repl.copies(&self.log));
         }
-        let may_change_members = self
-            .log
-            .members()
-            .is_some_and(|members| is_new || !self.commit.quorum.is_settled() || members.dropped().is_some());
+        let has_dropped = self.log.members().is_some_and(|members| members.dropped().is_some());
+        if has_dropped {
+            self.repl.replicas.links.check_lag();
+        }
+        let may_change_members =
+            has_dropped || self.log.has_members() && (is_new || !self.commit.quorum.is_settled());
         if !was_online || self.repl.role.hold().is_some() || may_change_members {
             self.repl.unsettle();
         }
@@ -79,7 +81,9 @@ impl Node {
     /// Admits the writes for which the replicas that lag leave room.
     #[cold]
     pub(crate) fn throttle_writers(&mut self, now: Now, outs: &mut Outputs) {
-        let room = self.repl.replicas.links.room(self.log.end(), now.mono).filter(|_| !self.is_replica());
+        let dropped = self.log.members().and_then(|members| members.dropped());
+        let room =
+            self.repl.replicas.links.room(self.log.end(), dropped, now.mono).filter(|_| !self.is_replica());
         self.repl.replicas.throttle.admit(room, &mut self.clients.sessions, now.mono, outs);
     }
 

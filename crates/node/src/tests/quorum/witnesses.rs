@@ -120,6 +120,37 @@ fn min_replicas_refuses_a_single_copy_until_the_successor_counts() {
     assert!(c.run(0, "SET a 1").starts_with("-NOREPLICAS"));
 }
 
+#[test]
+fn writers_wait_until_a_dropped_replica_that_makes_progress_has_caught_up() {
+    let (mut c, mut witnesses) = witnessed(2);
+    let node = c.field(1, "node-id");
+    c.stop(1);
+    for _ in 0..3 {
+        c.advance_ms(100);
+        witnesses.iter_mut().for_each(|witness| _ = report(&mut c, witness));
+    }
+    let (history, end) = (c.field(0, "replid"), c.end(0));
+    let writer = c.members[0].world.connect();
+    c.members[0].world.send(writer, &[b"SET", b"a", &vec![b'x'; 1 << 20]]);
+    assert_eq!(number(&mut c, "in_sync"), 1);
+    let link = c.members[0].world.connect();
+    let handshake =
+        format!("REPLCONF listening-port 7001 capa tanist capa psync2 tanist-id - {node} {node} 2");
+    c.members[0].world.replies(link, &handshake);
+    c.members[0].world.replies(link, &format!("PSYNC {history} {}", end + 1));
+    for _ in 0..8 {
+        c.run_until_idle();
+        c.members[0].world.step(Input::Drained(link));
+    }
+    let mut is_throttled_after = |acked| {
+        c.members[0].world.replies(link, &format!("REPLCONF ACK {acked}"));
+        c.run(0, "INFO replication").contains("tanist_throttle_active:1")
+    };
+    assert!(!is_throttled_after(end), "it has made no progress");
+    assert!(is_throttled_after(end + 1_000));
+    assert!(!is_throttled_after(end + (1 << 20)));
+}
+
 /// WI9
 #[test]
 fn witnesses_leave_for_a_third_node_or_by_the_setting() {
