@@ -35,6 +35,20 @@ fn containers_found_a_group_with_quorum_commit_that_survives_a_crash_of_all() {
 }
 
 #[test]
+fn container_keeps_the_files_that_it_replaces_with_those_of_the_first_node() {
+    let group = Group::new("former").with_lists();
+    let (volume, snapshot) =
+        (group.member_dir(1), include_bytes!("../../rdb/tests/snapshots/valkey-9.1.2.snapshot"));
+    fs::create_dir_all(&volume).unwrap();
+    fs::write(volume.join("dump.rdb"), snapshot).unwrap();
+    let group = group.started();
+    group.wait_until_ready();
+    assert_eq!(group.call(1, &["SAVE"]).as_deref(), Some("OK"));
+    assert_ne!(fs::read(volume.join("dump.rdb")).unwrap(), snapshot);
+    assert_eq!(fs::read(volume.join("before-join-1/dump.rdb")).unwrap(), snapshot);
+}
+
+#[test]
 fn containers_with_a_file_get_its_directives() {
     let group = Group::new("file");
     let lines = (0..6).map(|i| format!("{} 127.0.0.1 {}\n", ["node", "sentinel"][i / 3], group.ports[i]));

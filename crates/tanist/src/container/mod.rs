@@ -4,6 +4,7 @@
 //! else is a program and its arguments. If a file or environment variables describe a group (see [`Group`]), nodes and
 //! sentinels join it: `start` has their options, and `steward` does later what an operator would.
 
+mod former_data;
 mod start;
 mod steward;
 

@@ -8,13 +8,14 @@ use tanist_admin::account::Users;
 use tanist_admin::environment::Group;
 use tanist_admin::output::print_stderr;
 use tanist_config::file::ConfigFile;
-use tanist_config::{CommandLine, Loaded, UserLine};
+use tanist_config::{CommandLine, Loaded, ServerConfig, UserLine};
 use tanist_replication::{PersistentState, decode_state};
 use tanist_runtime::config_dir::ConfigDir;
 use tanist_runtime::durable;
 use tanist_text::lossless;
 use tanist_topology::{Configuration, Endpoint, Kind, SYNC_ALWAYS, majority};
 
+use super::former_data;
 use super::steward::{Quorum, Steward};
 
 /// The configuration of a sentinel that was started without one, in the working directory.
@@ -58,6 +59,10 @@ pub(super) fn server(group: &Group, args: &[String]) -> (Vec<String>, Option<Ste
         let primary = first_primary(group, &own, &this);
         if let Some(primary) = &primary {
             defaults.follow(primary);
+            former_data::keep(
+                &with_group_directives(group, args, port).unwrap_or(own.config.clone()),
+                primary,
+            );
         }
         let is_replica = primary.is_some() || set.contains("replicaof");
         let file = state_file(&own, &this);
@@ -92,9 +97,7 @@ pub(super) fn require_steward_access(group: &Group, args: &[String]) -> Result<(
     if state.is_some_and(|state| state.members().is_some()) {
         return Ok(());
     }
-    // The directives of the topology file apply unless the node has its own.
-    let options = of_file(group, Kind::Node, port).options();
-    let config = load(&[args, &options].concat()).map_or(own.config, |all| all.config);
+    let config = with_group_directives(group, args, port).unwrap_or(own.config);
     let is_off = |user: &UserLine| {
         user.args.first().is_some_and(|name| name == b"default") && user.args.contains(&b"off".to_vec())
     };
@@ -110,6 +113,13 @@ pub(super) fn require_steward_access(group: &Group, args: &[String]) -> Result<(
         return Ok(());
     };
     bail!("quorum commit is requested, but the container could not turn it on: {obstacle}")
+}
+
+/// Returns the configuration of a node with these arguments. The directives of the topology file apply unless it has its own.
+fn with_group_directives(group: &Group, args: &[String], port: u16) -> Result<ServerConfig> {
+    let own: BTreeSet<&str> = load(args)?.seen.keys().copied().collect();
+    let options = of_file(group, Kind::Node, port).omit(&own).options();
+    Ok(load(&[args, &options].concat())?.config)
 }
 
 fn node_port(group: &Group, own: &Loaded) -> u16 {
