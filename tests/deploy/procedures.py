@@ -264,6 +264,30 @@ def renew_certificates(group):
         group.status()
 
 
+def join_without_primary(group):
+    """A host joins between the failure of the primary and the failover."""
+    [add] = group.page.blocks("Add a host", 1)
+    primary, replicas = group.primary()
+    [new] = [host for host in group.all if host not in group.hosts]
+    sentinel = "redis-cli -p 26379 SENTINEL"
+    group.each(f"{sentinel} SET mymaster quorum 9")
+    primary.run("systemctl stop tanist-sentinel; systemctl kill --signal KILL tanist-server; systemctl stop tanist-server")
+    expect("waits for it", group.run(new, add))
+    for host in (*replicas, new):
+        group.run(host, f"{sentinel} SET mymaster quorum 2")
+    group.wait(new, "redis-cli INFO replication | grep master_link_status:up")
+    primary.run("systemctl start tanist-server tanist-sentinel")
+    group.hosts.append(new)
+    group.each(f"{sentinel} SET mymaster quorum 3")
+    group.status(new)
+
+
+def late_host(group):
+    """Installs a group on three of the four hosts, and adds the fourth while the primary is down."""
+    install(group)
+    join_without_primary(group)
+
+
 def keep_two_nodes(group):
     [block] = group.page.blocks("Keep only two data nodes", 1)
     healthy = "tanist status --sentinel 127.0.0.1:26379 --wait 60"

@@ -104,6 +104,9 @@ impl Join {
             node.share_settings(&plan, &mut survey)?;
         }
         sentinel.monitor(&plan, &logins.node)?;
+        if plan.follows() && !plan.is_primary_up && plan.origin == Origin::Existing {
+            sentinel.learn_replicas(&plan, &survey)?;
+        }
         settings.report()?;
         former_node::warn_of_lost_settings(&mut node.client)?;
         if plan.hosts < 3 {
@@ -116,11 +119,6 @@ impl Join {
             let state =
                 if node.await_data(&plan, &survey)? { "has its data" } else { "waits for it: no reply yet" };
             print_result(format_args!("this host has a replica of {} and {state}", plan.primary))?;
-            if !plan.is_primary_up && plan.origin == Origin::Existing {
-                warn(
-                    "the primary is down. If another node replaces it, repeat this command, or the sentinels never find this node",
-                );
-            }
         } else {
             print_result(format_args!("this host has the primary of {}", plan.name))?;
         }

@@ -246,6 +246,33 @@ impl Started {
         Ok(self.client.configure(new().node_login(user, password))?)
     }
 
+    /// Names the replicas of a primary that is down to the sentinel, which could only find them through that primary. It finds
+    /// the other sentinels through them, and points the node of this host to the next primary.
+    pub(super) fn learn_replicas(&mut self, plan: &Plan, survey: &Survey) -> Result<()> {
+        let lists =
+            self.others.iter_mut().map(|other| sentinels::members(&mut other.client, "REPLICAS", &plan.name));
+        let listed = lists.flatten().flatten().filter_map(|replica| sentinels::endpoint(&replica));
+        let found = survey.nodes.iter().filter(|node| node.state.is_replica_of(&plan.primary));
+        let mut known = vec![plan.primary.clone()];
+        for replica in listed.chain(found.map(|node| node.address.clone())).chain([plan.this.clone()]) {
+            // Alone, the node of this host would be the best one for `ACCEPT-LOSS` although it has no data.
+            let is_alone = known.len() == 1 && replica == plan.this;
+            if !is_alone && !known.iter().any(|other| host::is_same_member(other, &replica)) {
+                known.push(replica);
+            }
+        }
+        if known.len() == 1 {
+            warn(
+                "the primary is down, and no other replica was found. Repeat this command when the group has a primary",
+            );
+        }
+        for Endpoint { host, port } in &known[1..] {
+            let learn = ["SENTINEL", "LEARN", &plan.name, host, &port.to_string()];
+            self.client.request(&learn).with_context(|| format!("the sentinel cannot monitor {host}"))?;
+        }
+        Ok(())
+    }
+
     fn set_quorum_of_others(&mut self, name: &str, quorum: &str) -> Result<()> {
         for other in &mut self.others {
             if let Err(e) = other
