@@ -20,12 +20,20 @@ enum Silence {
     /// It has replied since the last heartbeat was sent.
     None,
     /// It has not replied since this time.
-    Since(Mono),
+    Since(Mono, Trial),
     /// That has lasted too long, and the replicas were asked at this time.
-    Doubted(Mono),
+    Doubted(Mono, Trial),
     /// They have not heard it either. It is down until it replies again, even if it is replaced. The time is that of the
     /// verdict, until another sentinel is heard.
     Confirmed(Option<Mono>),
+}
+
+/// How often one silence has been timed.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+enum Trial {
+    First,
+    /// The network may have been down during the first. This one runs on a new connection, and its verdict is final.
+    Second,
 }
 
 /// The heartbeats to one node.
@@ -76,8 +84,15 @@ impl Heartbeat {
         self.refusal.as_deref()
     }
 
-    /// Records a new connection. A process or a proxy has accepted it, and the first reply may take long.
+    /// Records a new connection. A process or a proxy has accepted it, and the first reply may take long. A second trial
+    /// continues, because the kernel also accepts connections for a frozen process.
     pub(crate) fn connected(&mut self) {
+        if !matches!(self.silence, Silence::Since(_, Trial::Second) | Silence::Doubted(_, Trial::Second)) {
+            self.end_trial();
+        }
+    }
+
+    fn end_trial(&mut self) {
         if !self.is_silent() {
             self.silence = Silence::Unknown;
         }
@@ -88,14 +103,14 @@ impl Heartbeat {
         self.silence = match (self.silence, why) {
             (confirmed @ Silence::Confirmed(_), _) => confirmed,
             (_, LinkLoss::Refused) => Silence::Unknown,
-            (Silence::None, _) => Silence::Since(now),
+            (Silence::None, _) => Silence::Since(now, Trial::First),
             (silence, _) => silence,
         };
     }
 
     /// Our process woke up `late`: that time is not the node's silence, and the replicas' replies may be waiting.
     pub(crate) fn discount_delay(&mut self, late: Duration, now: Mono) {
-        if let Silence::Since(at) | Silence::Doubted(at) = &mut self.silence {
+        if let Silence::Since(at, _) | Silence::Doubted(at, _) = &mut self.silence {
             *at = (*at + late).min(now);
         }
     }
@@ -103,8 +118,8 @@ impl Heartbeat {
     /// Returns when the silence must be judged again.
     fn deadline(&self, silent_after: Duration) -> Option<Mono> {
         match self.silence {
-            Silence::Since(at) => Some(at + silent_after),
-            Silence::Doubted(at) => Some(at + timing::SECOND_OPINION),
+            Silence::Since(at, _) => Some(at + silent_after),
+            Silence::Doubted(at, _) => Some(at + timing::SECOND_OPINION),
             Silence::Unknown | Silence::None | Silence::Confirmed(_) => None,
         }
     }
@@ -120,7 +135,7 @@ impl Group {
     pub(crate) fn heartbeat_deadlines(&self, n: &DataNode) -> [Option<Mono>; 2] {
         let (beat, silent_after) = (&n.heartbeat, self.settings.silent_after);
         // Later heartbeats make the network repeat a lost one at once. The first one must be answered before.
-        let may_send = beat.link.pending() == 0 || matches!(beat.silence, Silence::None | Silence::Since(_));
+        let may_send = beat.link.pending() == 0 || matches!(beat.silence, Silence::None | Silence::Since(..));
         let period = (silent_after / 6).clamp(timing::PING_RANGE.0, timing::PING_RANGE.1);
         [(beat.link.is_up() && may_send).then_some(beat.sent + period), beat.deadline(silent_after)]
     }
@@ -136,7 +151,7 @@ impl Sentinel {
         if self.request(&mut beat.link, &Request::Heartbeat, Awaiting::Heartbeat) {
             beat.sent = self.now.mono;
             if beat.silence == Silence::None {
-                beat.silence = Silence::Since(beat.sent);
+                beat.silence = Silence::Since(beat.sent, Trial::First);
             }
         }
     }
@@ -145,7 +160,7 @@ impl Sentinel {
     pub(crate) fn end_heartbeats(&mut self, g: &mut Group, ix: NodeIx) {
         let Some(beat) = g.nodes.get_mut(&ix).map(|n| &mut n.heartbeat) else { return };
         self.reopen_link(&mut beat.link);
-        beat.connected();
+        beat.end_trial();
     }
 
     /// Handles the reply to a heartbeat. An older version or a user without the permission refuses it; only
@@ -176,8 +191,8 @@ impl Sentinel {
         let Some(beat) = g.nodes.get_mut(&ix).map(|n| &mut n.heartbeat) else { return };
         match beat.silence {
             Silence::Unknown | Silence::None => {}
-            Silence::Since(_) | Silence::Doubted(_) if beat.link.is_up() => beat.silence = Silence::None,
-            Silence::Since(_) | Silence::Doubted(_) => beat.silence = Silence::Unknown,
+            Silence::Since(..) | Silence::Doubted(..) if beat.link.is_up() => beat.silence = Silence::None,
+            Silence::Since(..) | Silence::Doubted(..) => beat.silence = Silence::Unknown,
             Silence::Confirmed(_) => {
                 beat.silence = Silence::Unknown;
                 self.update_node_state(g, ix);
@@ -195,7 +210,7 @@ impl Sentinel {
             beat.silence = Silence::Confirmed(None);
             return;
         }
-        beat.silence = Silence::Since(now);
+        beat.silence = Silence::Since(now, Trial::Second);
         self.reopen_link(&mut beat.link);
         self.update_node_state(g, g.primary);
     }
@@ -206,21 +221,21 @@ impl Sentinel {
         if !g.watches_silence_of(g.primary()) {
             return;
         }
-        let asked = match g.primary().heartbeat.silence {
-            Silence::Since(at) if now >= at + silent_after => {
+        let (asked, trial) = match g.primary().heartbeat.silence {
+            Silence::Since(at, trial) if now >= at + silent_after => {
                 let replicas: Vec<NodeIx> = listeners(g).map(|n| n.ix).collect();
                 replicas.into_iter().for_each(|ix| self.ask_status(g, ix));
-                now
+                (now, trial)
             }
-            Silence::Doubted(asked) => asked,
+            Silence::Doubted(asked, trial) => (asked, trial),
             _ => return,
         };
         let heard = |n: &DataNode| Some(n.report.as_ref()?.at - n.report_since(asked)?.heard?);
         let is_open = listeners(g).any(|n| n.report_since(asked).is_none());
         g.primary_mut().heartbeat.silence = match listeners(g).filter_map(heard).max() {
-            Some(heard) if heard + silent_after > now => Silence::Since(heard),
-            _ if is_open && now < asked + timing::SECOND_OPINION => Silence::Doubted(asked),
-            _ => Silence::Confirmed(Some(now)),
+            Some(heard) if heard + silent_after > now => Silence::Since(heard, trial),
+            _ if is_open && now < asked + timing::SECOND_OPINION => Silence::Doubted(asked, trial),
+            _ => Silence::Confirmed((trial == Trial::First).then_some(now)),
         };
         if g.primary().heartbeat.is_silent() {
             let primary = self.describe(g, Subject::Node(g.primary));
