@@ -243,12 +243,7 @@ fn change_directory(shared: &SharedNode, config: &mut ServerConfig, old: &str) -
     config.dir = lossless::text(dir.as_os_str().as_bytes());
     let found = run_blocking(tanist_storage::existing_files(&Os, config))?;
     std::env::set_current_dir(&dir)?;
-    if let Err(error) = shared.files().link_state_file(&dir) {
-        let reason = listen::describe(&error);
-        tracing::warn!(
-            "Can't link the state file into the new directory: {reason}. Move it before the next start."
-        );
-    }
+    shared.files().state_links.enter(&dir);
     if config.dir != old {
         shared.with_node(|node, _, _| node.announce_files(found));
     }

@@ -6,9 +6,10 @@
 
 use crate::disk::DiskRequest;
 use crate::shared_node::SharedNode;
+use crate::state_links::StateLinks;
 use std::cell::Cell;
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::thread::{self, Thread};
@@ -16,7 +17,7 @@ use std::time::Duration;
 use tanist_config::ServerConfig;
 use tanist_node::{Appender, FileTask, Location, Node, Outputs};
 use tanist_runtime::KernelTimer;
-use tanist_runtime::durable::{FileSystem as _, Os, run_blocking};
+use tanist_runtime::durable::{Os, run_blocking};
 use tanist_runtime::in_use::InUse;
 use tanist_storage::{AppendOnlyFiles, Host, Job, StateFile, Turn};
 use tanist_text::lossless;
@@ -32,7 +33,7 @@ pub(crate) struct Files {
     log: AppendOnlyFiles<Os>,
     threads: OnceLock<LogThreads>,
     states: Sender<State>,
-    state_file: PathBuf,
+    pub(crate) state_links: StateLinks,
     snapshot: Mutex<Option<InUse>>,
 }
 
@@ -52,7 +53,7 @@ impl Files {
                 log: AppendOnlyFiles::default(),
                 threads: OnceLock::new(),
                 states,
-                state_file: state_file.to_owned(),
+                state_links: StateLinks::new(state_file),
                 snapshot: Mutex::default(),
             },
             receiver,
@@ -73,17 +74,6 @@ impl Files {
     pub(crate) fn mark_snapshot(&self, config: &ServerConfig) {
         let mark = InUse::mark(&lossless::path(&config.dir).join(lossless::path(&config.dbfilename)));
         *self.snapshot.lock().unwrap_or_else(PoisonError::into_inner) = mark;
-    }
-
-    /// Lets a process that starts in `dir` find the state file, if there is one. Otherwise a primary would start as a new
-    /// node there, and its replicas would replace their newer data with its own.
-    pub(crate) fn link_state_file(&self, dir: &Path) -> io::Result<()> {
-        let Some(link) = self.state_file.file_name().map(|name| dir.join(name)) else { return Ok(()) };
-        let Ok(file) = self.state_file.canonicalize() else { return Ok(()) };
-        match std::os::unix::fs::symlink(file, &link) {
-            Err(error) if error.kind() == io::ErrorKind::AlreadyExists => Ok(()),
-            linked => linked.and_then(|()| run_blocking(Os.sync_directory_of(&link))),
-        }
     }
 
     /// Adds a task. The caller holds the node's lock, and calls [`Files::write`] soon.
@@ -163,6 +153,7 @@ pub(crate) fn start(
     shared.files().threads.get_or_init(|| LogThreads { disk, entries });
     spawn("state", shared, move |host| {
         for State(id, bytes) in states {
+            host.shared.files().state_links.create_deferred();
             run_blocking(state.write(host, id, &bytes));
         }
     })?;

@@ -39,6 +39,7 @@ mod primary;
 mod service_status;
 mod shared_node;
 mod start;
+mod state_links;
 mod stream;
 mod timer;
 

@@ -144,6 +144,8 @@ impl Repl {
         if matches!(&self.restore.snapshot, SnapshotPath::Same(name) if is_moved || *name != config.dbfilename)
         {
             self.restore.snapshot = SnapshotPath::Moved;
+            // An older snapshot of this node may be at the new path already.
+            self.election.announce_snapshot(None);
         }
         self.election.note_ports([config.port, config.tls_port]);
     }
