@@ -140,6 +140,7 @@ impl Node {
             self.adopt_users(outs);
         }
         let ends_quorum = self.config.quorum_commit && !config.quorum_commit;
+        let must_announce = self.repl.must_announce_again(&self.config, &config);
         self.config = (*config).clone();
         self.refresh_stamp(now);
         self.clients.events = self.config.notify_keyspace_events;
@@ -160,6 +161,9 @@ impl Node {
         self.clients.memory.configure(&self.config);
         self.repl.follow_paths(&self.config);
         self.configure_file(now, outs);
+        if must_announce {
+            self.disconnect_from_primary("the address of this node has changed", now, outs);
+        }
         self.clients.trim_table(0, self.config.tracking_table_max_keys, outs);
         self.clients.buffers.recheck_all = true;
         self.memory.eviction.more = self.config.maxmemory > 0;

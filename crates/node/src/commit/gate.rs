@@ -268,6 +268,12 @@ impl Commit {
         self.gate.is_void = self.gate.rule.is_some();
     }
 
+    /// Whether the rule has ended in this step before it covered a write that ends at `end`.
+    pub(crate) fn abandons(&self, end: LogPos) -> bool {
+        self.gate.is_void
+            && self.gate.rule.is_some_and(|rule| rule.guarantee > Guarantee::Written && end > rule.up_to)
+    }
+
     /// Closes the connections whose output waits for a rule that has ended, before the outputs from index `first` on.
     #[inline]
     pub(crate) fn close_void(&mut self, sessions: &mut Sessions, first: usize, outs: &mut Outputs) {

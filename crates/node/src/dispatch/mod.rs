@@ -115,6 +115,11 @@ impl Node {
         }
         self.stats.net_out += written;
         let has_written = session.last_write != last_write && self.log.changes != changes;
+        if has_written && self.commit.abandons(session.last_write) {
+            // A transaction has ended the role under which it wrote.
+            out.truncate(begin);
+            result.next = Next::Close;
+        }
         self.clients.sessions.put_back(session);
         self.repl.replicas.throttle.end_turn(id);
         self.clients.count_client(id, now.mono, &mut self.stats, outs);

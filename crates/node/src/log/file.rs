@@ -449,8 +449,8 @@ impl Log {
         outs.release_paused();
     }
 
-    /// Whether the files have everything, so that the process can end. A first rewrite is waited for, unless data is
-    /// being received.
+    /// Whether the files have everything, so that the process can end. A first rewrite is waited for, and one that
+    /// repairs the files, unless data is being received.
     pub(crate) fn is_complete_at_exit(&self, receives_data: bool) -> Result<bool, &'static str> {
         let file = &self.file;
         match file.stage {
@@ -459,6 +459,13 @@ impl Log {
             Stage::Planned | Stage::First if receives_data => Ok(true),
             Stage::Planned | Stage::First if self.rewrites.is_failing() => Err("Writing initial AOF"),
             Stage::Planned | Stage::First => Ok(false),
+            Stage::Complete if matches!(file.gap, Some(Gap::Doubtful(_))) && !receives_data => {
+                if self.rewrites.is_failing() {
+                    Err("The append-only file needs a rewrite, which has failed")
+                } else {
+                    Ok(false)
+                }
+            }
             Stage::Off | Stage::Complete => Ok(!file.is_syncing() && file.unconfirmed() == 0),
         }
     }

@@ -93,6 +93,8 @@ pub(crate) struct Settings {
     pub(crate) wants_quorum: bool,
     /// `appendfsync always`
     pub(crate) syncs_always: bool,
+    /// The append-only file can stay without a sync for any time: `appendfsync no`, or `no-appendfsync-on-rewrite yes`.
+    pub(crate) skips_syncs: bool,
     /// The configuration has `replicaof no one`.
     pub(crate) is_declared_primary: bool,
 }
@@ -171,6 +173,7 @@ impl Repl {
             settings: Settings {
                 wants_quorum: config.quorum_commit,
                 syncs_always: config.appendfsync == AppendFsync::Always,
+                skips_syncs: skips_syncs(config),
                 is_declared_primary: false,
             },
             numbers: Numbers::default(),
@@ -193,6 +196,7 @@ impl Repl {
         }
         self.settings.wants_quorum = config.quorum_commit;
         self.settings.syncs_always = config.appendfsync == AppendFsync::Always;
+        self.settings.skips_syncs = skips_syncs(config);
         self.unsettle();
     }
 
@@ -249,6 +253,10 @@ impl Repl {
         ];
         deadlines.into_iter().flatten().fold(Mono::NEVER, Mono::min)
     }
+}
+
+fn skips_syncs(config: &ServerConfig) -> bool {
+    config.appendfsync == AppendFsync::No || config.no_appendfsync_on_rewrite
 }
 
 fn secs(n: u32) -> Duration {

@@ -218,6 +218,29 @@ impl Upstream {
     }
 }
 
+/// Returns the port that a replica reports to its primary.
+fn announced_port(config: &ServerConfig) -> u16 {
+    match config.replica_announce_port {
+        0 if config.tls_replication && config.tls_port != 0 => config.tls_port,
+        0 => config.main_port(),
+        port => port,
+    }
+}
+
+impl Repl {
+    /// Returns whether a change of the configuration makes the address wrong that the primary has for this replica. After a
+    /// restart, that primary would not find the replica, and replace its newer data.
+    pub(crate) fn must_announce_again(&self, old: &ServerConfig, new: &ServerConfig) -> bool {
+        let has_moved =
+            announced_port(old) != announced_port(new) || old.replica_announce_ip != new.replica_announce_ip;
+        // While TLS is being turned on, the present link may be the only one that works.
+        has_moved
+            && old.tls_replication == new.tls_replication
+            && self.role.upstream().is_some_and(|up| !up.restore)
+            && !self.role.failover_runs()
+    }
+}
+
 impl Upstream {
     /// Passes the complete commands in the received bytes to `apply`, in batches, and keeps the rest.
     pub(crate) fn take_commands(
@@ -339,11 +362,6 @@ impl Repl {
     pub(crate) fn handshake(&self, log: &Log, config: &ServerConfig) -> Handshake {
         let durable = self.election.durable();
         let text = |s: &String| Some(s.clone()).filter(|s| !s.is_empty());
-        let port = match config.replica_announce_port {
-            0 if config.tls_replication && config.tls_port != 0 => config.tls_port,
-            0 => config.main_port(),
-            port => port,
-        };
         let id = log.lineage.current().id;
         let pos = log.end();
         let needs_snapshot =
@@ -356,7 +374,7 @@ impl Repl {
         Handshake {
             user: config.masteruser.clone(),
             password: config.masterauth.clone(),
-            port,
+            port: announced_port(config),
             announce_ip: text(&config.replica_announce_ip),
             version: crate::VALKEY_VERSION.to_owned(),
             group: durable.group.clone(),
@@ -511,6 +529,8 @@ impl Repl {
     /// [`ACK_PACE`]: under load an acknowledgement costs both nodes more than the batch.
     pub(crate) fn acknowledge(&mut self, log: &Log, always: bool, now: Now, outs: &mut Outputs) {
         let (end, fsynced, counted) = (log.end(), log.file.durable(), self.counted_on_disk(log));
+        // A primary that syncs every entry would otherwise wait for a sync that does not come.
+        let counted = counted.or((self.settings.skips_syncs && log.has_members()).then_some(end));
         let epoch = self.election.epoch();
         // A node that copies its data back does not count as a replica.
         let is_closed = self.election.durable().closed;

@@ -95,6 +95,61 @@ fn primary_copies_back_after_its_directory_was_changed() {
 }
 
 #[test]
+fn primary_copies_back_if_its_directory_was_changed_before_it_had_replicas() {
+    let mut group =
+        Group::new("moved-early", 1, "save \"\"\nprimary-resume-timeout 1\nenable-protected-configs yes");
+    fs::create_dir(group.file(0, "new")).unwrap();
+    for line in ["CONFIG SET dir new", "CONFIG REWRITE"] {
+        assert_eq!(group.call(0, line), "OK");
+    }
+    group.start(1);
+    group.await_primary(0, 2);
+    group.set(&[0, 1], "k", "v");
+    assert_copies_back(&mut group);
+}
+
+#[test]
+fn primary_copies_back_after_it_has_moved_to_an_older_copy_of_its_directory() {
+    let mut group = pair("moved-to-copy", "enable-protected-configs yes");
+    fs::create_dir(group.file(0, "new")).unwrap();
+    let state = format!("tanist-{}.state", group.port(0));
+    for (name, value) in [("dump.rdb", "oldest"), (&state, "old")] {
+        // The state file also records the snapshot before the last one.
+        for key in ["k", "other"] {
+            group.set(&[0, 1], key, value);
+            assert_eq!(group.call(0, "SAVE"), "OK");
+        }
+        fs::copy(group.file(0, name), group.file(0, "new").join(name)).unwrap();
+    }
+    for line in ["CONFIG SET dir new", "CONFIG REWRITE"] {
+        assert_eq!(group.call(0, line), "OK");
+    }
+    group.set(&[0, 1], "k", "v");
+    assert_copies_back(&mut group);
+}
+
+#[test]
+fn primary_that_syncs_always_commits_with_replicas_that_never_sync() {
+    let group = Group::new("never-sync", 3, QUORUM);
+    group.set(&[0, 1, 2], "k", "synced");
+    for replica in [1, 2] {
+        assert_eq!(group.call(replica, "CONFIG SET appendfsync no"), "OK");
+    }
+    // The replicas count from memory once their state files allow it.
+    for value in ["a", "b", "c"] {
+        group.set(&[0, 1, 2], "k", value);
+    }
+}
+
+#[test]
+fn replica_reports_its_new_port_to_the_primary() {
+    let group = pair("new-port", "");
+    let port = group.port(2);
+    assert_eq!(group.call(1, &format!("CONFIG SET port {port}")), "OK");
+    group.wait_until("the new port", || group.call(0, "INFO").contains(&format!("port={port},state=online")));
+}
+
+#[test]
 fn primary_waits_for_a_replica_that_is_loading() {
     let mut group = pair("loading", "");
     assert_eq!(group.call(1, "SAVE"), "OK");

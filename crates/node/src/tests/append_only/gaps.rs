@@ -126,3 +126,26 @@ fn entries_that_a_failed_sync_may_have_dropped_count_as_durable_after_a_rewrite(
     assert_eq!(w.node.durable_end(), Some(end));
     assert_eq!(loaded(&files, "GET n"), "1");
 }
+
+#[test]
+fn shutdown_waits_for_the_rewrite_after_a_failed_sync() {
+    let (mut w, mut files, c) = start(AppendFsync::No);
+    w.run_settled(&mut files, c, "INCR n");
+    wait(&mut w, &mut files);
+    w.step(Input::FileFailed("Input/output error".into()));
+    while w.node.log.file.failure().is_some() {
+        w.advance_ms(100);
+        files.settle(&mut w);
+    }
+    assert_eq!(w.node.log.is_complete_at_exit(false), Ok(false));
+    wait(&mut w, &mut files);
+    assert_eq!(w.node.log.is_complete_at_exit(false), Ok(true));
+}
+
+#[test]
+fn always_does_not_acknowledge_a_transaction_that_writes_and_steps_down() {
+    let (mut w, mut files, c) = start(AppendFsync::Always);
+    files.is_stuck = true;
+    w.run_all(c, &["MULTI", "INCR n", "REPLICAOF 127.0.0.1 7000"]);
+    assert_eq!(w.raw(c, &encode(&["EXEC"])), (Vec::new(), Next::Close));
+}
