@@ -140,6 +140,7 @@ impl User {
             if i == 0 {
                 words.extend(rules);
             } else {
+                let rules: Vec<Vec<u8>> = rules.into_iter().map(without_final_parenthesis).collect();
                 words.push([b"(", &*rules.join(&b' '), b")"].concat());
             }
         }
@@ -153,6 +154,16 @@ impl User {
     }
 }
 
+/// Returns a pattern for the same names that does not end in `)`, which would end its selector.
+fn without_final_parenthesis(rule: Vec<u8>) -> Vec<u8> {
+    let Some(rest) = rule.strip_suffix(b")").filter(|rest| matches!(rest.first(), Some(b'~' | b'%' | b'&')))
+    else {
+        return rule;
+    };
+    let escapes = rest.iter().rev().take_while(|byte| **byte == b'\\').count();
+    [&rest[..rest.len() - escapes % 2], b"[)]"].concat()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -164,6 +175,14 @@ mod tests {
         assert_eq!(Password::from_hex(digits.as_bytes()), Some(Password::of(b"abc")));
         for wrong in [&digits.to_uppercase(), &digits[1..], &digits[2..], &format!("{digits}00")] {
             assert_eq!(Password::from_hex(wrong.as_bytes()), None, "{wrong}");
+        }
+    }
+
+    #[test]
+    fn pattern_in_a_selector_never_ends_in_a_parenthesis() {
+        for (rule, written) in [("~c)", "~c[)]"), (r"&c\)", "&c[)]"), (r"~c\\)", r"~c\\[)]"), ("~(c", "~(c")]
+        {
+            assert_eq!(without_final_parenthesis(rule.into()), written.as_bytes());
         }
     }
 

@@ -92,7 +92,9 @@ fn different_users<'n>(node: &'n Node, other: &'n Node) -> Vec<&'n str> {
             let mut words = line.split(' ').skip(1);
             let name = words.next()?;
             let mut rules: Vec<&str> = words.filter(is_compared).collect();
-            rules.sort_unstable();
+            // The rules of a selector stay together.
+            let selectors = rules.iter().position(|rule| rule.starts_with('(')).unwrap_or(rules.len());
+            rules[..selectors].sort_unstable();
             Some((name, rules))
         };
         lines.iter().filter_map(user).collect()
