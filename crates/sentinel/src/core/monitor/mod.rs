@@ -163,6 +163,7 @@ impl Sentinel {
                 let nodes: Vec<NodeIx> = g.nodes.keys().copied().collect();
                 nodes.into_iter().for_each(|ix| self.discover_members(g, ix));
                 self.check_majority(g);
+                self.drop_earlier_reports(g);
                 self.ask_peers(g);
             } else if !down {
                 self.reset_backoff(g);

@@ -106,6 +106,14 @@ impl Sentinel {
         }
     }
 
+    /// Removes the reports that may be about an earlier failure, when the primary has just become down for us. A sentinel for
+    /// which it is still down says so in its reply.
+    pub(crate) fn drop_earlier_reports(&mut self, g: &mut Group) {
+        for p in g.peers.values_mut() {
+            p.down_reported_at.take_if(|at| self.now.mono.since(*at) > timing::ASK_INTERVAL * 2);
+        }
+    }
+
     /// Removes expired reports.
     pub(crate) fn expire_reports(&mut self, g: &mut Group) {
         let (now, life) = (self.now.mono, self.report_ttl());
