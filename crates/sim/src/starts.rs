@@ -43,9 +43,18 @@ pub(crate) fn plan(plan: &mut Plan) {
 impl World {
     /// Ends a data node and deletes its state file.
     pub(crate) fn lose_state(&mut self, id: HostId) -> Option<ActiveFault> {
+        if self.has_last_record(id) {
+            return None;
+        }
         let ended = self.end_process(id, StopKind::Process)?;
         self.delete_state(id);
         Some(ended)
+    }
+
+    /// Whether only the state file of this node shows that those of all other nodes are older copies. Without it, the group
+    /// cannot be told from one that has never left that time.
+    fn has_last_record(&self, id: HostId) -> bool {
+        self.plan.nodes > 1 && self.nodes().all(|other| other == id || self.outdated.contains(&other))
     }
 
     fn delete_state(&mut self, id: HostId) {
