@@ -285,7 +285,7 @@ impl Node {
             self.clients.pubsub.remove_session(&session);
             self.clients.monitors.retain(|&m| m != id);
             self.repl.take_waiter(id);
-            self.repl.replicas.throttle.end_turn(id);
+            self.repl.replicas.throttle.end_turn(id, 0);
             self.clients.blocking.forget(id);
             self.clients.buffers.forget(id);
             self.commit.forget(&session, &self.clients.sessions);

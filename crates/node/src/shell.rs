@@ -37,6 +37,14 @@ impl Node {
         self.clients.is_authenticated(id)
     }
 
+    /// Whether a halted session will continue although its client has closed its side: it only waits for a replica that lags, or
+    /// has been resumed. Without that replica, its commands would have run before the end of its input was read.
+    #[must_use]
+    pub fn continues_soon(&self, id: SessionId) -> bool {
+        let session = self.clients.sessions.get(id);
+        session.is_some_and(|session| session.waiting.is_none() || self.repl.replicas.throttle.is_queued(id))
+    }
+
     /// Logs in a client as the first enabled user that its TLS certificate names. Without one it stays the default user.
     pub fn log_in_certified(&mut self, id: SessionId, names: &[String]) {
         if names.is_empty() {

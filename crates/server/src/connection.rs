@@ -324,6 +324,13 @@ impl Connection {
                     self.end_input(tanist_node::Input::InputEnded(self.session));
                     return Ok(());
                 }
+                // The node wakes this task, which then reads the end again.
+                Poll::Ready(Ok(0) | Err(_))
+                    if halted.is_some()
+                        && self.io.shared.with_node(|node, _, _| node.continues_soon(self.session)) =>
+                {
+                    break;
+                }
                 Poll::Ready(Ok(0) | Err(_)) => return Err(Closed),
                 Poll::Ready(Ok(n)) => {
                     buffer.commit_read(n);

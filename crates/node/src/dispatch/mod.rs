@@ -82,7 +82,7 @@ impl Node {
             self.stats.net_in += batch.consumed() as u64;
         }
         let (begin, sent) = (out.len(), outs.len());
-        let (last_write, changes) = (session.last_write, self.log.changes);
+        let (last_write, changes, log_end) = (session.last_write, self.log.changes, self.log.end());
         let mut run = Run::new(now, out, outs, watch);
         let mut done = from;
         let mut result = loop {
@@ -121,7 +121,7 @@ impl Node {
             result.next = Next::Close;
         }
         self.clients.sessions.put_back(session);
-        self.repl.replicas.throttle.end_turn(id);
+        self.repl.replicas.throttle.end_turn(id, self.log.end().0.saturating_sub(log_end.0));
         self.clients.count_client(id, now.mono, &mut self.stats, outs);
         let at = self.positions();
         if !self.commit.is_open(at) {

@@ -24,6 +24,8 @@ pub(crate) struct Throttle {
     queued: BTreeSet<SessionId>,
     /// The sessions that have a turn and have not used it yet, with the sizes of their batches.
     turns: BTreeMap<SessionId, u64>,
+    /// Bytes that a turn is expected to add to the log at least. A short `EXEC` or `EVAL` can add many.
+    recent_size: u64,
     /// Number of times that a batch had to wait.
     delays: u64,
     /// Total length of the earlier periods with a limit.
@@ -54,11 +56,19 @@ impl Throttle {
         must_wait
     }
 
-    /// Ends the turn of a session: it has run its batch, or is closed.
+    /// Whether a session waits for a turn.
+    pub(crate) fn is_queued(&self, id: SessionId) -> bool {
+        self.queued.contains(&id)
+    }
+
+    /// Ends the turn of a session: it has run its batch, which has added `logged` bytes to the log, or is closed.
     #[inline]
-    pub(crate) fn end_turn(&mut self, id: SessionId) {
+    pub(crate) fn end_turn(&mut self, id: SessionId, logged: u64) {
         if self.is_active() {
             self.turns.remove(&id);
+            if logged > 0 {
+                self.recent_size = logged.max(self.recent_size / 2);
+            }
         }
     }
 
@@ -79,6 +89,7 @@ impl Throttle {
             if let Some(session) = sessions.get_mut(id)
                 && session.waiting.take_if(|waiting| *waiting == Waiting::Paused).is_some()
             {
+                let size = size.max(self.recent_size);
                 self.turns.insert(id, size);
                 left = left.saturating_sub(size);
                 outs.push(Output::Resume(id));

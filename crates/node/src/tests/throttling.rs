@@ -111,3 +111,38 @@ fn only_writes_of_clients_wait_and_only_while_the_replica_makes_progress() {
         assert_eq!(load.field("tanist_throttle_active"), 0);
     }
 }
+
+#[test]
+fn short_commands_that_log_much_take_turns_of_that_size() {
+    let mut load = Load::new("yes");
+    load.rounds(20, true);
+    load.rounds(3, false);
+    let script = "redis.call('SET', 'k', string.rep('x', 512 * 1024))";
+    let mut waiting: BTreeMap<SessionId, bool> = load.writers.keys().map(|id| (*id, true)).collect();
+    waiting.extend((0..20).map(|_| (load.w.connect(), false)));
+    for _ in 0..60 {
+        load.w.step(Input::Drained(load.link));
+        load.w.advance_ms(10);
+        for output in load.w.outs.drain() {
+            match output {
+                Output::Resume(id) => _ = waiting.insert(id, false),
+                Output::Close { session, .. } => assert_ne!(session, load.link),
+                _ => {}
+            }
+        }
+        for (id, waits) in waiting.iter_mut().filter(|(_, waits)| !**waits) {
+            *waits = load.w.send(*id, &[b"EVAL", script.as_bytes(), b"0"]).1 == Next::Wait;
+        }
+    }
+}
+
+#[test]
+fn writer_that_waits_for_its_turn_outlasts_the_end_of_its_input_unlike_a_blocked_one() {
+    let mut load = Load::new("yes");
+    let blocked = load.w.connect();
+    load.w.replies(blocked, "BLPOP list 0");
+    load.rounds(20, true);
+    load.rounds(3, false);
+    assert!(load.writers.keys().all(|id| load.w.node.continues_soon(*id)));
+    assert!(!load.w.node.continues_soon(blocked));
+}
