@@ -21,7 +21,7 @@ import tempfile
 
 from group import Group, Kind
 from hosts import INSIDE, Hosts, Page, isolate
-from procedures import late_host, maintenance, replace_valkey
+from procedures import late_hosts, maintenance, replace_valkey
 
 OLD_VERSION = "0.0.9"
 # The longest ones come first.
@@ -80,7 +80,7 @@ def run_case(case, package, earlier):
     with tempfile.TemporaryDirectory() as name:
         directory = pathlib.Path(name)
         subprocess.run(["dpkg-deb", "--extract", package, directory / "new"], check=True)
-        with Hosts({"single": 2, "valkey": 3, "maintenance": 4, "late": 4}[scenario]) as hosts:
+        with Hosts({"single": 2, "valkey": 3, "maintenance": 4, "late": 5}[scenario]) as hosts:
             if scenario == "single":
                 [archive] = package.parent.glob("tanist-*.tar.gz")
                 single_nodes(hosts, package, archive)
@@ -89,7 +89,7 @@ def run_case(case, package, earlier):
             if scenario == "valkey":
                 replace_valkey(group)
             elif scenario == "late":
-                late_host(group)
+                late_hosts(group)
             else:
                 maintenance(group, old_package(package, earlier, directory))
 

@@ -264,11 +264,10 @@ def renew_certificates(group):
         group.status()
 
 
-def join_without_primary(group):
+def join_without_primary(group, add):
     """A host joins between the failure of the primary and the failover."""
-    [add] = group.page.blocks("Add a host", 1)
     primary, replicas = group.primary()
-    [new] = [host for host in group.all if host not in group.hosts]
+    new = group.all[3]
     sentinel = "redis-cli -p 26379 SENTINEL"
     group.each(f"{sentinel} SET mymaster quorum 9")
     primary.run("systemctl stop tanist-sentinel; systemctl kill --signal KILL tanist-server; systemctl stop tanist-server")
@@ -282,10 +281,32 @@ def join_without_primary(group):
     group.status(new)
 
 
-def late_host(group):
-    """Installs a group on three of the four hosts, and adds the fourth while the primary is down."""
+def join_after_running_alone(group, add):
+    """The new host has a group of the same name, in a later epoch, and is listed with its second address."""
+    installation, join = add.splitlines()
+    primary, _ = group.primary()
+    new = group.all[4]
+    group.run(new, f"{installation}\nchown root /etc/tanist /etc/tanist/sentinel.conf; chmod 644 /etc/tanist/sentinel.conf")
+    refused_to_save = group.run(new, f"tanist join {new.address}", status=2)
+    expect("nothing was changed", refused_to_save)
+    new.run("systemctl is-enabled tanist-sentinel", status=1)
+    group.run(new, f"chown -R tanist /etc/tanist; tanist join {new.address}")
+    group.wait(new, "sleep 2; systemctl restart tanist-server; sleep 2; grep 'config-epoch .* [1-9]' /etc/tanist/sentinel.conf")
+    new.address = "10.0.0.15"
+    subprocess.run(["ip", "-n", new.name, "address", "add", f"{new.address}/24", "dev", "eth0"], check=True)
+    with group.writing("add a host that has run alone"):
+        group.run(new, f"{join} {new.address}")
+        group.hosts.append(new)
+        group.status(new)
+    assert group.primary()[0] is primary
+
+
+def late_hosts(group):
+    """Installs a group on three of five hosts, and adds the others in unusual situations."""
     install(group)
-    join_without_primary(group)
+    [add] = group.page.blocks("Add a host", 1)
+    join_without_primary(group, add)
+    join_after_running_alone(group, add)
 
 
 def keep_two_nodes(group):

@@ -28,6 +28,15 @@ fn sends_from(ip: IpAddr) -> io::Result<IpAddr> {
     Ok(socket.local_addr()?.ip())
 }
 
+/// Returns the address from which this host would connect to a member. Nothing is sent.
+pub(crate) fn source_towards(member: &Endpoint) -> Option<IpAddr> {
+    let target = *addresses(&member.host).first()?;
+    let any: IpAddr = if target.is_ipv4() { [0; 4].into() } else { [0_u8; 16].into() };
+    let socket = std::net::UdpSocket::bind((any, 0)).ok()?;
+    socket.connect((target, member.port)).ok()?;
+    Some(socket.local_addr().ok()?.ip())
+}
+
 /// Whether this is a loopback address, also with the `-` of `bind`.
 pub(crate) fn is_loopback(address: &str) -> bool {
     address.trim_start_matches('-').parse().is_ok_and(|ip: IpAddr| ip.is_loopback())

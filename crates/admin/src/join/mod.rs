@@ -168,6 +168,7 @@ impl Join {
                 .context("to join without the users and settings of the group, add --own-settings")?;
         }
         let sentinel = LocalSentinel::prepare(service, &plan, &group.topology.nodes, &mut survey)?;
+        node.require_writable_files()?;
         Ok((plan, node, sentinel, settings, survey))
     }
 

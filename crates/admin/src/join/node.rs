@@ -134,6 +134,11 @@ impl LocalNode {
         Ok(status.map(|status| status.node_id.to_string()).unwrap_or_default())
     }
 
+    /// Fails unless the node can write its configuration and its users. Only an attempt shows that.
+    pub(super) fn require_writable_files(&mut self) -> Result<()> {
+        save(&mut self.client)
+    }
+
     /// Deletes data that is not the group's. A node of a forming group would refuse that.
     pub(super) fn discard_data(&mut self) -> Result<()> {
         if self.past == Past::Data {
@@ -172,7 +177,9 @@ impl LocalNode {
             node.request(&["CONFIG", "SET", "replicate-users", "no"])?;
         }
         settings.apply(node)?;
-        if plan.this.host.parse::<IpAddr>().is_err() {
+        // A member keeps the address under which the group has it.
+        let is_member = self.state.is_linked || self.state.has_replicas;
+        if plan.this.host.parse::<IpAddr>().is_err() || !is_member && plan.has_other_source() {
             node.configure(config(plan).announce(&plan.this.host, None))?;
         }
         let Endpoint { host, port } = &plan.primary;

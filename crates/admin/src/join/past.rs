@@ -60,7 +60,7 @@ impl Past {
         }
         Ok(if must_flush {
             Past::Data
-        } else if may_discard || detached_from.is_some() {
+        } else if may_discard || detached_from.is_some() || plan.replaces_own_group && !own.is_linked {
             Past::Identity
         } else {
             Past::Nothing

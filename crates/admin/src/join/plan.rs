@@ -1,12 +1,13 @@
 //! Decides which group this host joins and which node is its primary. A new group begins only if the hosts show none.
 
 use std::collections::BTreeSet;
+use std::net::IpAddr;
 
 use anyhow::{Result, bail};
 use tanist_topology::{DEFAULT_NAME, Endpoint};
 
 use super::login::Login;
-use super::survey::{NodeState, OtherNode, Survey, is_unconfirmed};
+use super::survey::{NodeState, OtherNode, Survey, is_lone, is_unconfirmed};
 use crate::client::{Fields, Lookup};
 use crate::environment::Group;
 use crate::host::{self, is_same_member};
@@ -27,6 +28,11 @@ pub(super) struct Plan {
     pub(super) hosts: usize,
     /// Whether members are known by host names.
     pub(super) uses_names: bool,
+    /// Another host of the list.
+    neighbour: Option<Endpoint>,
+    /// Whether this host's sentinel monitors another group of this name. With a later epoch, its primary would replace that of
+    /// the group.
+    pub(super) replaces_own_group: bool,
 }
 
 /// Where the group comes from.
@@ -58,6 +64,9 @@ impl Plan {
         let name = name(group.given_name(), listed, &nodes(survey), &survey.groups)?;
         let mut views: Vec<Fields> =
             survey.groups.iter().filter(|group| group.text("name") == name).cloned().collect();
+        let own_view = survey.own_groups.iter().find(|group| group.text("name") == name).cloned();
+        let is_stranger = own_view.as_ref().is_some_and(|own| survey.is_unknown_to_group(own));
+        views.retain(|view| !is_stranger || Some(view) != own_view.as_ref());
         // The group may have another address of this host than the list.
         let is_listed = |at: &Endpoint| listed.iter().any(|node| is_same_member(node, at));
         let is_this = |at: &Endpoint| {
@@ -72,12 +81,13 @@ impl Plan {
         let nodes = |survey: &Survey| without_primaries(nodes(survey), &mistyped);
 
         let known = views.iter().map(|view| view.number("num-other-sentinels") + 1).max();
-        // A host that was joined alone by mistake has an empty group of the same name.
+        // A host that was joined alone by mistake has a group of the same name, which is usually empty.
         let is_empty = |at: Endpoint| {
             nodes(survey).iter().any(|(other, state)| is_same_member(other, &at) && !state.has_data)
         };
-        let rank =
-            |view: &&Fields| (!sentinels::endpoint(view).is_some_and(is_empty), view.number("config-epoch"));
+        let rank = |view: &&Fields| {
+            (!sentinels::endpoint(view).is_some_and(is_empty), !is_lone(view), view.number("config-epoch"))
+        };
         let named = views.iter().max_by_key(rank).and_then(sentinels::endpoint);
         let is_named = named.is_some();
         let mut primary = named.map_or_else(|| primary_without_sentinels(listed, &nodes(survey)), Ok)?;
@@ -155,8 +165,15 @@ impl Plan {
                  masterauth on all nodes and auth-pass on the sentinels first, or run this command on that host"
             );
         }
-        let is_name = |node: &Endpoint| node.host.parse::<std::net::IpAddr>().is_err();
+        let is_name = |node: &Endpoint| node.host.parse::<IpAddr>().is_err();
+        let names_another = |view: &Fields| {
+            sentinels::endpoint(view)
+                .is_some_and(|at| !is_same_member(&at, &primary) && !(is_this(&at) && is_this(&primary)))
+        };
         Ok(Plan {
+            replaces_own_group: own_view
+                .is_some_and(|view| names_another(&view) && (is_stranger || is_lone(&view))),
+            neighbour: listed.iter().find(|at| *at != this).cloned(),
             name,
             this: this.clone(),
             is_primary_up,
@@ -170,6 +187,15 @@ impl Plan {
     /// Whether the node of this host is a replica.
     pub(super) fn follows(&self) -> bool {
         self.primary != self.this
+    }
+
+    /// Whether the other hosts would see this one under another address than the listed one.
+    pub(super) fn has_other_source(&self) -> bool {
+        let (Ok(listed), Some(other)) = (self.this.host.parse::<IpAddr>(), &self.neighbour) else {
+            return false;
+        };
+        host::source_towards(other)
+            .is_some_and(|source| source != listed && source.is_ipv4() == listed.is_ipv4())
     }
 
     /// Whether the node at this address is the primary of the group, or replies as one of its replicas.

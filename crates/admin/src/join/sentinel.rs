@@ -67,6 +67,8 @@ impl LocalSentinel {
         let mut others = std::mem::take(&mut survey.sentinels);
         service.separate_from(&mut others)?;
         others.retain(|other| other.group(&plan.name).is_some());
+        // The first one is copied, so it must not be on a host that has a group of its own.
+        others.sort_by_key(|other| !other.names_primary_of(plan));
         let is_listed = |at: &&Endpoint| listed.iter().any(|node| host::is_same(&node.host, &at.host));
         let mut ports = others.iter().map(|other| &other.address).filter(is_listed).map(|at| at.port);
         let port = ports.next().filter(|first| ports.all(|port| port == *first));
@@ -74,7 +76,7 @@ impl LocalSentinel {
         Ok(LocalSentinel { service, warnings, others, picks_by_majority })
     }
 
-    /// Starts the service, sets the password, and removes the example or a primary that was mistyped.
+    /// Starts the service, sets the password, and removes the example, a mistyped primary, or another group of that name.
     pub(super) fn start(mut self, plan: &Plan, logins: &Logins) -> Result<Started> {
         let mut own = self.service.start(logins)?;
         self.warnings.iter().for_each(warn);
@@ -89,7 +91,7 @@ impl LocalSentinel {
             let is_mistyped = name == plan.name
                 && survey::is_unconfirmed(&group)
                 && sentinels::endpoint(&group).is_some_and(|at| !host::is_same_member(&at, &plan.primary));
-            if is_example || is_mistyped {
+            if is_example || is_mistyped || name == plan.name && plan.replaces_own_group {
                 own.client.request(&["SENTINEL", "REMOVE", name])?;
                 example = group;
             }
@@ -177,12 +179,6 @@ fn raised_quorum(quorum: usize, sentinels: usize) -> Option<usize> {
     (quorum == majority(sentinels) && quorum < majority(sentinels + 1)).then_some(quorum + 1)
 }
 
-/// Whether the sentinel lists one on this host for the group.
-fn lists_this_host(other: &mut OtherSentinel, group: &str) -> bool {
-    let peers = sentinels::members(&mut other.client, "SENTINELS", group).unwrap_or_default();
-    peers.iter().any(|peer| host::is_local(peer.text("ip")))
-}
-
 /// Lets a sentinel without a password log in to ours, so that the two can vote together.
 fn share_password(other: &mut OtherSentinel, password: &str) -> Result<()> {
     let address = &other.address;
@@ -212,7 +208,7 @@ impl Started {
             self.announce(plan)?;
             let model = self.others.first().and_then(|model| model.group(name)).cloned().unwrap_or_default();
             let count = self.others.len().max(model.number("num-other-sentinels") + 1);
-            let is_new = !self.others.iter_mut().any(|other| lists_this_host(other, name));
+            let is_new = !self.others.iter_mut().any(|other| other.lists_this_host(name));
             let raised = raised_quorum(model.number("quorum"), count).filter(|_| is_new);
             let quorum = raised.or_else(|| model.get("quorum")?.parse().ok()).unwrap_or(majority(plan.hosts));
             self.client.configure(new().monitor(&plan.primary, quorum)).context("SENTINEL MONITOR")?;
@@ -249,8 +245,8 @@ impl Started {
     /// Names the replicas of a primary that is down to the sentinel, which could only find them through that primary. It finds
     /// the other sentinels through them, and points the node of this host to the next primary.
     pub(super) fn learn_replicas(&mut self, plan: &Plan, survey: &Survey) -> Result<()> {
-        let lists =
-            self.others.iter_mut().map(|other| sentinels::members(&mut other.client, "REPLICAS", &plan.name));
+        let members = self.others.iter_mut().filter(|other| other.names_primary_of(plan));
+        let lists = members.map(|other| sentinels::members(&mut other.client, "REPLICAS", &plan.name));
         let listed = lists.flatten().flatten().filter_map(|replica| sentinels::endpoint(&replica));
         let found = survey.nodes.iter().filter(|node| node.state.is_replica_of(&plan.primary));
         let mut known = vec![plan.primary.clone()];
@@ -303,7 +299,7 @@ impl Started {
         let Some(model) = self.others.iter_mut().max_by_key(|other| other.groups.len()) else { return };
         for group in model.groups.clone() {
             let [name, ip, port, quorum] = ["name", "ip", "port", "quorum"].map(|field| group.text(field));
-            if own.iter().all(|own| own.text("name") != name) && lists_this_host(model, name) {
+            if own.iter().all(|own| own.text("name") != name) && model.lists_this_host(name) {
                 warn(format_args!(
                     "the group {name} has lost its sentinel on this host. Stop the new one, add `sentinel monitor {name} {ip} \
                      {port} {quorum}` and the other lines of that group to its configuration, and start it again"
@@ -326,6 +322,8 @@ impl Started {
         let is_name = plan.primary.host.parse::<std::net::IpAddr>().is_err();
         if is_name || theirs.text("announce-hostnames") == "yes" {
             config.announce_names().announce(&plan.this.host, None);
+        } else if plan.has_other_source() {
+            config.announce(&plan.this.host, None);
         }
         Ok(self.client.configure(&config)?)
     }

@@ -40,6 +40,17 @@ struct Running {
     unit: Option<String>,
 }
 
+impl Running {
+    /// Fails unless the sentinel can save its configuration. It would lose its password at its next start.
+    fn checked(mut self) -> Result<Running> {
+        let saved = self.sentinel.client.request(&["SENTINEL", "FLUSHCONFIG"]);
+        saved.context(
+            "the sentinel cannot save its configuration; check the owner of its file, and the free space",
+        )?;
+        Ok(self)
+    }
+}
+
 fn find(address: &Endpoint, logins: &Logins) -> Result<Option<Running>> {
     let read = || -> Result<Option<OtherSentinel>> {
         let Presence::Found(client) = survey::connect(address)? else { return Ok(None) };
@@ -178,13 +189,15 @@ impl Service {
     pub(super) fn start(mut self, logins: &Logins) -> Result<OtherSentinel> {
         let was_running = self.running.is_some();
         let running = match self.running.take().filter(|_| self.changes.is_empty()) {
-            Some(running) => running,
-            None => self.restart(logins).map_err(|e| match self.undo(was_running) {
-                Ok(()) => e.context("the sentinel does not start; nothing was changed"),
-                Err(why) => {
-                    e.context(format!("the sentinel does not start; check {PATH} and the service ({why:#})"))
-                }
-            })?,
+            Some(running) => running.checked().context("nothing was changed")?,
+            None => {
+                self.restart(logins).and_then(Running::checked).map_err(|e| match self.undo(was_running) {
+                    Ok(()) => e.context("the sentinel does not start; nothing was changed"),
+                    Err(why) => e.context(format!(
+                        "the sentinel does not start; check {PATH} and the service ({why:#})"
+                    )),
+                })?
+            }
         };
         let unit =
             running.unit.as_deref().or((!was_running).then_some(UNIT)).context("it is no systemd service");

@@ -169,6 +169,11 @@ pub(super) fn is_unconfirmed(group: &Fields) -> bool {
     group.text("runid").is_empty() && group.number("num-slaves") == 0 && group.number("config-epoch") == 0
 }
 
+/// Whether the group in this description has neither a replica nor a second sentinel.
+pub(super) fn is_lone(group: &Fields) -> bool {
+    group.number("num-slaves") == 0 && group.number("num-other-sentinels") == 0
+}
+
 /// Whether the sentinel's description is that of the example in the packages, which monitors the node beside it.
 pub(super) fn is_example(group: &Fields) -> bool {
     host::is_loopback(group.text("ip"))
@@ -356,6 +361,17 @@ impl Survey {
         Ok(())
     }
 
+    /// Whether the other sentinels have a group with the name in this description by this host's sentinel, but with another
+    /// primary and without that sentinel.
+    pub(super) fn is_unknown_to_group(&mut self, own: &Fields) -> bool {
+        let (name, primary) = (own.text("name"), sentinels::endpoint(own));
+        let is_ours = |at: Endpoint| primary.as_ref().is_some_and(|own| host::is_same_member(own, &at));
+        let views = || self.sentinels.iter().filter_map(|sentinel| sentinel.group(name));
+        views().any(|view| view.number("num-other-sentinels") > 0)
+            && !views().filter_map(sentinels::endpoint).any(is_ours)
+            && !self.sentinels.iter_mut().any(|sentinel| sentinel.lists_this_host(name))
+    }
+
     pub(super) fn is_unknown(&self, address: &Endpoint) -> bool {
         self.unknown.iter().any(|(at, _)| host::is_same_member(at, address))
     }
@@ -418,6 +434,18 @@ impl OtherSentinel {
             bail!("it lists a group without an address");
         }
         Ok(OtherSentinel { address: address.clone(), client, is_public, is_open, groups })
+    }
+
+    /// Whether it has the primary of the plan for that group.
+    pub(super) fn names_primary_of(&self, plan: &Plan) -> bool {
+        let named = self.group(&plan.name).and_then(sentinels::endpoint);
+        named.is_some_and(|at| host::is_same_member(&at, &plan.primary))
+    }
+
+    /// Whether it lists a sentinel on this host for the group.
+    pub(super) fn lists_this_host(&mut self, group: &str) -> bool {
+        let peers = sentinels::members(&mut self.client, "SENTINELS", group).unwrap_or_default();
+        peers.iter().any(|peer| host::is_local(peer.text("ip")))
     }
 
     pub(super) fn group(&self, name: &str) -> Option<&Fields> {
