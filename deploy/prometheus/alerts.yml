@@ -119,11 +119,14 @@ groups:
           summary: "{{ $labels.instance }} refuses writes ({{ $labels.reason }})"
           runbook_url: https://github.com/tanist/tanist/blob/main/docs/operate/monitoring.md#writesrefused
       - alert: SavingFails
-        expr: redis_rdb_last_bgsave_status == 0 or redis_aof_last_write_status == 0 or redis_aof_last_bgrewrite_status == 0
+        # A member with a full disk fails only in the next election, when it is too late.
+        expr: >-
+          redis_rdb_last_bgsave_status == 0 or redis_aof_last_write_status == 0 or redis_aof_last_bgrewrite_status == 0
+          or tanist_disk_failed == 1 or tanist_disk_free_bytes < 65536
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }} cannot write its data to disk"
+          summary: "{{ $labels.instance }} cannot write to its disk"
           runbook_url: https://github.com/tanist/tanist/blob/main/docs/operate/monitoring.md#savingfails
       - alert: SlowDisk
         expr: increase(redis_aof_delayed_fsync[5m]) > 0

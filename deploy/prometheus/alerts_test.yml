@@ -136,6 +136,15 @@ tests:
       - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
         eval_time: 3m
         exp_samples: [{ labels: '{alertname="SavingFails"}', value: 1 }]
+  - name: SavingFails for a full disk to which nothing is written yet
+    interval: 1m
+    input_series:
+      - { series: 'tanist_disk_free_bytes{instance="n1"}', values: '0x10' }
+      - { series: 'tanist_disk_free_bytes{instance="n2"}', values: '1000000x10' }
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 3m
+        exp_samples: [{ labels: '{alertname="SavingFails"}', value: 1 }]
   - name: SlowDisk
     interval: 1m
     input_series:

@@ -272,6 +272,22 @@ def certificate_has_ten_days_left(case):
     assert node.call("CONFIG", "SET", *[word for pair in issue(10).items() for word in pair]) == "OK"
 
 
+@fires("CertificateExpires")
+def issuer_in_the_certificate_file_has_ten_days_left(case):
+    key, chain = (case.machine.directory / name for name in ("chain.key", "chain.pem"))
+    request = ["openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", "/CN=node", "-days"]
+    own, issuer = (
+        subprocess.check_output([*request, days, "-keyout", file], stderr=subprocess.DEVNULL)
+        for days, file in (("90", key), ("10", f"{key}.issuer"))
+    )
+    chain.write_bytes(own)
+    files = f"tls-cert-file {chain}", f"tls-key-file {key}"
+    node = case.node(f"tls-port {case.machine.free_port()}", "tls-auth-clients no", *files)
+    yield
+    chain.write_bytes(own + issuer)
+    assert node.call("CONFIG", "SET", "tls-cert-file", chain) == "OK"
+
+
 def main():
     parser = argparse.ArgumentParser(usage=__doc__)
     parser.add_argument("program", type=pathlib.Path)

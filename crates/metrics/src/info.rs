@@ -8,6 +8,7 @@ use std::collections::HashMap;
 pub(crate) fn common(fields: &HashMap<&str, &str>, text: &mut Text) {
     text.put(gauge("redis_up", "Always 1: the process has replied."), &[], 1);
     instance(fields, text);
+    disk(fields, text);
     for (table, only_grows) in [(GAUGES, false), (COUNTERS, true)] {
         for (name, metric, help) in table {
             if let Some(value) = fields.get(name).and_then(|value| number(value)) {
@@ -16,6 +17,19 @@ pub(crate) fn common(fields: &HashMap<&str, &str>, text: &mut Text) {
             }
         }
     }
+}
+
+/// Adds the state of the disk. A sentinel reports `tanist_disk_state` only after a failure.
+fn disk(fields: &HashMap<&str, &str>, text: &mut Text) {
+    if let Some(bytes) = fields.get("tanist_disk_free").and_then(|value| number(value)) {
+        text.put(gauge("tanist_disk_free_bytes", "Free space for the files of this process."), &[], bytes);
+    }
+    let has_failed = fields.get("tanist_disk_state").is_some_and(|state| state.ends_with("-failed"));
+    text.put(
+        gauge("tanist_disk_failed", "1 if the last write to a file has failed."),
+        &[],
+        u8::from(has_failed),
+    );
 }
 
 /// Parses a value: a number, or a state that is `ok` or not.

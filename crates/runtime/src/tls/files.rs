@@ -202,6 +202,8 @@ pub(super) fn trusted(file: Setting<'_>, (directive, directory): Setting<'_>) ->
 pub(super) struct Identity {
     pub(super) resolver: Arc<SingleCertAndKey>,
     pub(super) certificate: Certificate,
+    /// The other certificates in its file.
+    pub(super) issuers: Vec<Certificate>,
     /// Why other Tanist processes refuse it, although it can be used here.
     pub(super) warning: Option<TlsError>,
     /// Why servers will refuse it as that of a client.
@@ -272,6 +274,7 @@ impl Identity {
                  certificate in tls-client-cert-file"
             ))
         });
-        Ok(Identity { resolver, certificate: own.facts.clone(), warning, unfit_for_clients })
+        let issuers = certificates[1..].iter().map(|issuer| issuer.facts.clone()).collect();
+        Ok(Identity { resolver, certificate: own.facts.clone(), issuers, warning, unfit_for_clients })
     }
 }

@@ -153,6 +153,8 @@ impl Tls {
                 "is missing: tls-auth-clients, tls-replication and tls-cluster need it or tls-ca-cert-dir";
             return Err(TlsError::new("tls-ca-cert-file", "", why));
         }
+        let issuers = client_identity.iter().chain([&identity]).flat_map(|own| own.issuers.iter().cloned());
+        let authority = authority.into_iter().chain(issuers).min_by_key(|a| a.validity.until);
         let certificates = Certificates {
             server: Some(identity.certificate.clone()),
             client: client_identity.as_ref().map(|identity| identity.certificate.clone()),
