@@ -25,8 +25,8 @@ from lab.processes import UNSHARE, Machine, wait
 CONNECTIONS = 2000
 # Percent of all packets, and for how many seconds.
 LOSS, LOSS_TIME = 5, 60
-SCRIPT = "local t = function() local n = redis.call('TIME') return n[1] + n[2] / 1e6 end " \
-    "local stop = t() + 3 while t() < stop do end"
+# `TIME` stands still during a script.
+SCRIPT = "local stop = os.clock() + 3 while os.clock() < stop do end"
 
 
 class Trial:

@@ -168,7 +168,7 @@ impl Plan {
         let is_name = |node: &Endpoint| node.host.parse::<IpAddr>().is_err();
         let names_another = |view: &Fields| {
             sentinels::endpoint(view)
-                .is_some_and(|at| !is_same_member(&at, &primary) && !(is_this(&at) && is_this(&primary)))
+                .is_some_and(|at| !(is_same_member(&at, &primary) || is_this(&at) && is_this(&primary)))
         };
         Ok(Plan {
             replaces_own_group: own_view
