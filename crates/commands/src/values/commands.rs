@@ -221,7 +221,11 @@ fn put_string(key: &[u8], text: StrRef<'_>, expiry: Option<UnixMs>, out: &mut Ve
     match expiry {
         None => encode_command(out, &[b"SET", key, text]),
         Some(at) => {
-            encode_command(out, &[b"SET", key, text, b"PXAT", itoa::Buffer::new().format(at.0).as_bytes()]);
+            // A replica or an import can have an earlier time, which `SET` refuses.
+            encode_command(
+                out,
+                &[b"SET", key, text, b"PXAT", itoa::Buffer::new().format(at.0.max(1)).as_bytes()],
+            );
         }
     }
 }

@@ -235,6 +235,13 @@ impl AppendOnlyFile {
         std::mem::replace(&mut self.bytes.current, CurrentFile { start: self.bytes.all, is_doubtful: false })
     }
 
+    /// Requires another rewrite if a sync has failed while the first one was being listed.
+    pub(super) fn keep_doubt(&mut self) {
+        if self.bytes.current.is_doubtful {
+            self.gap = Some(Gap::Doubtful(self.confirmed.position));
+        }
+    }
+
     /// Prepares to continue the file before the last one, of which nothing is confirmed.
     pub(super) fn return_to(&mut self, before: CurrentFile) {
         (self.bytes.current, self.is_new) = (before, false);
@@ -282,8 +289,8 @@ impl Log {
 
     /// Why writes are refused.
     pub(crate) fn write_failure(&self, config: &ServerConfig) -> Option<&str> {
-        // Without a base, no entry is written. Writes that need no sync outlast a few failures, but not any number.
-        let writes_nothing = matches!(self.file.gap, Some(Gap::NoBase(_))) && !self.has_members();
+        // No start can load the entries after a gap. Writes that need no sync outlast a few failures, but not any number.
+        let writes_nothing = self.file.gap.is_some() && !self.has_members();
         let has_no_base = self.awaits_rewrite(config) && self.rewrites.failures > 0
             || writes_nothing && self.rewrites.keeps_failing();
         self.file.failure().or(has_no_base.then_some("its rewrite has failed, see the log"))

@@ -440,7 +440,8 @@ impl Log {
         }
         let is_listed = |rewrite: &mut Rewrite| rewrite.listed.is_some_and(|listed| listed <= number);
         let Some(rewrite) = rewrites.running.take_if(is_listed) else { return };
-        if self.file.stage == Stage::First {
+        let is_first = self.file.stage == Stage::First;
+        if is_first {
             self.file.stage = Stage::Complete;
             self.file.place.complete();
             outs.release_paused();
@@ -448,6 +449,9 @@ impl Log {
         // After the base file, a sync may have failed again.
         if self.file.gap.take_if(|gap| !matches!(*gap, Gap::Doubtful(end) if end > rewrite.at)).is_some() {
             outs.release_paused();
+        }
+        if is_first {
+            self.file.keep_doubt();
         }
         (rewrites.failures, rewrites.last_ok, rewrites.paused_until) = (0, true, Mono::ZERO);
         rewrites.last_duration = Some(now.mono.since(rewrite.began));

@@ -149,3 +149,37 @@ fn always_does_not_acknowledge_a_transaction_that_writes_and_steps_down() {
     w.run_all(c, &["MULTI", "INCR n", "REPLICAOF 127.0.0.1 7000"]);
     assert_eq!(w.raw(c, &encode(&["EXEC"])), (Vec::new(), Next::Close));
 }
+
+#[test]
+fn failed_sync_at_the_end_of_the_first_rewrite_causes_another_one() {
+    let mut w = World::with(ServerConfig { appendonly: false, ..config(AppendFsync::No) });
+    let (mut files, c) = (Files::default(), w.connect());
+    w.run(c, "CONFIG SET appendonly yes");
+    w.advance_ms(100);
+    // The base file is saved only after an entry was confirmed without a sync.
+    w.run(c, "INCR n");
+    w.advance_ms(1_100);
+    files.take_tasks(&mut w);
+    for task in std::mem::take(&mut files.tasks) {
+        files.do_task(task).into_iter().for_each(|input| w.step(input));
+    }
+    files.is_stuck = true;
+    files.settle(&mut w);
+    (files.is_stuck, files.has_failed) = (false, true);
+    w.step(Input::FileFailed("Input/output error".into()));
+    files.run_for(&mut w, 3_000);
+    assert!(w.ask("INFO persistence").contains("aof_rewrites:2\r"));
+    assert_eq!((w.node.durable_end(), loaded(&files, "GET n")), (Some(w.node.log.end()), "1".into()));
+}
+
+#[test]
+fn base_file_of_commands_loads_with_an_expiry_time_of_zero() {
+    let (mut w, mut files, c) = start(AppendFsync::EverySec);
+    for line in
+        ["CONFIG SET aof-use-rdb-preamble no import-mode yes", "MSET a 1 b 2", "EXPIREAT a 0", "BGREWRITEAOF"]
+    {
+        w.run_settled(&mut files, c, line);
+    }
+    wait(&mut w, &mut files);
+    assert_eq!(loaded(&files, "GET b"), "2");
+}
