@@ -5,7 +5,7 @@
 //! and removes it.
 
 use super::Remover;
-use crate::command::Command;
+use crate::command::{Command, KeyAccess};
 use crate::keys;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -33,7 +33,8 @@ impl LocalExpiries {
         command: &'static Command,
         args: Args<'_, '_>,
     ) {
-        for found in keys::find(command, args).unwrap_or_default() {
+        let all = keys::find(command, args).unwrap_or_default();
+        for found in all.iter().filter(|found| found.access != KeyAccess::Read) {
             let key = args.at(found.index);
             let entry = data.db(db).find(key, data.hash(key));
             if let Some(at) = entry.and_then(|e| e.expiry()) {

@@ -471,6 +471,8 @@ fn writable_replica_expires_keys_of_its_own_clients() {
     c.run(0, "SET taken-over 1");
     c.run(1, "CONFIG SET replica-read-only no");
     c.run(1, "SET ours 1 PX 50");
+    // It only reads the key of the primary.
+    c.run(1, "BITOP NOT later theirs");
     c.run(1, "SET later 1 PX 500");
     c.run(1, "PEXPIRE taken-over 50");
     c.run(0, "PEXPIRE taken-over 60");
