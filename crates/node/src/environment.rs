@@ -104,6 +104,10 @@ impl Environment for NodeEnvironment<'_> {
         self.log.add_effect(db, args);
     }
 
+    fn add_removal(&mut self, db: DbIndex, args: &[&[u8]]) {
+        self.log.add_removal(db, args);
+    }
+
     fn commit_effects(&mut self) {
         self.log.commit_effects();
         self.session.last_write = self.log.end();

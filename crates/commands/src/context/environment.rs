@@ -48,6 +48,9 @@ pub trait Environment {
     /// Adds an effect to the entry of the replication log that is being built.
     fn add_effect(&mut self, db: DbIndex, args: &[&[u8]]);
 
+    /// Adds the removal of expired data, which is logged even if the command is not.
+    fn add_removal(&mut self, db: DbIndex, args: &[&[u8]]);
+
     /// Appends the effects so far as an entry of their own.
     fn commit_effects(&mut self);
 

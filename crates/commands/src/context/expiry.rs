@@ -15,7 +15,7 @@ impl Ctx<'_> {
         {
             self.db_mut().remove(key, hash);
             self.stats.expired_keys += 1;
-            self.env.add_effect(self.caller.db, &[expiry_verb(self.config), key]);
+            self.env.add_removal(self.caller.db, &[expiry_verb(self.config), key]);
             self.env.key_expired(self.caller.db, key);
         }
     }

@@ -72,7 +72,7 @@ impl Ctx<'_> {
         let db = self.caller.db;
         let Some(is_emptied) = remove_fields(self.data, db, key, expired) else { return };
         self.stats.expired_fields += expired.len() as u64;
-        self.env.add_effect(db, &fields_effect(key, expired));
+        self.env.add_removal(db, &fields_effect(key, expired));
         self.env.fields_expired(db, key, is_emptied);
     }
 }

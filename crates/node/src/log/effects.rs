@@ -15,6 +15,18 @@ pub(crate) struct Effects {
     count: usize,
     first_db: Option<DbIndex>,
     last_db: Option<DbIndex>,
+    recording: Recording,
+}
+
+/// Which effects are added.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+enum Recording {
+    #[default]
+    All,
+    /// Only removals of expired and evicted data, for a command that its script does not replicate.
+    Removals,
+    /// The same, after another effect was left out.
+    Incomplete,
 }
 
 impl Effects {
@@ -24,16 +36,43 @@ impl Effects {
 
     /// Adds a command as received.
     pub(crate) fn add_verbatim(&mut self, db: DbIndex, args: Args<'_, '_>) {
-        self.select(db);
-        self.count += 1;
-        args.encode_to(&mut self.bytes);
+        if self.accepts_change() {
+            self.select(db);
+            self.count += 1;
+            args.encode_to(&mut self.bytes);
+        }
     }
 
     /// Adds a command built by the node.
     pub(crate) fn add(&mut self, db: DbIndex, args: &[&[u8]]) {
+        if self.accepts_change() {
+            self.add_removal(db, args);
+        }
+    }
+
+    /// Adds the removal of expired or evicted data. Without it, replicas would apply later writes to that data.
+    pub(crate) fn add_removal(&mut self, db: DbIndex, args: &[&[u8]]) {
         self.select(db);
         self.count += 1;
         encode_command(&mut self.bytes, args);
+    }
+
+    /// Leaves out all effects but removals, until [`Effects::record_all`].
+    pub(crate) fn record_only_removals(&mut self) {
+        self.recording = Recording::Removals;
+    }
+
+    /// Adds all effects again. Returns whether one was left out.
+    pub(crate) fn record_all(&mut self) -> bool {
+        std::mem::take(&mut self.recording) == Recording::Incomplete
+    }
+
+    #[inline]
+    fn accepts_change(&mut self) -> bool {
+        if self.recording != Recording::All {
+            self.recording = Recording::Incomplete;
+        }
+        self.recording == Recording::All
     }
 
     fn select(&mut self, db: DbIndex) {

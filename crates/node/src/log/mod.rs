@@ -196,6 +196,13 @@ impl Log {
         }
     }
 
+    /// Like [`Log::add_effect`], for the removal of expired or evicted data.
+    pub(crate) fn add_removal(&mut self, db: DbIndex, args: &[&[u8]]) {
+        if self.records_changes() {
+            self.effects.add_removal(db, args);
+        }
+    }
+
     /// Appends the collected effects as one entry.
     #[inline]
     pub(crate) fn commit_effects(&mut self) {

@@ -289,7 +289,7 @@ impl Remover<'_> {
             self.repl.election.note_unlogged_change();
         }
         let verb: &[u8] = if self.config.lazyfree_lazy_eviction { b"UNLINK" } else { b"DEL" };
-        self.log.add_effect(db, &[verb, key]);
+        self.log.add_removal(db, &[verb, key]);
         // Each eviction is a separate log entry, not part of a transaction.
         self.log.commit_effects();
         self.clients.invalidate(key, ChangedBy::NoClient, self.outs);

@@ -79,7 +79,7 @@ impl Remover<'_> {
     pub(crate) fn expire(&mut self, db: DbIndex, key: &[u8], hash: KeyHash) {
         self.data.db_mut(db).remove(key, hash);
         self.stats.keys.expired_keys += 1;
-        self.log.add_effect(db, &[expiry_verb(self.config), key]);
+        self.log.add_removal(db, &[expiry_verb(self.config), key]);
         self.clients.key_expired(db, key, self.outs);
     }
 }

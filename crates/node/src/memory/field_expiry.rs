@@ -98,7 +98,7 @@ impl FieldCycle {
         {
             remover.stats.keys.expired_fields += self.expired.len() as u64;
             remover.clients.fields_expired(hash.db, &hash.key, is_emptied, remover.outs);
-            remover.log.add_effect(hash.db, &fields_effect(&hash.key, &self.expired));
+            remover.log.add_removal(hash.db, &fields_effect(&hash.key, &self.expired));
             remover.log.commit_effects();
         }
         (examined, self.expired.len())

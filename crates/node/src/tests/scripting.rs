@@ -45,6 +45,18 @@ fn script_effects_are_logged_as_one_entry() {
 }
 
 #[test]
+fn expiry_is_logged_although_the_script_that_causes_it_is_not_replicated() {
+    let (mut world, id) = World::new().with_client();
+    world.run_all(id, &["set a 1 px 10", "set b 1 px 10"]);
+    world.node.debug.active_expire = false;
+    world.advance_ms(20);
+    world.record();
+    eval(&mut world, id, "redis.set_repl(redis.REPL_NONE) redis.call('get', 'a') redis.call('incr', 'b')");
+    let log = world.recorded().join(",");
+    assert!(log.ends_with("MULTI,UNLINK a,UNLINK b,EXEC"), "{log}");
+}
+
+#[test]
 fn exec_with_scripts_is_logged_as_one_entry() {
     let (mut world, id) = World::new().with_client();
     world.record();

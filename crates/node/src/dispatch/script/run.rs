@@ -71,14 +71,13 @@ impl Script {
         let (own_db, own_proto) = (session.db, session.proto);
         (session.db, session.proto) = (self.db, proto);
         session.in_script = true;
-        // Effects that are not replicated are discarded.
-        let saved_effects = (!replicate).then(|| std::mem::take(&mut ctx.node.log.effects));
+        if !replicate {
+            ctx.node.log.effects.record_only_removals();
+        }
         let mut run =
             QueueRun { now: ctx.now, session: ctx.session, out: reply, outs: ctx.outs, watch: ctx.watch };
         ctx.node.call_from_script(&mut run, Args::from_slices(request), &mut self.rules);
-        if let Some(saved_effects) = saved_effects
-            && !std::mem::replace(&mut ctx.node.log.effects, saved_effects).is_empty()
-        {
+        if ctx.node.log.effects.record_all() {
             ctx.node.repl.election.note_unlogged_change();
         }
         let session = &mut *ctx.session;
