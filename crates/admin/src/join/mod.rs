@@ -21,6 +21,7 @@ mod sentinel_file;
 mod service;
 mod settings;
 mod survey;
+mod unread;
 mod version;
 
 use std::fmt::Display;
@@ -168,6 +169,7 @@ impl Join {
                 .context("to join without the users and settings of the group, add --own-settings")?;
         }
         let sentinel = LocalSentinel::prepare(service, &plan, &group.topology.nodes, &mut survey)?;
+        unread::require_none(&mut node.client)?;
         node.require_writable_files()?;
         Ok((plan, node, sentinel, settings, survey))
     }

@@ -179,7 +179,8 @@ impl LocalNode {
         settings.apply(node)?;
         // A member keeps the address under which the group has it.
         let is_member = self.state.is_linked || self.state.has_replicas;
-        if plan.this.host.parse::<IpAddr>().is_err() || !is_member && plan.has_other_source() {
+        let is_clone = plan.is_of_neighbour(&setting(node, "replica-announce-ip")?);
+        if plan.this.host.parse::<IpAddr>().is_err() || is_clone || !is_member && plan.has_other_source() {
             node.configure(config(plan).announce(&plan.this.host, None))?;
         }
         let Endpoint { host, port } = &plan.primary;

@@ -28,8 +28,8 @@ pub(super) struct Plan {
     pub(super) hosts: usize,
     /// Whether members are known by host names.
     pub(super) uses_names: bool,
-    /// Another host of the list.
-    neighbour: Option<Endpoint>,
+    /// The other nodes of the list.
+    neighbours: Vec<Endpoint>,
     /// Whether this host's sentinel monitors another group of this name. With a later epoch, its primary would replace that of
     /// the group.
     pub(super) replaces_own_group: bool,
@@ -64,6 +64,7 @@ impl Plan {
         let name = name(group.given_name(), listed, &nodes(survey), &survey.groups)?;
         let mut views: Vec<Fields> =
             survey.groups.iter().filter(|group| group.text("name") == name).cloned().collect();
+        require_one_group(&nodes(survey), &views)?;
         let own_view = survey.own_groups.iter().find(|group| group.text("name") == name).cloned();
         let is_stranger = own_view.as_ref().is_some_and(|own| survey.is_unknown_to_group(own));
         views.retain(|view| !is_stranger || Some(view) != own_view.as_ref());
@@ -173,7 +174,7 @@ impl Plan {
         Ok(Plan {
             replaces_own_group: own_view
                 .is_some_and(|view| names_another(&view) && (is_stranger || is_lone(&view))),
-            neighbour: listed.iter().find(|at| *at != this).cloned(),
+            neighbours: listed.iter().filter(|at| *at != this).cloned().collect(),
             name,
             this: this.clone(),
             is_primary_up,
@@ -189,9 +190,16 @@ impl Plan {
         self.primary != self.this
     }
 
+    /// Whether a member of this host announces another listed host, as on a clone of that one.
+    pub(super) fn is_of_neighbour(&self, announced: &str) -> bool {
+        !announced.is_empty()
+            && !host::is_local(announced)
+            && self.neighbours.iter().any(|other| host::is_same(&other.host, announced))
+    }
+
     /// Whether the other hosts would see this one under another address than the listed one.
     pub(super) fn has_other_source(&self) -> bool {
-        let (Ok(listed), Some(other)) = (self.this.host.parse::<IpAddr>(), &self.neighbour) else {
+        let (Ok(listed), Some(other)) = (self.this.host.parse::<IpAddr>(), self.neighbours.first()) else {
             return false;
         };
         host::source_towards(other)
@@ -245,6 +253,26 @@ fn without_primaries(
         state.follows.take_if(|at| primaries.contains(at));
     }
     nodes
+}
+
+/// Fails if sentinels monitor two primaries with replicas and unrelated logs. Either could be taken for the group.
+fn require_one_group(nodes: &[(Endpoint, NodeState)], views: &[Fields]) -> Result<()> {
+    let named: Vec<Endpoint> =
+        views.iter().filter(|view| !is_lone(view)).filter_map(sentinels::endpoint).collect();
+    let mut primaries = nodes.iter().filter(|(at, state)| {
+        state.follows.is_none()
+            && state.has_replicas
+            && named.iter().any(|primary| is_same_member(primary, at))
+    });
+    let Some((first, one)) = primaries.next() else { return Ok(()) };
+    let is_related = |other: &NodeState| one.shares_log_with(other) || other.shares_log_with(one);
+    match primaries.find(|(_, other)| !is_related(other)) {
+        Some((second, _)) => bail!(
+            "{first} and {second} are the primaries of two running groups. List only the hosts of the group that you want to \
+             keep, and the one that joins it"
+        ),
+        None => Ok(()),
+    }
 }
 
 /// Fails if a member may run although it has not replied. It may have the group's primary or its data.

@@ -134,6 +134,10 @@ fn hosts_decide_between_founding_joining_and_refusing() {
         ("1 open; 2 log=a; 3; view 2 seen; view 3 epoch=2", "joins 2"),
         ("1 log=a replicas; 2 of=1 log=a; 3 lost; view 1 replicas=2", "joins 1"),
         ("3 open; view 2 replicas=2", "joins 2"),
+        (
+            "3 log=b replicas; 1 log=a replicas; view 1 replicas=1; own-view 3 replicas=1",
+            "two running groups",
+        ),
         ("3 log=b; 1 log=a replicas; view 1 replicas=1; own-view 3 epoch=2", "joins 1"),
         // The host of the primary was reinstalled.
         ("1 open; 2 of=1 log=a; view 1 replicas=2", "lacks writes that 10.0.0.2:6379 has"),

@@ -5,7 +5,7 @@ use tanist_sentinel::core::ANONYMOUS_USER;
 use tanist_topology::{Configuration, DEFAULT_NAME, Endpoint, Kind, majority};
 
 use super::login::{Login, Logins};
-use super::plan::Plan;
+use super::plan::{Origin, Plan};
 use super::sentinel_file::{PATH, SentinelFile};
 use super::service::Service;
 use super::settings::{set_user, surplus_users};
@@ -24,6 +24,12 @@ const COPIED: [&str; 7] = [
     "fast-crash-detection",
     "pick-policy",
     "stale-view-timeout",
+];
+/// The timeouts of the example in the packages, for a new group on a sentinel that no longer has it.
+const PACKAGED: [(&str, &str); 3] = [
+    ("down-after-milliseconds", "5000"),
+    ("silent-after-milliseconds", "300"),
+    ("failover-timeout", "60000"),
 ];
 /// What clients need to find the primary and to follow its changes. `PUBLISH` and the votes can move the primary.
 const DISCOVERY: &str = "on nopass &* +ping +info +role +command +client|setname +client|setinfo +client|getname +client|id \
@@ -213,6 +219,9 @@ impl Started {
             let quorum = raised.or_else(|| model.get("quorum")?.parse().ok()).unwrap_or(majority(plan.hosts));
             self.client.configure(new().monitor(&plan.primary, quorum)).context("SENTINEL MONITOR")?;
             let mut settings = std::mem::take(&mut self.example);
+            if settings.is_empty() && plan.origin != Origin::Existing {
+                settings.extend(PACKAGED.map(|(name, value)| (name.to_owned(), value.to_owned())));
+            }
             settings
                 .extend(self.picks_by_majority.then(|| ("pick-policy".to_owned(), "majority".to_owned())));
             // The sentinels of an existing group show this setting only if they have it.
@@ -238,6 +247,10 @@ impl Started {
             }
             self.report_omissions(name);
             return Ok(());
+        }
+        let announced = fields(&self.client.request(&["SENTINEL", "CONFIG", "GET", "announce-ip"])?);
+        if plan.is_of_neighbour(announced.text("announce-ip")) {
+            self.client.configure(new().announce(&plan.this.host, None))?;
         }
         Ok(self.client.configure(new().node_login(user, password))?)
     }
@@ -332,6 +345,14 @@ impl Started {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn timeouts_of_a_new_group_are_those_of_the_package() {
+        let file = include_str!("../../../../deploy/sentinel.conf");
+        for (name, value) in PACKAGED {
+            assert!(file.contains(&format!("\nsentinel {name} mymaster {value}\n")), "{name}");
+        }
+    }
 
     #[test]
     fn quorum_of_a_majority_grows_with_the_group() {

@@ -60,7 +60,7 @@ pub(super) struct Settings {
     pub(super) warnings: Vec<String>,
 }
 
-fn is_shared(directive: &Directive) -> bool {
+pub(super) fn is_shared(directive: &Directive) -> bool {
     let name = directive.name;
     let is_own = OWN.iter().any(|own| name.starts_with(own)) || name.ends_with("-cpulist");
     // Quorum commit and `replicate-users` arrive through the replication log, and `quorum::prepare` decides whether the
@@ -71,7 +71,7 @@ fn is_shared(directive: &Directive) -> bool {
 }
 
 /// Returns the value of a directive under any of its names.
-fn value_of<'a>(config: &'a Fields, directive: &Directive) -> Option<&'a String> {
+pub(super) fn value_of<'a>(config: &'a Fields, directive: &Directive) -> Option<&'a String> {
     [directive.name].iter().chain(directive.aliases).find_map(|name| config.get(*name))
 }
 
