@@ -34,6 +34,7 @@ pub(super) fn missing(facts: &Facts) -> Vec<String> {
         all.extend(of_nodes(&nodes));
         all.extend(successor(facts));
         all.extend(facts.replicas.iter().filter_map(memory));
+        all.extend(facts.replicas.iter().filter_map(pause));
         all.extend(quorum_commit(facts));
     }
     all.extend(facts.sentinels.iter().filter_map(sentinel_disk));
@@ -211,6 +212,16 @@ fn memory(replica: &Node) -> Option<String> {
         format!(
             "{address} would refuse writes after a failover (OOM): it uses {used} bytes, its maxmemory is {limit}, and it \
              evicts no keys. Raise its limit with `CONFIG SET maxmemory`"
+        )
+    })
+}
+
+/// Checks that a replica that may be promoted is not paused. It applies no writes, and would accept none.
+fn pause(replica: &Node) -> Option<String> {
+    (replica.info.text("paused_reason") == "client_pause" && replica.may_lead()).then(|| {
+        format!(
+            "{} is paused, so it would accept no writes after a failover. Send it CLIENT UNPAUSE",
+            replica.address
         )
     })
 }

@@ -267,7 +267,7 @@ fn groups_that_survive_a_failure_are_healthy() {
 #[test]
 fn each_lack_is_named_with_its_remedy() {
     type Change = fn(&mut Facts);
-    let cases: [(&str, Change); 31] = [
+    let cases: [(&str, Change); 32] = [
         ("Repair its disk, or move", |f| f.refusal = Some("MISCONF Errors writing".into())),
         ("`tanist failover --sentinel s:1 ", |f| f.refusal = Some("BUSY".into())),
         ("CONFIG SET maxmemory", |f| f.refusal = Some("OOM command not allowed".into())),
@@ -304,6 +304,7 @@ fn each_lack_is_named_with_its_remedy() {
         }),
         ("has not found all members", |f| f.sentinels[1].replicas.clear()),
         ("SENTINEL SET shop quorum 2", |f| set(&mut f.sentinels[1].primary, "quorum", "3")),
+        ("10.0.0.3:6379 is paused", |f| set(&mut f.replicas[1].info, "paused_reason", "client_pause")),
         ("disk of 10.0.0.3:6379 is full", |f| set(&mut f.replicas[1].info, "tanist_disk_free", "4096")),
         ("sentinel 10.0.0.3:26379 is full", |f| set(&mut f.sentinels[2].info, "tanist_disk_free", "0")),
         ("10.0.0.2:6379 cannot become a replica of 10.0.0.3:6379", |f| {
