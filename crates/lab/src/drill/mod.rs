@@ -301,6 +301,15 @@ impl Findings {
         if drill.options.fault == Fault::Planned || self.returned.is_some() {
             return;
         }
+        let Options { is_temporary, down_for, .. } = drill.options;
+        // The drill has been stopped, or the failover takes too long.
+        let is_early = down_for.is_none() && !drill.switched_on(drill.electing_sentinels(), fault);
+        if !is_temporary && is_early && own_data::would_empty_replicas(&group.layout, drill.options.fault) {
+            let why = "the former primary stays stopped, because it has not been replaced yet and would empty its replicas. \
+                       Start it after the failover";
+            print_stderr(why);
+            return self.problems.push(why.to_owned());
+        }
         let result = drill.options.fault.heal(group, drill.victim);
         let now = Instant::now();
         self.returned = Some(now);

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use anyhow::{Context, Result, bail};
+use tanist_admin::client;
 
 use super::settings::{ExtraDirectives, Settings};
 use super::{Fault, Options};
@@ -12,17 +13,29 @@ use crate::group::{Layout, Member, config};
 struct Info {
     /// The fields of `INFO`.
     fields: BTreeMap<String, String>,
-    /// Its configuration file has `appendonly yes`, which `CONFIG SET` alone does not change.
+    /// Its configuration file has `appendonly yes` and its present `dir`, which `CONFIG SET` alone does not change.
     loads_append_only_file: bool,
 }
 
 impl Info {
     fn read(layout: &Layout, node: &Member) -> Result<Info> {
-        let fields = layout.login(node).and_then(|mut client| client.info("default"));
-        let fields = fields.with_context(|| format!("cannot check the data of {}", node.label()))?;
+        let cannot = || format!("cannot check the data of {}", node.label());
+        let mut client = layout.login(node).with_context(cannot)?;
+        let fields = client.info("default").with_context(cannot)?;
+        // The command may be renamed.
+        let dir = client::fields(&client.call(&["CONFIG", "GET", "dir"]).with_context(cannot)?).remove("dir");
+        let has_moved = |configured: &str| {
+            let [now, next] = [dir.as_deref().unwrap_or(configured), configured]
+                .map(|dir| layout.member_dir(node).join(dir).canonicalize().ok());
+            now != next
+        };
         let loaded = config::read_node(layout, node, &std::fs::read(layout.conf(node))?);
         // The file of another program may be unreadable here.
-        Ok(Info { fields, loads_append_only_file: loaded.map_or(true, |loaded| loaded.config.appendonly) })
+        Ok(Info {
+            fields,
+            loads_append_only_file: loaded
+                .map_or(true, |loaded| loaded.config.appendonly && !has_moved(&loaded.config.dir)),
+        })
     }
 
     fn is(&self, name: &str, value: &str) -> bool {
@@ -66,6 +79,12 @@ pub fn require_safe(layout: &Layout, options: &Options) -> Result<()> {
         options.fault.name(),
         layout.dir.display()
     )
+}
+
+/// Returns whether the primary that `fault` has ended would delete the data of the other nodes if it returned as their primary.
+pub(super) fn would_empty_replicas(layout: &Layout, fault: Fault) -> bool {
+    let others: Vec<Info> = layout.nodes().filter_map(|node| Info::read(layout, node).ok()).collect();
+    matches!(fault, Fault::Crash | Fault::Reboot) && danger(&others, fault, true).is_some()
 }
 
 /// Refuses a fault after which the group would wait for an operator, because too few nodes could vote.
