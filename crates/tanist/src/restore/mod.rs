@@ -79,6 +79,14 @@ impl Restore {
         };
         give_to_owner(&lock, &dir)?;
         let backup = self.backup.as_deref().map(Snapshot::check_backup).transpose()?;
+        if let Some(Snapshot { databases, .. }) =
+            backup.as_ref().filter(|backup| backup.databases > config.databases)
+        {
+            bail!(
+                "nothing was changed: the backup needs `databases {databases}`, and the node has {}",
+                config.databases
+            );
+        }
         let (source, identity) = match &backup {
             Some(backup) => (backup.path.to_owned(), backup.identity),
             None => match log.identify().filter(|_| config.appendonly) {
@@ -155,6 +163,8 @@ struct Snapshot<'a> {
     file: File,
     /// How a starting node recognises it.
     identity: RestoreSource,
+    /// The number of databases that a node needs for it.
+    databases: u32,
 }
 
 impl Snapshot<'_> {
@@ -180,7 +190,8 @@ impl Snapshot<'_> {
             .and_then(|()| file.read_exact_at(&mut checksum, census.bytes.saturating_sub(8)))
             .with_context(|| format!("cannot read {} again", path.display()))?;
         let identity = RestoreSource::Snapshot(Some(u64::from_le_bytes(checksum)).filter(|sum| *sum != 0));
-        Ok(Snapshot { path, file, identity })
+        let databases = census.databases.keys().last().map_or(0, |db| u32::from(db.0) + 1);
+        Ok(Snapshot { path, file, identity, databases })
     }
 }
 

@@ -231,6 +231,10 @@ fn mistakes_change_nothing() {
     refuses(&group, 1, Some(&backup), "cannot read");
     group.configure(1, "");
     refuses(&group, 1, None, "has no data files");
+    // Database 9 with the key `k`, without a checksum.
+    fs::write(&damaged, b"REDIS0009\xfe\x09\x00\x01k\x01v\xff\0\0\0\0\0\0\0\0").unwrap();
+    group.configure(1, "databases 9");
+    refuses(&group, 1, Some(&damaged), "needs `databases 10`");
     fs::write(group.file(1, "tanist-1.state"), "").unwrap();
     refuses(&group, 1, Some(&backup), "but none for port");
     fs::write(group.file(1, "tanist.conf"), format!("port {}\ndir ./\n", group.port(1))).unwrap();
