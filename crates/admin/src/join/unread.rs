@@ -1,10 +1,12 @@
 //! Edits of the node's configuration file that the running node has not read. Saving its configuration would erase them.
 
+use std::path::Path;
 use std::time::{Duration, SystemTime};
 
 use anyhow::{Result, bail};
-use tanist_config::file::ConfigFile;
-use tanist_config::{Directive, ServerConfig};
+use tanist_config::{Directive, Loaded, ServerConfig};
+use tanist_runtime::config_dir::ConfigDir;
+use tanist_runtime::durable;
 
 use super::settings::{is_shared, value_of};
 use crate::client::{Client, Fields, Lookup, Value, fields, items};
@@ -16,10 +18,15 @@ pub(super) fn require_none(node: &mut Client) -> Result<()> {
     // The uptime has whole seconds, and a script can edit the file within one.
     let started = SystemTime::now() - Duration::from_secs(info.number("uptime_in_seconds") as u64 + 1);
     let is_newer = std::fs::metadata(path).and_then(|file| file.modified()).is_ok_and(|time| time > started);
-    let Some(text) = is_newer.then(|| std::fs::read(path).ok()).flatten() else { return Ok(()) };
+    let Some(text) = is_newer.then(|| durable::read_text(Path::new(path)).ok()).flatten() else {
+        return Ok(());
+    };
+    let base = ConfigDir::of(Some(Path::new(path)), &text);
+    // Saving keeps the lines that are not valid.
+    let Ok(file) = Loaded::read(&text, &mut |pattern| base.include(pattern)) else { return Ok(()) };
     let users = node.request(&["ACL", "USERS"])?;
     let users: Vec<&[u8]> = items(&users).iter().filter_map(Value::as_bytes).collect();
-    let unread = unread(&text, &fields(&node.request(&["CONFIG", "GET", "*"])?), &users);
+    let unread = unread(&file.config, &fields(&node.request(&["CONFIG", "GET", "*"])?), &users);
     if !unread.is_empty() {
         bail!(
             "{path} has lines that the running node has not read: {}. Restart the node to apply them, or send it CONFIG \
@@ -32,16 +39,12 @@ pub(super) fn require_none(node: &mut Client) -> Result<()> {
 
 /// Returns the directives that the file changes while the node has their defaults, and the users that the node lacks. Another
 /// value may come from `CONFIG SET`.
-fn unread(text: &[u8], running: &Fields, users: &[&[u8]]) -> Vec<String> {
-    let (defaults, mut config, mut unread) = (ServerConfig::default(), ServerConfig::default(), Vec::new());
-    for line in ConfigFile::parse(text).iter().flat_map(ConfigFile::statements) {
-        let args = line.text_args();
-        match args.first().filter(|_| line.name == "user") {
-            Some(name) if !users.contains(&name.as_bytes()) => unread.push(format!("user {name}")),
-            Some(_) => {}
-            None => _ = config.set(&line.name, &args.iter().map(String::as_str).collect::<Vec<_>>()),
-        }
-    }
+fn unread(config: &ServerConfig, running: &Fields, users: &[&[u8]]) -> Vec<String> {
+    let defaults = ServerConfig::default();
+    let names = config.lists.users.iter().filter_map(|user| user.args.first());
+    let missing = names.filter(|name| !users.contains(&&name[..]));
+    let mut unread: Vec<String> =
+        missing.map(|name| format!("user {}", String::from_utf8_lossy(name))).collect();
     let is_unread = |directive: &&Directive| {
         let default = defaults.value(directive);
         is_shared(directive)
@@ -58,9 +61,12 @@ mod tests {
 
     #[test]
     fn only_lines_without_any_effect_on_the_node_are_unread() {
-        let text = b"APPENDONLY yes\nmaxmemory 1mb\nappendfsync everysec\nuser app on\nuser default on\n";
-        let running = [("appendonly", "no"), ("maxmemory", "7"), ("appendfsync", "always")];
+        let text = b"APPENDONLY yes\nmaxmemory 1mb\nappendfsync everysec\nuser app on\nuser default on\n\
+            save 3600 1\nsave 300 100\nsave 60 10000\n";
+        let file = Loaded::read(text, &mut |_| Ok(Vec::new())).unwrap().config;
+        let save = ("save", "3600 1 300 100 60 10000");
+        let running = [("appendonly", "no"), ("maxmemory", "7"), ("appendfsync", "always"), save];
         let running = running.map(|(name, value)| (name.to_owned(), value.to_owned())).into();
-        assert_eq!(unread(text, &running, &[b"default"]), ["user app", "appendonly"]);
+        assert_eq!(unread(&file, &running, &[b"default"]), ["user app", "appendonly"]);
     }
 }
