@@ -252,6 +252,10 @@ impl Started {
         if plan.is_of_neighbour(announced.text("announce-ip")) {
             self.client.configure(new().announce(&plan.this.host, None))?;
         }
+        // The password of the command is not that of a user which the operator has given the sentinel.
+        if login.user.is_none() && SentinelFile::read()?.is_some_and(|file| file.has_node_user(name)) {
+            return Ok(());
+        }
         Ok(self.client.configure(new().node_login(user, password))?)
     }
 

@@ -99,6 +99,11 @@ impl SentinelFile {
         self.lines("myid").pop()?.pop()
     }
 
+    /// Whether the sentinel logs in to the nodes of this group as a named user.
+    pub(super) fn has_node_user(&self, group: &str) -> bool {
+        self.lines("auth-user").iter().any(|words| words.get(1).is_some_and(|name| name == group))
+    }
+
     /// Returns the groups as the sentinel would describe them after its start.
     pub(super) fn groups(&self) -> Vec<Fields> {
         let describe = |words: Vec<String>| -> Option<Fields> {
@@ -236,6 +241,12 @@ mod tests {
         assert_eq!(address(""), "127.0.0.1:26379");
         assert_eq!(address("port 5000\nbind 10.0.0.3 127.0.0.1"), "127.0.0.1:5000");
         assert_eq!(address("bind 10.0.0.3"), "10.0.0.3:26379");
+    }
+
+    #[test]
+    fn user_for_the_nodes_belongs_to_one_group() {
+        let file = file("sentinel monitor shop 10.0.0.2 6379 2\nsentinel auth-user shop watcher\n");
+        assert!(file.has_node_user("shop") && !file.has_node_user("watcher"));
     }
 
     #[test]
