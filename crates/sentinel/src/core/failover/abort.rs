@@ -49,7 +49,7 @@ impl Sentinel {
             g.handover_not_before = self.now.mono + g.settings.failover_timeout;
         }
         if let Some(failure) = g.outage.disk_failure.as_mut().filter(|_| f.undo.preparation || f.undo.pause) {
-            failure.back_off(self.now.mono);
+            failure.back_off(f.target, self.now.mono);
         }
         if f.undo.preparation {
             self.undo_preparation(g);

@@ -20,11 +20,14 @@ pub(crate) struct DiskFailure {
     /// Number of switchovers that we have led and aborted.
     aborted: u32,
     not_before: Mono,
+    /// The target of the last one. It may lag or be cut off, so another replica comes first, whatever its priority.
+    last_target: Option<NodeIx>,
 }
 
 impl DiskFailure {
     /// Delays the next attempt, except after the first one: that often only finds the full disk of its target.
-    pub(super) fn back_off(&mut self, now: Mono) {
+    pub(super) fn back_off(&mut self, target: Option<NodeIx>, now: Mono) {
+        self.last_target = target;
         if let Some(repeats) = self.aborted.checked_sub(1) {
             self.not_before = now + timing::back_off(repeats);
         }
@@ -45,6 +48,11 @@ impl Group {
     /// Whether, by its last status, the primary refuses writes because of its disk.
     pub(crate) fn has_failed_disk(&self) -> bool {
         self.primary().status_of_run().is_some_and(|s| s.role == NodeRole::Primary && s.is_misconf)
+    }
+
+    /// Whether the last switchover away from the failed disk had this target, and was aborted.
+    pub(super) fn was_tried(&self, ix: NodeIx) -> bool {
+        self.outage.disk_failure.is_some_and(|failure| failure.last_target == Some(ix))
     }
 
     /// Whether clients could write after a switchover to `target`, as far as disks are concerned.
@@ -96,7 +104,8 @@ impl Sentinel {
             self.event(g, Level::Warning, "+disk-failure", Subject::Group, "");
             let probe = self.disk.next_version();
             self.disk.mark();
-            g.outage.disk_failure = Some(DiskFailure { probe, aborted: 0, not_before: Mono::ZERO });
+            g.outage.disk_failure =
+                Some(DiskFailure { probe, aborted: 0, not_before: Mono::ZERO, last_target: None });
         }
     }
 

@@ -30,7 +30,9 @@ impl Sentinel {
     pub(crate) fn planned_target(&self, g: &Group) -> Option<NodeIx> {
         g.replicas()
             .filter(|n| g.can_take_over(n, self.me) && g.may_switch_to(n.ix))
-            .min_by_key(|n| (n.disk(), n.info.priority, std::cmp::Reverse(n.info.offset()), n.run_id))
+            .min_by_key(|n| {
+                (n.disk(), g.was_tried(n.ix), n.info.priority, std::cmp::Reverse(n.info.offset()), n.run_id)
+            })
             .map(|n| n.ix)
     }
 

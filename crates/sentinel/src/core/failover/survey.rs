@@ -99,7 +99,9 @@ fn best_responding_replica(g: &Group, answers: &[(NodeIx, &NodeStatus)]) -> Opti
         .filter(|(_, s)| s.priority != 0 && s.voting)
         .filter(|(ix, _)| g.may_switch_to(*ix))
         .filter(|(_, s)| s.members.as_ref().is_none_or(|members| members.contains(&s.node_id)))
-        .min_by_key(|(ix, s)| (g.nodes[ix].disk(), s.priority, Reverse(s.log_end), s.run_id))
+        .min_by_key(|(ix, s)| {
+            (g.nodes[ix].disk(), g.was_tried(*ix), s.priority, Reverse(s.log_end), s.run_id)
+        })
         .map(|(ix, _)| *ix)
 }
 
