@@ -218,6 +218,7 @@ impl Members<'_> {
         info.append(&mut client.info("persistence")?);
         info.append(&mut client.info("server")?);
         info.append(&mut client.info("memory")?);
+        info.append(&mut client.info("clients")?);
         let is_tanist = info.contains_key("tanist_role");
         let status = if is_tanist { client.status()? } else { None };
         let settings = fields(&client.call(&["CONFIG", "GET", "*"])?);
