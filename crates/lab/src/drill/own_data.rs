@@ -51,15 +51,14 @@ impl Info {
 
     /// Whether the node's files have all its data if it is killed now.
     fn has_stored_all(&self) -> bool {
-        // The append-only file is incomplete until the first rewrite has succeeded.
-        let is_first_rewrite = self.is("aof_base_size", "0")
-            && !(self.is("aof_rewrite_in_progress", "0")
-                && self.is("aof_rewrite_scheduled", "0")
-                && self.is("aof_last_bgrewrite_status", "ok"));
+        // The append-only file is incomplete until the first rewrite has succeeded, and `INFO` does not show which one that is.
+        let awaits_rewrite = self.is("aof_rewrite_in_progress", "1")
+            || self.is("aof_rewrite_scheduled", "1")
+            || self.is("aof_last_bgrewrite_status", "err");
         self.loads_append_only_file
             && self.is("aof_enabled", "1")
             && self.is("aof_last_write_status", "ok")
-            && !is_first_rewrite
+            && !awaits_rewrite
     }
 
     fn is_tanist(&self) -> bool {
@@ -117,7 +116,7 @@ fn danger(nodes: &[Info], fault: Fault, is_timed: bool) -> Option<(&'static str,
     let is_stored = nodes.iter().all(Info::has_stored_all);
     // A restarted Tanist primary first copies the data back from its replicas.
     let returns_as_primary = is_timed && !nodes.iter().all(Info::is_tanist);
-    let store = "Send CONFIG SET appendonly yes and CONFIG REWRITE to every node";
+    let store = "Send CONFIG SET appendonly yes and CONFIG REWRITE to every node and wait for the rewrite";
     let emptied = "a Redis or Valkey primary that returns without its data empties its replicas";
     match fault {
         _ if !nodes.iter().any(Info::has_data) => None,
@@ -155,7 +154,7 @@ mod tests {
         assert!(!refused(&[&["db0:keys=1", STORED], &[STORED]]));
         assert!(refused(&[&["db0:keys=1", STORED], &["aof_enabled:0"]]));
         assert!(refused(&[&["db0:keys=1", STORED, "aof_last_write_status:err"]]));
-        assert!(refused(&[&["db0:keys=1", STORED, "aof_base_size:0 aof_rewrite_in_progress:1"]]));
+        assert!(refused(&[&["db0:keys=1", STORED, "aof_rewrite_in_progress:1"]]));
     }
 
     #[test]
