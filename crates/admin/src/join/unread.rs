@@ -11,6 +11,9 @@ use tanist_runtime::durable;
 use super::settings::{is_shared, value_of};
 use crate::client::{Client, Fields, Lookup, Value, fields, items};
 
+/// Beginnings of the names of directives that describe one host, but that neither `join` nor the service sets.
+const OF_HOST: [&str; 5] = ["aclfile", "metrics-", "replica-priority", "syslog-", "unixsocket"];
+
 /// Fails if the file has changed since the start of the node, and has settings or users that the node lacks.
 pub(super) fn require_none(node: &mut Client) -> Result<()> {
     let info = node.info("server")?;
@@ -47,7 +50,7 @@ fn unread(config: &ServerConfig, running: &Fields, users: &[&[u8]]) -> Vec<Strin
         missing.map(|name| format!("user {}", String::from_utf8_lossy(name))).collect();
     let is_unread = |directive: &&Directive| {
         let default = defaults.value(directive);
-        is_shared(directive)
+        (is_shared(directive) || OF_HOST.iter().any(|name| directive.name.starts_with(name)))
             && config.value(directive) != default
             && value_of(running, directive) == Some(&default)
     };
