@@ -82,8 +82,8 @@ pub fn require_safe(layout: &Layout, options: &Options) -> Result<()> {
 
 /// Returns whether the primary that `fault` has ended would delete the data of the other nodes if it returned as their primary.
 pub(super) fn would_empty_replicas(layout: &Layout, fault: Fault) -> bool {
-    let others: Vec<Info> = layout.nodes().filter_map(|node| Info::read(layout, node).ok()).collect();
-    matches!(fault, Fault::Crash | Fault::Reboot) && danger(&others, fault, true).is_some()
+    let others = || layout.nodes().filter_map(|node| Info::read(layout, node).ok()).collect::<Vec<_>>();
+    matches!(fault, Fault::Crash | Fault::Reboot) && danger(&others(), fault, true).is_some()
 }
 
 /// Refuses a fault after which the group would wait for an operator, because too few nodes could vote.
