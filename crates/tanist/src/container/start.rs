@@ -59,10 +59,7 @@ pub(super) fn server(group: &Group, args: &[String]) -> (Vec<String>, Option<Ste
         let primary = first_primary(group, &own, &this);
         if let Some(primary) = &primary {
             defaults.follow(primary);
-            former_data::keep(
-                &with_group_directives(group, args, port).unwrap_or(own.config.clone()),
-                primary,
-            );
+            former_data::keep(&with_group_directives(group, args, &own, port), primary);
         }
         let is_replica = primary.is_some() || set.contains("replicaof");
         let file = state_file(&own, &this);
@@ -97,7 +94,7 @@ pub(super) fn require_steward_access(group: &Group, args: &[String]) -> Result<(
     if state.is_some_and(|state| state.members().is_some()) {
         return Ok(());
     }
-    let config = with_group_directives(group, args, port).unwrap_or(own.config);
+    let config = with_group_directives(group, args, &own, port);
     let is_off = |user: &UserLine| {
         user.args.first().is_some_and(|name| name == b"default") && user.args.contains(&b"off".to_vec())
     };
@@ -115,11 +112,11 @@ pub(super) fn require_steward_access(group: &Group, args: &[String]) -> Result<(
     bail!("quorum commit is requested, but the container could not turn it on: {obstacle}")
 }
 
-/// Returns the configuration of a node with these arguments. The directives of the topology file apply unless it has its own.
-fn with_group_directives(group: &Group, args: &[String], port: u16) -> Result<ServerConfig> {
-    let own: BTreeSet<&str> = load(args)?.seen.keys().copied().collect();
-    let options = of_file(group, Kind::Node, port).omit(&own).options();
-    Ok(load(&[args, &options].concat())?.config)
+/// Returns the configuration of a node whose arguments load as `own`. The directives of the topology file apply unless it has
+/// its own.
+fn with_group_directives(group: &Group, args: &[String], own: &Loaded, port: u16) -> ServerConfig {
+    let options = of_file(group, Kind::Node, port).omit(&own.seen.keys().copied().collect()).options();
+    load(&[args, &options].concat()).map_or_else(|_| own.config.clone(), |all| all.config)
 }
 
 fn node_port(group: &Group, own: &Loaded) -> u16 {
