@@ -122,7 +122,7 @@ groups:
         # A member with a full disk fails only in the next election, when it is too late.
         expr: >-
           redis_rdb_last_bgsave_status == 0 or redis_aof_last_write_status == 0 or redis_aof_last_bgrewrite_status == 0
-          or tanist_disk_failed == 1 or tanist_disk_free_bytes < 65536
+          or tanist_disk_failed == 1 or tanist_disk_slow == 1 or tanist_disk_free_bytes < 65536
         for: 1m
         labels: { severity: critical }
         annotations:

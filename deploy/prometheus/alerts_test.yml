@@ -145,6 +145,15 @@ tests:
       - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
         eval_time: 3m
         exp_samples: [{ labels: '{alertname="SavingFails"}', value: 1 }]
+  - name: SavingFails for a disk that hangs, but not for one slow sync
+    interval: 1m
+    input_series:
+      - { series: 'tanist_disk_slow{instance="n1"}', values: '1x20' }
+      - { series: 'tanist_disk_slow{instance="n2"}', values: '0x14 1 0x5' }
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 15m
+        exp_samples: [{ labels: '{alertname="SavingFails"}', value: 1 }]
   - name: SlowDisk
     interval: 1m
     input_series:

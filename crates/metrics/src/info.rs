@@ -30,6 +30,11 @@ fn disk(fields: &HashMap<&str, &str>, text: &mut Text) {
         &[],
         u8::from(has_failed),
     );
+    text.put(
+        gauge("tanist_disk_slow", "1 while a write to a file has been running for two seconds or more."),
+        &[],
+        u8::from(fields.get("tanist_disk_state") == Some(&"slow")),
+    );
 }
 
 /// Parses a value: a number, or a state that is `ok` or not.

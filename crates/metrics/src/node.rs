@@ -273,10 +273,11 @@ mod tests {
 
     #[test]
     fn full_and_failed_disks_are_metrics() {
-        for (state, failed) in [("ok", 0), ("recovered", 0), ("state-failed", 1)] {
+        for (state, failed) in [("ok", 0), ("recovered", 0), ("slow", 0), ("state-failed", 1)] {
             let info = format!("tanist_disk_state:{state}\r\ntanist_disk_free:4096\r\n");
             let text = node(&info, Config::default(), SlowLog::default());
             assert!(text.contains(&format!("\ntanist_disk_failed {failed}\n")), "{text}");
+            assert_eq!(text.contains("\ntanist_disk_slow 1\n"), state == "slow", "{text}");
             assert!(text.contains("\ntanist_disk_free_bytes 4096\n"), "{text}");
         }
     }

@@ -30,6 +30,8 @@ words! {
         Working = "ok",
         /// A write has failed a short time ago.
         Recovered = "recovered",
+        /// A write or a sync has been running for seconds, and has neither ended nor failed.
+        Slow = "slow",
         /// The node can still promise epochs and acknowledge entries.
         SnapshotFailed = "snapshot-failed",
         AppendOnlyFailed = "append-only-failed",

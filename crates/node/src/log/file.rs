@@ -208,6 +208,11 @@ impl AppendOnlyFile {
         !self.requests.is_empty()
     }
 
+    /// When the oldest request without a confirmation was made.
+    pub(crate) fn syncing_since(&self) -> Option<Mono> {
+        self.requests.front().map(|request| request.at)
+    }
+
     /// Number of bytes that are not confirmed.
     pub(crate) fn unconfirmed(&self) -> u64 {
         if self.is_on() { self.sent.0 - self.confirmed.position.0 } else { 0 }
@@ -411,7 +416,7 @@ impl Log {
     /// Makes writes wait while the disk is too slow: what a crash can lose and what the log keeps must stay small.
     fn note_slow_disk(&mut self, now: Mono) {
         let file = &mut self.file;
-        let late = file.requests.front().is_some_and(|request| now.since(request.at) >= MAX_DELAY);
+        let late = file.syncing_since().is_some_and(|since| now.since(since) >= MAX_DELAY);
         if (late || file.unconfirmed() >= MAX_UNCONFIRMED) && !file.is_slow && file.failure.is_none() {
             file.delays += 1;
             file.is_slow = true;

@@ -13,6 +13,9 @@ use tanist_types::Mono;
 /// Time after the end of a failure in which this node does not take over from a primary with a failed disk.
 const RECOVERY_TIME: Duration = Duration::from_secs(10);
 
+/// Time after which an unfinished write or sync makes the disk count as slow.
+const SLOW_AFTER: Duration = Duration::from_secs(2);
+
 /// A file that the node writes.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum DiskFile {
@@ -30,6 +33,8 @@ enum Condition {
     Failed(DiskFile, String),
     /// It works again, but is not trusted before this time.
     Recovered(Mono),
+    /// A write or a sync has been running for [`SLOW_AFTER`].
+    Slow,
 }
 
 /// The state of the disk.
@@ -48,12 +53,13 @@ pub(crate) struct Disk {
 
 impl Disk {
     /// Updates the condition. `append_only`: why that file cannot be written. `lacks_base`: it needs a rewrite, which
-    /// fails. `lacks_snapshot`: the last snapshot has failed.
+    /// fails. `lacks_snapshot`: the last snapshot has failed. `busy_since`: when the oldest unfinished write or sync began.
     pub(crate) fn update(
         &mut self,
         append_only: Option<&str>,
         lacks_base: bool,
         lacks_snapshot: bool,
+        busy_since: Option<Mono>,
         now: Mono,
     ) {
         let save_error = if self.save_error.is_empty() { "see the log" } else { &self.save_error };
@@ -67,8 +73,9 @@ impl Disk {
             (Some(new), Condition::Failed(file, error)) if new == (*file, error.as_str()) => return,
             (Some((file, error)), _) => Condition::Failed(file, error.to_owned()),
             (None, Condition::Failed(..)) => Condition::Recovered(now + RECOVERY_TIME),
-            (None, Condition::Recovered(until)) if *until <= now => Condition::Working,
-            (None, _) => return,
+            (None, Condition::Recovered(until)) if now < *until => return,
+            (None, _) if busy_since.is_some_and(|since| now.since(since) >= SLOW_AFTER) => Condition::Slow,
+            (None, _) => Condition::Working,
         };
     }
 
@@ -82,6 +89,7 @@ impl Disk {
         match self.condition {
             Condition::Working => DiskCondition::Working,
             Condition::Recovered(_) => DiskCondition::Recovered,
+            Condition::Slow => DiskCondition::Slow,
             Condition::Failed(DiskFile::Snapshot, _) => DiskCondition::SnapshotFailed,
             Condition::Failed(DiskFile::AppendOnly, _) => DiskCondition::AppendOnlyFailed,
             Condition::Failed(DiskFile::State, _) => DiskCondition::StateFailed,

@@ -15,8 +15,8 @@ const WRITE_RETRY: Duration = Duration::from_secs(1);
 pub(crate) struct StateFile {
     /// There is a file, or one is being written.
     pub(super) exists: bool,
-    /// The state that the shell is writing.
-    writing: Option<PersistId>,
+    /// The state that the shell is writing, and since when.
+    writing: Option<(PersistId, Mono)>,
     /// Earliest time to retry a failed write.
     pub(crate) retry_at: Mono,
     /// When the promise that a switchover has prepared is dropped (`TANIST PREPARE`).
@@ -26,12 +26,17 @@ pub(crate) struct StateFile {
 impl StateFile {
     /// Records that the shell has written a state, or could not.
     pub(crate) fn end_write(&mut self, id: PersistId) {
-        self.writing.take_if(|writing| *writing == id);
+        self.writing.take_if(|(writing, _)| *writing == id);
     }
 
     /// Whether the shell is writing a state.
     pub(crate) fn is_writing(&self) -> bool {
         self.writing.is_some()
+    }
+
+    /// When the shell was asked for the write that it has not ended.
+    pub(crate) fn writing_since(&self) -> Option<Mono> {
+        self.writing.map(|(_, since)| since)
     }
 
     /// Delays the next attempt, unless the state changes or a command needs it.
@@ -59,11 +64,11 @@ impl Repl {
             && self.state_file.writing.is_none()
             && self.state_file.retry_at <= now.mono
         {
-            self.write_state(log, outs);
+            self.write_state(log, now, outs);
         }
     }
 
-    fn write_state(&mut self, log: &Log, outs: &mut Outputs) {
+    fn write_state(&mut self, log: &Log, now: Now, outs: &mut Outputs) {
         // A node without a role may have loaded an old snapshot. The stored log position shows which replicas were its
         // own, so it is kept. A log that is being loaded may be at an earlier list of members. After data was
         // deleted for a full resync, the next process would load the former log.
@@ -79,7 +84,7 @@ impl Repl {
         }
         if let Some((id, durable)) = self.election.take_write(&lineage, end) {
             outs.push(Output::Persist { id: id.0, bytes: encode_state(&durable) });
-            self.state_file.writing = Some(id);
+            self.state_file.writing = Some((id, now.mono));
             self.state_file.exists = true;
         }
     }

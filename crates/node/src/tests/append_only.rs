@@ -496,9 +496,12 @@ fn writes_wait_for_a_slow_disk() {
     let other = w.connect();
     assert_eq!(w.run(other, "GET a"), "2");
     assert!(w.replies(c, "SET a 3").is_empty());
+    assert!(w.run(other, "INFO replication").contains("tanist_disk_state:slow"));
     files.is_stuck = false;
     files.settle(&mut w);
     assert_eq!(w.run(other, "SET a 4"), "OK");
+    w.advance_ms(100);
+    assert!(w.run(other, "INFO replication").contains("tanist_disk_state:ok"));
 }
 
 #[test]

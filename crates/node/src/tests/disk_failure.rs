@@ -64,6 +64,20 @@ fn failed_disk_is_reported_and_not_trusted_at_once_after_its_repair() {
 }
 
 #[test]
+fn disk_is_slow_while_the_state_file_takes_seconds() {
+    let mut c = pair();
+    c.members[1].slow_state = true;
+    assert_eq!(c.run(1, &format!("TANIST PREPARE g 4 {} 10000", leader("1"))), "PENDING");
+    c.advance_times(19, 100);
+    assert_eq!(c.field(1, "disk"), "ok");
+    c.advance_times(2, 100);
+    assert_eq!(c.field(1, "disk"), "slow");
+    c.members[1].release_disk();
+    c.advance_times(2, 100);
+    assert_eq!(c.field(1, "disk"), "ok");
+}
+
+#[test]
 fn preparation_is_unsaved_only_after_its_own_write_has_failed() {
     let mut c = pair();
     fill_disk(&mut c, 0);

@@ -69,6 +69,7 @@ impl Sentinel {
             let is_primary = node.ix == g.primary;
             let note = match node.disk() {
                 disk if disk >= DiskCondition::SnapshotFailed => "its disk has failed",
+                DiskCondition::Slow => "its disk is slow or hangs",
                 _ if !is_primary && !node.info.link_up => "no connection to its primary",
                 _ => "",
             };

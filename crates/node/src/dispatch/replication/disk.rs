@@ -22,7 +22,8 @@ impl Node {
         let lacks_base = needs_base && self.log.rewrites.failures > 0;
         let lacks_snapshot = !self.saving.last_ok && !self.config.save.is_empty();
         let had_failed = self.repl.disk.has_failed();
-        self.repl.disk.update(file.failure(), lacks_base, lacks_snapshot, now.mono);
+        let busy_since = file.syncing_since().into_iter().chain(self.repl.state_file.writing_since()).min();
+        self.repl.disk.update(file.failure(), lacks_base, lacks_snapshot, busy_since, now.mono);
         if had_failed && !self.repl.disk.has_failed() {
             self.repl.end_storage_pause();
         }
