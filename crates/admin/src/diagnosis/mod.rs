@@ -214,11 +214,10 @@ impl Members<'_> {
 
     fn node(&self, address: &str) -> Result<Node> {
         let mut client = self.node_account.connect(address)?;
-        let mut info = client.info("replication")?;
-        info.append(&mut client.info("persistence")?);
-        info.append(&mut client.info("server")?);
-        info.append(&mut client.info("memory")?);
-        info.append(&mut client.info("clients")?);
+        let mut info = Fields::new();
+        for section in ["replication", "persistence", "server", "memory", "clients", "keyspace"] {
+            info.append(&mut client.info(section)?);
+        }
         let is_tanist = info.contains_key("tanist_role");
         let status = if is_tanist { client.status()? } else { None };
         let settings = fields(&client.call(&["CONFIG", "GET", "*"])?);

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use tanist_metrics::QuorumStatus;
-use tanist_protocol::{NodeRole, NodeStatus};
+use tanist_protocol::{DiskCondition, NodeRole, NodeStatus, info};
 
 use super::{Facts, Node, QuorumMember, Rejection, Sentinel};
 use crate::client::{Fields, Lookup};
@@ -50,7 +50,21 @@ pub(super) fn missing(facts: &Facts) -> Vec<String> {
 pub(super) fn of_nodes(nodes: &[&Node]) -> Vec<String> {
     let disks = nodes.iter().filter_map(|node| disk(node));
     let certificates = nodes.iter().filter_map(|node| certificate(node));
-    disks.chain(certificates).chain(nodes.iter().filter_map(|node| login(node, nodes))).collect()
+    let links = nodes.iter().filter_map(|node| plain_link(node, nodes).or_else(|| login(node, nodes)));
+    disks.chain(certificates).chain(links).collect()
+}
+
+/// Checks that a node would use TLS towards the nodes that may become its primary, if they accept nothing else.
+fn plain_link(node: &Node, nodes: &[&Node]) -> Option<String> {
+    let needs_tls = |other: &&&Node| {
+        other.address != node.address && other.may_lead() && other.settings.text("port") == "0"
+    };
+    let other = nodes.iter().find(needs_tls).filter(|_| node.settings.text("tls-replication") == "no")?;
+    Some(format!(
+        "{} cannot become a replica of {}, which accepts only TLS. Send it `CONFIG SET tls-replication yes` and \
+         `CONFIG REWRITE`",
+        node.address, other.address
+    ))
 }
 
 fn certificate(node: &Node) -> Option<String> {
@@ -187,19 +201,29 @@ pub(crate) fn has_disk_fault(info: &Fields) -> bool {
 }
 
 fn disk(node: &Node) -> Option<String> {
-    let Some((field, state)) = failed_write(&node.info) else {
-        return is_disk_full(&node.info).then(|| {
-            format!(
-                "the disk of {} is full or read-only, so it could not store its data or a new role. Free some space in its \
-                 dir, or make that writable again",
-                node.address
-            )
-        });
-    };
-    Some(format!(
-        "{} cannot write its files ({field}:{state}). Repair its disk, and check the result with `BGSAVE`",
-        node.address
-    ))
+    let Node { address, info, .. } = node;
+    Some(if let Some((field, state)) = failed_write(info) {
+        format!(
+            "{address} cannot write its files ({field}:{state}). Repair its disk, and check the result with `BGSAVE`"
+        )
+    } else if is_disk_full(info) {
+        format!(
+            "the disk of {address} is full or read-only, so it could not store its data or a new role. Free some space in \
+             its dir, or make that writable again"
+        )
+    } else if info.text("tanist_disk_state") == DiskCondition::Slow.word() {
+        format!(
+            "the disk of {address} is slow or hangs, so it could not store its data or a new role in time. Repair it, or \
+             stop the programs that keep it busy"
+        )
+    } else if info.text("aof_enabled") == "1" && info.text("aof_last_bgrewrite_status") == "err" {
+        format!(
+            "{address} could not rewrite its append-only file, which therefore keeps growing. Free some space in its dir, \
+             and send it `BGREWRITEAOF`"
+        )
+    } else {
+        return None;
+    })
 }
 
 /// Checks that a replica that may be promoted would have memory for writes. It ignores `maxmemory` until then.
@@ -207,7 +231,15 @@ fn memory(replica: &Node) -> Option<String> {
     let Node { address, info, .. } = replica;
     let used = info.number("used_memory").saturating_sub(info.number("mem_not_counted_for_evict"));
     let limit = info.number("maxmemory");
-    let is_full = limit > 0 && used > limit && info.text("maxmemory_policy") == "noeviction";
+    let mut databases = info.iter().filter(|(name, _)| name.starts_with("db"));
+    let can_evict = match info.text("maxmemory_policy") {
+        "noeviction" => false,
+        policy if policy.starts_with("volatile-") => {
+            databases.any(|(_, keys)| info::part(keys, "expires").is_some_and(|count| count != "0"))
+        }
+        _ => true,
+    };
+    let is_full = limit > 0 && used > limit && !can_evict;
     (is_full && replica.may_lead()).then(|| {
         format!(
             "{address} would refuse writes after a failover (OOM): it uses {used} bytes, its maxmemory is {limit}, and it \

@@ -267,7 +267,7 @@ fn groups_that_survive_a_failure_are_healthy() {
 #[test]
 fn each_lack_is_named_with_its_remedy() {
     type Change = fn(&mut Facts);
-    let cases: [(&str, Change); 32] = [
+    let cases: [(&str, Change); 36] = [
         ("Repair its disk, or move", |f| f.refusal = Some("MISCONF Errors writing".into())),
         ("`tanist failover --sentinel s:1 ", |f| f.refusal = Some("BUSY".into())),
         ("CONFIG SET maxmemory", |f| f.refusal = Some("OOM command not allowed".into())),
@@ -306,6 +306,21 @@ fn each_lack_is_named_with_its_remedy() {
         ("SENTINEL SET shop quorum 2", |f| set(&mut f.sentinels[1].primary, "quorum", "3")),
         ("10.0.0.3:6379 is paused", |f| set(&mut f.replicas[1].info, "paused_reason", "client_pause")),
         ("disk of 10.0.0.3:6379 is full", |f| set(&mut f.replicas[1].info, "tanist_disk_free", "4096")),
+        ("10.0.0.3:6379 is slow or hangs", |f| set(&mut f.replicas[1].info, "tanist_disk_state", "slow")),
+        ("send it `BGREWRITEAOF`", |f| {
+            set(&mut f.primary.info, "aof_enabled", "1");
+            set(&mut f.primary.info, "aof_last_bgrewrite_status", "err");
+        }),
+        ("10.0.0.1:6379 cannot become a replica of 10.0.0.2:6379, which accepts only TLS", |f| {
+            set(&mut f.primary.settings, "tls-replication", "no");
+            set(&mut f.replicas[0].settings, "port", "0");
+        }),
+        ("10.0.0.2:6379 would refuse writes after a failover (OOM)", |f| {
+            let fields = [("used_memory", "9"), ("maxmemory", "8"), ("maxmemory_policy", "volatile-lru")];
+            for (name, value) in fields.into_iter().chain([("db0", "keys=5,expires=0,avg_ttl=0")]) {
+                set(&mut f.replicas[0].info, name, value);
+            }
+        }),
         ("sentinel 10.0.0.3:26379 is full", |f| set(&mut f.sentinels[2].info, "tanist_disk_free", "0")),
         ("10.0.0.2:6379 cannot become a replica of 10.0.0.3:6379", |f| {
             f.replicas[0].rejected_by.insert("10.0.0.3:6379".into(), Rejection::Password);
