@@ -1,4 +1,4 @@
-//! Edits of the node's configuration file that the running node has not read. Saving its configuration would erase them.
+//! Edits of the node's configuration file and ACL file that the running node has not read. Saving them would erase the edits.
 
 use std::path::Path;
 use std::time::{Duration, SystemTime};
@@ -14,22 +14,34 @@ use crate::client::{Client, Fields, Lookup, Value, fields, items};
 /// Beginnings of the names of directives that describe one host, but that neither `join` nor the service sets.
 const OF_HOST: [&str; 5] = ["aclfile", "metrics-", "replica-priority", "syslog-", "unixsocket"];
 
-/// Fails if the file has changed since the start of the node, and has settings or users that the node lacks.
+/// Fails if a file has changed since the start of the node, and has settings or users that the node lacks.
 pub(super) fn require_none(node: &mut Client) -> Result<()> {
     let info = node.info("server")?;
     let path = info.text("config_file");
     // The uptime has whole seconds, and a script can edit the file within one.
     let started = SystemTime::now() - Duration::from_secs(info.number("uptime_in_seconds") as u64 + 1);
-    let is_newer = std::fs::metadata(path).and_then(|file| file.modified()).is_ok_and(|time| time > started);
-    let Some(text) = is_newer.then(|| durable::read_text(Path::new(path)).ok()).flatten() else {
-        return Ok(());
+    let read_if_newer = |path: &str| {
+        let modified = std::fs::metadata(path).and_then(|file| file.modified()).ok()?;
+        (modified > started).then(|| durable::read_text(Path::new(path)).ok())?
     };
+    let running = fields(&node.request(&["CONFIG", "GET", "*"])?);
+    let users = node.request(&["ACL", "USERS"])?;
+    let users: Vec<&[u8]> = items(&users).iter().filter_map(Value::as_bytes).collect();
+    let acl_path = running.text("aclfile");
+    let unknown = unknown_users(&read_if_newer(acl_path).unwrap_or_default(), &users);
+    if !unknown.is_empty() {
+        bail!(
+            "{acl_path} has users that the running node lacks: {}. Send it ACL LOAD to apply the file, or ACL SAVE to \
+             remove them",
+            unknown.join(", ")
+        );
+    }
+    let Some(text) = read_if_newer(path) else { return Ok(()) };
     let base = ConfigDir::of(Some(Path::new(path)), &text);
     // Saving keeps the lines that are not valid.
     let Ok(file) = Loaded::read(&text, &mut |pattern| base.include(pattern)) else { return Ok(()) };
-    let users = node.request(&["ACL", "USERS"])?;
-    let users: Vec<&[u8]> = items(&users).iter().filter_map(Value::as_bytes).collect();
-    let unread = unread(&file.config, &fields(&node.request(&["CONFIG", "GET", "*"])?), &users);
+    let mut unread = unread(&file.config, &running, &users);
+    unread.extend(is_other_directory(&file.config, running.text("dir")).then(|| "dir".to_owned()));
     if !unread.is_empty() {
         bail!(
             "{path} has lines that the running node has not read: {}. Restart the node to apply them, or send it CONFIG \
@@ -38,6 +50,22 @@ pub(super) fn require_none(node: &mut Client) -> Result<()> {
         );
     }
     Ok(())
+}
+
+/// Returns the names in an ACL file that are not among `users`.
+fn unknown_users(file: &[u8], users: &[&[u8]]) -> Vec<String> {
+    let text = String::from_utf8_lossy(file);
+    let names = text.lines().filter_map(|line| line.trim().strip_prefix("user ")?.split_whitespace().next());
+    // The name may be quoted or not be UTF-8, and then differs from the one that the node reports.
+    let is_plain = |name: &&str| !name.contains(['"', '\'', char::REPLACEMENT_CHARACTER]);
+    names.filter(is_plain).filter(|name| !users.contains(&name.as_bytes())).map(str::to_owned).collect()
+}
+
+/// Returns whether the file names a directory that is not `running`. A relative path cannot be compared.
+fn is_other_directory(config: &ServerConfig, running: &str) -> bool {
+    let dir = config.get("dir").unwrap_or_default();
+    let resolve = |path: &str| std::fs::canonicalize(path).unwrap_or_else(|_| path.into());
+    Path::new(&dir).is_absolute() && !running.is_empty() && resolve(&dir) != resolve(running)
 }
 
 /// Returns the directives that the file changes while the node has their defaults, and the users that the node lacks. Another
@@ -71,5 +99,23 @@ mod tests {
         let running = [("appendonly", "no"), ("maxmemory", "7"), ("appendfsync", "always"), save];
         let running = running.map(|(name, value)| (name.to_owned(), value.to_owned())).into();
         assert_eq!(unread(&file, &running, &[b"default"]), ["user app", "appendonly"]);
+    }
+
+    #[test]
+    fn users_of_the_acl_file_that_the_node_lacks_are_unknown() {
+        let file = b"user default on nopass\r\n  user  app on\r\n# user old\r\n";
+        assert_eq!(unknown_users(file, &[b"default"]), ["app"]);
+    }
+
+    #[test]
+    fn directory_differs_only_by_its_absolute_path() {
+        let is_other = |line: &str| {
+            let file = Loaded::read(line.as_bytes(), &mut |_| Ok(Vec::new())).unwrap().config;
+            is_other_directory(&file, "/usr")
+        };
+        assert_eq!(
+            ["dir /srv/new", "dir /usr/bin/..", "dir ./data", ""].map(is_other),
+            [true, false, false, false]
+        );
     }
 }
