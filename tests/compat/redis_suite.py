@@ -9,6 +9,7 @@ The suite comes from Debian's source package of redis. It is fetched with apt, v
 stored in CARGO_TARGET_DIR (or target/) for later runs. apt's own state and lists are not changed, so root is
 only needed to install a missing package (tcl, dpkg-dev, redis-tools). UNIT is a name like unit/type/string,
 or a part of one; by default all UNITS run, each in its own directory, whose logs are kept until the next run.
+Some tests point a server at other hosts, so the suite runs in a network namespace that has only loopback.
 
 redis_suite_disabled.txt lists disabled tests with reasons. redis_suite_changes.txt lists replacements for
 text of the suite (Redis 7.0) that Redis 7.2 and Valkey contradict. With --retry, units with failures run once
@@ -36,7 +37,10 @@ DISABLED = HERE / "redis_suite_disabled.txt"
 CHANGES = HERE / "redis_suite_changes.txt"
 KEYRING = "/usr/share/keyrings/debian-archive-keyring.gpg"
 RELEASE = "bookworm"
-PACKAGES = {"tclsh": "tcl", "dpkg-source": "dpkg-dev", "redis-cli": "redis-tools", "redis-benchmark": "redis-tools"}
+PACKAGES = {"tclsh": "tcl", "dpkg-source": "dpkg-dev", "redis-cli": "redis-tools", "redis-benchmark": "redis-tools",
+            "ip": "iproute2"}
+# Set in the network namespace of the suite.
+ISOLATED = "REDIS_SUITE_ISOLATED"
 # Minimum percentage of all tests, including disabled ones.
 PASS_PERCENT = 97
 
@@ -150,6 +154,7 @@ def main():
         sys.exit("no such unit; available:" + ", ".join(UNITS))
     install_missing()
     source = fetch(SUITE_DIRECTORY)
+    isolate()
     disabled, changes = listed(DISABLED), listed(CHANGES)
 
     def one(numbered):
@@ -173,6 +178,20 @@ def main():
     if args.retry and not stopped.is_set():
         results = [r if r.good() else again(r.unit, one) for r in results]
     sys.exit(0 if summary(results, whole=not args.only) else 1)
+
+
+def isolate():
+    """Runs this program again in a network namespace that has only loopback. Returns there."""
+    if os.environ.get(ISOLATED):
+        subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
+        return
+    unshare = ["unshare", "--net"] if os.geteuid() == 0 else ["unshare", "--net", "--map-root-user"]
+    trial = subprocess.run([*unshare, "true"], capture_output=True, text=True)
+    if trial.returncode != 0:
+        print(f"skipped: the suite names addresses of other hosts, so it needs a network namespace. {trial.stderr.strip()}")
+        sys.exit()
+    sys.stdout.flush()
+    os.execvpe("unshare", [*unshare, sys.executable, *sys.argv], {**os.environ, ISOLATED: "1"})
 
 
 def again(unit, run_unit):
