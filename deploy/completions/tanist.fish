@@ -74,7 +74,7 @@ complete -c tanist -n "__fish_tanist_using_subcommand join" -l own-settings -d '
 complete -c tanist -n "__fish_tanist_using_subcommand join" -l tls -d 'Connect with TLS; a temporary group then uses it, too'
 complete -c tanist -n "__fish_tanist_using_subcommand join" -l any-host -d 'Accept certificates of the authorities for any host'
 complete -c tanist -n "__fish_tanist_using_subcommand join" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c tanist -n "__fish_tanist_using_subcommand leave" -l sentinel -d 'A sentinel of the group; without HOST, the one that leaves. Passwords are read as for \'tanist status\'' -r
+complete -c tanist -n "__fish_tanist_using_subcommand leave" -l sentinel -d 'A sentinel of the group; without HOST, the one that leaves. Passwords are read as for \'tanist status\' [default: 127.0.0.1:26379 if it replies, or the one in /etc/tanist/sentinel.conf]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand leave" -l name -d 'Name of the group, if the sentinel has several' -r
 complete -c tanist -n "__fish_tanist_using_subcommand leave" -l port -d 'Port of the node that leaves [default: that in TANIST_TOPOLOGY, or 6379]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand leave" -l timeout -d 'How long to wait for each step, in seconds' -r

@@ -71,7 +71,7 @@ _arguments "${_arguments_options[@]}" : \
 ;;
 (leave)
 _arguments "${_arguments_options[@]}" : \
-'--sentinel=[A sentinel of the group; without HOST, the one that leaves. Passwords are read as for '\''tanist status'\'']:HOST:PORT:_default' \
+'--sentinel=[A sentinel of the group; without HOST, the one that leaves. Passwords are read as for '\''tanist status'\'' \[default\: 127.0.0.1\:26379 if it replies, or the one in /etc/tanist/sentinel.conf\]]:HOST:PORT:_default' \
 '--name=[Name of the group, if the sentinel has several]:NAME:_default' \
 '()--port=[Port of the node that leaves \[default\: that in TANIST_TOPOLOGY, or 6379\]]:PORT:_default' \
 '--timeout=[How long to wait for each step, in seconds]:TIMEOUT:_default' \

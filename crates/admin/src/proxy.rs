@@ -26,7 +26,7 @@ use crate::client::{self, Fields, Login, Lookup, TlsOptions};
 use crate::environment::Group;
 use crate::host;
 use crate::output::print_progress;
-use crate::sentinels::{self, PASSWORD_HINT};
+use crate::sentinels::{self, OwnSentinel, PASSWORD_HINT};
 
 /// How often a sentinel is asked.
 const POLL: Duration = Duration::from_millis(50);
@@ -106,7 +106,7 @@ struct Follower {
 impl Follower {
     /// Asks a sentinel until it fails or does not know the primary, then the next one. Each new failure is printed once.
     fn run(mut self) {
-        let sentinels = self.group.topology.sentinels.clone();
+        let sentinels = self.group.sentinels_to_ask(OwnSentinel::OnDefaultPort);
         let mut reported = vec![String::new(); sentinels.len()];
         for (i, sentinel) in sentinels.iter().enumerate().cycle() {
             let failure = self.ask(sentinel).err().map(|e| format!("{e:#}")).unwrap_or_default();

@@ -3,10 +3,10 @@
 use std::io::{self, ErrorKind};
 
 use anyhow::{Result, bail};
-use tanist_topology::Endpoint;
+use tanist_topology::{Endpoint, Kind};
 
 use crate::account::Account;
-use crate::client::{Client, Fields, Lookup, Value, fields, items, text};
+use crate::client::{Client, Fields, Login, Lookup, Value, fields, items, text};
 
 /// How the password of the sentinels is given, as the end of an error.
 pub(crate) const PASSWORD_HINT: &str =
@@ -14,6 +14,40 @@ pub(crate) const PASSWORD_HINT: &str =
 
 /// Continues [`PASSWORD_HINT`] in a command that can log in as a named user.
 pub(crate) const USER_HINT: &str = "; for a named user, add --sentinel-user";
+
+/// The sentinel of this host that a command prefers if two of them run.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum OwnSentinel {
+    /// The one in the configuration file of the package.
+    Packaged,
+    /// The one on the default port.
+    OnDefaultPort,
+}
+
+impl OwnSentinel {
+    /// Returns the address of the one that runs. If none does, that is the address in the file.
+    pub(crate) fn find(self) -> Endpoint {
+        let default = Endpoint::new("127.0.0.1", Kind::Sentinel.default_port());
+        #[cfg(feature = "join")]
+        let packaged = crate::join::configured_sentinel();
+        #[cfg(not(feature = "join"))]
+        let packaged = None;
+        self.choose(default, packaged, |sentinel| sentinel.login(None).is_ok())
+    }
+
+    fn choose(
+        self,
+        default: Endpoint,
+        packaged: Option<Endpoint>,
+        runs: impl Fn(&Endpoint) -> bool,
+    ) -> Endpoint {
+        match (packaged.filter(|packaged| *packaged != default), self) {
+            (Some(packaged), OwnSentinel::Packaged) if runs(&packaged) => packaged,
+            (Some(packaged), _) if !runs(&default) => packaged,
+            _ => default,
+        }
+    }
+}
 
 /// Logs in. If the sentinel rejects the password but lists its groups without one, the connection is used as it is.
 /// Returns whether the password was accepted.
@@ -91,5 +125,17 @@ mod tests {
         assert_eq!(choice(&["a"], Some("x")), "monitors no group 'x', but a");
         assert_eq!(choice(&["a", "c"], None), "monitors several groups; choose one with --name: a, c");
         assert_eq!(choice(&[], None), "monitors no group");
+    }
+
+    #[test]
+    fn own_sentinel_is_the_one_that_runs_or_else_the_packaged_one() {
+        let at = |port| Endpoint::new("127.0.0.1", port);
+        let port = |preferred: OwnSentinel, running: &[u16]| {
+            preferred.choose(at(1), Some(at(2)), |sentinel| running.contains(&sentinel.port)).port
+        };
+        let cases: [&[u16]; 4] = [&[], &[1], &[2], &[1, 2]];
+        assert_eq!(cases.map(|running| port(OwnSentinel::Packaged, running)), [2, 1, 2, 2]);
+        assert_eq!(cases.map(|running| port(OwnSentinel::OnDefaultPort, running)), [2, 1, 2, 1]);
+        assert_eq!(OwnSentinel::Packaged.choose(at(1), None, |_| false), at(1));
     }
 }

@@ -7,12 +7,13 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, bail};
 use clap::Args;
 use tanist_protocol::NodeRole;
-use tanist_topology::{DEFAULT_NAME, Endpoint, Kind};
+use tanist_topology::{DEFAULT_NAME, Kind};
 
 use crate::account::{Account, Users};
 use crate::client::{Client, Fields, Login, Lookup, TlsOptions};
 use crate::environment::Group;
 use crate::output::print_progress;
+use crate::sentinels::OwnSentinel;
 use crate::switchover::{Request, Switchover};
 use crate::{local_node, sentinels};
 
@@ -63,7 +64,7 @@ impl StepDown {
         let given = self.name.as_deref().or(group.given_name());
         let mut switchover = Switchover::new(Request::any(self.allow_lost_writes), &sentinel_account);
         // A sentinel may be stopping too, so the next one is asked after each failure.
-        for address in sentinels_to_ask(&group).iter().cycle() {
+        for address in group.sentinels_to_ask(OwnSentinel::Packaged).iter().cycle() {
             // Without the role, a request could replace the next primary.
             let result = node.is_replica().and_then(|is_replica| {
                 if is_replica {
@@ -92,23 +93,6 @@ impl StepDown {
         }
         Ok(())
     }
-}
-
-/// Returns the sentinels in the variables, or else the one on this host.
-fn sentinels_to_ask(group: &Group) -> Vec<Endpoint> {
-    let listed = &group.topology.sentinels;
-    #[cfg(feature = "join")]
-    if group.topology.nodes.is_empty()
-        && std::env::var_os("TANIST_SENTINELS").is_none_or(|list| list.is_empty())
-        && let Some(configured) = crate::join::configured_sentinel()
-    {
-        // The file may be unused, while another sentinel runs on the default port.
-        let runs = |sentinel: &Endpoint| sentinel.login(None).is_ok();
-        if runs(&configured) || !listed.iter().any(runs) {
-            return vec![configured];
-        }
-    }
-    listed.clone()
 }
 
 /// The node on this host.

@@ -12,6 +12,7 @@ use tanist_runtime::durable;
 use tanist_topology::{DEFAULT_NAME, Directives, Endpoint, Kind, TlsFiles, Topology, yes_or_no};
 
 use crate::client::{self, Client, Login};
+use crate::sentinels::OwnSentinel;
 
 /// Time for all sentinels to answer, including name lookups.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
@@ -58,6 +59,13 @@ impl Group {
     /// `tanist join` sets it.
     pub(crate) fn for_client() -> Result<Group> {
         Group::read_for_client(&|name| std::env::var(name).ok())
+    }
+
+    /// Returns the sentinels in the variables, or else the one on this host.
+    pub(crate) fn sentinels_to_ask(&self, preferred: OwnSentinel) -> Vec<Endpoint> {
+        let is_default = self.topology.nodes.is_empty()
+            && std::env::var_os("TANIST_SENTINELS").is_none_or(|list| list.is_empty());
+        if is_default { vec![preferred.find()] } else { self.topology.sentinels.clone() }
     }
 
     pub(crate) fn read_for_client(variable: &dyn Fn(&str) -> Option<String>) -> Result<Group> {

@@ -28,6 +28,7 @@ use crate::client::{TlsOptions, fields};
 use crate::diagnosis::QuorumMember;
 use crate::output::{print_progress, print_result, print_stderr};
 use crate::remote::{Group, Target, connect, resolve, with_sentinel_port};
+use crate::sentinels::OwnSentinel;
 use crate::suggest::Access;
 use crate::switchover::Request;
 use crate::{environment, host, local_node, sentinels};
@@ -45,9 +46,10 @@ pub struct Leave {
     /// Hosts that are gone, or single members that have stopped [default: this host]
     #[arg(value_name = "HOST[:PORT]")]
     gone: Vec<String>,
-    /// A sentinel of the group; without HOST, the one that leaves. Passwords are read as for 'tanist status'
-    #[arg(long, value_name = "HOST:PORT", default_value = "127.0.0.1:26379", value_parser = with_sentinel_port)]
-    sentinel: String,
+    /// A sentinel of the group; without HOST, the one that leaves. Passwords are read as for 'tanist status' [default:
+    /// 127.0.0.1:26379 if it replies, or the one in /etc/tanist/sentinel.conf]
+    #[arg(long, value_name = "HOST:PORT", value_parser = with_sentinel_port)]
+    sentinel: Option<String>,
     /// Name of the group, if the sentinel has several
     #[arg(long)]
     name: Option<String>,
@@ -66,8 +68,11 @@ pub struct Leave {
 impl Leave {
     /// Returns when no member counts the host any more.
     pub fn execute(&self) -> Result<()> {
-        let mut group =
-            Target::new(&self.sentinel, self.name.clone(), self.tls.clone()).group_as(&self.users)?;
+        // The port of the sentinel on this host depends on TLS.
+        self.tls.apply()?;
+        environment::Group::for_client()?.use_tls()?;
+        let sentinel = self.sentinel.clone().unwrap_or_else(|| OwnSentinel::OnDefaultPort.find().to_string());
+        let mut group = Target::new(&sentinel, self.name.clone(), self.tls.clone()).group_as(&self.users)?;
         let _turn = self.await_turn(&mut group)?;
         let (mut remaining, departure) =
             if self.gone.is_empty() { self.stop_this_host(&mut group)? } else { self.find_gone(&mut group)? };
@@ -99,7 +104,8 @@ impl Leave {
 
     /// Checks that the host can leave, and then stops its members.
     fn stop_this_host(&self, group: &mut Group) -> Result<(Vec<Remaining>, Departure)> {
-        let own = resolve(&self.sentinel)?;
+        let address = group.access.sentinel.clone();
+        let own = resolve(&address)?;
         if !host::is_local(&own.ip().to_string()) {
             bail!(
                 "{own} is not on this host. Run `{}` on the host that leaves, or name a host that is gone",
@@ -108,8 +114,8 @@ impl Leave {
         }
         let port =
             self.port.map_or_else(|| environment::Group::for_client().map(|g| g.port(Kind::Node)), Ok)?;
-        let mut sentinel = Local::new(group.sentinel_account.connect(&self.sentinel)?, own.port())?;
-        require_permission(&mut sentinel.client, &self.sentinel)?;
+        let mut sentinel = Local::new(group.sentinel_account.connect(&address)?, own.port())?;
+        require_permission(&mut sentinel.client, &address)?;
         let node =
             local_node::find(port, &group.node_account).and_then(|(_, client)| Local::new(client, port));
         let mut node = node.with_context(|| {
@@ -217,7 +223,8 @@ impl Leave {
             );
         }
         let others = group.listed("SENTINELS")?.into_iter().filter(|sentinel| !is_gone(sentinel));
-        let addresses = [self.sentinel.clone()].into_iter().chain(others.map(|other| other.to_string()));
+        let addresses =
+            [group.access.sentinel.clone()].into_iter().chain(others.map(|other| other.to_string()));
         let (mut remaining, silent) = connect_all(group, addresses.collect())?;
         warn_of_silent(&silent, &group.access);
         let mut departure = Departure::default();

@@ -46,7 +46,7 @@ pub fn remove_surplus(group: &Group, node: &mut Client, account: &Account) -> Re
     }
     let leave = Leave {
         gone,
-        sentinel: own.to_string(),
+        sentinel: Some(own.to_string()),
         name: Some(group.topology.name.clone()),
         port: None,
         timeout: STEP_TIMEOUT,
