@@ -63,6 +63,9 @@ pub struct NodeStatus {
     pub ex_primary: Option<Epoch>,
     /// The replication id of its last entry.
     pub history: Option<ReplId>,
+    /// The earlier replication ids of its log in the same epoch, and where each ends. A primary that resumes by itself begins
+    /// a new one.
+    pub earlier: Vec<(ReplId, LogPos)>,
     pub link: LinkState,
     pub primary: Option<Address>,
     /// The time since it has last received something from that primary, while the link is up.
@@ -121,6 +124,14 @@ impl NodeStatus {
         all.is_some_and(|all| members + witnesses * usize::from(with_witnesses) > all / 2)
     }
 
+    /// Whether its log is longer than that of `other`, and contains it.
+    #[must_use]
+    pub fn continues(&self, other: &NodeStatus) -> bool {
+        let mut ends = self.earlier.iter().copied().chain(self.history.map(|id| (id, self.log_end.pos)));
+        self.log_end > other.log_end
+            && ends.any(|(id, end)| Some(id) == other.history && other.log_end.pos <= end)
+    }
+
     /// F5: whether this reply to a fence counts for no majority. A node that has not received the policy yet replies
     /// although its promise is not durable.
     #[must_use]
@@ -131,6 +142,7 @@ impl NodeStatus {
     /// Writes the reply. A missing number is `-1`, a missing text is empty.
     pub fn write(&self, reply: &mut Reply<'_>) {
         let flag = |is_set: bool| text(u8::from(is_set));
+        let earlier: Vec<String> = self.earlier.iter().map(|(id, end)| format!("{id}:{end}")).collect();
         let fields = [
             ("node-id", text(self.node_id)),
             ("run-id", text(self.run_id)),
@@ -168,6 +180,7 @@ impl NodeStatus {
             ("outdated", flag(self.has_outdated_files)),
             ("heard-ms", self.heard.map(|time| time.as_millis()).and_then(text)),
             ("witnesses", list(&self.witnesses).filter(|ids| !ids.is_empty())),
+            ("earlier-replids", list(&earlier).filter(|ids| !ids.is_empty())),
             ("dropped", self.dropped.and_then(text)),
             ("seeks-witnesses", flag(true).filter(|_| self.seeks_witnesses)),
         ];
@@ -203,6 +216,10 @@ impl NodeStatus {
             voting: number("voting")? == 1,
             ex_primary: number("ex-primary-epoch").map(Epoch),
             history: text("replid").and_then(|id| id.parse().ok()),
+            earlier: list("earlier-replids")
+                .filter_map(|part| part.split_once(':'))
+                .filter_map(|(id, end)| Some((id.parse().ok()?, LogPos(end.parse().ok()?))))
+                .collect(),
             link: text("link").and_then(LinkState::parse).unwrap_or(LinkState::None),
             primary: host.zip(port).map(|(host, port)| Address { host: host.to_owned(), port }),
             heard: number("heard-ms").map(Duration::from_millis),

@@ -97,6 +97,7 @@ fn released_status_is_parsed_and_new_fields_follow_its_fields() {
         is_incomplete: false,
         has_outdated_files: false,
         heard: None,
+        earlier: Vec::new(),
     };
     assert_eq!(NodeStatus::parse(&status_reply(RELEASED_STATUS)), Some(released.clone()));
     let current = NodeStatus { disk: Some(DiskCondition::AppendOnlyFailed), is_misconf: true, ..released };
@@ -375,6 +376,7 @@ proptest! {
             witnesses: vec![id('d'); usize::from(is_isolated) * 3],
             dropped: is_restored.then_some(node_id),
             seeks_witnesses: is_misconf,
+            earlier: vec![(id('c'), log_end.pos); usize::from(voting) * 2],
             heard: is_starting.then_some(Duration::from_millis(7)),
         };
         for proto in [Proto::Resp2, Proto::Resp3] {

@@ -131,6 +131,10 @@ impl Repl {
             voting: s.voting,
             ex_primary: s.ex_primary,
             history: Some(s.history),
+            earlier: (log.lineage.segments().windows(2))
+                .filter(|pair| pair[0].epoch == log.lineage.current().epoch)
+                .map(|pair| (pair[0].id, pair[1].start))
+                .collect(),
             link: s.link,
             primary: s.primary.cloned(),
             heard: self

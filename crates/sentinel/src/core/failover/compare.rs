@@ -41,6 +41,7 @@ pub(crate) mod tests {
             voting: true,
             ex_primary: None,
             history: None,
+            earlier: Vec::new(),
             link: LinkState::Down,
             primary: None,
             priority: 100,

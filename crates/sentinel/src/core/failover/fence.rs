@@ -249,6 +249,7 @@ impl Sentinel {
             witnesses: fenced.map_or(Witnesses::Expected, |f| Witnesses::Replied(&f.witnesses.replies)),
             policy: g.pick_policy(),
             quorum: g.fence_quorum(),
+            primary: Some(g.primary),
             is_complete: candidates.len() == g.nodes.len(),
             absent: absent.filter_map(|n| Some(&n.report.as_ref()?.status)).collect(),
         }

@@ -97,12 +97,21 @@ pub(super) struct Rules<'a> {
     /// The last reports of the nodes that have not.
     pub(super) absent: Vec<&'a NodeStatus>,
     pub(super) witnesses: Witnesses<'a>,
+    /// The primary that is being replaced.
+    pub(super) primary: Option<NodeIx>,
 }
 
 impl Rules<'_> {
     /// The rules if nothing is known but the replies.
     pub(super) fn new(policy: PickPolicy, quorum: usize) -> Self {
-        Rules { policy, quorum, is_complete: true, absent: Vec::new(), witnesses: Witnesses::Replied(&[]) }
+        Rules {
+            policy,
+            quorum,
+            is_complete: true,
+            absent: Vec::new(),
+            witnesses: Witnesses::Replied(&[]),
+            primary: None,
+        }
     }
 
     /// B7, B9: whether a node may be chosen without an operator. A newcomer or a node with outdated files would erase the
@@ -145,7 +154,7 @@ pub(super) fn pick(
         PickPolicy::Majority => {
             able.filter(|c| c.is_safe(answers, rules)).min_by_key(|c| c.order(preferred)).map(|c| c.ix)
         }
-        PickPolicy::BestEffort => pick_best(&able.collect::<Vec<_>>(), answers, preferred),
+        PickPolicy::BestEffort => pick_best(&able.collect::<Vec<_>>(), answers, rules.primary, preferred),
     }
 }
 
@@ -153,6 +162,7 @@ pub(super) fn pick(
 fn pick_best(
     voters: &[&Candidate<'_>],
     answers: &[Candidate<'_>],
+    primary: Option<NodeIx>,
     preferred: Option<NodeIx>,
 ) -> Option<NodeIx> {
     let longest = voters.iter().map(|c| c.status).max_by_key(|status| status.log_end)?;
@@ -166,16 +176,17 @@ fn pick_best(
     if answers.iter().any(|c| loads_more(c.status)) {
         return None;
     }
-    let continues =
-        |s: &NodeStatus| s.log_end > longest.log_end && s.history.is_some() && s.history == longest.history;
-    let restarted = others.filter(|c| continues(c.status) && !c.status.is_starting && c.status.priority != 0);
-    if let Some(ahead) = restarted.min_by_key(|c| (Reverse(c.status.log_end), c.order(None))) {
-        return Some(ahead.ix);
-    }
     let preferred =
         preferred.filter(|ix| voters.iter().any(|c| c.ix == *ix && c.status.log_end == longest.log_end));
     let latest = voters.iter().filter(|c| c.status.log_end.epoch == longest.log_end.epoch);
-    latest.min_by_key(|c| c.order(preferred)).map(|c| c.ix)
+    let best = latest.min_by_key(|c| c.order(preferred))?;
+    // The primary keeps the writes in its own files, whatever the priorities are.
+    let is_ahead = |c: &&Candidate<'_>| match Some(c.ix) == primary && !c.status.voting {
+        true => c.status.continues(longest) || c.status.continues(best.status),
+        false => c.status.continues(longest) && c.status.priority != 0,
+    };
+    let restarted = others.filter(|c| !c.status.is_starting).filter(is_ahead);
+    Some(restarted.min_by_key(|c| (Reverse(c.status.log_end), c.order(None))).unwrap_or(best).ix)
 }
 
 /// Chooses a node from these replies to fences, with the majority policy, and returns its index. For programs that lead
@@ -293,6 +304,30 @@ mod tests {
                 picked(&[replica.clone(), restarted], PickPolicy::BestEffort, 2, None),
                 Some(expected)
             );
+        }
+    }
+
+    #[test]
+    fn restarted_primary_keeps_its_writes_under_a_later_id_and_with_any_priorities() {
+        let [old, new] =
+            [1, 2].map(|seed| tanist_types::ReplId::random(&mut tanist_types::Rng::from_seed(seed)));
+        let replica =
+            |seed, offset, priority| NodeStatus { history: Some(old), priority, ..status(seed, 0, offset) };
+        let primary = NodeStatus { voting: false, ..replica(9, 20, 100) };
+        let resumed =
+            |at| NodeStatus { history: Some(new), earlier: vec![(old, LogPos(at))], ..primary.clone() };
+        let backup = NodeStatus { priority: 0, ..primary.clone() };
+        for (nodes, expected) in [
+            (vec![resumed(10), replica(1, 10, 100)], 0),
+            (vec![resumed(9), replica(1, 10, 100)], 1),
+            (vec![backup.clone(), replica(1, 10, 100)], 0),
+            (vec![replica(1, 10, 100), backup], 0),
+            (vec![primary.clone(), replica(1, 10, 1), replica(2, 20, 100)], 0),
+            (vec![primary.clone(), replica(1, 20, 100)], 1),
+        ] {
+            let answers: Vec<_> = (0..).zip(&nodes).map(|(i, s)| Candidate::new(NodeIx(i), s)).collect();
+            let rules = Rules { primary: Some(NodeIx(0)), ..Rules::new(PickPolicy::BestEffort, 2) };
+            assert_eq!(pick(&answers, &rules, None), Some(NodeIx(expected)), "{nodes:?}");
         }
     }
 
