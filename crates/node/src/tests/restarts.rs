@@ -396,14 +396,16 @@ fn restarted_primary_does_not_follow_a_replica_that_was_detached_before() {
 }
 
 #[test]
-fn restarted_primary_waits_for_a_replica_with_too_many_clients() {
-    let mut c = pair();
-    c.stop(0);
-    c.stop(1);
-    c.sentinels = [(7001, "-ERR max number of clients reached\r\n")].into();
-    c.start(0, 2);
-    c.advance_times(5, 1000);
-    assert_eq!(c.field(0, "role"), "idle");
+fn restarted_primary_waits_for_a_replica_that_refuses_its_connection() {
+    for refusal in ["-ERR max number of clients reached\r\n", "-DENIED Running in protected mode\r\n"] {
+        let mut c = pair();
+        c.stop(0);
+        c.stop(1);
+        c.sentinels = [(7001, refusal)].into();
+        c.start(0, 2);
+        c.advance_times(5, 1000);
+        assert_eq!(c.field(0, "role"), "idle", "{refusal}");
+    }
 }
 
 #[test]

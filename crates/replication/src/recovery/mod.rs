@@ -344,8 +344,10 @@ impl Recovery {
         let Some(peer) = self.peers.get_mut(ix.0) else { return };
         peer.asked = None;
         peer.next = now + RETRY;
-        // A replica with too many clients may close a connection without its error.
-        peer.answer.take_if(|answer| *answer != Answer::Loading);
+        // A replica with too many clients or in protected mode may close a connection without its error.
+        let is_recent = now.since(peer.heard) < LOADING_SILENCE;
+        peer.answer
+            .take_if(|answer| *answer != Answer::Loading && !(*answer == Answer::Refused && is_recent));
         peer.is_absent = false;
     }
 

@@ -329,7 +329,7 @@ impl Repl {
             Some(Awaited::Replicas) => format!("a reply of its former replicas {}", list(peers.replicas())),
             Some(Awaited::Access) => format!(
                 "its former replica {} to accept its password: it may have newer data. Set 'primaryauth' and \
-                 'primaryuser' on this node",
+                 'primaryuser' on this node. A replica without a password needs 'protected-mode no'",
                 search.recovery.refusing_replica().map(Address::to_string).unwrap_or_default()
             ),
             Some(Awaited::Assignment) | None => ASSIGNMENT.to_owned(),

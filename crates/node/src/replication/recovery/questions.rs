@@ -103,6 +103,11 @@ impl Repl {
                 Ok(Some(Value::Error(text))) if is_full(&text) && pending.question == Question::Position => {
                     break Some(Answer::Loading);
                 }
+                Ok(Some(Value::Error(text)))
+                    if is_protected(&text) && pending.question != Question::Identity =>
+                {
+                    break Some(Answer::Refused);
+                }
                 Ok(Some(reply)) => pending.received.push(reply),
                 Ok(None) => return false,
                 Err(_) => break None,
@@ -172,7 +177,11 @@ fn is_denied(reply: &Value) -> bool {
 }
 
 fn is_connection_refused(error: &[u8]) -> bool {
-    error.starts_with(b"DENIED") || is_full(error)
+    is_protected(error) || is_full(error)
+}
+
+fn is_protected(error: &[u8]) -> bool {
+    error.starts_with(b"DENIED")
 }
 
 fn is_full(error: &[u8]) -> bool {
