@@ -197,6 +197,7 @@ fn partly_loaded_data_is_never_served() {
     c.cut(0);
     assert!(query(&mut c, "GET old").starts_with("-MASTERDOWN"));
     assert!(query(&mut c, "TANIST STATUS").contains("incomplete 1"), "sentinels must not elect it");
+    assert!(query(&mut c, "TANIST RESTORE").starts_with("-"), "the group would copy its empty data");
     c.run_until_idle();
     c.advance_ms(2000);
     assert_eq!(c.field(1, "incomplete"), "0");

@@ -106,6 +106,11 @@ pub(super) fn restore(ctx: &mut Ctx<'_>, from: Option<Address>) -> Outcome {
     match from {
         None => {
             ctx.node.check_whole_entries()?;
+            if ctx.node.repl.copy.erased.is_some() {
+                return Err(Error::fixed(
+                    "ERR this node has deleted its data for a full resync. Stop it, and restore its files with 'tanist restore'",
+                ));
+            }
             ctx.node.restore(Some(ctx.session.id), ctx.now, ctx.outs);
         }
         Some(primary) => ctx.node.restore_from(primary, ctx.session.id, ctx.now, ctx.outs),
