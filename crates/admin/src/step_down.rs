@@ -55,7 +55,7 @@ impl StepDown {
             [Kind::Node, Kind::Sentinel].map(|kind| self.users.account(kind, &group));
         let (address, mut client) = local_node::find(port, &account)?;
         if !has_replicas(&mut client)? {
-            print_progress("nothing to do: this node is not a primary with replicas");
+            print_progress("nothing to do: this node is not a primary with replicas that are connected");
             return Ok(());
         }
         let deadline = Instant::now() + Duration::from_secs(self.timeout);

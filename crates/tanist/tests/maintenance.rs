@@ -231,6 +231,20 @@ fn members_that_leave_stop_counting() {
 }
 
 #[test]
+fn replica_does_not_leave_while_the_primary_has_no_role() {
+    let group = Group::start(3, "");
+    group.healthy(0);
+    // No sentinel can replace the primary now.
+    for sentinel in 0..3 {
+        assert_eq!(call(&group.sentinel(sentinel), "SENTINEL SET shop quorum 9"), "OK");
+    }
+    call(&group.node(0), &format!("TANIST FENCE shop 99 {} 0", "a".repeat(40)));
+    let leave = format!("leave --port {} --sentinel {}", group.port + 1, group.sentinel(1));
+    group.expect(&leave, 2, "does not work as the primary");
+    assert_eq!([group.node(1), group.sentinel(1)].map(|member| call(&member, "PING")), ["PONG"; 2]);
+}
+
+#[test]
 fn hosts_that_leave_at_once_take_turns() {
     let group = Group::start(3, "--quorum-commit");
     group.healthy(0);

@@ -4,6 +4,7 @@ use std::io::ErrorKind;
 
 use anyhow::{Context, Result, bail};
 use tanist_metrics::QuorumStatus;
+use tanist_protocol::NodeRole;
 use tanist_topology::Endpoint;
 
 use crate::client::{Client, Fields, Lookup, fields};
@@ -39,13 +40,20 @@ pub(super) fn require_permission(sentinel: &mut Client, address: &str) -> Result
     }
 }
 
-fn info_of_primary(group: &mut Group) -> Result<Fields> {
+/// Fails if the node that the sentinels name does not work as the primary. Any other node may then have the only copy of
+/// the data, and no member can be removed.
+pub(super) fn info_of_primary(group: &mut Group) -> Result<Fields> {
     let primary = group.primary()?.to_string();
-    group
-        .node_account
-        .connect(&primary)?
-        .info("replication")
-        .with_context(|| format!("the primary {primary}"))
+    let info = group.node_account.connect(&primary)?.info("replication");
+    let info = info.with_context(|| format!("the primary {primary}"))?;
+    if info.text("role") != "master" || info.text("tanist_role") == NodeRole::Idle.word() {
+        bail!(
+            "nothing was stopped: {primary} does not work as the primary, so another node may have the only copy of the data. \
+             `{}` shows what is missing",
+            group.access.suggest("status")
+        );
+    }
+    Ok(info)
 }
 
 /// Returns the members of quorum commit; none if the group does not use it.

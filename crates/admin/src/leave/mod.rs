@@ -171,6 +171,8 @@ impl Leave {
                 Ok(is_old.then(|| format!("the sentinel {} does not name {primary} yet", other.address)))
             })?;
         }
+        // The waits may have been long. After this point, the node stops even if it cannot save its data.
+        checks::info_of_primary(group)?;
         let has_other_groups = sentinels::groups(&mut sentinel.client)?.len() > 1;
         node.disable()?;
         if !has_other_groups {
