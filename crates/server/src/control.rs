@@ -8,6 +8,8 @@ use crate::host::HostInfoCollector;
 use crate::shared_node::SharedNode;
 use crate::start::{RESERVED_FILES, log_format, log_timestamps};
 use std::os::unix::ffi::OsStrExt as _;
+use std::os::unix::fs::MetadataExt as _;
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 use tanist_config::ServerConfig;
@@ -16,7 +18,7 @@ use tanist_node::{Input, SessionId};
 use tanist_runtime::durable::{Os, run_blocking};
 use tanist_runtime::listen::ListenError;
 use tanist_runtime::oom::OomScore;
-use tanist_runtime::{KernelTimer, limits, listen, log, tls};
+use tanist_runtime::{KernelTimer, http, limits, listen, log, tls};
 use tanist_text::lossless;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::task::JoinHandle;
@@ -54,11 +56,12 @@ impl Control {
 pub(crate) struct Listeners {
     shared: Arc<SharedNode>,
     tcp: Vec<JoinHandle<()>>,
+    metrics: http::Port,
 }
 
 impl Listeners {
-    pub(crate) fn new(shared: Arc<SharedNode>) -> Listeners {
-        Listeners { shared, tcp: Vec::new() }
+    pub(crate) fn new(shared: Arc<SharedNode>, metrics: http::Port) -> Listeners {
+        Listeners { shared, tcp: Vec::new(), metrics }
     }
 
     /// Accepts connections on this socket.
@@ -83,6 +86,13 @@ impl Listeners {
             tracing::warn!(
                 "Can't listen on the old addresses again: new clients can't connect until 'port' or 'bind' is set."
             );
+        }
+        if opened.is_ok() && new.bind != old.bind {
+            std::mem::take(&mut self.metrics).close().await;
+            match crate::metrics::start(&self.shared, new) {
+                Ok(port) => self.metrics = port,
+                Err(error) => tracing::warn!("Metrics are not served until 'bind' is changed again: {error}"),
+            }
         }
         opened
     }
@@ -241,6 +251,12 @@ async fn apply(
 fn change_directory(shared: &SharedNode, config: &mut ServerConfig, old: &str) -> std::io::Result<()> {
     let dir = std::fs::canonicalize(lossless::path(&config.dir))?;
     config.dir = lossless::text(dir.as_os_str().as_bytes());
+    if config.appendonly && config.dir != old && is_working_directory(&dir) {
+        // The node would take its own files and their lock for those of another server.
+        return Err(std::io::Error::other(
+            "it is the present directory under another path; restart the node to use that",
+        ));
+    }
     let found = run_blocking(tanist_storage::existing_files(&Os, config))?;
     std::env::set_current_dir(&dir)?;
     shared.files().state_links.enter(&dir);
@@ -248,6 +264,11 @@ fn change_directory(shared: &SharedNode, config: &mut ServerConfig, old: &str) -
         shared.with_node(|node, _, _| node.announce_files(found));
     }
     Ok(())
+}
+
+fn is_working_directory(dir: &Path) -> bool {
+    let identity = |path: &Path| path.metadata().ok().map(|found| (found.dev(), found.ino()));
+    identity(dir).is_some_and(|dir| Some(dir) == identity(Path::new(".")))
 }
 
 /// Whether a directive for TLS differs.

@@ -10,7 +10,7 @@ use tanist_runtime::http::{self, Page};
 ///
 /// # Errors
 /// If another program uses it.
-pub(crate) fn start(shared: &Arc<SharedNode>, config: &ServerConfig) -> Result<(), String> {
+pub(crate) fn start(shared: &Arc<SharedNode>, config: &ServerConfig) -> Result<http::Port, String> {
     let shared = shared.clone();
     http::open(config, &shared.settings().tls.clone(), move |path| match path {
         "/" => Some(Page::html(status::PAGE.to_owned())),

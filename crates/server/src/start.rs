@@ -259,7 +259,7 @@ fn serve(
         node.begin_start();
     });
     let config = shared.with_node(|node, _, _| node.config().clone());
-    metrics::start(&shared, &config)?;
+    let metrics_port = metrics::start(&shared, &config)?;
     tracing::info!("Server initialized");
 
     affinity::enter(Work::Clients);
@@ -268,7 +268,7 @@ fn serve(
     let result = runtime.block_on(async {
         let alarm = || KernelTimer::new().map_err(|e| e.to_string());
         let mut signals = Signals::listen().map_err(|e| e.to_string())?;
-        let mut listener_tasks = Listeners::new(shared.clone());
+        let mut listener_tasks = Listeners::new(shared.clone(), metrics_port);
         for listener in listeners {
             listener_tasks.open(listener);
         }

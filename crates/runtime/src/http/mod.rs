@@ -17,6 +17,7 @@ use tanist_config::ServerConfig;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::runtime::{Builder, LocalOptions};
+use tokio::sync::mpsc;
 use tokio::time::{sleep, timeout};
 
 /// Maximum number of open connections.
@@ -62,6 +63,21 @@ impl Page {
 /// Number of connections that wait to be accepted.
 const BACKLOG: i32 = 1024;
 
+/// The listening sockets of `metrics-port`. They stay open if this is dropped.
+#[derive(Debug, Default)]
+pub struct Port(Vec<mpsc::Sender<()>>);
+
+impl Port {
+    /// Returns when the sockets are closed.
+    pub async fn close(self) {
+        for thread in self.0 {
+            // The thread drops the receiver after its socket.
+            let _ = thread.try_send(());
+            thread.closed().await;
+        }
+    }
+}
+
 /// Serves pages on `metrics-port`, if there is one. `tls` is for `metrics-tls`.
 ///
 /// # Errors
@@ -70,20 +86,21 @@ pub fn open(
     config: &ServerConfig,
     tls: &Arc<tls::Current>,
     page: impl Fn(&str) -> Option<Page> + Clone + Send + Sync + 'static,
-) -> Result<(), String> {
+) -> Result<Port, String> {
     if config.metrics_port == 0 {
-        return Ok(());
+        return Ok(Port::default());
     }
     let tls = config.metrics_tls.then(|| tls.clone());
     let listeners =
         listen::tcp_of(config, config.metrics_port, BACKLOG).map_err(|error| error.to_string())?;
     let max = limits::add_files(config.maxclients, MAX_CONNECTIONS).max(MIN_CONNECTIONS) as usize
         / listeners.len().max(1);
-    for listener in listeners {
-        serve_at_most(max.max(1), listener, tls.clone(), page.clone())
-            .map_err(|error| format!("Can't start a thread for metrics: {error}"))?;
-    }
-    Ok(())
+    let threads =
+        listeners.into_iter().map(|listener| serve_at_most(max.max(1), listener, tls.clone(), page.clone()));
+    threads
+        .collect::<io::Result<_>>()
+        .map(Port)
+        .map_err(|error| format!("Can't start a thread for metrics: {error}"))
 }
 
 /// Serves the pages that `page` returns for a path, on a thread of its own, until the process ends. With `tls`, only to
@@ -96,18 +113,20 @@ pub fn serve(
     tls: Option<Arc<tls::Current>>,
     page: impl Fn(&str) -> Option<Page> + Send + Sync + 'static,
 ) -> io::Result<()> {
-    serve_at_most(MAX_CONNECTIONS as usize, listener, tls, page)
+    serve_at_most(MAX_CONNECTIONS as usize, listener, tls, page).map(drop)
 }
 
 type Pages = Arc<dyn Fn(&str) -> Option<Page> + Send + Sync>;
 
+/// Returns the sender of the request to stop.
 fn serve_at_most(
     max_connections: usize,
     listener: TcpListener,
     tls: Option<Arc<tls::Current>>,
     page: impl Fn(&str) -> Option<Page> + Send + Sync + 'static,
-) -> io::Result<()> {
+) -> io::Result<mpsc::Sender<()>> {
     listener.set_nonblocking(true)?;
+    let (stop, mut stopped) = mpsc::channel(1);
     let pages: Pages = Arc::new(page);
     let accept = move || async move {
         let listener = tokio::net::TcpListener::from_std(listener)?;
@@ -128,13 +147,19 @@ fn serve_at_most(
     let run = move || {
         let mut builder = Builder::new_current_thread();
         builder.enable_all().max_blocking_threads(MAX_PAGE_THREADS).thread_name("http");
+        let serve = async move {
+            tokio::select! {
+                ended = accept() => ended,
+                Some(()) = stopped.recv() => Ok(()),
+            }
+        };
         let ended: io::Result<()> =
-            builder.build_local(LocalOptions::default()).and_then(|runtime| runtime.block_on(accept()));
+            builder.build_local(LocalOptions::default()).and_then(|runtime| runtime.block_on(serve));
         if let Err(error) = ended {
             tracing::warn!("Can't serve HTTP: {error}");
         }
     };
-    thread::Builder::new().name("metrics".into()).spawn(run).map(drop)
+    thread::Builder::new().name("metrics".into()).spawn(run).map(|_| stop)
 }
 
 async fn answer(

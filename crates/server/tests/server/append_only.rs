@@ -289,3 +289,15 @@ fn gap_that_an_earlier_version_has_left_is_loaded() {
     let damaged = directory("damaged", &[(MANIFEST, LIST), (INCREMENT, &with(b"#TANIST-NO-GAP\r\n"))]);
     assert!(refused_start(&damaged, &args).contains("131 bytes of earlier writes are missing"));
 }
+
+#[test]
+fn own_directory_under_another_path_is_refused() {
+    let args = ["--appendonly", "yes", "--appendfsync", "always", "--enable-protected-configs", "yes"];
+    let server = Server::start("renamed", &args);
+    let (mut client, moved) = (server.connect(), server.dir.with_extension("moved"));
+    std::fs::rename(&*server.dir, &moved).unwrap();
+    let reply = client.command(&format!("CONFIG SET dir {}", path(&moved)));
+    std::fs::rename(&moved, &*server.dir).unwrap();
+    assert!(reply.contains("the present directory under another path"), "{reply}");
+    assert_eq!(client.command("SET k v"), "OK");
+}
