@@ -98,6 +98,7 @@ SENTINEL = """
     tanist-sentinel sentinel.conf --daemonize yes --logfile sentinel.log
 """
 JOIN = "env TANIST_PASSWORD=secret tanist join 10.0.0.1"
+GROUP_TLS_CLIENT = "redis-cli -p 6380 --tls --cacert cluster/tls/ca.crt"
 HEALTHY = "tanist status --wait 60"
 AGREES = "tanist status --agree --wait 60"
 ACCEPTED = "eventually grep 'accepts us again' sentinel.log"
@@ -323,6 +324,13 @@ CASES = [
         HEALTHY,
         fill={"<password>": "secret"},
         client="redis-cli -a secret -p 6380",
+    ),
+    Remedy(
+        f"group --tls; {GROUP_TLS_CLIENT} CONFIG SET tls-replication no",
+        "tanist status",
+        ["CONFIG SET tls-replication yes", "CONFIG REWRITE"],
+        HEALTHY,
+        client=GROUP_TLS_CLIENT,
     ),
     Remedy(
         f"""group --nodes 2 --sentinels 1; tanist failover --sentinel 127.0.0.1; {AGREES}
