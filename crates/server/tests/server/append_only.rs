@@ -295,6 +295,8 @@ fn own_directory_under_another_path_is_refused() {
     let args = ["--appendonly", "yes", "--appendfsync", "always", "--enable-protected-configs", "yes"];
     let server = Server::start("renamed", &args);
     let (mut client, moved) = (server.connect(), server.dir.with_extension("moved"));
+    // The node opens its file by its path, after it has begun to accept clients.
+    assert_eq!(client.command("SET k first"), "OK");
     std::fs::rename(&*server.dir, &moved).unwrap();
     let reply = client.command(&format!("CONFIG SET dir {}", path(&moved)));
     std::fs::rename(&moved, &*server.dir).unwrap();
