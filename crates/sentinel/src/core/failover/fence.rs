@@ -142,7 +142,10 @@ impl Sentinel {
             Kind::Repair => repairs,
             Kind::Crash | Kind::Forced | Kind::AcceptLoss => false,
         };
-        if needed && !promised {
+        // S-FO10: the primary may be down only for this sentinel. Quorum commit keeps it from acknowledging anything then.
+        let has_quorum_commit = answers.values().flatten().any(|status| status.members.is_some());
+        let may_be_serving = f.kind == Kind::Repair && !g.is_odown() && !has_quorum_commit;
+        if (needed || may_be_serving) && !promised {
             return self.await_answers(g);
         }
         let mut candidates = candidates(answers);
@@ -164,9 +167,16 @@ impl Sentinel {
             Kind::Repair => Some(g.primary),
             _ => f.target,
         };
-        let choice = self.choose(g, &candidates, prefer);
+        let mut choice = self.choose(g, &candidates, prefer);
+        // S-FO10: without quorum commit, a primary that has kept running may have acknowledged its whole log.
+        let end_of = |ix| candidates.iter().find(|c| Some(c.ix) == ix).map(|c| c.status.log_end);
+        let is_running = candidates.iter().any(|c| c.ix == g.primary && c.status.voting);
+        let loses_writes = is_running && !has_quorum_commit && end_of(choice) < end_of(Some(g.primary));
+        if loses_writes && !matches!(f.kind, Kind::Forced | Kind::AcceptLoss) {
+            choice = self.choose(g, &candidates, Some(g.primary));
+        }
         // Such a primary cannot be promoted again, so its successor must have all its data.
-        let chosen = candidates.iter().find(|c| Some(c.ix) == choice).map(|c| c.status.log_end);
+        let chosen = end_of(choice);
         if chosen < unsaved {
             return self.await_answers(g);
         }

@@ -130,8 +130,8 @@ pub(super) fn candidates(answers: &BTreeMap<NodeIx, Option<NodeStatus>>) -> Vec<
 /// Returns the node to promote, if there is one.
 ///
 /// Majority policy: a voting node whose log contains everything that a majority acknowledged; any such node is
-/// safe. Best effort: Redis' choice among the voting nodes with the latest epoch. `preferred`,
-/// the target of a planned switchover, is only chosen if no other node has more data. A node on which an operator has
+/// safe, and `preferred` comes first. Best effort: Redis' choice among the voting nodes with the latest epoch, or
+/// `preferred` if no other node has more data. A node on which an operator has
 /// restored a backup comes before all others (B6).
 pub(super) fn pick(
     answers: &[Candidate<'_>],
@@ -152,7 +152,12 @@ pub(super) fn pick(
     let able = answers.iter().filter(able).filter(|c| !c.status.is_newcomer || is_alone(c));
     match rules.policy {
         PickPolicy::Majority => {
-            able.filter(|c| c.is_safe(answers, rules)).min_by_key(|c| c.order(preferred)).map(|c| c.ix)
+            let best = able.filter(|c| c.is_safe(answers, rules)).min_by_key(|c| c.order(preferred))?;
+            // With quorum commit, the entries that only a restarted node has were not acknowledged.
+            let has_quorum_commit = answers.iter().any(|c| c.status.members.is_some());
+            let restarted: Vec<_> =
+                answers.iter().filter(|c| !c.status.voting && !has_quorum_commit).copied().collect();
+            Some(with_more_of_the_log(&restarted, best, best.status, rules.primary))
         }
         PickPolicy::BestEffort => pick_best(&able.collect::<Vec<_>>(), answers, rules.primary, preferred),
     }
@@ -166,9 +171,9 @@ fn pick_best(
     preferred: Option<NodeIx>,
 ) -> Option<NodeIx> {
     let longest = voters.iter().map(|c| c.status).max_by_key(|status| status.log_end)?;
-    let others = answers.iter().filter(|c| c.status.role != NodeRole::Loading && !c.status.is_newcomer);
+    let mut others = answers.iter().filter(|c| c.status.role != NodeRole::Loading && !c.status.is_newcomer);
     // A former primary that has resumed by itself votes, but restarted nodes may have a whole epoch more.
-    if others.clone().any(|c| c.status.log_end.epoch > longest.log_end.epoch) {
+    if others.any(|c| c.status.log_end.epoch > longest.log_end.epoch) {
         return None;
     }
     // A fence would discard the snapshot of a replica that has deleted its old data for it.
@@ -180,13 +185,24 @@ fn pick_best(
         preferred.filter(|ix| voters.iter().any(|c| c.ix == *ix && c.status.log_end == longest.log_end));
     let latest = voters.iter().filter(|c| c.status.log_end.epoch == longest.log_end.epoch);
     let best = latest.min_by_key(|c| c.order(preferred))?;
+    Some(with_more_of_the_log(answers, best, longest, primary))
+}
+
+/// Returns `best`, or a node that has restarted with more of the `longest` log of the voters.
+fn with_more_of_the_log(
+    answers: &[Candidate<'_>],
+    best: &Candidate<'_>,
+    longest: &NodeStatus,
+    primary: Option<NodeIx>,
+) -> NodeIx {
+    let is_ready = |s: &NodeStatus| s.role != NodeRole::Loading && !s.is_newcomer && !s.is_starting;
     // The primary keeps the writes in its own files, whatever the priorities are.
     let is_ahead = |c: &&Candidate<'_>| match Some(c.ix) == primary && !c.status.voting {
         true => c.status.continues(longest) || c.status.continues(best.status),
         false => c.status.continues(longest) && c.status.priority != 0,
     };
-    let restarted = others.filter(|c| !c.status.is_starting).filter(is_ahead);
-    Some(restarted.min_by_key(|c| (Reverse(c.status.log_end), c.order(None))).unwrap_or(best).ix)
+    let restarted = answers.iter().filter(|c| is_ready(c.status)).filter(is_ahead);
+    restarted.min_by_key(|c| (Reverse(c.status.log_end), c.order(None))).unwrap_or(best).ix
 }
 
 /// Chooses a node from these replies to fences, with the majority policy, and returns its index. For programs that lead
@@ -304,6 +320,18 @@ mod tests {
                 picked(&[replica.clone(), restarted], PickPolicy::BestEffort, 2, None),
                 Some(expected)
             );
+        }
+    }
+
+    #[test]
+    fn majority_keeps_the_writes_of_a_restarted_node_unless_they_needed_a_quorum() {
+        let history = Some(tanist_types::ReplId::random(&mut tanist_types::Rng::from_seed(1)));
+        let ids = [1, 2, 3].map(|n| status(n, 0, 0).node_id).to_vec();
+        for (members, is_restarted_picked) in [(None, true), (Some(ids), false)] {
+            let node = |seed, end| NodeStatus { history, members: members.clone(), ..status(seed, 0, end) };
+            let nodes = [node(1, 10), node(2, 10), NodeStatus { voting: false, ..node(3, 20) }];
+            let choice = picked(&nodes, PickPolicy::Majority, 2, None).unwrap();
+            assert_eq!(choice == 2, is_restarted_picked);
         }
     }
 
