@@ -137,7 +137,7 @@ impl SkippedSnapshot {
             && changed <= modified.map(|at| at + SAVE_STEP)
     }
 
-    /// Gives the file a second name, which needs no space until the next save. Returns that name.
+    /// Gives the file a second name, which needs no space until the next save, or else moves it. Returns that name.
     async fn keep(&self, fs: &impl FileSystem) -> io::Result<PathBuf> {
         if let Some(kept) = &self.kept {
             return Ok(kept.clone());
@@ -148,7 +148,10 @@ impl SkippedSnapshot {
             number += 1;
         }
         let kept = kept_name(&target, number);
-        fs.link(&target, &kept).await?;
+        // Linux refuses a link to the file of another user, and some file systems have no links.
+        if fs.link(&target, &kept).await.is_err() {
+            fs.rename(&target, &kept).await?;
+        }
         fs.sync_directory_of(&kept).await.map(|()| kept)
     }
 }
