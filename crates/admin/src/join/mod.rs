@@ -151,8 +151,11 @@ impl Join {
             );
         }
         version::require_readable(&mut node.client, &plan, &mut survey)?;
+        if !self.discard_data {
+            past::require_no_unused_file(&node.state)?;
+        }
         if plan.follows() {
-            past::require_no_other_group(&node.state, &plan, &survey)?;
+            past::require_no_other_group(&node.state, &plan, &mut survey)?;
             node.check_data(&plan, &survey, self.discard_data)?;
         } else if let Some(status) = node.client.status()? {
             primary::require_able(&node.state, &status)?;

@@ -38,8 +38,8 @@ impl Past {
                 );
             }
         }
-        // An empty group at the same addresses is probably a new one.
-        let returns = primary.map_or(!is_awaited, |primary| primary.has_data)
+        // The group at the same addresses may be a new one.
+        let returns = primary.map_or(!is_awaited, |primary| primary.has_data && own.may_precede(primary))
             && detached_from
                 .as_ref()
                 .is_some_and(|host| plan.is_in_group(&Endpoint::new(host, plan.primary.port), survey));
@@ -68,15 +68,32 @@ impl Past {
     }
 }
 
+/// Fails if the node is empty only because it has not loaded its append-only file. The group's `appendonly yes` would
+/// replace that file.
+pub(super) fn require_no_unused_file(own: &NodeState) -> Result<()> {
+    if own.has_unused_file && !own.has_data && !own.is_linked && !own.has_replicas {
+        bail!(
+            "the node on this host is empty, but its dir has an append-only file that it has not loaded. To load it, add \
+             `appendonly yes` to the configuration file and restart the node. Use --discard-data if it is not needed"
+        );
+    }
+    Ok(())
+}
+
 /// Fails if the node is part of another running group. That group would follow it to the data and the epoch of this one.
-pub(super) fn require_no_other_group(own: &NodeState, plan: &Plan, survey: &Survey) -> Result<()> {
-    if survey.node(&plan.primary).is_some_and(|primary| own.shares_log_with(&primary.state)) {
+pub(super) fn require_no_other_group(own: &NodeState, plan: &Plan, survey: &mut Survey) -> Result<()> {
+    let is_related = survey.node(&plan.primary).is_some_and(|primary| own.shares_log_with(&primary.state));
+    if is_related && !survey.has_other_peers(plan) {
         return Ok(());
     }
     let remedy = "Run `tanist leave` on this host while its sentinel runs, start tanist-server again, and repeat this command";
     // The link of a node that has just started is not up yet.
     let is_live = |at| own.is_linked || own.has_data && matches!(survey::connect(at), Ok(Presence::Found(_)));
     let mut monitored = survey.own_groups.iter().filter_map(sentinels::endpoint);
+    // The other group may know this host by another of its addresses.
+    let is_this = |at: Endpoint| {
+        host::is_same_member(&at, &plan.this) || at.port == plan.this.port && host::is_local(&at.host)
+    };
     match &own.follows {
         Some(at) if !plan.is_in_group(at, survey) && is_live(at) => bail!(
             "the node on this host is a replica of {at}, which runs and is not in the group of {}. {remedy}. If no \
@@ -85,7 +102,7 @@ pub(super) fn require_no_other_group(own: &NodeState, plan: &Plan, survey: &Surv
             plan.primary,
             at.host
         ),
-        None if own.has_replicas && monitored.any(|at| host::is_same_member(&at, &plan.this)) => bail!(
+        None if own.has_replicas && monitored.any(is_this) => bail!(
             "the node on this host is the primary of another group than that of {}, and its replicas would lose their \
              data. {remedy}",
             plan.primary
@@ -125,6 +142,8 @@ mod tests {
             ("3 left=2 log=a; 2 log=a; 1 log=c; view 1 seen", None, Identity),
             ("3 left=1 log=a; 1 replicas", None, Identity),
             ("3 left=1 log=a", None, Identity),
+            ("3 left=1 log=a; 1 log=c ids=a,b,c replicas", Some(Identity), Identity),
+            ("3 left=1 log=a; 1 log=c ids=b,c replicas", None, Identity),
         ];
         for (text, plain, discarding) in cases {
             let mut scene = Scene::of(text);
@@ -142,10 +161,27 @@ mod tests {
             let plan = scene.plan().unwrap();
             assert!(plan.follows(), "{own}");
             assert_eq!(
-                require_no_other_group(&scene.own, &plan, &scene.survey).is_err(),
+                require_no_other_group(&scene.own, &plan, &mut scene.survey).is_err(),
                 is_refused,
                 "{own}"
             );
+        }
+    }
+
+    #[test]
+    fn primary_of_another_group_is_refused_under_any_address_of_its_host() {
+        let mut scene = Scene::of("3 log=b replicas; 1 log=a replicas; view 1 epoch=1; own-view 3");
+        let mut plan = scene.plan().unwrap();
+        scene.survey.own_groups[0].insert("ip".into(), "127.0.0.1".into());
+        assert!(require_no_other_group(&scene.own, &plan, &mut scene.survey).is_err());
+        plan.this.port += 1;
+        assert!(require_no_other_group(&scene.own, &plan, &mut scene.survey).is_ok());
+    }
+
+    #[test]
+    fn append_only_file_that_is_not_loaded_counts_as_data() {
+        for (own, is_refused) in [("3 unused", true), ("3", false), ("3 unused of=1 linked", false)] {
+            assert_eq!(require_no_unused_file(&Scene::of(own).own).is_err(), is_refused, "{own}");
         }
     }
 

@@ -36,6 +36,8 @@ fn node(words: &[&str]) -> NodeState {
             ("refuses", _) => state.has_foreign_primary = true,
             ("idle", _) => state.is_idle = true,
             ("replicas", _) => state.has_replicas = true,
+            ("unused", _) => state.has_unused_file = true,
+            ("ids", ids) => state.all_ids = Some(ids.split(',').map(Into::into).collect()),
             ("linked", _) => state.is_linked = true,
             ("syncing", _) => state.is_syncing = true,
             ("of", host) => state.follows = Some(at(host)),

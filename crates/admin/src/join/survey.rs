@@ -37,6 +37,8 @@ pub(super) struct NodeState {
     pub(super) is_idle: bool,
     /// Whether it has keys or functions.
     pub(super) has_data: bool,
+    /// Whether its directory has an append-only file that it does not use.
+    pub(super) has_unused_file: bool,
     pub(super) has_replicas: bool,
     /// Whether it needs no password.
     pub(super) is_open: bool,
@@ -48,6 +50,8 @@ pub(super) struct NodeState {
     pub(super) end: Position,
     /// Where its log left the previous replication id, as after a promotion.
     pub(super) previous_end: Position,
+    /// The replication ids of its log, if it reports them. Redis, Valkey and earlier releases do not.
+    pub(super) all_ids: Option<Vec<String>>,
 }
 
 /// A position in a replication log.
@@ -183,7 +187,10 @@ impl NodeState {
     pub(super) fn read(node: &mut Client) -> io::Result<NodeState> {
         let info = node.info("replication")?;
         let primary = Endpoint::new(info.text("master_host"), info.text("master_port").parse().unwrap_or(0));
-        let is_loading = node.info("persistence")?.text("loading") == "1";
+        let persistence = node.info("persistence")?;
+        let is_loading = persistence.text("loading") == "1";
+        let all_ids =
+            node.info("debug")?.get("tanist_replids").map(|ids| ids.split(' ').map(Into::into).collect());
         let has_keys = node.info("keyspace")?.keys().any(|name| name.starts_with("db"));
         let has_functions = node.info("memory")?.number("number_of_libraries") > 0;
         let is_detached = info.text("tanist_role") == "replica" && primary.port == 0;
@@ -195,6 +202,8 @@ impl NodeState {
             follows: (info.text("role") == "slave" && primary.port != 0).then_some(primary),
             is_idle: info.text("tanist_role") == NodeRole::Idle.word(),
             has_data: is_loading || has_keys || has_functions,
+            has_unused_file: persistence.text("tanist_aof_unused") == "1",
+            all_ids,
             has_replicas: info.number("connected_slaves") > 0,
             is_open: false,
             is_newcomer: status.as_ref().is_some_and(|status| status.is_newcomer),
@@ -217,6 +226,11 @@ impl NodeState {
     /// Whether its log is a part or a branch of the other node's log, at most one promotion ago.
     pub(super) fn shares_log_with(&self, other: &NodeState) -> bool {
         [&other.end, &other.previous_end].iter().any(|end| end.id == self.end.id)
+    }
+
+    /// Whether the other node may have continued its log, however many promotions ago.
+    pub(super) fn may_precede(&self, other: &NodeState) -> bool {
+        other.all_ids.as_ref().is_none_or(|ids| ids.contains(&self.end.id))
     }
 
     /// Whether its log contains the whole log of the other node.
@@ -370,6 +384,20 @@ impl Survey {
         views().any(|view| view.number("num-other-sentinels") > 0)
             && !views().filter_map(sentinels::endpoint).any(is_ours)
             && !self.sentinels.iter_mut().any(|sentinel| sentinel.lists_this_host(name))
+    }
+
+    /// Whether this host's sentinel has peers, and belongs to another group than the sentinels that monitor the primary of the
+    /// plan. The logs do not show that if one group has begun with a copy of the other's data.
+    pub(super) fn has_other_peers(&mut self, plan: &Plan) -> bool {
+        let names_another = |group: &Fields| {
+            group.number("num-other-sentinels") > 0
+                && sentinels::endpoint(group).is_some_and(|at| !plan.is_in_group(&at, self))
+        };
+        if !self.own_groups.iter().any(names_another) {
+            return false;
+        }
+        let mut members: Vec<_> = self.sentinels.iter_mut().filter(|s| s.names_primary_of(plan)).collect();
+        !members.is_empty() && !members.iter_mut().any(|sentinel| sentinel.lists_this_host(&plan.name))
     }
 
     pub(super) fn is_unknown(&self, address: &Endpoint) -> bool {

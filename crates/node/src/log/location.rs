@@ -45,8 +45,12 @@ impl Place {
     /// Records that `appendonly` was turned on, while `manifest` lists the files of earlier times. A replica hides
     /// nothing: it gets its data again, and its rewrite may have to wait for a full resync.
     pub(crate) fn turn_on(&mut self, manifest: &Manifest, is_replica: bool) {
-        let has_old_files = manifest.files().next().is_some() || self.has_single_file;
-        self.hides_data = (has_old_files || self.has_moved) && !is_replica;
+        self.hides_data = (self.has_files(manifest) || self.has_moved) && !is_replica;
+    }
+
+    /// Whether the directory, which has this manifest, has an append-only file.
+    pub(crate) fn has_files(&self, manifest: &Manifest) -> bool {
+        manifest.files().next().is_some() || self.has_single_file
     }
 
     /// Records that the files here contain all data.

@@ -65,6 +65,32 @@ fn files_of_other_servers_are_loaded() {
     }
 }
 
+/// `tanist join` decides by these fields whether it would replace the only copy of some data.
+#[test]
+fn info_shows_an_unused_file_and_the_earlier_replication_ids() {
+    let field = |server: &Server, name: &str| {
+        let info = server.connect().command("INFO everything");
+        info.lines().find_map(|line| Some(line.strip_prefix(name)?.strip_prefix(':')?.to_owned()))
+    };
+    let server = Server::start_in(directory("unused", &[(MANIFEST, LIST), (INCREMENT, COMMAND)]), &[]);
+    assert_eq!(field(&server, "tanist_aof_unused").as_deref(), Some("1"));
+    assert_eq!(server.connect().command("CONFIG SET appendonly yes"), "OK");
+    assert_eq!(field(&server, "tanist_aof_unused"), None);
+
+    let server = Server::start("ids", &[]);
+    assert_eq!(field(&server, "tanist_aof_unused"), None);
+    let primary = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let follow = format!("REPLICAOF 127.0.0.1 {}", primary.local_addr().unwrap().port());
+    let mut ids = Vec::new();
+    for _ in 0..3 {
+        for command in [&follow, "REPLICAOF NO ONE", "SET k v"] {
+            assert_eq!(server.connect().command(command), "OK");
+        }
+        ids.extend(field(&server, "master_replid"));
+    }
+    assert!(field(&server, "tanist_replids").unwrap().ends_with(&ids.join(" ")));
+}
+
 #[test]
 fn snapshot_that_the_state_file_records_replaces_older_files_of_another_server() {
     let dir = directory("outdated", &[(MANIFEST, LIST), (INCREMENT, COMMAND)]);

@@ -64,6 +64,9 @@ pub(super) fn persistence(from: &Source<'_>, f: &mut Fields) {
     if let Some(progress) = node.log.load.as_ref().map(|load| load.progress).or(loader) {
         loading(from, f, progress);
     }
+    if file.stage == Stage::Off && file.place.has_files(&file.manifest) {
+        f.flag("tanist_aof_unused", true);
+    }
     if let Some(bytes) = node.host.disk_free {
         f.put("tanist_disk_free", bytes);
     }
