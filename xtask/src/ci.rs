@@ -20,7 +20,7 @@ const QUORUM_SEEDS: &str = "600";
 /// The same for the stages that load files again and again, and for that of the witnesses.
 const FILE_SEEDS: &str = "200";
 
-/// Seconds per fuzz target. The eleven targets run in parallel on all cores: 75 seconds on two.
+/// Seconds per fuzz target. The targets run in parallel on all cores.
 const FUZZ_SECONDS: &str = "15";
 
 /// Seed of libFuzzer in CI, for repeatable runs.

@@ -8,7 +8,7 @@ use anyhow::{Context, Result, bail};
 use xtask::shell::{cargo, output, root, step};
 
 /// Core crates: they make decisions and do no I/O.
-const CORES: [&str; 16] = [
+const CORES: [&str; 17] = [
     "text",
     "types",
     "acl",
@@ -21,6 +21,7 @@ const CORES: [&str; 16] = [
     "rdb",
     "aof",
     "replication",
+    "cluster",
     "scripting",
     "commands",
     "node",

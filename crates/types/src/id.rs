@@ -21,6 +21,9 @@ pub enum RunKind {}
 /// Type parameter of [`NodeId`].
 #[derive(Debug)]
 pub enum NodeKind {}
+/// Type parameter of [`ShardId`].
+#[derive(Debug)]
+pub enum ShardKind {}
 /// Type parameter of [`WitnessId`].
 #[derive(Debug)]
 pub enum WitnessKind {}
@@ -31,6 +34,8 @@ pub type ReplId = Id<ReplKind>;
 pub type RunId = Id<RunKind>;
 /// Node id: stored in the state file of a data node, independent of its address.
 pub type NodeId = Id<NodeKind>;
+/// Shard id: names the nodes of a cluster that serve the same slots.
+pub type ShardId = Id<ShardKind>;
 /// Witness id: generated and stored together with the record of a witness, so that it is lost with it.
 pub type WitnessId = Id<WitnessKind>;
 

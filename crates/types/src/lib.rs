@@ -9,11 +9,13 @@ mod id;
 mod position;
 mod rng;
 mod sighting;
+mod slot;
 mod time;
 
 pub use epoch::{ConfigEpoch, Epoch, EpochOverflow};
-pub use id::{BadId, BootCount, Id, NodeId, ReplId, RunId, WitnessId};
+pub use id::{BadId, BootCount, Id, NodeId, ReplId, RunId, ShardId, WitnessId};
 pub use position::{ByteLen, DbIndex, LogEnd, LogPos};
 pub use rng::Rng;
 pub use sighting::Sighting;
+pub use slot::HashSlot;
 pub use time::{Mono, Now, UnixMs};

@@ -1,0 +1,168 @@
+//! The changes that an operator makes with `CLUSTER`.
+
+use crate::bus::{Action, Meeting};
+use crate::cluster::{Cluster, new_record};
+use crate::health::Condition;
+use crate::map::MAX_NODES;
+use crate::record::{Record, Version};
+use crate::settings::MIN_LINK_TIMEOUT;
+use tanist_types::{ConfigEpoch, HashSlot, NodeId, Now};
+
+/// Why a change is refused. Tools compare some of these texts with those of Redis.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
+#[allow(missing_docs)]
+pub enum Refusal {
+    #[error("Slot {0} is already busy")]
+    Assigned(HashSlot),
+    #[error("Slot {0} is already unassigned")]
+    Unassigned(HashSlot),
+    #[error("Unknown node {0}")]
+    UnknownNode(NodeId),
+    #[error("A node cannot forget itself. Send CLUSTER FORGET to another node")]
+    OwnId,
+    #[error("The user can assign a config epoch only when the node does not know any other node.")]
+    NotAlone,
+    #[error("Node config epoch is already non-zero")]
+    HasEpoch,
+    #[error("A cluster has at most {MAX_NODES} nodes")]
+    TooManyNodes,
+    #[error(
+        "This version cannot move slots. For a slot without keys, send CLUSTER DELSLOTS to its owner, and then CLUSTER \
+         ADDSLOTS to the new one"
+    )]
+    Move,
+}
+
+/// What `CLUSTER RESET` keeps.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Reset {
+    /// The ids and the epoch.
+    Soft,
+    /// Nothing.
+    Hard,
+}
+
+#[allow(clippy::missing_errors_doc)]
+impl Cluster {
+    /// Takes slots that have no owner.
+    pub fn add_slots(&mut self, slots: &[HashSlot], now: Now) -> Result<(), Refusal> {
+        if let Some(slot) = slots.iter().find(|slot| self.map.owner(**slot).is_some()) {
+            return Err(Refusal::Assigned(*slot));
+        }
+        self.map.claim(slots);
+        self.changed(now);
+        Ok(())
+    }
+
+    /// Removes the owners of slots. Another owner keeps its slot, and until the next ping this node can take it with
+    /// [`Cluster::add_slots`].
+    pub fn delete_slots(&mut self, slots: &[HashSlot], now: Now) -> Result<(), Refusal> {
+        if let Some(slot) = slots.iter().find(|slot| self.map.owner(**slot).is_none()) {
+            return Err(Refusal::Unassigned(*slot));
+        }
+        let removals = || slots.iter().map(|slot| (*slot, None));
+        self.map.own.claims.change(removals());
+        for Record { claims, version, .. } in self.map.others.values_mut() {
+            if slots.iter().any(|slot| claims.get(*slot).is_some()) {
+                claims.change(removals());
+                // This is no longer what its author has published, so it must not pass for that version.
+                *version = Version::default();
+            }
+        }
+        self.bus.actions.push(Action::SlotsLost);
+        self.changed(now);
+        Ok(())
+    }
+
+    /// Makes `node` the owner of a slot, if that needs no move: it is the owner already, or it is this node and the slot has
+    /// no owner that replies.
+    pub fn set_owner(&mut self, slot: HashSlot, node: NodeId, now: Now) -> Result<(), Refusal> {
+        self.map.record(node).ok_or(Refusal::UnknownNode(node))?;
+        match self.map.owner(slot).map(|owner| owner.id) {
+            Some(owner) if owner == node => {}
+            Some(owner) if self.health.condition(owner) < Condition::Suspected => return Err(Refusal::Move),
+            // Tools send the command to all nodes. The new owner publishes its claim itself.
+            _ if node != self.map.own.id => {}
+            _ => {
+                self.map.claim(&[slot]);
+                self.changed(now);
+            }
+        }
+        Ok(())
+    }
+
+    /// Begins to join the cluster of the node at this address. The attempts end after the node timeout.
+    pub fn meet(&mut self, host: &str, bus_port: u16, now: Now) -> Result<(), Refusal> {
+        let meetings = &mut self.bus.meetings;
+        let until = now.mono + self.settings.node_timeout.max(MIN_LINK_TIMEOUT);
+        if let Some(meeting) =
+            meetings.iter_mut().find(|meeting| (&*meeting.host, meeting.bus_port) == (host, bus_port))
+        {
+            meeting.until = until;
+        } else if meetings.len().max(self.map.others.len() + 1) < MAX_NODES {
+            meetings.push(Meeting {
+                host: host.to_owned(),
+                bus_port,
+                link: None,
+                attempts: Default::default(),
+                until,
+            });
+        } else {
+            return Err(Refusal::TooManyNodes);
+        }
+        self.bus.dial_missing(&self.map, &self.settings, now);
+        Ok(())
+    }
+
+    /// Removes a node from the whole cluster, until it is met again.
+    pub fn forget(&mut self, node: NodeId, now: Now) -> Result<(), Refusal> {
+        let ban = self.map.ban(node);
+        match self.map.record(node) {
+            Some(_) if node == self.map.own.id => return Err(Refusal::OwnId),
+            Some(_) => self.set_ban(node, ban.toggled(), now),
+            // Tools send the command to all nodes, and the first one has passed it on.
+            None if ban.is_active() => {}
+            None => return Err(Refusal::UnknownNode(node)),
+        }
+        Ok(())
+    }
+
+    /// Forgets all other nodes and all slots, on this node only.
+    pub fn reset(&mut self, reset: Reset, now: Now) {
+        let own = match reset {
+            Reset::Soft => self.map.own.clone(),
+            Reset::Hard => new_record(&mut self.bus.rng),
+        };
+        self.begin_alone(own, now);
+    }
+
+    /// Sets the config epoch of a new node.
+    pub fn set_config_epoch(&mut self, epoch: ConfigEpoch, now: Now) -> Result<(), Refusal> {
+        if !self.map.others.is_empty() {
+            return Err(Refusal::NotAlone);
+        }
+        if self.map.own.config_epoch.0 != 0 {
+            return Err(Refusal::HasEpoch);
+        }
+        self.map.own.config_epoch = epoch;
+        self.changed(now);
+        Ok(())
+    }
+
+    /// Makes this node's config epoch the highest one. Returns whether it was not.
+    pub fn bump_epoch(&mut self, now: Now) -> bool {
+        let epoch = self.map.own.config_epoch;
+        let is_raised = epoch.0 == 0 || epoch < self.map.current_epoch;
+        if is_raised {
+            self.map.raise_own_epoch();
+            self.changed(now);
+        }
+        is_raised
+    }
+
+    /// Returns the number of other owners of slots that suspect a node.
+    #[must_use]
+    pub fn failure_reports(&self, node: NodeId) -> usize {
+        self.health.reports(node, &self.map)
+    }
+}

@@ -1,0 +1,122 @@
+//! The first messages of a connection, by which each end names itself and proves the password.
+
+use super::{Bus, Direction, LinkId, Stage};
+use crate::map::Map;
+use crate::message::{Message, Purpose};
+use crate::proof::{Party, Statement};
+use crate::settings::{MIN_LINK_TIMEOUT, Settings};
+use std::net::IpAddr;
+use tanist_types::{Mono, NodeId, Now};
+
+/// Maximum number of accepted connections whose handshake has not ended. A further one replaces the oldest.
+const MAX_HANDSHAKES: usize = 256;
+
+const WELCOME: &str = "welcome";
+const OTHER_PASSWORD: &str =
+    "the two nodes share no password; give all nodes the same masterauth or requirepass";
+
+impl Bus {
+    /// Begins the handshake of a connection that has arrived at the address `local`.
+    pub(crate) fn accept(&mut self, node: NodeId, local: IpAddr, settings: &Settings, now: Now) -> LinkId {
+        let is_pending = |stage| matches!(stage, Stage::Hello | Stage::Open(Purpose::Meet, _));
+        let pending: Vec<LinkId> =
+            self.links.iter().filter(|(_, link)| is_pending(link.stage)).map(|(id, _)| *id).collect();
+        if pending.len() >= MAX_HANDSHAKES {
+            self.close(pending[0], "too many handshakes", now.mono);
+        }
+        let (id, own) = self.add_link(node, Direction::Accepted, Stage::Hello, settings.link_timeout(), now);
+        self.links.entry(id).and_modify(|link| link.local = Some(local));
+        self.send(id, [Message::Challenge(own)]);
+        id
+    }
+
+    /// Handles a message on a connection that is not open. The error is why it must be closed.
+    pub(crate) fn shake(
+        &mut self,
+        id: LinkId,
+        message: Message,
+        map: &Map,
+        settings: &Settings,
+        now: Mono,
+    ) -> Result<(), String> {
+        let Some(link) = self.links.get(&id) else { return Ok(()) };
+        let (own, passwords) = (link.own, &settings.passwords);
+        let stage = match (link.stage, message) {
+            (Stage::Challenge(_, Some(expected)), Message::Challenge(other)) if other.node != expected => {
+                return Err(format!("its address has the node {} now", other.node));
+            }
+            (Stage::Challenge(purpose, _), Message::Challenge(acceptor)) => {
+                let proofs = Statement { step: purpose.word(), dialer: own, acceptor }.prove(passwords);
+                self.send(id, [Message::Hello { dialer: own, purpose, proofs }]);
+                Stage::Welcome(purpose, acceptor)
+            }
+            (Stage::Hello, Message::Hello { dialer, purpose, proofs }) => {
+                let statement = Statement { step: purpose.word(), dialer, acceptor: own };
+                if !statement.is_proved(passwords, &proofs) {
+                    self.log_rejection(OTHER_PASSWORD, now);
+                    return Err(self.refuse(id, OTHER_PASSWORD));
+                }
+                if let Some(why) = self.objection(dialer, purpose, map, now) {
+                    return Err(self.refuse(id, why));
+                }
+                let is_earlier =
+                    |link: &super::Link| link.direction == Direction::Accepted && purpose != Purpose::Meet;
+                self.close_all(
+                    |link, node, of| is_earlier(link) && (node, of) == (dialer.node, purpose),
+                    now,
+                );
+                self.send(
+                    id,
+                    [Message::Welcome { proofs: Statement { step: WELCOME, ..statement }.prove(passwords) }],
+                );
+                Stage::Open(purpose, dialer)
+            }
+            (Stage::Welcome(purpose, acceptor), Message::Welcome { proofs }) => {
+                if !(Statement { step: WELCOME, dialer: own, acceptor }).is_proved(passwords, &proofs) {
+                    return Err(OTHER_PASSWORD.to_owned());
+                }
+                Stage::Open(purpose, acceptor)
+            }
+            (Stage::Challenge(..) | Stage::Welcome(..), Message::Refused(why)) => return Err(why),
+            _ => return Err("it has sent an unexpected message".to_owned()),
+        };
+        let Some(link) = self.links.get_mut(&id) else { return Ok(()) };
+        link.stage = stage;
+        if let Stage::Open(Purpose::Control | Purpose::Messages, _) = stage {
+            link.deadline = Mono::NEVER;
+            let (queued, _) = std::mem::take(&mut link.queued);
+            queued.into_iter().for_each(|bytes| self.send_encoded(id, bytes, 1));
+        }
+        Ok(())
+    }
+
+    pub(crate) fn refuse(&mut self, id: LinkId, why: &str) -> String {
+        self.send(id, [Message::Refused(why.to_owned())]);
+        why.to_owned()
+    }
+
+    /// Returns why a node with the password is not accepted, in words for its own log.
+    fn objection(&mut self, dialer: Party, purpose: Purpose, map: &Map, now: Mono) -> Option<&'static str> {
+        const TWIN: &str =
+            "another running node has the id of this one; start a copy without its cluster-config-file";
+        if dialer.node == map.own.id {
+            return (dialer.run != self.run).then_some(TWIN);
+        }
+        if purpose != Purpose::Meet && !map.others.contains_key(&dialer.node) {
+            return Some("it has forgotten this node, or has never met it; CLUSTER MEET joins them");
+        }
+        // A copy of a node must not take the slots of the original. After a restart, the earlier process no longer replies.
+        let id = self.control_link(dialer.node)?;
+        let link = self.links.get_mut(&id)?;
+        if matches!(link.stage, Stage::Open(_, known) if known.run == dialer.run) {
+            return None;
+        }
+        link.deadline = link.deadline.min(now + MIN_LINK_TIMEOUT);
+        self.ping_soon(dialer.node);
+        Some(TWIN)
+    }
+
+    pub(crate) fn ping_soon(&mut self, node: NodeId) {
+        self.peers.entry(node).and_modify(|peer| peer.next_ping = Mono::ZERO);
+    }
+}

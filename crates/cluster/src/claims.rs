@@ -1,0 +1,147 @@
+//! Sets of slots, each slot with a generation.
+
+use std::fmt;
+use tanist_types::HashSlot;
+
+/// Counts the changes of a slot's owner. Of two claims, the one with the higher generation wins.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(crate) struct Generation(pub(crate) u32);
+
+impl Generation {
+    pub(crate) const FIRST: Generation = Generation(1);
+
+    pub(crate) fn after(known: Option<Generation>) -> Generation {
+        known.map_or(Generation::FIRST, |known| Generation(known.0.saturating_add(1)))
+    }
+}
+
+/// The slots from `first` to `last`, with both.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[allow(missing_docs)]
+pub struct SlotRange {
+    pub first: HashSlot,
+    pub last: HashSlot,
+}
+
+impl SlotRange {
+    /// Iterates over its slots.
+    pub fn slots(self) -> impl Iterator<Item = HashSlot> {
+        (self.first.number()..=self.last.number()).filter_map(HashSlot::new)
+    }
+
+    pub(crate) fn len(self) -> usize {
+        self.last.index() + 1 - self.first.index()
+    }
+
+    /// Parses `5` or `5-9`.
+    pub(crate) fn parse(text: &str) -> Option<SlotRange> {
+        let (first, last) = text.split_once('-').unwrap_or((text, text));
+        let slot = |text: &str| HashSlot::new(text.parse().ok()?);
+        Some(SlotRange { first: slot(first)?, last: slot(last)? }).filter(|range| range.first <= range.last)
+    }
+}
+
+impl fmt::Display for SlotRange {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if self.first == self.last {
+            write!(f, "{}", self.first)
+        } else {
+            write!(f, "{}-{}", self.first, self.last)
+        }
+    }
+}
+
+/// Returns the longest ranges of slots with the same value, given the value of each slot.
+pub(crate) fn runs<T: PartialEq>(values: impl IntoIterator<Item = Option<T>>) -> Vec<(SlotRange, T)> {
+    let mut runs: Vec<(SlotRange, T)> = Vec::new();
+    for (slot, value) in HashSlot::all().zip(values) {
+        match (runs.last_mut(), value) {
+            (_, None) => {}
+            (Some((range, same)), Some(value)) if *same == value && range.last.next() == Some(slot) => {
+                range.last = slot
+            }
+            (_, Some(value)) => runs.push((SlotRange { first: slot, last: slot }, value)),
+        }
+    }
+    runs
+}
+
+/// Slots and their generations, as ranges that ascend and do not overlap.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub(crate) struct Claims(Vec<(SlotRange, Generation)>);
+
+impl Claims {
+    pub(crate) fn from_fn(generation: impl FnMut(HashSlot) -> Option<Generation>) -> Claims {
+        Claims(runs(HashSlot::all().map(generation)))
+    }
+
+    pub(crate) fn get(&self, slot: HashSlot) -> Option<Generation> {
+        let (range, generation) = self.0.get(self.0.partition_point(|(range, _)| range.last < slot))?;
+        (range.first <= slot).then_some(*generation)
+    }
+
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (HashSlot, Generation)> {
+        self.0.iter().flat_map(|&(range, generation)| range.slots().map(move |slot| (slot, generation)))
+    }
+
+    /// Sets or removes the claims of some slots.
+    pub(crate) fn change(&mut self, changes: impl IntoIterator<Item = (HashSlot, Option<Generation>)>) {
+        let mut all = vec![None; HashSlot::COUNT];
+        let present = self.iter().map(|(slot, generation)| (slot, Some(generation)));
+        present.chain(changes).for_each(|(slot, generation)| all[slot.index()] = generation);
+        self.0 = runs(all);
+    }
+
+    /// Parses `0-99:1,100:2`, or `-` for no slots.
+    pub(crate) fn parse(text: &str) -> Option<Claims> {
+        let mut claims: Vec<(SlotRange, Generation)> = Vec::new();
+        for part in text.split(',').filter(|_| text != "-") {
+            let (range, generation) = part.split_once(':')?;
+            let range = SlotRange::parse(range)?;
+            if claims.last().is_some_and(|(before, _)| before.last >= range.first) {
+                return None;
+            }
+            claims.push((range, Generation(generation.parse().ok()?)));
+        }
+        Some(Claims(claims))
+    }
+}
+
+impl fmt::Display for Claims {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        for (i, (range, generation)) in self.0.iter().enumerate() {
+            write!(f, "{}{range}:{}", if i == 0 { "" } else { "," }, generation.0)?;
+        }
+        f.write_str(if self.0.is_empty() { "-" } else { "" })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use proptest::prelude::*;
+    use std::collections::BTreeMap;
+
+    #[test]
+    fn ranges_that_overlap_descend_or_exceed_the_slots_are_rejected() {
+        for text in ["", "1", "1:x", "5-4:1", "0-5:1,5:1", "7:1,3:1", "16384:1", "1:1,"] {
+            assert_eq!(Claims::parse(text), None, "{text}");
+        }
+    }
+
+    proptest! {
+        #![proptest_config(ProptestConfig::with_cases(32))]
+        #[test]
+        fn changed_claims_equal_a_plain_map_and_their_own_text(
+            changes in prop::collection::vec((prop_oneof![0u16..12, 16_378u16..16_384], prop::option::of(1u32..3)), 0..40),
+        ) {
+            let changes = changes.iter().map(|&(slot, value)| (HashSlot::new(slot).unwrap(), value.map(Generation)));
+            let expected: BTreeMap<_, _> = changes.clone().collect();
+            let mut claims = Claims::default();
+            claims.change(changes.clone().take(20));
+            claims.change(changes.skip(20));
+            prop_assert!(HashSlot::all().all(|slot| claims.get(slot) == expected.get(&slot).copied().flatten()));
+            prop_assert_eq!(Claims::parse(&claims.to_string()), Some(claims));
+        }
+    }
+}

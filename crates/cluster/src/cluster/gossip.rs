@@ -1,0 +1,302 @@
+//! Pings, and the exchange of records.
+//!
+//! A node sends each change of its own record to all others at once. A ping carries a digest of all records; if that differs
+//! from the receiver's, the two send each other all that they have. So a lost change arrives within one ping.
+
+use super::{Cluster, IpSource};
+use crate::bus::{Action, Direction, FOREIGN, Level, LinkId, Stage};
+use crate::health::Condition;
+use crate::map::{Ban, MAX_NODES};
+use crate::message::{Digest, Message, Purpose};
+use crate::record::Record;
+use std::net::IpAddr;
+use std::time::Duration;
+use tanist_types::{Mono, NodeId, Now, Rng};
+
+/// A longer time between two ticks means that this process did not run.
+const STALL: Duration = Duration::from_millis(500);
+
+impl Cluster {
+    /// Does the periodic work. Call it every 100 ms.
+    pub fn tick(&mut self, now: Now) {
+        let Some(last) = self.last_tick.as_mut().map(|last| std::mem::replace(last, now.mono)) else {
+            return;
+        };
+        if now.mono.since(last) > STALL {
+            self.health.excuse_stall(now);
+        }
+        self.repeat_failed_save(now.mono);
+        self.bus.close_late(now.mono);
+        for id in self.health.suspect_silent(self.settings.node_timeout, now.mono) {
+            let why = self
+                .bus
+                .peers
+                .get(&id)
+                .map(|peer| peer.attempts.failure.as_str())
+                .filter(|why| !why.is_empty());
+            let text = format!(
+                "The node {} is not reachable: {}.",
+                self.label(id),
+                why.unwrap_or("no reply in time")
+            );
+            self.bus.log(Level::Warning, text);
+            // The others need this report to find that the node has failed.
+            self.bus.peers.values_mut().for_each(|peer| peer.next_ping = Mono::ZERO);
+        }
+        let due = self.bus.peers.iter().filter(|(_, peer)| peer.next_ping <= now.mono).map(|(id, _)| *id);
+        for id in due.collect::<Vec<_>>() {
+            self.ping(id, now);
+        }
+        self.bus.dial_missing(&self.map, &self.settings, now);
+        self.evaluate();
+    }
+
+    /// Begins a connection that has arrived at this node's address `local`. With a `refusal`, it is closed with that reason.
+    pub fn accept(&mut self, local: IpAddr, refusal: Option<&str>, now: Now) -> LinkId {
+        let link = self.bus.accept(self.map.own.id, local, &self.settings, now);
+        if let Some(why) = refusal {
+            self.bus.refuse(link, why);
+            self.bus.log_rejection(why, now.mono);
+            self.bus.close(link, why, now.mono);
+        }
+        link
+    }
+
+    /// Handles the success of [`Action::Dial`].
+    pub fn connected(&mut self, link: LinkId, local: IpAddr) {
+        self.bus.links.entry(link).and_modify(|link| link.local = Some(local));
+    }
+
+    /// Handles the end of a connection, or the failure to open it.
+    pub fn closed(&mut self, link: LinkId, why: &str, now: Now) {
+        if let Some(node) = self.bus.forget_link(link, why, now.mono) {
+            self.health.await_reply(node, now);
+        }
+    }
+
+    /// Handles a connection that was closed because too many of its bytes were unsent.
+    pub fn overflowed(&mut self, link: LinkId, now: Now) {
+        self.bus.overflows += 1;
+        if let Some((node, _)) = self.bus.links.get(&link).and_then(|link| link.peer()) {
+            let text = format!(
+                "Messages to the node {} were dropped: they exceed cluster-link-sendbuf-limit.",
+                self.label(node)
+            );
+            self.bus.log(Level::Warning, text);
+        }
+        self.closed(link, "it reads too slowly", now);
+    }
+
+    /// Handles bytes from a connection.
+    pub fn received(&mut self, id: LinkId, bytes: &[u8], now: Now) {
+        self.bus.received.bytes += bytes.len() as u64;
+        self.bus.links.entry(id).and_modify(|link| link.append(bytes));
+        while let Some(link) = self.bus.links.get_mut(&id) {
+            let (stage, direction) = (link.stage, link.direction);
+            let result = match link.next_message(self.settings.max_payload) {
+                Ok(None) => break,
+                Ok(Some(message)) => self.handle(id, (stage, direction), message, now),
+                Err(why) => Err(why.to_owned()),
+            };
+            if let Err(why) = result {
+                if why == FOREIGN {
+                    self.bus.log_rejection(FOREIGN, now.mono);
+                }
+                self.bus.actions.push(Action::Close(id));
+                self.closed(id, &why, now);
+            }
+        }
+    }
+
+    fn handle(
+        &mut self,
+        id: LinkId,
+        (stage, direction): (Stage, Direction),
+        message: Message,
+        now: Now,
+    ) -> Result<(), String> {
+        self.bus.received.messages += 1;
+        let Stage::Open(purpose, other) = stage else {
+            self.bus.shake(id, message, &self.map, &self.settings, now.mono)?;
+            self.opened(id, now);
+            return Ok(());
+        };
+        match (purpose, message) {
+            (Purpose::Meet, Message::Record(record)) if record.id == other.node => {
+                self.met(id, direction, *record, now)
+            }
+            (Purpose::Control, Message::Record(record)) => self.merge_record(*record, now),
+            (Purpose::Control, Message::Ban(node, ban)) => self.merge_ban(node, ban, now),
+            (Purpose::Control, Message::Ping { digest, suspects }) => {
+                let pong = Message::Pong(self.digest());
+                let records = if digest == self.digest() { Vec::new() } else { self.all_records() };
+                self.bus.send(id, records.into_iter().chain([pong]));
+                let contact =
+                    self.health.contacts.get_mut(&other.node).filter(|contact| contact.suspects != suspects);
+                if contact.map(|contact| contact.suspects = suspects).is_some() {
+                    self.evaluate();
+                }
+            }
+            (Purpose::Control, Message::Pong(digest)) if direction == Direction::Dialed => {
+                self.pong(id, other.node, digest, now)
+            }
+            (Purpose::Messages, Message::Publish { channel, payload }) => {
+                self.bus.actions.push(Action::Deliver { channel, payload });
+            }
+            (_, Message::Unknown) => {}
+            _ => return Err("it has sent an unexpected message".to_owned()),
+        }
+        Ok(())
+    }
+
+    /// Begins the work of a connection, if its handshake has just ended.
+    fn opened(&mut self, id: LinkId, now: Now) {
+        let Some(link) = self.bus.links.get(&id) else { return };
+        let (Stage::Open(purpose, other), direction) = (link.stage, link.direction) else { return };
+        if let Some(local) = link.local {
+            self.learn_ip(
+                local,
+                if direction == Direction::Dialed { IpSource::Dialed } else { IpSource::Accepted },
+                now,
+            );
+        }
+        match (purpose, direction) {
+            (Purpose::Meet, Direction::Dialed) => {
+                self.bus.send(id, [Message::Record(Box::new(self.published.clone()))])
+            }
+            (Purpose::Control, Direction::Dialed) => self.ping(other.node, now),
+            (Purpose::Control, Direction::Accepted) => {
+                self.bus.dial_soon(other.node);
+                self.bus.dial_missing(&self.map, &self.settings, now);
+            }
+            _ => {}
+        }
+    }
+
+    /// Adds the node at the other end of a meeting, even if it was forgotten, and introduces it to all others.
+    fn met(&mut self, link: LinkId, direction: Direction, record: Record, now: Now) {
+        match direction {
+            Direction::Accepted => self.bus.send(link, [Message::Record(Box::new(self.published.clone()))]),
+            Direction::Dialed => {
+                self.bus.meetings.retain(|meeting| meeting.link != Some(link));
+                self.bus.close(link, "the nodes have met", now.mono);
+            }
+        }
+        let (id, ban) = (record.id, self.map.ban(record.id));
+        if id == self.map.own.id {
+            return;
+        }
+        if ban.is_active() {
+            self.set_ban(id, ban.toggled(), now);
+        }
+        self.bus.broadcast(&Message::Record(Box::new(record.clone())));
+        self.merge_record(record, now);
+    }
+
+    fn ping(&mut self, node: NodeId, now: Now) {
+        self.health.await_reply(node, now);
+        let Some(id) = self.bus.control_link(node) else { return };
+        self.bus
+            .send(id, [Message::Ping { digest: self.digest(), suspects: self.health.suspects().collect() }]);
+        let deadline = now.mono + self.settings.link_timeout();
+        self.bus.links.entry(id).and_modify(|link| link.deadline = link.deadline.min(deadline));
+        self.bus
+            .peers
+            .entry(node)
+            .and_modify(|peer| peer.next_ping = now.mono + self.settings.time_between_pings());
+    }
+
+    fn pong(&mut self, link: LinkId, node: NodeId, digest: Digest, now: Now) {
+        self.bus.links.entry(link).and_modify(|link| link.deadline = Mono::NEVER);
+        self.bus.peers.entry(node).and_modify(|peer| peer.attempts.failure.clear());
+        // The records of the other node came before this message, so it lacks something.
+        if digest != self.digest() {
+            self.bus.send(link, self.all_records());
+        }
+        let before = self.health.replied(node, now);
+        if before >= Condition::Suspected {
+            self.bus.log(Level::Notice, format!("The node {} replies again.", self.label(node)));
+            self.bus.peers.values_mut().for_each(|peer| peer.next_ping = Mono::ZERO);
+        }
+        if before != Condition::Replying {
+            self.evaluate();
+        }
+    }
+
+    fn merge_record(&mut self, record: Record, now: Now) {
+        let id = record.id;
+        if id == self.map.own.id {
+            // An earlier process had a clock that was ahead.
+            if record.version > self.published.version {
+                self.published.version = record.version;
+                self.publish_own(now);
+            }
+            return;
+        }
+        let known = self.map.others.get(&id);
+        let is_newer =
+            known.map_or(self.map.others.len() + 1 < MAX_NODES, |known| record.version > known.version);
+        if !is_newer || self.map.ban(id).is_active() {
+            return;
+        }
+        let endpoint = |record: &Record| (record.address.ip.clone(), record.address.bus_port);
+        let has_moved = known.is_some_and(|known| endpoint(known) != endpoint(&record));
+        let is_same =
+            known.is_some_and(|known| Record { version: known.version, ..record.clone() } == *known);
+        if known.is_none() {
+            self.bus.log(Level::Notice, format!("The node {} belongs to the cluster now.", record.label()));
+        }
+        let has_own_epoch = record.config_epoch == self.map.own.config_epoch;
+        self.map.others.insert(id, record);
+        if has_moved && self.bus.control_link(id).is_none() {
+            self.bus.close_all(|link, node, _| node == id && link.direction == Direction::Dialed, now.mono);
+            self.bus.dial_soon(id);
+        }
+        if !is_same {
+            self.changed(now);
+        }
+        // Tools expect distinct epochs. This comes after the slots were assigned, which it must not decide.
+        if has_own_epoch && self.map.own.id < id {
+            self.map.raise_own_epoch();
+            self.changed(now);
+        }
+        self.bus.dial_missing(&self.map, &self.settings, now);
+    }
+
+    fn merge_ban(&mut self, id: NodeId, ban: Ban, now: Now) {
+        let label = self.map.others.get(&id).map(Record::label);
+        if self.map.merge_ban(id, ban) {
+            if let Some(label) = label.filter(|_| ban.is_active()) {
+                self.bus.log(Level::Notice, format!("The node {label} no longer belongs to the cluster."));
+            }
+            self.changed(now);
+        }
+    }
+
+    /// Forgets a node or admits it again, on all nodes.
+    pub(crate) fn set_ban(&mut self, id: NodeId, ban: Ban, now: Now) {
+        self.merge_ban(id, ban, now);
+        self.bus.broadcast(&Message::Ban(id, ban));
+    }
+
+    /// The bans come first, because they decide which records count.
+    fn all_records(&self) -> Vec<Message> {
+        let records = [&self.published].into_iter().chain(self.map.others.values());
+        let bans = self.map.bans.iter().map(|(id, ban)| Message::Ban(*id, *ban));
+        bans.chain(records.map(|record| Message::Record(Box::new(record.clone())))).collect()
+    }
+
+    fn digest(&self) -> Digest {
+        let mix = |id: &NodeId, number: u64| {
+            let start = id.as_bytes().first_chunk().map_or(0, |bytes| u64::from_le_bytes(*bytes));
+            Rng::from_seed(start ^ number).next_u64()
+        };
+        let records = [&self.published].into_iter().chain(self.map.others.values());
+        let bans = self.map.bans.iter().map(|(id, ban)| mix(id, !u64::from(ban.0)));
+        Digest(records.map(|record| mix(&record.id, record.version.0)).chain(bans).fold(0, u64::wrapping_add))
+    }
+
+    fn label(&self, id: NodeId) -> String {
+        self.map.record(id).map_or_else(|| id.to_string(), Record::label)
+    }
+}

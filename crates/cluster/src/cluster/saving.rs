@@ -1,0 +1,90 @@
+//! Writes the file, one state at a time, and publishes what it has.
+
+use super::Cluster;
+use crate::bus::{Action, Level};
+use crate::nodes_file;
+use crate::record::Record;
+use std::time::Duration;
+use tanist_types::{Mono, Now};
+
+/// Time after which a failed write is repeated.
+const RETRY: Duration = Duration::from_secs(1);
+
+/// Counts the states of the map. A written state contains all earlier changes.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
+pub struct SaveId(pub u64);
+
+#[derive(Debug, Default)]
+enum Stage {
+    #[default]
+    Idle,
+    /// This state is being written, with this record of the node.
+    Writing(SaveId, Box<Record>),
+    /// The last write has failed, and is repeated at this time.
+    Failed(Mono),
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Saving {
+    latest: SaveId,
+    stage: Stage,
+    /// The last error that was logged, until a write succeeds.
+    error: Option<String>,
+}
+
+impl Cluster {
+    /// Has the file written.
+    pub fn save(&mut self) {
+        self.saving.latest.0 += 1;
+        if self.last_tick.is_some() && !matches!(self.saving.stage, Stage::Writing(..)) {
+            self.write();
+        }
+    }
+
+    /// The state that contains all changes so far.
+    #[must_use]
+    pub fn latest_state(&self) -> SaveId {
+        self.saving.latest
+    }
+
+    fn write(&mut self) {
+        let id = self.saving.latest;
+        self.saving.stage = Stage::Writing(id, Box::new(self.map.own.clone()));
+        self.bus.actions.push(Action::Save { id, text: nodes_file::encode(&self.map) });
+    }
+
+    pub(super) fn repeat_failed_save(&mut self, now: Mono) {
+        if matches!(self.saving.stage, Stage::Failed(at) if at <= now) {
+            self.write();
+        }
+    }
+
+    /// Handles the result of [`Action::Save`].
+    pub fn saved(&mut self, result: Result<(), String>, now: Now) {
+        let Stage::Writing(id, stored) = std::mem::take(&mut self.saving.stage) else { return };
+        match result {
+            Ok(()) => {
+                self.saving.error = None;
+                let Record { id: node, claims, config_epoch, .. } = *stored;
+                let own = &mut self.published;
+                if node == own.id && (&claims, config_epoch) != (&own.claims, own.config_epoch) {
+                    (own.claims, own.config_epoch) = (claims, config_epoch);
+                    self.publish_own(now);
+                }
+            }
+            Err(why) => {
+                self.saving.stage = Stage::Failed(now.mono + RETRY);
+                if self.saving.error.replace(why.clone()).is_none_or(|before| before != why) {
+                    let text = format!(
+                        "Can't write the cluster-config-file: {why}. Until that works, other nodes do not get the changes of \
+                         this node's slots."
+                    );
+                    self.bus.log(Level::Warning, text);
+                }
+            }
+        }
+        if id < self.saving.latest {
+            self.write();
+        }
+    }
+}

@@ -1,0 +1,243 @@
+//! The replies that describe the cluster, in the layouts of Valkey 9.1.
+
+use crate::bus::Direction;
+use crate::cluster::Cluster;
+use crate::health::Condition;
+use crate::message::Purpose;
+use crate::record::{Address, Record};
+use std::fmt::Write as _;
+use tanist_resp::Reply;
+use tanist_types::{HashSlot, LogPos};
+
+/// How clients are to reach the nodes (`cluster-preferred-endpoint-type`).
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub enum EndpointKind {
+    /// By address.
+    #[default]
+    Ip,
+    /// By name.
+    Hostname,
+    /// At the host that they have asked.
+    Unknown,
+}
+
+/// The client that gets a description.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+#[allow(missing_docs)]
+pub struct Viewer {
+    pub uses_tls: bool,
+    pub uses_ipv6: bool,
+    pub endpoint: EndpointKind,
+}
+
+impl Viewer {
+    fn ip(self, address: &Address) -> &str {
+        let for_clients = if self.uses_ipv6 { &address.client_ipv6 } else { &address.client_ipv4 };
+        if for_clients.is_empty() { &address.ip } else { for_clients }
+    }
+
+    fn port(self, address: &Address) -> u16 {
+        let (plain, tls) = client_ports(address);
+        if self.uses_tls || plain == 0 { tls } else { plain }
+    }
+
+    fn endpoint(self, address: &Address) -> &str {
+        match self.endpoint {
+            EndpointKind::Ip => self.ip(address),
+            EndpointKind::Hostname if address.hostname.is_empty() => "?",
+            EndpointKind::Hostname => &address.hostname,
+            EndpointKind::Unknown => "",
+        }
+    }
+
+    /// Returns the error that sends the client to the owner of a slot.
+    #[must_use]
+    pub fn redirection(self, slot: HashSlot, owner: &Record) -> String {
+        format!("MOVED {slot} {}:{}", self.endpoint(&owner.address), self.port(&owner.address))
+    }
+}
+
+/// Returns the ports for clients without and with TLS.
+fn client_ports(address: &Address) -> (u16, u16) {
+    let or = |announced, port| if announced == 0 { port } else { announced };
+    (or(address.client_port, address.port), or(address.client_tls_port, address.tls_port))
+}
+
+enum Field<'a> {
+    Text(&'a str),
+    Number(i64),
+}
+
+fn write_map<'a>(reply: &mut Reply<'_>, fields: impl IntoIterator<Item = Option<(&'a str, Field<'a>)>>) {
+    let fields: Vec<_> = fields.into_iter().flatten().collect();
+    reply.map(fields.len());
+    for (name, value) in fields {
+        reply.bulk_str(name);
+        match value {
+            Field::Text(text) => reply.bulk_str(text),
+            Field::Number(number) => reply.int(number),
+        }
+    }
+}
+
+fn unless_empty<'a>(name: &'a str, text: &'a str) -> Option<(&'a str, Field<'a>)> {
+    (!text.is_empty()).then_some((name, Field::Text(text)))
+}
+
+impl Cluster {
+    /// Returns the text of `CLUSTER NODES`.
+    #[must_use]
+    pub fn describe_nodes(&self, viewer: Viewer) -> String {
+        let mut text = String::new();
+        for Record { id, address, config_epoch, .. } in self.map.records() {
+            let contact = self.health.contacts.get(id);
+            let flags = match contact.map(|contact| contact.condition) {
+                None => "myself,master",
+                Some(Condition::Unconfirmed | Condition::Replying) => "master",
+                Some(Condition::Suspected) => "master,fail?",
+                Some(Condition::Failed) => "master,fail",
+            };
+            let ping = contact.and_then(|contact| contact.waiting_since).map_or(0, |since| since.wall().0);
+            let pong = contact.and_then(|contact| contact.last_reply).map_or(0, |time| time.0);
+            let link = if contact.is_none() || self.bus.control_link(*id).is_some() {
+                "connected"
+            } else {
+                "disconnected"
+            };
+            let _ = write!(text, "{id} {}:{}@{}", viewer.ip(address), viewer.port(address), address.bus_port);
+            if !address.hostname.is_empty() {
+                let _ = write!(text, ",{}", address.hostname);
+            }
+            let _ = write!(text, " {flags} - {ping} {pong} {} {link}", config_epoch.0);
+            self.map.ranges_of(*id).for_each(|range| _ = write!(text, " {range}"));
+            text.push('\n');
+        }
+        text
+    }
+
+    /// Writes the reply to `CLUSTER SLOTS`.
+    pub fn describe_slots(&self, viewer: Viewer, reply: &mut Reply<'_>) {
+        let ranges: Vec<_> =
+            self.map.owners().iter().filter_map(|(range, id)| Some((range, self.map.record(*id)?))).collect();
+        reply.array(ranges.len());
+        for (range, Record { id, address, .. }) in ranges {
+            reply.array(3);
+            reply.int(range.first.number().into());
+            reply.int(range.last.number().into());
+            reply.array(4);
+            match viewer.endpoint {
+                EndpointKind::Unknown => reply.null(),
+                _ => reply.bulk_str(viewer.endpoint(address)),
+            }
+            reply.int(viewer.port(address).into());
+            reply.bulk(&id.hex());
+            let ip = (viewer.endpoint != EndpointKind::Ip).then_some(("ip", Field::Text(viewer.ip(address))));
+            let hostname = unless_empty("hostname", &address.hostname)
+                .filter(|_| viewer.endpoint != EndpointKind::Hostname);
+            write_map(reply, [ip, hostname, unless_empty("availability-zone", &address.zone)]);
+        }
+    }
+
+    /// Writes the reply to `CLUSTER SHARDS`. `offset` is the end of this node's log; that of other nodes is shown as 0.
+    pub fn describe_shards(&self, viewer: Viewer, offset: LogPos, reply: &mut Reply<'_>) {
+        let mut records: Vec<&Record> = self.map.records().collect();
+        records.sort_by_key(|record| record.shard);
+        reply.array(records.len());
+        for Record { id, shard, address, .. } in records {
+            reply.map(3);
+            reply.bulk_str("slots");
+            let ranges = self.map.ranges_of(*id);
+            reply.array(ranges.clone().count() * 2);
+            ranges
+                .flat_map(|range| [range.first, range.last])
+                .for_each(|slot| reply.int(slot.number().into()));
+            reply.bulk_str("nodes");
+            reply.array(1);
+            let port = |name, port: u16| (port != 0).then_some((name, Field::Number(port.into())));
+            let offset = if *id == self.map.own.id { i64::try_from(offset.0).unwrap_or(i64::MAX) } else { 0 };
+            let health = if self.health.condition(*id) == Condition::Failed { "fail" } else { "online" };
+            let (id, (plain, tls)) = (id.to_string(), client_ports(address));
+            let fields = [
+                Some(("id", Field::Text(&id))),
+                port("port", plain),
+                port("tls-port", tls),
+                Some(("ip", Field::Text(viewer.ip(address)))),
+                Some(("endpoint", Field::Text(viewer.endpoint(address)))),
+                unless_empty("hostname", &address.hostname),
+                Some(("role", Field::Text("master"))),
+                Some(("replication-offset", Field::Number(offset))),
+                Some(("health", Field::Text(health))),
+                unless_empty("availability-zone", &address.zone),
+            ];
+            write_map(reply, fields);
+            reply.bulk_str("id");
+            reply.bulk(&shard.hex());
+        }
+    }
+
+    /// Writes the reply to `CLUSTER LINKS`, with the connections for pings.
+    pub fn describe_links(&self, reply: &mut Reply<'_>) {
+        let open = self.bus.links.values().filter(|link| link.is_open());
+        let links: Vec<_> = open
+            .filter_map(|link| {
+                Some((link, link.peer().filter(|(_, purpose)| *purpose == Purpose::Control)?.0))
+            })
+            .collect();
+        reply.array(links.len());
+        for (link, node) in links {
+            let node = node.to_string();
+            let fields = [
+                ("direction", Field::Text(if link.direction == Direction::Dialed { "to" } else { "from" })),
+                ("node", Field::Text(&node)),
+                ("create-time", Field::Number(link.created.0)),
+                ("events", Field::Text("r")),
+                // The buffers are outside of the core.
+                ("send-buffer-allocated", Field::Number(0)),
+                ("send-buffer-used", Field::Number(0)),
+            ];
+            write_map(reply, fields.map(Some));
+        }
+    }
+
+    /// Returns the fields of `CLUSTER INFO`.
+    #[must_use]
+    pub fn describe_state(&self) -> Vec<(&'static str, String)> {
+        let owners = self.map.sizes();
+        let owners_in =
+            |condition| owners.iter().filter(move |(id, _)| self.health.condition(**id) == condition);
+        let slots_in = |condition| owners_in(condition).map(|(_, slots)| slots).sum::<usize>();
+        let nodes_in = |condition| {
+            self.health.contacts.values().filter(|contact| contact.condition == condition).count()
+        };
+        let (assigned, suspected, failed) =
+            (owners.values().sum(), slots_in(Condition::Suspected), slots_in(Condition::Failed));
+        let counts: [(&str, usize); 10] = [
+            ("cluster_slots_assigned", assigned),
+            ("cluster_slots_ok", assigned - suspected - failed),
+            ("cluster_slots_pfail", suspected),
+            ("cluster_slots_fail", failed),
+            ("cluster_nodes_pfail", nodes_in(Condition::Suspected)),
+            ("cluster_nodes_fail", nodes_in(Condition::Failed)),
+            ("cluster_voting_nodes_pfail", owners_in(Condition::Suspected).count()),
+            ("cluster_voting_nodes_fail", owners_in(Condition::Failed).count()),
+            ("cluster_known_nodes", self.map.others.len() + 1),
+            ("cluster_size", owners.len()),
+        ];
+        let numbers = [
+            ("cluster_current_epoch", self.map.current_epoch.0),
+            ("cluster_my_epoch", self.map.own.config_epoch.0),
+            ("cluster_stats_messages_sent", self.bus.sent.messages),
+            ("cluster_stats_messages_received", self.bus.received.messages),
+            ("cluster_stats_bytes_sent", self.bus.sent.bytes),
+            ("cluster_stats_bytes_received", self.bus.received.bytes),
+            ("total_cluster_links_buffer_limit_exceeded", self.bus.overflows),
+        ];
+        let state = ("cluster_state", if self.is_up() { "ok" } else { "fail" }.to_owned());
+        let counts = counts.map(|(name, count)| (name, count.to_string()));
+        [state]
+            .into_iter()
+            .chain(counts)
+            .chain(numbers.map(|(name, number)| (name, number.to_string())))
+            .collect()
+    }
+}

@@ -1,0 +1,107 @@
+//! Which nodes reply, and whether the cluster serves clients.
+//!
+//! A node is *suspected* when it has not replied for the node timeout. It has *failed* when most owners of slots suspect it.
+
+use crate::map::Map;
+use std::collections::BTreeMap;
+use std::time::Duration;
+use tanist_types::{HashSlot, Mono, NodeId, Now, UnixMs};
+
+/// The state of another node.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
+pub(crate) enum Condition {
+    /// It has not replied to this process yet, so it may have a newer map.
+    #[default]
+    Unconfirmed,
+    Replying,
+    Suspected,
+    Failed,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Contact {
+    pub(crate) condition: Condition,
+    /// Since when a reply is awaited.
+    pub(crate) waiting_since: Option<Now>,
+    pub(crate) last_reply: Option<UnixMs>,
+    /// The nodes that it suspects, by its last ping.
+    pub(crate) suspects: Vec<NodeId>,
+}
+
+/// The contacts with all other nodes.
+#[derive(Debug, Default)]
+pub(crate) struct Health {
+    pub(crate) contacts: BTreeMap<NodeId, Contact>,
+}
+
+impl Health {
+    /// This node itself counts as replying.
+    pub(crate) fn condition(&self, id: NodeId) -> Condition {
+        self.contacts.get(&id).map_or(Condition::Replying, |contact| contact.condition)
+    }
+
+    pub(crate) fn await_reply(&mut self, id: NodeId, now: Now) {
+        if let Some(contact) = self.contacts.get_mut(&id) {
+            contact.waiting_since.get_or_insert(now);
+        }
+    }
+
+    /// Records a reply. Returns the condition before it.
+    pub(crate) fn replied(&mut self, id: NodeId, now: Now) -> Condition {
+        let Some(contact) = self.contacts.get_mut(&id) else { return Condition::Replying };
+        (contact.waiting_since, contact.last_reply) = (None, Some(now.wall()));
+        std::mem::replace(&mut contact.condition, Condition::Replying)
+    }
+
+    /// Begins the waits again, because this process could not read replies.
+    pub(crate) fn excuse_stall(&mut self, now: Now) {
+        self.contacts
+            .values_mut()
+            .filter_map(|contact| contact.waiting_since.as_mut())
+            .for_each(|since| *since = now);
+    }
+
+    /// Suspects the nodes that have not replied for `timeout`. Returns those that were not suspected before.
+    pub(crate) fn suspect_silent(&mut self, timeout: Duration, now: Mono) -> Vec<NodeId> {
+        let mut new = Vec::new();
+        for (id, contact) in &mut self.contacts {
+            let is_silent = contact.waiting_since.is_some_and(|since| now.since(since.mono) > timeout);
+            if is_silent && contact.condition < Condition::Suspected {
+                contact.condition = Condition::Suspected;
+                new.push(*id);
+            }
+        }
+        new
+    }
+
+    pub(crate) fn suspects(&self) -> impl Iterator<Item = NodeId> {
+        self.contacts
+            .iter()
+            .filter(|(_, contact)| contact.condition >= Condition::Suspected)
+            .map(|(id, _)| *id)
+    }
+
+    /// Returns the number of other owners of slots that reply and suspect a node.
+    pub(crate) fn reports(&self, suspect: NodeId, map: &Map) -> usize {
+        let owners = map.sizes().keys().filter_map(|id| self.contacts.get(id));
+        owners
+            .filter(|owner| owner.condition == Condition::Replying && owner.suspects.contains(&suspect))
+            .count()
+    }
+
+    /// Marks the suspects that have failed. Returns whether the cluster serves clients.
+    pub(crate) fn evaluate(&mut self, map: &Map, requires_full_coverage: bool) -> bool {
+        let owners = map.sizes();
+        let majority = owners.len() / 2 + 1;
+        let own_vote = usize::from(owners.contains_key(&map.own.id));
+        let failed: Vec<NodeId> =
+            self.suspects().filter(|id| self.reports(*id, map) + own_vote >= majority).collect();
+        for id in failed {
+            self.contacts.entry(id).or_default().condition = Condition::Failed;
+        }
+        let replying = owners.keys().filter(|id| self.condition(**id) == Condition::Replying).count();
+        let served: usize =
+            owners.iter().filter(|(id, _)| self.condition(**id) != Condition::Failed).map(|(_, n)| n).sum();
+        replying >= majority && (served == HashSlot::COUNT || !requires_full_coverage)
+    }
+}

@@ -1,0 +1,217 @@
+//! nodes.conf, in the format of Redis: a line for each node, and one with variables.
+//!
+//! Tanist adds two variables, which Redis skips: `generations` of the slots, and `forgotten` ids.
+
+use crate::claims::{Claims, Generation, SlotRange};
+use crate::map::{Ban, MAX_NODES, Map};
+use crate::record::{Address, Record, Version};
+use std::collections::BTreeMap;
+use std::fmt::Write as _;
+use tanist_types::{ConfigEpoch, HashSlot, NodeId, ShardId};
+
+/// Maximum size of the file in bytes.
+pub const MAX_FILE_SIZE: u64 = 4 << 20;
+
+/// Why a file cannot be used.
+#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
+pub enum FileError {
+    /// A line is not valid.
+    #[error("line {0} {1}")]
+    Line(usize, &'static str),
+    /// It has nodes, but not this one.
+    #[error("no line has the flag 'myself'")]
+    NoOwnLine,
+    /// It is valid, but describes what this version does not support.
+    #[error("it lists {0}, which this version does not support")]
+    Unsupported(&'static str),
+}
+
+/// The line of a node.
+struct Line {
+    record: Record,
+    is_own: bool,
+    slots: Vec<SlotRange>,
+}
+
+/// The line with variables.
+#[derive(Default)]
+struct Variables {
+    current_epoch: ConfigEpoch,
+    generations: Claims,
+    bans: BTreeMap<NodeId, Ban>,
+}
+
+pub(crate) fn encode(map: &Map) -> String {
+    let mut text = String::new();
+    for record in map.records() {
+        let Record { id, config_epoch, .. } = record;
+        let flags = if *id == map.own.id { "myself,master" } else { "master" };
+        let address = record.address.encode(record.shard);
+        let _ = write!(text, "{id} {address} {flags} - 0 0 {} connected", config_epoch.0);
+        map.ranges_of(*id).for_each(|range| _ = write!(text, " {range}"));
+        text.push('\n');
+    }
+    let _ = write!(
+        text,
+        "vars currentEpoch {} lastVoteEpoch 0 generations {}",
+        map.current_epoch.0, map.generations
+    );
+    for (i, (id, ban)) in map.bans.iter().enumerate() {
+        let _ = write!(text, "{}{id}:{}", if i == 0 { " forgotten " } else { "," }, ban.0);
+    }
+    text + "\n"
+}
+
+/// Returns the map in a file; `None` if it lists no node.
+pub(crate) fn parse(file: &[u8]) -> Result<Option<Map>, FileError> {
+    if file.starts_with(b"\xff\xfe") || file.starts_with(b"\xfe\xff") {
+        return Err(FileError::Line(1, "is in UTF-16; save the file as UTF-8"));
+    }
+    let text = String::from_utf8_lossy(file);
+    let (mut lines, mut variables) = (Vec::<Line>::new(), Variables::default());
+    let mut is_listed = vec![false; HashSlot::COUNT];
+    for (number, line) in (1..).zip(text.trim_start_matches('\u{feff}').lines()) {
+        let invalid = |why| FileError::Line(number, why);
+        match line.split_whitespace().collect::<Vec<_>>()[..] {
+            [] => {}
+            ["vars", ref pairs @ ..] => {
+                variables = parse_variables(pairs).ok_or(invalid("has an invalid variable"))?
+            }
+            ref words => {
+                let Some(line) = parse_line(number, words)? else { continue };
+                if lines.len() == MAX_NODES {
+                    return Err(invalid("exceeds the limit of 1024 nodes"));
+                }
+                if lines.iter().any(|other| other.record.id == line.record.id || other.is_own && line.is_own)
+                {
+                    return Err(invalid("repeats an id or the flag 'myself'"));
+                }
+                let mut slots = line.slots.iter().flat_map(|range| range.slots());
+                if slots.any(|slot| std::mem::replace(&mut is_listed[slot.index()], true)) {
+                    return Err(invalid("repeats a slot"));
+                }
+                lines.push(line);
+            }
+        }
+    }
+    if lines.is_empty() {
+        return Ok(None);
+    }
+    for Line { record, slots, .. } in lines.iter_mut().filter(|line| !line.slots.is_empty()) {
+        let claim = |slot| (slot, variables.generations.get(slot).or(Some(Generation::FIRST)));
+        record.claims.change(slots.iter().flat_map(|range| range.slots()).map(claim));
+    }
+    let own = lines.iter().position(|line| line.is_own).ok_or(FileError::NoOwnLine)?;
+    let mut map = Map::new(lines.swap_remove(own).record);
+    map.others = lines.into_iter().map(|line| (line.record.id, line.record)).collect();
+    (map.current_epoch, map.generations) = (variables.current_epoch, variables.generations);
+    for (id, ban) in variables.bans {
+        map.merge_ban(id, ban);
+    }
+    map.assign_slots();
+    Ok(Some(map))
+}
+
+/// Returns `None` for a node that has not completed its handshake, whose id is made up.
+fn parse_line(number: usize, words: &[&str]) -> Result<Option<Line>, FileError> {
+    let invalid = |why| FileError::Line(number, why);
+    let [id, address, flags, _primary, _ping, _pong, epoch, _link, slots @ ..] = words else {
+        return Err(invalid("has fewer than eight fields"));
+    };
+    let id: NodeId = id.parse().map_err(|_| invalid("does not begin with a node id"))?;
+    let (address, shard) =
+        Address::parse(address).ok_or(invalid("has no address of the form ip:port@bus-port"))?;
+    let config_epoch = ConfigEpoch(epoch.parse().map_err(|_| invalid("has an invalid config epoch"))?);
+    let has = |flag| flags.split(',').any(|word| word == flag);
+    if has("slave") || has("replica") {
+        return Err(FileError::Unsupported("replicas"));
+    }
+    if slots.iter().any(|slot| slot.starts_with('[')) {
+        return Err(FileError::Unsupported("slots that are being moved"));
+    }
+    let slots = slots.iter().map(|range| SlotRange::parse(range)).collect::<Option<_>>();
+    let slots = slots.ok_or(invalid("has an invalid slot"))?;
+    // Redis before 7.2 has no shard ids. All nodes derive the same one.
+    let shard = shard.unwrap_or(ShardId::from_bytes(*id.as_bytes()));
+    let record =
+        Record { id, shard, config_epoch, version: Version::default(), address, claims: Claims::default() };
+    Ok((!has("handshake")).then_some(Line { record, is_own: has("myself"), slots }))
+}
+
+fn parse_variables(words: &[&str]) -> Option<Variables> {
+    let mut variables = Variables::default();
+    for pair in words.chunks(2) {
+        match *pair {
+            ["currentEpoch", epoch] => variables.current_epoch = ConfigEpoch(epoch.parse().ok()?),
+            ["generations", claims] => variables.generations = Claims::parse(claims)?,
+            ["forgotten", bans] => {
+                for ban in bans.split(',') {
+                    let (id, count) = ban.split_once(':')?;
+                    variables.bans.insert(id.parse().ok()?, Ban(count.parse().ok()?));
+                }
+            }
+            [_, _] => {}
+            _ => return None,
+        }
+    }
+    Some(variables)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn file(lines: &str) -> String {
+        lines.replace("<a>", &"a".repeat(40)).replace("<b>", &"b".repeat(40)).replace("<c>", &"c".repeat(40))
+    }
+
+    const OF_REDIS: &str = "<b> 10.0.0.2:7000@17000 master,fail? - 1 2 5 disconnected 100-16383\n\
+        <c> :0@0 handshake - 0 0 0 disconnected\n\
+        <a> 10.0.0.1:7000@17000,one,tls-port=0,shard-id=<c> myself,master - 0 0 3 connected 0-98 99\n\
+        vars currentEpoch 7 lastVoteEpoch 2\n";
+
+    #[test]
+    fn file_of_redis_keeps_ids_slots_and_epochs_however_it_was_saved() {
+        let expected = file(
+            "<a> 10.0.0.1:7000@17000,one,tls-port=0,shard-id=<c> myself,master - 0 0 3 connected 0-99\n\
+             <b> 10.0.0.2:7000@17000,,tls-port=0,shard-id=<b> master - 0 0 5 connected 100-16383\n\
+             vars currentEpoch 7 lastVoteEpoch 0 generations 0-16383:1\n",
+        );
+        let clean = file(OF_REDIS);
+        for text in
+            [&clean, &format!("\u{feff}{}\r\n", clean.replace('\n', " \r\n")), clean.trim_end(), &expected]
+        {
+            assert_eq!(encode(&parse(text.as_bytes()).unwrap().unwrap()), expected);
+        }
+        assert!(parse(b"\n").unwrap().is_none());
+    }
+
+    #[test]
+    fn generations_and_forgotten_ids_are_kept() {
+        let variables = file("generations 0-9:4,50:2 forgotten <b>:1,<c>:2\n");
+        let text = file("<a> :1@2 myself,master - 0 0 0 connected 0-9\nvars currentEpoch 0 ") + &variables;
+        let map = parse(text.as_bytes()).unwrap().unwrap();
+        assert_eq!(map.own.claims.to_string(), "0-9:4");
+        assert!(encode(&map).ends_with(&variables));
+    }
+
+    #[test]
+    fn error_names_the_line_and_the_cause() {
+        for (from, to, error) in [
+            ("0-98", "0-100", "line 3 repeats a slot"),
+            ("0-98", "98-0", "line 3 has an invalid slot"),
+            ("myself,", "", "no line has the flag 'myself'"),
+            ("fail?", "myself", "line 3 repeats an id or the flag 'myself'"),
+            (" 5 disconnected 100-16383", "", "line 1 has fewer than eight fields"),
+            ("Epoch 2", "Epoch", "line 4 has an invalid variable"),
+            ("master,fail?", "slave", "it lists replicas, which this version does not support"),
+            (
+                " 99",
+                " [99->-<b>]",
+                "it lists slots that are being moved, which this version does not support",
+            ),
+        ] {
+            assert_eq!(parse(file(&OF_REDIS.replace(from, to)).as_bytes()).unwrap_err().to_string(), error);
+        }
+    }
+}
