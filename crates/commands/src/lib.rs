@@ -37,6 +37,7 @@ mod stream;
 mod string;
 
 pub use context::{Caller, Changes, Ctx, Environment, KeyStats};
+pub use generic::keys::{KeyFilter, scan_options};
 pub use sorted_set::parse_double;
 
 use element_scan::reply_scan;

@@ -142,7 +142,6 @@ pub fn without_effect(name: &str) -> String {
     // Users rely on these, so the warning says what is missing.
     let consequence = match name {
         "tls-dh-params-file" => ": keys are exchanged with elliptic curves, which need no parameters",
-        "cluster-enabled" => ": this node joins no cluster and serves all keys by itself",
         _ => "",
     };
     format!("'{name}' is accepted but has no effect in this version{consequence}")

@@ -329,35 +329,56 @@ directives! {
     "replicaof" ["slaveof"] replicaof: Option<PrimaryAddr> = None, ReplicaOf, Startup, Active;
 
     // Cluster
-    "cluster-allow-pubsubshard-when-down" [] cluster_allow_pubsubshard_when_down: bool = true, Bool, Runtime, NoEffect;
-    "cluster-allow-reads-when-down" [] cluster_allow_reads_when_down: bool = false, Bool, Runtime, NoEffect;
+    /// Whether shard channels work while the cluster is down.
+    "cluster-allow-pubsubshard-when-down" [] cluster_allow_pubsubshard_when_down: bool = true, Bool, Runtime, Active;
+    /// Whether reads work while the cluster is down.
+    "cluster-allow-reads-when-down" [] cluster_allow_reads_when_down: bool = false, Bool, Runtime, Active;
     "cluster-allow-replica-migration" [] cluster_allow_replica_migration: bool = true, Bool, Runtime, NoEffect;
-    "cluster-announce-bus-port" [] cluster_announce_bus_port: u16 = 0, Int::new(0, 65535), Runtime, NoEffect;
-    "cluster-announce-client-ipv4" [] cluster_announce_client_ipv4: String = String::new(), Text::checked(ipv4), Runtime, NoEffect;
-    "cluster-announce-client-ipv6" [] cluster_announce_client_ipv6: String = String::new(), Text::checked(ipv6), Runtime, NoEffect;
-    "cluster-announce-client-port" [] cluster_announce_client_port: u16 = 0, Int::new(0, 65535), Runtime, NoEffect;
-    "cluster-announce-client-tls-port" [] cluster_announce_client_tls_port: u16 = 0, Int::new(0, 65535), Runtime, NoEffect;
-    "cluster-announce-hostname" [] cluster_announce_hostname: String = String::new(), Text::checked(check_host_name), Runtime, NoEffect;
-    "cluster-announce-human-nodename" [] cluster_announce_human_nodename: String = String::new(), Text::checked(check_node_name), Runtime, NoEffect;
-    "cluster-announce-ip" [] cluster_announce_ip: String = String::new(), Text::checked(announced_ip), Runtime, NoEffect;
-    "cluster-announce-port" [] cluster_announce_port: u16 = 0, Int::new(0, 65535), Runtime, NoEffect;
-    "cluster-announce-tls-port" [] cluster_announce_tls_port: u16 = 0, Int::new(0, 65535), Runtime, NoEffect;
+    /// Bus port that other nodes dial; 0 for the one on which this node listens.
+    "cluster-announce-bus-port" [] cluster_announce_bus_port: u16 = 0, Int::new(0, 65535), Runtime, Active;
+    /// Address of this node for clients that use IPv4; empty for that of the bus.
+    "cluster-announce-client-ipv4" [] cluster_announce_client_ipv4: String = String::new(), Text::checked(ipv4), Runtime, Active;
+    /// Address of this node for clients that use IPv6; empty for that of the bus.
+    "cluster-announce-client-ipv6" [] cluster_announce_client_ipv6: String = String::new(), Text::checked(ipv6), Runtime, Active;
+    /// Port of this node for clients without TLS; 0 for the announced one.
+    "cluster-announce-client-port" [] cluster_announce_client_port: u16 = 0, Int::new(0, 65535), Runtime, Active;
+    /// Port of this node for clients with TLS; 0 for the announced one.
+    "cluster-announce-client-tls-port" [] cluster_announce_client_tls_port: u16 = 0, Int::new(0, 65535), Runtime, Active;
+    /// Host name of this node for clients. Other nodes try it if the address fails.
+    "cluster-announce-hostname" [] cluster_announce_hostname: String = String::new(), Text::checked(check_host_name), Runtime, Active;
+    /// Name of this node in the log messages of other nodes.
+    "cluster-announce-human-nodename" [] cluster_announce_human_nodename: String = String::new(), Text::checked(check_node_name), Runtime, Active;
+    /// Address of this node; empty to take it from the connections of the bus.
+    "cluster-announce-ip" [] cluster_announce_ip: String = String::new(), Text::checked(announced_ip), Runtime, Active;
+    /// Port that this node announces; 0 for `port`.
+    "cluster-announce-port" [] cluster_announce_port: u16 = 0, Int::new(0, 65535), Runtime, Active;
+    /// TLS port that this node announces; 0 for `tls-port`.
+    "cluster-announce-tls-port" [] cluster_announce_tls_port: u16 = 0, Int::new(0, 65535), Runtime, Active;
     "cluster-blacklist-ttl" [] cluster_blacklist_ttl: i64 = 60, Int::new(i64::MIN, i64::MAX), Runtime, NoEffect;
-    "cluster-config-file" [] cluster_config_file: String = "nodes.conf".to_owned(), Text::with_default(nodes_file), Startup, NoEffect;
+    /// The file in which a node stores its id and the map of its cluster.
+    "cluster-config-file" [] cluster_config_file: String = "nodes.conf".to_owned(), Text::with_default(nodes_file), Startup, Active;
     "cluster-config-save-behavior" [] cluster_config_save_behavior: ClusterConfigSave = ClusterConfigSave::Sync, Word::<ClusterConfigSave>::new(), Runtime, NoEffect;
-    "cluster-databases" [] cluster_databases: u32 = 1, Int::new(1, I32_MAX), Startup, NoEffect;
-    "cluster-enabled" [] cluster_enabled: bool = false, Bool, Startup, NoEffect;
-    "cluster-link-sendbuf-limit" [] cluster_link_sendbuf_limit: u64 = 0, Memory::new(0, i64::MAX), Runtime, NoEffect;
+    /// Number of databases in cluster mode.
+    "cluster-databases" [] cluster_databases: u32 = 1, Int::new(1, I32_MAX), Startup, Active;
+    /// Whether this node belongs to a cluster.
+    "cluster-enabled" [] cluster_enabled: bool = false, Bool, Startup, Active;
+    /// Maximum unsent bytes of a connection to another node; 0 for 256 MB.
+    "cluster-link-sendbuf-limit" [] cluster_link_sendbuf_limit: u64 = 0, Memory::new(0, i64::MAX), Runtime, Active;
     "cluster-manual-failover-timeout" [] cluster_manual_failover_timeout: u32 = 5000, Int::new(1, I32_MAX), Runtime, NoEffect;
     "cluster-migration-barrier" [] cluster_migration_barrier: u32 = 1, Int::new(0, I32_MAX), Runtime, NoEffect;
-    "cluster-node-timeout" [] cluster_node_timeout: u64 = 15000, Int::new(0, i64::MAX), Runtime, NoEffect;
+    /// Milliseconds without a reply after which another node is suspected.
+    "cluster-node-timeout" [] cluster_node_timeout: u64 = 15000, Int::new(0, i64::MAX), Runtime, Active;
     "cluster-message-gossip-perc" [] cluster_message_gossip_perc: u16 = 10, Int::new(1, 100), Runtime, NoEffectHidden;
-    "cluster-ping-interval" [] cluster_ping_interval: u64 = 0, Int::new(0, i64::MAX), Runtime, NoEffectHidden;
-    "cluster-port" [] cluster_port: u16 = 0, Int::new(0, 65535), Startup, NoEffect;
-    "cluster-preferred-endpoint-type" [] cluster_preferred_endpoint_type: EndpointType = EndpointType::Ip, Word::<EndpointType>::new(), Runtime, NoEffect;
+    /// Milliseconds between two pings to another node; 0 for half the timeout.
+    "cluster-ping-interval" [] cluster_ping_interval: u64 = 0, Int::new(0, i64::MAX), Runtime, ActiveHidden;
+    /// Port of the bus; 0 for the port for clients plus 10000.
+    "cluster-port" [] cluster_port: u16 = 0, Int::new(0, 65535), Startup, Active;
+    /// Which address of a node clients get.
+    "cluster-preferred-endpoint-type" [] cluster_preferred_endpoint_type: EndpointType = EndpointType::Ip, Word::<EndpointType>::new(), Runtime, Active;
     "cluster-replica-no-failover" ["cluster-slave-no-failover"] cluster_replica_no_failover: bool = false, Bool, Runtime, NoEffect;
     "cluster-replica-validity-factor" ["cluster-slave-validity-factor"] cluster_replica_validity_factor: u32 = 10, Int::new(0, I32_MAX), Runtime, NoEffect;
-    "cluster-require-full-coverage" [] cluster_require_full_coverage: bool = true, Bool, Runtime, NoEffect;
+    /// Whether the cluster is down while a slot has no working owner.
+    "cluster-require-full-coverage" [] cluster_require_full_coverage: bool = true, Bool, Runtime, Active;
     "cluster-slot-migration-log-max-len" [] cluster_slot_migration_log_max_len: u64 = 1000, Int::new(0, i64::MAX), Runtime, NoEffect;
     "cluster-slot-stats-enabled" [] cluster_slot_stats_enabled: bool = false, Bool, Runtime, NoEffect;
     "slot-migration-max-failover-repl-bytes" [] slot_migration_max_failover_repl_bytes: i64 = 0, MemoryOrNone, Runtime, NoEffect;

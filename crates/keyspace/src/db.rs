@@ -1,10 +1,11 @@
 //! One database, for reading.
 
 use crate::entry::Entry;
+use crate::index::KeyHasher;
 use crate::snapshot::DbSlot;
 use crate::store::Store;
-use tanist_collections::{KeyHash, Seed};
-use tanist_types::{Rng, UnixMs};
+use tanist_collections::KeyHash;
+use tanist_types::{HashSlot, Rng, UnixMs};
 
 /// Position of a scan. Zero starts one and, when returned, ends it. It fits in 48 bits, so clients may parse
 /// it as a double or a signed integer.
@@ -37,8 +38,8 @@ pub struct Db {
 }
 
 impl Db {
-    pub(crate) fn new(seed: Seed) -> Db {
-        Db { store: Store::new(seed), snapshot_slot: None, expire_from: 0, avg_ttl_ms: 0 }
+    pub(crate) fn new(hasher: KeyHasher) -> Db {
+        Db { store: Store::new(hasher), snapshot_slot: None, expire_from: 0, avg_ttl_ms: 0 }
     }
 
     /// The number of keys.
@@ -138,6 +139,37 @@ impl Db {
             at = self.store.visit(position, &mut |entry| {
                 seen += 1;
                 visit(entry);
+            });
+        }
+        Cursor(0)
+    }
+
+    /// The number of keys in a slot. The keys must be in [`crate::KeyOrder::Slot`].
+    #[must_use]
+    pub fn slot_len(&self, slot: HashSlot) -> usize {
+        self.store.slot_len(slot)
+    }
+
+    /// Like [`Db::scan`], for the entries of one slot. The keys must be in [`crate::KeyOrder::Slot`].
+    pub fn scan_slot(
+        &self,
+        slot: HashSlot,
+        cursor: Cursor,
+        count: usize,
+        visit: &mut dyn FnMut(Entry<'_>),
+    ) -> Cursor {
+        let start = (cursor.0 << CURSOR_SHIFT).max(slot.start());
+        let (mut at, mut seen) = (Some(start).filter(|_| self.slot_len(slot) > 0), 0);
+        while let Some(position) = at.filter(|position| HashSlot::at(*position) == slot) {
+            if seen >= count.max(1) {
+                return Cursor(position >> CURSOR_SHIFT);
+            }
+            at = self.store.visit(position, &mut |entry| {
+                // Small slots share a bucket.
+                if HashSlot::of(entry.key()) == slot {
+                    seen += 1;
+                    visit(entry);
+                }
             });
         }
         Cursor(0)

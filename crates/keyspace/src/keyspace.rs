@@ -3,8 +3,9 @@
 use crate::access::{Access, AccessOnWrite};
 use crate::db::{Db, ExpireProgress};
 use crate::entry::{Entry, OwnedEntry};
+use crate::index::{KeyHasher, KeyOrder};
 use crate::snapshot::{self, Snapshot, SnapshotPart, SnapshotProgress};
-use crate::store::{Store, hash_key};
+use crate::store::Store;
 use crate::write::{DbMut, Writer};
 use tanist_collections::{DeferredFree, EncodingPolicy, KeyHash, Seed};
 use tanist_types::{DbIndex, UnixMs};
@@ -47,7 +48,7 @@ pub(crate) type CreatedKeys = Vec<(DbIndex, Box<[u8]>)>;
 /// All databases.
 #[derive(Debug)]
 pub struct Keyspace {
-    seed: [u64; 2],
+    hasher: KeyHasher,
     dbs: Vec<Db>,
     access_on_write: AccessOnWrite,
     policy: EncodingPolicy,
@@ -64,11 +65,21 @@ impl Keyspace {
     /// An empty keyspace; `seed` is the secret key of its hash function.
     #[must_use]
     pub fn new(seed: [u64; 2], databases: u16) -> Keyspace {
-        let dbs = (0..databases).map(|_| Db::new(Seed::new(seed))).collect();
-        let policy = EncodingPolicy::new(Seed::new(seed));
+        Keyspace::ordered(seed, databases, KeyOrder::Hash)
+    }
+
+    /// Like [`Keyspace::new`], with the keys in this order.
+    #[must_use]
+    pub fn ordered(seed: [u64; 2], databases: u16, order: KeyOrder) -> Keyspace {
+        Keyspace::with_hasher(KeyHasher { seed: Seed::new(seed), order }, databases)
+    }
+
+    fn with_hasher(hasher: KeyHasher, databases: u16) -> Keyspace {
+        let dbs = (0..databases).map(|_| Db::new(hasher)).collect();
+        let policy = EncodingPolicy::new(hasher.seed);
         let access_on_write = AccessOnWrite::default();
         Keyspace {
-            seed,
+            hasher,
             dbs,
             access_on_write,
             policy,
@@ -83,7 +94,7 @@ impl Keyspace {
     /// it to [`Keyspace::replace`].
     #[must_use]
     pub fn new_like(&self) -> Keyspace {
-        let mut new = Keyspace::new(self.seed, self.databases());
+        let mut new = Keyspace::with_hasher(self.hasher, self.databases());
         new.access_on_write = self.access_on_write;
         new.policy = self.policy;
         new
@@ -99,7 +110,7 @@ impl Keyspace {
     #[inline]
     #[must_use]
     pub fn hash(&self, key: &[u8]) -> KeyHash {
-        hash_key(Seed::new(self.seed), key)
+        self.hasher.hash(key)
     }
 
     /// Database `index` for reading. Panics if it does not exist.
@@ -212,7 +223,7 @@ impl Keyspace {
     /// active snapshot continues with the old data. Panics if the seeds or numbers of databases differ, or if
     /// `other` has an active snapshot.
     pub fn replace(&mut self, mut other: Keyspace) -> Garbage {
-        assert!(self.seed == other.seed && self.dbs.len() == other.dbs.len() && other.snapshot.is_none());
+        assert!(self.hasher == other.hasher && self.dbs.len() == other.dbs.len() && other.snapshot.is_none());
         let garbage = self.flush_all();
         self.dbs = std::mem::take(&mut other.dbs);
         garbage
@@ -221,7 +232,7 @@ impl Keyspace {
     /// Adds the data of `other`, made by [`Keyspace::new_like`]; its keys replace existing ones. Panics like
     /// [`Keyspace::replace`].
     pub fn absorb(&mut self, mut other: Keyspace) {
-        assert!(self.seed == other.seed && self.dbs.len() == other.dbs.len() && other.snapshot.is_none());
+        assert!(self.hasher == other.hasher && self.dbs.len() == other.dbs.len() && other.snapshot.is_none());
         for index in (0..self.databases()).map(DbIndex) {
             for key in other.db(index).keys() {
                 let h = self.hash(&key);
@@ -253,7 +264,7 @@ impl Keyspace {
 
     /// Replaces a database with an empty one. Returns the old data unless the active snapshot needs it.
     fn detach(&mut self, index: DbIndex) -> Option<Store> {
-        let new = Db::new(Seed::new(self.seed));
+        let new = Db::new(self.hasher);
         let mut old = std::mem::replace(&mut self.dbs[index.index()], new);
         let Some(snapshot) = &mut self.snapshot else { return Some(old.store) };
         snapshot.take_tracked(index, &mut old.store);

@@ -5,7 +5,7 @@
 //! because only a primary expires keys, and only through its log.
 //!
 //! Modules from the bottom up: `access` (LRU and LFU bits), `value` and `object` (what a key can hold), `entry`
-//! (key and value in one allocation), `store` (the table that owns the entries, and the index of those with an
+//! (key and value in one allocation), `index` (the order of keys), `store` (the table that owns the entries, and the index of those with an
 //! expiry), `db` (reads) and `write`, `snapshot`, `keyspace`, `bulk` (loading). Only `entry` and `store` have unsafe
 //! code.
 
@@ -19,6 +19,7 @@ mod access;
 mod bulk;
 mod db;
 mod entry;
+mod index;
 mod keyspace;
 mod object;
 mod snapshot;
@@ -30,6 +31,7 @@ pub use access::{Access, AccessOnWrite};
 pub use bulk::{DuplicateKey, NewKeys, NewValue};
 pub use db::{Cursor, Db, ExpireProgress};
 pub use entry::{Entry, OwnedEntry};
+pub use index::KeyOrder;
 pub use keyspace::{Garbage, Keyspace};
 pub use object::{Object, Typed};
 pub use snapshot::{CollectionHead, CollectionInfo, Piece, SnapshotPart, SnapshotProgress};

@@ -8,28 +8,34 @@
 
 use crate::access::Access;
 use crate::entry::{Entry, EntryMut, EntryPtr, Form, OwnedEntry};
+use crate::index::{Index, KeyHasher};
+use tanist_collections::KeyHash;
 use tanist_collections::table::{Found, Table};
-use tanist_collections::{KeyHash, Seed};
-use tanist_types::{Rng, UnixMs};
+use tanist_types::{HashSlot, Rng, UnixMs};
 
 /// See the module comment.
 #[derive(Debug)]
 pub(crate) struct Store {
-    seed: Seed,
-    main: Table,
-    volatile: Table,
-    fields: Table,
+    hasher: KeyHasher,
+    main: Index,
+    volatile: Index,
+    fields: Index,
     entry_bytes: usize,
 }
 
 impl Store {
-    /// An empty store whose keys are hashed with `seed`.
-    pub(crate) fn new(seed: Seed) -> Store {
-        Store { seed, main: Table::new(), volatile: Table::new(), fields: Table::new(), entry_bytes: 0 }
+    /// An empty store whose keys are hashed with `hasher`.
+    pub(crate) fn new(hasher: KeyHasher) -> Store {
+        let [main, volatile, fields] = [(); 3].map(|()| Index::new(hasher.order));
+        Store { hasher, main, volatile, fields, entry_bytes: 0 }
     }
 
     pub(crate) fn len(&self) -> usize {
         self.main.len()
+    }
+
+    pub(crate) fn slot_len(&self, slot: HashSlot) -> usize {
+        self.main.slot_len(slot)
     }
 
     pub(crate) fn volatile_len(&self) -> usize {
@@ -134,9 +140,9 @@ impl Store {
         let address = entry.into_ptr().addr();
         // SAFETY: the store owns the entry now.
         unsafe {
-            add_to(&mut self.main, self.seed, h, address);
-            update_index(&mut self.volatile, self.seed, h, address, false, volatile);
-            update_index(&mut self.fields, self.seed, h, address, false, fields);
+            add_to(&mut self.main, self.hasher, h, address);
+            update_index(&mut self.volatile, self.hasher, h, address, false, volatile);
+            update_index(&mut self.fields, self.hasher, h, address, false, fields);
         }
     }
 
@@ -159,7 +165,7 @@ impl Store {
     fn walk(&self, table: &Table, from: u64, visit: &mut dyn FnMut(Entry<'_>)) -> Option<u64> {
         // SAFETY: the addresses belong to live entries, and `self` stays borrowed during the call.
         unsafe {
-            table.visit(from, &|address| hash_of(self.seed, address), &mut |address| visit(view(address)))
+            table.visit(from, &|address| hash_of(self.hasher, address), &mut |address| visit(view(address)))
         }
     }
 
@@ -182,14 +188,14 @@ impl Store {
     /// The hash of an entry's key.
     #[inline]
     pub(crate) fn hash(&self, entry: Entry<'_>) -> KeyHash {
-        hash_key(self.seed, entry.key())
+        self.hasher.hash(entry.key())
     }
 
     /// Panics if an invariant is violated.
     pub(crate) fn check(&self) {
-        let seed = self.seed;
+        let hasher = self.hasher;
         // SAFETY: as in `walk`.
-        let hash = |address| unsafe { hash_of(seed, address) };
+        let hash = |address| unsafe { hash_of(hasher, address) };
         self.main.check(&hash);
         self.volatile.check(&hash);
         self.fields.check(&hash);
@@ -352,17 +358,17 @@ impl Slot<'_> {
     /// Updates the index of entries with an expiry.
     #[inline]
     fn index_expiry(&mut self, had: bool, has: bool) {
-        let Store { volatile, seed, .. } = self.store;
+        let Store { volatile, hasher, .. } = self.store;
         // SAFETY: the store owns this entry and those in the index.
-        unsafe { update_index(volatile, *seed, self.h, self.found.address, had, has) };
+        unsafe { update_index(volatile, *hasher, self.h, self.found.address, had, has) };
     }
 
     /// Updates the index of hashes with expiring fields.
     #[inline]
     fn index_fields(&mut self, had: bool, has: bool) {
-        let Store { fields, seed, .. } = self.store;
+        let Store { fields, hasher, .. } = self.store;
         // SAFETY: as in `index_expiry`.
-        unsafe { update_index(fields, *seed, self.h, self.found.address, had, has) };
+        unsafe { update_index(fields, *hasher, self.h, self.found.address, had, has) };
     }
 }
 
@@ -423,17 +429,17 @@ unsafe fn owned(address: u64) -> OwnedEntry {
 /// # Safety
 /// The address belongs to a live entry.
 #[inline]
-unsafe fn hash_of(seed: Seed, address: u64) -> u64 {
+unsafe fn hash_of(hasher: KeyHasher, address: u64) -> u64 {
     // SAFETY: guaranteed by the caller.
-    hash_key(seed, unsafe { view(address) }.key()).0
+    hasher.hash(unsafe { view(address) }.key()).0
 }
 
 /// # Safety
 /// The address and those in the table belong to live entries.
 #[inline]
-unsafe fn add_to(table: &mut Table, seed: Seed, h: KeyHash, address: u64) {
+unsafe fn add_to(table: &mut Index, hasher: KeyHasher, h: KeyHash, address: u64) {
     // SAFETY: the table passes only its own addresses.
-    table.insert(h.0, address, &|address| unsafe { hash_of(seed, address) });
+    table.insert(h.0, address, &|address| unsafe { hash_of(hasher, address) });
 }
 
 /// Adds an address to an index or removes it, if the entry `had` the indexed property and now `has` not, or the
@@ -442,10 +448,10 @@ unsafe fn add_to(table: &mut Table, seed: Seed, h: KeyHash, address: u64) {
 /// # Safety
 /// As for [`add_to`].
 #[inline]
-unsafe fn update_index(index: &mut Table, seed: Seed, h: KeyHash, address: u64, had: bool, has: bool) {
+unsafe fn update_index(index: &mut Index, hasher: KeyHasher, h: KeyHash, address: u64, had: bool, has: bool) {
     match (had, has) {
         // SAFETY: guaranteed by the caller.
-        (false, true) => unsafe { add_to(index, seed, h, address) },
+        (false, true) => unsafe { add_to(index, hasher, h, address) },
         (true, false) => index.remove(h.0, find_indexed(index, h, address)),
         _ => {}
     }
@@ -458,12 +464,4 @@ unsafe fn update_index(index: &mut Table, seed: Seed, h: KeyHash, address: u64, 
 #[inline]
 fn find_indexed(index: &Table, h: KeyHash, address: u64) -> Found {
     index.find(h.0, |other| other == address).expect("the entry must be indexed under its hash")
-}
-
-/// The hash of a key. Unit tests leave out everything after a `#`, to get keys with the same hash.
-#[inline]
-pub(crate) fn hash_key(seed: Seed, key: &[u8]) -> KeyHash {
-    #[cfg(test)]
-    let key = key.split(|&byte| byte == b'#').next().unwrap_or_default();
-    seed.hash(key)
 }

@@ -17,6 +17,7 @@ impl Node {
         if self.has_ready_clients() {
             self.serve_ready(now, &Stopped(now.mono), outs);
         }
+        self.follow_cluster(now, outs);
         if self.config.maxmemory > 0 {
             self.schedule_eviction();
         }

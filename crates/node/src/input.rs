@@ -35,6 +35,21 @@ pub struct Identity {
     pub pid: u32,
 }
 
+/// The result of a [`crate::BusTask`], or of a connection to another node of the cluster.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum BusEvent {
+    /// A connection was dialed, from this local address.
+    Connected(tanist_cluster::LinkId, std::net::IpAddr),
+    /// These bytes have arrived.
+    Received(tanist_cluster::LinkId, Vec<u8>),
+    /// A connection has ended or could not be opened, for this reason.
+    Closed(tanist_cluster::LinkId, String),
+    /// A connection was closed because of its limit of unsent bytes.
+    Overflowed(tanist_cluster::LinkId),
+    /// The file is durable, or could not be written.
+    Saved(Result<(), String>),
+}
+
 /// An input of [`crate::Node::step`].
 #[derive(Clone, PartialEq, Debug)]
 pub enum Input {
@@ -166,6 +181,8 @@ pub enum Input {
         /// Durable, or the reason of the failure.
         result: Result<(), String>,
     },
+    /// Something has happened on the bus of a cluster.
+    Bus(BusEvent),
     /// Reply to [`crate::Output::RewriteConfig`].
     Rewritten {
         /// The waiting session, if any.

@@ -9,7 +9,7 @@
 //! - `host`, `location`, `input`, `output`: the interface. `table`: finds commands by name.
 //! - `stats`: statistics. `clients`: sessions, users, blocked clients, pub/sub, client-side caching.
 //! - `config_changes`, `migration`, `shutdown`: the state of `CONFIG SET`, `MIGRATE` and `SHUTDOWN` while they wait.
-//! - `snapshot`: saving and loading. `log`: the replication log and the append-only file.
+//! - `cluster`: the map of a cluster. `snapshot`: saving and loading. `log`: the replication log and the append-only file.
 //! - `commit`: when output may leave. `replication`: the role, and the links to other nodes.
 //! - `scripting`: scripts, functions and suspended work. `memory`: expiry and eviction.
 //! - `environment`: what the data commands of `tanist-commands` can access.
@@ -19,6 +19,7 @@
 #![forbid(unsafe_code)]
 
 mod clients;
+mod cluster;
 mod commands;
 mod commit;
 mod config_changes;
@@ -52,19 +53,22 @@ pub use clients::session::SessionKind;
 pub use commands::all::check_renames;
 pub use error::Error;
 pub use host::{Allocator, CertificateInfo, CpuTimes, HostInfo};
-pub use input::{BatchResult, DebugLink, Forked, Identity, Input, Next, Peer, SessionId, Stopwatch};
+pub use input::{
+    BatchResult, BusEvent, DebugLink, Forked, Identity, Input, Next, Peer, SessionId, Stopwatch,
+};
 pub use location::Location;
 pub use log::load::{FileEnd, FileError};
 pub use log::location::FoundFiles;
 pub use log::written::SLOW_WRITE;
 pub use node::{Node, Seeds};
-pub use output::{Appender, Entries, FileTask, LogLevel, Output, Outputs};
+pub use output::{Appender, BusTask, Entries, FileTask, LogLevel, Output, Outputs};
 pub use replication::{NodeStatus, QuorumStatus};
 pub use shutdown::ShutdownRequest;
 pub use snapshot::{
     Census, DatabaseCensus, Distribution, LoadError, SnapshotPoint, Statistics, TypeStatistics,
 };
 pub use tanist_aof::{BaseFormat, FileEntry, Manifest};
+pub use tanist_cluster::{LinkId, MAX_FILE_SIZE as MAX_CLUSTER_FILE_SIZE};
 pub use tanist_keyspace::Garbage;
 pub use tanist_replication::{
     Address, DurableRole, PersistentState, StateFileError, decode_state, encode_state,

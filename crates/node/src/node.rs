@@ -3,6 +3,7 @@
 
 use crate::clients::Clients;
 use crate::clients::session::{Session, SessionId, SessionKind};
+use crate::cluster::ClusterState;
 use crate::commit::Commit;
 use crate::config_changes::ConfigChanges;
 use crate::context::Handler;
@@ -24,7 +25,7 @@ use crate::table::CommandTable;
 use std::time::Duration;
 use tanist_commands::usage::Usage;
 use tanist_config::ServerConfig;
-use tanist_keyspace::Keyspace;
+use tanist_keyspace::{KeyOrder, Keyspace};
 use tanist_replication::LinkId;
 use tanist_resp::{Proto, ProtocolError, Reply};
 use tanist_types::{Mono, Now, Rng};
@@ -57,6 +58,8 @@ pub struct Node {
     pub(crate) log: Log,
     pub(crate) commit: Commit,
     pub(crate) repl: Repl,
+    /// Set in cluster mode.
+    pub(crate) cluster: Option<Box<ClusterState>>,
     pub(crate) memory: Memory,
     pub(crate) stats: Stats,
     pub(crate) scripting: Scripting,
@@ -97,17 +100,23 @@ impl Node {
     ) -> Node {
         let mut rng = Rng::from_seed(seeds.rng);
         let (repl, log) = Repl::new(&config, identity.run_id, identity.node_id, now.mono, &mut rng);
+        // The files of a node in cluster mode may have more databases than its clients can select.
+        let (databases, order) = match config.cluster_enabled {
+            true => (config.databases.max(config.cluster_databases), KeyOrder::Slot),
+            false => (config.databases, KeyOrder::Hash),
+        };
         let mut node = Node {
             config_changes: ConfigChanges::default(),
             identity,
             started: now,
             host: HostInfo::default(),
             rng,
-            data: Keyspace::new(seeds.hash, config.databases.min(u32::from(u16::MAX)) as u16),
+            data: Keyspace::ordered(seeds.hash, u16::try_from(databases).unwrap_or(u16::MAX), order),
             clients: Clients::new(&config),
             log,
             commit: Commit::default(),
             repl,
+            cluster: None,
             memory: Memory::default(),
             stats: Stats::new(table.len(), Thresholds::of(&config)),
             table,
@@ -201,6 +210,7 @@ impl Node {
             Input::FileFailed(why) => self.file_failed(why, now, outs),
             Input::FilesLoaded(result) => self.files_reloaded(result, now, outs),
             Input::SnapshotLoaded(result) => self.snapshot_loaded(now, result, outs),
+            Input::Bus(event) => self.bus_event(event, now, outs),
             Input::Host(facts) => self.set_host_info(*facts),
             Input::Reconfigured { result, .. } => self.reconfigured(result),
             Input::UsersRead { session, result } => self.users_read(session, result, outs),
@@ -259,6 +269,9 @@ impl Node {
                 self.rewrite_if_due(now, outs);
                 self.log.file_tick(&self.config, &self.saving, now, outs);
                 self.run_pending_signal(now, outs);
+                if let Some(cluster) = &mut self.cluster {
+                    cluster.core.tick(now);
+                }
             }
         }
         self.shutdown_step(now, outs);

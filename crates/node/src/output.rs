@@ -3,6 +3,7 @@
 use crate::input::SessionId;
 use crate::location::Location;
 use bytes::Bytes;
+use tanist_cluster::LinkId;
 
 /// Log levels of Redis.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -177,10 +178,26 @@ pub enum Output {
         /// Complete content of the file.
         bytes: Vec<u8>,
     },
+    /// Do this for the cluster, after all earlier tasks of that kind.
+    Bus(BusTask),
     /// Block the whole node for this long, holding its lock (`DEBUG SLEEP`).
     Stall(std::time::Duration),
     /// End the process with this exit status.
     Exit(i32),
+}
+
+/// A task for the cluster. Its results are [`crate::BusEvent`]s.
+#[derive(Clone, PartialEq, Eq, Debug)]
+#[allow(missing_docs)]
+pub enum BusTask {
+    /// Connect to the bus of another node.
+    Dial { link: LinkId, host: String, port: u16 },
+    /// Send these bytes, or close the connection if more than `limit` bytes are unsent.
+    Send { link: LinkId, bytes: Bytes, limit: u64 },
+    /// Close a connection. Its end is not reported.
+    Close(LinkId),
+    /// Replace the `cluster-config-file`, durably.
+    Save { path: std::path::PathBuf, text: String },
 }
 
 /// A task on the append-only file.

@@ -15,6 +15,11 @@ impl Node {
         &self.config
     }
 
+    /// The mode as `INFO` and `HELLO` name it.
+    pub(crate) fn mode(&self) -> &'static str {
+        if self.cluster.is_some() { "cluster" } else { "standalone" }
+    }
+
     /// Returns the number of entries in the log of slow commands, and the last one's number and duration.
     #[must_use]
     pub fn slow_log(&self) -> (usize, Option<(u64, Duration)>) {

@@ -44,7 +44,7 @@ fn raise_fd_limit(needed: u64) -> OpenFiles {
 }
 
 /// Tries to raise the limit so that `files` more can be open beside `needed` clients. Returns how many fit.
-pub(crate) fn add_files(needed: u32, files: u32) -> u32 {
+pub fn add_files(needed: u32, files: u32) -> u32 {
     // More than any process reserves for other files than those of clients.
     const OTHERS: u64 = 128;
     let needed = u64::from(needed) + OTHERS;

@@ -11,6 +11,7 @@
 //! - `accept`: new connections; `io`: one I/O thread; `connection`: one client connection; `stream`: its addresses;
 //!   `buffer`: its read buffer; `mailbox`: messages between threads; `debugging`: the script debugger's connection.
 //! - `primary`: the connection to the primary; `migrate_io`: connections to other servers (`MIGRATE`).
+//! - `bus`: the connections to the other nodes of a cluster.
 //! - `files`: the threads for the append-only file and the state file; `disk`: the thread for all other files.
 //! - `timer`: wakes the node for its deadlines; `control`: applies `CONFIG SET` to sockets, log and process; `host`:
 //!   data for `INFO`; `memory`: allocator settings and the lazyfree thread;
@@ -20,6 +21,7 @@
 
 mod accept;
 mod buffer;
+mod bus;
 mod check;
 mod connection;
 mod control;

@@ -10,7 +10,7 @@ use crate::memory::Garbage;
 use crate::shared_node::Settings;
 use crate::{migrate_io, primary};
 use std::sync::Arc;
-use tanist_node::{LogLevel, Output};
+use tanist_node::{BusTask, LogLevel, Output};
 use tanist_storage::Job;
 use tokio::sync::mpsc::UnboundedSender;
 
@@ -22,6 +22,7 @@ pub(crate) struct OutputChannels {
     pub(crate) primary: Arc<primary::LinkQueue>,
     pub(crate) control: Control,
     pub(crate) migrate: UnboundedSender<migrate_io::MigrateRequest>,
+    pub(crate) bus: UnboundedSender<BusTask>,
 }
 
 /// Work to do after the lock is released.
@@ -55,6 +56,7 @@ impl OutputChannels {
             Output::ExchangeEnd { number, keep } => {
                 let _ = self.migrate.send(migrate_io::MigrateRequest::End { number, keep });
             }
+            Output::Bus(task) => _ = self.bus.send(task),
             Output::File(task) => self.files.push(task),
             Output::Persist { id, bytes } => self.files.persist(id, bytes),
             Output::SaveBegin { .. }

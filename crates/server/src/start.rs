@@ -12,7 +12,7 @@ use crate::options::Options;
 use crate::output_channels::{self, OutputChannels};
 use crate::shared_node::SharedNode;
 use crate::timer;
-use crate::{metrics, migrate_io, primary, service_status};
+use crate::{bus, metrics, migrate_io, primary, service_status};
 use std::ffi::OsString;
 use std::io::Write as _;
 use std::os::unix::ffi::OsStrExt as _;
@@ -161,7 +161,8 @@ fn log_startup(options: &Options) {
     for warning in &options.loaded.warnings {
         tracing::warn!("{warning}");
     }
-    tracing::info!("Running mode=standalone, port={}.", config.main_port());
+    let mode = if config.cluster_enabled { "cluster" } else { "standalone" };
+    tracing::info!("Running mode={mode}, port={}.", config.main_port());
 }
 
 /// The launcher of a daemon waits for the data to be loaded, because a corrupted file stops the startup. It waits no
@@ -247,8 +248,16 @@ fn serve(
     let primary = Arc::new(primary::LinkQueue::default());
     let (control, changes) = Control::new();
     let (migrate_requests, migrate_receiver) = tokio::sync::mpsc::unbounded_channel();
-    let output_channels =
-        OutputChannels { garbage, disk, files, primary: primary.clone(), control, migrate: migrate_requests };
+    let (bus, bus_tasks) = tokio::sync::mpsc::unbounded_channel();
+    let output_channels = OutputChannels {
+        garbage,
+        disk,
+        files,
+        primary: primary.clone(),
+        control,
+        migrate: migrate_requests,
+        bus,
+    };
     let shared = Arc::new(SharedNode::new(node, threads, clock, output_channels));
     files::start(&shared, state_file, states).map_err(|e| e.to_string())?;
     disk_requests.start(&shared, options.file.clone()).map_err(|e| e.to_string())?;
@@ -258,6 +267,7 @@ fn serve(
         shared.settings().tls.set(tls);
         node.begin_start();
     });
+    shared.with_node(bus::open)?;
     let config = shared.with_node(|node, _, _| node.config().clone());
     let metrics_port = metrics::start(&shared, &config)?;
     tracing::info!("Server initialized");
@@ -299,6 +309,7 @@ fn serve(
         tokio::task::spawn_local(primary::run(shared.clone(), primary));
         tokio::task::spawn_local(migrate_io::run(shared.clone(), migrate_receiver, alarm()?));
         shared.with_node(|node, now, outs| node.start_replication(now, outs));
+        bus::start(&shared, bus_tasks)?;
         announce(ports, &unixsocket);
         supervisor.ready(service_status::READY);
         startup.ready();

@@ -2,6 +2,8 @@
 
 #[path = "server/append_only.rs"]
 mod append_only;
+#[path = "server/cluster.rs"]
+mod cluster;
 #[path = "server/daemon.rs"]
 mod daemon;
 #[path = "server/debugging.rs"]

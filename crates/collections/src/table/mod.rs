@@ -7,6 +7,9 @@
 //! entries: the longest pause, tens of microseconds. Since hashes are uniform, segments are about equally
 //! full; each has its own maximum size, so that they are not all split at the same time.
 //!
+//! The leading bits may be uneven instead, such as the slot of a key. A segment that they do not determine has one bucket,
+//! so that the tags in all larger segments are uniform.
+//!
 //! Scans are in hash order. A scan position is a hash: everything before it has been visited, however the
 //! table has changed since. `SCAN` and snapshots rely on this.
 //!
@@ -47,6 +50,8 @@ pub struct Table {
     bytes: usize,
     /// Number of buckets that a segment with one bucket grows to; see [`Table::reserve`].
     second_size: u16,
+    /// Number of leading hash bits that are not uniform.
+    uneven_bits: u8,
 }
 
 /// Position of an address in the table; valid until the table changes.
@@ -66,23 +71,29 @@ impl Default for Table {
 impl Table {
     /// Makes an empty table.
     pub fn new() -> Table {
+        Table::with_uneven_prefix(0)
+    }
+
+    /// Makes an empty table for hashes that are uniform only after this number of leading bits.
+    pub fn with_uneven_prefix(uneven_bits: u8) -> Table {
         let segment = Segment::empty(0, 1);
         let root = Directory::new(0, segment);
-        Table { bytes: segment.bytes() + root.bytes(), root, len: 0, second_size: 0 }
+        Table { bytes: segment.bytes() + root.bytes(), root, len: 0, second_size: 0, uneven_bits }
     }
 
     /// Prepares an empty table for `len` addresses: it gets all segments at once, so that none is split later.
     /// Each has a single bucket until it grows to its final size. So a number that is too high costs little
     /// memory: less than half a byte per address. Call [`Table::end_reserve`] after the insertions.
     pub fn reserve(&mut self, len: usize) {
-        if !self.is_empty() || len <= MAX_RESERVED_PER_SEGMENT {
+        if !self.is_empty() || len <= MAX_RESERVED_PER_SEGMENT || self.uneven_bits > 0 {
             return;
         }
         let segments = len.div_ceil(MAX_RESERVED_PER_SEGMENT).next_power_of_two();
         let depth = (segments.ilog2() as u8).min(MAX_DEPTH);
         let root = Directory::of_empty_segments(0, depth);
         let bytes = root.all_bytes() + (size_of::<Bucket>() << depth);
-        *self = Table { root, len: 0, bytes, second_size: buckets_with_free_slots(len >> depth) };
+        *self =
+            Table { root, len: 0, bytes, second_size: buckets_with_free_slots(len >> depth), uneven_bits: 0 };
     }
 
     /// Frees what was reserved and not used.
@@ -178,7 +189,7 @@ impl Table {
     #[cold]
     fn grow(&mut self, hash: u64, hash_of: &dyn Fn(u64) -> u64) {
         let old = *self.root.segment_mut(hash);
-        if old.buckets() < old.most_buckets(hash) || old.depth == MAX_DEPTH {
+        if old.depth >= self.uneven_bits && old.buckets() < old.most_buckets(hash) || old.depth == MAX_DEPTH {
             let size = if old.buckets() == 1 { self.second_size } else { 0 };
             self.rebuild(hash, old, next_size(old.buckets()).max(size));
         } else {
@@ -212,8 +223,8 @@ impl Table {
             halves[usize::from(word.tag() >> 15)]
                 .push(TaggedAddress::new(((h << depth) >> 48) as u16, word.address()));
         }
-        let new = halves
-            .map(|words| Segment::build(depth, buckets_with_free_slots(words.len()), words.iter().copied()));
+        let buckets = |count| if depth < self.uneven_bits { 1 } else { buckets_with_free_slots(count) };
+        let new = halves.map(|words| Segment::build(depth, buckets(words.len()), words.iter().copied()));
         self.bytes += self.root.split(hash, new);
         // SAFETY: no directory slot refers to the old buckets any more.
         unsafe { self.free_replaced(&[old], &new) };
@@ -242,7 +253,8 @@ impl Table {
         let left = *self.root.segment_mut(hash & !bit);
         let right = *self.root.segment_mut(hash | bit);
         let count = usize::from(left.count) + usize::from(right.count);
-        if left.depth != right.depth || count > MERGE_AT {
+        let max_count = if segment.depth <= self.uneven_bits { WORDS / 2 } else { MERGE_AT };
+        if left.depth != right.depth || count > max_count {
             return false;
         }
         let up = |half: u16| {
@@ -300,6 +312,13 @@ impl Table {
 
     /// Returns a random address, all about equally likely; `None` if the table is empty.
     pub fn random(&self, rng: &mut Rng) -> Option<u64> {
+        self.random_after(0, 0, rng)
+    }
+
+    /// Like [`Table::random`], among the addresses whose hashes begin with the first `bits` of `prefix`. If those are few,
+    /// the choice is among all addresses of their segment.
+    #[inline]
+    pub fn random_after(&self, prefix: u64, bits: u32, rng: &mut Rng) -> Option<u64> {
         // A table is rarely less than a third full, and never less than an eighth unless it has a single
         // bucket.
         const TRIES: usize = 64;
@@ -307,15 +326,14 @@ impl Table {
             return None;
         }
         for _ in 0..TRIES {
-            let bits = rng.next_u64();
-            let segment = self.root.segment(bits);
+            let segment = self.root.segment(prefix | rng.next_u64() >> bits);
             let slot = rng.below(u64::from(segment.buckets()) * WORDS as u64) as usize;
             let address = segment.all()[slot / WORDS].word(slot % WORDS).address();
             if address != 0 {
                 return Some(address);
             }
         }
-        let start = rng.next_u64();
+        let start = prefix | rng.next_u64() >> bits;
         self.first_from(start).or_else(|| self.first_from(0))
     }
 
@@ -357,6 +375,10 @@ impl Table {
         let (mut len, mut bytes) = (0, self.root.all_bytes());
         self.for_each_segment(&mut |prefix, segment| {
             segment.check(prefix, hash_of);
+            assert!(
+                segment.depth >= self.uneven_bits || segment.buckets() == 1,
+                "uneven tags must share one bucket"
+            );
             len += usize::from(segment.count);
             bytes += segment.bytes();
         });

@@ -96,14 +96,15 @@ fn keys(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 }
 
 /// Filter of `KEYS` and `SCAN`.
-struct KeyFilter<'b> {
+#[derive(Debug)]
+pub struct KeyFilter<'b> {
     pattern: Option<&'b [u8]>,
     kind: Option<&'static str>,
 }
 
 impl KeyFilter<'_> {
     /// Writes the key if it matches and has not expired. Returns whether it was written.
-    fn reply(&self, entry: Entry<'_>, now: UnixMs, reply: &mut Reply<'_>) -> bool {
+    pub fn reply(&self, entry: Entry<'_>, now: UnixMs, reply: &mut Reply<'_>) -> bool {
         let matches = self.pattern.is_none_or(|p| p == b"*" || glob::matches(p, entry.key()))
             && self.kind.is_none_or(|k| k == type_name(entry.value()))
             && entry.expiry().is_none_or(|at| at > now);
@@ -117,7 +118,7 @@ impl KeyFilter<'_> {
 /// `SCAN cursor [MATCH pattern] [COUNT count] [TYPE type]`. Deletes the expired keys that it finds.
 fn scan(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let cursor = parse_cursor(args.at(1))?;
-    let (filter, count) = scan_options(args)?;
+    let (filter, count) = scan_options(args, &mut |_, _| Err(Error::SYNTAX))?;
     let now = ctx.expiry_now();
     let mut reply = Reply::new(ctx.out, ctx.caller.proto);
     let keys_at = reply.position();
@@ -154,7 +155,14 @@ pub(crate) fn parse_cursor(text: &[u8]) -> Result<Cursor, Error> {
     number.map(Cursor).ok_or(Error::new("ERR invalid cursor"))
 }
 
-fn scan_options<'b>(args: Args<'_, 'b>) -> Result<(KeyFilter<'b>, usize), Error> {
+/// Parses the options of `SCAN`, and passes any other one with its value to `other`. Returns the filter and the count.
+///
+/// # Errors
+/// If an option is invalid.
+pub fn scan_options<'b>(
+    args: Args<'_, 'b>,
+    other: &mut dyn FnMut(&[u8], &[u8]) -> Outcome,
+) -> Result<(KeyFilter<'b>, usize), Error> {
     let mut filter = KeyFilter { pattern: None, kind: None };
     let mut count = 10;
     let mut i = 2;
@@ -173,7 +181,7 @@ fn scan_options<'b>(args: Args<'_, 'b>) -> Result<(KeyFilter<'b>, usize), Error>
         } else if word.eq_ignore_ascii_case(b"TYPE") {
             filter.kind = Some(parse_type(value)?);
         } else {
-            return Err(Error::SYNTAX);
+            other(word, value)?;
         }
         i += 2;
     }

@@ -3,7 +3,7 @@
 mod del;
 mod dump;
 mod expire;
-mod keys;
+pub(crate) mod keys;
 mod object;
 mod rename;
 mod sort;

@@ -64,6 +64,30 @@ impl Pubsub {
 }
 
 impl Clients {
+    /// Ends the subscriptions to the shard channels that have left this node, and sends `sunsubscribe` for each.
+    pub(crate) fn end_shard_subscriptions(&mut self, has_left: impl Fn(&[u8]) -> bool, outs: &mut Outputs) {
+        let ended = self.sessions.others().flat_map(|s| s.shard_channels.iter().map(|name| (s.id, name)));
+        let mut ended: Vec<_> =
+            ended.filter(|(_, name)| has_left(name)).map(|(id, name)| (id, name.clone())).collect();
+        // In order, so that equal inputs have equal outputs.
+        ended.sort_unstable();
+        for (id, name) in ended {
+            let Some(session) = self.sessions.get_mut(id) else { continue };
+            session.shard_channels.remove(&name);
+            self.pubsub.shard_unsubscribe(id, &name);
+            if !session.is_subscribed() {
+                session.kind = super::session::SessionKind::Normal;
+            }
+            let mut bytes = Vec::new();
+            let mut reply = Reply::new(&mut bytes, session.proto);
+            reply.push(3);
+            reply.bulk(b"sunsubscribe");
+            reply.bulk(&name);
+            reply.int(session.shard_channels.len() as i64);
+            outs.send(id, bytes);
+        }
+    }
+
     /// Queues the message for the running session, if it is subscribed: [`Clients::publish`] does not see
     /// that session. The message follows the reply of its command or transaction. Returns the number of messages.
     pub(crate) fn own_messages(&mut self, session: &Session, channel: &[u8], payload: &[u8]) -> usize {

@@ -22,7 +22,7 @@ const SECTIONS: &[&[&[TableEntry]]] = &[
     &[database::COMMANDS],
     &[replication::COMMANDS],
     client::FILES,
-    &[cluster::COMMANDS],
+    &[cluster::COMMANDS, cluster::views::COMMANDS, cluster::changes::COMMANDS, cluster::slots::COMMANDS],
     &[
         acl::COMMANDS,
         acl::file::COMMANDS,

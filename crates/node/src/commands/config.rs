@@ -141,7 +141,9 @@ impl Node {
         }
         let ends_quorum = self.config.quorum_commit && !config.quorum_commit;
         let must_announce = self.repl.must_announce_again(&self.config, &config);
+        let has_moved = self.config.dir != config.dir;
         self.config = (*config).clone();
+        self.configure_cluster(has_moved, now);
         self.refresh_stamp(now);
         self.clients.events = self.config.notify_keyspace_events;
         self.data.record_created(self.clients.notifies(b'n'));

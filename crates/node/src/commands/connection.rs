@@ -214,6 +214,7 @@ fn hello(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let role = if is_primary { "master" } else { "replica" };
     let id = ctx.session.id.0 as i64;
     let zone = ctx.node.config.availability_zone.clone();
+    let mode = ctx.node.mode();
     let mut reply = ctx.reply();
     reply.map(7 + usize::from(!zone.is_empty()));
     reply.bulk(b"server");
@@ -225,7 +226,7 @@ fn hello(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     reply.bulk(b"id");
     reply.int(id);
     reply.bulk(b"mode");
-    reply.bulk(b"standalone");
+    reply.bulk(mode.as_bytes());
     reply.bulk(b"role");
     reply.bulk(role.as_bytes());
     reply.bulk(b"modules");

@@ -230,6 +230,9 @@ fn publish(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     }
     let mut receivers = ctx.node.clients.own_messages(ctx.session, channel, payload);
     receivers += ctx.node.clients.publish(channel, payload, ctx.outs);
+    if let Some(cluster) = &mut ctx.node.cluster {
+        cluster.outbox.push(channel, payload, (!ctx.in_transaction).then_some(ctx.session.last_write));
+    }
     relay(ctx, args);
     ctx.reply().int(receivers as i64);
     Ok(())

@@ -37,13 +37,13 @@ pub(crate) struct Positions {
 pub(crate) struct Rule {
     pub(super) guarantee: Guarantee,
     /// The guarantee holds for the entries before this position.
-    pub(super) up_to: LogPos,
+    pub(crate) up_to: LogPos,
     /// A majority has received the entries before this position.
     pub(super) received: LogPos,
     /// The disk takes no entries, for an unknown time.
     pub(super) is_stalled: bool,
     /// A suspended script or transaction has made changes that must be committed before they are revealed.
-    pub(super) has_unlogged: bool,
+    pub(crate) has_unlogged: bool,
 }
 
 /// What a reply says about the entries that it reveals, from weak to strong.

@@ -8,6 +8,7 @@ use crate::keys;
 use crate::node::Node;
 use crate::table::CommandIndex;
 use tanist_config::choice::ProtectedAction;
+use tanist_keyspace::KeyHash;
 use tanist_resp::{Args, Proto};
 use tanist_types::LogPos;
 
@@ -34,14 +35,14 @@ pub(super) enum Conditions {
 }
 
 impl Node {
-    /// Runs all checks. If several fail, the error is the same as in Valkey.
+    /// Runs all checks. If several fail, the error is the same as in Valkey. `hash` is that of the first key.
     pub(super) fn admit(
         &mut self,
         run: &mut Run<'_>,
         session: &mut Session,
         args: Args<'_, '_>,
-        index: CommandIndex,
-        command: &'static Command,
+        (index, command): (CommandIndex, &'static Command),
+        hash: Option<KeyHash>,
     ) -> Verdict {
         if !session.unrestricted && !command.flags.has(Flags::NO_AUTH) && self.must_authenticate(session) {
             return Verdict::Refuse(Error::NO_AUTH);
@@ -60,6 +61,9 @@ impl Node {
         if !session.unrestricted
             && let Err(error) = self.check_permissions(run.now, session, args, index, command)
         {
+            return Verdict::Refuse(error);
+        }
+        if let Some(error) = self.misrouting(session, (index, command), args, hash) {
             return Verdict::Refuse(error);
         }
         self.check_state(run, session, index, command, args)
@@ -285,7 +289,7 @@ impl Node {
         }
         let reads_others = command.keys.is_empty()
             || command.flags.has(Flags::TOUCHES_ARBITRARY_KEYS)
-            || matches!(command.name, "sort" | "sort_ro");
+            || matches!(command.name, "sort" | "sort_ro" | "clusterscan");
         if reads_others {
             return ANY_CHANGE;
         }

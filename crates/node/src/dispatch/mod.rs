@@ -8,6 +8,7 @@
 //! Work on files that affects several components is directed here too: [`saves`], [`loads`] and [`file_check`] for snapshots,
 //! [`append_only`] for the append-only file, [`shutdown`] for the end of the process. [`apply`] runs the commands of a
 //! log, [`script`] those of scripts, and [`suspended`] continues scripts after a pause. [`users`] replicates users.
+//! In a cluster, [`routing`] checks the slots of commands, and [`cluster`] connects the map with the rest.
 
 mod append_only;
 mod apply;
@@ -15,6 +16,7 @@ mod blocked;
 mod call;
 mod call_traits;
 mod checks;
+mod cluster;
 mod file_check;
 mod loads;
 mod lookup;
@@ -25,6 +27,7 @@ mod queue;
 mod replica;
 mod replication;
 mod role;
+mod routing;
 mod saves;
 pub(crate) mod script;
 mod shutdown;
@@ -50,6 +53,7 @@ use tanist_types::Now;
 pub(crate) use call_traits::CallTraits;
 pub(crate) use queue::QueueRun;
 pub(crate) use role::NewRole;
+pub(crate) use routing::common_slot;
 pub(crate) use window::{Prepared, WINDOW};
 
 impl Node {
@@ -211,7 +215,7 @@ impl Node {
         let resolved = self.resolve(args, prepared.index);
         session.last_command = resolved.as_ref().ok().map(|&(_, command)| command);
         match resolved {
-            Ok((index, command)) => match self.admit(run, session, args, index, command) {
+            Ok((index, command)) => match self.admit(run, session, args, (index, command), prepared.hash) {
                 Verdict::Hold => {
                     session.waiting = Some(Waiting::Paused);
                     return false;
@@ -268,7 +272,7 @@ impl Node {
     ) -> bool {
         run.is_retry = true;
         match self.resolve(args, self.table.find(args.at(0))) {
-            Ok((index, command)) => match self.admit(run, session, args, index, command) {
+            Ok((index, command)) => match self.admit(run, session, args, (index, command), None) {
                 Verdict::Hold | Verdict::Close => return false,
                 Verdict::Refuse(error) => {
                     self.stats.commands[index.slot()].rejected += 1;

@@ -55,7 +55,7 @@ impl Node {
         }
         session.multi = None;
         self.unwatch_all(session);
-        if error.code() == "REDIRECT" {
+        if super::routing::is_redirection(&error) {
             return error;
         }
         let reason = error.text().strip_prefix("ERR ").unwrap_or(error.text());

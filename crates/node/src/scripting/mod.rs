@@ -9,7 +9,7 @@
 mod rules;
 mod suspended;
 
-pub(crate) use rules::Rules;
+pub(crate) use rules::{Rules, ScriptSlots};
 pub(crate) use suspended::{Suspended, SuspendedScript, SuspendedWork};
 
 use crate::log::Log;

@@ -2,6 +2,7 @@
 
 use crate::command::{Command, Flags};
 use crate::error::Error;
+use tanist_types::HashSlot;
 
 /// Permissions of a running script.
 #[derive(Clone, Copy, Debug)]
@@ -16,6 +17,26 @@ pub(crate) struct Rules {
     pub(crate) in_transaction: bool,
     /// It is being debugged. It must not wait for another server, because all other clients wait for it.
     pub(crate) debugged: bool,
+    pub(crate) slots: ScriptSlots,
+}
+
+/// The slots of this node that a script may use in a cluster.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum ScriptSlots {
+    /// All: it has no flags, or `allow-cross-slot-keys`.
+    Any,
+    /// Only that of its declared keys, or else that of the first key that it uses.
+    One(Option<HashSlot>),
+}
+
+impl ScriptSlots {
+    /// Returns whether the script may use a slot.
+    pub(crate) fn admit(&mut self, slot: HashSlot) -> bool {
+        match self {
+            ScriptSlots::Any => true,
+            ScriptSlots::One(only) => *only.get_or_insert(slot) == slot,
+        }
+    }
 }
 
 impl Rules {

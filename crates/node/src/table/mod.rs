@@ -4,7 +4,7 @@ mod name;
 
 use name::{Name, first_word, slot_of};
 
-use crate::command::{Command, Flags, OrderPrefetch};
+use crate::command::{Command, Flags, KeyBegin, KeyFind, KeySpec, OrderPrefetch};
 use tanist_config::Rename;
 use tanist_resp::Args;
 
@@ -65,6 +65,37 @@ struct Row {
     order_prefetch: OrderPrefetch,
     /// Not O(1), so its time is measured per call.
     timed: bool,
+    routing: Routing,
+}
+
+/// How the slot of a call is found in a cluster.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Routing {
+    /// It has no keys.
+    Local,
+    /// Its first argument is its only key.
+    OneKey,
+    Keys,
+    /// It has further rules, or is not allowed at all.
+    Restricted,
+}
+
+impl Routing {
+    fn of(command: &Command) -> Routing {
+        match (command.full_name, command.keys) {
+            ("exec" | "select" | "move" | "copy" | "sort" | "sort_ro" | "swapdb", _)
+            | ("replicaof" | "slaveof" | "failover", _)
+            | (
+                "tanist|follow" | "tanist|fence" | "tanist|prepare" | "tanist|promote" | "tanist|restore",
+                _,
+            ) => Routing::Restricted,
+            (_, []) => Routing::Local,
+            (_, [KeySpec { begin: KeyBegin::Index(1), find: KeyFind::Range { last: 0, .. }, .. }]) => {
+                Routing::OneKey
+            }
+            _ => Routing::Keys,
+        }
+    }
 }
 
 /// Marks an unused slot.
@@ -90,6 +121,11 @@ impl CommandTable {
         table
     }
 
+    #[inline]
+    pub(crate) fn routing(&self, index: CommandIndex) -> Routing {
+        self.rows[index.slot()].routing
+    }
+
     /// Whether the reply to a call may reveal data.
     pub(crate) fn reveals_data(&self, index: CommandIndex, args: Args<'_, '_>) -> bool {
         self.get(index).reveals_data(args)
@@ -107,6 +143,7 @@ impl CommandTable {
             element,
             order_prefetch: places,
             timed,
+            routing: Routing::of(command),
         });
         index
     }

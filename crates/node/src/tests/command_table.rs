@@ -112,8 +112,10 @@ fn table_equals_valkey_9_1() {
     let table = CommandTable::new(&commands(), &[]);
     let names: std::collections::BTreeSet<String> =
         table.all().map(|(_, c)| c.full_name.replace('|', "/")).collect();
-    // Most `CLUSTER` subcommands are missing: cluster mode is not supported.
-    let missing = known.keys().filter(|name| !names.contains(**name) && !name.starts_with("cluster/"));
+    // These move slots.
+    let moves = ["cancelslotmigrations", "flushslot", "getslotmigrations", "migrateslots", "syncslots"];
+    let is_left_out = |name: &str| name.strip_prefix("cluster/").is_some_and(|sub| moves.contains(&sub));
+    let missing = known.keys().filter(|name| !names.contains(**name) && !is_left_out(name));
     wrong.extend(missing.map(|name| format!("{name} is missing")));
     for (_, command) in table.all() {
         let actual = fact(command);
@@ -168,5 +170,7 @@ fn every_command_uses_data_or_is_exempt_or_is_known_to_wait() {
         }
     }
     others.sort_unstable();
-    assert_eq!(others, ["commandlog|get", "debug", "function|dump", "function|list", "slowlog|get"]);
+    let of_slots = ["cluster|countkeysinslot", "cluster|getkeysinslot", "cluster|slot-stats"];
+    let rest = ["commandlog|get", "debug", "function|dump", "function|list", "slowlog|get"];
+    assert_eq!(others, [&of_slots[..], &rest].concat());
 }

@@ -6,6 +6,7 @@ mod append_only;
 mod blocking;
 mod buffers;
 mod client;
+mod cluster;
 mod command_info;
 mod command_table;
 mod config;

@@ -561,8 +561,8 @@ impl NodeProcess {
             Output::RewriteConfig { session, .. } => {
                 self.node.step(ctx.now, Input::Rewritten { session, result: Ok(()) }, &mut self.outs);
             }
-            // No ACL file is configured.
-            Output::ReadUsers { .. } | Output::WriteUsers { .. } => {}
+            // Neither an ACL file nor a cluster is configured.
+            Output::ReadUsers { .. } | Output::WriteUsers { .. } | Output::Bus(_) => {}
             Output::File(task) => {
                 if ctx.trace.on() {
                     ctx.log_event(format_args!("file: {}", describe(&task)));

@@ -62,6 +62,11 @@ impl Blocking {
         self.deadlines.pop_first().map(|(_, id)| id)
     }
 
+    /// Returns the command that a blocked session runs again.
+    pub(crate) fn command(&self, id: SessionId) -> Option<tanist_resp::Args<'_, '_>> {
+        self.waiters.get(&id)?.args.as_ref().map(OwnedArgs::as_args)
+    }
+
     /// Returns the blocked sessions, in order of connection.
     pub(crate) fn sessions(&self) -> Vec<SessionId> {
         let mut ids: Vec<SessionId> = self.waiters.keys().copied().collect();

@@ -69,7 +69,7 @@ const SECTIONS: [Section; 17] = [
     section("errorstats", "Errorstats", ByDefault, commands::errorstats),
     section("latencystats", "Latencystats", InAll, commands::latencystats),
     section("cluster", "Cluster", ByDefault, server::cluster),
-    section("clusterinfo", "Cluster Info", InAll, |_, _| {}),
+    section("clusterinfo", "Cluster Info", InAll, server::cluster_state),
     section("scriptingengines", "Scripting Engines", InAll, server::scripting),
     section("keyspace", "Keyspace", ByDefault, stats::keyspace),
     section("debug", "Debug", Never, server::debug),

@@ -13,8 +13,8 @@ pub(super) fn server(from: &Source<'_>, f: &mut Fields) {
     f.put("redis_git_sha1", "00000000");
     f.put("redis_git_dirty", 0);
     f.put("redis_build_id", option_env!("TANIST_BUILD_ID").unwrap_or("0"));
-    f.put("redis_mode", "standalone");
-    f.put("server_mode", "standalone");
+    f.put("redis_mode", node.mode());
+    f.put("server_mode", node.mode());
     f.put("os", &host.os);
     f.put("arch_bits", usize::BITS);
     f.put("monotonic_clock", "POSIX clock_gettime");
@@ -68,7 +68,7 @@ pub(super) fn clients(from: &Source<'_>, f: &mut Fields) {
         with_timeout += usize::from(matches!(session.waiting, Some(Waiting::Blocked { until: Some(_) })));
     }
     f.put("connected_clients", node.clients.sessions.len() - replicas);
-    f.put("cluster_connections", 0);
+    f.put("cluster_connections", from.node.cluster.as_ref().map_or(0, |cluster| cluster.core.connections()));
     f.put("maxclients", node.config.maxclients);
     let (input, output) = node.clients.buffers.recent.largest(from.now.mono);
     f.put("client_recent_max_input_buffer", input);
@@ -108,8 +108,15 @@ pub(super) fn cpu(from: &Source<'_>, f: &mut Fields) {
     f.put("used_active_time_main_thread", seconds(active));
 }
 
-pub(super) fn cluster(_: &Source<'_>, f: &mut Fields) {
-    f.put("cluster_enabled", 0);
+pub(super) fn cluster(from: &Source<'_>, f: &mut Fields) {
+    f.put("cluster_enabled", u8::from(from.node.cluster.is_some()));
+}
+
+/// The fields of `CLUSTER INFO`.
+pub(super) fn cluster_state(from: &Source<'_>, f: &mut Fields) {
+    for (name, value) in from.node.cluster.iter().flat_map(|cluster| cluster.core.describe_state()) {
+        f.put(name, value);
+    }
 }
 
 /// The only engine is the built-in Lua.

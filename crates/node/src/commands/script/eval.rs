@@ -3,7 +3,7 @@
 use crate::clients::session::DebugMode;
 use crate::commands::prelude::*;
 use crate::dispatch::script::{debug, run};
-use crate::scripting::{Rules, Script};
+use crate::scripting::{Rules, Script, ScriptSlots};
 use tanist_scripting::{Debugger, Engine, Flags as ScriptFlags, FunctionRef, Purpose, ScriptResponse, sha1};
 
 pub(super) const COMMANDS: &[TableEntry] = &[
@@ -156,7 +156,12 @@ fn show_monitors(ctx: &mut Ctx<'_>, args: Args<'_, '_>) {
 ///
 /// # Errors
 /// If it has no flags and the data is stale, or if it may write where that is not allowed.
-fn rules(ctx: &mut Ctx<'_>, flags: Option<ScriptFlags>, read_only: bool) -> Result<Rules, Error> {
+fn rules(
+    ctx: &mut Ctx<'_>,
+    args: Args<'_, '_>,
+    flags: Option<ScriptFlags>,
+    read_only: bool,
+) -> Result<Rules, Error> {
     let from_primary = ctx.session.is_primary();
     if flags.is_none() && ctx.node.is_stale() && !from_primary {
         return Err(Error::MASTER_DOWN);
@@ -165,6 +170,15 @@ fn rules(ctx: &mut Ctx<'_>, flags: Option<ScriptFlags>, read_only: bool) -> Resu
     if writes && read_only {
         return Err(Error::new("ERR Can not execute a script with write flag using *_ro command."));
     }
+    let slots = match flags.filter(|_| ctx.node.cluster.is_some() && !from_primary) {
+        Some(flags) if flags.has(ScriptFlags::NO_CLUSTER) => {
+            return Err(Error::fixed("ERR Can not run script on cluster, 'no-cluster' flag is set."));
+        }
+        Some(flags) if !flags.has(ScriptFlags::ALLOW_CROSS_SLOT_KEYS) => {
+            ScriptSlots::One(crate::dispatch::common_slot(ctx.command, args, None)?)
+        }
+        _ => ScriptSlots::Any,
+    };
     let needs_memory_check = !writes && !flags.is_some_and(|flags| flags.has(ScriptFlags::ALLOW_OOM));
     let out_of_memory = needs_memory_check && !from_primary && ctx.lacks_memory();
     Ok(Rules {
@@ -173,6 +187,7 @@ fn rules(ctx: &mut Ctx<'_>, flags: Option<ScriptFlags>, read_only: bool) -> Resu
         wrote: false,
         in_transaction: ctx.in_transaction,
         debugged: false,
+        slots,
     })
 }
 
@@ -184,7 +199,7 @@ fn begin(
     read_only: bool,
     debugger: &mut Option<Box<Debugger>>,
 ) -> Outcome {
-    let mut rules = rules(ctx, target.flags, read_only)?;
+    let mut rules = rules(ctx, args, target.flags, read_only)?;
     let engine = match target.purpose {
         Purpose::Scripts => ctx.node.scripting.scripts.take_engine(),
         Purpose::Functions => ctx.node.scripting.libraries.take_engine(),

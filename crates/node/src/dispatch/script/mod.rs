@@ -38,6 +38,13 @@ impl Node {
             self.stats.commands[index.slot()].rejected += 1;
             return self.refuse(ctx.out, ctx.session, &error);
         }
+        // Commands from a log are always applied.
+        if !ctx.session.is_primary()
+            && let Some(error) = self.misrouting_in_script((index, command), args, &mut rules.slots)
+        {
+            self.stats.commands[index.slot()].rejected += 1;
+            return self.refuse(ctx.out, ctx.session, &error);
+        }
         rules.wrote |= command.flags.has(Flags::WRITE);
         self.call_inside(ctx, args, (index, command));
     }

@@ -1,0 +1,132 @@
+//! This node's part in a cluster: the map, and the replies and messages that wait because of it.
+
+use crate::clients::session::{Session, SessionId};
+use std::collections::VecDeque;
+use std::net::{IpAddr, SocketAddr};
+use std::time::Duration;
+use tanist_cluster::{Address, Cluster, EndpointKind, SaveId, Settings, Viewer};
+use tanist_config::ServerConfig;
+use tanist_config::choice::EndpointType;
+use tanist_text::lossless;
+use tanist_types::{LogPos, Now};
+
+/// Distance of the bus port from the port for clients, unless `cluster-port` names it.
+pub(crate) const BUS_PORT_OFFSET: u16 = 10_000;
+/// Maximum size in bytes of the messages that wait for the disk. Further ones reach only this node's subscribers.
+const MAX_OUTBOX: usize = 64 << 20;
+
+/// The state of a node in cluster mode.
+#[derive(Debug)]
+pub(crate) struct ClusterState {
+    pub(crate) core: Cluster,
+    /// Number of databases that clients may use.
+    pub(crate) databases: u16,
+    /// The port of the bus, which does not follow later changes of `port`; `None` if it would exceed 65535.
+    pub(crate) bus_port: Option<u16>,
+    /// Whether `cluster-config-file` existed at the start.
+    pub(crate) had_file: bool,
+    /// The state that the shell is writing to that file.
+    pub(crate) writing: SaveId,
+    /// The replies that wait until the file has a state.
+    pub(crate) unsaved: Vec<(SaveId, SessionId, Vec<u8>)>,
+    pub(crate) outbox: Outbox,
+}
+
+/// Published messages for the other nodes. Like those for local subscribers, they must not reveal a write that can still be
+/// lost (rule A4).
+#[derive(Debug, Default)]
+pub(crate) struct Outbox {
+    messages: VecDeque<Outgoing>,
+    bytes: usize,
+}
+
+#[derive(Debug)]
+struct Outgoing {
+    /// The end of the entries that it may reveal; `None` while its transaction or script runs.
+    needs: Option<LogPos>,
+    channel: Box<[u8]>,
+    payload: Box<[u8]>,
+}
+
+impl Outbox {
+    pub(crate) fn push(&mut self, channel: &[u8], payload: &[u8], needs: Option<LogPos>) {
+        if self.bytes < MAX_OUTBOX {
+            self.bytes += size_of::<Outgoing>() + channel.len() + payload.len();
+            self.messages.push_back(Outgoing { needs, channel: channel.into(), payload: payload.into() });
+        }
+    }
+
+    #[inline]
+    pub(crate) fn is_empty(&self) -> bool {
+        self.messages.is_empty()
+    }
+
+    /// Sends the messages that need no entry after `released`. No script is running, and the log ends at `end`.
+    pub(crate) fn flush(&mut self, (end, released): (LogPos, LogPos), core: &mut Cluster, now: Now) {
+        for message in self.messages.iter_mut().rev().take_while(|message| message.needs.is_none()) {
+            message.needs = Some(end);
+        }
+        let needs = self.messages.iter_mut().map(|message| *message.needs.get_or_insert(end));
+        let count = needs.take_while(|needs| *needs <= released).count();
+        for message in self.messages.drain(..count) {
+            self.bytes -= size_of::<Outgoing>() + message.channel.len() + message.payload.len();
+            core.publish(&message.channel, &message.payload, now);
+        }
+    }
+}
+
+/// Returns the port on which the bus listens.
+pub(crate) fn bus_port(config: &ServerConfig) -> Option<u16> {
+    let base = if config.tls_cluster && config.tls_port != 0 { config.tls_port } else { config.main_port() };
+    Some(config.cluster_port).filter(|port| *port != 0).or(base.checked_add(BUS_PORT_OFFSET))
+}
+
+pub(crate) fn settings(config: &ServerConfig, bus_port: Option<u16>) -> Settings {
+    let or = |announced: u16, port: u16| if announced == 0 { port } else { announced };
+    let (port, tls_port) = match (config.cluster_announce_port, config.cluster_announce_tls_port) {
+        // As in Redis, a single announced port is that for TLS if the cluster uses TLS.
+        (announced, 0) if config.tls_cluster => (config.port, or(announced, config.tls_port)),
+        (plain, tls) => (or(plain, config.port), or(tls, config.tls_port)),
+    };
+    let address = Address {
+        ip: config.cluster_announce_ip.clone(),
+        port,
+        tls_port,
+        bus_port: or(config.cluster_announce_bus_port, bus_port.unwrap_or(0)),
+        hostname: config.cluster_announce_hostname.clone(),
+        name: config.cluster_announce_human_nodename.clone(),
+        client_ipv4: config.cluster_announce_client_ipv4.clone(),
+        client_ipv6: config.cluster_announce_client_ipv6.clone(),
+        client_port: config.cluster_announce_client_port,
+        client_tls_port: config.cluster_announce_client_tls_port,
+        zone: config.availability_zone.clone(),
+    };
+    let bound = config.bind.iter().map(|address| address.trim_start_matches('-').parse::<IpAddr>().ok());
+    let bound = bound.map(|ip| ip.filter(|ip| !ip.is_unspecified())).collect::<Option<_>>();
+    let passwords =
+        [&config.masterauth, &config.requirepass].into_iter().filter(|password| !password.is_empty());
+    Settings {
+        address,
+        bound: bound.unwrap_or_default(),
+        passwords: passwords.map(|password| lossless::bytes(password).into_owned()).collect(),
+        node_timeout: Duration::from_millis(config.cluster_node_timeout.min(u32::MAX.into())),
+        ping_interval: (config.cluster_ping_interval > 0)
+            .then(|| Duration::from_millis(config.cluster_ping_interval.min(u32::MAX.into()))),
+        requires_full_coverage: config.cluster_require_full_coverage,
+        max_payload: usize::try_from(config.proto_max_bulk_len).unwrap_or(usize::MAX),
+    }
+}
+
+/// Returns how a client is to reach the nodes.
+pub(crate) fn viewer(config: &ServerConfig, session: &Session) -> Viewer {
+    let local = session.peer.laddr.parse::<SocketAddr>().ok();
+    Viewer {
+        uses_tls: local.map_or(config.tls_cluster, |local| local.port() == config.tls_port),
+        uses_ipv6: local.is_some_and(|local| local.is_ipv6()),
+        endpoint: match config.cluster_preferred_endpoint_type {
+            EndpointType::Ip => EndpointKind::Ip,
+            EndpointType::Hostname => EndpointKind::Hostname,
+            EndpointType::Unknown => EndpointKind::Unknown,
+        },
+    }
+}

@@ -1,0 +1,219 @@
+//! The commands that read the keys of slots. Each costs time in proportion to the slots that it names.
+
+use super::{enabled, parse_slot};
+use crate::commands::prelude::*;
+use std::cmp::Reverse;
+use std::sync::LazyLock;
+use tanist_cluster::{Route, SlotRange};
+use tanist_commands::scan_options;
+use tanist_keyspace::Cursor;
+use tanist_types::{DbIndex, HashSlot};
+
+pub(in crate::commands) const COMMANDS: &[TableEntry] = &[
+    TableEntry::new("cluster|countkeysinslot", 3, Family::Cluster, countkeysinslot, &[STALE])
+        .about("Counts the keys in a hash slot.", "O(1)")
+        .args(&[Arg::integer("slot")]),
+    TableEntry::new("cluster|getkeysinslot", 4, Family::Cluster, getkeysinslot, &[STALE])
+        .about("Lists keys in a hash slot.", "O(N) for N returned keys")
+        .tips(NONDETERMINISTIC)
+        .args(&[Arg::integer("slot"), Arg::integer("count")]),
+    TableEntry::new("cluster|keyslot", 3, Family::Cluster, keyslot, &[STALE, NO_DATA])
+        .about("Returns the hash slot of a key.", "O(N) for a key of N bytes")
+        .args(&[Arg::string("key")]),
+    TableEntry::new("cluster|slot-stats", -4, Family::Cluster, slot_stats, &[ANY_STATE])
+        .since("8.0.0")
+        .about(
+            "Counts the keys in each slot of this node.",
+            "O(S * D + S * log(S)) for S slots and D databases with keys",
+        )
+        .tips(&["nondeterministic_output", "request_policy:all_shards"])
+        .args(&[Arg::one_of(
+            "filter",
+            &[
+                Arg::block("slotsrange", &[Arg::integer("start-slot"), Arg::integer("end-slot")])
+                    .after("SLOTSRANGE"),
+                Arg::block(
+                    "orderby",
+                    &[
+                        Arg::string("metric"),
+                        Arg::integer("limit").option("LIMIT"),
+                        Arg::one_of("order", &[Arg::word("ASC"), Arg::word("DESC")]).optional(),
+                    ],
+                )
+                .after("ORDERBY"),
+            ],
+        )]),
+    TableEntry::new("clusterscan", -2, Family::Cluster, clusterscan, &[READONLY])
+        .keys(&[KeySpec::CHANNEL])
+        .since("9.1.0")
+        .about(
+            "Lists the keys of a cluster, a page at a time.",
+            "O(C) for a COUNT of C, plus the empty slots that it passes",
+        )
+        .acl(&["keyspace"])
+        .tips(&["nondeterministic_output", "request_policy:special", "response_policy:special"])
+        .args(&[
+            Arg::string("cursor"),
+            Arg::new("match-pattern", "pattern").option("MATCH"),
+            COUNT,
+            Arg::string("type").option("TYPE"),
+            Arg::integer("slot").option("SLOT"),
+        ]),
+];
+
+/// `CLUSTER KEYSLOT key`
+fn keyslot(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+    enabled(ctx.node)?;
+    ctx.reply().int(HashSlot::of(args.at(2)).number().into());
+    Ok(())
+}
+
+/// `CLUSTER COUNTKEYSINSLOT slot`
+fn countkeysinslot(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+    enabled(ctx.node)?;
+    parse_int(args.at(2))?;
+    let count = ctx.db().slot_len(parse_slot(args.at(2)).map_err(|_| Error::fixed("ERR Invalid slot"))?);
+    ctx.reply().int(count as i64);
+    Ok(())
+}
+
+/// `CLUSTER GETKEYSINSLOT slot count`
+fn getkeysinslot(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+    enabled(ctx.node)?;
+    parse_int(args.at(2))?;
+    let wanted = parse_slot(args.at(2)).ok().zip(usize::try_from(parse_int(args.at(3))?).ok());
+    let (slot, count) = wanted.ok_or(Error::fixed("ERR Invalid slot or number of keys"))?;
+    let (db, mut reply) = (ctx.node.data.db(ctx.session.db), Reply::new(ctx.out, ctx.session.proto));
+    let (mut missing, mut cursor) = (count.min(db.slot_len(slot)), Cursor(0));
+    reply.array(missing);
+    while missing > 0 {
+        cursor = db.scan_slot(slot, cursor, missing, &mut |entry| {
+            if let Some(fewer) = missing.checked_sub(1) {
+                missing = fewer;
+                reply.bulk(entry.key());
+            }
+        });
+    }
+    Ok(())
+}
+
+/// `CLUSTER SLOT-STATS SLOTSRANGE first last | ORDERBY key-count [LIMIT count] [ASC | DESC]`
+fn slot_stats(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+    let (core, data) = (&enabled(ctx.node)?.core, &ctx.node.data);
+    let used: Vec<_> =
+        (0..data.databases()).map(|db| data.db(DbIndex(db))).filter(|db| !db.is_empty()).collect();
+    let count = |slot| {
+        (core.route(slot) == Route::Here)
+            .then(|| (slot, used.iter().map(|db| db.slot_len(slot)).sum::<usize>()))
+    };
+    let is = |at: usize, word: &str| args.at(at).eq_ignore_ascii_case(word.as_bytes());
+    let rows: Vec<(HashSlot, usize)> = if is(2, "SLOTSRANGE") && args.len() == 5 {
+        let (first, last) = (parse_slot(args.at(3))?, parse_slot(args.at(4))?);
+        if first > last {
+            return Err(Error::new(format!(
+                "ERR Start slot number {first} is greater than end slot number {last}"
+            )));
+        }
+        SlotRange { first, last }.slots().filter_map(count).collect()
+    } else if is(2, "ORDERBY") {
+        if !is(3, "key-count") {
+            return Err(Error::fixed("ERR Unrecognized sort metric for ORDERBY."));
+        }
+        let (mut limit, mut ascends, mut at) = (16, false, 4);
+        while at < args.len() {
+            if is(at, "LIMIT") && at + 1 < args.len() {
+                let number = parse_int(args.at(at + 1)).ok().and_then(|number| usize::try_from(number).ok());
+                limit = number.filter(|number| (1..=HashSlot::COUNT).contains(number)).ok_or(
+                    Error::fixed("ERR Limit has to lie in between 1 and 16384 (maximum number of slots)."),
+                )?;
+                at += 2;
+            } else if is(at, "ASC") || is(at, "DESC") {
+                (ascends, at) = (is(at, "ASC"), at + 1);
+            } else {
+                return Err(Error::SYNTAX);
+            }
+        }
+        let mut rows: Vec<_> = HashSlot::all().filter_map(count).collect();
+        rows.sort_by_key(|&(_, keys)| if ascends { (keys, Reverse(0)) } else { (0, Reverse(keys)) });
+        rows.truncate(limit);
+        rows
+    } else {
+        return Err(Error::SYNTAX);
+    };
+    let mut reply = ctx.reply();
+    reply.array(rows.len());
+    for (slot, keys) in rows {
+        reply.array(2);
+        reply.int(slot.number().into());
+        reply.map(1);
+        reply.bulk(b"key-count");
+        reply.int(keys as i64);
+    }
+    Ok(())
+}
+
+/// For each slot, a number whose digits are a hash tag of that slot.
+static TAGS: LazyLock<Box<[u32]>> = LazyLock::new(|| {
+    let (mut tags, mut missing) = (vec![0; HashSlot::COUNT], HashSlot::COUNT);
+    for number in 1.. {
+        let tag = &mut tags[HashSlot::of(itoa::Buffer::new().format(number).as_bytes()).index()];
+        if *tag == 0 {
+            (*tag, missing) = (number, missing - 1);
+        }
+        if missing == 0 {
+            break;
+        }
+    }
+    tags.into()
+});
+
+/// Parses `fingerprint-{tag}-position`.
+fn parse_cursor(text: &[u8]) -> Option<(u64, HashSlot, Cursor)> {
+    let (fingerprint, rest) = std::str::from_utf8(text).ok()?.split_once("-{")?;
+    let position = rest.rsplit_once("}-")?.1.parse().ok()?;
+    HashSlot::tag(text)?;
+    Some((fingerprint.parse().ok()?, HashSlot::of(text), Cursor(position)))
+}
+
+/// `CLUSTERSCAN cursor [MATCH pattern] [COUNT count] [TYPE type] [SLOT slot]`. The cursor has a hash tag, so clients send each
+/// call to the owner of the slot in which it continues.
+fn clusterscan(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+    let core = &enabled(ctx.node)?.core;
+    let mut only = None;
+    let (filter, count) =
+        scan_options(args, &mut |option, value| match option.eq_ignore_ascii_case(b"SLOT") {
+            true => parse_slot(value).map(|slot| only = Some(slot)),
+            false => Err(Error::SYNTAX),
+        })?;
+    // Another process orders the keys of a slot differently.
+    let own_fingerprint = ctx.node.data.hash(b"fingerprint").0 & u64::from(u32::MAX) | 1;
+    let mut next = match args.at(1) {
+        b"0" => Some((only.unwrap_or(HashSlot::FIRST), Cursor(0))),
+        text => {
+            let parsed = parse_cursor(text).filter(|(_, slot, _)| only.is_none_or(|only| only == *slot));
+            let (fingerprint, slot, position) = parsed.ok_or(Error::fixed("ERR Invalid cursor"))?;
+            Some((slot, if fingerprint == own_fingerprint { position } else { Cursor(0) }))
+        }
+    };
+    let (db, now) = (ctx.node.data.db(ctx.session.db), ctx.now.wall());
+    let (mut keys, mut seen, mut replied) = (Vec::new(), 0, 0);
+    while let Some((slot, position)) =
+        next.filter(|(slot, _)| seen < count && core.route(*slot) == Route::Here)
+    {
+        let position = db.scan_slot(slot, position, count - seen, &mut |entry| {
+            seen += 1;
+            replied += usize::from(filter.reply(entry, now, &mut Reply::new(&mut keys, ctx.session.proto)));
+        });
+        next = if position == Cursor(0) { slot.next().filter(|_| only.is_none()) } else { Some(slot) }
+            .map(|slot| (slot, position));
+    }
+    let cursor = next.map_or("0".to_owned(), |(slot, position)| {
+        format!("{own_fingerprint}-{{{}}}-{}", TAGS[slot.index()], position.0)
+    });
+    let mut reply = ctx.reply();
+    reply.array(2);
+    reply.bulk_str(&cursor);
+    reply.array(replied);
+    reply.raw(&keys);
+    Ok(())
+}

@@ -1,0 +1,220 @@
+//! Starts cluster mode, and connects the map with the shell and with the clients of this node.
+
+use crate::cluster::{self, ClusterState, Outbox};
+use crate::input::BusEvent;
+use crate::node::Node;
+use crate::output::{BusTask, LogLevel, Output, Outputs};
+use std::net::IpAddr;
+use tanist_cluster::{Action, Cluster, FileError, Level, LinkId, Route, SaveId};
+use tanist_text::lossless;
+use tanist_types::{DbIndex, HashSlot, Now, Rng};
+
+/// Maximum number of unsent bytes of a connection of the bus if `cluster-link-sendbuf-limit` is 0.
+const DEFAULT_SEND_LIMIT: u64 = 256 << 20;
+const PROTECTED: &str =
+    "protected mode accepts no node of another host; set requirepass on all nodes, or 'protected-mode no'";
+
+impl Node {
+    /// Enters cluster mode with the content of `cluster-config-file`, if that exists. Called once, before the data is loaded.
+    ///
+    /// # Errors
+    /// If the file is damaged.
+    pub fn open_cluster(&mut self, file: Option<&[u8]>, now: Now, outs: &mut Outputs) -> Result<(), String> {
+        let (config, name) = (&self.config, lossless::shown(&self.config.cluster_config_file));
+        if config.replicaof.is_some() {
+            log_standalone("it has 'replicaof'", "Remove one of the two directives", outs);
+            return Ok(());
+        }
+        let bus_port = cluster::bus_port(config);
+        let rng = Rng::from_seed(self.rng.next_u64());
+        let core =
+            match Cluster::open(file.unwrap_or_default(), cluster::settings(config, bus_port), rng, now) {
+                Ok(core) => core,
+                Err(why @ FileError::Unsupported(_)) => {
+                    let remedy = "The file stays unchanged, so Redis or Valkey can continue with it";
+                    log_standalone(&format!("of {name}: {why}"), remedy, outs);
+                    return Ok(());
+                }
+                Err(why) => {
+                    return Err(format!(
+                        "Can't use the cluster-config-file {name}: {why}. Repair it, or restore a copy"
+                    ));
+                }
+            };
+        self.cluster = Some(Box::new(ClusterState {
+            core,
+            databases: u16::try_from(config.cluster_databases).unwrap_or(u16::MAX),
+            bus_port,
+            had_file: file.is_some(),
+            writing: SaveId::default(),
+            unsaved: Vec::new(),
+            outbox: Outbox::default(),
+        }));
+        Ok(())
+    }
+
+    /// Leaves cluster mode if the loaded files are those of a standalone node, which earlier versions ran in spite of
+    /// `cluster-enabled yes`. Returns the port of the bus otherwise. Called after [`Node::start_replication`].
+    ///
+    /// # Errors
+    /// If there is no such port.
+    pub fn confirm_cluster(&mut self, outs: &mut Outputs) -> Result<Option<u16>, String> {
+        let Some(cluster) = &mut self.cluster else { return Ok(None) };
+        let name = lossless::shown(&self.config.cluster_config_file);
+        let is_in_group = self.repl.keeps_state() || self.config.quorum_commit;
+        if !cluster.had_file && (self.data.total_keys() > 0 || is_in_group) {
+            let why = format!(
+                "it has {}, but no {name}",
+                if is_in_group { "the state of a group" } else { "data" }
+            );
+            let remedy = format!(
+                "To keep it that way, remove the directive. To make it a node of a cluster that owns the slots of its keys, \
+                 create an empty {name} in its dir and restart it"
+            );
+            log_standalone(&why, &remedy, outs);
+            self.cluster = None;
+            return Ok(None);
+        }
+        let last_used = (0..self.data.databases()).rfind(|db| !self.data.db(DbIndex(*db)).is_empty());
+        if let Some(db) = last_used.filter(|db| *db >= cluster.databases) {
+            cluster.databases = db + 1;
+            let text = format!(
+                "Database {db} has keys, so clients can use it. Set 'cluster-databases {}' on all nodes.",
+                db + 1
+            );
+            outs.log(LogLevel::Warning, text);
+        }
+        let port = cluster
+            .bus_port
+            .ok_or("The port of the cluster bus would exceed 65535. Set 'cluster-port', or a lower 'port'.");
+        Ok(Some(port?))
+    }
+
+    /// Begins to talk to the other nodes. Called once, when the shell has the bus port and the file for itself.
+    pub fn start_cluster(&mut self, now: Now, outs: &mut Outputs) {
+        let (before, data) = (outs.len(), &self.data);
+        if let Some(cluster) = &mut self.cluster {
+            let used: Vec<_> =
+                (0..data.databases()).map(|db| data.db(DbIndex(db))).filter(|db| !db.is_empty()).collect();
+            cluster
+                .core
+                .start(HashSlot::all().filter(|slot| used.iter().any(|db| db.slot_len(*slot) > 0)), now);
+            outs.log(
+                LogLevel::Notice,
+                format!("The id of this node in its cluster is {}.", cluster.core.own().id),
+            );
+        }
+        self.end_step(now, before, outs);
+    }
+
+    /// Accepts a connection to the bus that has arrived at the address `local`. `is_local`: it comes from this host.
+    pub fn accept_bus(
+        &mut self,
+        local: IpAddr,
+        is_local: bool,
+        now: Now,
+        outs: &mut Outputs,
+    ) -> Option<LinkId> {
+        let is_protected =
+            self.config.protected_mode && self.clients.users.default().no_password && !is_local;
+        let refusal = (is_protected && self.config.masterauth.is_empty()).then_some(PROTECTED);
+        let (before, link) = (outs.len(), self.cluster.as_mut()?.core.accept(local, refusal, now));
+        self.end_step(now, before, outs);
+        Some(link)
+    }
+
+    pub(crate) fn bus_event(&mut self, event: BusEvent, now: Now, outs: &mut Outputs) {
+        let Some(cluster) = &mut self.cluster else { return };
+        match event {
+            BusEvent::Connected(link, local) => cluster.core.connected(link, local),
+            BusEvent::Received(link, bytes) => cluster.core.received(link, &bytes, now),
+            BusEvent::Closed(link, why) => cluster.core.closed(link, &why, now),
+            BusEvent::Overflowed(link) => cluster.core.overflowed(link, now),
+            BusEvent::Saved(result) => {
+                let writing = cluster.writing;
+                for (_, session, reply) in cluster.unsaved.extract_if(.., |(state, ..)| *state <= writing) {
+                    let failure = result.as_ref().err().map(|why| {
+                        let why = why.replace(['\r', '\n'], " ");
+                        format!("-ERR The change is in effect, but the cluster-config-file cannot be written: {why}\r\n")
+                    });
+                    self.clients.release(
+                        session,
+                        failure.as_ref().map_or(&reply, |text| text.as_bytes()),
+                        outs,
+                    );
+                }
+                cluster.core.saved(result, now);
+            }
+        }
+    }
+
+    /// Applies a new configuration. The file follows a change of `dir`.
+    pub(crate) fn configure_cluster(&mut self, has_moved: bool, now: Now) {
+        if let Some(cluster) = &mut self.cluster {
+            cluster.core.configure(cluster::settings(&self.config, cluster.bus_port), now);
+            if has_moved {
+                cluster.core.save();
+            }
+        }
+    }
+
+    /// Sends the messages that may leave, and carries out the actions of the map. Called at the end of each step.
+    #[inline]
+    pub(crate) fn follow_cluster(&mut self, now: Now, outs: &mut Outputs) {
+        if self
+            .cluster
+            .as_ref()
+            .is_some_and(|cluster| cluster.core.has_actions() || !cluster.outbox.is_empty())
+        {
+            self.perform_cluster_actions(now, outs);
+        }
+    }
+
+    fn perform_cluster_actions(&mut self, now: Now, outs: &mut Outputs) {
+        let at = self.positions();
+        let Some(cluster) = &mut self.cluster else { return };
+        if !at.rule.is_some_and(|rule| rule.has_unlogged) {
+            cluster.outbox.flush((at.end, at.rule.map_or(at.end, |rule| rule.up_to)), &mut cluster.core, now);
+        }
+        let limit = Some(self.config.cluster_link_sendbuf_limit)
+            .filter(|limit| *limit > 0)
+            .unwrap_or(DEFAULT_SEND_LIMIT);
+        let mut must_redirect = false;
+        for action in cluster.core.take_actions() {
+            match action {
+                Action::Dial { link, host, port } => {
+                    outs.push(Output::Bus(BusTask::Dial { link, host, port }))
+                }
+                Action::Send { link, bytes } => outs.push(Output::Bus(BusTask::Send { link, bytes, limit })),
+                Action::Close(link) => outs.push(Output::Bus(BusTask::Close(link))),
+                Action::Save { id, text } => {
+                    cluster.writing = id;
+                    let path = lossless::path(&self.config.dir)
+                        .join(lossless::path(&self.config.cluster_config_file));
+                    outs.push(Output::Bus(BusTask::Save { path, text }));
+                }
+                Action::Deliver { channel, payload } => _ = self.clients.publish(&channel, &payload, outs),
+                Action::SlotsLost => {
+                    self.clients.end_shard_subscriptions(
+                        |name| cluster.core.route(HashSlot::of(name)) != Route::Here,
+                        outs,
+                    );
+                    must_redirect = true;
+                }
+                Action::Down => must_redirect = true,
+                Action::Log(Level::Notice, text) => outs.log(LogLevel::Notice, text),
+                Action::Log(Level::Warning, text) => outs.log(LogLevel::Warning, text),
+            }
+        }
+        if must_redirect {
+            self.reroute_blocked(now, outs);
+        }
+    }
+}
+
+fn log_standalone(why: &str, remedy: &str, outs: &mut Outputs) {
+    let text = format!(
+        "In spite of 'cluster-enabled yes', this node serves all keys by itself, because {why}. {remedy}."
+    );
+    outs.log(LogLevel::Warning, text);
+}

@@ -1,0 +1,185 @@
+//! Whether this node of a cluster may run a command: its keys must be in one slot, and the node must own that.
+//!
+//! The check runs when a command arrives, again at `EXEC`, for blocked clients when the map changes, and for each command of
+//! a script.
+
+use crate::clients::session::Session;
+use crate::cluster::{ClusterState, viewer};
+use crate::command::{Command, Family};
+use crate::error::Error;
+use crate::keys;
+use crate::node::Node;
+use crate::output::Outputs;
+use crate::scripting::ScriptSlots;
+use crate::table::{CommandIndex, Routing};
+use tanist_cluster::Route;
+use tanist_commands::parse_int;
+use tanist_keyspace::KeyHash;
+use tanist_resp::Args;
+use tanist_types::{HashSlot, Now};
+
+const CROSS_SLOT: Error = Error::fixed("CROSSSLOT Keys in request don't hash to the same slot");
+const UNASSIGNED: Error = Error::fixed("CLUSTERDOWN Hash slot not served");
+const DOWN: Error = Error::fixed("CLUSTERDOWN The cluster is down");
+const READS_ONLY: Error = Error::fixed("CLUSTERDOWN The cluster is down and only accepts read commands");
+
+/// Whether an error sends the client elsewhere. `EXEC` passes it on unchanged.
+pub(super) fn is_redirection(error: &Error) -> bool {
+    matches!(error.code(), "REDIRECT" | "MOVED" | "CROSSSLOT" | "CLUSTERDOWN")
+}
+
+/// Returns the slot of a command's keys, which must also be `known` if that is set.
+pub(crate) fn common_slot(
+    command: &Command,
+    args: Args<'_, '_>,
+    known: Option<HashSlot>,
+) -> Result<Option<HashSlot>, Error> {
+    let (mut slot, mut is_mixed) = (known, false);
+    let found = keys::visit(command, args, &mut |key| {
+        let next = HashSlot::of(args.at(key.index));
+        is_mixed |= *slot.get_or_insert(next) != next;
+    });
+    match found {
+        Some(()) if is_mixed => Err(CROSS_SLOT),
+        Some(()) => Ok(slot),
+        // The command itself reports its wrong arguments.
+        None => Ok(known),
+    }
+}
+
+impl Node {
+    /// Returns why a command cannot run here. `hash` is that of its first key, if it is known.
+    #[inline]
+    pub(super) fn misrouting(
+        &self,
+        session: &Session,
+        (index, command): (CommandIndex, &Command),
+        args: Args<'_, '_>,
+        hash: Option<KeyHash>,
+    ) -> Option<Error> {
+        let cluster = self.cluster.as_deref()?;
+        let slot = match (self.table.routing(index), hash) {
+            (Routing::Local, _) => return None,
+            (Routing::OneKey, Some(hash)) => Ok(Some(HashSlot::at(hash.0))),
+            (Routing::OneKey | Routing::Keys, _) => common_slot(command, args, None),
+            (Routing::Restricted, _) => slot_of_restricted(cluster, session, command, args),
+        };
+        match slot {
+            Ok(Some(slot)) if !cluster.core.is_up() || !matches!(cluster.core.route(slot), Route::Here) => {
+                self.refusal_of_slot(cluster, slot, session, command, args)
+            }
+            slot => slot.err(),
+        }
+    }
+
+    #[cold]
+    fn refusal_of_slot(
+        &self,
+        cluster: &ClusterState,
+        slot: HashSlot,
+        session: &Session,
+        command: &Command,
+        args: Args<'_, '_>,
+    ) -> Option<Error> {
+        // Clients wait for the end of `LOADING` without counting attempts.
+        if self.is_loading() {
+            return Some(Error::LOADING);
+        }
+        let down = match (command.family == Family::Pubsub, self.config.cluster_allow_reads_when_down) {
+            _ if cluster.core.is_up() => None,
+            (true, _) => (!self.config.cluster_allow_pubsubshard_when_down).then_some(DOWN),
+            (false, true) => self.call_traits(session, command, args).may_write().then_some(READS_ONLY),
+            (false, false) => Some(DOWN),
+        };
+        match cluster.core.route(slot) {
+            Route::Unassigned => Some(UNASSIGNED),
+            Route::Here => down,
+            Route::Moved(owner) => {
+                down.or_else(|| Some(Error::new(viewer(&self.config, session).redirection(slot, owner))))
+            }
+        }
+    }
+
+    /// Returns why a script cannot run a command here. A script is never redirected, because it may have written already.
+    pub(super) fn misrouting_in_script(
+        &self,
+        (index, command): (CommandIndex, &Command),
+        args: Args<'_, '_>,
+        slots: &mut ScriptSlots,
+    ) -> Option<Error> {
+        const MIXED: Error =
+            Error::fixed("ERR Script attempted to access keys that do not hash to the same slot");
+        let cluster = self.cluster.as_deref()?;
+        if self.table.routing(index) == Routing::Restricted
+            && let Some(error) = restriction(cluster, command, args)
+        {
+            return Some(error);
+        }
+        let Ok(slot) = common_slot(command, args, None) else { return Some(MIXED) };
+        let slot = slot?;
+        if cluster.core.route(slot) != Route::Here {
+            return Some(Error::fixed("ERR Attempted to access a non local key in a cluster node"));
+        }
+        (!slots.admit(slot)).then_some(MIXED)
+    }
+
+    /// Ends the waits of the blocked clients whose commands could no longer run here.
+    pub(super) fn reroute_blocked(&mut self, now: Now, outs: &mut Outputs) {
+        for id in self.clients.blocking.sessions() {
+            let refusal = || {
+                let (session, args) = (self.clients.sessions.get(id)?, self.clients.blocking.command(id)?);
+                self.misrouting(session, self.resolve(args, self.table.find(args.at(0))).ok()?, args, None)
+            };
+            if let Some(error) = refusal() {
+                self.unblock(id, Some(&error), now, outs);
+            }
+        }
+    }
+}
+
+#[cold]
+fn slot_of_restricted(
+    cluster: &ClusterState,
+    session: &Session,
+    command: &Command,
+    args: Args<'_, '_>,
+) -> Result<Option<HashSlot>, Error> {
+    match &session.multi {
+        Some(multi) if command.full_name == "exec" => multi
+            .queue
+            .iter()
+            .try_fold(None, |slot, queued| common_slot(queued.command, queued.args.as_args(), slot)),
+        _ => restriction(cluster, command, args).map_or_else(|| common_slot(command, args, None), Err),
+    }
+}
+
+/// Returns why a call with [`Routing::Restricted`] is not possible in a cluster.
+fn restriction(cluster: &ClusterState, command: &Command, args: Args<'_, '_>) -> Option<Error> {
+    let beyond = |word: &[u8]| {
+        parse_int(word).is_ok_and(|db| db >= cluster.databases.into()).then_some(Error::DB_OUT_OF_RANGE)
+    };
+    let pairs = args.iter().zip(args.iter().skip(1));
+    match command.full_name {
+        "exec" => None,
+        "select" => beyond(args.at(1)),
+        "move" => beyond(args.at(2)),
+        "copy" => pairs.skip(3).filter(|(word, _)| word.eq_ignore_ascii_case(b"DB")).find_map(|(_, db)| beyond(db)),
+        "sort" | "sort_ro" => pairs.skip(2).find_map(|(word, pattern)| {
+            let option = ["BY", "GET"].into_iter().find(|option| word.eq_ignore_ascii_case(option.as_bytes()))?;
+            may_leave_slot(pattern, HashSlot::of(args.at(1))).then(|| {
+                Error::new(format!(
+                    "ERR {option} option of SORT denied in Cluster mode when keys formed by the pattern may be in different slots."
+                ))
+            })
+        }),
+        "swapdb" => Some(Error::fixed("ERR SWAPDB is not allowed in cluster mode")),
+        "tanist|restore" if args.len() == 2 => None,
+        _ => Some(Error::new(format!("ERR {} not allowed in cluster mode.", command.full_name.replace('|', " ").to_uppercase()))),
+    }
+}
+
+/// Whether a pattern of `SORT` can name a key in another slot: its hash tag must be complete before its star.
+fn may_leave_slot(pattern: &[u8], slot: HashSlot) -> bool {
+    let Some(star) = pattern.iter().position(|byte| *byte == b'*') else { return false };
+    HashSlot::tag(&pattern[..star]).is_none() || HashSlot::of(&pattern[..star]) != slot
+}

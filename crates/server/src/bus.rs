@@ -1,0 +1,262 @@
+//! The connections to the other nodes of a cluster, and the `cluster-config-file`.
+//!
+//! One thread has all connections, so that clients delay no ping. The node sets all timeouts. Another thread writes the
+//! file, so that a slow disk delays none either.
+
+use crate::primary::connector;
+use crate::shared_node::SharedNode;
+use bytes::Bytes;
+use std::cell::{Cell, RefCell};
+use std::collections::BTreeMap;
+use std::io;
+use std::path::{Path, PathBuf};
+use std::rc::Rc;
+use std::sync::{Arc, mpsc};
+use std::time::Duration;
+use tanist_config::ServerConfig;
+use tanist_node::{BusEvent, BusTask, Input, LinkId, MAX_CLUSTER_FILE_SIZE, Node, Outputs};
+use tanist_runtime::durable::{self, Lock};
+use tanist_runtime::stream::Stream;
+use tanist_runtime::{KernelTimer, limits, listen, tcp};
+use tanist_text::lossless;
+use tanist_types::Now;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
+use tokio::sync::oneshot;
+
+/// Bytes read at a time.
+const READ_SIZE: usize = 16 * 1024;
+/// Delay after a failed `accept`, for example when the process is out of file descriptors.
+const RETRY_DELAY: Duration = Duration::from_millis(100);
+/// File descriptors that are requested for the bus: four for each of 256 nodes, and those of handshakes.
+const FILES: u32 = 1280;
+
+fn path_of(config: &ServerConfig) -> PathBuf {
+    lossless::path(&config.dir).join(lossless::path(&config.cluster_config_file))
+}
+
+/// Passes the file to the node, if the configuration asks for cluster mode.
+pub(crate) fn open(node: &mut Node, now: Now, outs: &mut Outputs) -> Result<(), String> {
+    if !node.config().cluster_enabled {
+        return Ok(());
+    }
+    let path = path_of(node.config());
+    let file = durable::read(&path, MAX_CLUSTER_FILE_SIZE);
+    let file =
+        file.map_err(|error| format!("Can't read {}: {}", path.display(), listen::describe(&error)))?;
+    node.open_cluster(file.as_deref(), now, outs)
+}
+
+/// Locks the file, opens the bus port and starts both threads, if the node is in cluster mode.
+pub(crate) fn start(shared: &Arc<SharedNode>, tasks: UnboundedReceiver<BusTask>) -> Result<(), String> {
+    let Some(port) = shared.with_node(|node, _, outs| node.confirm_cluster(outs))? else { return Ok(()) };
+    let config = shared.with_node(|node, _, _| node.config().clone());
+    let lock = lock_file(&path_of(&config))?;
+    let backlog = i32::try_from(config.tcp_backlog).unwrap_or(i32::MAX);
+    let listeners = listen::tcp_of(&config, port, backlog).map_err(|error| {
+        format!("{error}\nThat is the port of the cluster bus; 'cluster-port' chooses another one.")
+    })?;
+    limits::add_files(config.maxclients, FILES);
+    let (files, texts) = mpsc::channel::<(PathBuf, String)>();
+    let (writer, bus) = (shared.clone(), shared.clone());
+    spawn("nodes-file", move || {
+        let _lock = lock;
+        for (path, text) in texts {
+            let result = durable::write(&path, text.as_bytes()).map_err(|error| listen::describe(&error));
+            report(&writer, BusEvent::Saved(result));
+        }
+    })?;
+    spawn("bus", move || {
+        let bus = Rc::new(Bus { shared: bus, links: RefCell::default(), files });
+        if let Err(error) =
+            crate::start::runtime().and_then(|runtime| runtime.block_on(bus.clone().run(listeners, tasks)))
+        {
+            tracing::warn!("Can't run the cluster bus: {error}");
+            bus.shared.end(1);
+        }
+    })?;
+    shared.with_node(|node, now, outs| node.start_cluster(now, outs));
+    Ok(())
+}
+
+/// Keeps a second node from using the same file, and with it the same id. The file itself is replaced by each write.
+fn lock_file(path: &Path) -> Result<Option<Lock>, String> {
+    let mut name = path.as_os_str().to_owned();
+    name.push(".lock");
+    match Lock::acquire(Path::new(&name)) {
+        Ok(lock) => Ok(Some(lock)),
+        Err(error) if error.kind() == io::ErrorKind::WouldBlock => Err(format!(
+            "Another node uses {}. Give each node its own 'dir' or 'cluster-config-file'.",
+            path.display()
+        )),
+        // The node has its slots, so it can serve them while its disk is full.
+        Err(_) if path.exists() => Ok(None),
+        Err(error) => Err(format!("Can't create {}: {}", path.display(), listen::describe(&error))),
+    }
+}
+
+fn spawn(name: &str, run: impl FnOnce() + Send + 'static) -> Result<(), String> {
+    std::thread::Builder::new().name(name.to_owned()).spawn(run).map(drop).map_err(|error| error.to_string())
+}
+
+fn report(shared: &SharedNode, event: BusEvent) {
+    shared.with_node(|node, now, outs| node.step(now, Input::Bus(event), outs));
+}
+
+struct Bus {
+    shared: Arc<SharedNode>,
+    links: RefCell<BTreeMap<LinkId, Link>>,
+    files: mpsc::Sender<(PathBuf, String)>,
+}
+
+/// The handle of a connection. Dropping it ends the connection's task.
+struct Link {
+    output: UnboundedSender<Bytes>,
+    unsent: Rc<Cell<u64>>,
+    _end: oneshot::Sender<()>,
+}
+
+impl Bus {
+    async fn run(
+        self: Rc<Bus>,
+        listeners: Vec<std::net::TcpListener>,
+        mut tasks: UnboundedReceiver<BusTask>,
+    ) -> io::Result<()> {
+        for listener in listeners {
+            tokio::task::spawn_local(
+                self.clone().listen(TcpListener::from_std(listener)?, KernelTimer::new()?),
+            );
+        }
+        while let Some(task) = tasks.recv().await {
+            match task {
+                BusTask::Dial { link, host, port } => {
+                    self.add(link, dial(self.shared.clone(), link, host, port))
+                }
+                BusTask::Send { link, bytes, limit } => self.send(link, bytes, limit),
+                BusTask::Close(link) => drop(self.links.borrow_mut().remove(&link)),
+                // The thread runs until the process ends.
+                BusTask::Save { path, text } => _ = self.files.send((path, text)),
+            }
+        }
+        Ok(())
+    }
+
+    async fn listen(self: Rc<Bus>, listener: TcpListener, alarm: KernelTimer) {
+        loop {
+            match listener.accept().await {
+                // An error concerns only that connection.
+                Ok((socket, from)) => _ = self.accept(socket, tcp::is_local(Some(from.ip()))),
+                Err(_) => _ = alarm.after(RETRY_DELAY).await,
+            }
+        }
+    }
+
+    fn accept(self: &Rc<Bus>, socket: TcpStream, is_local: bool) -> io::Result<()> {
+        let local = socket.local_addr()?.ip();
+        let (uses_tls, keepalive) =
+            self.shared.with_node(|node, _, _| (node.config().tls_cluster, node.config().tcp_keepalive));
+        tcp::configure(&socket, Duration::from_secs(keepalive.into()))?;
+        let mut stream = match uses_tls {
+            true => Stream::accept_tls(
+                socket,
+                &*self.shared.settings().tls.get().ok_or(io::ErrorKind::NotConnected)?,
+            ),
+            false => Stream::Tcp(socket),
+        };
+        if let Some(link) =
+            self.shared.with_node(|node, now, outs| node.accept_bus(local, is_local, now, outs))
+        {
+            self.add(link, async move { stream.handshake().await.map(|()| stream) });
+        }
+        Ok(())
+    }
+
+    /// Starts the task of a connection that `open` returns.
+    fn add(self: &Rc<Bus>, link: LinkId, open: impl Future<Output = io::Result<Stream>> + 'static) {
+        let ((output, queue), (end, ended), unsent) =
+            (unbounded_channel(), oneshot::channel(), Rc::new(Cell::new(0)));
+        self.links.borrow_mut().insert(link, Link { output, unsent: unsent.clone(), _end: end });
+        let bus = self.clone();
+        tokio::task::spawn_local(async move {
+            let result = tokio::select! {
+                // The last bytes, such as the reason for a refusal, are sent if the socket takes them at once.
+                biased;
+                result = async { bus.transfer(link, open.await?, queue, &unsent).await } => result,
+                _ = ended => return,
+            };
+            if bus.links.borrow_mut().remove(&link).is_some() {
+                let why = result
+                    .err()
+                    .map_or("it has closed the connection".to_owned(), |error| listen::describe(&error));
+                report(&bus.shared, BusEvent::Closed(link, why));
+            }
+        });
+    }
+
+    fn send(&self, id: LinkId, bytes: Bytes, limit: u64) {
+        let mut links = self.links.borrow_mut();
+        let Some(link) = links.get(&id) else { return };
+        // A single message may exceed the limit.
+        if link.unsent.get() > limit {
+            links.remove(&id);
+            return report(&self.shared, BusEvent::Overflowed(id));
+        }
+        link.unsent.set(link.unsent.get() + bytes.len() as u64);
+        // The task may have ended.
+        let _ = link.output.send(bytes);
+    }
+
+    /// Runs until the connection ends.
+    async fn transfer(
+        &self,
+        link: LinkId,
+        stream: Stream,
+        mut queue: UnboundedReceiver<Bytes>,
+        unsent: &Cell<u64>,
+    ) -> io::Result<()> {
+        let (mut reader, mut writer) = tokio::io::split(stream);
+        let write = async {
+            while let Some(first) = queue.recv().await {
+                // Small messages share a system call.
+                let mut joined = Vec::new();
+                let mut last = first;
+                while joined.len() + last.len() < READ_SIZE
+                    && let Ok(next) = queue.try_recv()
+                {
+                    joined.extend_from_slice(&std::mem::replace(&mut last, next));
+                }
+                writer.write_all_buf(&mut bytes::Buf::chain(&joined[..], &last[..])).await?;
+                writer.flush().await?;
+                unsent.set(unsent.get() - (joined.len() + last.len()) as u64);
+            }
+            Ok(())
+        };
+        let read = async {
+            loop {
+                let mut bytes = Vec::with_capacity(READ_SIZE);
+                if reader.read_buf(&mut bytes).await? == 0 {
+                    return Ok(());
+                }
+                report(&self.shared, BusEvent::Received(link, bytes));
+                // The node may have closed the connection, which another task finds.
+                tokio::task::yield_now().await;
+            }
+        };
+        tokio::select! {
+            biased;
+            result = write => result,
+            result = read => result,
+        }
+    }
+}
+
+async fn dial(shared: Arc<SharedNode>, link: LinkId, host: String, port: u16) -> io::Result<Stream> {
+    let connector =
+        shared.with_node(|node, _, _| connector(&shared, node.config(), node.config().tls_cluster))?;
+    let stream = connector.connect(&host, port).await?;
+    if let Some((_, local)) = stream.addresses() {
+        report(&shared, BusEvent::Connected(link, local.ip()));
+    }
+    Ok(stream)
+}
