@@ -5,8 +5,9 @@
 
 Installs the clients' packages, in the versions listed next to this file, into the target directory. Starts
 SERVER for each program in a new directory and reports whether the program passed. Exits with 1 if one failed.
-With TANIST (the command), it also tests a sentinel client with a group. With --tls, redis-py, ioredis and redis-rs
-connect with TLS; the environment variable TLS_CA names the certificate that they trust.
+The cluster clients get three nodes. With TANIST (the command), it also tests a sentinel client with a group.
+With --tls, redis-py, ioredis and redis-rs connect with TLS; the environment variable TLS_CA names the
+certificate that they trust.
 Needs python3 with venv, node with npm, and cargo; for --tls also openssl.
 """
 
@@ -19,7 +20,7 @@ from pathlib import Path
 
 from lab import TARGET
 from lab.group import Group
-from lab.processes import Machine, Member
+from lab.processes import Machine, Member, wait
 
 HERE = Path(__file__).resolve().parent
 ROOM = TARGET / "compat-clients"
@@ -72,6 +73,15 @@ def programs():
     yield "redis-rs, RESP3", [REDIS_RS], ["3"]
 
 
+def cluster_programs():
+    """The same for the cluster clients."""
+    for protocol in "23":
+        yield f"redis-py, cluster, RESP{protocol}", [ROOM / "venv/bin/python", HERE / "redis_py_cluster.py"], [protocol]
+        yield f"node-redis, cluster, RESP{protocol}", ["node", ROOM / "node_cluster.js"], ["node-redis", protocol]
+        yield f"redis-rs, cluster, RESP{protocol}", [REDIS_RS, "cluster"], [protocol]
+    yield "ioredis, cluster", ["node", ROOM / "node_cluster.js"], ["ioredis"]
+
+
 def result(command):
     """Returns whether a program succeeded, and its output."""
     try:
@@ -94,6 +104,19 @@ def with_sentinels(tanist):
     with Machine() as machine:
         _, sentinels = Group(machine, tanist).start(2, 3)
         return result([REDIS_RS, "sentinel", sentinels[0].port, "mymaster"])
+
+
+def with_cluster(server, command, rest):
+    """Starts a cluster of three nodes, and a client that gets the port of one."""
+    with Machine() as machine:
+        buses = [machine.free_port() for _ in range(3)]
+        nodes = [Member(machine, [server], "cluster-enabled yes", f"cluster-port {bus}") for bus in buses]
+        for node, slots in zip(nodes, [(0, 5000), (5001, 11000), (11001, 16383)], strict=True):
+            node.await_start()
+            node.call("CLUSTER", "ADDSLOTSRANGE", *slots)
+            node.call("CLUSTER", "MEET", "127.0.0.1", nodes[0].port, buses[0])
+        wait("the cluster", lambda: all("cluster_state:ok" in node.call("CLUSTER", "INFO") for node in nodes), 30)
+        return result([*command, nodes[0].port, *rest])
 
 
 def main():
@@ -123,6 +146,9 @@ def main():
             if not server.is_running():
                 good, text = False, text + f"\nthe server ended with {server.process.returncode}"
         failed += not report(name, good, text)
+    for name, command, rest in cluster_programs():
+        if args.only in name and not args.tls:
+            failed += not report(name, *with_cluster(args.server, command, rest))
     if args.tanist and args.only in "redis-rs, sentinels":
         failed += not report("redis-rs, sentinels", *with_sentinels(args.tanist))
     sys.exit(1 if failed else 0)

@@ -1,5 +1,6 @@
 //! The test cases; each starts its own servers.
 
+mod cluster;
 mod election;
 mod files;
 mod follow;
@@ -69,6 +70,8 @@ pub(crate) const ALL: &[(&str, Case)] = &[
     ("redis-cli --rdb", tools::rdb),
     ("redis-cli --rdb with fields that expire", tools::rdb_of_expiring_fields),
     ("redis-benchmark with a replica", tools::benchmark),
+    ("redis-cli --cluster", cluster::managed_by_their_tool),
+    ("our cluster continues with their files", cluster::continued_from_their_files),
 ];
 
 /// Starts a primary and its replica.

@@ -10,18 +10,19 @@ use super::pair;
 use crate::server::{Kind, same_data, start};
 
 /// Returns the path of a tool in the directory of the peer's server.
-fn tool(peer: &Kind, name: &str) -> PathBuf {
+pub(super) fn tool(peer: &Kind, name: &str) -> PathBuf {
     let server = peer.program.file_name().map(|n| n.to_string_lossy().into_owned()).unwrap_or_default();
     peer.program.with_file_name(server.replace("server", name))
 }
 
-fn run(program: PathBuf, args: &[&str]) -> Result<()> {
+/// Runs a tool that must succeed, and returns its output.
+pub(super) fn run(program: PathBuf, args: &[&str]) -> Result<String> {
     let output =
         Command::new(&program).args(args).output().map_err(|e| anyhow!("{}: {e:#}", program.display()))?;
     let text =
         String::from_utf8_lossy(&output.stderr).into_owned() + &String::from_utf8_lossy(&output.stdout);
     ensure!(output.status.success(), "{}", text);
-    Ok(())
+    Ok(text)
 }
 
 /// The peer's server loads a snapshot downloaded by the peer's `redis-cli`.

@@ -3,6 +3,7 @@
 //!
 //!     redis-rs-client PORT 2|3
 //!     redis-rs-client sentinel PORT GROUP
+//!     redis-rs-client cluster PORT 2|3
 
 use redis::streams::{StreamMaxlen, StreamRangeReply, StreamReadOptions, StreamReadReply};
 use redis::{Commands, Connection, ErrorKind, RedisResult, ServerErrorKind, TlsCertificates, Value, pipe};
@@ -14,8 +15,9 @@ fn main() {
     let words: Vec<&str> = args.iter().map(String::as_str).collect();
     let result = match words[..] {
         ["sentinel", port, group] => sentinel(port, group),
+        ["cluster", port, protocol] => cluster(port, protocol),
         [port, protocol] => everything(port, protocol),
-        _ => panic!("redis-rs-client PORT 2|3, or redis-rs-client sentinel PORT GROUP"),
+        _ => panic!("redis-rs-client [cluster] PORT 2|3, or redis-rs-client sentinel PORT GROUP"),
     };
     result.expect("every command succeeds");
 }
@@ -270,4 +272,24 @@ fn sentinel(port: &str, group: &str) -> RedisResult<()> {
         std::thread::sleep(Duration::from_millis(5));
     }
     panic!("the replica does not have the write");
+}
+
+/// The cluster client divides commands with several keys among the nodes, and combines the replies.
+fn cluster(port: &str, protocol: &str) -> RedisResult<()> {
+    let url = format!("redis://127.0.0.1:{port}/?protocol=resp{protocol}");
+    let mut con = redis::cluster::ClusterClient::new([url])?.get_connection()?;
+    let keys: Vec<String> = (0..300).map(|n| format!("k:{n}")).collect();
+    let mut writes = redis::cluster::cluster_pipe();
+    for key in &keys {
+        writes.set(key, key).ignore();
+    }
+    writes.exec(&mut con)?;
+    assert_eq!(con.mget::<_, Vec<String>>(&keys)?, keys);
+    assert_eq!(redis::cmd("DBSIZE").query::<usize>(&mut con)?, keys.len());
+    let add = redis::Script::new("return redis.call('incrby', KEYS[1], ARGV[1])");
+    for key in ["a", "b", "c"] {
+        assert_eq!(add.key(key).arg(5).invoke::<i64>(&mut con)?, 5);
+    }
+    assert_eq!(con.del::<_, usize>(&keys)?, keys.len());
+    Ok(())
 }
