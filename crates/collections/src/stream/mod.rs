@@ -100,7 +100,7 @@ impl Stream {
         self.0.meta
     }
 
-    /// Returns the counters and ids for changes. `len` and `first` must not be changed.
+    /// Returns the counters and ids for changes. `len`, `first` and `last` must not be changed.
     pub fn about_mut(&mut self) -> &mut StreamMeta {
         &mut self.0.meta
     }
@@ -260,26 +260,52 @@ impl Stream {
         self.0.meta.first = self.iter().next().map_or(StreamId::MIN, |entry| entry.id);
     }
 
-    /// Appends a node with an untrusted listpack. Returns `None` if it is invalid or its ids are not greater
-    /// than all others.
-    pub fn push_untrusted(&mut self, base: StreamId, pack: Listpack) -> Option<()> {
-        let inner = &mut *self.0;
-        let node = Node::check(base, pack)?;
-        let first = node.entries().next()?.id;
-        if first < base || inner.nodes.back().is_some_and(|before| before.last_id() >= base) {
-            return None;
+    /// Sets the last id. Returns `false` if an entry has a higher one.
+    pub fn set_last(&mut self, id: StreamId) -> bool {
+        let is_free = self.clear_ids(|taken| taken > id);
+        if is_free {
+            self.0.meta.last = id;
         }
+        is_free
+    }
+
+    /// Removes the deleted entries at the end whose ids will be used again. Returns `false` if an entry has such an id.
+    fn clear_ids(&mut self, is_needed: impl Fn(StreamId) -> bool) -> bool {
+        let inner = &mut *self.0;
+        while let Some(node) = inner.nodes.pop_back_if(|node| is_needed(node.last_id())) {
+            inner.node_bytes -= node.allocated();
+            if let Some(rest) = node.without_deleted() {
+                let is_free = !is_needed(rest.last_id());
+                inner.node_bytes += rest.allocated();
+                inner.nodes.push_back(rest);
+                return is_free;
+            }
+        }
+        true
+    }
+
+    /// Appends a node with an untrusted listpack. Returns `None` if it is invalid or its ids are not greater
+    /// than all others. Deleted entries are dropped if they are out of order, as Redis stores them after `XSETID`.
+    pub fn push_untrusted(&mut self, base: StreamId, pack: Listpack) -> Option<()> {
+        let mut node = Node::check(base, pack)?;
+        let overlaps = self.0.nodes.back().is_some_and(|before| before.last_id() >= base);
+        if overlaps || !node.is_ascending() {
+            // The ids may need more bytes.
+            if !node.pack().would_fit(node.pack().bytes().saturating_mul(3)) {
+                return None;
+            }
+            let Some(rest) = node.without_deleted() else { return Some(()) };
+            node = rest;
+            if !self.clear_ids(|taken| taken >= node.base) {
+                return None;
+            }
+        }
+        let inner = &mut *self.0;
         inner.meta.len += node.len();
         inner.node_bytes += node.allocated();
         reserve_one(&mut inner.nodes);
         inner.nodes.push_back(node);
         Some(())
-    }
-
-    /// Returns the highest id in the nodes, including deleted entries.
-    #[must_use]
-    pub fn highest(&self) -> Option<StreamId> {
-        self.0.nodes.back().map(Node::last_id)
     }
 }
 

@@ -9,8 +9,8 @@
 //! the second layout, others the third. `ms` and `seq` are relative to the node's id, which is that of its
 //! first entry.
 //!
-//! Invariants, which [`Node::check`] verifies for untrusted listpacks: there are exactly these elements, ids
-//! are ascending, the counts are correct, and there is at least one entry. A node with only deleted entries
+//! Invariants, which [`Node::check`] and [`Node::is_ascending`] verify for untrusted listpacks: there are exactly these
+//! elements, ids are ascending, the counts are correct, and there is at least one entry. A node with only deleted entries
 //! remains if trimming by id stopped before its last entry.
 
 use super::StreamId;
@@ -303,7 +303,28 @@ impl Node {
         self.add_to_counts(-(at.len() as i64), at.len() as i64);
     }
 
-    /// Makes a node of an untrusted listpack. Returns `None` if it is invalid.
+    /// Whether the ids are ascending from the node's id, also those of deleted entries.
+    pub(super) fn is_ascending(&self) -> bool {
+        let mut ids = self.entries().map(|entry| entry.id).peekable();
+        ids.peek().is_some_and(|first| *first >= self.base) && ids.is_sorted_by(|a, b| a < b)
+    }
+
+    /// Returns a node with only the entries that are not deleted, if there are any. It is no larger than this one, unless it
+    /// needs a lower id.
+    pub(super) fn without_deleted(&self) -> Option<Node> {
+        let text = |value: Value<'_>| value.as_bytes(&mut itoa::Buffer::new()).to_vec();
+        let Entries { names, common, .. } = self.entries();
+        let names: Vec<Vec<u8>> = names.take(common).map(text).collect();
+        let mut live = node_entries(self.base, self.pack()).peekable();
+        let mut node = Node::new(live.peek()?.id.min(self.base), names.iter().map(Vec::as_slice));
+        for entry in live {
+            let pairs: Vec<_> = entry.fields().map(|(name, value)| (text(name), text(value))).collect();
+            node.append(entry.id, pairs.iter().map(|(name, value)| (&name[..], &value[..])));
+        }
+        Some(node)
+    }
+
+    /// Makes a node of an untrusted listpack. Returns `None` if it is invalid. Deleted entries may have any ids.
     pub(super) fn check(base: StreamId, pack: Listpack) -> Option<Node> {
         let mut iter = pack.iter();
         let (live, deleted) = (int(iter.next())?, int(iter.next())?);
@@ -321,10 +342,10 @@ impl Node {
         while iter.pos().is_some() {
             let flags = int(iter.next())?;
             let id = base.plus(int(iter.next())?, int(iter.next())?);
-            if previous.is_some_and(|previous| previous >= id) || flags & !(DELETED | SAME_FIELDS) != 0 {
+            let is_out_of_order = flags & DELETED == 0 && previous.replace(id) >= Some(id);
+            if is_out_of_order || flags & !(DELETED | SAME_FIELDS) != 0 {
                 return None;
             }
-            previous = Some(id);
             let elements = if flags & SAME_FIELDS != 0 {
                 common.checked_add(3)?
             } else {

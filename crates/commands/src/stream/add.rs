@@ -143,8 +143,8 @@ fn xsetid(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
             return Err(BELOW_DELETED);
         }
         check_last(stream, id, added)?;
+        stream.set_last(id);
         let meta = stream.about_mut();
-        meta.last = id;
         meta.added = added.unwrap_or(meta.added);
         if max_deleted != StreamId::MIN {
             meta.max_deleted = max_deleted;

@@ -169,12 +169,10 @@ impl StreamBuilder {
     fn set_info(&mut self, info: StreamInfo) -> Result<(), Malformed> {
         let id = |(ms, seq)| StreamId { ms, seq };
         self.stream.renew_first();
-        let highest = self.stream.highest();
-        let meta = self.stream.about_mut();
-        if meta.len != info.len || highest.is_some_and(|highest| highest > id(info.last)) {
+        if self.stream.meta().len != info.len || !self.stream.set_last(id(info.last)) {
             return Err(Malformed("wrong number or last id of stream entries"));
         }
-        meta.last = id(info.last);
+        let meta = self.stream.about_mut();
         meta.added = info.len;
         self.is_version_1 = info.past.is_none();
         if let Some(past) = info.past {

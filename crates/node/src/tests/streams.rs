@@ -16,7 +16,11 @@ const VALKEY_PAYLOAD: &str = "\
     ffffffffffffffff00";
 
 fn valkey_payload() -> Vec<u8> {
-    let digits: Vec<u8> = VALKEY_PAYLOAD.chars().filter_map(|c| c.to_digit(16)).map(|d| d as u8).collect();
+    from_hex(VALKEY_PAYLOAD)
+}
+
+fn from_hex(text: &str) -> Vec<u8> {
+    let digits: Vec<u8> = text.chars().filter_map(|c| c.to_digit(16)).map(|d| d as u8).collect();
     digits.chunks(2).map(|pair| pair[0] << 4 | pair[1]).collect()
 }
 
@@ -255,5 +259,50 @@ fn replica_and_payload_keep_consumer_groups() {
             assert_eq!(stream_info(&mut w, c, "again"), expected, "seed {seed}");
         }
         w.node.data.check();
+    }
+}
+
+/// Redis 7.0 has made these of the entries 1-1, 2-1 and 3-1, with `XDEL s 3-1` and `XSETID s 2-1`. The last two also have
+/// the entry 2-2, in the same node and in a new one.
+#[test]
+fn deleted_entries_above_the_last_id_are_loaded() {
+    let payloads = [
+        "1301100000000000000001000000000000000133330000001400020101010101816602000102010001000181760204010201\
+         0101000181760204010301020100018176020401ff020201010103010300",
+        "130110000000000000000100000000000000013e3e0000001900030101010101816602000102010001000181760204010201\
+         01010001817602040103010201000181760204010201010101018176020401ff030202010103010400",
+        "1302100000000000000001000000000000000133330000001400020101010101816602000102010001000181760204010201\
+         0101000181760204010301020100018176020401ff10000000000000000200000000000000021d1d0000000a000101000101\
+         0181660200010201000100018176020401ff030202010103010400",
+    ];
+    for (payload, length) in payloads.into_iter().zip([":2", ":3", ":3"]) {
+        let (mut w, c) = World::new().with_client();
+        assert_eq!(show(&restore(&mut w, c, &from_hex(payload))), "OK");
+        w.assert_replies(c, &[("XLEN s", length), ("XADD s 2-3 f v", "2-3"), ("XDEL s 2-3", ":1")]);
+    }
+}
+
+#[test]
+fn stream_whose_last_id_goes_back_can_always_be_restored() {
+    let mut rng = tanist_types::Rng::from_seed(1);
+    for node_size in ["1", "3", "100"] {
+        let (mut w, c) = World::configured(&[("stream-node-max-entries", node_size)]).with_client();
+        w.run(c, "XADD t 1-1 f v");
+        for _ in 0..3000 {
+            let id = format!("{}-1", 1 + rng.below(12));
+            let line = match rng.below(6) {
+                0..3 => format!("XADD t {id} f{} v", rng.below(2)),
+                3..5 => format!("XDEL t {id}"),
+                _ => format!("XTRIM t MINID {id}"),
+            };
+            // This lets the last id go below those of deleted entries.
+            w.run(c, "XSETID t 99-1 MAXDELETEDID 0-1");
+            let lowest = (1..=12).find(|ms| w.run(c, &format!("XSETID t {ms}-1")) == "OK");
+            assert!(lowest.is_some());
+            w.run(c, &line);
+            let Value::Bulk(payload) = w.call(c, &[b"DUMP", b"t"]) else { panic!("no payload") };
+            assert_eq!(show(&w.call(c, &[b"RESTORE", b"s", b"0", &payload, b"REPLACE"])), "OK", "{line}");
+            assert_eq!(w.run(c, "XRANGE s - +"), w.run(c, "XRANGE t - +"), "{line}");
+        }
     }
 }
