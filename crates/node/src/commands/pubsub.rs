@@ -261,7 +261,9 @@ fn spublish(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 
 /// Logs the message for subscribers on replicas. It changes no data.
 fn relay(ctx: &mut Ctx<'_>, args: Args<'_, '_>) {
-    if ctx.node.log.records_changes() && !ctx.node.is_log_frozen() {
+    // Only the hello of a sentinel passes a pause, during which the offset must not change.
+    let is_paused = ctx.node.clients.pause.is_some() && ctx.session.is_only_sentinel();
+    if ctx.node.log.records_changes() && !ctx.node.is_log_frozen() && !is_paused {
         ctx.node.log.rewritten = true;
         // Messages belong to no database, but Redis logs a `SELECT` of the sender's.
         ctx.node.log.effects.add(ctx.session.db, &[args.at(0), args.at(1), args.at(2)]);

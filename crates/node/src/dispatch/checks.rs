@@ -366,8 +366,10 @@ impl Node {
 
     /// Whether the command must wait for another operation to end.
     fn must_wait(&self, session: &Session, command: &'static Command, traits: CallTraits) -> bool {
-        // A replica does not log the hello of a sentinel, and the commands of a failover would wait behind it.
-        let is_local_hello = || self.is_replica() && session.is_sentinel() && !traits.may_write();
+        // A sentinel's other commands would wait behind its hello, and the node would seem to hang. A held log omits it.
+        let is_local_hello = || {
+            !traits.may_write() && (session.is_only_sentinel() || self.is_replica() && session.is_sentinel())
+        };
         if let Some(pause) = self.clients.pause
             && session.kind == crate::SessionKind::Normal
             && !command.flags.has(Flags::NO_AUTH)
@@ -378,7 +380,7 @@ impl Node {
         // During a shutdown or switchover no writes are accepted, so that replicas can catch up. Messages
         // published by sentinels are not writes.
         let frozen = self.repl.role.holds_writes() && (!session.is_sentinel() || traits.may_write());
-        if (self.shutdown.holds_writes() || frozen) && traits.logs() {
+        if (self.shutdown.holds_writes() && !is_local_hello() || frozen) && traits.logs() {
             return true;
         }
         if traits.uses_data() && self.holds_reads() {
