@@ -69,6 +69,11 @@ impl World {
                 commands.splice(..0, [words("MULTI"), counting_write(rng)]);
                 commands.push(words("EXEC"));
             }
+            if commands.len().is_multiple_of(2) {
+                // The log and the files then change between databases, also within a transaction.
+                let at = commands.len() % 4;
+                commands.splice(at..at, [words("SELECT 1"), words("INCR count")]);
+            }
             self.order_all(node, &commands);
         }
     }

@@ -153,7 +153,7 @@ impl Node {
             Ok(found) => found,
             Err(failure) => return self.handle_failure(applier, &failure, run.outs),
         };
-        let (db, changes) = (applier.session.db, self.stats.dirty_since_save);
+        let changes = self.stats.dirty_since_save;
         run.out.clear();
         applier.session.last_command = Some(command);
         self.call(run, &mut applier.session, args, index, command, prepared.hash, true);
@@ -162,7 +162,7 @@ impl Node {
             self.handle_failure(applier, &failure, run.outs)
                 .map_err(|error| error.after_changes(self.stats.dirty_since_save != changes))?;
         }
-        applier.record_selected(&mut self.log, db);
+        applier.record_selected(&mut self.log);
         Ok(())
     }
 

@@ -151,10 +151,11 @@ impl Applier {
         }
     }
 
-    /// Records the selected database in this node's log after a command, if `before` was selected before it.
+    /// Records the selected database in this node's log after a command. Also an unchanged one can be new to the log,
+    /// because each file begins in database 0.
     #[inline]
-    pub(crate) fn record_selected(&self, log: &mut Log, before: DbIndex) {
-        if self.records && (self.session.db != before || log.selected.is_none()) {
+    pub(crate) fn record_selected(&self, log: &mut Log) {
+        if self.records {
             log.selected = Some(self.session.db);
         }
     }

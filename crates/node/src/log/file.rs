@@ -75,7 +75,7 @@ pub(crate) struct AppendOnlyFile {
     /// This process has created the last file, or must still do so.
     pub(super) is_new: bool,
     /// End of the entries passed to the shell.
-    sent: LogPos,
+    sent: Point,
     writes: Writes,
     confirmed: Point,
     /// End of the entries that are surely durable in files of this process: confirmed after a sync.
@@ -215,7 +215,7 @@ impl AppendOnlyFile {
 
     /// Number of bytes that are not confirmed.
     pub(crate) fn unconfirmed(&self) -> u64 {
-        if self.is_on() { self.sent.0 - self.confirmed.position.0 } else { 0 }
+        if self.is_on() { self.sent.position.0 - self.confirmed.position.0 } else { 0 }
     }
 
     /// Handles [`crate::Input::FileWritten`].
@@ -232,7 +232,7 @@ impl AppendOnlyFile {
     /// database. What precedes it is confirmed, or `confirmed` stays where it is. Returns the state of the file before it.
     pub(super) fn begin_at(&mut self, end: LogPos, db: Option<DbIndex>, is_first: bool) -> CurrentFile {
         let point = Point { position: end, db };
-        (self.sent, self.begins, self.segment, self.timestamp) = (end, Some(point), None, 0);
+        (self.sent, self.begins, self.segment, self.timestamp) = (point, Some(point), None, 0);
         if is_first {
             (self.confirmed, self.bytes.confirmed) = (point, self.bytes.all);
         }
@@ -270,12 +270,11 @@ impl AppendOnlyFile {
     }
 
     /// Requests a confirmation of everything so far. Returns its number.
-    pub(super) fn request(&mut self, db: Option<DbIndex>, sync: bool, now: Mono, outs: &mut Outputs) -> u64 {
+    pub(super) fn request(&mut self, sync: bool, now: Mono, outs: &mut Outputs) -> u64 {
         self.requested += 1;
         self.requested_at = now;
         let number = self.requested;
-        let up_to = Point { position: self.sent, db };
-        self.requests.push_back(Request { number, up_to, bytes: self.bytes.all, sync, at: now });
+        self.requests.push_back(Request { number, up_to: self.sent, bytes: self.bytes.all, sync, at: now });
         outs.push(Output::File(FileTask::Confirm { number, sync }));
         number
     }
@@ -309,7 +308,7 @@ impl Log {
             && config.appendfsync != AppendFsync::Always
             && file.failure.is_none()
             && !self.holds_writes();
-        file.writes.limit(file.sent).filter(|_| waits)
+        file.writes.limit(file.sent.position).filter(|_| waits)
     }
 
     /// Passes new entries to the shell.
@@ -321,7 +320,7 @@ impl Log {
         now: Now,
         outs: &mut Outputs,
     ) {
-        if self.file.is_on() && self.file.sent != self.end() {
+        if self.file.is_on() && self.file.sent.position != self.end() {
             self.append_to_file(config, saving, now, outs);
         }
     }
@@ -346,14 +345,14 @@ impl Log {
                 super::effects::encode_select(&mut notes, db);
             }
             notes.extend_from_slice(NO_GAP);
-            Header { position: file.sent, db, lineage: lineage.to_string() }.put(&mut notes);
+            Header { position: file.sent.position, db, lineage: lineage.to_string() }.put(&mut notes);
             (file.segment, file.members) = (Some(lineage.current()), members);
         }
-        let length = notes.len() + (end.0 - file.sent.0) as usize;
+        let length = notes.len() + (end.0 - file.sent.position.0) as usize;
         let mut bytes = Vec::with_capacity(length + 64);
         begin_block(length, file.bytes.all - file.bytes.safe(), &mut bytes);
         bytes.extend_from_slice(&notes);
-        if self.backlog.read(file.sent, usize::MAX, &mut bytes) != Some(end) {
+        if self.backlog.read(file.sent.position, usize::MAX, &mut bytes) != Some(end) {
             // Not expected: the log keeps what is not confirmed. If a base file is being saved, it is not used.
             outs.log(LogLevel::Warning, "The append-only file lacks a part of the log: it is rewritten");
             self.restart_file(outs);
@@ -366,9 +365,9 @@ impl Log {
                 file.writes = Writes::Done;
                 Appender::Syncer
             }
-            AppendFsync::EverySec | AppendFsync::No => file.writes.begin(file.sent..end, now.mono),
+            AppendFsync::EverySec | AppendFsync::No => file.writes.begin(file.sent.position..end, now.mono),
         };
-        file.sent = end;
+        file.sent = Point { position: end, db: self.selected };
         file.size += bytes.len() as u64;
         file.bytes.all += bytes.len() as u64;
         outs.push(Output::File(FileTask::Append(Entries { bytes, end, by })));
@@ -380,14 +379,14 @@ impl Log {
 
     /// Requests a confirmation of everything written so far, durable as `appendfsync` says.
     fn confirm_file(&mut self, config: &ServerConfig, saving: &Saving, now: Now, outs: &mut Outputs) {
-        self.file.request(self.selected, needs_sync(config, saving), now.mono, outs);
+        self.file.request(needs_sync(config, saving), now.mono, outs);
     }
 
     /// Syncs now: a client waits for it (`WAITAOF`), or the node shuts down.
     pub(crate) fn sync_file(&mut self, config: &ServerConfig, saving: &Saving, now: Now, outs: &mut Outputs) {
         self.write_file(config, saving, now, outs);
-        if self.file.accepts_tasks() && self.file.synced < self.file.sent {
-            self.file.request(self.selected, true, now.mono, outs);
+        if self.file.accepts_tasks() && self.file.synced < self.file.sent.position {
+            self.file.request(true, now.mono, outs);
         }
     }
 
@@ -404,8 +403,8 @@ impl Log {
         }
         let file = &self.file;
         let is_due = now.mono.since(file.requested_at) >= SYNC_PERIOD && !file.is_syncing();
-        let is_behind =
-            file.confirmed.position < file.sent || needs_sync(config, saving) && file.synced < file.sent;
+        let is_behind = file.confirmed.position < file.sent.position
+            || needs_sync(config, saving) && file.synced < file.sent.position;
         if is_due && is_behind && file.accepts_tasks() {
             self.confirm_file(config, saving, now, outs);
         }
@@ -503,7 +502,7 @@ impl Log {
             file.gap = Some(Gap::Doubtful(file.confirmed.position));
         }
         file.writes = Writes::Done;
-        (file.sent, file.begins, file.segment) = (file.confirmed.position, Some(file.confirmed), None);
+        (file.sent, file.begins, file.segment) = (file.confirmed, Some(file.confirmed), None);
         if let Some(failure) = &mut file.failure {
             failure.retry = None;
         }

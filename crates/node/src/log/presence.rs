@@ -49,7 +49,7 @@ impl Log {
         let was_sought = self.find_files(config, outs);
         self.write_file(config, saving, now, outs);
         if was_sought {
-            self.file.request(self.selected, true, now.mono, outs);
+            self.file.request(true, now.mono, outs);
         } else {
             self.sync_file(config, saving, now, outs);
         }

@@ -363,7 +363,7 @@ impl Log {
             let (number, file) = self.next_incremental(outs);
             if stage == Stage::Complete {
                 self.list_files(outs);
-                let listed = self.file.request(self.selected, false, now.mono, outs);
+                let listed = self.file.request(false, now.mono, outs);
                 self.rewrites.before = Some(Before { manifest, base_size, size: size_before, file, listed });
             }
             number
@@ -417,7 +417,7 @@ impl Log {
         if !config.aof_disable_auto_gc {
             self.delete_replaced_files(outs);
         }
-        let number = self.file.request(self.selected, true, now.mono, outs);
+        let number = self.file.request(true, now.mono, outs);
         if let Some(rewrite) = &mut self.rewrites.running {
             rewrite.listed = Some(number);
         }

@@ -7,6 +7,7 @@ use crate::{Entries, FileTask, FoundFiles, Manifest};
 use std::collections::VecDeque;
 use tanist_aof::FileNames;
 use tanist_config::choice::AppendFsync;
+use tanist_types::DbIndex;
 
 /// The files, and what the shell has not done yet.
 #[derive(Default)]
@@ -340,6 +341,55 @@ fn empty_file_continues_in_the_selected_database() {
     let c = w.connect();
     w.run(c, "SELECT 3");
     assert_eq!(w.run(c, "MGET a b"), "[1 2]");
+}
+
+/// A replica applies the rest of its primary's log in this database.
+#[test]
+fn load_ends_in_the_database_of_the_last_entry() {
+    let (mut w, mut files, c) = start(AppendFsync::No);
+    for line in ["SELECT 5", "SET a 1"] {
+        w.run_settled(&mut files, c, line);
+    }
+    let mut w = files.load(ServerConfig { aof_use_rdb_preamble: false, ..config(AppendFsync::No) });
+    // As after a promotion, or the start of a full resync.
+    w.node.log.selected = None;
+    let c = w.connect();
+    for line in ["BGREWRITEAOF", "SET b 2"] {
+        w.run_settled(&mut files, c, line);
+    }
+    let replicaof = Some(tanist_config::PrimaryAddr { host: "127.0.0.1".into(), port: 1 });
+    let replica = files.load(ServerConfig { replicaof, ..config(AppendFsync::No) });
+    assert_eq!(replica.node.log.selected, Some(DbIndex(0)));
+}
+
+/// A timer can append an entry between the last write to the file and the request for its sync.
+#[test]
+fn entry_that_is_written_again_keeps_its_database() {
+    let (mut w, mut files, c) = start(AppendFsync::EverySec);
+    w.run_settled(&mut files, c, "SET a 1");
+    w.node.log.add_effect(DbIndex(0), &[b"SET", b"a", b"2"]);
+    w.node.log.add_effect(DbIndex(1), &[b"SET", b"b", b"3"]);
+    w.node.log.commit_effects();
+    w.now.mono = w.now.mono + std::time::Duration::from_secs(1);
+    w.node.log.file_tick(&w.node.config, &w.node.saving, w.now, &mut w.outs);
+    files.is_full = true;
+    files.run_for(&mut w, 100);
+    assert!(w.node.log.file.failure().is_some());
+    files.is_full = false;
+    files.run_for(&mut w, 1100);
+    assert_eq!(files.load(config(AppendFsync::EverySec)).ask("GET a"), "2");
+}
+
+#[test]
+fn hello_of_a_sentinel_passes_a_pause_of_writes_and_stays_out_of_the_log() {
+    let (mut w, _, c) = start(AppendFsync::No);
+    let sentinel = w.connect();
+    w.run(sentinel, "CLIENT SETNAME sentinel-12345678-cmd");
+    w.run(c, "CLIENT PAUSE 10000 WRITE");
+    let end = w.node.log.end();
+    assert_eq!(w.run(sentinel, "PUBLISH __sentinel__:hello x"), ":0");
+    assert!(w.replies(c, "PUBLISH news x").is_empty());
+    assert_eq!(w.node.log.end(), end);
 }
 
 #[test]
