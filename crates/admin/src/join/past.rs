@@ -38,8 +38,9 @@ impl Past {
                 );
             }
         }
-        // The group at the same addresses may be a new one.
-        let returns = primary.map_or(!is_awaited, |primary| primary.has_data && own.may_precede(primary))
+        // The group at the same addresses may be a new one, or have returned to an earlier state.
+        let mut members = survey.nodes.iter().filter(|node| plan.is_in_group(&node.address, survey));
+        let returns = members.any(|member| member.state.has_data && member.state.has_writes_of(own))
             && detached_from
                 .as_ref()
                 .is_some_and(|host| plan.is_in_group(&Endpoint::new(host, plan.primary.port), survey));
@@ -137,13 +138,15 @@ mod tests {
             // It follows a listed node that is not in the group.
             ("3 of=2 log=b; 2 log=b; 1 log=a; view 1 seen", None, Identity),
             // It has left.
-            ("3 left=1 log=a; 1 log=c replicas", Some(Identity), Identity),
-            ("3 left=2 log=a; 2 of=1 log=c; 1 log=c", Some(Identity), Identity),
+            ("3 left=1 log=a; 1 log=c after=a replicas", Some(Identity), Identity),
+            ("3 left=2 log=a; 2 of=1 log=a; 1 log=a", Some(Identity), Identity),
+            ("3 left=1 log=a; 2 of=1 log=a; view 1 seen", Some(Identity), Identity),
+            ("3 left=1 log=a; 1 log=c replicas", None, Identity),
             ("3 left=2 log=a; 2 log=a; 1 log=c; view 1 seen", None, Identity),
             ("3 left=1 log=a; 1 replicas", None, Identity),
             ("3 left=1 log=a", None, Identity),
-            ("3 left=1 log=a; 1 log=c ids=a,b,c replicas", Some(Identity), Identity),
-            ("3 left=1 log=a; 1 log=c ids=b,c replicas", None, Identity),
+            ("3 left=1 log=a; 1 log=c ids=a@0,b@100,c@100 replicas", Some(Identity), Identity),
+            ("3 left=1 log=a; 1 log=c ids=a@0,b@99,c@100 replicas", None, Identity),
         ];
         for (text, plain, discarding) in cases {
             let mut scene = Scene::of(text);

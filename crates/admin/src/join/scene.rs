@@ -37,7 +37,7 @@ fn node(words: &[&str]) -> NodeState {
             ("idle", _) => state.is_idle = true,
             ("replicas", _) => state.has_replicas = true,
             ("unused", _) => state.has_unused_file = true,
-            ("ids", ids) => state.all_ids = Some(ids.split(',').map(Into::into).collect()),
+            ("ids", ids) => state.starts = ids.split(',').filter_map(Position::parse).collect(),
             ("linked", _) => state.is_linked = true,
             ("syncing", _) => state.is_syncing = true,
             ("of", host) => state.follows = Some(at(host)),

@@ -50,8 +50,8 @@ pub(super) struct NodeState {
     pub(super) end: Position,
     /// Where its log left the previous replication id, as after a promotion.
     pub(super) previous_end: Position,
-    /// The replication ids of its log, if it reports them. Redis, Valkey and earlier releases do not.
-    pub(super) all_ids: Option<Vec<String>>,
+    /// Where each replication id of its log begins. Redis, Valkey and earlier releases do not report that.
+    pub(super) starts: Vec<Position>,
 }
 
 /// A position in a replication log.
@@ -60,6 +60,14 @@ pub(super) struct Position {
     /// The replication id.
     pub(super) id: String,
     pub(super) offset: usize,
+}
+
+impl Position {
+    /// Parses `id@offset`.
+    pub(super) fn parse(text: &str) -> Option<Position> {
+        let (id, offset) = text.split_once('@')?;
+        Some(Position { id: id.to_owned(), offset: offset.parse().ok()? })
+    }
 }
 
 /// The result of a connection attempt.
@@ -189,8 +197,8 @@ impl NodeState {
         let primary = Endpoint::new(info.text("master_host"), info.text("master_port").parse().unwrap_or(0));
         let persistence = node.info("persistence")?;
         let is_loading = persistence.text("loading") == "1";
-        let all_ids =
-            node.info("debug")?.get("tanist_replids").map(|ids| ids.split(' ').map(Into::into).collect());
+        let starts =
+            node.info("debug")?.text("tanist_replids").split(' ').filter_map(Position::parse).collect();
         let has_keys = node.info("keyspace")?.keys().any(|name| name.starts_with("db"));
         let has_functions = node.info("memory")?.number("number_of_libraries") > 0;
         let is_detached = info.text("tanist_role") == "replica" && primary.port == 0;
@@ -203,7 +211,7 @@ impl NodeState {
             is_idle: info.text("tanist_role") == NodeRole::Idle.word(),
             has_data: is_loading || has_keys || has_functions,
             has_unused_file: persistence.text("tanist_aof_unused") == "1",
-            all_ids,
+            starts,
             has_replicas: info.number("connected_slaves") > 0,
             is_open: false,
             is_newcomer: status.as_ref().is_some_and(|status| status.is_newcomer),
@@ -228,16 +236,11 @@ impl NodeState {
         [&other.end, &other.previous_end].iter().any(|end| end.id == self.end.id)
     }
 
-    /// Whether the other node may have continued its log, however many promotions ago.
-    pub(super) fn may_precede(&self, other: &NodeState) -> bool {
-        other.all_ids.as_ref().is_none_or(|ids| ids.contains(&self.end.id))
-    }
-
     /// Whether its log contains the whole log of the other node.
     pub(super) fn has_writes_of(&self, other: &NodeState) -> bool {
-        [&self.end, &self.previous_end]
-            .iter()
-            .any(|end| end.id == other.end.id && end.offset >= other.end.offset)
+        let earlier = self.starts.windows(2).map(|pair| (&pair[0].id, pair[1].offset));
+        let mut ends = earlier.chain([&self.end, &self.previous_end].map(|end| (&end.id, end.offset)));
+        ends.any(|(id, offset)| *id == other.end.id && offset >= other.end.offset)
     }
 }
 

@@ -302,7 +302,8 @@ fn warn_of_silent(silent: &[String], access: &Access) {
     for address in silent {
         print_stderr(format_args!(
             "warning: the sentinel {address} does not reply and will keep its list; when it is back, run \
-             `{}` with the address of the host that has left",
+             `{}` with the address of the host that has left. Until then, start no node on that host: the group could \
+             take it for its primary, and copy its data",
             Access { sentinel: address.clone(), ..access.clone() }.suggest("leave HOST")
         ));
     }

@@ -58,7 +58,16 @@ impl Leave {
             let is_settled = std::mem::replace(&mut was_clean, open.is_none());
             Ok(open.or_else(|| (!is_settled).then(|| "the sentinels have not settled".to_owned())))
         })?;
-        remaining.iter_mut().try_for_each(|sentinel| lower_quorum(sentinel, name))?;
+        for sentinel in &mut *remaining {
+            // The members are removed by now, so a repeated command would find nothing to do.
+            if let Err(why) = lower_quorum(sentinel, name) {
+                print_stderr(format_args!(
+                    "warning: the sentinel {} may need more votes than the majority of the remaining ones ({why:#}). \
+                     Check its quorum, and its disk",
+                    sentinel.address
+                ));
+            }
+        }
         let Some(sentinel) = remaining.first_mut() else { return Ok(()) };
         let mut nodes = sentinels::members(&mut sentinel.client, "REPLICAS", name)?;
         nodes.push(fields(&sentinel.client.request(&["SENTINEL", "MASTER", name])?));

@@ -88,7 +88,9 @@ fn info_shows_an_unused_file_and_the_earlier_replication_ids() {
         }
         ids.extend(field(&server, "master_replid"));
     }
-    assert!(field(&server, "tanist_replids").unwrap().ends_with(&ids.join(" ")));
+    let all = field(&server, "tanist_replids").unwrap();
+    let all: Vec<String> = all.split(' ').map(|entry| entry.split_once('@').unwrap().0.to_owned()).collect();
+    assert!(all.ends_with(&ids), "{all:?}");
 }
 
 #[test]

@@ -39,7 +39,8 @@ pub(crate) struct Check {
     /// directory of an append-only file or a group
     #[arg(required = true)]
     files: Vec<PathBuf>,
-    /// Remove the incomplete or damaged end of an append-only file, or accept an edit that is found in it. Asks first
+    /// Remove the incomplete or damaged end of an append-only file, or accept an edit that is found in it. Asks first;
+    /// without a terminal, only removes an incomplete end
     #[arg(long)]
     fix: bool,
     /// With --fix: do not ask

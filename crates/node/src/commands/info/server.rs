@@ -137,6 +137,7 @@ pub(super) fn debug(from: &Source<'_>, f: &mut Fields) {
     f.put("eventloop_duration_max", activity.max_time.as_micros());
     f.put("eventloop_cmd_per_cycle_max", activity.max_commands);
     f.zeros(&["io_threaded_reads_pending", "io_threaded_writes_pending"]);
-    let ids: Vec<_> = from.node.log.lineage.segments().iter().map(|segment| segment.id.to_string()).collect();
+    let segments = from.node.log.lineage.segments().iter();
+    let ids: Vec<_> = segments.map(|segment| format!("{}@{}", segment.id, segment.start.0)).collect();
     f.put("tanist_replids", ids.join(" "));
 }
