@@ -151,7 +151,7 @@ impl Applier {
         }
     }
 
-    /// Records the selected database in this node's log after a command. Also an unchanged one can be new to the log,
+    /// A12: records the selected database in this node's log after a command. Also an unchanged one can be new to the log,
     /// because each file begins in database 0.
     #[inline]
     pub(crate) fn record_selected(&self, log: &mut Log) {
