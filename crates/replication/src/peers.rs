@@ -69,6 +69,12 @@ impl Peers {
         &self.replicas
     }
 
+    /// Whether storing this replica would displace another one.
+    #[must_use]
+    pub fn lacks_room_for(&self, replica: &Address) -> bool {
+        self.replicas.len() >= MAX_PEERS && !self.replicas.contains(replica)
+    }
+
     pub(crate) fn departed(&self) -> &[Address] {
         &self.departed
     }

@@ -75,11 +75,14 @@ impl Repl {
         let started = self.last_seen.started;
         let last_seen = &mut self.last_seen.replicas;
         last_seen.insert((address.host.clone(), port), Mono::NEVER);
-        let gone = |a: &Address| {
-            let last = last_seen.get(&(a.host.clone(), a.port)).copied().unwrap_or(started);
-            now.mono.since(last) >= REPLICA_ABSENCE
-        };
-        self.election.retain_peers(|_| true, |a| !gone(a));
+        let last = |a: &Address| last_seen.get(&(a.host.clone(), a.port)).copied().unwrap_or(started);
+        self.election.retain_peers(|_| true, |a| now.mono.since(last(a)) < REPLICA_ABSENCE);
+        // Replicas that come and go must not displace one that is still connected.
+        let peers = &self.election.durable().peers;
+        let longest_gone = peers.replicas().iter().min_by_key(|a| last(a));
+        if let Some(displaced) = longest_gone.filter(|_| peers.lacks_room_for(&address)).cloned() {
+            self.election.retain_peers(|_| true, |a| *a != displaced);
+        }
         self.election.note_replica(address);
         let known = self.election.durable().peers.replicas();
         self.last_seen
@@ -98,8 +101,10 @@ impl Repl {
 
     /// Records that a replica has disconnected.
     pub(super) fn note_replica_gone(&mut self, host: &str, port: u16, log: &Log, now: Now) {
+        // The old connection of a replica that has reconnected can end much later.
+        let is_connected = self.replicas.links.attached().any(|(_, link)| link.address() == (host, port));
         if let Some(last) = self.last_seen.replicas.get_mut(&(host.to_owned(), port)) {
-            *last = now.mono;
+            *last = if is_connected { Mono::NEVER } else { now.mono };
             let address = Address { host: host.to_owned(), port };
             self.last_seen.leaving.retain(|(other, ..)| *other != address);
             self.last_seen.leaving.push((address, log.changes, log.end()));
