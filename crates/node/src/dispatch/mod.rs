@@ -37,7 +37,7 @@ mod window;
 
 use crate::clients::buffers::{close_for_large_replies, reply_limit};
 use crate::clients::session::{ReplyMode, Session, SessionId, SessionKind, Waiting, apply_reply_mode};
-use crate::command::{Command, Flags};
+use crate::command::{Command, Family, Flags};
 use crate::commit::BatchReply;
 use crate::context::Ctx;
 use crate::error::Error;
@@ -238,10 +238,7 @@ impl Node {
                 }
                 Verdict::Pass => {
                     self.call(run, session, args, index, command, prepared.hash, false);
-                    if !self.log.effects.is_empty() {
-                        self.log.commit_effects();
-                        session.last_write = self.log.end();
-                    }
+                    self.log_effects(session, command);
                 }
             },
             Err(_) if tanist_resp::begins_http_line(args.at(0)) => {
@@ -263,6 +260,20 @@ impl Node {
         true
     }
 
+    /// Appends the effects of a command. A write without any may rely on an earlier one, such as its own first attempt, so
+    /// `WAIT` must confirm the log up to here.
+    #[inline]
+    fn log_effects(&mut self, session: &mut Session, command: &Command) {
+        let may_have_written = || {
+            command.flags.has(Flags::WRITE)
+                || matches!(command.family, Family::Scripting | Family::Transactions)
+        };
+        if !self.log.effects.is_empty() || may_have_written() && self.log.takes_effects {
+            self.log.commit_effects();
+            session.last_write = self.log.end();
+        }
+    }
+
     /// Runs the command of a blocked client again. Returns `false` if it must wait and has not run.
     pub(crate) fn rerun_command(
         &mut self,
@@ -280,10 +291,7 @@ impl Node {
                 }
                 Verdict::Pass => {
                     self.call(run, session, args, index, command, None, false);
-                    if !self.log.effects.is_empty() {
-                        self.log.commit_effects();
-                        session.last_write = self.log.end();
-                    }
+                    self.log_effects(session, command);
                 }
             },
             Err(error) => self.refuse(run.out, session, &error),

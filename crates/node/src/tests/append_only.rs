@@ -555,6 +555,17 @@ fn writes_wait_for_a_slow_disk() {
 }
 
 #[test]
+fn repeated_write_is_confirmed_only_with_its_first_attempt() {
+    let (mut w, mut files, first) = start(AppendFsync::No);
+    w.run_settled(&mut files, first, "SADD orders 42");
+    for line in ["SADD orders 42", "EVAL redis.call('SADD','orders',42) 0"] {
+        let second = w.connect();
+        w.run(second, line);
+        assert!(w.replies(second, "WAITAOF 1 0 0").is_empty(), "{line}");
+    }
+}
+
+#[test]
 fn waitaof_triggers_a_sync() {
     let (mut w, mut files, c) = start(AppendFsync::EverySec);
     assert_eq!(w.run(c, "SET a 1"), "OK");
