@@ -45,7 +45,9 @@ fn read(path: &Path, was_writable: &mut bool) -> Option<u64> {
     // A file can be overwritten, or replaced in its directory.
     let is_permitted =
         path.ancestors().take(2).any(|path| rustix::fs::access(path, Access::WRITE_OK).is_ok());
-    available(&disk, is_permitted, was_writable)
+    // A working directory that was deleted can still be examined, but takes no files.
+    let is_deleted = rustix::fs::stat(path).is_ok_and(|found| found.st_nlink == 0);
+    available(&disk, is_permitted && !is_deleted, was_writable)
 }
 
 fn available(disk: &StatVfs, is_permitted: bool, was_writable: &mut bool) -> Option<u64> {
@@ -82,6 +84,19 @@ mod tests {
         disk.f_flag = StatVfsMountFlags::RDONLY;
         assert_eq!(usable(&disk, true), None);
         assert_eq!(read(Path::new("/proc"), &mut false), None);
+    }
+
+    #[test]
+    fn deleted_directory_has_no_space() {
+        use std::os::fd::AsRawFd as _;
+        let dir = std::env::temp_dir().join(format!("tanist-deleted-{}", std::process::id()));
+        std::fs::create_dir(&dir).unwrap();
+        let open = std::fs::File::open(&dir).unwrap();
+        std::fs::remove_dir(&dir).unwrap();
+        let path = format!("/proc/self/fd/{}", open.as_raw_fd());
+        // Some file systems keep counting the links of an open directory.
+        let is_shown = rustix::fs::stat(&path).unwrap().st_nlink == 0;
+        assert_eq!(read(Path::new(&path), &mut true) == Some(0), is_shown);
     }
 
     #[test]
