@@ -54,11 +54,15 @@ impl Cluster {
         Ok(())
     }
 
-    /// Removes the owners of slots. Another owner keeps its slot, and until the next ping this node can take it with
-    /// [`Cluster::add_slots`].
+    /// Removes the owners of slots: this node, or nodes that do not reply.
     pub fn delete_slots(&mut self, slots: &[HashSlot], now: Now) -> Result<(), Refusal> {
         if let Some(slot) = slots.iter().find(|slot| self.map.owner(**slot).is_none()) {
             return Err(Refusal::Unassigned(*slot));
+        }
+        let is_alive =
+            |owner: NodeId| owner != self.map.own.id && self.health.condition(owner) < Condition::Suspected;
+        if slots.iter().filter_map(|slot| self.map.owner(*slot)).any(|owner| is_alive(owner.id)) {
+            return Err(Refusal::Move);
         }
         let removals = || slots.iter().map(|slot| (*slot, None));
         self.map.own.claims.change(removals());

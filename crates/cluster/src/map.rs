@@ -124,6 +124,10 @@ impl Map {
         self.own.claims.change(slots.iter().map(next));
     }
 
+    pub(crate) fn was_never_owned(&self, slot: HashSlot) -> bool {
+        self.generations.get(slot).is_none() && self.owner(slot).is_none()
+    }
+
     /// Derives the owners from the records. Returns the slots whose claims this node has lost.
     pub(crate) fn assign_slots(&mut self) -> Vec<HashSlot> {
         let mut winners: Vec<Option<(Generation, &Record)>> = vec![None; HashSlot::COUNT];

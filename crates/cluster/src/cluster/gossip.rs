@@ -186,7 +186,10 @@ impl Cluster {
         if id == self.map.own.id {
             return;
         }
-        if ban.is_active() {
+        if self.map.others.is_empty() {
+            // A node that has forgotten its whole cluster must not make the next one forget its members.
+            self.map.bans.clear();
+        } else if ban.is_active() {
             self.set_ban(id, ban.toggled(), now);
         }
         self.bus.broadcast(&Message::Record(Box::new(record.clone())));

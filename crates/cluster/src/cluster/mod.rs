@@ -83,10 +83,11 @@ impl Cluster {
         Ok(cluster)
     }
 
-    /// Claims those of the slots with keys that have no owner, writes the file, and dials the other nodes.
+    /// Claims those of the slots with keys that have never had an owner, writes the file, and dials the other nodes. A slot
+    /// that was given up may have a new owner by now.
     pub fn start(&mut self, slots_with_keys: impl Iterator<Item = HashSlot>, now: Now) {
         let unassigned: Vec<HashSlot> =
-            slots_with_keys.filter(|slot| self.map.owner(*slot).is_none()).collect();
+            slots_with_keys.filter(|slot| self.map.was_never_owned(*slot)).collect();
         if !unassigned.is_empty() {
             let text = format!(
                 "This node takes {} slots that have no owner, because it has keys in them.",
@@ -167,7 +168,7 @@ impl Cluster {
         let lost = self.map.assign_slots();
         if let Some(winner) = lost.first().and_then(|slot| self.map.owner(*slot)) {
             let text = format!(
-                "This node has lost {} slots, such as {} to {}, whose claim is newer. It keeps their keys, but does not serve them.",
+                "This node has lost {} slots, such as {} to {}, whose claim wins. It keeps their keys, but does not serve them.",
                 lost.len(),
                 lost[0],
                 winner.label()

@@ -6,6 +6,7 @@ use crate::node::Node;
 use crate::output::{BusTask, LogLevel, Output, Outputs};
 use std::net::IpAddr;
 use tanist_cluster::{Action, Cluster, FileError, Level, LinkId, Route, SaveId};
+use tanist_config::ServerConfig;
 use tanist_text::lossless;
 use tanist_types::{DbIndex, HashSlot, Now, Rng};
 
@@ -43,7 +44,8 @@ impl Node {
             };
         self.cluster = Some(Box::new(ClusterState {
             core,
-            databases: u16::try_from(config.cluster_databases).unwrap_or(u16::MAX),
+            // Without the file it may turn out to be a standalone node, whose clients connect while it loads.
+            databases: file.map_or(u16::MAX, |_| databases(config)),
             bus_port,
             had_file: file.is_some(),
             writing: SaveId::default(),
@@ -75,6 +77,13 @@ impl Node {
             self.cluster = None;
             return Ok(None);
         }
+        if self.repl.role.upstream().is_some() || self.repl.belongs_to_group() {
+            let remedy = "To take it out of that group, stop it and its sentinels, and delete the .state file in its dir";
+            log_standalone("it is a member of a group", remedy, outs);
+            self.cluster = None;
+            return Ok(None);
+        }
+        cluster.databases = databases(&self.config);
         let last_used = (0..self.data.databases()).rfind(|db| !self.data.db(DbIndex(*db)).is_empty());
         if let Some(db) = last_used.filter(|db| *db >= cluster.databases) {
             cluster.databases = db + 1;
@@ -210,6 +219,10 @@ impl Node {
             self.reroute_blocked(now, outs);
         }
     }
+}
+
+fn databases(config: &ServerConfig) -> u16 {
+    u16::try_from(config.cluster_databases).unwrap_or(u16::MAX)
 }
 
 fn log_standalone(why: &str, remedy: &str, outs: &mut Outputs) {

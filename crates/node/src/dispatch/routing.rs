@@ -5,7 +5,7 @@
 
 use crate::clients::session::Session;
 use crate::cluster::{ClusterState, viewer};
-use crate::command::{Command, Family};
+use crate::command::{Command, Family, Flags};
 use crate::error::Error;
 use crate::keys;
 use crate::node::Node;
@@ -119,6 +119,10 @@ impl Node {
         let slot = slot?;
         if cluster.core.route(slot) != Route::Here {
             return Some(Error::fixed("ERR Attempted to access a non local key in a cluster node"));
+        }
+        let may_run = self.config.cluster_allow_reads_when_down && !command.flags.has(Flags::WRITE);
+        if !cluster.core.is_up() && !may_run && command.family != Family::Pubsub {
+            return Some(Error::fixed("ERR Script attempted to execute a command while the cluster is down"));
         }
         (!slots.admit(slot)).then_some(MIXED)
     }

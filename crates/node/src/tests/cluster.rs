@@ -183,6 +183,24 @@ fn waiting_clients_are_released_when_their_slot_leaves() {
 }
 
 #[test]
+fn slot_that_was_given_up_is_not_taken_again_at_a_start() {
+    let (mut w, c) = alone(&[]);
+    w.replies(c, "CLUSTER DELSLOTS 3300");
+    let Some(BusTask::Save { text, .. }) = tasks(&mut w).pop() else { panic!("nothing is saved") };
+    let (mut w, c) = configured(&[]).with_client();
+    w.run(c, "SET b old");
+    assert!(start(&mut w, Some(&text)));
+    assert_eq!(w.run(c, "GET b"), "-CLUSTERDOWN Hash slot not served");
+}
+
+#[test]
+fn slot_of_a_node_that_replies_cannot_be_deleted_elsewhere() {
+    let (mut w, c) = pair(&[]);
+    assert!(w.run(c, "CLUSTER DELSLOTS 15495").starts_with("-ERR This version cannot move slots"));
+    assert_eq!(w.run(c, "GET a"), MOVED);
+}
+
+#[test]
 fn cluster_that_is_down_serves_only_what_the_directives_allow() {
     let (mut w, c) = alone(&[]);
     change(&mut w, "CLUSTER DELSLOTS 0");
@@ -190,6 +208,7 @@ fn cluster_that_is_down_serves_only_what_the_directives_allow() {
         c,
         &[
             ("GET b", "-CLUSTERDOWN The cluster is down"),
+            ("EVAL return(redis.pcall('SET','b',1).err:sub(-15)) 0", "cluster is down"),
             ("SPUBLISH b x", ":0"),
             ("CONFIG SET cluster-allow-reads-when-down yes cluster-allow-pubsubshard-when-down no", "OK"),
             ("GET b", "(nil)"),

@@ -239,6 +239,11 @@ fn bumpepoch(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
 /// `CLUSTER REPLICATE`, `CLUSTER FAILOVER`
 fn no_replicas(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
     enabled(ctx.node)?;
+    // `redis-cli --cluster create` ignores the error.
+    ctx.outs.log(
+        crate::output::LogLevel::Warning,
+        "This node stays a primary: a cluster has no replicas in this version.",
+    );
     Err(Error::fixed(
         "ERR In this version, a cluster has no replicas and no failover. For high availability, use a group with sentinels",
     ))
