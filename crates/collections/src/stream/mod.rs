@@ -272,7 +272,9 @@ impl Stream {
     /// Removes the deleted entries at the end whose ids will be used again. Returns `false` if an entry has such an id.
     fn clear_ids(&mut self, is_needed: impl Fn(StreamId) -> bool) -> bool {
         let inner = &mut *self.0;
-        while let Some(node) = inner.nodes.pop_back_if(|node| is_needed(node.last_id())) {
+        while inner.nodes.back().is_some_and(|node| is_needed(node.last_id()))
+            && let Some(node) = inner.nodes.pop_back()
+        {
             inner.node_bytes -= node.allocated();
             if let Some(rest) = node.without_deleted() {
                 let is_free = !is_needed(rest.last_id());
