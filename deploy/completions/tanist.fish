@@ -191,7 +191,7 @@ complete -c tanist -n "__fish_tanist_using_subcommand durability" -l json -d 'Pr
 complete -c tanist -n "__fish_tanist_using_subcommand durability" -l proxies -d 'For cut-off: connect the hosts through local proxies, also as root'
 complete -c tanist -n "__fish_tanist_using_subcommand durability" -l keep -d 'Keep the directory of the temporary group'
 complete -c tanist -n "__fish_tanist_using_subcommand durability" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c tanist -n "__fish_tanist_using_subcommand check" -l fix -d 'Remove the incomplete or damaged end of an append-only file, or accept an edit that is found in it. Asks first'
+complete -c tanist -n "__fish_tanist_using_subcommand check" -l fix -d 'Remove the incomplete or damaged end of an append-only file, or accept an edit that is found in it. Asks first; without a terminal, only removes an incomplete end'
 complete -c tanist -n "__fish_tanist_using_subcommand check" -s y -l yes -d 'With --fix: do not ask'
 complete -c tanist -n "__fish_tanist_using_subcommand check" -l accept-edit -d 'Accept the commands of an append-only file as they are, after you have edited it by hand'
 complete -c tanist -n "__fish_tanist_using_subcommand check" -s h -l help -d 'Print help (see more with \'--help\')'

@@ -236,7 +236,7 @@ full-disk\:"Let all writes to the primary'\''s files fail until the failover; no
 ;;
 (check)
 _arguments "${_arguments_options[@]}" : \
-'--fix[Remove the incomplete or damaged end of an append-only file, or accept an edit that is found in it. Asks first]' \
+'--fix[Remove the incomplete or damaged end of an append-only file, or accept an edit that is found in it. Asks first; without a terminal, only removes an incomplete end]' \
 '-y[With --fix\: do not ask]' \
 '--yes[With --fix\: do not ask]' \
 '(--fix)--accept-edit[Accept the commands of an append-only file as they are, after you have edited it by hand]' \
