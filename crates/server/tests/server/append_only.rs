@@ -69,7 +69,7 @@ fn files_of_other_servers_are_loaded() {
 #[test]
 fn info_shows_an_unused_file_and_the_earlier_replication_ids() {
     let field = |server: &Server, name: &str| {
-        let info = server.connect().command("INFO everything");
+        let info = server.connect().command("INFO persistence replication debug");
         info.lines().find_map(|line| Some(line.strip_prefix(name)?.strip_prefix(':')?.to_owned()))
     };
     let server = Server::start_in(directory("unused", &[(MANIFEST, LIST), (INCREMENT, COMMAND)]), &[]);
