@@ -73,6 +73,8 @@ pub struct ReplicaLink {
     pub(crate) pace: Pace,
     /// This node would not remember it after a restart: it is sent nothing, and its acknowledgements do not count.
     pub(crate) is_held: bool,
+    /// A later link of the same replica. This one is then only the half-open rest of a connection.
+    pub(crate) successor: Option<LinkId>,
 }
 
 /// Why a link has to be closed.
@@ -128,6 +130,7 @@ impl ReplicaLink {
             above_soft: None,
             pace: Pace::Free,
             is_held: false,
+            successor: None,
         }
     }
 
@@ -160,6 +163,13 @@ impl ReplicaLink {
     #[must_use]
     pub fn address(&self) -> (&str, u16) {
         (self.info.ip.as_deref().unwrap_or(&self.peer_ip), self.info.port.unwrap_or(0))
+    }
+
+    /// Whether both links come from one Tanist process, or from one node before and after a restart. An address alone does
+    /// not tell: replicas behind NAT share theirs.
+    pub(crate) fn has_same_replica(&self, other: &ReplicaLink) -> bool {
+        let (Some(own), Some(theirs)) = (&self.info.id, &other.info.id) else { return false };
+        own.node == theirs.node && (own.run == theirs.run || self.address() == other.address())
     }
 
     /// Its acknowledgements; zero before it is online.

@@ -214,9 +214,9 @@ impl Replicas {
         self.links.iter().filter(|(_, l)| l.is_online()).map(|(&id, l)| (id, l))
     }
 
-    /// The acknowledgements of the online links.
+    /// The acknowledgements of the online links, one for each replica.
     pub fn acks(&self) -> impl Iterator<Item = Acked> {
-        self.online().filter(|(_, l)| !l.is_held).map(|(_, l)| l.acked)
+        self.online().filter(|(_, l)| !l.is_held && l.successor.is_none()).map(|(_, l)| l.acked)
     }
 
     /// Returns whether any link has sent `PSYNC` or `SYNC`.
@@ -235,6 +235,7 @@ impl Replicas {
         out: &mut Vec<u8>,
     ) -> SyncDecision {
         let Served { epoch, sender, node, lineage, backlog } = log;
+        self.supersede_links_before(id);
         let link = self.links.entry(id).or_insert_with(|| ReplicaLink::new(String::new(), now));
         // R1: a replica that has promised a higher epoch must not follow this node.
         if let Some((promised, _)) = link.info.epochs
@@ -270,6 +271,15 @@ impl Replicas {
         link.state = State::Snapshot { since: now };
         link.last_keepalive = now;
         SyncDecision::Full(reason)
+    }
+
+    /// A replica has one connection at a time, so its earlier ones are dead, and it may have lost what they acknowledged.
+    fn supersede_links_before(&mut self, id: LinkId) {
+        let mut links = self.links.range_mut(..=id);
+        let Some((_, new)) = links.next_back().filter(|(last, _)| **last == id) else { return };
+        for (_, old) in links.filter(|(_, old)| old.has_same_replica(new)) {
+            old.successor = Some(id);
+        }
     }
 
     /// Handles an acknowledgement.

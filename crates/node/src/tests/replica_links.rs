@@ -41,8 +41,14 @@ impl World {
 
     /// Connects a replica and completes its full sync.
     pub(super) fn replica(&mut self) -> SessionId {
+        self.replica_with("")
+    }
+
+    /// The same for a replica that describes itself with these options of `REPLCONF`.
+    fn replica_with(&mut self, options: &str) -> SessionId {
         let link = self.connect();
-        self.raw(link, &encode(&["REPLCONF capa eof capa psync2", "PSYNC ? -1"]));
+        let description = format!("REPLCONF capa eof capa psync2 {options}");
+        self.raw(link, &encode(&[description.trim_end(), "PSYNC ? -1"]));
         assert!(self.received_by(link).starts_with(b"+FULLRESYNC "));
         let end = self.node.log.end();
         assert_eq!(self.raw(link, &encode(&[&format!("REPLCONF ACK {end}")])), (Vec::new(), Next::Continue));
@@ -144,4 +150,48 @@ fn soft_limit_spares_replica_within_backlog() {
     w.run(client, "SET b 1");
     assert!(!w.outs.drain().any(|o| matches!(o, Output::Close { .. })));
     assert!(w.node.clients.sessions.get(link).is_some_and(|s| s.kind == crate::SessionKind::Replica));
+}
+
+/// Returns the options with which a Tanist replica describes itself. Its ids consist of one digit each.
+fn identity(port: u16, node: u8, run: u8) -> String {
+    let [node, run] = [node, run].map(|digit| digit.to_string().repeat(40));
+    format!("listening-port {port} tanist-id - {node} {run} 1")
+}
+
+/// A network failure or a lost host closes no connection on the side of the primary.
+#[test]
+fn replica_that_has_left_a_connection_behind_counts_once() {
+    for (first, second, count) in [
+        (identity(7001, 1, 1), identity(7001, 1, 1), ":1"),
+        // It has another address, or has restarted.
+        (identity(7001, 1, 1), identity(7002, 1, 1), ":1"),
+        (identity(7001, 1, 1), identity(7001, 1, 2), ":1"),
+        // Two hosts from one image, and two replicas behind NAT.
+        (identity(7001, 1, 1), identity(7002, 1, 2), ":2"),
+        (identity(7001, 1, 1), identity(7001, 2, 2), ":2"),
+        ("listening-port 7001".to_owned(), "listening-port 7001".to_owned(), ":2"),
+    ] {
+        let (mut w, client) = primary(&[]).with_client();
+        w.run(client, "SET a 1");
+        w.replica_with(&first);
+        w.replica_with(&second);
+        assert_eq!(w.run(client, "WAIT 0 0"), count, "{first}, {second}");
+    }
+}
+
+/// T5: after a restart, the primary asks only the replicas that it has stored.
+#[test]
+fn connected_replica_stays_stored_while_others_come_and_go() {
+    let mut w = primary(&[]);
+    let is_stored =
+        |w: &World| w.node.repl.election.durable().peers.replicas().iter().any(|at| at.port == 7001);
+    let half_open = w.replica_with("listening-port 7001");
+    w.replica_with("listening-port 7001");
+    w.step(Input::Closed(half_open));
+    for port in 8000..8070 {
+        w.advance_ms(10);
+        let passing = w.replica_with(&format!("listening-port {port}"));
+        w.step(Input::Closed(passing));
+        assert!(is_stored(&w), "{port}");
+    }
 }
