@@ -338,3 +338,18 @@ fn data_of_a_standalone_node_stays_usable_and_an_empty_file_makes_it_a_cluster()
         assert_eq!(w.run(c, "GET c").starts_with("-CLUSTERDOWN"), stays);
     }
 }
+
+#[test]
+fn restarted_node_does_not_follow_a_standalone_replica_that_was_promoted() {
+    let mut c = super::replication::Group::replicated(2);
+    assert_eq!([c.run(0, "SET b 1"), c.run(0, "SAVE")], ["OK"; 2]);
+    assert_eq!([c.run(1, "REPLICAOF NO ONE"), c.run(1, "FLUSHALL")], ["OK"; 2]);
+    c.stop(0);
+    c.start_with(0, 2, |node| {
+        let file = format!("{} :7000@17000 myself,master - 0 0 1 connected 0-16383", "a".repeat(40));
+        node.open_cluster(Some(file.as_bytes()), node.started, &mut Outputs::default()).unwrap();
+    });
+    assert_eq!((c.field(0, "role"), c.run(0, "DBSIZE")), ("primary".into(), ":1".into()));
+    let w = &mut c.members[0].world;
+    assert!(w.node.confirm_cluster(&mut w.outs).unwrap().is_some());
+}
