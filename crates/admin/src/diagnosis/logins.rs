@@ -64,6 +64,16 @@ impl Login {
     }
 }
 
+/// Returns a command that replicas need, and that `rename-command` has taken from this node.
+pub(super) fn renamed_command(node: &mut Client) -> io::Result<Option<&'static str>> {
+    for (name, _) in REPLICATION {
+        if matches!(items(&node.call(&["COMMAND", "INFO", name])?), [entry] if items(entry).is_empty()) {
+            return Ok(Some(name));
+        }
+    }
+    Ok(None)
+}
+
 /// Returns for each node, given by its address, the other nodes that would reject it.
 pub(super) fn rejections(nodes: &[(&str, &Login)], account: &Account) -> Vec<BTreeMap<String, Rejection>> {
     // The nodes usually have the same credentials, which are then tested once on each.

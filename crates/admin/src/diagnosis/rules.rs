@@ -51,7 +51,17 @@ pub(super) fn of_nodes(nodes: &[&Node]) -> Vec<String> {
     let disks = nodes.iter().filter_map(|node| disk(node));
     let certificates = nodes.iter().filter_map(|node| certificate(node));
     let links = nodes.iter().filter_map(|node| plain_link(node, nodes).or_else(|| login(node, nodes)));
-    disks.chain(certificates).chain(links).collect()
+    disks.chain(certificates).chain(links).chain(nodes.iter().filter_map(|node| renamed(node))).collect()
+}
+
+/// Checks that a node that may be the primary could serve replicas.
+fn renamed(node: &Node) -> Option<String> {
+    let command = node.renamed.filter(|_| node.may_lead())?.to_ascii_uppercase();
+    Some(format!(
+        "{} has no command {command}, so no replica could follow it. Remove that rename-command from its configuration \
+         file, and restart it",
+        node.address
+    ))
 }
 
 /// Checks that a node would use TLS towards the nodes that may become its primary, if they accept nothing else.

@@ -267,7 +267,8 @@ fn groups_that_survive_a_failure_are_healthy() {
 #[test]
 fn each_lack_is_named_with_its_remedy() {
     type Change = fn(&mut Facts);
-    let cases: [(&str, Change); 36] = [
+    let cases: [(&str, Change); 37] = [
+        ("10.0.0.3:6379 has no command PSYNC", |f| f.replicas[1].renamed = Some("psync")),
         ("Repair its disk, or move", |f| f.refusal = Some("MISCONF Errors writing".into())),
         ("`tanist failover --sentinel s:1 ", |f| f.refusal = Some("BUSY".into())),
         ("CONFIG SET maxmemory", |f| f.refusal = Some("OOM command not allowed".into())),
