@@ -557,6 +557,10 @@ fn mistakes_in_options_of_drills_start_nothing() {
             assert!(text(&result).contains(expected), "{options:?}: {}", text(&result));
         }
     }
+    for words in [&["drill", "full-disk"][..], &["durability", "--fault", "full-disk"]] {
+        let result = drill_in(&dir, words).args(["--directive", "appendonly no"]).output().unwrap();
+        assert!(text(&result).contains("a full disk has no effect"), "{}", text(&result));
+    }
     assert_eq!(std::fs::read_dir(&dir).unwrap().count(), 0);
 }
 

@@ -41,16 +41,22 @@ pub(super) fn free(layout: &Layout, node: &Member) -> Result<()> {
 
 /// Returns whether only a snapshot shows the node that its disk is full. Fails if it would never refuse writes.
 fn needs_snapshot(client: &mut Client) -> Result<bool> {
-    if client.setting("appendonly")? == "yes" {
-        return Ok(false);
-    }
-    if client.setting("save")?.is_empty() || client.setting("stop-writes-on-bgsave-error")? != "yes" {
+    let appends = client.setting("appendonly")? == "yes";
+    let saves =
+        !client.setting("save")?.is_empty() && client.setting("stop-writes-on-bgsave-error")? == "yes";
+    require_stored(appends, saves)?;
+    Ok(!appends)
+}
+
+/// Fails unless a node has an append-only file, or refuses writes when it cannot save a snapshot.
+pub fn require_stored(appends: bool, saves: bool) -> Result<()> {
+    if !appends && !saves {
         bail!(
             "a full disk has no effect on these nodes. Set 'appendonly yes', or 'save' with \
              'stop-writes-on-bgsave-error yes'"
         );
     }
-    Ok(true)
+    Ok(())
 }
 
 /// Whether the process ignores or handles the signal that it gets at the limit.

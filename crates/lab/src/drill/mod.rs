@@ -3,7 +3,7 @@
 pub mod durability;
 pub mod existing;
 pub mod faults;
-mod full_disk;
+pub mod full_disk;
 mod outage;
 pub mod own_data;
 mod probe;

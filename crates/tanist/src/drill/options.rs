@@ -5,6 +5,7 @@ use std::sync::PoisonError;
 
 use anyhow::{Context, Result, bail};
 use clap::Args;
+use tanist_lab::drill::full_disk::require_stored;
 use tanist_lab::drill::report::Run;
 use tanist_lab::drill::settings::ExtraDirectives;
 use tanist_lab::drill::{Fault, Options, run};
@@ -91,7 +92,9 @@ impl GroupOptions {
 
     /// Rejects options with which the group cannot start, or cannot accept a write. Starts nothing.
     pub(crate) fn check(&self, faults: &[Fault]) -> Result<()> {
-        let spec = self.spec(Network::Direct)?;
+        let fills_disk = faults.contains(&Fault::FullDisk);
+        let stored = fills_disk.then(|| self.clone().with_append_only_file());
+        let spec = stored.as_ref().unwrap_or(self).spec(Network::Direct)?;
         let (layout, _) = configuration::check(&spec)?;
         // Network namespaces have ports of their own.
         if self.port.is_some() && faults != [Fault::CutOff] {
@@ -110,6 +113,10 @@ impl GroupOptions {
                 u64::from(needed) + 1,
                 replicas = nodes - 1
             );
+        }
+        if fills_disk {
+            let config = &loaded.config;
+            require_stored(config.appendonly, !config.save.is_empty() && config.stop_writes_on_bgsave_error)?;
         }
         if loaded.config.quorum_commit && usize::from(nodes) > MAX_MEMBERS {
             bail!("quorum commit counts at most {MAX_MEMBERS} nodes. Use --nodes {MAX_MEMBERS}");
