@@ -125,8 +125,23 @@ REFUSED = [
     ({"auth": {"password": True}}, "auth.password was not read as text"),
     ({"auth": {"password": 12345678901234567890}}, "auth.password was not read as text"),
     ({"sentinel": {"downAfterMilliseconds": "5s"}}, "sentinel.downAfterMilliseconds must be a whole number"),
+    ({"tls": {"enabled": "later"}}, "tls.enabled must be true or false"),
+    ({"replica": {"persistence": None}}, "replica.persistence is missing"),
     ({"quorumCommit": "maybe"}, "quorumCommit must be true or false"),
     ({"sentinel": {"masterSet": "my master"}}, "sentinel.masterSet must be a name"),
+]
+
+# Each must render the same objects as text and as a boolean.
+SWITCHES = [
+    "auth.enabled",
+    "auth.sentinel",
+    "tls.enabled",
+    "quorumCommit",
+    "replica.persistence.enabled",
+    "masterService.enabled",
+    "pdb.create",
+    "metrics.enabled",
+    "metrics.podMonitor.enabled",
 ]
 
 # Values of `replica`, and for how many seconds each container then keeps serving after SIGTERM.
@@ -211,6 +226,13 @@ def main():
         assert expected in helm(*template, "--set", option, values={}), f"{expected} missing with {option}"
     for values, expected in REFUSED:
         assert expected in helm(*template, values=values, fails=True), f"{values} is not refused with '{expected}'"
+    values = {"auth": {"password": "secret"}, "tls": {"existingSecret": "own"}, "metrics": {"enabled": True}}
+    for name in SWITCHES:
+        on, off, as_text = (
+            helm(*template, option, f"{name}={value}", values=values)
+            for option, value in [("--set", "true"), ("--set", "false"), ("--set-string", "false")]
+        )
+        assert as_text == off != on, name
     for values, seconds in DRAINS:
         items = yaml.safe_load_all(helm(*template, values={"replica": values}))
         [pod] = [item["spec"]["template"] for item in items if item and item["kind"] == "StatefulSet"]

@@ -68,11 +68,17 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{- min $seconds (div (.Values.replica.terminationGracePeriodSeconds | default 30 | int) 2) }}
 {{- end }}
 
-{{/* Not empty if the group uses quorum commit. The text "false" would count as true in a condition. */}}
-{{- define "tanist.quorumCommit" -}}
-{{- $value := include "tanist.text" .Values.quorumCommit }}
-{{- if has $value (list "true" "yes") }}yes
-{{- else if not (has $value (list "false" "no" "")) }}{{ fail (printf "quorumCommit must be true or false, not '%s'" $value) }}
+{{/*
+Not empty if a switch is on. Takes a list of the chart's context and the name of the setting, such as "tls.enabled". The text
+"false" would count as true in a condition.
+*/}}
+{{- define "tanist.on" -}}
+{{- $value := (first .).Values.AsMap }}
+{{- range splitList "." (last .) }}{{ $value = get ($value | default dict) . }}{{ end }}
+{{- $text := include "tanist.text" $value }}
+{{- if has (lower $text) (list "true" "yes" "on" "1") }}yes
+{{- else if not (has (lower $text) (list "false" "no" "off" "0" "")) }}
+{{- fail (printf "%s must be true or false, not '%s'" (last .) $text) }}
 {{- end }}
 {{- end }}
 
@@ -111,7 +117,7 @@ env:
   - name: TANIST_DRAIN_SECONDS
     value: {{ include "tanist.drain" . | quote }}
   {{- with .Values.tls }}
-  {{- if .enabled }}
+  {{- if include "tanist.on" (list $ "tls.enabled") }}
   - name: TANIST_TLS_CERT_FILE
     value: /etc/tanist/tls/{{ .certFilename }}
   - name: TANIST_TLS_KEY_FILE
@@ -122,10 +128,10 @@ env:
     value: {{ get (dict "true" "yes" "false" "no" "no" "no" "optional" "optional") (toString .authClients) | default "yes" | quote }}
   {{- end }}
   {{- end }}
-  {{- if .Values.auth.enabled }}
+  {{- if include "tanist.on" (list $ "auth.enabled") }}
   - name: TANIST_PASSWORD_FILE
     value: /etc/tanist/secret/password
-  {{- if .Values.auth.sentinel }}
+  {{- if include "tanist.on" (list $ "auth.sentinel") }}
   - name: TANIST_SENTINEL_PASSWORD_FILE
     value: /etc/tanist/secret/password
   {{- end }}
@@ -139,12 +145,12 @@ env:
 - name: nodes
   mountPath: /etc/tanist/nodes
   readOnly: true
-{{- if .Values.auth.enabled }}
+{{- if include "tanist.on" (list $ "auth.enabled") }}
 - name: secret
   mountPath: /etc/tanist/secret
   readOnly: true
 {{- end }}
-{{- if (.Values.tls).enabled }}
+{{- if include "tanist.on" (list $ "tls.enabled") }}
 - name: tls
   mountPath: /etc/tanist/tls
   readOnly: true

@@ -14,7 +14,7 @@ data:
     {{- range $i := until (min 3 .Values.replica.replicaCount | int) }}
     node {{ include "tanist.name" $ }}-{{ $i }}.{{ include "tanist.domain" $ }}
     {{- end }}
-    {{- if include "tanist.quorumCommit" . }}
+    {{- if include "tanist.on" (list $ "quorumCommit") }}
     quorum-commit yes
     {{- end }}
     sentinel-directive down-after-milliseconds {{ include "tanist.number" (list "sentinel.downAfterMilliseconds" .Values.sentinel.downAfterMilliseconds) }}
@@ -23,14 +23,14 @@ data:
     {{- end }}
     sentinel-directive failover-timeout {{ include "tanist.number" (list "sentinel.failoverTimeout" .Values.sentinel.failoverTimeout) }}
     sentinel-directive parallel-syncs {{ include "tanist.number" (list "sentinel.parallelSyncs" .Values.sentinel.parallelSyncs) }}
-    {{- if (.Values.tls).enabled }}
+    {{- if include "tanist.on" (list $ "tls.enabled") }}
     # A renewed certificate is used without a restart.
     node-directive tls-auto-reload-interval 60
     sentinel-directive tls-auto-reload-interval 60
     {{- end }}
   tanist.conf: |
     dir /data
-    {{- if (.Values.metrics).enabled }}
+    {{- if include "tanist.on" (list $ "metrics.enabled") }}
     metrics-port 9121
     {{- end }}
     {{- with .Values.commonConfiguration }}

@@ -1,4 +1,4 @@
-{{- if (.Values.pdb).create }}
+{{- if include "tanist.on" (list $ "pdb.create") }}
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:

@@ -1,4 +1,4 @@
-{{- if and (.Values.metrics).enabled ((.Values.metrics).podMonitor).enabled }}
+{{- if and (include "tanist.on" (list $ "metrics.enabled")) (include "tanist.on" (list $ "metrics.podMonitor.enabled")) }}
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:

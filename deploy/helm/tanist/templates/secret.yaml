@@ -1,4 +1,4 @@
-{{- if and .Values.auth.enabled (not .Values.auth.existingSecret) }}
+{{- if and (include "tanist.on" (list $ "auth.enabled")) (not .Values.auth.existingSecret) }}
 {{- $name := include "tanist.name" . }}
 {{- $key := include "tanist.passwordKey" . }}
 {{- $old := dig "data" $key "" (lookup "v1" "Secret" .Release.Namespace $name) }}

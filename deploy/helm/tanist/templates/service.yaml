@@ -36,7 +36,7 @@ spec:
     - name: tcp-sentinel
       port: 26379
       targetPort: sentinel
-{{- if (.Values.masterService).enabled }}
+{{- if include "tanist.on" (list $ "masterService.enabled") }}
 ---
 # The primary.
 apiVersion: v1

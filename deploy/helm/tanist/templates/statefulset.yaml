@@ -80,7 +80,7 @@ spec:
           ports:
             - name: redis
               containerPort: 6379
-            {{- if (.Values.metrics).enabled }}
+            {{- if include "tanist.on" (list $ "metrics.enabled") }}
             - name: metrics
               containerPort: 9121
             {{- end }}
@@ -115,13 +115,13 @@ spec:
           args:
             - tanist-sentinel
             - /data/sentinel.conf
-            {{- if (.Values.metrics).enabled }}
+            {{- if include "tanist.on" (list $ "metrics.enabled") }}
             - --metrics-port 9122
             {{- end }}
           ports:
             - name: sentinel
               containerPort: 26379
-            {{- if (.Values.metrics).enabled }}
+            {{- if include "tanist.on" (list $ "metrics.enabled") }}
             - name: sentinel-metric
               containerPort: 9122
             {{- end }}
@@ -137,7 +137,7 @@ spec:
             - name: data
               mountPath: /data
             {{- include "tanist.mounts" . | nindent 12 }}
-        {{- if (.Values.masterService).enabled }}
+        {{- if include "tanist.on" (list $ "masterService.enabled") }}
         - name: proxy
           {{- include "tanist.container" . | nindent 10 }}
           # The service leads here for a while after SIGTERM; TANIST_DRAIN_SECONDS keeps the port open.
@@ -156,7 +156,7 @@ spec:
         - name: nodes
           configMap:
             name: {{ $name }}-nodes
-        {{- if .Values.auth.enabled }}
+        {{- if include "tanist.on" (list $ "auth.enabled") }}
         - name: secret
           secret:
             secretName: {{ include "tanist.secret" . | quote }}
@@ -164,17 +164,17 @@ spec:
               - key: {{ include "tanist.passwordKey" . | quote }}
                 path: password
         {{- end }}
-        {{- if (.Values.tls).enabled }}
+        {{- if include "tanist.on" (list $ "tls.enabled") }}
         - name: tls
           secret:
             secretName: {{ include "tanist.string" (required "tls.enabled needs tls.existingSecret" .Values.tls.existingSecret) }}
         {{- end }}
-        {{- if not .Values.replica.persistence.enabled }}
+        {{- if not (include "tanist.on" (list $ "replica.persistence.enabled")) }}
         - name: data
           emptyDir: {}
         {{- end }}
-  {{- with .Values.replica.persistence }}
-  {{- if .enabled }}
+  {{- with required "replica.persistence is missing; to run without volumes, set replica.persistence.enabled=false" .Values.replica.persistence }}
+  {{- if include "tanist.on" (list $ "replica.persistence.enabled") }}
   volumeClaimTemplates:
     - apiVersion: v1
       kind: PersistentVolumeClaim
