@@ -44,7 +44,7 @@ pub(crate) fn ci() -> Result<()> {
     // Built together, since they share most crates. Many tests wait for other processes.
     let packages = ["build", "--release", "--package", "tanist", "--package", "tanist-sim"];
     let build = IdleStep::new("build", Path::new(cargo().get_program()), &packages);
-    run_beside([build], || step("tests", cargo().args(["test", "--workspace"])))?;
+    run_beside([build], || step("tests", cargo().args(["test", "--workspace", "--no-fail-fast"])))?;
     let simulator = target_dir().join("release/tanist-sim");
     let computations = [
         IdleStep::new("sim", &simulator, &["--seeds", SEEDS]),
