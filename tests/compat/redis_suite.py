@@ -157,9 +157,8 @@ def main():
     isolate()
     disabled, changes = listed(DISABLED), listed(CHANGES)
 
-    def one(numbered):
-        number, unit = numbered
-        port = args.port + number % args.jobs * PORTS_PER_UNIT
+    def one(worker, unit):
+        port = args.port + worker * PORTS_PER_UNIT
         folder = SUITE_DIRECTORY / "run" / unit
         prepare(source, folder, server)
         change(folder / "tests" / f"{unit}.tcl", changes.get(unit, {}))
@@ -167,14 +166,16 @@ def main():
         show(result)
         return result
 
-    # Worker n takes every n-th unit, so that no two units use the same ports at once.
-    def worker(w):
-        return [one(numbered) for numbered in list(enumerate(units))[w::args.jobs] if not stopped.is_set()]
+    # Each worker has ports of its own, and takes the next unit when it is free.
+    pending = iter(units)
+
+    def work(worker):
+        return [one(worker, unit) for unit in pending if not stopped.is_set()]
 
     for number in (signal.SIGINT, signal.SIGTERM):
         signal.signal(number, stop)
     with concurrent.futures.ThreadPoolExecutor(args.jobs) as pool:
-        results = [r for part in pool.map(worker, range(args.jobs)) for r in part]
+        results = [r for part in pool.map(work, range(args.jobs)) for r in part]
     if args.retry and not stopped.is_set():
         results = [r if r.good() else again(r.unit, one) for r in results]
     sys.exit(0 if summary(results, whole=not args.only) else 1)
@@ -196,7 +197,7 @@ def isolate():
 
 def again(unit, run_unit):
     print(f"{unit} runs again, alone")
-    return run_unit((0, unit))
+    return run_unit(0, unit)
 
 
 def arguments():

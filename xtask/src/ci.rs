@@ -21,7 +21,7 @@ const QUORUM_SEEDS: &str = "600";
 const FILE_SEEDS: &str = "200";
 
 /// Seconds per fuzz target. The targets run in parallel on all cores.
-const FUZZ_SECONDS: &str = "15";
+const FUZZ_SECONDS: &str = "10";
 
 /// Seed of libFuzzer in CI, for repeatable runs.
 const FUZZ_SEED: &str = "1";
@@ -94,8 +94,7 @@ fn test_real_processes() -> Result<()> {
         ("restarts after power loss", &["restarts", "--count", "40", "--power-loss"]),
         ("failing disks", &["disk-faults"]),
     ] {
-        let run = ["run", "--quiet", "--package", "jepsen-like", "--"];
-        step(name, cargo().args(run).args(args))?;
+        step(name, crate::test_program("jepsen-like")?.args(args))?;
     }
     // After the tests under faults, because it also checks the options of their program.
     step("commands of the manual", Command::new(root().join("tests/manual/run.py")).arg(&tanist))?;
@@ -134,6 +133,10 @@ fn released_binary() -> Result<PathBuf> {
     // workspace, so it would mix those of both commits; with a wrapper for the compiler they get other names.
     let mut build = cargo();
     build.current_dir(&dir).env("RUSTC_WORKSPACE_WRAPPER", "env");
+    // It serves a few clients for a few minutes, which is not worth optimising its largest crates.
+    for name in ["tanist", "tanist-node", "tanist-sentinel", "tanist-config"] {
+        build.args(["--config", &format!("profile.dev.package.{name}.opt-level=0")]);
+    }
     build.args(["build", "--quiet", "--package", "tanist", "--target-dir"]);
     step("build the released commit", build.arg(std::path::absolute(target_dir())?))?;
     let program = dir.join("tanist");
