@@ -78,7 +78,7 @@ impl Snapshot {
     /// `piece_threshold` bytes are emitted in pieces.
     pub(crate) fn begin(dbs: &mut [Db], piece_threshold: usize) -> Snapshot {
         let mut databases = Vec::new();
-        for (index, db) in (0..).map(DbIndex).zip(dbs) {
+        for (index, db) in (0..=u16::MAX).map(DbIndex).zip(dbs) {
             db.snapshot_slot = (!db.is_empty()).then_some(DbSlot(databases.len()));
             if !db.is_empty() {
                 let (len, volatile) = (db.len(), db.expires_len());

@@ -115,3 +115,11 @@ fn own_flush_of_watched_key_aborts_exec() {
     w.run(a, "MULTI");
     assert_eq!(w.run(a, "EXEC"), "(nil)");
 }
+
+#[test]
+fn last_of_the_most_databases_is_saved() {
+    let (mut w, c) = World::configured(&[("databases", "65535")]).with_client();
+    w.run_all(c, &["SELECT 65534", "SET last 1", "BGSAVE"]);
+    let file = super::saving::save_all(&mut w).expect("a file");
+    assert!(file.windows(4).any(|bytes| bytes == b"last"));
+}
