@@ -249,6 +249,7 @@ fn node(text: &[u8]) -> Result<NodeId, BadRequest> {
 }
 
 fn group(text: &[u8]) -> Result<String, BadRequest> {
-    let is_valid = !text.is_empty() && text.len() <= 255 && text.iter().all(u8::is_ascii_graphic);
+    let is_valid =
+        !text.is_empty() && text.len() <= crate::MAX_GROUP_NAME && text.iter().all(u8::is_ascii_graphic);
     if is_valid { Ok(String::from_utf8_lossy(text).into_owned()) } else { Err(BadRequest::Invalid("group")) }
 }

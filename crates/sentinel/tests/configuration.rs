@@ -59,11 +59,10 @@ fn invalid_lines_are_reported() {
     assert_eq!(bad("port 1\nnonsense 1\n").0, 2);
     assert_eq!(bad("sentinel nonsense\n").1, "Unknown sentinel directive or wrong number of arguments.");
     assert_eq!(bad("sentinel monitor m 127.0.0.1 6379 0\n").1, "The quorum must be a number of at least 1.");
-    assert!(
-        bad("sentinel monitor a,b 127.0.0.1 6379 1\n")
-            .1
-            .starts_with("The name of a group must be printable ASCII")
-    );
+    for name in ["a,b", &"n".repeat(256)] {
+        let (_, why) = bad(&format!("sentinel monitor {name} 127.0.0.1 6379 1\n"));
+        assert!(why.starts_with("The name of a group must be printable ASCII"), "{why}");
+    }
     assert_eq!(
         bad("sentinel monitor m db.example 6379 1\n").1,
         "A host name needs 'sentinel resolve-hostnames yes'."

@@ -183,9 +183,8 @@ pub fn yes_or_no(word: &str) -> Option<bool> {
 /// configuration files.
 pub fn is_valid_name(name: &str) -> bool {
     let is_plain = |b: u8| b.is_ascii_graphic() && !matches!(b, b',' | b'"' | b'\'' | b'\\' | b'#');
-    !name.is_empty() && name.bytes().all(is_plain)
+    (1..=255).contains(&name.len()) && name.bytes().all(is_plain)
 }
 
 /// What [`is_valid_name`] requires.
-pub const VALID_NAME: &str =
-    "use only ASCII letters, digits and punctuation, without spaces, commas, quotes, backslashes or '#'";
+pub const VALID_NAME: &str = "use only ASCII letters, digits and punctuation, without spaces, commas, quotes, backslashes or '#', and at most 255 of them";

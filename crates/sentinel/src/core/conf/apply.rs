@@ -111,8 +111,8 @@ fn monitor_statement(loaded: &mut Loaded, line: &Line, name: &str, args: &[Strin
     }
     if !is_valid_in_hello(group) {
         return Err(
-            "The name of a group must be printable ASCII without blanks and commas: sentinels exchange it in a \
-                    comma-separated message."
+            "The name of a group must be printable ASCII without blanks and commas, and at most 255 bytes long: \
+             sentinels exchange it in a comma-separated message."
                 .into(),
         );
     }
@@ -226,7 +226,8 @@ pub(crate) fn set(s: &mut GroupSettings, name: &str, value: &str) -> Result<(), 
 
 /// Returns whether the text can be a field of a hello, which is separated by commas, and of `INFO`.
 pub(crate) fn is_valid_in_hello(text: &str) -> bool {
-    !text.is_empty() && text.bytes().all(|b| b.is_ascii_graphic() && b != b',')
+    (1..=tanist_protocol::MAX_GROUP_NAME).contains(&text.len())
+        && text.bytes().all(|b| b.is_ascii_graphic() && b != b',')
 }
 
 fn number(text: &str) -> Result<u64, String> {
