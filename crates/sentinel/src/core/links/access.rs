@@ -36,7 +36,13 @@ impl Sentinel {
             LinkRole::Peer(_) => "SENTINEL CONFIG SET sentinel-pass".to_owned(),
             _ => format!("SENTINEL SET {} auth-pass", g.name),
         };
-        let (instance, remedy) = (self.describe(g, role.subject()), remedy(error, &setting));
+        let instance = self.describe(g, role.subject());
+        // The other sentinels may need that password, as they do while a group is replaced host by host.
+        if matches!(role, LinkRole::Peer(_)) && needs_no_password(error) {
+            return self
+                .log(Level::Notice, format!("{instance} has no password, so anybody can reconfigure it"));
+        }
+        let remedy = remedy(error, &setting);
         self.log(Level::Warning, format!("{instance} refuses us: {error}{remedy}"));
     }
 
@@ -123,12 +129,16 @@ fn is_denial(value: &Value) -> bool {
     is(b"NOAUTH") || is(b"NOPERM")
 }
 
+fn needs_no_password(error: &str) -> bool {
+    error.starts_with("ERR AUTH") || error.starts_with("ERR Client sent AUTH")
+}
+
 /// Returns what to do about an error, as the end of a log line. `setting` is the command that sets the password.
 fn remedy(error: &str, setting: &str) -> String {
     let is = |starts: &[&str]| starts.iter().any(|start| error.starts_with(start));
     if is(&["NOAUTH", "WRONGPASS", "ERR invalid password"]) {
         format!(" (set the right password with {setting} <password>)")
-    } else if is(&["ERR AUTH", "ERR Client sent AUTH"]) {
+    } else if needs_no_password(error) {
         format!(" (it needs no password: remove ours with {setting} \"\")")
     } else if is(&["NOPERM"]) {
         " (grant this to our user there with ACL SETUSER)".to_owned()
