@@ -7,13 +7,16 @@ use crate::error::Error;
 use crate::keys;
 use crate::node::Node;
 use crate::table::CommandIndex;
+use std::time::Duration;
 use tanist_config::choice::ProtectedAction;
 use tanist_keyspace::KeyHash;
 use tanist_resp::{Args, Proto};
-use tanist_types::LogPos;
+use tanist_types::{LogPos, Now};
 
 /// A reply may reveal the whole log.
 const ANY_CHANGE: LogPos = LogPos(u64::MAX);
+/// How long a `TANIST PAUSE` that has not run yet holds writes, in case its sentinel disconnects.
+const EARLY_HOLD: Duration = Duration::from_secs(2);
 
 /// Result of the checks.
 pub(super) enum Verdict {
@@ -180,6 +183,9 @@ impl Node {
         {
             return Verdict::Refuse(error);
         }
+        if command.full_name == "tanist|pause" && self.has_running_write() && !self.is_replica() {
+            return self.delay_pause(run.now);
+        }
         if let Some(busy) = self.scripting.busy()
             && !self.may_interrupt_script(command)
         {
@@ -247,6 +253,20 @@ impl Node {
             && command.family != Family::Scripting
             && self.commit.quorum.is_reached()
             && !session.is_subscribed()
+    }
+
+    /// S-FO4: after the reply to `TANIST PAUSE`, the log must have every write that is or will be acknowledged. So the command
+    /// waits for the one that is running, and no other may begin meanwhile.
+    #[cold]
+    fn delay_pause(&mut self, now: Now) -> Verdict {
+        if let Some(Some(error)) = self.scripting.busy() {
+            return Verdict::Refuse(error);
+        }
+        if self.repl.role.hold().is_none() {
+            self.hold_writes(now.mono + EARLY_HOLD, None);
+            self.repl.unsettle();
+        }
+        Verdict::Hold
     }
 
     /// Whether a command runs while a script is suspended. A primary keeps its role until the script has ended: otherwise

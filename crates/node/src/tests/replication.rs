@@ -1044,6 +1044,24 @@ fn tanist_pause_holds_writes_until_target_caught_up() {
     assert_eq!(c.members[0].world.run(reader, "SET b 1"), "OK");
 }
 
+/// S-FO4: the sentinel takes the end of the log after the reply for all that the target needs.
+#[test]
+fn tanist_pause_replies_only_when_a_running_script_is_in_the_log() {
+    let mut c = Group::replicated(2);
+    let world = &mut c.members[0].world;
+    let (client, other, sentinel) = (world.connect(), world.connect(), world.connect());
+    let script = b"EVAL \"for i = 1, 5000 do redis.call('ping') end return redis.call('incr', 'n')\" 0\r\n";
+    world.raw(client, script);
+    assert!(world.node.scripting.is_suspended());
+    assert!(world.replies(sentinel, "TANIST PAUSE g 5000 10.0.0.1 7001").is_empty());
+    c.run_until_idle();
+    let world = &mut c.members[0].world;
+    assert_eq!(world.raw(other, script), (Vec::new(), Next::Wait));
+    assert!(!world.node.scripting.is_suspended(), "a second script has overtaken the pause");
+    assert_eq!(world.run(sentinel, "TANIST PAUSE g 5000 10.0.0.1 7001"), "OK");
+    assert_eq!(c.run(1, "GET n"), "1");
+}
+
 /// Messages of sentinels are published while writes are held, and are not logged. A primary that steps down
 /// ends the hold.
 #[test]

@@ -87,6 +87,11 @@ impl Node {
         self.repl.replicas.throttle.admit(room, &mut self.clients.sessions, now.mono, outs);
     }
 
+    /// Whether a script, a transaction or a `MIGRATE` has begun whose changes are not in the log yet.
+    pub(crate) fn has_running_write(&self) -> bool {
+        self.scripting.is_suspended() || self.migration.running.is_some()
+    }
+
     /// Holds writes until a time, or until `target` has caught up and a sentinel resumes them (`TANIST PAUSE`).
     pub(crate) fn hold_writes(&mut self, until: Mono, target: Option<Address>) {
         // They would delay the election of the new primary.

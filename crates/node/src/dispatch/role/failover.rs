@@ -16,7 +16,7 @@ impl Node {
         if !self.repl.role.failover_runs() {
             return;
         }
-        let is_busy = self.scripting.is_suspended() || self.migration.running.is_some();
+        let is_busy = self.has_running_write();
         match self.repl.role.failover_step(&self.repl.replicas.links, self.log.end(), is_busy, now.mono) {
             None => {}
             Some(FailoverStep::HandOver(target)) => self.hand_over(target, now, outs),
