@@ -257,7 +257,13 @@ impl Node {
         if self.clients.pause.is_some_and(|p| p.until <= now.mono) {
             self.unpause(outs);
         }
+        let was_suspended = self.scripting.is_suspended();
         self.suspended_slice(now, outs, watch);
+        // If scripts follow each other, no other moment allows a snapshot to begin.
+        if was_suspended && !self.scripting.is_suspended() && !self.debug.cron_paused {
+            self.save_if_due(now, outs);
+            self.rewrite_if_due(now, outs);
+        }
         if now.mono >= self.next_cron {
             self.next_cron = now.mono + CRON;
             if !self.debug.cron_paused {

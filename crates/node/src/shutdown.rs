@@ -194,6 +194,16 @@ impl Shutdown {
         self.on_disk_failure = OnDiskFailure::Decide;
     }
 
+    /// Whether it waits for a running script: `NOSAVE` is the way to end one that cannot be killed.
+    pub(crate) fn lets_script_end(&self) -> bool {
+        self.request.save != Some(false)
+    }
+
+    /// Whether it waits for no further entry to reach the replicas.
+    pub(crate) fn has_ended_log(&self) -> bool {
+        !matches!(self.awaits, Awaits::Switchover { .. } | Awaits::Replicas)
+    }
+
     /// Whether the append-only file is to be completed next.
     pub(crate) fn awaits_file(&self) -> bool {
         self.awaits == Awaits::File

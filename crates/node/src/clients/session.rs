@@ -118,6 +118,8 @@ pub(crate) struct Session {
     /// Settings of `CLIENT TRACKING`, if it is on.
     pub(crate) tracking: Option<Box<Tracking>>,
     pub(crate) waiting: Option<Waiting>,
+    /// Set from the delay of a command until it is tried again.
+    pub(crate) ticket: Option<super::waiting::Ticket>,
     /// One of its scripts is running a command.
     pub(crate) in_script: bool,
     /// End of the log after its last write.
@@ -185,6 +187,7 @@ impl Session {
             redirects: false,
             tracking: None,
             waiting: None,
+            ticket: None,
             in_script: false,
             last_write: LogPos::ZERO,
             sentinel: false,

@@ -36,7 +36,7 @@ mod users;
 mod window;
 
 use crate::clients::buffers::{close_for_large_replies, reply_limit};
-use crate::clients::session::{ReplyMode, Session, SessionId, SessionKind, Waiting, apply_reply_mode};
+use crate::clients::session::{ReplyMode, Session, SessionId, SessionKind, apply_reply_mode};
 use crate::command::{Command, Family, Flags};
 use crate::commit::BatchReply;
 use crate::context::Ctx;
@@ -211,13 +211,13 @@ impl Node {
             self.command_of_replica(run, session, args, prepared);
             return true;
         }
-        let start = run.out.len();
+        let (start, ticket) = (run.out.len(), session.ticket.take());
         let resolved = self.resolve(args, prepared.index);
         session.last_command = resolved.as_ref().ok().map(|&(_, command)| command);
         match resolved {
             Ok((index, command)) => match self.admit(run, session, args, (index, command), prepared.hash) {
                 Verdict::Hold => {
-                    session.waiting = Some(Waiting::Paused);
+                    self.clients.delay(session, ticket);
                     return false;
                 }
                 Verdict::Refuse(error) => {

@@ -194,7 +194,9 @@ impl Node {
         let is_broken = self.repl.copy.is_broken();
         let (receives_data, can_save) = (self.receives_data() || is_broken, !self.snapshot_running());
         let Some(ending) = &mut self.shutdown.running else { return };
-        if ending.end_wait_for_replicas(now.mono, || self.repl.replicas.have_all(&self.log)) {
+        let awaits_script = matches!(self.scripting.busy(), Some(None)) && ending.lets_script_end();
+        if ending.end_wait_for_replicas(now.mono, || !awaits_script && self.repl.replicas.have_all(&self.log))
+        {
             self.repl.replicas.log_lagging_replicas(&self.log, now, outs);
             self.log.finish_file(&self.config, &self.saving, now, outs);
         }

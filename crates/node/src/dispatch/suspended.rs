@@ -10,6 +10,7 @@ use crate::node::Node;
 use crate::output::{Output, Outputs};
 use crate::replication::HeldBy;
 use crate::scripting::{Suspended, SuspendedWork};
+use crate::shutdown::Shutdown;
 use std::time::Duration;
 use tanist_resp::Args;
 use tanist_types::Now;
@@ -109,19 +110,26 @@ impl Node {
         now: Now,
         outs: &mut Outputs,
     ) {
-        if !self.log.effects.is_empty() {
+        let has_changes = !self.log.effects.is_empty();
+        if has_changes {
             self.log.commit_effects();
             session.last_write = self.log.end();
         }
+        // The clients that have waited come before the next command of this one.
+        self.clients.release_paused(outs);
         let id = session.id;
         if !is_closed {
             self.clients.sessions.put_back(session);
-            if let Some(bytes) = reply {
-                outs.send(id, bytes);
+            // The replicas and the append-only file will not get these changes before the exit.
+            if has_changes && self.shutdown.running.as_ref().is_some_and(Shutdown::has_ended_log) {
+                outs.push(Output::Close { session: id, flush: true });
+            } else {
+                if let Some(bytes) = reply {
+                    outs.send(id, bytes);
+                }
+                outs.push(Output::Resume(id));
             }
-            outs.push(Output::Resume(id));
         }
-        outs.release_paused();
         if let Some(up) = self.repl.role.upstream_mut() {
             up.set_held(HeldBy::Suspended, false, now, outs);
         }

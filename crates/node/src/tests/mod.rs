@@ -31,6 +31,7 @@ mod info;
 mod key_permissions;
 mod length_first_sync;
 mod lists;
+mod long_scripts;
 mod memory;
 mod migrate;
 mod model;

@@ -89,3 +89,17 @@ fn shutdown_abort_replies_to_every_client() {
     assert!(!outcome(w).0);
     assert_eq!(w.run(other, "SET a 2"), "OK");
 }
+
+/// Its `PING` would wait behind the hello, so it would replace a primary that still has unreplicated writes.
+#[test]
+fn hello_of_a_sentinel_does_not_wait_for_the_shutdown() {
+    let mut c = lagging();
+    let w = &mut c.members[0].world;
+    let sentinel = w.connect();
+    w.run(sentinel, "CLIENT SETNAME sentinel-x");
+    block_on(w, "SHUTDOWN");
+    block_on(w, "PUBLISH __sentinel__:hello hi");
+    let end = w.node.log.end();
+    w.assert_replies(sentinel, &[("PUBLISH __sentinel__:hello hi", ":0"), ("PING", "PONG")]);
+    assert_eq!(w.node.log.end(), end);
+}
