@@ -51,6 +51,12 @@ impl Node {
         }
     }
 
+    /// Returns the length of the snapshot that is being loaded, as far as it was read. Its file may be longer.
+    #[must_use]
+    pub fn loaded_length(&self) -> u64 {
+        self.loading.as_ref().map_or(0, Loader::length)
+    }
+
     /// Puts the loaded data in use at the end of the file. Returns the number of keys.
     ///
     /// # Errors

@@ -371,6 +371,11 @@ impl Loader {
         self.loaded.data.reserve(self.db, keys as usize, expiring.min(keys) as usize);
     }
 
+    /// The number of bytes of the snapshot that were read, without any that follow it.
+    pub(crate) fn length(&self) -> u64 {
+        self.reader.position()
+    }
+
     /// Returns the loaded data.
     ///
     /// # Errors

@@ -255,6 +255,38 @@ fn snapshot_of_a_run_without_the_append_only_file_is_kept() {
     assert!(exists(&server, "dump.rdb.not-loaded-1"), "{}", server.log());
 }
 
+/// `redis-cli --rdb -` leaves the mark of the transfer at the end of its output.
+#[test]
+fn bytes_after_the_snapshot_do_not_enter_the_append_only_file() {
+    let server = Server::start("streamed", &[]);
+    assert_eq!(server.connect().command("SET a 1"), "OK");
+    let server = restart(server, &["--appendonly", "yes"], |dir| {
+        let snapshot = dir.join("dump.rdb");
+        fs::write(&snapshot, [fs::read(&snapshot).unwrap(), vec![b'5'; 40]].concat()).unwrap();
+    });
+    assert_eq!(server.connect().command("SET b 2"), "OK");
+    let server = restart(server, &["--appendonly", "yes"], |_| {});
+    assert_eq!(server.connect().command("MGET a b"), "1 2");
+}
+
+/// With `fs.protected_hardlinks`, Linux refuses a link to a file that the process neither owns nor may write.
+#[test]
+fn snapshot_of_another_user_is_kept() {
+    let other = Server::start("other-user", &[]);
+    assert_eq!(["SET k v", "SAVE"].map(|line| other.connect().command(line)), ["OK"; 2]);
+    let dir = Server::start("own-user", &["--appendonly", "yes"]).stop();
+    let (backup, snapshot) = (fs::read(other.dir.join("dump.rdb")).unwrap(), dir.join("dump.rdb"));
+    fs::write(&snapshot, &backup).unwrap();
+    // Only root can give a file away, and it must then lose its rights to that file.
+    let mut command = std::process::Command::new("setpriv");
+    if std::os::unix::fs::chown(&snapshot, Some(65534), None).is_ok() {
+        command.arg("--bounding-set=-fowner,-dac_override");
+    }
+    let server = Server::start_with(command.arg(program().get_program()), dir, &["--appendonly", "yes"]);
+    assert_eq!(server.connect().command("SAVE"), "OK");
+    assert_eq!(fs::read(server.dir.join("dump.rdb.not-loaded-1")).unwrap(), backup, "{}", server.log());
+}
+
 /// Returns the names of the snapshots that were kept.
 fn kept(server: &Server) -> Vec<String> {
     let names =

@@ -41,9 +41,9 @@ pub async fn load(host: &impl Host, source: Source) -> Result<(), String> {
     match source {
         Source::Snapshot => {
             found = existing_files(host.fs(), &config).await.map_err(unusable)?;
-            let is_loaded = snapshot::load(host, &config).await?;
+            let loaded = snapshot::load(host, &config).await?;
             if config.appendonly {
-                snapshot::create_base(host, &config, is_loaded, &mut found).await?;
+                snapshot::create_base(host, &config, loaded, &mut found).await?;
             }
         }
         Source::Files(manifest) => {

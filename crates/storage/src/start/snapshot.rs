@@ -26,19 +26,21 @@ impl fmt::Display for Failure {
     }
 }
 
-/// Loads the snapshot file. Returns whether there is one.
-pub(super) async fn load(host: &impl Host, config: &ServerConfig) -> Result<bool, String> {
+/// Loads the snapshot file, if there is one. Returns the length of the snapshot. The file may have more bytes, such as the
+/// mark that `redis-cli --rdb -` leaves at its end.
+pub(super) async fn load(host: &impl Host, config: &ServerConfig) -> Result<Option<u64>, String> {
     let (fs, start) = (host.fs(), host.now());
     let load = async {
         let file = fs.open(&lossless::path(&config.dbfilename), Mode::Read).await;
-        let Some(file) = if_found(file).map_err(Failure::Io)? else { return Ok(false) };
+        let Some(file) = if_found(file).map_err(Failure::Io)? else { return Ok(None) };
         let size = fs.file_metadata(&file).await.ok().map(|file| file.len);
         host.with_node(|node, now, _| node.load_begin(now, size));
         feed_snapshot(host, &file, Some(start)).await?;
+        let length = host.with_node(|node, _, _| node.loaded_length());
         let keys = host.with_node(|node, now, outs| node.load_end(now, outs)).map_err(Failure::Format)?;
         tracing::info!("The snapshot has {keys} keys.");
         tracing::info!("Loaded the snapshot in {:.3} seconds.", host.now().since(start).as_secs_f64());
-        Ok(true)
+        Ok(Some(length))
     };
     load.await.map_err(|failure| match failure {
         Failure::Io(_) => format!("Can't read the snapshot: {failure}."),
@@ -65,22 +67,22 @@ pub(crate) async fn feed_snapshot<H: Host>(
     }
 }
 
-/// Creates the base file of a new append-only file: the snapshot file if it `is_loaded`, or else one without data.
+/// Creates the base file of a new append-only file: the `loaded` bytes of the snapshot file, or else one without data.
 pub(super) async fn create_base(
     host: &impl Host,
     config: &ServerConfig,
-    is_loaded: bool,
+    loaded: Option<u64>,
     found: &mut FoundFiles,
 ) -> Result<(), String> {
     let (fs, location) = (host.fs(), Location::of(config));
     let empty = host.with_node(|node, now, _| node.empty_base(now));
-    let is_snapshot = is_loaded || config.aof_use_rdb_preamble;
+    let is_snapshot = loaded.is_some() || config.aof_use_rdb_preamble;
     let base = found.names.new_base(if is_snapshot { BaseFormat::Snapshot } else { BaseFormat::Commands });
     let path = location.path(&base.name);
     let create = async {
         create_directory(fs, &location.dir).await?;
-        if is_loaded {
-            return copy_or_link(fs, &lossless::path(&config.dbfilename), &path).await;
+        if let Some(length) = loaded {
+            return copy_or_link(fs, &lossless::path(&config.dbfilename), &path, length).await;
         }
         let new = new_base(fs, &path).await?;
         let written = fs.append(new.file(), if is_snapshot { &empty } else { &[] }).await;
@@ -97,19 +99,22 @@ async fn new_base<F: FileSystem>(fs: &F, path: &Path) -> io::Result<AtomicFile<F
 }
 
 /// Copies the snapshot file. A link would be faster, but then copying a backup over the snapshot file would also change
-/// the base file. So it is used only if there is no space for a copy.
-async fn copy_or_link(fs: &impl FileSystem, from: &Path, to: &Path) -> io::Result<()> {
+/// the base file. So it is used only if there is no space for a copy. Bytes after `length` would be read as commands.
+async fn copy_or_link(fs: &impl FileSystem, from: &Path, to: &Path, length: u64) -> io::Result<()> {
     let (from, _) = fs.target(from);
     let source = fs.open(&from, Mode::Read).await?;
     let copied = async {
         let (new, mut chunk) = (new_base(fs, to).await?, vec![0; CHUNK]);
         fs.keep_access(new.file(), &from);
         let written = async {
+            let mut left = length;
             loop {
-                match fs.read(&source, &mut chunk).await? {
-                    0 => return Ok(()),
-                    read => fs.append(new.file(), &chunk[..read]).await?,
+                let read = left.min(fs.read(&source, &mut chunk).await? as u64);
+                if read == 0 {
+                    return Ok(());
                 }
+                fs.append(new.file(), &chunk[..read as usize]).await?;
+                left -= read;
             }
         };
         let written = written.await;
@@ -117,6 +122,9 @@ async fn copy_or_link(fs: &impl FileSystem, from: &Path, to: &Path) -> io::Resul
     };
     match copied.await {
         Err(error) if lacks_space(&error) => {
+            if fs.file_metadata(&source).await?.len > length {
+                return Err(error);
+            }
             fs.sync(&source).await?;
             fs.link(&from, to).await?;
             fs.sync_directory_of(to).await

@@ -83,8 +83,13 @@ impl AppendOnlyFile {
         Ok(manifest.files().map(|file| self.location.path(&file.name)).collect())
     }
 
-    /// Whether the directory has the manifest of another server.
+    /// Whether the directory has the manifest of another server, or is the node's own or a parent of that.
     fn is_shared(&self) -> bool {
+        let real = |path: Option<&Path>| path?.canonicalize().ok();
+        let dirs = real(self.single.parent()).zip(real(Some(&self.location.dir)));
+        if dirs.is_some_and(|(node_dir, dir)| node_dir.starts_with(dir)) {
+            return true;
+        }
         let mut files =
             fs::read_dir(&self.location.dir).into_iter().flatten().flatten().map(|file| file.path());
         files.any(|file| {

@@ -185,9 +185,11 @@ impl Snapshot<'_> {
         let census = tanist_server::check_snapshot(&mut file)
             .map_err(Error::msg)
             .with_context(|| format!("nothing was changed: {} is no complete snapshot", path.display()))?;
+        // A node recognises the file by its last bytes, also if they follow the snapshot.
         let mut checksum = [0; 8];
         file.rewind()
-            .and_then(|()| file.read_exact_at(&mut checksum, census.bytes.saturating_sub(8)))
+            .and_then(|()| file.metadata())
+            .and_then(|found| file.read_exact_at(&mut checksum, found.len().saturating_sub(8)))
             .with_context(|| format!("cannot read {} again", path.display()))?;
         let identity = RestoreSource::Snapshot(Some(u64::from_le_bytes(checksum)).filter(|sum| *sum != 0));
         let databases = census.databases.keys().last().map_or(0, |db| u32::from(db.0) + 1);

@@ -359,6 +359,27 @@ fn files_of_another_server_in_the_directory_stay() {
 }
 
 #[test]
+fn append_only_file_in_the_directory_of_the_node_is_replaced() {
+    let mut group = Group::new("flat", 1, "appendonly yes\nappenddirname .");
+    let backup = group.back_up(&[0]);
+    group.stop(0);
+    group.restore(0, Some(&backup));
+    assert_eq!(group.call(0, "GET k"), "saved");
+}
+
+/// `redis-cli --rdb -` cannot cut the mark of a transfer off its output.
+#[test]
+fn backup_with_bytes_after_the_snapshot_is_restored() {
+    let mut group = Group::new("streamed", 2, "appendonly yes");
+    group.await_primary(0, 2);
+    let backup = group.back_up(&[0, 1]);
+    fs::write(&backup, [fs::read(&backup).unwrap(), vec![b'5'; 40]].concat()).unwrap();
+    group.stop(0);
+    group.restore(0, Some(&backup));
+    group.await_value(&[0, 1], "k", "saved");
+}
+
+#[test]
 fn running_node_is_detected_without_its_port() {
     let mut group = Group::new("no-port", 1, "enable-protected-configs yes");
     let backup = group.back_up(&[0]);
