@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 
 use anyhow::{Context, Result, bail};
 use tanist_admin::output::print_stderr;
-use tanist_config::Included;
 use tanist_config::file::ConfigFile;
 use tanist_lab::group::layout::Layout;
 use tanist_lab::process::Program;
@@ -19,7 +18,8 @@ use crate::configuration::mistakes::Line;
 pub(crate) fn check(directives: &Directives, layout: &Layout) -> Result<Vec<String>> {
     let mut warnings = Vec::new();
     check_each(directives, &layout.name, |line, place| {
-        let found = check_line(layout, line).context(place.to_owned())?;
+        let later = directives.lines(line.kind).get(line.earlier.len() + 1..).unwrap_or_default();
+        let found = check_line(layout, line, later).context(place.to_owned())?;
         warnings.extend(found.iter().map(|why| format!("{place}: {why}")));
         Ok(())
     })?;
@@ -37,7 +37,8 @@ pub(crate) fn warn(warnings: &[String]) {
     warnings.iter().for_each(|warning| print_stderr(format_args!("warning: {warning}")));
 }
 
-fn check_line(layout: &Layout, line: Line<'_>) -> Result<Vec<String>> {
+/// `later` are the lines after it.
+fn check_line(layout: &Layout, line: Line<'_>, later: &[String]) -> Result<Vec<String>> {
     let words = words(line.text)?;
     let Some((name, args)) = words.split_first().filter(|_| !line.text.contains(['\n', '\r'])) else {
         bail!(
@@ -48,31 +49,64 @@ fn check_line(layout: &Layout, line: Line<'_>) -> Result<Vec<String>> {
     if let Some(why) = why_reserved(layout, line.kind, &name.to_ascii_lowercase(), args) {
         bail!("{why}");
     }
-    match layout.members.iter().find(|m| m.kind == line.kind) {
-        Some(member) if *layout.program(line.kind) == Program::Own => {
-            let dir = ConfigDir::at(layout.member_dir(member));
-            line.check(&mut |pattern| {
-                let files = dir.include(pattern)?;
-                files.iter().find_map(leaves_the_group).map_or(Ok(files), Err)
-            })
-        }
-        // Directives of other programs are not checked.
+    let Some(member) = layout.members.iter().find(|m| m.kind == line.kind) else { return Ok(Vec::new()) };
+    let dir = ConfigDir::at(layout.member_dir(member));
+    if let [pattern] = args
+        && name.eq_ignore_ascii_case("include")
+    {
+        Includes { layout, kind: line.kind, dir: &dir, later }.check(pattern, &mut BTreeSet::new())?;
+    }
+    match layout.program(line.kind) {
+        Program::Own => line.check(&mut |pattern| dir.include(pattern)),
+        // Other programs have other directives.
         _ => Ok(Vec::new()),
     }
 }
 
-/// Returns the error for an included file that would give a member the data or the primary of a real deployment.
-fn leaves_the_group(file: &Included) -> Option<String> {
-    let parsed = ConfigFile::parse(&file.bytes).ok()?;
-    parsed.statements().find_map(|line| {
-        let why = match (line.name.as_str(), line.text_args().first().map(String::as_str)) {
-            ("dir", Some("." | "./")) => return None,
-            ("dir", _) => OWN_DIRECTORY,
-            ("replicaof" | "slaveof", _) => SENTINELS_DECIDE,
-            _ => return None,
+/// Included files often come from a real deployment, whose data, sockets and members a local group must not get.
+struct Includes<'a> {
+    layout: &'a Layout,
+    kind: Kind,
+    dir: &'a ConfigDir,
+    /// The directives that override those of the files.
+    later: &'a [String],
+}
+
+impl Includes<'_> {
+    /// Checks the files of a pattern, and those that they include. The member itself reports a file that it cannot read.
+    fn check(&self, pattern: &str, seen: &mut BTreeSet<String>) -> Result<()> {
+        for file in self.dir.include(pattern).unwrap_or_default() {
+            if !seen.insert(file.path.clone()) {
+                continue;
+            }
+            for line in ConfigFile::parse(&file.bytes).unwrap_or_default().statements() {
+                let (name, args) = (line.name.as_str(), line.text_args());
+                if let ("include", [pattern]) = (name, &args[..]) {
+                    self.check(pattern, seen)?;
+                } else if let Some(why) = self.why_refused(name, &args) {
+                    bail!("line {} of {} sets {name}, but {why}", line.line, file.path);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn why_refused(&self, name: &str, args: &[String]) -> Option<&'static str> {
+        let sets_it = |line: &String| {
+            words(line).is_ok_and(|words| words.first().is_some_and(|first| first.eq_ignore_ascii_case(name)))
         };
-        Some(format!("line {} of {} sets {}, but {why}", line.line, file.path, line.name))
-    })
+        match (name, args.first().map(|word| word.to_ascii_lowercase()).as_deref()) {
+            ("dir", Some("." | "./")) => None,
+            ("logfile", Some(file)) if !file.contains('/') => None,
+            ("sentinel", Some("monitor")) => Some("the sentinels would join those of that group"),
+            ("bind" | "daemonize" | "logfile" | "pidfile" | "unixsocket", _)
+                if self.later.iter().any(sets_it) =>
+            {
+                None
+            }
+            _ => why_reserved(self.layout, self.kind, name, args),
+        }
+    }
 }
 
 const OWN_DIRECTORY: &str = "every member has its own directory; choose the group's with --dir";
@@ -178,11 +212,35 @@ mod tests {
     }
 
     #[test]
-    fn included_file_must_not_name_another_directory_or_a_primary() {
-        let error = |text: &str| leaves_the_group(&Included { path: "a.conf".into(), bytes: text.into() });
-        assert_eq!(error("dir ./\nmaxmemory 1gb\n"), None);
-        assert!(error("save 60 1\nDIR /var/lib/redis\n").unwrap().starts_with("line 2 of a.conf sets dir"));
-        assert!(error("slaveof 10.0.0.1 6379").unwrap().ends_with(SENTINELS_DECIDE));
+    fn included_files_must_not_lead_to_a_real_deployment_with_any_program() {
+        let dir = tanist_lab::Directory::new("includes").unwrap();
+        let include = |name: &str| format!("include {}", dir.join(name).display());
+        std::fs::write(dir.join("outer.conf"), include("a.conf")).unwrap();
+        for program in [Program::Own, Program::Path("redis-server".into())] {
+            let mut layout = crate::configuration::sample();
+            (layout.server, layout.sentinel) = (program.clone(), program);
+            let error = |kind, text: &str, later: &[&str]| {
+                std::fs::write(dir.join("a.conf"), text).unwrap();
+                let lines = [include("outer.conf")]
+                    .into_iter()
+                    .chain(later.iter().map(|&line| line.into()))
+                    .collect();
+                let directives = match kind {
+                    Kind::Node => Directives { node: lines, ..Directives::default() },
+                    Kind::Sentinel => Directives { sentinel: lines, ..Directives::default() },
+                };
+                check(&directives, &layout).err().map_or(String::new(), |e| format!("{e:#}"))
+            };
+            assert_eq!(error(Kind::Node, "dir ./\nlogfile own.log\nmaxmemory 1gb\n", &[]), "");
+            assert_eq!(error(Kind::Node, "pidfile /run/p", &["pidfile p"]), "");
+            assert!(error(Kind::Node, "save 60 1\nDIR /var/lib/redis\n", &[]).contains("line 2 of "));
+            for line in ["slaveof 10.0.0.1 6379", "port 6379", "unixsocket /run/s", "logfile /var/log/l"] {
+                assert!(error(Kind::Node, line, &[]).contains("a.conf sets "), "{line}");
+            }
+            assert!(
+                error(Kind::Sentinel, "sentinel monitor shop 10.0.0.1 6379 2", &[]).contains("would join")
+            );
+        }
     }
 
     #[test]

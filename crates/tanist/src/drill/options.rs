@@ -5,6 +5,7 @@ use std::sync::PoisonError;
 
 use anyhow::{Context, Result, bail};
 use clap::Args;
+use tanist_config::ServerConfig;
 use tanist_lab::drill::full_disk::require_stored;
 use tanist_lab::drill::report::Run;
 use tanist_lab::drill::settings::ExtraDirectives;
@@ -114,6 +115,7 @@ impl GroupOptions {
                 replicas = nodes - 1
             );
         }
+        require_group(&loaded.config, nodes, self.tls)?;
         if fills_disk {
             let config = &loaded.config;
             require_stored(config.appendonly, !config.save.is_empty() && config.stop_writes_on_bgsave_error)?;
@@ -193,4 +195,26 @@ impl GroupOptions {
             ..temporary::spec("drill", Topology { directives, ..topology })
         })
     }
+}
+
+/// Rejects settings with which several nodes on one machine cannot form a group.
+fn require_group(config: &ServerConfig, nodes: u16, has_tls: bool) -> Result<()> {
+    if config.cluster_enabled {
+        bail!("a drill tests a group with sentinels. Leave out 'cluster-enabled yes'");
+    }
+    if nodes == 1 {
+        return Ok(());
+    }
+    if config.metrics_port != 0 || config.tls_port != 0 && !has_tls {
+        bail!("all nodes would listen on the same port. Leave out metrics-port and tls-port");
+    }
+    if !config.requirepass.is_empty()
+        && config.masteruser.is_empty()
+        && config.masterauth != config.requirepass
+    {
+        bail!(
+            "the primary would reject the masterauth of its replicas. Leave it out: it is set to requirepass"
+        );
+    }
+    Ok(())
 }
