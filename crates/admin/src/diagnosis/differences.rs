@@ -31,6 +31,12 @@ pub(super) fn warnings(facts: &Facts) -> Vec<String> {
         if let Some(why) = primary.rejected_by.get(address) {
             all.push(format!("after a failover, {} {}", primary.address, rejected_login(replica, why)));
         }
+        if replica.status.is_none() && replica.info.number("unexpected_error_replies") > 0 {
+            all.push(format!(
+                "{address} has skipped commands of its primary, so it may lack acknowledged writes; its log names them. Do not \
+                 move the primary there, and use only commands that all nodes have"
+            ));
+        }
         let users = different_users(primary, replica);
         if !users.is_empty() {
             all.push(format!(

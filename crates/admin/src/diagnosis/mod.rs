@@ -217,7 +217,7 @@ impl Members<'_> {
     fn node(&self, address: &str) -> Result<Node> {
         let mut client = self.node_account.connect(address)?;
         let mut info = Fields::new();
-        for section in ["replication", "persistence", "server", "memory", "clients", "keyspace"] {
+        for section in ["replication", "persistence", "server", "memory", "clients", "stats", "keyspace"] {
             info.append(&mut client.info(section)?);
         }
         let is_tanist = info.contains_key("tanist_role");

@@ -33,7 +33,7 @@ pub(super) fn missing(facts: &Facts) -> Vec<String> {
         all.extend(writes(&facts.primary, facts.refusal.as_deref(), &facts.access));
         all.extend(of_nodes(&nodes));
         all.extend(successor(facts));
-        all.extend(facts.replicas.iter().filter_map(memory));
+        all.extend(facts.replicas.iter().filter_map(|replica| memory(replica, &facts.primary)));
         all.extend(facts.replicas.iter().filter_map(pause));
         all.extend(quorum_commit(facts));
     }
@@ -236,11 +236,21 @@ fn disk(node: &Node) -> Option<String> {
     })
 }
 
-/// Checks that a replica that may be promoted would have memory for writes. It ignores `maxmemory` until then.
-fn memory(replica: &Node) -> Option<String> {
+/// Returns the memory of a node that counts for `maxmemory`, and that limit.
+fn used_and_limit(Node { info, .. }: &Node) -> (usize, usize) {
+    (
+        info.number("used_memory").saturating_sub(info.number("mem_not_counted_for_evict")),
+        info.number("maxmemory"),
+    )
+}
+
+/// Checks that a replica that may be promoted would have memory for its keys and for writes. It ignores `maxmemory` until then.
+fn memory(replica: &Node, primary: &Node) -> Option<String> {
     let Node { address, info, .. } = replica;
-    let used = info.number("used_memory").saturating_sub(info.number("mem_not_counted_for_evict"));
-    let limit = info.number("maxmemory");
+    let (used, limit) = used_and_limit(replica);
+    if limit == 0 || used <= limit || !replica.may_lead() {
+        return None;
+    }
     let mut databases = info.iter().filter(|(name, _)| name.starts_with("db"));
     let can_evict = match info.text("maxmemory_policy") {
         "noeviction" => false,
@@ -249,11 +259,18 @@ fn memory(replica: &Node) -> Option<String> {
         }
         _ => true,
     };
-    let is_full = limit > 0 && used > limit && !can_evict;
-    (is_full && replica.may_lead()).then(|| {
-        format!(
+    if !can_evict {
+        return Some(format!(
             "{address} would refuse writes after a failover (OOM): it uses {used} bytes, its maxmemory is {limit}, and it \
              evicts no keys. Raise its limit with `CONFIG SET maxmemory`"
+        ));
+    }
+    // A primary near its limit evicts keys itself, and a lower limit on the replica is a choice.
+    let (primary_used, primary_limit) = used_and_limit(primary);
+    (primary_limit <= limit && primary_used < primary_limit - primary_limit / 10).then(|| {
+        format!(
+            "{address} would evict keys after a failover: it uses {used} bytes for the data that takes {primary_used} on the \
+             primary, and its maxmemory is {limit}. Raise its limit with `CONFIG SET maxmemory`"
         )
     })
 }

@@ -208,6 +208,24 @@ fn replica_that_would_lack_memory_as_the_primary_is_not_healthy() {
     assert_eq!(harmless.map(findings), [""; 4]);
 }
 
+/// The same data can take more memory in another program.
+#[test]
+fn replica_that_would_evict_what_the_primary_keeps_is_not_healthy() {
+    for (used, limit, is_found) in [("400", "1000", true), ("990", "1000", false), ("1400", "4000", false)] {
+        let mut facts = group(&[1, 2, 3]);
+        for (node, used, limit) in
+            [(&mut facts.primary, used, limit), (&mut facts.replicas[0], "1400", "1000")]
+        {
+            for (name, value) in
+                [("used_memory", used), ("maxmemory", limit), ("maxmemory_policy", "allkeys-lru")]
+            {
+                set(&mut node.info, name, value);
+            }
+        }
+        assert_eq!(missing(&facts).join("\n").contains("would evict keys"), is_found, "{used} of {limit}");
+    }
+}
+
 #[test]
 fn differences_between_nodes_are_warnings() {
     let warnings = |users: [&str; 2], change: fn(&mut Facts)| {
@@ -225,6 +243,8 @@ fn differences_between_nodes_are_warnings() {
         warnings(["a on #1", "a on #1 alldbs"], |f| set(&mut f.primary.info, "redis_version", "7")),
         ""
     );
+    let skipped = warnings(["a", "a"], |f| set(&mut f.replicas[0].info, "unexpected_error_replies", "2"));
+    assert!(skipped.starts_with("10.0.0.2:6379 has skipped commands"), "{skipped}");
     let stored = warnings(["a", "a"], |f| set(&mut f.replicas[1].info, "aof_enabled", "1"));
     assert!(stored.starts_with("appendonly is no on the primary, but yes on 10.0.0.3"), "{stored}");
     assert!(warnings(["a off", "a on #1"], |_| ()).contains("admits users that the primary does not: a."));
