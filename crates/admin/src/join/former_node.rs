@@ -14,12 +14,19 @@ const PATHS: [&str; 3] = ["/etc/valkey/valkey.conf", "/etc/redis/redis.conf", "/
 /// The directives that decide whether a node keeps its data, and whether it is promoted.
 const NAMES: [&str; 3] = ["appendonly", "appendfsync", "replica-priority"];
 
+/// Returns the path and the content of its configuration file.
+fn file() -> Option<(&'static str, Vec<u8>)> {
+    PATHS.into_iter().find_map(|path| Some((path, std::fs::read(path).ok()?)))
+}
+
+/// Whether it had save points or an append-only file.
+pub(super) fn stored_data() -> bool {
+    file().map(|(_, text)| read(&text)).is_some_and(|config| config.appendonly || !config.save.is_empty())
+}
+
 /// Warns about those that `node` lacks.
 pub(super) fn warn_of_lost_settings(node: &mut Client) -> Result<()> {
-    let Some((path, text)) = PATHS.into_iter().find_map(|path| Some((path, std::fs::read(path).ok()?)))
-    else {
-        return Ok(());
-    };
+    let Some((path, text)) = file() else { return Ok(()) };
     for (name, value) in changed_settings(&text) {
         let own = setting(node, name)?;
         if own != value {
@@ -32,14 +39,19 @@ pub(super) fn warn_of_lost_settings(node: &mut Client) -> Result<()> {
     Ok(())
 }
 
-/// Returns those of the directives that the file does not leave at their default.
-fn changed_settings(text: &[u8]) -> Vec<(&'static str, String)> {
-    let (defaults, mut config) = (ServerConfig::default(), ServerConfig::default());
+fn read(text: &[u8]) -> ServerConfig {
+    let mut config = ServerConfig::default();
     for line in ConfigFile::parse(text).iter().flat_map(ConfigFile::statements) {
         let args = line.text_args();
         // The file may have directives of other versions.
         config.set(&line.name, &args.iter().map(String::as_str).collect::<Vec<_>>()).ok();
     }
+    config
+}
+
+/// Returns those of the directives that the file does not leave at their default.
+fn changed_settings(text: &[u8]) -> Vec<(&'static str, String)> {
+    let (defaults, config) = (ServerConfig::default(), read(text));
     let changed = NAMES.into_iter().filter(|name| config.get(name) != defaults.get(name));
     changed.filter_map(|name| Some((name, config.get(name)?))).collect()
 }

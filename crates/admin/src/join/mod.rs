@@ -167,9 +167,22 @@ impl Join {
             quorum::require_tanist(&mut survey)?;
         }
         let mut settings = Settings::default();
-        if let Some(model) = survey.model(&plan).filter(|_| plan.follows() && !self.own_settings) {
+        let model =
+            if plan.follows() { survey.model(&plan) } else { survey.model_for_primary(&plan, &node.state) };
+        if let Some(model) = model.filter(|_| !self.own_settings) {
             settings = Settings::compare(&mut model.client, &model.address, &mut node.client)
                 .context("to join without the users and settings of the group, add --own-settings")?;
+        }
+        if settings.ends_persistence() {
+            let mut replicas =
+                survey.nodes.iter_mut().filter(|other| other.state.is_replica_of(&plan.primary));
+            let is_repeated = node.state.is_linked && node.state.is_replica_of(&plan.primary);
+            if is_repeated
+                || former_node::stored_data()
+                || replicas.any(|replica| settings::stores_data(&mut replica.client))
+            {
+                settings.keep_snapshots();
+            }
         }
         let sentinel = LocalSentinel::prepare(service, &plan, &group.topology.nodes, &mut survey)?;
         unread::require_none(&mut node.client)?;

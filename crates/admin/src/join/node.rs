@@ -273,6 +273,12 @@ impl LocalNode {
                 (progress, since) = ((now.0.max(progress.0), now.1.max(progress.1)), Instant::now());
             }
             if since.elapsed() > SYNC_TIMEOUT {
+                if info.text("master_sync_in_progress") == "1" && progress == (0, 0) {
+                    bail!(
+                        "{} is still writing its snapshot for this node. Repeat the command later",
+                        plan.primary
+                    );
+                }
                 let lack =
                     if is_up { "does not count for quorum commit" } else { "has not received the data" };
                 bail!(

@@ -408,8 +408,10 @@ fn require_fit_primary(
             "this host is still the primary of {name}, but its node lacks writes that {replica} has and would lose. \
              {}; then try again",
             match access {
-                Some(access) =>
-                    format!("Wait for the failover, or start it with `{}`", access.suggest("failover")),
+                Some(access) => format!(
+                    "Wait for the failover, or start it with `{}`",
+                    access.suggest("failover --allow-lost-writes")
+                ),
                 None => format!("Send `REPLICAOF NO ONE` to {replica}"),
             }
         ),

@@ -64,7 +64,10 @@ fn node_without_the_writes_of_the_replicas_does_not_replace_the_primary() {
     let nodes = [with_log(2, Some(1), "a", 100)];
     let access = Access { sentinel: "10.0.0.2:26379".into(), ..Access::default() };
     let error = require_fit_primary("g", &NodeState::default(), &nodes, Some(&access)).unwrap_err();
-    assert!(error.to_string().contains("`tanist failover --sentinel 10.0.0.2:26379`"), "{error}");
+    assert!(
+        error.to_string().contains("`tanist failover --allow-lost-writes --sentinel 10.0.0.2:26379`"),
+        "{error}"
+    );
     let is_fit = |id, offset, (previous, end): (&str, usize)| {
         let previous_end = Position { id: previous.into(), offset: end };
         let own = NodeState { previous_end, ..with_log(1, None, id, offset).1 };

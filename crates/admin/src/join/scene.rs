@@ -99,3 +99,19 @@ impl Scene {
         Plan::new(&group, &self.this, &self.own, &mut self.survey, &login, &Access::default())
     }
 }
+
+#[test]
+fn new_node_with_the_files_of_the_primary_copies_the_settings_of_a_replica() {
+    for (text, has_model) in [
+        ("1 open log=a; 2 of=1 log=a ids=a@0", true),
+        // The replica is Redis, and the operator has set the password of the new node.
+        ("1 log=a; 2 of=1 log=a", true),
+        // The command is repeated, also just after a restart.
+        ("1 log=a replicas; 2 of=1 log=a", false),
+        ("1 log=a; 2 of=1 log=a ids=a@0", false),
+    ] {
+        let mut scene = Scene::of(&format!("{text}; view 1 replicas=1"));
+        let plan = scene.plan().unwrap();
+        assert_eq!(scene.survey.model_for_primary(&plan, &scene.own).is_some(), has_model, "{text}");
+    }
+}

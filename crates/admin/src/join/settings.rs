@@ -145,10 +145,30 @@ impl Settings {
                 settings.values.push((name, value.clone()));
             }
         }
+        if theirs.number("list-compress-depth") > 0 && ours.number("list-compress-depth") == 0 {
+            let text = "the group has `list-compress-depth`, but Tanist does not compress lists, so they need more memory \
+                        here. Compare `used_memory` with `maxmemory` before a failover";
+            settings.warnings.push(text.to_owned());
+        }
         let [user, password] =
             ["masteruser", "masterauth"].map(|name| value_of(theirs, Directive::find(name)?).cloned());
         settings.replication_user = user.filter(|user| !user.is_empty()).zip(password);
         Ok(settings)
+    }
+
+    /// Whether the node would be left with neither snapshots nor an append-only file.
+    pub(super) fn ends_persistence(&self) -> bool {
+        let copies =
+            |name: &str, value: &str| self.values.iter().any(|(n, v)| (*n, v.as_str()) == (name, value));
+        copies("save", "") && !copies("appendonly", "yes")
+    }
+
+    /// Leaves the save points of the node as they are. Some groups let only their replicas save, to spare the primary.
+    pub(super) fn keep_snapshots(&mut self) {
+        self.values.retain(|(name, _)| *name != "save");
+        let text = "the primary stores no data, but a replica does or did, so this node keeps saving snapshots. To turn \
+                    that off, set its save points to an empty text with `CONFIG SET` and `CONFIG REWRITE`";
+        self.warnings.push(text.to_owned());
     }
 
     /// Changes the node. A value that the host cannot provide, such as a high `maxclients`, becomes a warning.
@@ -192,6 +212,13 @@ impl Settings {
         self.warnings.iter().for_each(warn);
         Ok(())
     }
+}
+
+/// Whether a node has save points or an append-only file; false if it does not tell.
+pub(super) fn stores_data(node: &mut Client) -> bool {
+    let mut has =
+        |name, is_on: fn(&str) -> bool| super::node::setting(node, name).is_ok_and(|value| is_on(&value));
+    has("save", |points| !points.is_empty()) || has("appendonly", |value| value == "yes")
 }
 
 /// Returns the users that can log in according to the first reply to `ACL LIST`, and that the second one lacks.
@@ -279,6 +306,15 @@ mod tests {
     }
 
     #[test]
+    fn snapshots_can_stay_on_beside_a_primary_that_stores_nothing() {
+        assert!(!compare(&[("save", ""), ("appendonly", "yes")], &[]).unwrap().ends_persistence());
+        let mut settings = compare(&[("save", ""), ("maxmemory", "5")], &[]).unwrap();
+        assert!(settings.ends_persistence());
+        settings.keep_snapshots();
+        assert_eq!((settings.values, settings.warnings.len()), (vec![("maxmemory", "5".into())], 1));
+    }
+
+    #[test]
     fn remaining_differences_are_reported() {
         let settings = compare(&[("maxmemory", "5"), ("rdbchecksum", "no")], &[("maxmemory", "7")]).unwrap();
         assert!(settings.values.is_empty());
@@ -286,6 +322,7 @@ mod tests {
             settings.warnings[0].contains("`rdbchecksum no`")
                 && settings.warnings[1].contains("keeps its `maxmemory 7`")
         );
+        assert!(compare(&[("list-compress-depth", "1")], &[]).unwrap().warnings[0].contains("more memory"));
         assert!(compare(&[("databases", "32")], &[]).unwrap_err().to_string().contains("Add `databases 32`"));
     }
 

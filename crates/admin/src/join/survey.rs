@@ -419,6 +419,18 @@ impl Survey {
             .filter(|node| is_primary(&node.address) || node.state.follows.as_ref().is_some_and(is_primary));
         members.max_by_key(|node| is_primary(&node.address))
     }
+
+    /// The same for a new node that takes the place of the primary, with its files: one of that primary's replicas.
+    pub(super) fn model_for_primary(&mut self, plan: &Plan, own: &NodeState) -> Option<&mut OtherNode> {
+        let is_new = own.is_open && !own.has_replicas;
+        let is_model = |replica: &NodeState| {
+            let is_tanist = !replica.starts.is_empty();
+            replica.has_data
+                && replica.is_replica_of(&plan.this)
+                && (is_new || !is_tanist && !own.has_replicas)
+        };
+        self.nodes.iter_mut().find(|node| is_model(&node.state))
+    }
 }
 
 fn ask_node(address: &Endpoint, login: &Login) -> Result<Presence<OtherNode>> {
