@@ -185,6 +185,14 @@ impl Snapshot<'_> {
         let census = tanist_server::check_snapshot(&mut file)
             .map_err(Error::msg)
             .with_context(|| format!("nothing was changed: {} is no complete snapshot", path.display()))?;
+        let mut next = [0];
+        if file.read_exact_at(&mut next, census.bytes).is_ok() && matches!(next, [b'*' | b'#']) {
+            bail!(
+                "nothing was changed: {} is an append-only file, whose commands would be left out. Put it in the place of \
+                 the node's own one, and name no backup",
+                path.display()
+            );
+        }
         // A node recognises the file by its last bytes, also if they follow the snapshot.
         let mut checksum = [0; 8];
         file.rewind()

@@ -373,8 +373,11 @@ fn backup_with_bytes_after_the_snapshot_is_restored() {
     let mut group = Group::new("streamed", 2, "appendonly yes");
     group.await_primary(0, 2);
     let backup = group.back_up(&[0, 1]);
-    fs::write(&backup, [fs::read(&backup).unwrap(), vec![b'5'; 40]].concat()).unwrap();
+    let snapshot = fs::read(&backup).unwrap();
     group.stop(0);
+    fs::write(&backup, [&snapshot[..], b"*2\r\n$3\r\nDEL\r\n$1\r\nk\r\n"].concat()).unwrap();
+    assert!(text(&group.run_restore(0, Some(&backup))).contains("is an append-only file"));
+    fs::write(&backup, [snapshot, vec![b'5'; 40]].concat()).unwrap();
     group.restore(0, Some(&backup));
     group.await_value(&[0, 1], "k", "saved");
 }
