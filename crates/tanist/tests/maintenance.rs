@@ -231,6 +231,24 @@ fn members_that_leave_stop_counting() {
 }
 
 #[test]
+fn sentinel_that_leaves_is_no_witness() {
+    let options = ["--name", "shop", "--nodes", "2", "--sentinels", "3", "--quorum-commit"];
+    let dir = GroupDir::started("witness", &options);
+    let group = Group { port: dir.port, dir };
+    let has = |field: &str| call(&group.node(0), "INFO replication").contains(field);
+    tanist_lab::wait_until("the witnesses", || has("tanist_quorum_witnesses:3"));
+    call(&group.sentinel(2), "SHUTDOWN");
+    group.expect(
+        &format!("leave --sentinel {} {}", group.sentinel(0), group.sentinel(2)),
+        0,
+        "removed from shop",
+    );
+    assert_eq!(call(&group.node(0), "SET k v"), "OK");
+    assert!(has("tanist_quorum_witnesses:0"));
+    assert_eq!(call(&group.node(0), "CONFIG GET quorum-commit-witnesses"), "quorum-commit-witnesses yes");
+}
+
+#[test]
 fn replica_does_not_leave_while_the_primary_has_no_role() {
     let group = Group::start(3, "");
     group.healthy(0);

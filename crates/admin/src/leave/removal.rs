@@ -1,7 +1,10 @@
 //! Removes members that have stopped from quorum commit and from the lists of the sentinels and nodes.
 
-use anyhow::{Context, Result};
-use tanist_protocol::{Address, Request};
+use std::thread::sleep;
+use std::time::Duration;
+
+use anyhow::{Context, Result, bail};
+use tanist_protocol::{Address, MAX_WITNESSES, Request};
 use tanist_topology::Endpoint;
 
 use super::Leave;
@@ -10,6 +13,9 @@ use crate::diagnosis::QuorumMember;
 use crate::output::{print_progress, print_stderr};
 use crate::remote::Group;
 use crate::{host, sentinels};
+
+/// After this time, a primary no longer takes a stopped sentinel for a possible witness.
+const WITNESS_SILENCE: Duration = Duration::from_secs(3);
 
 /// A sentinel that stays.
 pub(super) struct Remaining {
@@ -70,7 +76,16 @@ impl Leave {
         }
         let Some(sentinel) = remaining.first_mut() else { return Ok(()) };
         let mut nodes = sentinels::members(&mut sentinel.client, "REPLICAS", name)?;
-        nodes.push(fields(&sentinel.client.request(&["SENTINEL", "MASTER", name])?));
+        let primary = fields(&sentinel.client.request(&["SENTINEL", "MASTER", name])?);
+        if let Some(address) = sentinels::endpoint(&primary)
+            && primary.number("num-other-sentinels") + 1 < MAX_WITNESSES
+            && let Err(why) = self.end_witnesses(group, &address)
+        {
+            print_stderr(format_args!(
+                "warning: the removed sentinel may still count as a witness ({why:#})"
+            ));
+        }
+        nodes.push(primary);
         for node in nodes.iter().filter_map(sentinels::endpoint) {
             if let Err(why) = forget_peers(group, &node, departure) {
                 for gone @ Endpoint { host, port } in &departure.addresses {
@@ -81,6 +96,27 @@ impl Leave {
             }
         }
         Ok(())
+    }
+
+    /// Lets the primary give up its witnesses. It would keep a missing one listed until another sentinel could replace it.
+    fn end_witnesses(&self, group: &Group, primary: &Endpoint) -> Result<()> {
+        const SETTING: &str = "quorum-commit-witnesses";
+        let mut node = group.node_account.connect(&primary.to_string())?;
+        let info = node.info("replication")?;
+        if info.number("tanist_quorum_witnesses") == 0 || node.setting(SETTING)? != "yes" {
+            return Ok(());
+        }
+        if info.number("tanist_quorum_in_sync") < info.number("tanist_quorum_members") {
+            bail!("the primary needs its witnesses while the other node is away");
+        }
+        node.request(&["CONFIG", "SET", SETTING, "no"])?;
+        let ended = self.retry(|| {
+            let left = node.info("replication")?.number("tanist_quorum_witnesses");
+            Ok((left > 0).then(|| format!("{primary} still has {left} witnesses")))
+        });
+        sleep(WITNESS_SILENCE);
+        node.request(&["CONFIG", "SET", SETTING, "yes"])?;
+        ended
     }
 
     /// Removes the members from one sentinel. Returns what was left to do, if anything.
