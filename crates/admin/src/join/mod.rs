@@ -164,7 +164,7 @@ impl Join {
             node.check_membership(&plan, &mut primary.client)?;
         }
         if group.topology.quorum_commit {
-            quorum::require_tanist(&mut survey)?;
+            quorum::require_tanist(&mut survey, &plan.name, &logins.sentinel)?;
         }
         let mut settings = Settings::default();
         let model =

@@ -72,10 +72,21 @@ impl Past {
 /// Fails if the node is empty only because it has not loaded its append-only file. The group's `appendonly yes` would
 /// replace that file.
 pub(super) fn require_no_unused_file(own: &NodeState) -> Result<()> {
-    if own.has_unused_file && !own.has_data && !own.is_linked && !own.has_replicas {
+    if !own.has_unused_file || own.is_linked || own.has_replicas {
+        return Ok(());
+    }
+    let remedy = "To load it, add `appendonly yes` to the configuration file and restart the node";
+    if !own.has_data {
         bail!(
-            "the node on this host is empty, but its dir has an append-only file that it has not loaded. To load it, add \
-             `appendonly yes` to the configuration file and restart the node. Use --discard-data if it is not needed"
+            "the node on this host is empty, but its dir has an append-only file that it has not loaded. {remedy}. Use \
+             --discard-data if it is not needed"
+        );
+    }
+    // With a password, it has joined before, and may have turned the file off since.
+    if own.is_open {
+        bail!(
+            "the node on this host has loaded its snapshot, but not the append-only file in its dir, which may have newer \
+             data. {remedy}. If it is outdated, move it away and restart the node"
         );
     }
     Ok(())
@@ -183,7 +194,13 @@ mod tests {
 
     #[test]
     fn append_only_file_that_is_not_loaded_counts_as_data() {
-        for (own, is_refused) in [("3 unused", true), ("3", false), ("3 unused of=1 linked", false)] {
+        for (own, is_refused) in [
+            ("3 unused", true),
+            ("3 unused open log=a", true),
+            ("3 unused log=a", false),
+            ("3", false),
+            ("3 unused of=1 linked", false),
+        ] {
             assert_eq!(require_no_unused_file(&Scene::of(own).own).is_err(), is_refused, "{own}");
         }
     }

@@ -25,9 +25,14 @@ const FORMING: &str = "quorum-commit-forming";
 const RETRY: Duration = Duration::from_millis(50);
 
 /// Fails if a node or sentinel of another host is Redis or Valkey, which cannot take part in quorum commit.
-pub(super) fn require_tanist(survey: &mut Survey) -> Result<()> {
+pub(super) fn require_tanist(survey: &mut Survey, group: &str, login: &Login) -> Result<()> {
+    let mut unlisted = survey.unlisted_sentinels(group, login);
     let nodes = survey.nodes.iter_mut().map(|node| (&node.address, &mut node.client));
-    let sentinels = survey.sentinels.iter_mut().map(|sentinel| (&sentinel.address, &mut sentinel.client));
+    let sentinels = survey
+        .sentinels
+        .iter_mut()
+        .chain(&mut unlisted)
+        .map(|sentinel| (&sentinel.address, &mut sentinel.client));
     for (address, client) in nodes.chain(sentinels) {
         if !client.info("server")?.contains_key("tanist_version") {
             bail!(

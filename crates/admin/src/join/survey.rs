@@ -369,6 +369,22 @@ impl Survey {
         }
     }
 
+    /// Returns the sentinels of a group that reply on other hosts than the listed ones, such as a host without a node.
+    pub(super) fn unlisted_sentinels(&mut self, group: &str, login: &Login) -> Vec<OtherSentinel> {
+        let peers = self
+            .sentinels
+            .iter_mut()
+            .find_map(|s| sentinels::members(&mut s.client, "SENTINELS", group).ok());
+        let is_new =
+            |at: &Endpoint| self.sentinels.iter().all(|known| !host::is_same_member(&known.address, at));
+        let peers = peers.iter().flatten().filter(|peer| sentinels::is_usable(peer));
+        let ask = |at: Endpoint| match ask_sentinel(&at, login) {
+            Ok(Presence::Found(sentinel)) => Some(sentinel),
+            _ => None,
+        };
+        peers.filter_map(sentinels::endpoint).filter(is_new).filter_map(ask).collect()
+    }
+
     /// Adds a node of the group, if the list of hosts lacks it.
     pub(super) fn include(&mut self, address: &Endpoint, login: &Login) -> Result<()> {
         let has_refused = self.refused.iter().any(|at| host::is_same_member(at, address));
