@@ -64,9 +64,9 @@ impl Login {
     }
 }
 
-/// Returns a command that replicas need, and that `rename-command` has taken from this node.
-pub(super) fn renamed_command(node: &mut Client) -> io::Result<Option<&'static str>> {
-    for (name, _) in REPLICATION {
+/// Returns a command that replicas or sentinels need, and that `rename-command` has taken from this node.
+pub(super) fn renamed_command(node: &mut Client, is_tanist: bool) -> io::Result<Option<&'static str>> {
+    for name in REPLICATION.iter().map(|(name, _)| *name).chain(is_tanist.then_some("tanist")) {
         if matches!(items(&node.call(&["COMMAND", "INFO", name])?), [entry] if items(entry).is_empty()) {
             return Ok(Some(name));
         }

@@ -88,7 +88,7 @@ struct Node {
     /// `ACL LIST`, if that is permitted.
     users: Option<Vec<String>>,
     login: Login,
-    /// A command that replicas need, and that it lacks.
+    /// A command that replicas or sentinels need, and that it lacks.
     renamed: Option<&'static str>,
     /// The nodes that would not accept it as their replica.
     rejected_by: BTreeMap<String, Rejection>,
@@ -235,7 +235,7 @@ impl Members<'_> {
             settings,
             users: users.map(|users| items(&users).iter().filter_map(text).collect()),
             login: Login::read(&mut client)?,
-            renamed: logins::renamed_command(&mut client)?,
+            renamed: logins::renamed_command(&mut client, is_tanist)?,
             rejected_by: BTreeMap::new(),
         })
     }

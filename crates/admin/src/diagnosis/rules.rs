@@ -54,11 +54,11 @@ pub(super) fn of_nodes(nodes: &[&Node]) -> Vec<String> {
     disks.chain(certificates).chain(links).chain(nodes.iter().filter_map(|node| renamed(node))).collect()
 }
 
-/// Checks that a node that may be the primary could serve replicas.
+/// Checks that a node that may be the primary could serve replicas and sentinels.
 fn renamed(node: &Node) -> Option<String> {
     let command = node.renamed.filter(|_| node.may_lead())?.to_ascii_uppercase();
     Some(format!(
-        "{} has no command {command}, so no replica could follow it. Remove that rename-command from its configuration \
+        "{} has no command {command}, which a failover needs. Remove that rename-command from its configuration \
          file, and restart it",
         node.address
     ))
@@ -333,7 +333,8 @@ pub(super) fn no_election(name: &str, nodes: &[&Node], silent: usize) -> Option<
         if let Some(node) = nodes.iter().find(|node| node.status.as_ref().is_some_and(is_erased)) {
             return Some(format!(
                 "no node may be elected: {cause}. Start the nodes that do not reply, or restart {}, whose files may have \
-                 data that it has deleted for a full resync",
+                 data that it has deleted for a full resync. If it returns empty, `SENTINEL FAILOVER {name} ACCEPT-LOSS` on a \
+                 sentinel continues with the node that has the most data",
                 node.address
             ));
         }

@@ -154,6 +154,7 @@ fn group_without_an_electable_node_has_only_remedies_that_work() {
         );
     }
     assert!(finding("e", false).contains("or restart"), "it has deleted its data for a full resync");
+    assert!(finding("err", true).contains("ACCEPT-LOSS"), "it has crashed before its first snapshot");
     assert!(finding("rrr", true).contains("most data, send `SENTINEL FAILOVER shop ACCEPT-LOSS`"));
     assert_eq!(["", "p", "vv", "cv", "cr", "vvr", "vl"].map(|letters| finding(letters, true)), [""; 7]);
     assert_eq!(["v", "r", "nv", "wrr"].map(|letters| finding(letters, false)), [""; 4]);
