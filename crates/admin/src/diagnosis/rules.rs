@@ -447,12 +447,27 @@ fn quorum_commit(facts: &Facts) -> Option<String> {
     if is_majority_left && !quorum.has_single_copy() {
         return None;
     }
+    // The primary does not replace a member if the new node spells the same address differently.
+    let is_other_member = |node: &Node, id: &str| {
+        let own = node.status.as_ref().map(|status| status.node_id.to_string());
+        own.is_some_and(|own| own != id && members.iter().any(|member| member.id == own))
+    };
     let remedy = match members.iter().find(|member| member.is_lost) {
         Some(_) if quorum.has_lost_witnesses() => format!(
             "Start the lost node, or the sentinels that were witnesses. If all of them are gone for good, send `SENTINEL \
              FAILOVER {} ACCEPT-LOSS` to a sentinel: this primary then continues with its data",
             facts.name
         ),
+        Some(QuorumMember { id, address: Some(address), .. })
+            if facts
+                .replicas
+                .iter()
+                .any(|node| node.address == address.to_string() && is_other_member(node, id)) =>
+        {
+            format!(
+                "A new member runs at {address}. Send `TANIST FORGET {id}` to the primary to remove the former one"
+            )
+        }
         Some(QuorumMember { address: Some(address), .. })
             if facts.replicas.iter().any(|node| node.address == address.to_string()) =>
         {

@@ -288,7 +288,12 @@ fn groups_that_survive_a_failure_are_healthy() {
 #[test]
 fn each_lack_is_named_with_its_remedy() {
     type Change = fn(&mut Facts);
-    let cases: [(&str, Change); 37] = [
+    let cases: [(&str, Change); 38] = [
+        ("A new member runs at 10.0.0.3:6379. Send `TANIST FORGET n2`", |f| {
+            members(f, &["primary", "online", "lost"]);
+            let id = status(&mut f.replicas[1]).node_id;
+            set(&mut f.primary.info, "tanist_member3", &format!("id={id},address=c:6379,state=online"));
+        }),
         ("10.0.0.3:6379 has no command PSYNC", |f| f.replicas[1].renamed = Some("psync")),
         ("Repair its disk, or move", |f| f.refusal = Some("MISCONF Errors writing".into())),
         ("`tanist failover --sentinel s:1 ", |f| f.refusal = Some("BUSY".into())),
