@@ -241,7 +241,7 @@ fn sentinel_that_leaves_is_no_witness() {
     group.expect(
         &format!("leave --sentinel {} {}", group.sentinel(0), group.sentinel(2)),
         0,
-        "removed from shop",
+        "delete the files of a removed host",
     );
     assert_eq!(call(&group.node(0), "SET k v"), "OK");
     assert!(has("tanist_quorum_witnesses:0"));

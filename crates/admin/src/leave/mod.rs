@@ -81,6 +81,12 @@ impl Leave {
             format!("not finished; run `{}`", group.access.suggest(&format!("leave {all}")))
         })?;
         print_result(format_args!("removed from {}: {all}", group.name))?;
+        if !self.gone.is_empty() && departure.ids.is_empty() {
+            print_stderr(
+                "warning: delete the files of a removed host before its services start again. Without quorum commit, hosts \
+                 that were most of the sentinels can elect one of their nodes, whose old data then replaces that of the group",
+            );
+        }
         if remaining.len() < 3 {
             print_stderr(format_args!(
                 "warning: with fewer than three hosts, no failover is possible when one is lost. {}",
