@@ -297,7 +297,12 @@ impl Group {
     pub fn switch_over(&mut self, limit: Duration, request: Request<'_>) -> Result<(String, Duration)> {
         let question = ["SENTINEL", "GET-MASTER-ADDR-BY-NAME", &self.name];
         let primary = |sentinel: &mut Client| -> Result<Option<String>> {
-            Ok(sentinels::named(&sentinel.call(&question)?).map(|primary| primary.to_string()))
+            let mut named = sentinels::named(&sentinel.call(&question)?);
+            // A sentinel that has lost most others names no primary to clients, but can still force a failover.
+            if named.is_none() && matches!(request, Request::Lossy) {
+                named = sentinels::endpoint(&fields(&sentinel.call(&["SENTINEL", "MASTER", question[2]])?));
+            }
+            Ok(named.map(|primary| primary.to_string()))
         };
         let old = primary(&mut self.sentinel)?;
         let is_wanted = |new: &String| match request {

@@ -220,6 +220,11 @@ impl<'a> Switchover<'a> {
             }
             Request::Plain | Request::Lossy => request(sentinel, group, coordinated)?,
         };
+        let is_lossy = !coordinated && matches!(self.request, Request::Lossy);
+        let lacks_target = reply.as_error().is_some_and(|error| error.starts_with(b"NOGOODSLAVE"));
+        if is_lossy && lacks_target && replace_lost_primary(sentinel, group)? {
+            return Ok(None);
+        }
         // With `INPROG`, another request has started the switchover.
         let Some(error) = reply.as_error().filter(|error| !error.starts_with(b"INPROG")) else {
             return Ok(None);
@@ -235,6 +240,13 @@ impl<'a> Switchover<'a> {
             _ => bail!("the sentinel refuses: {error}"),
         }))
     }
+}
+
+/// Forces a failover if the primary is down, and returns whether it has begun. Without that option, a Tanist sentinel wants a
+/// replica that is still connected.
+fn replace_lost_primary(sentinel: &mut Client, group: &str) -> io::Result<bool> {
+    let is_down = fields(&sentinel.call(&["SENTINEL", "MASTER", group])?).text("flags").contains("s_down");
+    Ok(is_down && sentinel.call(&["SENTINEL", "FAILOVER", group, "FORCE"])?.is_ok())
 }
 
 fn is_syntax_error(error: &str) -> bool {

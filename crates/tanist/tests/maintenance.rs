@@ -231,6 +231,19 @@ fn members_that_leave_stop_counting() {
 }
 
 #[test]
+fn failover_that_the_last_sentinel_forces_is_reported() {
+    let group = Group::start(3, "");
+    group.healthy(2);
+    for address in [group.sentinel(0), group.sentinel(1), group.node(1), group.node(0)] {
+        call(&address, "SHUTDOWN NOSAVE");
+    }
+    let named = || call(&group.sentinel(2), "SENTINEL GET-MASTER-ADDR-BY-NAME shop");
+    tanist_lab::wait_until("the sentinel names no primary", || !named().contains("127.0.0.1"));
+    let failover = format!("failover --allow-lost-writes --sentinel {}", group.sentinel(2));
+    group.expect(&failover, 0, &format!("{} is the primary", group.node(2)));
+}
+
+#[test]
 fn sentinel_that_leaves_is_no_witness() {
     let options = ["--name", "shop", "--nodes", "2", "--sentinels", "3", "--quorum-commit"];
     let dir = GroupDir::started("witness", &options);
