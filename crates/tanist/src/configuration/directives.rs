@@ -233,7 +233,9 @@ mod tests {
             };
             assert_eq!(error(Kind::Node, "dir ./\nlogfile own.log\nmaxmemory 1gb\n", &[]), "");
             assert_eq!(error(Kind::Node, "pidfile /run/p", &["pidfile p"]), "");
-            assert!(error(Kind::Node, "save 60 1\nDIR /var/lib/redis\n", &[]).contains("line 2 of "));
+            let place = format!("line 2 of {} sets dir", dir.join("a.conf").display());
+            assert!(error(Kind::Node, "save 60 1\nDIR /var/lib/redis\n", &[]).contains(&place));
+            assert!(error(Kind::Node, "slaveof 10.0.0.1 6379", &[]).ends_with(SENTINELS_DECIDE));
             for line in ["slaveof 10.0.0.1 6379", "port 6379", "unixsocket /run/s", "logfile /var/log/l"] {
                 assert!(error(Kind::Node, line, &[]).contains("a.conf sets "), "{line}");
             }
