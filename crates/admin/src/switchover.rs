@@ -220,9 +220,8 @@ impl<'a> Switchover<'a> {
             }
             Request::Plain | Request::Lossy => request(sentinel, group, coordinated)?,
         };
-        let is_lossy = !coordinated && matches!(self.request, Request::Lossy);
         let lacks_target = reply.as_error().is_some_and(|error| error.starts_with(b"NOGOODSLAVE"));
-        if is_lossy && lacks_target && replace_lost_primary(sentinel, group)? {
+        if !coordinated && lacks_target && replace_lost_primary(sentinel, group)? {
             return Ok(None);
         }
         // With `INPROG`, another request has started the switchover.

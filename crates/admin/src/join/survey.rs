@@ -438,12 +438,12 @@ impl Survey {
 
     /// The same for a new node that takes the place of the primary, with its files: one of that primary's replicas.
     pub(super) fn model_for_primary(&mut self, plan: &Plan, own: &NodeState) -> Option<&mut OtherNode> {
-        let is_new = own.is_open && !own.has_replicas;
+        if own.has_replicas {
+            return None;
+        }
         let is_model = |replica: &NodeState| {
             let is_tanist = !replica.starts.is_empty();
-            replica.has_data
-                && replica.is_replica_of(&plan.this)
-                && (is_new || !is_tanist && !own.has_replicas)
+            replica.has_data && replica.is_replica_of(&plan.this) && (own.is_open || !is_tanist)
         };
         self.nodes.iter_mut().find(|node| is_model(&node.state))
     }

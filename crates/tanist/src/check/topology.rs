@@ -30,11 +30,12 @@ pub(super) fn check(path: &Path) -> Result<Vec<String>> {
     let counted = |n: usize, noun: &str| format!("{n} {noun}{}", if n == 1 { "" } else { "s" });
     let members = format!("{} and {}", counted(nodes, "node"), counted(sentinels, "sentinel"));
     let mut out = vec![format!("topology of the group \"{}\", {members}, good", topology.name)];
+    let has_several_hosts = spans_hosts(&topology);
     check_each(&topology.directives, &topology.name, |line, place| {
         // Included files are on the members' hosts.
         let warnings = line.check(&mut |_| Ok(Vec::new())).context(place.to_owned())?;
-        let is_shared = spans_hosts(&topology)
-            && topology.directives.lines(line.kind).iter().any(|text| text == line.text);
+        let is_shared =
+            has_several_hosts && topology.directives.lines(line.kind).iter().any(|text| text == line.text);
         let warnings = warnings.iter().map(String::as_str).chain(why_not_shared(line).filter(|_| is_shared));
         out.extend(warnings.map(|why| format!("warning: {place}: {why}")));
         Ok(())

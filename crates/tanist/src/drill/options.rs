@@ -65,6 +65,12 @@ impl GroupOptions {
         self
     }
 
+    /// Adds what these faults need: only a node that stores its data notices a full disk.
+    fn for_faults(&self, faults: &[Fault]) -> GroupOptions {
+        let options = self.clone();
+        if faults.contains(&Fault::FullDisk) { options.with_append_only_file() } else { options }
+    }
+
     /// Adds directives for the nodes, which override earlier ones.
     pub(crate) fn with_directives(mut self, lines: &[&str]) -> GroupOptions {
         self.directive.extend(lines.iter().map(|line| (*line).to_owned()));
@@ -93,9 +99,7 @@ impl GroupOptions {
 
     /// Rejects options with which the group cannot start, or cannot accept a write. Starts nothing.
     pub(crate) fn check(&self, faults: &[Fault]) -> Result<()> {
-        let fills_disk = faults.contains(&Fault::FullDisk);
-        let stored = fills_disk.then(|| self.clone().with_append_only_file());
-        let spec = stored.as_ref().unwrap_or(self).spec(Network::Direct)?;
+        let spec = self.for_faults(faults).spec(Network::Direct)?;
         let (layout, _) = configuration::check(&spec)?;
         // Network namespaces have ports of their own.
         if self.port.is_some() && faults != [Fault::CutOff] {
@@ -116,7 +120,7 @@ impl GroupOptions {
             );
         }
         require_group(&loaded.config, nodes, self.tls)?;
-        if fills_disk {
+        if faults.contains(&Fault::FullDisk) {
             let config = &loaded.config;
             require_stored(config.appendonly, !config.save.is_empty() && config.stop_writes_on_bgsave_error)?;
         }
@@ -133,9 +137,8 @@ impl GroupOptions {
         temporary_dir: &Own,
         phase: &mut dyn FnMut(usize),
     ) -> Result<(Run, String)> {
-        let stored = (options.fault == Fault::FullDisk).then(|| self.clone().with_append_only_file());
-        let spec =
-            configuration::checked(stored.as_ref().unwrap_or(self).spec(self.network(options.fault))?)?;
+        let spec = self.for_faults(&[options.fault]).spec(self.network(options.fault))?;
+        let spec = configuration::checked(spec)?;
         *temporary_dir.lock().unwrap_or_else(PoisonError::into_inner) = Some(spec.dir.clone());
         let mut throwaway = Throwaway::start(&spec, self.keep)?;
         let result = run(&mut throwaway.group, options, phase);
