@@ -327,7 +327,7 @@ fn successor(facts: &Facts) -> Option<String> {
 
 /// Checks that the group has a working primary, or a node that the sentinels may elect. `silent` nodes do not reply.
 pub(super) fn no_election(name: &str, nodes: &[&Node], silent: usize) -> Option<String> {
-    lost_majority(name, nodes, silent).or_else(|| {
+    let finding = lost_majority(name, nodes, silent).or_else(|| {
         let cause = lack_of_voters(nodes, silent)?;
         let is_erased = |s: &NodeStatus| s.is_incomplete && !s.is_newcomer && s.log_end.pos.0 == 0;
         if let Some(node) = nodes.iter().find(|node| node.status.as_ref().is_some_and(is_erased)) {
@@ -346,7 +346,18 @@ pub(super) fn no_election(name: &str, nodes: &[&Node], silent: usize) -> Option<
             "no node may be elected: {cause}. {first}, send `SENTINEL FAILOVER {name} ACCEPT-LOSS` to a sentinel. That gives up \
              the acknowledged writes that {lost}"
         ))
-    })
+    })?;
+    let unused = nodes.iter().filter(|node| node.info.text("tanist_aof_unused") == "1");
+    let unused: Vec<&str> = unused.map(|node| node.address.as_str()).collect();
+    if unused.is_empty() {
+        return Some(finding);
+    }
+    Some(format!(
+        "the append-only file of {} was not loaded, and may have the missing writes. If it was in use until the restart, \
+         write `appendonly yes` into the configuration file and restart the node; do not set it at run time, which \
+         replaces the file. Otherwise, {finding}",
+        unused.join(", ")
+    ))
 }
 
 /// Returns why the sentinels promote none of the nodes that reply, unless one is a working primary.

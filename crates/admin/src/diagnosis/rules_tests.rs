@@ -171,7 +171,12 @@ fn replica_that_was_passed_over_needs_an_operator_although_the_restarted_primary
         (status.voting, status.promised.epoch.0) = (id == ids[1], 2);
     }
     let finding = no_election("shop", &nodes.iter().collect::<Vec<_>>(), 0).unwrap_or_default();
-    assert!(finding.contains("shop ACCEPT-LOSS`"), "{finding}");
+    assert!(finding.contains("shop ACCEPT-LOSS`") && !finding.contains("append-only"), "{finding}");
+
+    nodes[0].address = "10.0.0.1:6379".to_owned();
+    set(&mut nodes[0].info, "tanist_aof_unused", "1");
+    let finding = no_election("shop", &nodes.iter().collect::<Vec<_>>(), 0).unwrap_or_default();
+    assert!(finding.starts_with("the append-only file of 10.0.0.1:6379 was not loaded"), "{finding}");
 }
 
 #[test]
