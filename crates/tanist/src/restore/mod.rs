@@ -12,9 +12,11 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Error, Result, bail};
 use clap::Args;
-use tanist_admin::output::print_result;
+use tanist_admin::output::{print_result, print_stderr};
 use tanist_config::{CommandLine, ServerConfig};
-use tanist_replication::{PersistentState, Restoration, RestoreSource, decode_state, encode_state};
+use tanist_replication::{
+    DurableRole, PersistentState, Restoration, RestoreSource, decode_state, encode_state,
+};
 use tanist_runtime::durable::{
     self, Access, AtomicFile, FileSystem as _, Lock, Os, run_blocking, temporary_beside,
 };
@@ -108,7 +110,8 @@ impl Restore {
                 give_to_owner(path, &dir)?;
             }
         }
-        request(state, identity).with_context(|| format!("cannot write {}", state.display()))?;
+        let requested =
+            request(state, identity).with_context(|| format!("cannot write {}", state.display()))?;
         give_to_owner(state, &dir)?;
         print_result(format_args!(
             "Now start the node with port {port} and directory {}. It becomes the primary, and the data of {} replaces \
@@ -116,6 +119,13 @@ impl Restore {
             dir.display(),
             source.display()
         ))?;
+        print_result(reach(&requested, &config))?;
+        if self.backup.is_none() && !config.appendonly && log.identify().is_some() {
+            print_stderr(
+                "warning: the append-only file is not restored, because appendonly is off. To restore it instead, turn that \
+                 on in the configuration, and repeat this command before you start the node",
+            );
+        }
         Ok(())
     }
 
@@ -238,14 +248,35 @@ fn set_aside(path: &Path) -> Result<()> {
     Ok(())
 }
 
-/// Writes the request into the state file. A missing or damaged one is that of a new node.
-fn request(path: &Path, source: RestoreSource) -> io::Result<()> {
+/// Returns a sentence that names the group whose data the node will replace, as far as its files show it.
+fn reach(state: &PersistentState, config: &ServerConfig) -> String {
+    const FOR_A_TEST: &str = "If you only want to test the backup, do not start this node: use one with an empty directory, \
+        another port and no replicaof line.";
+    let sentinels = state.peers.sentinels();
+    if let Some(first) = sentinels.first() {
+        let all: Vec<String> = sentinels.iter().map(|sentinel| sentinel.address.to_string()).collect();
+        return format!("That group is {}, with the sentinels {}. {FOR_A_TEST}", first.group, all.join(", "));
+    }
+    match (&state.role, state.peers.replicas().first(), &config.replicaof) {
+        (DurableRole::Replica(primary), ..) => format!("The node was a replica of {primary}. {FOR_A_TEST}"),
+        (_, Some(replica), _) => format!("The node was the primary of {replica}. {FOR_A_TEST}"),
+        (.., Some(primary)) => format!(
+            "Its configuration names the primary {} {}. If you only want to test the backup, delete that replicaof line: \
+             otherwise the node joins that group at its second start.",
+            primary.host, primary.port
+        ),
+        _ => "Its files name no other node or sentinel.".to_owned(),
+    }
+}
+
+/// Writes the request into the state file, and returns the new state. A missing or damaged file is that of a new node.
+fn request(path: &Path, source: RestoreSource) -> io::Result<PersistentState> {
     let mut rng = Rng::from_seed(tanist_runtime::seed::seed()?);
     let stored = durable::read(path, u64::MAX)?.and_then(|bytes| decode_state(&bytes).ok());
     let stored = stored.unwrap_or_else(|| PersistentState::fresh(&mut rng));
     let state =
         PersistentState { restoration: Some(Restoration::Requested(Some(source))), created: None, ..stored };
-    durable::write(path, &encode_state(&state))
+    durable::write(path, &encode_state(&state)).map(|()| state)
 }
 
 /// Gives a file that root has created to the owner of the node's directory.

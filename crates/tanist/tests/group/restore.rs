@@ -213,6 +213,30 @@ fn backup_that_a_start_has_ignored_is_no_restore_when_the_append_only_file_is_lo
 }
 
 #[test]
+fn restore_names_the_group_whose_data_it_replaces() {
+    let mut group = Group::new("restore-reach", 2, "appendonly no");
+    group.start_sentinels();
+    let backup = group.back_up(&[0, 1]);
+    let state = |group: &Group| {
+        let files = fs::read_dir(group.file(1, "")).unwrap().map(|file| file.unwrap().path());
+        files.into_iter().find(|path| path.extension().is_some_and(|end| end == "state")).unwrap()
+    };
+    tanist_lab::wait_until("the node has stored a sentinel", || {
+        decode_state(&fs::read(state(&group)).unwrap()).is_ok_and(|state| !state.peers.sentinels().is_empty())
+    });
+    group.stop(1);
+    let says = |backup, expected: &str| {
+        let output = text(&group.run_restore(1, backup));
+        assert!(output.contains(expected), "{output}");
+    };
+    says(Some(&backup), &format!("That group is {GROUP}, with the sentinels 127.0.0.1:"));
+    fs::remove_file(state(&group)).unwrap();
+    says(Some(&backup), "delete that replicaof line");
+    fs::write(group.file(1, "appendonly.aof"), FLUSHALL).unwrap();
+    says(None, "the append-only file is not restored");
+}
+
+#[test]
 fn mistakes_change_nothing() {
     let mut group = Group::new("mistakes", 1, "appendonly yes");
     let backup = group.back_up(&[0]);
