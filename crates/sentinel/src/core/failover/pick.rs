@@ -76,13 +76,19 @@ impl<'a> Candidate<'a> {
         let can_do_without = theirs.iter().filter(|id| !majority.contains(id)).count() > theirs.len() / 2;
         let is_later = other.log_end > self.status.log_end;
         let is_related = theirs.iter().any(|id| own.contains(id));
-        can_do_without
-            && match own.len() {
-                // A node that has lost its files founds a group in epoch zero, whose length says nothing.
-                1 => is_later || self.status.log_end.epoch == Epoch::ZERO && theirs.len() > 1 && !is_related,
-                // A stranger must not stop the elections of this group.
-                _ => is_later && is_related,
-            }
+        // A sole member cannot have missed an epoch of its group, so its files are an old copy.
+        let has_missed_epoch = own.len() == 1 && is_related && other.log_end.epoch > self.status.accepted;
+        has_missed_epoch
+            || can_do_without
+                && match own.len() {
+                    // A node that has lost its files founds a group in epoch zero, whose length says nothing.
+                    1 => {
+                        is_later
+                            || self.status.log_end.epoch == Epoch::ZERO && theirs.len() > 1 && !is_related
+                    }
+                    // A stranger must not stop the elections of this group.
+                    _ => is_later && is_related,
+                }
     }
 }
 
@@ -250,6 +256,17 @@ mod tests {
             founder.members = Some(vec![founder.node_id]);
             member.members = Some([2, 3, 4].map(|n| status(n, 2, 10).node_id).to_vec());
             assert_eq!(picked(&[founder, member], PickPolicy::Majority, 2, None), expected);
+        }
+    }
+
+    #[test]
+    fn sole_member_is_not_picked_over_a_log_of_an_epoch_that_it_never_accepted() {
+        for (epoch, expected) in [(4, Some(0)), (7, None)] {
+            let (mut sole, mut other) = (status(1, 4, 10), status(2, epoch, 500));
+            sole.members = Some(vec![sole.node_id]);
+            other.members = Some(vec![sole.node_id, other.node_id]);
+            other.voting = false;
+            assert_eq!(picked(&[sole, other], PickPolicy::Majority, 2, None), expected);
         }
     }
 
