@@ -1,6 +1,6 @@
 //! `tanist-sim`: runs seeds, reports failures and speed, and shows how to replay a failure.
 
-use clap::Parser;
+use clap::{Parser, ValueEnum};
 use std::process::ExitCode;
 use std::time::Instant;
 use tanist_sim::{Batch, Report, Stage, Tracing, run_plan};
@@ -51,7 +51,7 @@ fn main() -> ExitCode {
 fn run_one(options: &Options, seed: u64) -> bool {
     let plan = batch(options).plan(seed);
     let report = run_plan(plan, if options.trace { Tracing::Print } else { Tracing::Digest });
-    print_report(&report, !options.trace);
+    print_report(&report, options.stage, !options.trace);
     report.failure.is_none()
 }
 
@@ -87,7 +87,7 @@ fn run_many(options: &Options) -> bool {
     let outcome = batch(options).run();
     let seconds = start.elapsed().as_secs_f64();
     for report in &outcome.failed {
-        print_report(report, true);
+        print_report(report, options.stage, true);
     }
     for seed in &outcome.differing {
         println!("seed {seed}: two runs differ");
@@ -109,7 +109,7 @@ fn run_many(options: &Options) -> bool {
     outcome.failed.is_empty() && outcome.differing.is_empty()
 }
 
-fn print_report(report: &Report, with_trace: bool) {
+fn print_report(report: &Report, stage: Option<Stage>, with_trace: bool) {
     let seed = report.plan.seed;
     match &report.failure {
         None => {
@@ -121,7 +121,9 @@ fn print_report(report: &Report, with_trace: bool) {
             }
             println!("{:#?}", report.plan);
             println!("seed {seed} FAILED after {at:?}: {}", failure.what);
-            println!("replay: cargo run --release -p tanist-sim -- --seed {seed} --trace\n");
+            let stage = stage.as_ref().and_then(ValueEnum::to_possible_value);
+            let stage = stage.map(|stage| format!("--stage {} ", stage.get_name())).unwrap_or_default();
+            println!("replay: cargo run --release -p tanist-sim -- {stage}--seed {seed} --trace\n");
         }
     }
 }
