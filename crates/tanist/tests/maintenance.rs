@@ -7,7 +7,7 @@ use std::process::{Command, Stdio};
 
 use serde_json::Value;
 use tanist_lab::ports;
-use tanist_lab::process::Process;
+use tanist_lab::process::{Identity, Process, Signal};
 
 use support::{GroupDir, command, text};
 
@@ -231,6 +231,51 @@ fn members_that_leave_stop_counting() {
 }
 
 #[test]
+fn removed_hosts_that_return_and_elect_a_primary_do_not_replace_the_data() {
+    let group = Group::start(5, "");
+    group.healthy(0);
+    let field = |member: &str, name: &str| {
+        call(member, "INFO server").lines().find_map(|line| line.strip_prefix(name)).unwrap().to_owned()
+    };
+    let hosts = |range: std::ops::Range<u16>| {
+        range.flat_map(|i| [("server", group.node(i)), ("sentinel", group.sentinel(i))]).collect::<Vec<_>>()
+    };
+    let (staying, gone) = (hosts(0..2), hosts(2..5));
+    let files: Vec<String> = gone.iter().map(|(_, member)| field(member, "config_file:")).collect();
+    assert_eq!(call(&group.node(0), "SET k old"), "OK");
+    for (_, member) in &gone {
+        call(member, "SHUTDOWN");
+    }
+    let addresses: Vec<&str> = gone.iter().map(|(_, member)| member.as_str()).collect();
+    let leave = format!("leave --sentinel {} {}", group.sentinel(0), addresses.join(" "));
+    assert!(!group.expect(&leave, 0, "removed from shop").contains("removed host"));
+    assert_eq!(call(&group.node(0), "SET k new"), "OK");
+
+    let frozen: Vec<Identity> = staying
+        .iter()
+        .map(|(_, member)| Identity::of(field(member, "process_id:").parse().unwrap()).unwrap())
+        .collect();
+    assert!(frozen.iter().all(|process| process.signal(Signal::STOP)));
+    let start = |((kind, member), file): (&(&str, String), &String)| {
+        let mut process = Process::spawn(group.command(kind).arg(file).stdout(Stdio::null())).unwrap();
+        process.wait_ready(member.parse().unwrap(), std::time::Duration::from_secs(60)).unwrap();
+        process
+    };
+    let _returned: Vec<Process> = gone.iter().zip(&files).map(start).collect();
+    tanist_lab::wait_until("the removed hosts have a primary", || {
+        (2..5).any(|i| call(&group.node(i), "SET k stale") == "OK")
+    });
+    assert!(frozen.iter().all(|process| process.signal(Signal::CONT)));
+    tanist_lab::wait_until("the removed sentinels have left", || {
+        (2..5).all(|i| !call(&group.sentinel(i), "SENTINEL MASTERS").contains("shop"))
+    });
+    group.expect(&format!("status --agree --wait 60 --sentinel {}", group.sentinel(0)), 0, "");
+    assert_eq!([0, 1].map(|i| call(&group.node(i), "GET k")), ["new"; 2]);
+    assert!(!call(&group.sentinel(0), "SENTINEL SENTINELS shop").contains(&group.sentinel(2)));
+    assert!(call(&group.sentinel(0), "SENTINEL RENEW shop").parse::<u64>().unwrap() > 1 << 19);
+}
+
+#[test]
 fn failover_that_the_last_sentinel_forces_is_reported() {
     let group = Group::start(3, "");
     group.healthy(2);
@@ -254,7 +299,7 @@ fn sentinel_that_leaves_is_no_witness() {
     group.expect(
         &format!("leave --sentinel {} {}", group.sentinel(0), group.sentinel(2)),
         0,
-        "delete the files of a removed host",
+        "removed from shop",
     );
     assert_eq!(call(&group.node(0), "SET k v"), "OK");
     assert!(has("tanist_quorum_witnesses:0"));

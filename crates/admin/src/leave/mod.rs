@@ -81,10 +81,10 @@ impl Leave {
             format!("not finished; run `{}`", group.access.suggest(&format!("leave {all}")))
         })?;
         print_result(format_args!("removed from {}: {all}", group.name))?;
-        if !self.gone.is_empty() && departure.ids.is_empty() {
+        if departure.may_return.get() {
             print_stderr(
-                "warning: delete the files of a removed host before its services start again. Without quorum commit, hosts \
-                 that were most of the sentinels can elect one of their nodes, whose old data then replaces that of the group",
+                "warning: not all sentinels can exclude a removed host, so delete its files before its services start again. \
+                 It would become a member again, and without quorum commit its old data could replace that of the group",
             );
         }
         if remaining.len() < 3 {

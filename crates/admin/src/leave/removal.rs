@@ -1,5 +1,6 @@
 //! Removes members that have stopped from quorum commit and from the lists of the sentinels and nodes.
 
+use std::cell::Cell;
 use std::thread::sleep;
 use std::time::Duration;
 
@@ -30,6 +31,8 @@ pub(super) struct Departure {
     pub(super) addresses: Vec<Endpoint>,
     /// Their ids in quorum commit.
     pub(super) ids: Vec<String>,
+    /// Whether a remaining sentinel would accept the removed ones again.
+    pub(super) may_return: Cell<bool>,
 }
 
 impl Leave {
@@ -85,6 +88,14 @@ impl Leave {
                 "warning: the removed sentinel may still count as a witness ({why:#})"
             ));
         }
+        if !self.gone.is_empty()
+            && let Err(why) = self.renew(sentinel, name)
+        {
+            print_stderr(format_args!(
+                "warning: the removed hosts could still elect a primary of their own ({why:#}). Send `SENTINEL RENEW {name}` \
+                 to a sentinel later"
+            ));
+        }
         nodes.push(primary);
         for node in nodes.iter().filter_map(sentinels::endpoint) {
             if let Err(why) = forget_peers(group, &node, departure) {
@@ -96,6 +107,25 @@ impl Leave {
             }
         }
         Ok(())
+    }
+
+    /// Moves the group to an epoch that the removed hosts will not reach with elections of their own.
+    fn renew(&self, sentinel: &mut Remaining, name: &str) -> Result<()> {
+        let mut goal = None;
+        self.retry(|| {
+            let group = fields(&sentinel.client.request(&["SENTINEL", "MASTER", name])?);
+            if goal.is_some_and(|goal| group.number("config-epoch") as i64 >= goal) {
+                return Ok(None);
+            }
+            if group.text("flags").contains("failover_in_progress") {
+                return Ok(Some("the election has not ended".to_owned()));
+            }
+            let reply = sentinel.client.call(&["SENTINEL", "RENEW", name])?;
+            let error = String::from_utf8_lossy(reply.as_error().unwrap_or_default());
+            goal = goal.or(reply.as_int());
+            let is_done = goal == Some(0) || is_unavailable(&error);
+            Ok((!is_done).then(|| format!("the primary was not elected again. {error}")))
+        })
     }
 
     /// Lets the primary give up its witnesses. It would keep a missing one listed until another sentinel could replace it.
@@ -125,14 +155,17 @@ impl Leave {
         let listed: Vec<Endpoint> = listed.iter().filter_map(sentinels::endpoint).collect();
         let mut open = None;
         for member in listed.iter().filter(|member| departure.contains(member)) {
-            let reply = sentinel.client.call(&[
-                "SENTINEL",
-                "FORGET",
-                name,
-                &member.host,
-                &member.port.to_string(),
-            ])?;
-            let error = reply.as_error().map(String::from_utf8_lossy).unwrap_or_default();
+            let mut send = |subcommand| -> Result<String> {
+                let port = member.port.to_string();
+                let reply = sentinel.client.call(&["SENTINEL", subcommand, name, &member.host, &port])?;
+                Ok(String::from_utf8_lossy(reply.as_error().unwrap_or_default()).into_owned())
+            };
+            // A host that leaves by itself deletes its list of the group, and may join again under the same id.
+            let mut error = send(if self.gone.is_empty() { "FORGET" } else { "EXCLUDE" })?;
+            if !self.gone.is_empty() && is_unavailable(&error) {
+                departure.may_return.set(true);
+                error = send("FORGET")?;
+            }
             open = Some(format!("the sentinel {} still lists {member}. {error}", sentinel.address));
             if error.to_ascii_lowercase().contains("unknown") {
                 self.reset(sentinel, name, departure)?;
@@ -207,6 +240,11 @@ impl Departure {
     fn contains(&self, member: &Endpoint) -> bool {
         self.addresses.iter().any(|address| host::is_same_member(address, member))
     }
+}
+
+/// Returns whether a sentinel lacks a subcommand, or the user the permission for it.
+fn is_unavailable(error: &str) -> bool {
+    error.to_ascii_lowercase().contains("unknown") || error.starts_with("NOPERM")
 }
 
 /// Removes a member of quorum commit. Returns why that is not complete yet, if so.

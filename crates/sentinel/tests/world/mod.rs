@@ -36,7 +36,7 @@ struct Peer {
     reports_down: bool,
     /// Whom it votes for: `us`, `none`, or the start of an id.
     votes: String,
-    /// The commands that it does not permit, separated by commas.
+    /// The commands that it does not permit, separated by commas, or `membership` if it has excluded this sentinel.
     denies: String,
     /// The replicas that it knows, separated by commas.
     replicas: String,
@@ -265,6 +265,9 @@ impl World {
             }
             command if self.peers.get(addr).is_some_and(|p| p.denies.split(',').any(|c| c == command)) => {
                 vec![Value::Error(b"NOPERM User has no permissions to run this command".to_vec())]
+            }
+            "PUBLISH" if self.peers.get(addr).is_some_and(|p| p.denies == "membership") => {
+                vec![Value::Error(b"EXCLUDED An operator has removed this sentinel from the group".to_vec())]
             }
             "PUBLISH" => vec![Value::Int(1)],
             "SENTINEL" if words[1] == "REPLICAS" => {

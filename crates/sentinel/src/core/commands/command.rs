@@ -92,7 +92,7 @@ fn usage(command: &str, sub: &str) -> &'static str {
     match (command, sub) {
         ("SENTINEL", "failover") => " <primary-name> [COORDINATED|FORCE|ACCEPT-LOSS|TO <ip> <port>]",
         ("SENTINEL", "fence-witness") => " <epoch> <runid> <witness> [<witness> ...]",
-        ("SENTINEL", "forget" | "learn") => " <primary-name> <ip> <port>",
+        ("SENTINEL", "exclude" | "forget" | "learn") => " <primary-name> <ip> <port>",
         ("SENTINEL", "monitor") => " <name> <ip> <port> <quorum>",
         ("SENTINEL", "set") => " <primary-name> <option> <value> [<option> <value> ...]",
         ("SENTINEL", "config") => " SET|GET <param> [value] ...",

@@ -1,6 +1,8 @@
-//! Operator commands that change the primary or the members of a group: `SENTINEL FAILOVER`, `LEARN` and `FORGET`.
+//! Operator commands that change the primary or the members of a group: `SENTINEL FAILOVER`, `LEARN`, `FORGET`,
+//! `EXCLUDE` and `RENEW`.
 
 use super::{Call, Done, Outcome};
+use crate::core::election::distant_epoch;
 use crate::core::failover::{Abort, Failover, Kind, Phase};
 use crate::core::group::{DataNode, Group, NodeIx, PeerIx};
 use crate::core::links::Addr;
@@ -11,6 +13,13 @@ use tanist_types::RunId;
 
 const IN_PROGRESS: &str = "INPROG Failover already in progress";
 const ABSTAINS: &str = "ERR This sentinel has just started, cannot save its votes and does not vote yet";
+
+/// How long a removed sentinel stays out of the group.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Removal {
+    UntilDiscovered,
+    Final,
+}
 
 /// Returns the address in the arguments from index `at`.
 fn address(call: &Call<'_>, at: usize) -> Result<Addr, &'static str> {
@@ -98,6 +107,36 @@ impl Sentinel {
     /// `SENTINEL FORGET <group> <host> <port>`: removes the replica or the sentinels at this address, and replies with their
     /// number. A member that still takes part in the group is discovered again.
     pub(crate) fn cmd_forget(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Outcome {
+        self.remove_member(call, r, Removal::UntilDiscovered)
+    }
+
+    /// `SENTINEL EXCLUDE <group> <host> <port>`: like `FORGET`, but a sentinel cannot return.
+    pub(crate) fn cmd_exclude(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Outcome {
+        self.remove_member(call, r, Removal::Final)
+    }
+
+    /// `SENTINEL RENEW <group>`: if the excluded sentinels could elect a primary of their own, promotes the primary again, in
+    /// an epoch that they will not reach (S-EX2). Replies with the configuration epoch that shows the success.
+    pub(crate) fn cmd_renew(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Outcome {
+        let g = self.named(call)?;
+        if !g.exclusions.could_elect() || !g.is_tanist() {
+            r.int(0);
+        } else if g.is_busy() || self.is_failed_over_elsewhere(g) {
+            r.error(IN_PROGRESS);
+        } else if self.abstains() {
+            r.error(ABSTAINS);
+        } else {
+            let epoch = distant_epoch(self.epoch).ok_or("ERR The epoch space is used up")?;
+            self.with_group(g.id, |s, g| {
+                s.enter_epoch(g, epoch);
+                s.start_election(g, Kind::Repair);
+            });
+            r.int(epoch.0 as i64);
+        }
+        Ok(Done::Now)
+    }
+
+    fn remove_member(&mut self, call: &Call<'_>, r: &mut Reply<'_>, removal: Removal) -> Outcome {
         let g = self.named(call)?;
         let addr = address(call, 3)?;
         if g.failover.is_some() {
@@ -108,7 +147,7 @@ impl Sentinel {
             // A smaller majority could elect a node that lacks acknowledged writes.
             r.error("ERR The primary is down: try again when the group has a primary");
         } else {
-            let removed = self.with_group(g.id, |s, g| s.forget(g, &addr)).unwrap_or(0);
+            let removed = self.with_group(g.id, |s, g| s.forget(g, &addr, removal)).unwrap_or(0);
             r.int(removed as i64);
             if removed > 0 {
                 return Ok(Done::Saving);
@@ -117,7 +156,7 @@ impl Sentinel {
         Ok(Done::Now)
     }
 
-    fn forget(&mut self, g: &mut Group, addr: &Addr) -> usize {
+    fn forget(&mut self, g: &mut Group, addr: &Addr, removal: Removal) -> usize {
         let node = g.node_at(addr);
         if let Some(ix) = node {
             self.remove_replica(g, ix);
@@ -130,6 +169,9 @@ impl Sentinel {
         let at_address = g.peers.values().filter(|p| p.lost_addr.as_ref().unwrap_or(&p.addr).same(addr));
         let peers: Vec<PeerIx> = at_address.map(|p| p.ix).collect();
         for ix in &peers {
+            if removal == Removal::Final {
+                g.exclusions.add(g.peers[ix].run_id);
+            }
             self.event(g, Level::Warning, "-sentinel", Subject::Peer(*ix), "");
             self.remove_peer(g, *ix);
         }

@@ -3,7 +3,7 @@
 use super::{Call, Done, Outcome};
 use crate::core::Sentinel;
 use crate::core::clients::Session;
-use crate::core::peers::parse_hello;
+use crate::core::peers::{EXCLUDED, parse_hello};
 use std::collections::BTreeSet;
 use tanist_protocol::HELLO_CHANNEL;
 use tanist_resp::Reply;
@@ -81,9 +81,12 @@ impl Sentinel {
             return Err("ERR Only HELLO messages are accepted by Sentinel instances.".into());
         }
         if let Some(hello) = parse_hello(&call.args[2])
-            && let Some(id) = self.group_named(&hello.group).map(|g| g.id)
+            && let Some(g) = self.group_named(&hello.group)
         {
-            self.with_group(id, |s, g| s.hello_received(g, hello));
+            if g.exclusions.contains(hello.run_id) {
+                return Err(EXCLUDED.into());
+            }
+            self.with_group(g.id, |s, g| s.hello_received(g, hello));
         }
         r.int(1);
         Ok(Done::Now)

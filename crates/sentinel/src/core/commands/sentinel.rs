@@ -4,6 +4,7 @@ use super::{Call, Done, Outcome, show};
 use crate::core::failover::Abort;
 use crate::core::group::{DataNode, Group, GroupId, NodeIx, Peer, PeerIx};
 use crate::core::links::Addr;
+use crate::core::peers::Exclusions;
 use crate::core::{Level, Sentinel, Subject, conf};
 use tanist_protocol::{DownReply, DownRequest};
 use tanist_resp::Reply;
@@ -147,14 +148,18 @@ impl Sentinel {
     }
 
     pub(crate) fn cmd_remove(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Outcome {
-        let id = self.named(call)?.id;
-        if let Some(g) = self.groups.remove(&id) {
-            self.witnesses.remove(&g.name);
-            self.event(&g, Level::Warning, "-monitor", Subject::Group, "");
-            g.links().for_each(|link| self.close_link(link));
-        }
+        self.remove_group(self.named(call)?.id);
         r.ok();
         Ok(Done::Saving)
+    }
+
+    /// Stops monitoring a group. Returns its name.
+    pub(crate) fn remove_group(&mut self, id: GroupId) -> Option<String> {
+        let g = self.groups.remove(&id)?;
+        self.witnesses.remove(&g.name);
+        self.event(&g, Level::Warning, "-monitor", Subject::Group, "");
+        g.links().for_each(|link| self.close_link(link));
+        Some(g.name)
     }
 
     pub(crate) fn cmd_sentinel_reset(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Outcome {
@@ -189,6 +194,7 @@ impl Sentinel {
         let is_removed = |p: &&Peer| !(keep && p.is_reachable());
         let peers: Vec<PeerIx> = g.peers.values().filter(is_removed).map(|p| p.ix).collect();
         peers.into_iter().for_each(|ix| self.remove_peer(g, ix));
+        g.exclusions = Exclusions::default();
         g.outage.odown_since = None;
         g.repoint = None;
         g.candidacy.at = None;

@@ -95,6 +95,9 @@ pub(crate) const NOTE: &str = "#tanist ";
 /// Name of the note with the [`History`](crate::core::group::History) of a group.
 pub(crate) const KNOWN_LOG: &str = "known-log";
 
+/// Name of the note with the [`Exclusions`](crate::core::peers::Exclusions) of a group.
+pub(crate) const EXCLUSIONS: &str = "excluded";
+
 /// Name of the note with the record of a witness.
 pub(crate) const WITNESS: &str = "witness";
 
@@ -248,8 +251,8 @@ fn parse_lines(text: &str, included: bool, file: Option<&str>) -> Result<Vec<Lin
         let file = file.map(str::to_owned);
         let trimmed = text.trim();
         let note = trimmed.strip_prefix(NOTE).and_then(|words| split(words).ok());
-        let note =
-            note.filter(|words| words.first().is_some_and(|name| name == KNOWN_LOG || name == WITNESS));
+        let is_note = |name: &String| [KNOWN_LOG, EXCLUSIONS, WITNESS].contains(&name.as_str());
+        let note = note.filter(|words| words.first().is_some_and(is_note));
         let mut line = Line { number: i + 1, text: text.to_owned(), words: Vec::new(), note, included, file };
         if !trimmed.is_empty() && !trimmed.starts_with('#') {
             line.words = split(trimmed).map_err(|e| line.bad(e.to_string()))?;

@@ -17,6 +17,7 @@ pub(crate) use users::{FileUsers, UserSource};
 
 use crate::core::group::{Group, GroupId, History};
 use crate::core::links::Addr;
+use crate::core::peers::Exclusions;
 use crate::core::timing::Timing;
 use crate::core::{Level, Sentinel, Subject};
 use std::fmt;
@@ -70,6 +71,7 @@ pub(crate) struct LoadedGroup {
     pub(crate) config_epoch: ConfigEpoch,
     pub(crate) leader_epoch: Epoch,
     pub(crate) history: History,
+    pub(crate) exclusions: Exclusions,
     pub(crate) witness: Option<WitnessRecord>,
     pub(crate) replicas: Vec<Addr>,
     pub(crate) peers: Vec<(RunId, Addr)>,
@@ -88,6 +90,7 @@ impl LoadedGroup {
             config_epoch,
             leader_epoch,
             history,
+            exclusions: Exclusions::default(),
             witness: None,
             replicas,
             peers,
@@ -209,6 +212,7 @@ impl Sentinel {
         let mut g = Group::new(id, &loaded.name, loaded.addr, loaded.settings, now);
         g.config_epoch = loaded.config_epoch;
         g.history = loaded.history;
+        g.exclusions = loaded.exclusions;
         g.ballot.vote.epoch = loaded.leader_epoch;
         g.ballot.durable = g.ballot.vote;
         self.epoch = self.epoch.max(loaded.leader_epoch);

@@ -1,6 +1,6 @@
 //! Renders settings and state as statements of the file, in Redis' order and spelling.
 
-use super::file::{KNOWN_LOG, NOTE, WITNESS, WantedStatement};
+use super::file::{EXCLUSIONS, KNOWN_LOG, NOTE, WITNESS, WantedStatement};
 use super::{Globals, STALE_VIEW};
 use crate::core::Sentinel;
 use crate::core::group::Group;
@@ -88,6 +88,9 @@ impl Sentinel {
         setting(true, "leader-epoch", &g.ballot.vote.epoch.to_string());
         if !g.history.is_empty() {
             out.add_line(NOTE.trim_end(), true, 2, &[KNOWN_LOG, name, &g.history.to_string()]);
+        }
+        if !g.exclusions.is_empty() {
+            out.add_line(NOTE.trim_end(), true, 2, &[EXCLUSIONS, name, &g.exclusions.to_string()]);
         }
         if let Some(witness) = self.witnesses.get(name) {
             out.add_line(

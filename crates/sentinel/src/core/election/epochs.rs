@@ -47,6 +47,11 @@ pub(super) fn unused_epoch(after: Epoch, rng: &mut Rng) -> Option<Epoch> {
     next_block(Epoch(after.0.checked_add(rng.below(1 << 14) * EPOCH_BLOCK)?))
 }
 
+/// Returns an epoch that takes more than 200,000 elections to reach. A restore skips more.
+pub(crate) fn distant_epoch(after: Epoch) -> Option<Epoch> {
+    next_block(Epoch(after.0.checked_add(7 * EPOCH_BLOCK)?))
+}
+
 fn next_block(after: Epoch) -> Option<Epoch> {
     (after.0 / EPOCH_BLOCK + 1)
         .checked_mul(EPOCH_BLOCK)

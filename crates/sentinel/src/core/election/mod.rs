@@ -10,6 +10,7 @@ mod schedule;
 mod unwritable;
 mod voter;
 
+pub(crate) use epochs::distant_epoch;
 pub(crate) use schedule::Candidacy;
 pub(crate) use unwritable::VoteStore;
 pub(crate) use voter::Ballot;

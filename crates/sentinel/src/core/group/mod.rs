@@ -21,7 +21,7 @@ use crate::core::conf::GroupSettings;
 use crate::core::election::{Ballot, Candidacy};
 use crate::core::failover::{DiskFailure, Failover, Repoint};
 use crate::core::links::Addr;
-use crate::core::peers::Majorities;
+use crate::core::peers::{Exclusions, Majorities};
 use crate::core::timing;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -44,6 +44,7 @@ pub(crate) struct Group {
     pub(crate) history: History,
     pub(crate) nodes: BTreeMap<NodeIx, DataNode>,
     pub(crate) peers: BTreeMap<PeerIx, Peer>,
+    pub(crate) exclusions: Exclusions,
     next_ix: u32,
     /// Whether the nodes use quorum commit.
     quorum_commit: bool,
@@ -97,6 +98,7 @@ impl Group {
             history: History::default(),
             nodes: BTreeMap::from([(ix, DataNode::new(ix, primary, now))]),
             peers: BTreeMap::new(),
+            exclusions: Exclusions::default(),
             next_ix: 1,
             quorum_commit: false,
             outage: Outage::default(),

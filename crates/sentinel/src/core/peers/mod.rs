@@ -1,10 +1,12 @@
 //! Other sentinels: discovers them by their hello messages, pings them, and adopts newer configurations.
 
+mod exclusion;
 mod former_ids;
 mod hello;
 mod majority;
 mod odown;
 
+pub(crate) use exclusion::{EXCLUDED, Exclusions, is_exclusion};
 pub(crate) use hello::{Hello, parse_hello, usable};
 pub(crate) use majority::Majorities;
 
@@ -116,7 +118,7 @@ impl Sentinel {
             return self.forget_former_ids(g, hello.run_id, &hello.addr);
         }
         let names_ok = self.globals.resolve_hostnames || !(hello.addr.is_name() || hello.primary.is_name());
-        if !names_ok {
+        if !names_ok || g.exclusions.contains(hello.run_id) {
             return;
         }
         if !(self.locate(g, &mut hello.addr) & self.locate(g, &mut hello.primary)) {

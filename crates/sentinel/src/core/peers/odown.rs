@@ -65,7 +65,8 @@ impl Sentinel {
         self.count_votes(g);
     }
 
-    /// Handles another sentinel's request, and replies to it. Returns false if no group has that primary.
+    /// Handles another sentinel's request, and replies to it. Returns false if no group has that primary, or the
+    /// candidate is excluded.
     ///
     /// The request counts as a report for all groups with that primary. The group with the latest vote replies; if the
     /// sender gets our vote, all of them wait for its failover.
@@ -73,6 +74,9 @@ impl Sentinel {
         let DownRequest { primary: Some(primary), epoch, candidate } = request else { return false };
         let groups = self.groups_at(&Addr::new(&primary.host, primary.port));
         let Some((first, others)) = groups.split_first() else { return false };
+        if candidate.is_some_and(|id| groups.iter().any(|g| self.groups[g].exclusions.contains(id))) {
+            return false;
+        }
         let name = self.sessions.all.get(&session).map(|s| s.name.clone()).unwrap_or_default();
         let is_sender = |id| candidate.map_or_else(|| is_connection_of(&name, id), |sender| sender == id);
         self.with_group(*first, |s, g| {
