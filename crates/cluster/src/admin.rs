@@ -6,7 +6,9 @@ use crate::health::Condition;
 use crate::map::MAX_NODES;
 use crate::record::{Record, Version};
 use crate::settings::MIN_LINK_TIMEOUT;
-use tanist_types::{ConfigEpoch, HashSlot, NodeId, Now};
+use crate::shard::Lead;
+use tanist_sentinel::core::Urgency;
+use tanist_types::{ConfigEpoch, HashSlot, Id, NodeId, Now};
 
 /// Why a change is refused. Tools compare some of these texts with those of Redis.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
@@ -26,6 +28,22 @@ pub enum Refusal {
     HasEpoch,
     #[error("A cluster has at most {MAX_NODES} nodes")]
     TooManyNodes,
+    #[error("Can't forget my master!")]
+    OwnPrimary,
+    #[error("Can't replicate myself")]
+    ReplicaOfItself,
+    #[error("I can only replicate a master, not a replica.")]
+    ReplicaOfReplica,
+    #[error("To set a master the node must be empty and without assigned slots.")]
+    NotEmpty,
+    #[error("The node {0} runs a version without replicas. Upgrade all nodes first")]
+    EarlierVersion(NodeId),
+    #[error("Only a primary can take slots")]
+    NotPrimary,
+    #[error("You should send CLUSTER FAILOVER to a replica")]
+    NotReplica,
+    #[error("Master is down or failed, please use CLUSTER FAILOVER FORCE")]
+    PrimaryIsDown,
     #[error(
         "This version cannot move slots. For a slot without keys, send CLUSTER DELSLOTS to its owner, and then CLUSTER \
          ADDSLOTS to the new one"
@@ -36,7 +54,7 @@ pub enum Refusal {
 /// What `CLUSTER RESET` keeps.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Reset {
-    /// The ids and the epoch.
+    /// The id and the epoch.
     Soft,
     /// Nothing.
     Hard,
@@ -48,6 +66,9 @@ impl Cluster {
     pub fn add_slots(&mut self, slots: &[HashSlot], now: Now) -> Result<(), Refusal> {
         if let Some(slot) = slots.iter().find(|slot| self.map.owner(**slot).is_some()) {
             return Err(Refusal::Assigned(*slot));
+        }
+        if !self.leads() {
+            return Err(Refusal::NotPrimary);
         }
         self.map.claim(slots);
         self.changed(now);
@@ -65,7 +86,10 @@ impl Cluster {
             return Err(Refusal::Move);
         }
         let removals = || slots.iter().map(|slot| (*slot, None));
-        self.map.own.claims.change(removals());
+        if slots.iter().any(|slot| self.map.own.claims.get(*slot).is_some()) {
+            self.map.own.claims.change(removals());
+            self.map.own.revise();
+        }
         for Record { claims, version, .. } in self.map.others.values_mut() {
             if slots.iter().any(|slot| claims.get(*slot).is_some()) {
                 claims.change(removals());
@@ -87,6 +111,7 @@ impl Cluster {
             Some(owner) if self.health.condition(owner) < Condition::Suspected => return Err(Refusal::Move),
             // Tools send the command to all nodes. The new owner publishes its claim itself.
             _ if node != self.map.own.id => {}
+            _ if !self.leads() => return Err(Refusal::NotPrimary),
             _ => {
                 self.map.claim(&[slot]);
                 self.changed(now);
@@ -123,6 +148,7 @@ impl Cluster {
         let ban = self.map.ban(node);
         match self.map.record(node) {
             Some(_) if node == self.map.own.id => return Err(Refusal::OwnId),
+            Some(_) if node == self.map.own.lead.node => return Err(Refusal::OwnPrimary),
             Some(_) => self.set_ban(node, ban.toggled(), now),
             // Tools send the command to all nodes, and the first one has passed it on.
             None if ban.is_active() => {}
@@ -134,10 +160,65 @@ impl Cluster {
     /// Forgets all other nodes and all slots, on this node only.
     pub fn reset(&mut self, reset: Reset, now: Now) {
         let own = match reset {
-            Reset::Soft => self.map.own.clone(),
+            // Its former shard may continue without it.
+            Reset::Soft => Record { shard: Id::random(&mut self.bus.rng), ..self.map.own.clone() },
             Reset::Hard => new_record(&mut self.bus.rng),
         };
         self.begin_alone(own, now);
+    }
+
+    /// Moves this node into the shard of `primary`. `has_keys`: the data node has some.
+    pub fn replicate(&mut self, primary: NodeId, has_keys: bool, now: Now) -> Result<(), Refusal> {
+        let record = self.map.record(primary).ok_or(Refusal::UnknownNode(primary))?;
+        let is_earlier = |record: &&Record| record.process.is_none() && record.version != Version::default();
+        match self.map.others.values().find(is_earlier) {
+            _ if primary == self.map.own.id => return Err(Refusal::ReplicaOfItself),
+            _ if !self.map.leads(record) => return Err(Refusal::ReplicaOfReplica),
+            _ if self.leads() && (has_keys || self.has_slots()) => return Err(Refusal::NotEmpty),
+            _ if record.shard == self.map.own.shard => return Ok(()),
+            Some(earlier) => return Err(Refusal::EarlierVersion(earlier.id)),
+            None => {}
+        }
+        let shard = self.map.shard_of(record);
+        let Record { claims, revision, .. } = self.map.record(shard.claimant).unwrap_or(record).clone();
+        self.map.own = Record {
+            shard: record.shard,
+            lead: shard.lead.clone(),
+            claims,
+            revision,
+            ..self.map.own.clone()
+        };
+        self.enter_shard(now);
+        Ok(())
+    }
+
+    /// Makes a replica the primary of a new shard without slots.
+    pub fn detach(&mut self, now: Now) {
+        if !self.leads() {
+            let (own, (claims, revision)) = (self.map.own.clone(), Default::default());
+            self.map.own = Record {
+                shard: Id::random(&mut self.bus.rng),
+                lead: Lead::first(own.id),
+                claims,
+                revision,
+                ..own
+            };
+            self.map.raise_own_epoch();
+            self.enter_shard(now);
+        }
+    }
+
+    /// Begins to make this node the primary of its shard. The attempts end after the failover timeout.
+    pub fn fail_over(&mut self, urgency: Urgency, now: Now) -> Result<(), Refusal> {
+        if self.leads() && self.member.is_primary {
+            return Err(Refusal::NotReplica);
+        }
+        let primary = self.map.own_shard().primary().filter(|id| *id != self.map.own.id);
+        if urgency == Urgency::Planned && !primary.is_some_and(|id| self.is_connected(id)) {
+            return Err(Refusal::PrimaryIsDown);
+        }
+        self.request_lead(urgency, now);
+        Ok(())
     }
 
     /// Sets the config epoch of a new node.

@@ -51,19 +51,33 @@ impl fmt::Display for SlotRange {
     }
 }
 
-/// Returns the longest ranges of slots with the same value, given the value of each slot.
-pub(crate) fn runs<T: PartialEq>(values: impl IntoIterator<Item = Option<T>>) -> Vec<(SlotRange, T)> {
+/// Returns the longest ranges of slots with the same value, given the values of ascending ranges.
+pub(crate) fn runs<T: PartialEq>(
+    values: impl IntoIterator<Item = (SlotRange, Option<T>)>,
+) -> Vec<(SlotRange, T)> {
     let mut runs: Vec<(SlotRange, T)> = Vec::new();
-    for (slot, value) in HashSlot::all().zip(values) {
+    for (next, value) in values {
         match (runs.last_mut(), value) {
             (_, None) => {}
-            (Some((range, same)), Some(value)) if *same == value && range.last.next() == Some(slot) => {
-                range.last = slot
+            (Some((range, same)), Some(value)) if *same == value && range.last.next() == Some(next.first) => {
+                range.last = next.last
             }
-            (_, Some(value)) => runs.push((SlotRange { first: slot, last: slot }, value)),
+            (_, Some(value)) => runs.push((next, value)),
         }
     }
     runs
+}
+
+/// Divides the slots into ascending ranges in which none of these claims changes.
+pub(crate) fn pieces<'a>(all: impl Iterator<Item = &'a Claims>) -> Vec<SlotRange> {
+    let ranges = all.flat_map(Claims::ranges);
+    let mut borders: Vec<u16> =
+        ranges.flat_map(|(range, _)| [range.first.number(), range.last.number() + 1]).collect();
+    borders.sort_unstable();
+    borders.dedup();
+    let piece =
+        |pair: &[u16]| Some(SlotRange { first: HashSlot::new(pair[0])?, last: HashSlot::new(pair[1] - 1)? });
+    borders.windows(2).filter_map(piece).collect()
 }
 
 /// Slots and their generations, as ranges that ascend and do not overlap.
@@ -71,8 +85,13 @@ pub(crate) fn runs<T: PartialEq>(values: impl IntoIterator<Item = Option<T>>) ->
 pub(crate) struct Claims(Vec<(SlotRange, Generation)>);
 
 impl Claims {
-    pub(crate) fn from_fn(generation: impl FnMut(HashSlot) -> Option<Generation>) -> Claims {
-        Claims(runs(HashSlot::all().map(generation)))
+    /// The ranges must ascend.
+    pub(crate) fn of(ranges: impl IntoIterator<Item = (SlotRange, Option<Generation>)>) -> Claims {
+        Claims(runs(ranges))
+    }
+
+    pub(crate) fn ranges(&self) -> impl Iterator<Item = (SlotRange, Generation)> {
+        self.0.iter().copied()
     }
 
     pub(crate) fn get(&self, slot: HashSlot) -> Option<Generation> {
@@ -89,7 +108,7 @@ impl Claims {
         let mut all = vec![None; HashSlot::COUNT];
         let present = self.iter().map(|(slot, generation)| (slot, Some(generation)));
         present.chain(changes).for_each(|(slot, generation)| all[slot.index()] = generation);
-        self.0 = runs(all);
+        self.0 = runs(HashSlot::all().map(|slot| SlotRange { first: slot, last: slot }).zip(all));
     }
 
     /// Parses `0-99:1,100:2`, or `-` for no slots.

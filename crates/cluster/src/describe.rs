@@ -7,7 +7,7 @@ use crate::message::Purpose;
 use crate::record::{Address, Record};
 use std::fmt::Write as _;
 use tanist_resp::Reply;
-use tanist_types::{HashSlot, LogPos};
+use tanist_types::{HashSlot, LogPos, NodeId};
 
 /// How clients are to reach the nodes (`cluster-preferred-endpoint-type`).
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -84,95 +84,138 @@ fn unless_empty<'a>(name: &'a str, text: &'a str) -> Option<(&'a str, Field<'a>)
     (!text.is_empty()).then_some((name, Field::Text(text)))
 }
 
+/// Writes a node of `CLUSTER SLOTS`.
+fn write_endpoint(Record { id, address, .. }: &Record, viewer: Viewer, reply: &mut Reply<'_>) {
+    reply.array(4);
+    match viewer.endpoint {
+        EndpointKind::Unknown => reply.null(),
+        _ => reply.bulk_str(viewer.endpoint(address)),
+    }
+    reply.int(viewer.port(address).into());
+    reply.bulk(&id.hex());
+    let ip = (viewer.endpoint != EndpointKind::Ip).then_some(("ip", Field::Text(viewer.ip(address))));
+    let hostname =
+        unless_empty("hostname", &address.hostname).filter(|_| viewer.endpoint != EndpointKind::Hostname);
+    write_map(reply, [ip, hostname, unless_empty("availability-zone", &address.zone)]);
+}
+
 impl Cluster {
     /// Returns the text of `CLUSTER NODES`.
     #[must_use]
     pub fn describe_nodes(&self, viewer: Viewer) -> String {
-        let mut text = String::new();
-        for Record { id, address, config_epoch, .. } in self.map.records() {
-            let contact = self.health.contacts.get(id);
-            let flags = match contact.map(|contact| contact.condition) {
-                None => "myself,master",
-                Some(Condition::Unconfirmed | Condition::Replying) => "master",
-                Some(Condition::Suspected) => "master,fail?",
-                Some(Condition::Failed) => "master,fail",
-            };
-            let ping = contact.and_then(|contact| contact.waiting_since).map_or(0, |since| since.wall().0);
-            let pong = contact.and_then(|contact| contact.last_reply).map_or(0, |time| time.0);
-            let link = if contact.is_none() || self.bus.control_link(*id).is_some() {
-                "connected"
-            } else {
-                "disconnected"
-            };
-            let _ = write!(text, "{id} {}:{}@{}", viewer.ip(address), viewer.port(address), address.bus_port);
-            if !address.hostname.is_empty() {
-                let _ = write!(text, ",{}", address.hostname);
-            }
-            let _ = write!(text, " {flags} - {ping} {pong} {} {link}", config_epoch.0);
-            self.map.ranges_of(*id).for_each(|range| _ = write!(text, " {range}"));
-            text.push('\n');
+        self.map.records().map(|record| self.describe_node(record, viewer) + "\n").collect()
+    }
+
+    /// Returns the lines of `CLUSTER REPLICAS`; `None` if the node is not a primary.
+    #[must_use]
+    pub fn describe_replicas(&self, primary: NodeId, viewer: Viewer) -> Option<Vec<String>> {
+        let record = self.map.record(primary).filter(|record| self.map.leads(record))?;
+        let replicas = self.map.shard_of(record).replicas().filter_map(|id| self.map.record(id));
+        Some(replicas.map(|record| self.describe_node(record, viewer)).collect())
+    }
+
+    fn describe_node(&self, record: &Record, viewer: Viewer) -> String {
+        let Record { id, address, .. } = record;
+        let mut text = format!("{id} {}:{}@{}", viewer.ip(address), viewer.port(address), address.bus_port);
+        if !address.hostname.is_empty() {
+            let _ = write!(text, ",{}", address.hostname);
         }
+        let (contact, primary) = (self.health.contacts.get(id), self.map.primary_of(record));
+        let flags = [
+            contact.is_none().then_some("myself"),
+            Some(if self.map.leads(record) { "master" } else { "slave" }),
+            (self.health.condition(*id) == Condition::Suspected).then_some("fail?"),
+            (self.health.condition(*id) == Condition::Failed).then_some("fail"),
+            record.process.is_some_and(|process| !process.may_take_over).then_some("nofailover"),
+        ];
+        let flags = flags.into_iter().flatten().collect::<Vec<_>>().join(",");
+        let named = primary
+            .filter(|primary| primary.id != *id)
+            .map_or("-".to_owned(), |primary| primary.id.to_string());
+        let ping = contact.and_then(|contact| contact.waiting_since).map_or(0, |since| since.wall().0);
+        let pong = contact.and_then(|contact| contact.last_reply).map_or(0, |time| time.0);
+        let link = if self.is_connected(*id) { "connected" } else { "disconnected" };
+        let _ = write!(
+            text,
+            " {flags} {named} {ping} {pong} {} {link}",
+            primary.unwrap_or(record).config_epoch.0
+        );
+        self.map.ranges_of(*id).for_each(|range| _ = write!(text, " {range}"));
         text
     }
 
-    /// Writes the reply to `CLUSTER SLOTS`.
+    /// Returns how a node is doing, in the words of `CLUSTER SHARDS`.
+    fn health_of(&self, record: &Record) -> &'static str {
+        let has_copy = self.map.leads(record) || record.process.is_some_and(|process| process.has_copy);
+        match self.health.condition(record.id) {
+            Condition::Failed => "fail",
+            _ if has_copy => "online",
+            _ => "loading",
+        }
+    }
+
+    /// Writes the reply to `CLUSTER SLOTS`. It has only the replicas that can serve reads.
     pub fn describe_slots(&self, viewer: Viewer, reply: &mut Reply<'_>) {
         let ranges: Vec<_> =
             self.map.owners().iter().filter_map(|(range, id)| Some((range, self.map.record(*id)?))).collect();
         reply.array(ranges.len());
-        for (range, Record { id, address, .. }) in ranges {
-            reply.array(3);
+        for (range, primary) in ranges {
+            let replicas = self
+                .map
+                .shard_of(primary)
+                .replicas()
+                .filter(|id| self.is_connected(*id))
+                .filter_map(|id| self.map.record(id));
+            let replicas = replicas.filter(|record| self.health_of(record) == "online");
+            reply.array(3 + replicas.clone().count());
             reply.int(range.first.number().into());
             reply.int(range.last.number().into());
-            reply.array(4);
-            match viewer.endpoint {
-                EndpointKind::Unknown => reply.null(),
-                _ => reply.bulk_str(viewer.endpoint(address)),
-            }
-            reply.int(viewer.port(address).into());
-            reply.bulk(&id.hex());
-            let ip = (viewer.endpoint != EndpointKind::Ip).then_some(("ip", Field::Text(viewer.ip(address))));
-            let hostname = unless_empty("hostname", &address.hostname)
-                .filter(|_| viewer.endpoint != EndpointKind::Hostname);
-            write_map(reply, [ip, hostname, unless_empty("availability-zone", &address.zone)]);
+            [primary].into_iter().chain(replicas).for_each(|record| write_endpoint(record, viewer, reply));
         }
     }
 
-    /// Writes the reply to `CLUSTER SHARDS`. `offset` is the end of this node's log; that of other nodes is shown as 0.
+    /// Writes the reply to `CLUSTER SHARDS`. `offset` is the end of this node's log; that of other nodes is from their last
+    /// ping.
     pub fn describe_shards(&self, viewer: Viewer, offset: LogPos, reply: &mut Reply<'_>) {
-        let mut records: Vec<&Record> = self.map.records().collect();
-        records.sort_by_key(|record| record.shard);
-        reply.array(records.len());
-        for Record { id, shard, address, .. } in records {
+        reply.array(self.map.shards().len());
+        for (id, shard) in self.map.shards() {
             reply.map(3);
             reply.bulk_str("slots");
-            let ranges = self.map.ranges_of(*id);
+            let ranges = shard.primary().into_iter().flat_map(|primary| self.map.ranges_of(primary));
             reply.array(ranges.clone().count() * 2);
             ranges
                 .flat_map(|range| [range.first, range.last])
                 .for_each(|slot| reply.int(slot.number().into()));
             reply.bulk_str("nodes");
-            reply.array(1);
-            let port = |name, port: u16| (port != 0).then_some((name, Field::Number(port.into())));
-            let offset = if *id == self.map.own.id { i64::try_from(offset.0).unwrap_or(i64::MAX) } else { 0 };
-            let health = if self.health.condition(*id) == Condition::Failed { "fail" } else { "online" };
-            let (id, (plain, tls)) = (id.to_string(), client_ports(address));
-            let fields = [
-                Some(("id", Field::Text(&id))),
-                port("port", plain),
-                port("tls-port", tls),
-                Some(("ip", Field::Text(viewer.ip(address)))),
-                Some(("endpoint", Field::Text(viewer.endpoint(address)))),
-                unless_empty("hostname", &address.hostname),
-                Some(("role", Field::Text("master"))),
-                Some(("replication-offset", Field::Number(offset))),
-                Some(("health", Field::Text(health))),
-                unless_empty("availability-zone", &address.zone),
-            ];
-            write_map(reply, fields);
+            reply.array(shard.nodes.len());
+            for record in
+                shard.primary().into_iter().chain(shard.replicas()).filter_map(|id| self.map.record(id))
+            {
+                let offset = self.health.contacts.get(&record.id).map_or(offset, |contact| contact.offset);
+                self.describe_shard_node(record, viewer, offset, reply);
+            }
             reply.bulk_str("id");
-            reply.bulk(&shard.hex());
+            reply.bulk(&id.hex());
         }
+    }
+
+    fn describe_shard_node(&self, record: &Record, viewer: Viewer, offset: LogPos, reply: &mut Reply<'_>) {
+        let port = |name, port: u16| (port != 0).then_some((name, Field::Number(port.into())));
+        let (id, address) = (record.id.to_string(), &record.address);
+        let (plain, tls) = client_ports(address);
+        let fields = [
+            Some(("id", Field::Text(&id))),
+            port("port", plain),
+            port("tls-port", tls),
+            Some(("ip", Field::Text(viewer.ip(address)))),
+            Some(("endpoint", Field::Text(viewer.endpoint(address)))),
+            unless_empty("hostname", &address.hostname),
+            Some(("role", Field::Text(if self.map.leads(record) { "master" } else { "replica" }))),
+            Some(("replication-offset", Field::Number(i64::try_from(offset.0).unwrap_or(i64::MAX)))),
+            Some(("health", Field::Text(self.health_of(record)))),
+            unless_empty("availability-zone", &address.zone),
+        ];
+        write_map(reply, fields);
     }
 
     /// Writes the reply to `CLUSTER LINKS`, with the connections for pings.
@@ -225,7 +268,7 @@ impl Cluster {
         ];
         let numbers = [
             ("cluster_current_epoch", self.map.current_epoch.0),
-            ("cluster_my_epoch", self.map.own.config_epoch.0),
+            ("cluster_my_epoch", self.map.primary_of(&self.map.own).unwrap_or(&self.map.own).config_epoch.0),
             ("cluster_stats_messages_sent", self.bus.sent.messages),
             ("cluster_stats_messages_received", self.bus.received.messages),
             ("cluster_stats_bytes_sent", self.bus.sent.bytes),

@@ -5,7 +5,7 @@
 use crate::map::Map;
 use std::collections::BTreeMap;
 use std::time::Duration;
-use tanist_types::{HashSlot, Mono, NodeId, Now, UnixMs};
+use tanist_types::{HashSlot, LogPos, Mono, NodeId, Now, UnixMs};
 
 /// The state of another node.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
@@ -26,6 +26,8 @@ pub(crate) struct Contact {
     pub(crate) last_reply: Option<UnixMs>,
     /// The nodes that it suspects, by its last ping.
     pub(crate) suspects: Vec<NodeId>,
+    /// The end of its log, by its last reply.
+    pub(crate) offset: LogPos,
 }
 
 /// The contacts with all other nodes.
@@ -81,6 +83,11 @@ impl Health {
             .map(|(id, _)| *id)
     }
 
+    /// Whether all nodes have replied to this process or are suspected, so that its map is not only that of its file.
+    pub(crate) fn is_informed(&self) -> bool {
+        self.contacts.values().all(|contact| contact.condition != Condition::Unconfirmed)
+    }
+
     /// Returns the number of other owners of slots that reply and suspect a node.
     pub(crate) fn reports(&self, suspect: NodeId, map: &Map) -> usize {
         let owners = map.sizes().keys().filter_map(|id| self.contacts.get(id));
@@ -102,6 +109,10 @@ impl Health {
         let replying = owners.keys().filter(|id| self.condition(**id) == Condition::Replying).count();
         let served: usize =
             owners.iter().filter(|(id, _)| self.condition(**id) != Condition::Failed).map(|(_, n)| n).sum();
-        replying >= majority && (served == HashSlot::COUNT || !requires_full_coverage)
+        // The voters that a primary does not reach may have replaced it.
+        let is_cut_off = map.leads(&map.own)
+            && map.own_shard().replicas().next().is_some()
+            && map.own_shard().most_voters(|id| self.condition(id) >= Condition::Suspected);
+        replying >= majority && !is_cut_off && (served == HashSlot::COUNT || !requires_full_coverage)
     }
 }

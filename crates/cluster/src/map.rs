@@ -1,12 +1,13 @@
 //! The records of all nodes, and the owners of the slots that follow from them.
 //!
-//! The owner of a slot is the node whose claim has the highest generation, then the highest config epoch, then the highest
-//! shard id. A node drops its claims that have lost.
+//! A slot belongs to the shard whose claim has the highest generation, then the highest config epoch, then the highest
+//! shard id, and is served by the primary of that shard. A shard drops its claims that have lost.
 
-use crate::claims::{Claims, Generation, SlotRange, runs};
+use crate::claims::{Claims, Generation, SlotRange, pieces, runs};
 use crate::record::Record;
+use crate::shard::Shard;
 use std::collections::BTreeMap;
-use tanist_types::{ConfigEpoch, HashSlot, NodeId};
+use tanist_types::{ConfigEpoch, HashSlot, NodeId, ShardId};
 
 /// Maximum number of nodes. Further ones are ignored.
 pub(crate) const MAX_NODES: usize = 1024;
@@ -39,6 +40,7 @@ pub(crate) struct Map {
     pub(crate) current_epoch: ConfigEpoch,
     /// The highest generation so far of each slot, also if its owner is gone.
     pub(crate) generations: Claims,
+    shards: BTreeMap<ShardId, Shard>,
     /// The slots that have an owner, ascending.
     owners: Vec<(SlotRange, NodeId)>,
     /// The number of slots of each node that has some.
@@ -50,7 +52,8 @@ pub(crate) struct Map {
 impl Map {
     /// Makes the map of a node that is alone. Call [`Map::assign_slots`] if it has claims.
     pub(crate) fn new(own: Record) -> Map {
-        Map {
+        let mut map = Map {
+            shards: BTreeMap::new(),
             current_epoch: own.config_epoch,
             own,
             others: BTreeMap::new(),
@@ -59,7 +62,9 @@ impl Map {
             owners: Vec::new(),
             sizes: BTreeMap::new(),
             own_slots: Box::new([0; HashSlot::COUNT / 64]),
-        }
+        };
+        map.form_shards();
+        map
     }
 
     pub(crate) fn records(&self) -> impl Iterator<Item = &Record> {
@@ -68,6 +73,29 @@ impl Map {
 
     pub(crate) fn record(&self, id: NodeId) -> Option<&Record> {
         if id == self.own.id { Some(&self.own) } else { self.others.get(&id) }
+    }
+
+    pub(crate) fn shards(&self) -> &BTreeMap<ShardId, Shard> {
+        &self.shards
+    }
+
+    /// Returns the shard of a record of this map.
+    pub(crate) fn shard_of(&self, record: &Record) -> &Shard {
+        &self.shards[&record.shard]
+    }
+
+    pub(crate) fn own_shard(&self) -> &Shard {
+        self.shard_of(&self.own)
+    }
+
+    /// Returns the primary of a node's shard.
+    pub(crate) fn primary_of(&self, record: &Record) -> Option<&Record> {
+        self.record(self.shard_of(record).primary()?)
+    }
+
+    /// Whether a node is the primary of its shard.
+    pub(crate) fn leads(&self, record: &Record) -> bool {
+        self.shard_of(record).lead.node == record.id
     }
 
     #[inline]
@@ -122,29 +150,78 @@ impl Map {
     pub(crate) fn claim(&mut self, slots: &[HashSlot]) {
         let next = |&slot| (slot, Some(Generation::after(self.generations.get(slot))));
         self.own.claims.change(slots.iter().map(next));
+        self.own.revise();
+    }
+
+    /// Drops the claims that have lost to another shard. They would win with the config epoch of a promotion.
+    pub(crate) fn drop_lost_claims(&mut self) {
+        let has_lost = |(slot, generation): &(HashSlot, Generation)| {
+            self.owner(*slot).is_some_and(|owner| {
+                owner.shard != self.own.shard && owner.claims.get(*slot) >= Some(*generation)
+            })
+        };
+        let lost: Vec<_> = self.own.claims.iter().filter(has_lost).map(|(slot, _)| (slot, None)).collect();
+        if !lost.is_empty() {
+            self.own.claims.change(lost);
+            self.own.revise();
+        }
     }
 
     pub(crate) fn was_never_owned(&self, slot: HashSlot) -> bool {
         self.generations.get(slot).is_none() && self.owner(slot).is_none()
     }
 
-    /// Derives the owners from the records. Returns the slots whose claims this node has lost.
+    /// Derives the shards from the records. This node adopts what the others of its shard know better.
+    fn form_shards(&mut self) {
+        let mut members: BTreeMap<ShardId, Vec<&Record>> = BTreeMap::new();
+        self.records().for_each(|record| members.entry(record.shard).or_default().push(record));
+        let shard = |(id, records): (&ShardId, &Vec<&Record>)| {
+            let lead = records.iter().map(|record| &record.lead).max()?.clone();
+            let claimant =
+                records.iter().max_by_key(|record| (record.revision, record.id == lead.node, record.id))?.id;
+            let mut nodes: Vec<NodeId> = records.iter().map(|record| record.id).collect();
+            nodes.sort_unstable();
+            let is_outside =
+                |witness: &NodeId| self.record(*witness).is_some_and(|record| record.shard != *id);
+            let witnesses = lead.witnesses.iter().copied().filter(is_outside).collect();
+            Some((*id, Shard { nodes, lead, claimant, witnesses }))
+        };
+        self.shards = members.iter().filter_map(shard).collect();
+        let shard = &self.shards[&self.own.shard];
+        self.own.lead.clone_from(&shard.lead);
+        if let Some(later) =
+            self.others.get(&shard.claimant).filter(|other| other.revision > self.own.revision)
+        {
+            (self.own.claims, self.own.revision) = (later.claims.clone(), later.revision);
+        }
+    }
+
+    /// Derives the shards and the owners from the records. Returns the slots whose claims this node has lost as a primary.
     pub(crate) fn assign_slots(&mut self) -> Vec<HashSlot> {
-        let mut winners: Vec<Option<(Generation, &Record)>> = vec![None; HashSlot::COUNT];
+        self.form_shards();
+        let claims_of =
+            |shard: &Shard| Some((self.record(shard.primary()?)?, &self.record(shard.claimant)?.claims));
+        let claimants: Vec<(&Record, &Claims)> = self.shards.values().filter_map(claims_of).collect();
+        let pieces = pieces(claimants.iter().map(|(_, claims)| *claims).chain([&self.generations]));
+        let mut winners: Vec<Option<(Generation, &Record)>> = vec![None; pieces.len()];
         let rank = |(generation, record): (Generation, &Record)| {
             (generation, record.config_epoch, record.shard, record.id)
         };
-        for record in self.records() {
-            for (slot, generation) in record.claims.iter() {
-                let winner = &mut winners[slot.index()];
-                if winner.is_none_or(|other| rank(other) < rank((generation, record))) {
-                    *winner = Some((generation, record));
+        for (record, claims) in claimants {
+            for (range, generation) in claims.ranges() {
+                let from = pieces.partition_point(|piece| piece.first < range.first);
+                for winner in &mut winners[from..pieces.partition_point(|piece| piece.last <= range.last)] {
+                    if winner.is_none_or(|other| rank(other) < rank((generation, record))) {
+                        *winner = Some((generation, record));
+                    }
                 }
             }
         }
-        let generation = |slot: HashSlot| winners[slot.index()].map(|(generation, _)| generation);
-        let generations = Claims::from_fn(|slot| generation(slot).max(self.generations.get(slot)));
-        self.owners = runs(winners.iter().map(|winner| winner.map(|(_, record)| record.id)));
+        let won = || pieces.iter().copied().zip(&winners);
+        let generations = Claims::of(won().map(|(piece, winner)| {
+            (piece, winner.map(|(generation, _)| generation).max(self.generations.get(piece.first)))
+        }));
+        self.owners = runs(won().map(|(piece, winner)| (piece, winner.map(|(_, record)| record.id))));
         self.generations = generations;
         self.current_epoch =
             self.records().map(|record| record.config_epoch).fold(self.current_epoch, Ord::max);
@@ -156,10 +233,14 @@ impl Map {
                 range.slots().for_each(|slot| self.own_slots[slot.index() / 64] |= 1 << (slot.index() % 64));
             }
         }
+        if !self.leads(&self.own) {
+            return Vec::new();
+        }
         let lost: Vec<HashSlot> =
             self.own.claims.iter().map(|(slot, _)| slot).filter(|slot| !self.is_own(*slot)).collect();
         if !lost.is_empty() {
             self.own.claims.change(lost.iter().map(|&slot| (slot, None)));
+            self.own.revise();
         }
         lost
     }

@@ -4,16 +4,18 @@
 //! acceptor: CHALLENGE node run nonce
 //! dialer:   HELLO node run nonce purpose proof proof
 //! acceptor: WELCOME proof proof | REFUSED reason
-//! then:     RECORD ... | BAN node count | PING digest suspects | PONG digest | PUBLISH channel payload
+//! then:     RECORD ... | BAN node count | PING digest suspects | PONG digest offset | PUBLISH channel payload
+//!           | VOTES shard bytes
 //! ```
 
 use crate::claims::Claims;
 use crate::map::{Ban, MAX_NODES};
 use crate::proof::{MAX_PROOFS, Party};
 use crate::record::{Address, Record, Version};
+use crate::shard::{Lead, Process, Revision};
 use std::str::FromStr;
 use tanist_resp::{Args, encode_command};
-use tanist_types::{ConfigEpoch, NodeId};
+use tanist_types::{ConfigEpoch, LogPos, NodeId, ShardId};
 
 /// What a connection is for.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -24,6 +26,8 @@ pub(crate) enum Purpose {
     Control,
     /// Published messages. They have their own connection, so that they delay no ping.
     Messages,
+    /// The requests of one sentinel to another one, and their replies.
+    Votes,
 }
 
 impl Purpose {
@@ -32,6 +36,7 @@ impl Purpose {
             Purpose::Meet => "meet",
             Purpose::Control => "control",
             Purpose::Messages => "messages",
+            Purpose::Votes => "votes",
         }
     }
 }
@@ -59,7 +64,10 @@ pub(crate) enum Message {
         digest: Digest,
         suspects: Vec<NodeId>,
     },
-    Pong(Digest),
+    /// The position is the end of the sender's log.
+    Pong(Digest, LogPos),
+    /// Whole commands or replies of the sentinels of a shard.
+    Votes(ShardId, Vec<u8>),
     Publish {
         channel: Vec<u8>,
         payload: Vec<u8>,
@@ -87,7 +95,8 @@ impl Message {
         Some(match word(0)? {
             b"CHALLENGE" => Message::Challenge(party()?),
             b"HELLO" => {
-                let mut all = [Purpose::Meet, Purpose::Control, Purpose::Messages].into_iter();
+                let mut all =
+                    [Purpose::Meet, Purpose::Control, Purpose::Messages, Purpose::Votes].into_iter();
                 let purpose = all.find(|purpose| word(4) == Some(purpose.word().as_bytes()))?;
                 Message::Hello { dialer: party()?, purpose, proofs: proofs(5) }
             }
@@ -98,21 +107,27 @@ impl Message {
             }
             b"RECORD" => {
                 let (address, shard) = Address::parse(text(word(4))?)?;
-                Message::Record(Box::new(Record {
-                    id: parsed(word(1))?,
+                let mut record = Record {
                     version: Version(parsed(word(2))?),
                     config_epoch: ConfigEpoch(parsed(word(3))?),
-                    address,
-                    shard: shard?,
                     claims: Claims::parse(text(word(5))?)?,
-                }))
+                    ..Record::new(parsed(word(1))?, shard?, address)
+                };
+                // Versions without replicas end here.
+                if word(6).is_some() {
+                    (record.revision, record.lead) =
+                        (Revision::parse(text(word(6))?)?, Lead::parse(text(word(7))?)?);
+                    record.process = Process::parse(text(word(8))?);
+                }
+                Message::Record(Box::new(record))
             }
             b"BAN" => Message::Ban(parsed(word(1))?, Ban(parsed(word(2))?)),
             b"PING" => {
                 let suspects = text(word(2))?.split_terminator(',').take(MAX_NODES).map(|id| id.parse().ok());
                 Message::Ping { digest: Digest(parsed(word(1))?), suspects: suspects.collect::<Option<_>>()? }
             }
-            b"PONG" => Message::Pong(Digest(parsed(word(1))?)),
+            b"PONG" => Message::Pong(Digest(parsed(word(1))?), LogPos(parsed(word(2)).unwrap_or(0))),
+            b"VOTES" => Message::Votes(parsed(word(1))?, word(2)?.to_vec()),
             b"PUBLISH" => Message::Publish { channel: word(1)?.to_vec(), payload: word(2)?.to_vec() },
             _ => Message::Unknown,
         })
@@ -131,12 +146,19 @@ impl Message {
             Message::Welcome { proofs } => ("WELCOME", Vec::new(), padded(proofs)),
             Message::Refused(why) => ("REFUSED", Vec::new(), vec![why.as_bytes()]),
             Message::Record(record) => {
-                let Record { id, shard, config_epoch, version, address, claims } = &**record;
+                let Record { id, shard, config_epoch, version, address, claims, revision, lead, process } =
+                    &**record;
                 let numbers = [version.0, config_epoch.0].map(|number| number.to_string());
                 let texts = [id.to_string()]
                     .into_iter()
                     .chain(numbers)
-                    .chain([address.encode(*shard), claims.to_string()]);
+                    .chain([
+                        address.encode(*shard),
+                        claims.to_string(),
+                        revision.to_string(),
+                        lead.to_string(),
+                    ])
+                    .chain([process.map_or("-".to_owned(), |process| process.to_string())]);
                 ("RECORD", texts.collect(), Vec::new())
             }
             Message::Ban(id, ban) => ("BAN", vec![id.to_string(), ban.0.to_string()], Vec::new()),
@@ -144,7 +166,8 @@ impl Message {
                 let suspects: Vec<String> = suspects.iter().map(NodeId::to_string).collect();
                 ("PING", vec![digest.0.to_string(), suspects.join(",")], Vec::new())
             }
-            Message::Pong(digest) => ("PONG", vec![digest.0.to_string()], Vec::new()),
+            Message::Pong(digest, end) => ("PONG", vec![digest.0.to_string(), end.to_string()], Vec::new()),
+            Message::Votes(shard, bytes) => ("VOTES", vec![shard.to_string()], vec![bytes]),
             Message::Publish { channel, payload } => ("PUBLISH", Vec::new(), vec![channel, payload]),
             Message::Unknown => return,
         };

@@ -1,10 +1,12 @@
 //! nodes.conf, in the format of Redis: a line for each node, and one with variables.
 //!
-//! Tanist adds two variables, which Redis skips: `generations` of the slots, and `forgotten` ids.
+//! Tanist adds variables, which Redis skips: `generations` of the slots, the revisions and leads of the `shards`, and
+//! `forgotten` ids.
 
 use crate::claims::{Claims, Generation, SlotRange};
 use crate::map::{Ban, MAX_NODES, Map};
-use crate::record::{Address, Record, Version};
+use crate::record::{Address, Record};
+use crate::shard::{Lead, Revision};
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use tanist_types::{ConfigEpoch, HashSlot, NodeId, ShardId};
@@ -26,10 +28,20 @@ pub enum FileError {
     Unsupported(&'static str),
 }
 
+/// Which server has written a file.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Author {
+    Tanist,
+    /// Redis or Valkey.
+    Other,
+}
+
 /// The line of a node.
 struct Line {
     record: Record,
     is_own: bool,
+    /// The primary that a replica names.
+    primary: Option<NodeId>,
     slots: Vec<SlotRange>,
 }
 
@@ -37,7 +49,9 @@ struct Line {
 #[derive(Default)]
 struct Variables {
     current_epoch: ConfigEpoch,
-    generations: Claims,
+    /// `None` in a file of Redis or Valkey.
+    generations: Option<Claims>,
+    shards: BTreeMap<ShardId, (Revision, Lead)>,
     bans: BTreeMap<NodeId, Ban>,
 }
 
@@ -45,9 +59,14 @@ pub(crate) fn encode(map: &Map) -> String {
     let mut text = String::new();
     for record in map.records() {
         let Record { id, config_epoch, .. } = record;
-        let flags = if *id == map.own.id { "myself,master" } else { "master" };
+        let own = if *id == map.own.id { "myself," } else { "" };
+        let role = match map.shard_of(record).primary() {
+            Some(primary) if primary == *id => "master -".to_owned(),
+            Some(primary) => format!("slave {primary}"),
+            None => "slave -".to_owned(),
+        };
         let address = record.address.encode(record.shard);
-        let _ = write!(text, "{id} {address} {flags} - 0 0 {} connected", config_epoch.0);
+        let _ = write!(text, "{id} {address} {own}{role} 0 0 {} connected", config_epoch.0);
         map.ranges_of(*id).for_each(|range| _ = write!(text, " {range}"));
         text.push('\n');
     }
@@ -56,14 +75,18 @@ pub(crate) fn encode(map: &Map) -> String {
         "vars currentEpoch {} lastVoteEpoch 0 generations {}",
         map.current_epoch.0, map.generations
     );
+    for (i, (id, shard)) in map.shards().iter().enumerate() {
+        let revision = map.record(shard.claimant).map(|record| record.revision).unwrap_or_default();
+        let _ = write!(text, "{}{id}/{revision}/{}", if i == 0 { " shards " } else { "," }, shard.lead);
+    }
     for (i, (id, ban)) in map.bans.iter().enumerate() {
         let _ = write!(text, "{}{id}:{}", if i == 0 { " forgotten " } else { "," }, ban.0);
     }
     text + "\n"
 }
 
-/// Returns the map in a file; `None` if it lists no node.
-pub(crate) fn parse(file: &[u8]) -> Result<Option<Map>, FileError> {
+/// Returns the map in a file and who has written it; `None` if it lists no node.
+pub(crate) fn parse(file: &[u8]) -> Result<Option<(Map, Author)>, FileError> {
     if file.starts_with(b"\xff\xfe") || file.starts_with(b"\xfe\xff") {
         return Err(FileError::Line(1, "is in UTF-16; save the file as UTF-8"));
     }
@@ -97,25 +120,46 @@ pub(crate) fn parse(file: &[u8]) -> Result<Option<Map>, FileError> {
     if lines.is_empty() {
         return Ok(None);
     }
+    let author = if variables.generations.is_some() { Author::Tanist } else { Author::Other };
+    let generations = variables.generations.unwrap_or_default();
     for Line { record, slots, .. } in lines.iter_mut().filter(|line| !line.slots.is_empty()) {
-        let claim = |slot| (slot, variables.generations.get(slot).or(Some(Generation::FIRST)));
+        let claim = |slot| (slot, generations.get(slot).or(Some(Generation::FIRST)));
         record.claims.change(slots.iter().flat_map(|range| range.slots()).map(claim));
     }
+    group_lines(&mut lines, &variables.shards, author);
     let own = lines.iter().position(|line| line.is_own).ok_or(FileError::NoOwnLine)?;
     let mut map = Map::new(lines.swap_remove(own).record);
     map.others = lines.into_iter().map(|line| (line.record.id, line.record)).collect();
-    (map.current_epoch, map.generations) = (variables.current_epoch, variables.generations);
+    (map.current_epoch, map.generations) = (variables.current_epoch, generations);
     for (id, ban) in variables.bans {
         map.merge_ban(id, ban);
     }
     map.assign_slots();
-    Ok(Some(map))
+    Ok(Some((map, author)))
+}
+
+/// Gives all nodes of a shard its lead and its claims.
+fn group_lines(lines: &mut [Line], stored: &BTreeMap<ShardId, (Revision, Lead)>, author: Author) {
+    // The files of one cluster of Redis can disagree about the id of a shard, so all nodes derive it from the primary's.
+    if author == Author::Other && lines.iter().any(|line| line.primary.is_some()) {
+        for Line { record, primary, .. } in lines.iter_mut() {
+            record.shard = ShardId::from_bytes(*primary.unwrap_or(record.id).as_bytes());
+        }
+    }
+    let primaries = lines.iter().filter(|line| !line.slots.is_empty());
+    let claims: BTreeMap<NodeId, Claims> =
+        primaries.map(|line| (line.record.id, line.record.claims.clone())).collect();
+    for Line { record, primary, .. } in lines {
+        let first = || (Revision::default(), Lead::first(primary.unwrap_or(record.id)));
+        (record.revision, record.lead) = stored.get(&record.shard).cloned().unwrap_or_else(first);
+        record.claims = claims.get(&record.lead.node).cloned().unwrap_or_default();
+    }
 }
 
 /// Returns `None` for a node that has not completed its handshake, whose id is made up.
 fn parse_line(number: usize, words: &[&str]) -> Result<Option<Line>, FileError> {
     let invalid = |why| FileError::Line(number, why);
-    let [id, address, flags, _primary, _ping, _pong, epoch, _link, slots @ ..] = words else {
+    let [id, address, flags, primary, _ping, _pong, epoch, _link, slots @ ..] = words else {
         return Err(invalid("has fewer than eight fields"));
     };
     let id: NodeId = id.parse().map_err(|_| invalid("does not begin with a node id"))?;
@@ -123,9 +167,7 @@ fn parse_line(number: usize, words: &[&str]) -> Result<Option<Line>, FileError> 
         Address::parse(address).ok_or(invalid("has no address of the form ip:port@bus-port"))?;
     let config_epoch = ConfigEpoch(epoch.parse().map_err(|_| invalid("has an invalid config epoch"))?);
     let has = |flag| flags.split(',').any(|word| word == flag);
-    if has("slave") || has("replica") {
-        return Err(FileError::Unsupported("replicas"));
-    }
+    let primary = primary.parse().ok().filter(|_| has("slave") || has("replica"));
     if slots.iter().any(|slot| slot.starts_with('[')) {
         return Err(FileError::Unsupported("slots that are being moved"));
     }
@@ -133,9 +175,8 @@ fn parse_line(number: usize, words: &[&str]) -> Result<Option<Line>, FileError> 
     let slots = slots.ok_or(invalid("has an invalid slot"))?;
     // Redis before 7.2 has no shard ids. All nodes derive the same one.
     let shard = shard.unwrap_or(ShardId::from_bytes(*id.as_bytes()));
-    let record =
-        Record { id, shard, config_epoch, version: Version::default(), address, claims: Claims::default() };
-    Ok((!has("handshake")).then_some(Line { record, is_own: has("myself"), slots }))
+    let record = Record { config_epoch, ..Record::new(id, shard, address) };
+    Ok((!has("handshake")).then_some(Line { record, is_own: has("myself"), primary, slots }))
 }
 
 fn parse_variables(words: &[&str]) -> Option<Variables> {
@@ -143,7 +184,17 @@ fn parse_variables(words: &[&str]) -> Option<Variables> {
     for pair in words.chunks(2) {
         match *pair {
             ["currentEpoch", epoch] => variables.current_epoch = ConfigEpoch(epoch.parse().ok()?),
-            ["generations", claims] => variables.generations = Claims::parse(claims)?,
+            ["generations", claims] => variables.generations = Some(Claims::parse(claims)?),
+            ["shards", shards] => {
+                for shard in shards.split(',') {
+                    let [id, revision, lead] = shard.splitn(3, '/').collect::<Vec<_>>()[..] else {
+                        return None;
+                    };
+                    variables
+                        .shards
+                        .insert(id.parse().ok()?, (Revision::parse(revision)?, Lead::parse(lead)?));
+                }
+            }
             ["forgotten", bans] => {
                 for ban in bans.split(',') {
                     let (id, count) = ban.split_once(':')?;
@@ -175,24 +226,38 @@ mod tests {
         let expected = file(
             "<a> 10.0.0.1:7000@17000,one,tls-port=0,shard-id=<c> myself,master - 0 0 3 connected 0-99\n\
              <b> 10.0.0.2:7000@17000,,tls-port=0,shard-id=<b> master - 0 0 5 connected 100-16383\n\
-             vars currentEpoch 7 lastVoteEpoch 0 generations 0-16383:1\n",
+             vars currentEpoch 7 lastVoteEpoch 0 generations 0-16383:1 shards <b>/0.0/0:<b>:0:,<c>/0.0/0:<a>:0:\n",
         );
         let clean = file(OF_REDIS);
         for text in
             [&clean, &format!("\u{feff}{}\r\n", clean.replace('\n', " \r\n")), clean.trim_end(), &expected]
         {
-            assert_eq!(encode(&parse(text.as_bytes()).unwrap().unwrap()), expected);
+            assert_eq!(encode(&parse(text.as_bytes()).unwrap().unwrap().0), expected);
         }
         assert!(parse(b"\n").unwrap().is_none());
     }
 
     #[test]
-    fn generations_and_forgotten_ids_are_kept() {
-        let variables = file("generations 0-9:4,50:2 forgotten <b>:1,<c>:2\n");
+    fn generations_leads_and_forgotten_ids_are_kept() {
+        let variables = file("generations 0-9:4,50:2 shards <a>/3.2/5:<a>:1:<b>+<c> forgotten <b>:1,<c>:2\n");
         let text = file("<a> :1@2 myself,master - 0 0 0 connected 0-9\nvars currentEpoch 0 ") + &variables;
-        let map = parse(text.as_bytes()).unwrap().unwrap();
-        assert_eq!(map.own.claims.to_string(), "0-9:4");
+        let (map, author) = parse(text.as_bytes()).unwrap().unwrap();
+        assert_eq!((map.own.claims.to_string().as_str(), author), ("0-9:4", Author::Tanist));
         assert!(encode(&map).ends_with(&variables));
+    }
+
+    #[test]
+    fn replica_in_a_file_of_redis_is_in_the_shard_of_its_primary() {
+        let text = file(
+            "<b> 10.0.0.2:7000@17000,,shard-id=<c> myself,slave <a> 0 0 3 connected\n\
+             <a> 10.0.0.1:7000@17000,,shard-id=<b> master - 0 0 3 connected 0-16383\n",
+        );
+        let (map, author) = parse(text.as_bytes()).unwrap().unwrap();
+        assert_eq!((map.shards().len(), author), (1, Author::Other));
+        let saved = encode(&map);
+        assert!(saved.contains(&file("shard-id=<a> myself,slave <a> 0 0 3 connected\n")), "{saved}");
+        assert!(saved.contains(&file("shard-id=<a> master - 0 0 3 connected 0-16383\n")), "{saved}");
+        assert_eq!(encode(&parse(saved.as_bytes()).unwrap().unwrap().0), saved);
     }
 
     #[test]
@@ -204,7 +269,6 @@ mod tests {
             ("fail?", "myself", "line 3 repeats an id or the flag 'myself'"),
             (" 5 disconnected 100-16383", "", "line 1 has fewer than eight fields"),
             ("Epoch 2", "Epoch", "line 4 has an invalid variable"),
-            ("master,fail?", "slave", "it lists replicas, which this version does not support"),
             (
                 " 99",
                 " [99->-<b>]",

@@ -1,6 +1,7 @@
 //! What a node publishes about itself.
 
 use crate::claims::Claims;
+use crate::shard::{Lead, Process, Revision};
 use std::fmt::Write as _;
 use tanist_types::{ConfigEpoch, NodeId, ShardId};
 
@@ -23,7 +24,12 @@ pub struct Record {
     pub config_epoch: ConfigEpoch,
     pub(crate) version: Version,
     pub(crate) address: Address,
+    /// The slots of its shard.
     pub(crate) claims: Claims,
+    pub(crate) revision: Revision,
+    pub(crate) lead: Lead,
+    /// `None` if the record is from the file, or from a version without replicas.
+    pub(crate) process: Option<Process>,
 }
 
 /// Where a node is reached. Empty texts and ports of 0 are not set.
@@ -124,6 +130,34 @@ impl Address {
 }
 
 impl Record {
+    /// Returns the record of a node that is alone in its shard, and has no slots.
+    pub(crate) fn new(id: NodeId, shard: ShardId, address: Address) -> Record {
+        let (config_epoch, version, claims, revision) = Default::default();
+        Record {
+            id,
+            shard,
+            config_epoch,
+            version,
+            address,
+            claims,
+            revision,
+            lead: Lead::first(id),
+            process: None,
+        }
+    }
+
+    /// Returns the address at which replicas reach it, if it has one.
+    pub(crate) fn replication_address(&self, uses_tls: bool) -> Option<tanist_protocol::Address> {
+        let Address { ip, port, tls_port, .. } = &self.address;
+        let port = if uses_tls { *tls_port } else { *port };
+        (!ip.is_empty() && port != 0).then(|| tanist_protocol::Address { host: ip.clone(), port })
+    }
+
+    /// Records that its claims were changed.
+    pub(crate) fn revise(&mut self) {
+        self.revision = self.revision.next(self.lead.epoch);
+    }
+
     /// Returns its id and address for a log message.
     pub(crate) fn label(&self) -> String {
         let Address { ip, port, tls_port, name, .. } = &self.address;

@@ -21,6 +21,18 @@ pub struct Settings {
     pub requires_full_coverage: bool,
     /// Maximum length in bytes of the channel and of the payload of a message.
     pub max_payload: usize,
+    /// Where this node reaches its own port for replicas, which differs from what it announces behind NAT.
+    pub own_endpoint: (String, u16),
+    /// Whether replicas and sentinels use the ports with TLS.
+    pub replicates_with_tls: bool,
+    /// A primary whose heartbeats stop for this long is replaced; zero turns that off.
+    pub silent_after: Duration,
+    /// How long a request for a failover is pursued.
+    pub failover_timeout: Duration,
+    /// Whether this node replaces its primary only on request.
+    pub stays_replica: bool,
+    /// The renamed commands, in upper case, with their new names.
+    pub renames: std::collections::BTreeMap<String, String>,
 }
 
 /// Lower limit of the timeouts of connections, whatever the node timeout is.

@@ -408,7 +408,7 @@ pub struct ShutdownFlags {
     pub now: bool,
     /// Exit even if saving fails.
     pub force: bool,
-    /// Refuse if a cluster would lose data.
+    /// Refuse if slots of a cluster would be left without a primary.
     pub safe: bool,
     /// Fail over to a replica first.
     pub failover: bool,

@@ -364,7 +364,8 @@ directives! {
     "cluster-enabled" [] cluster_enabled: bool = false, Bool, Startup, Active;
     /// Maximum unsent bytes of a connection to another node; 0 for 256 MB.
     "cluster-link-sendbuf-limit" [] cluster_link_sendbuf_limit: u64 = 0, Memory::new(0, i64::MAX), Runtime, Active;
-    "cluster-manual-failover-timeout" [] cluster_manual_failover_timeout: u32 = 5000, Int::new(1, I32_MAX), Runtime, NoEffect;
+    /// Milliseconds for which a replica pursues `CLUSTER FAILOVER`.
+    "cluster-manual-failover-timeout" [] cluster_manual_failover_timeout: u32 = 5000, Int::new(1, I32_MAX), Runtime, Active;
     "cluster-migration-barrier" [] cluster_migration_barrier: u32 = 1, Int::new(0, I32_MAX), Runtime, NoEffect;
     /// Milliseconds without a reply after which another node is suspected.
     "cluster-node-timeout" [] cluster_node_timeout: u64 = 15000, Int::new(0, i64::MAX), Runtime, Active;
@@ -375,10 +376,14 @@ directives! {
     "cluster-port" [] cluster_port: u16 = 0, Int::new(0, 65535), Startup, Active;
     /// Which address of a node clients get.
     "cluster-preferred-endpoint-type" [] cluster_preferred_endpoint_type: EndpointType = EndpointType::Ip, Word::<EndpointType>::new(), Runtime, Active;
-    "cluster-replica-no-failover" ["cluster-slave-no-failover"] cluster_replica_no_failover: bool = false, Bool, Runtime, NoEffect;
-    "cluster-replica-validity-factor" ["cluster-slave-validity-factor"] cluster_replica_validity_factor: u32 = 10, Int::new(0, I32_MAX), Runtime, NoEffect;
+    /// Whether this replica replaces a primary that is down only on request.
+    "cluster-replica-no-failover" ["cluster-slave-no-failover"] cluster_replica_no_failover: bool = false, Bool, Runtime, Active;
+    /// With 0, a restarted replica may replace a primary that it has not reached since.
+    "cluster-replica-validity-factor" ["cluster-slave-validity-factor"] cluster_replica_validity_factor: u32 = 10, Int::new(0, I32_MAX), Runtime, Active;
     /// Whether the cluster is down while a slot has no working owner.
     "cluster-require-full-coverage" [] cluster_require_full_coverage: bool = true, Bool, Runtime, Active;
+    /// Milliseconds without heartbeats after which the primary of a shard is replaced; 0 leaves that to `cluster-node-timeout`.
+    "cluster-silent-after" [] cluster_silent_after: u32 = 0, Int::new(0, I32_MAX), Runtime, Active;
     "cluster-slot-migration-log-max-len" [] cluster_slot_migration_log_max_len: u64 = 1000, Int::new(0, i64::MAX), Runtime, NoEffect;
     "cluster-slot-stats-enabled" [] cluster_slot_stats_enabled: bool = false, Bool, Runtime, NoEffect;
     "slot-migration-max-failover-repl-bytes" [] slot_migration_max_failover_repl_bytes: i64 = 0, MemoryOrNone, Runtime, NoEffect;

@@ -6,7 +6,8 @@ use tanist_config::{Directive, Loaded, Mutability, ServerConfig, rewritten};
 const OWN_DEFAULT: [(&str, &str); 1] = [("syslog-ident", "the program's own name")];
 
 /// Directives that Valkey does not have.
-const OWN: [&str; 11] = [
+const OWN: [&str; 12] = [
+    "cluster-silent-after",
     "config-relative-paths",
     "lua-memory-limit",
     "metrics-port",

@@ -41,7 +41,7 @@ const REFUSALS: [(&str, &str); 9] = [
     ("UNCERTAIN", "demoted"),
 ];
 
-/// Returns the metrics for a reply to `INFO ALL`.
+/// Returns the metrics for a reply to `INFO ALL`, which that to `CLUSTER INFO` may follow.
 #[must_use]
 pub fn node(info: &str, config: Config, slow_log: SlowLog) -> String {
     let lines = || info::fields(info);

@@ -1,19 +1,35 @@
 //! This node's part in a cluster: the map, and the replies and messages that wait because of it.
 
 use crate::clients::session::{Session, SessionId};
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
-use tanist_cluster::{Address, Cluster, EndpointKind, SaveId, Settings, Viewer};
+use tanist_cluster::{Address, Cluster, EndpointKind, Mates, SaveId, Settings, Viewer};
 use tanist_config::ServerConfig;
 use tanist_config::choice::EndpointType;
 use tanist_text::lossless;
-use tanist_types::{LogPos, Now};
+use tanist_types::{LogPos, Mono, NodeId, Now, ShardId};
 
 /// Distance of the bus port from the port for clients, unless `cluster-port` names it.
 pub(crate) const BUS_PORT_OFFSET: u16 = 10_000;
 /// Maximum size in bytes of the messages that wait for the disk. Further ones reach only this node's subscribers.
 const MAX_OUTBOX: usize = 64 << 20;
+
+/// How long commands wait for the next primary when this node has lost that role.
+pub(crate) const VACANCY: Duration = Duration::from_secs(2);
+/// The file with the votes has the name of `cluster-config-file`, and this ending.
+pub const VOTES_SUFFIX: &str = ".votes";
+
+/// What existed at the start.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Found {
+    /// The `cluster-config-file`.
+    pub(crate) map: bool,
+    /// The state file of a node that has had a role.
+    pub(crate) state: bool,
+    /// The state file of a node that has shared a shard with others.
+    pub(crate) shard: bool,
+}
 
 /// The state of a node in cluster mode.
 #[derive(Debug)]
@@ -23,13 +39,20 @@ pub(crate) struct ClusterState {
     pub(crate) databases: u16,
     /// The port of the bus, which does not follow later changes of `port`; `None` if it would exceed 65535.
     pub(crate) bus_port: Option<u16>,
-    /// Whether `cluster-config-file` existed at the start.
-    pub(crate) had_file: bool,
-    /// The state that the shell is writing to that file.
+    pub(crate) found: Found,
+    /// The state that the shell is writing to `cluster-config-file`.
     pub(crate) writing: SaveId,
     /// The replies that wait until the file has a state.
     pub(crate) unsaved: Vec<(SaveId, SessionId, Vec<u8>)>,
     pub(crate) outbox: Outbox,
+    /// The nodes that may be members of quorum commit.
+    pub(crate) mates: Mates,
+    /// The sessions of the sentinels, each with the shard and the node that it has named in its login.
+    pub(crate) logins: BTreeMap<SessionId, (ShardId, NodeId)>,
+    /// Until then commands wait while the map has this node as the primary, but it is none.
+    pub(crate) vacant_until: Option<Mono>,
+    /// Whether this process has been the primary of its shard, or has received the log of one.
+    pub(crate) was_current: bool,
 }
 
 /// Published messages for the other nodes. Like those for local subscribers, they must not reveal a write that can still be
@@ -105,15 +128,35 @@ pub(crate) fn settings(config: &ServerConfig, bus_port: Option<u16>) -> Settings
     let bound = bound.map(|ip| ip.filter(|ip| !ip.is_unspecified())).collect::<Option<_>>();
     let passwords =
         [&config.masterauth, &config.requirepass].into_iter().filter(|password| !password.is_empty());
+    let bound: Vec<IpAddr> = bound.unwrap_or_default();
+    let own_ip = bound.first().map_or_else(|| loopback(config).to_owned(), IpAddr::to_string);
+    let renames =
+        config.lists.renames.iter().map(|rename| (rename.old.to_ascii_uppercase(), rename.new.clone()));
     Settings {
         address,
-        bound: bound.unwrap_or_default(),
+        bound,
+        own_endpoint: (own_ip, if config.tls_replication { config.tls_port } else { config.port }),
+        replicates_with_tls: config.tls_replication,
+        silent_after: Duration::from_millis(config.cluster_silent_after.into()),
+        failover_timeout: Duration::from_millis(config.cluster_manual_failover_timeout.into()),
+        stays_replica: config.cluster_replica_no_failover,
+        renames: renames.collect(),
         passwords: passwords.map(|password| lossless::bytes(password).into_owned()).collect(),
         node_timeout: Duration::from_millis(config.cluster_node_timeout.min(u32::MAX.into())),
         ping_interval: (config.cluster_ping_interval > 0)
             .then(|| Duration::from_millis(config.cluster_ping_interval.min(u32::MAX.into()))),
         requires_full_coverage: config.cluster_require_full_coverage,
         max_payload: usize::try_from(config.proto_max_bulk_len).unwrap_or(usize::MAX),
+    }
+}
+
+/// Returns the loopback address of a node that listens on all addresses of a family, or on names.
+fn loopback(config: &ServerConfig) -> &str {
+    let names = || config.bind.iter().map(|address| address.trim_start_matches('-'));
+    match names().next() {
+        _ if names().any(|name| matches!(name, "*" | "0.0.0.0")) => "127.0.0.1",
+        Some("::*" | "::") => "::1",
+        first => first.unwrap_or("127.0.0.1"),
     }
 }
 

@@ -30,6 +30,8 @@ impl Node {
             self.confirm_reads();
         }
         self.send_log(now, outs);
+        // A promotion may have taken effect.
+        self.follow_cluster(now, outs);
         if self.repl.replicas.links.may_lag() {
             self.throttle_writers(now, outs);
         }
@@ -76,6 +78,10 @@ impl Node {
     /// Q1: lets the held replies wait for the last of the entries that are about to be sent. If there is none, a request
     /// for acknowledgements is appended, unless one is on its way.
     fn confirm_reads(&mut self) {
+        // WI8: the drop of the replica was committed while they waited. No request is sent without a replica.
+        if self.copies().decides_alone() {
+            return self.commit.confirm_with(self.log.end(), false);
+        }
         let flushed = self.repl.replicas.flushed;
         let is_request = self.log.end() == flushed;
         if is_request && self.commit.may_request_confirmation(self.copies().received()) {

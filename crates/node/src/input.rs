@@ -44,10 +44,14 @@ pub enum BusEvent {
     Received(tanist_cluster::LinkId, Vec<u8>),
     /// A connection has ended or could not be opened, for this reason.
     Closed(tanist_cluster::LinkId, String),
+    /// The host has refused a connection: no process listens on that port.
+    Refused(tanist_cluster::LinkId),
     /// A connection was closed because of its limit of unsent bytes.
     Overflowed(tanist_cluster::LinkId),
     /// The file is durable, or could not be written.
     Saved(Result<(), String>),
+    /// The same for the file with the votes.
+    VotesSaved(Result<(), String>),
 }
 
 /// An input of [`crate::Node::step`].

@@ -50,6 +50,7 @@ mod tests;
 use tanist_commands::{command, error, keys, values};
 
 pub use clients::session::SessionKind;
+pub use cluster::VOTES_SUFFIX;
 pub use commands::all::check_renames;
 pub use error::Error;
 pub use host::{Allocator, CertificateInfo, CpuTimes, HostInfo};

@@ -241,6 +241,9 @@ impl Node {
         next = next.min(self.migration_deadline()).min(self.saving.next_slice());
         next = next.min(self.clients.blocking.deadline().unwrap_or(Mono::NEVER));
         next = next.min(self.config_changes.drains_until().unwrap_or(Mono::NEVER));
+        if let Some(cluster) = &self.cluster {
+            next = next.min(cluster.core.next_deadline());
+        }
         let busy = self.memory.expire_more || self.memory.eviction.more || self.scripting.has_slice_to_run();
         if busy { Mono::ZERO } else { next }
     }
@@ -275,10 +278,11 @@ impl Node {
                 self.rewrite_if_due(now, outs);
                 self.log.file_tick(&self.config, &self.saving, now, outs);
                 self.run_pending_signal(now, outs);
-                if let Some(cluster) = &mut self.cluster {
-                    cluster.core.tick(now);
-                }
+                self.cluster_cron(now, outs);
             }
+        }
+        if let Some(cluster) = &mut self.cluster {
+            cluster.core.wake(now);
         }
         self.shutdown_step(now, outs);
         self.clients.enforce_soft_limits(&self.config, now.mono, &mut self.stats, outs);
@@ -304,6 +308,7 @@ impl Node {
             self.clients.pubsub.remove_session(&session);
             self.clients.monitors.retain(|&m| m != id);
             self.repl.take_waiter(id);
+            self.cluster.iter_mut().for_each(|cluster| _ = cluster.logins.remove(&id));
             self.repl.replicas.throttle.end_turn(id, 0);
             self.clients.blocking.forget(id);
             self.clients.buffers.forget(id);

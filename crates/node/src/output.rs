@@ -190,14 +190,16 @@ pub enum Output {
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[allow(missing_docs)]
 pub enum BusTask {
-    /// Connect to the bus of another node.
-    Dial { link: LinkId, host: String, port: u16 },
+    /// Connect to a node of the cluster. Bytes may be sent before that has succeeded.
+    Dial { link: LinkId, host: String, port: u16, tls: bool },
     /// Send these bytes, or close the connection if more than `limit` bytes are unsent.
     Send { link: LinkId, bytes: Bytes, limit: u64 },
     /// Close a connection. Its end is not reported.
     Close(LinkId),
     /// Replace the `cluster-config-file`, durably.
     Save { path: std::path::PathBuf, text: String },
+    /// Replace the file with the votes, durably. It does not wait for the other file.
+    SaveVotes { path: std::path::PathBuf, text: String },
 }
 
 /// A task on the append-only file.

@@ -27,6 +27,8 @@ pub struct ShutdownRequest {
     pub now: bool,
     /// Exit even if saving fails.
     pub force: bool,
+    /// Refuse if the slots of this node would be left without a primary.
+    pub is_safe: bool,
     /// Try again if it fails: a supervisor waits for the exit, and sends no second signal.
     pub repeats: bool,
 }

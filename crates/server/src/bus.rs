@@ -1,7 +1,7 @@
-//! The connections to the other nodes of a cluster, and the `cluster-config-file`.
+//! The connections to the other nodes of a cluster, the `cluster-config-file` and the file with the votes.
 //!
-//! One thread has all connections, so that clients delay no ping. The node sets all timeouts. Another thread writes the
-//! file, so that a slow disk delays none either.
+//! One thread has all connections, so that clients delay no ping. The node sets all timeouts. Each file is written by a
+//! thread of its own, so that a slow disk delays no ping either, and the map no vote.
 
 use crate::primary::connector;
 use crate::shared_node::SharedNode;
@@ -14,7 +14,7 @@ use std::rc::Rc;
 use std::sync::{Arc, mpsc};
 use std::time::Duration;
 use tanist_config::ServerConfig;
-use tanist_node::{BusEvent, BusTask, Input, LinkId, MAX_CLUSTER_FILE_SIZE, Node, Outputs};
+use tanist_node::{BusEvent, BusTask, Input, LinkId, MAX_CLUSTER_FILE_SIZE, Node, Outputs, VOTES_SUFFIX};
 use tanist_runtime::durable::{self, Lock};
 use tanist_runtime::stream::Stream;
 use tanist_runtime::{KernelTimer, limits, listen, tcp};
@@ -32,43 +32,39 @@ const RETRY_DELAY: Duration = Duration::from_millis(100);
 /// File descriptors that are requested for the bus: four for each of 256 nodes, and those of handshakes.
 const FILES: u32 = 1280;
 
-fn path_of(config: &ServerConfig) -> PathBuf {
-    lossless::path(&config.dir).join(lossless::path(&config.cluster_config_file))
+fn path_of(config: &ServerConfig, suffix: &str) -> PathBuf {
+    lossless::path(&config.dir).join(lossless::path(&format!("{}{suffix}", config.cluster_config_file)))
 }
 
-/// Passes the file to the node, if the configuration asks for cluster mode.
+/// Passes the files to the node, if the configuration asks for cluster mode.
 pub(crate) fn open(node: &mut Node, now: Now, outs: &mut Outputs) -> Result<(), String> {
     if !node.config().cluster_enabled {
         return Ok(());
     }
-    let path = path_of(node.config());
-    let file = durable::read(&path, MAX_CLUSTER_FILE_SIZE);
-    let file =
-        file.map_err(|error| format!("Can't read {}: {}", path.display(), listen::describe(&error)))?;
-    node.open_cluster(file.as_deref(), now, outs)
+    let read = |path: PathBuf| {
+        durable::read(&path, MAX_CLUSTER_FILE_SIZE)
+            .map_err(|error| format!("Can't read {}: {}", path.display(), listen::describe(&error)))
+    };
+    let (map, votes) = (read(path_of(node.config(), ""))?, read(path_of(node.config(), VOTES_SUFFIX))?);
+    node.open_cluster(map.as_deref(), now, outs)?;
+    votes.inspect(|file| node.load_votes(file));
+    Ok(())
 }
 
-/// Locks the file, opens the bus port and starts both threads, if the node is in cluster mode.
+/// Locks the file, opens the bus port and starts the threads, if the node is in cluster mode.
 pub(crate) fn start(shared: &Arc<SharedNode>, tasks: UnboundedReceiver<BusTask>) -> Result<(), String> {
     let Some(port) = shared.with_node(|node, _, outs| node.confirm_cluster(outs))? else { return Ok(()) };
     let config = shared.with_node(|node, _, _| node.config().clone());
-    let lock = lock_file(&path_of(&config))?;
+    let lock = lock_file(&path_of(&config, ""))?;
     let backlog = i32::try_from(config.tcp_backlog).unwrap_or(i32::MAX);
     let listeners = listen::tcp_of(&config, port, backlog).map_err(|error| {
         format!("{error}\nThat is the port of the cluster bus; 'cluster-port' chooses another one.")
     })?;
     limits::add_files(config.maxclients, FILES);
-    let (files, texts) = mpsc::channel::<(PathBuf, String)>();
-    let (writer, bus) = (shared.clone(), shared.clone());
-    spawn("nodes-file", move || {
-        let _lock = lock;
-        for (path, text) in texts {
-            let result = durable::write(&path, text.as_bytes()).map_err(|error| listen::describe(&error));
-            report(&writer, BusEvent::Saved(result));
-        }
-    })?;
+    let files = start_writer("nodes-file", shared, lock, BusEvent::Saved)?;
+    let (votes, bus) = (start_writer("votes-file", shared, None, BusEvent::VotesSaved)?, shared.clone());
     spawn("bus", move || {
-        let bus = Rc::new(Bus { shared: bus, links: RefCell::default(), files });
+        let bus = Rc::new(Bus { shared: bus, links: RefCell::default(), files, votes });
         if let Err(error) =
             crate::start::runtime().and_then(|runtime| runtime.block_on(bus.clone().run(listeners, tasks)))
         {
@@ -78,6 +74,26 @@ pub(crate) fn start(shared: &Arc<SharedNode>, tasks: UnboundedReceiver<BusTask>)
     })?;
     shared.with_node(|node, now, outs| node.start_cluster(now, outs));
     Ok(())
+}
+
+/// Starts a thread that replaces files, and reports each result as an `event`. It keeps the `lock`.
+fn start_writer(
+    name: &str,
+    shared: &Arc<SharedNode>,
+    lock: Option<Lock>,
+    event: fn(Result<(), String>) -> BusEvent,
+) -> Result<Writer, String> {
+    let ((writer, texts), shared): ((Writer, _), _) = (mpsc::channel(), shared.clone());
+    spawn(name, move || {
+        let _lock = lock;
+        for (path, text) in texts {
+            report(
+                &shared,
+                event(durable::write(&path, text.as_bytes()).map_err(|error| listen::describe(&error))),
+            );
+        }
+    })?;
+    Ok(writer)
 }
 
 /// Keeps a second node from using the same file, and with it the same id. The file itself is replaced by each write.
@@ -104,10 +120,13 @@ fn report(shared: &SharedNode, event: BusEvent) {
     shared.with_node(|node, now, outs| node.step(now, Input::Bus(event), outs));
 }
 
+type Writer = mpsc::Sender<(PathBuf, String)>;
+
 struct Bus {
     shared: Arc<SharedNode>,
     links: RefCell<BTreeMap<LinkId, Link>>,
-    files: mpsc::Sender<(PathBuf, String)>,
+    files: Writer,
+    votes: Writer,
 }
 
 /// The handle of a connection. Dropping it ends the connection's task.
@@ -130,13 +149,14 @@ impl Bus {
         }
         while let Some(task) = tasks.recv().await {
             match task {
-                BusTask::Dial { link, host, port } => {
-                    self.add(link, dial(self.shared.clone(), link, host, port))
+                BusTask::Dial { link, host, port, tls } => {
+                    self.add(link, dial(self.shared.clone(), link, (host, port), tls))
                 }
                 BusTask::Send { link, bytes, limit } => self.send(link, bytes, limit),
                 BusTask::Close(link) => drop(self.links.borrow_mut().remove(&link)),
                 // The thread runs until the process ends.
                 BusTask::Save { path, text } => _ = self.files.send((path, text)),
+                BusTask::SaveVotes { path, text } => _ = self.votes.send((path, text)),
             }
         }
         Ok(())
@@ -186,10 +206,12 @@ impl Bus {
                 _ = ended => return,
             };
             if bus.links.borrow_mut().remove(&link).is_some() {
-                let why = result
-                    .err()
-                    .map_or("it has closed the connection".to_owned(), |error| listen::describe(&error));
-                report(&bus.shared, BusEvent::Closed(link, why));
+                let event = match result {
+                    Ok(()) => BusEvent::Closed(link, "it has closed the connection".to_owned()),
+                    Err(error) if error.kind() == io::ErrorKind::ConnectionRefused => BusEvent::Refused(link),
+                    Err(error) => BusEvent::Closed(link, listen::describe(&error)),
+                };
+                report(&bus.shared, event);
             }
         });
     }
@@ -251,9 +273,13 @@ impl Bus {
     }
 }
 
-async fn dial(shared: Arc<SharedNode>, link: LinkId, host: String, port: u16) -> io::Result<Stream> {
-    let connector =
-        shared.with_node(|node, _, _| connector(&shared, node.config(), node.config().tls_cluster))?;
+async fn dial(
+    shared: Arc<SharedNode>,
+    link: LinkId,
+    (host, port): (String, u16),
+    tls: bool,
+) -> io::Result<Stream> {
+    let connector = shared.with_node(|node, _, _| connector(&shared, node.config(), tls))?;
     let stream = connector.connect(&host, port).await?;
     if let Some((_, local)) = stream.addresses() {
         report(&shared, BusEvent::Connected(link, local.ip()));

@@ -33,7 +33,7 @@ fn metrics(shared: &SharedNode) -> Page {
             maxmemory: config.maxmemory,
         };
         let (length, last) = node.slow_log();
-        (node.info(now), values, SlowLog { length, last })
+        (node.info(now) + &node.cluster_info(), values, SlowLog { length, last })
     });
     // The text is written without the node's lock.
     Page::metrics(tanist_metrics::node(&info, config, slow_log))

@@ -503,7 +503,7 @@ fn shutdown_request(config: &ServerConfig, stop: Stop, supervisor: &Supervisor) 
         _ => None,
     };
     let repeats = matches!(supervisor, Supervisor::Systemd(..));
-    ShutdownRequest { save, now: flags.now, force: flags.force, repeats }
+    ShutdownRequest { save, now: flags.now, force: flags.force, is_safe: flags.safe, repeats }
 }
 
 /// Waits until the node has shut down, and requests it on a signal. Returns the exit status.

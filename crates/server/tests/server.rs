@@ -16,6 +16,8 @@ mod heartbeats;
 mod loading;
 #[path = "server/metrics.rs"]
 mod metrics;
+#[path = "server/shards.rs"]
+mod shards;
 #[path = "server/supervised.rs"]
 mod supervised;
 

@@ -246,6 +246,11 @@ impl World {
                 self.net.reset(self.now, conn, &mut self.queue);
                 None
             }
+            FaultKind::Switchover | FaultKind::Force if self.plan.shards > 0 => {
+                let (node, words) = (self.any_node(), [&b"CLUSTER"[..], b"FAILOVER", b"FORCE"]);
+                self.order(node, &words[..if kind == FaultKind::Force { 3 } else { 2 }]);
+                None
+            }
             FaultKind::Switchover => {
                 // Its target may have a failed disk, and pass the role on.
                 self.allow_moves(2);

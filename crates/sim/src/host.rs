@@ -31,6 +31,8 @@ pub(crate) enum ProcessEvent {
     Wake,
     /// A new connection was accepted.
     Accepted { conn: ConnId, from: HostId },
+    /// A new connection to the port of the cluster bus was accepted.
+    AcceptedOnBus { conn: ConnId },
     /// An outgoing connection is established.
     Connected { conn: ConnId },
     /// Received bytes.

@@ -10,7 +10,7 @@
 //! - `host`: a process and its access to the world; `node`, `sentinel`, `client`: the processes.
 //! - `threads`, `calls`: run the server's file code on the simulated disk; `operators`: commands that concern files.
 //! - `faults`: injected faults; `leaders`: elections without sentinels; `starts`: operators who disturb starts;
-//!   `witnesses`: situations of a group with two data nodes.
+//!   `witnesses`: situations of a group with two data nodes; `shards`: the phases of a cluster's run.
 //! - `invariants`, `oracle`: invariants and client guarantees.
 //! - `run`: the phases of a run; `batch`: many runs; `stage`: plans for one kind of fault.
 
@@ -35,6 +35,7 @@ mod plan;
 mod queue;
 mod run;
 mod sentinel;
+mod shards;
 mod stage;
 mod starts;
 mod threads;

@@ -75,6 +75,13 @@ impl fmt::Debug for HostId {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub(crate) struct ConnId(pub(crate) u64);
 
+impl ConnId {
+    /// The id in the events for the opener, if a host has connected to itself.
+    pub(crate) fn mirrored(self) -> ConnId {
+        ConnId(!self.0)
+    }
+}
+
 /// An end of a connection.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Side {

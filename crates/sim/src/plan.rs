@@ -12,10 +12,12 @@ use tanist_types::Rng;
 pub struct Plan {
     /// The seed.
     pub seed: u64,
-    /// Number of data nodes: 2 to 5 (1 to 5 without sentinels).
+    /// Number of data nodes: 2 to 5 (1 to 5 without sentinels, up to 9 in a cluster).
     pub nodes: usize,
     /// Number of sentinels: 1 to 5, or 0 on one stage.
     pub sentinels: usize,
+    /// Number of shards of a cluster; 0 for a single group. Node `i` belongs to shard `i % shards`.
+    pub shards: usize,
     /// Number of clients.
     pub clients: usize,
     /// Duration of the phase with faults.
@@ -332,6 +334,7 @@ impl Plan {
             seed,
             nodes,
             sentinels,
+            shards: 0,
             clients: 1 + r.below(3) as usize,
             trouble: r.between(ms(5_000), ms(20_000)),
             net: net(r),

@@ -66,6 +66,9 @@ fn is_newcomer(s: &NodeStatus<'_>) -> bool {
 
 impl World {
     fn run_phases(&mut self) -> Result<(), Failure> {
+        if self.plan.shards > 0 {
+            return self.run_cluster();
+        }
         self.boot()?;
         if self.plan.schedules > 0 {
             self.run_schedules()?;
@@ -79,6 +82,14 @@ impl World {
         if self.plan.tests_witnesses {
             self.test_witnesses()?;
         }
+        self.run_with_faults()?;
+        self.recover()?;
+        self.check_moves();
+        self.finish()
+    }
+
+    /// Injects faults for the time of the plan, and then repairs everything.
+    pub(crate) fn run_with_faults(&mut self) -> Result<(), Failure> {
         self.faults_enabled = true;
         self.schedule_first_fault();
         let until = self.now + self.plan.trouble;
@@ -87,9 +98,7 @@ impl World {
             self.compare()?;
         }
         self.heal();
-        self.recover()?;
-        self.check_moves();
-        self.finish()
+        Ok(())
     }
 
     /// Many short schedules in the same group: a few faults in quick succession, repair, recovery. Starting a group
@@ -144,12 +153,12 @@ impl World {
         self.primary().is_some_and(|primary| self.all_follow(primary))
     }
 
-    fn all_follow(&self, primary: HostId) -> bool {
+    pub(crate) fn all_follow(&self, primary: HostId) -> bool {
         let address = Address { host: primary.address(), port: NODE_PORT };
         let follows = |s: NodeStatus<'_>| {
             s.role == NodeRole::Replica && s.link == LinkState::Up && s.primary == Some(&address)
         };
-        self.nodes().all(|id| id == primary || self.node_status(id).is_some_and(follows))
+        self.mates(primary).all(|id| id == primary || self.node_status(id).is_some_and(follows))
     }
 
     /// Like [`World::finish`], but accepts a group that rightly waits for the operator.
@@ -167,9 +176,9 @@ impl World {
         self.wait_until("clients can write again", ms(10_000), move |w| w.oracle.tally.done >= done + 3)?;
         self.stop_clients();
         self.wait_until("nodes agree", ms(15_000) + self.back_off(), |w| {
-            w.clients_are_idle() && w.is_settled() && w.has_equal_positions()
+            w.clients_are_idle() && w.is_settled() && w.has_equal_positions(HostId::node(0))
         })?;
-        self.check_final_state()
+        self.primary().map_or(Ok(()), |primary| self.check_final_state(primary))
     }
 
     /// Starts the group in the usual order: nodes, sentinels, clients.
@@ -291,7 +300,7 @@ impl World {
     }
 
     /// Time limit for the recovery of a repaired group.
-    fn recovery_timeout(&self) -> Duration {
+    pub(crate) fn recovery_timeout(&self) -> Duration {
         let s = &self.plan.settings;
         ms(20_000 + 2 * s.down_after + 2 * s.failover_timeout) + 2 * self.back_off()
     }
@@ -382,7 +391,7 @@ impl World {
         self.nodes().find(is_primary)
     }
 
-    fn stop_clients(&mut self) {
+    pub(crate) fn stop_clients(&mut self) {
         for host in self.hosts.all_mut() {
             if let Some(Process::Client(c)) = &mut host.process {
                 c.stopped = true;
@@ -390,7 +399,7 @@ impl World {
         }
     }
 
-    fn clients_are_idle(&self) -> bool {
+    pub(crate) fn clients_are_idle(&self) -> bool {
         self.hosts.all().all(|h| !matches!(&h.process, Some(Process::Client(c)) if c.is_busy()))
     }
 
@@ -449,10 +458,13 @@ impl World {
         self.node_status(HostId::node(0)).is_some_and(|s| s.members == self.plan.nodes)
     }
 
-    /// Whether all nodes have the same log position.
-    fn has_equal_positions(&self) -> bool {
-        let ends: Vec<_> =
-            self.nodes().filter_map(|id| self.node_status(id)).map(|s| (s.history, s.log_end.pos)).collect();
+    /// Whether all nodes of a node's group have the same log position.
+    pub(crate) fn has_equal_positions(&self, node: HostId) -> bool {
+        let ends: Vec<_> = self
+            .mates(node)
+            .filter_map(|id| self.node_status(id))
+            .map(|s| (s.history, s.log_end.pos))
+            .collect();
         ends.windows(2).all(|w| w[0] == w[1])
     }
 
@@ -472,10 +484,9 @@ impl World {
     }
 
     /// Compares the nodes' data with each other and with the clients' records.
-    fn check_final_state(&mut self) -> Result<(), Failure> {
-        let Some(primary) = self.primary() else { return Ok(()) };
+    pub(crate) fn check_final_state(&mut self, primary: HostId) -> Result<(), Failure> {
         let mut digests = Vec::new();
-        for id in self.nodes() {
+        for id in self.mates(primary) {
             digests.push((id, self.node(id).map(Node::digest)));
         }
         if let Some((other, digest)) = digests.iter().find(|(_, d)| d != &digests[0].1) {
@@ -484,7 +495,8 @@ impl World {
                 what: format!("W10: {first} holds {expected:?}, {other} holds {digest:?}"),
             });
         }
-        let keys: Vec<String> = self.oracle.keys().map(str::to_owned).collect();
+        let keys: Vec<String> =
+            self.oracle.keys().filter(|key| self.owns(primary, key)).map(str::to_owned).collect();
         for key in keys {
             match self.number(primary, &key) {
                 Some(number) => self.oracle.check_final(&key, number, &primary.to_string()),

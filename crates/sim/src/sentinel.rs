@@ -80,6 +80,7 @@ impl SentinelProcess {
             ProcessEvent::Data { conn, bytes } => self.data(conn, &bytes, ctx),
             ProcessEvent::Lost { conn, why } => self.lost(conn, why, ctx),
             ProcessEvent::Drained { .. }
+            | ProcessEvent::AcceptedOnBus { .. }
             | ProcessEvent::Returned(_)
             | ProcessEvent::Reconfigure { .. }
             | ProcessEvent::Spilled { .. } => {}

@@ -60,6 +60,8 @@ pub enum Stage {
     Silences,
     /// Two data nodes have quorum commit, and their sentinels are witnesses.
     Witnesses,
+    /// Nodes of a cluster crash, hang and are isolated, and clients follow redirects. Most clusters have quorum commit.
+    Shards,
 }
 
 impl Stage {
@@ -89,7 +91,9 @@ impl Stage {
         plan.faults.lasts = ms(2_000);
         plan.faults.at_once = 2;
         plan.faults.kinds = match self {
-            Stage::Storm => vec![Kill, Pause, Isolate, Split, Pair, OneWay, Reset, Switchover, Force],
+            Stage::Storm | Stage::Shards => {
+                vec![Kill, Pause, Isolate, Split, Pair, OneWay, Reset, Switchover, Force]
+            }
             Stage::Blackouts => vec![Power, Power, Pause, Pair, OneWay, Force],
             Stage::Rivals => vec![Force, Force, Force, Quarrel, Pair, Pause],
             Stage::Flushes => vec![Kill, Power, Pair, Reset, Force],
@@ -219,6 +223,7 @@ impl Stage {
             }
             Stage::FullDisks => crate::disk_failures::plan(&mut plan),
             Stage::Witnesses => crate::witnesses::plan(&mut plan),
+            Stage::Shards => crate::shards::plan(&mut plan),
             Stage::QuorumShort => shorten(&mut plan),
             Stage::Files => {
                 shorten(&mut plan);

@@ -11,11 +11,12 @@ use crate::host::{Action, Ctx, Host, Hosts, Loss, Power, Process, ProcessEvent};
 use crate::invariants::InvariantChecker;
 use crate::leaders::Leaders;
 use crate::net::{Arrived, ConnId, HostId, Net, Segment, Side};
-use crate::node::NodeProcess;
+use crate::node::{NodeProcess, VOTES_FILE};
 use crate::oracle::Oracle;
 use crate::plan::{FaultKind, MAX_LAG, Plan};
 use crate::queue::Queue;
 use crate::sentinel::{SentinelProcess, vote_in_file, witness_in};
+use crate::shards::Shards;
 use crate::trace::{Text, Trace, Tracing};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -28,6 +29,7 @@ const OPERATOR: HostId = HostId::client(9);
 /// The port of data nodes.
 pub(crate) const NODE_PORT: u16 = 6379;
 pub(crate) const SENTINEL_PORT: u16 = 26379;
+const BUS_PORT: u16 = 16379;
 /// Event limit of a run: more means an endless loop.
 const MAX_EVENTS: u64 = 20_000_000;
 
@@ -65,6 +67,7 @@ pub(crate) struct World {
     pub(crate) hosts: Hosts,
     pub(crate) trace: Trace,
     pub(crate) watch: InvariantChecker,
+    pub(crate) shards: Shards,
     pub(crate) oracle: Oracle,
     /// Draws faults.
     pub(crate) fault_rng: Rng,
@@ -116,35 +119,14 @@ impl World {
         // confirmed.
         let confirmed_are_safe = plan.settings.majority && !plan.faults.kinds.contains(&FaultKind::Wipe);
         let oracle = Oracle::new(confirmed_are_safe);
-        let mut watch = InvariantChecker::default();
-        // A reply may take as long as clients wait, and nodes check their replicas once a second.
-        let within = Duration::from_secs(MAX_LAG + 2) + plan.work.timeout;
-        watch.require_replicas(plan.settings.min_replicas as usize, within);
-        // A primary that resumes without an election loses writes that only it had.
-        let has_no_sentinels = plan.schedules > 0 && !plan.settings.commits;
-        if plan.faults.kinds.contains(&FaultKind::Wipe) || plan.settings.resumes || has_no_sentinels {
-            watch.allow_loss();
-        }
-        watch.may_resume = plan.settings.resumes;
-        // Without sentinels no node receives the policy, and leaders discard its replies instead (F5).
-        watch.may_be_unsaved = (!plan.settings.majority || plan.sentinels == 0) && !plan.settings.commits;
-        if plan.settings.commits {
-            watch.expect_commits();
-        }
-        if plan.checks_files {
-            watch.files = Some(Default::default());
-        } else if plan.nodes == 1 && !plan.settings.fsync.is_empty() {
-            // A sync per second, and writes wait if it takes longer than two.
-            let is_bounded =
-                plan.settings.fsync == "everysec" && !plan.faults.kinds.iter().any(|k| k.is_of_disk());
-            watch.check_data(is_bounded.then_some(Duration::from_secs(4)));
-        }
+        let watch = checker(&plan);
         World {
             net,
             hosts,
             fault_rng,
             trace: Trace::new(tracing),
             watch,
+            shards: Shards::default(),
             oracle,
             now: Mono::ZERO,
             queue: Queue::new(),
@@ -183,7 +165,8 @@ impl World {
             if let Some(node) = self.watch.fenced.take() {
                 self.maybe_forge_order(node);
             }
-            if let Some(what) = self.watch.broken.take().or_else(|| self.oracle.broken.take()) {
+            let broken = self.watch.broken.take().filter(|_| !self.shards.is_forming);
+            if let Some(what) = broken.or_else(|| self.oracle.broken.take()) {
                 return Err(Failure { what });
             }
         }
@@ -232,7 +215,15 @@ impl World {
         }
         let Some(host) = self.hosts.get(a.to) else { return };
         let (up, listens) = (host.is_up(), host.is_up() && host.port == a.port && a.port != 0);
+        let is_for_bus =
+            a.port == BUS_PORT && matches!(&host.process, Some(Process::Node(node)) if node.has_bus());
+        let (real, conn) =
+            (conn, if a.from == a.to && a.side == Side::Opener { conn.mirrored() } else { conn });
         let input = match a.segment {
+            Segment::Syn if is_for_bus => {
+                self.net.accept(self.now, conn, &mut self.queue);
+                ProcessEvent::AcceptedOnBus { conn }
+            }
             Segment::Syn if listens => {
                 self.net.accept(self.now, conn, &mut self.queue);
                 ProcessEvent::Accepted { conn, from: a.from }
@@ -247,7 +238,7 @@ impl World {
         };
         // When the peer closes, the process closes its end too.
         if matches!(input, ProcessEvent::Lost { .. }) {
-            self.net.close(self.now, conn, a.side, false, &mut self.queue);
+            self.net.close(self.now, real, a.side, false, &mut self.queue);
         }
         self.deliver(a.to, input);
     }
@@ -274,6 +265,7 @@ impl World {
     }
 
     fn handle(&mut self, id: HostId, input: ProcessEvent) {
+        self.watch_shard_of(id);
         let Some(host) = self.hosts.get_mut(id) else { return };
         let Some(mut process) = host.process.take() else { return };
         let mut ctx = Ctx {
@@ -406,6 +398,9 @@ impl World {
             DiskStep::Sync { file, token } => {
                 host.disk.volume.borrow_mut().sync_names();
                 let text = host.disk.read(file).unwrap_or_default();
+                if file == VOTES_FILE {
+                    self.votes_saved(&text);
+                }
                 if let Some(epoch) = vote_in_file(&text) {
                     self.watch.record_durable_vote(id, epoch);
                 }
@@ -449,9 +444,11 @@ impl World {
             _ => {
                 let sentinels = (0..plan.sentinels).map(|i| (HostId::sentinel(i).address(), SENTINEL_PORT));
                 // Without elections, the first node is always the primary.
-                let nodes = if plan.schedules > 0 { plan.nodes } else { 1 };
+                let nodes = if plan.schedules > 0 || plan.shards > 0 { plan.nodes } else { 1 };
                 let nodes = (0..nodes).map(|i| (HostId::node(i).address(), NODE_PORT));
-                let addresses = Addresses { sentinels: sentinels.collect(), nodes: nodes.collect() };
+                let hash_tag = (plan.shards > 0).then(|| crate::shards::hash_tag(index, plan));
+                let addresses =
+                    Addresses { sentinels: sentinels.collect(), nodes: nodes.collect(), hash_tag };
                 let rng = Rng::from_seed(host.rng.next_u64());
                 Process::Client(Box::new(Client::new(index, addresses, plan.work, rng)))
             }
@@ -463,6 +460,7 @@ impl World {
 
     /// Ends the process of a host.
     pub(crate) fn end(&mut self, id: HostId, how: StopKind) {
+        self.watch_shard_of(id);
         let Some(host) = self.hosts.get_mut(id) else { return };
         if !host.is_up() {
             return;
@@ -577,6 +575,34 @@ impl World {
     pub(crate) fn nodes(&self) -> impl Iterator<Item = HostId> + use<> {
         (0..self.plan.nodes).map(HostId::node)
     }
+}
+
+/// Returns the checker of a group or a shard.
+pub(crate) fn checker(plan: &Plan) -> InvariantChecker {
+    let mut watch = InvariantChecker::default();
+    // A reply may take as long as clients wait, and nodes check their replicas once a second.
+    let within = Duration::from_secs(MAX_LAG + 2) + plan.work.timeout;
+    watch.require_replicas(plan.settings.min_replicas as usize, within);
+    // A primary that resumes without an election loses writes that only it had.
+    let has_no_sentinels = plan.schedules > 0 && !plan.settings.commits;
+    if plan.faults.kinds.contains(&FaultKind::Wipe) || plan.settings.resumes || has_no_sentinels {
+        watch.allow_loss();
+    }
+    watch.may_resume = plan.settings.resumes;
+    // Without sentinels no node receives the policy, and leaders discard its replies instead (F5).
+    watch.may_be_unsaved = (!plan.settings.majority || plan.sentinels == 0) && !plan.settings.commits;
+    if plan.settings.commits {
+        watch.expect_commits();
+    }
+    if plan.checks_files {
+        watch.files = Some(Default::default());
+    } else if plan.nodes == 1 && !plan.settings.fsync.is_empty() {
+        // A sync per second, and writes wait if it takes longer than two.
+        let is_bounded =
+            plan.settings.fsync == "everysec" && !plan.faults.kinds.iter().any(|k| k.is_of_disk());
+        watch.check_data(is_bounded.then_some(Duration::from_secs(4)));
+    }
+    watch
 }
 
 /// The sentinels' initial configuration.

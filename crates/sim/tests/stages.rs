@@ -30,6 +30,7 @@ fn seeds_pass_on_every_stage() {
         Stage::FullDisks,
         Stage::Silences,
         Stage::Witnesses,
+        Stage::Shards,
     ] {
         // Runs end early when too many nodes have lost their files.
         let seeds = if matches!(stage, Stage::Starts | Stage::Files) { 16 } else { 4 };

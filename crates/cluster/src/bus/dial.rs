@@ -1,9 +1,9 @@
 //! The connections that this node opens: to the nodes of the map, and to addresses that it must meet.
 
-use super::{Action, Bus, Direction, Level, LinkId, Stage};
+use super::{Action, Bus, Direction, Level, LinkId, Service, Stage};
 use crate::map::Map;
 use crate::message::Purpose;
-use crate::record::Address;
+use crate::record::{Address, Record};
 use crate::settings::Settings;
 use bytes::Bytes;
 use std::time::Duration;
@@ -70,8 +70,19 @@ impl Bus {
         now: Now,
     ) -> LinkId {
         let (link, _) = self.add_link(own, Direction::Dialed, stage, settings.link_timeout(), now);
-        self.actions.push(Action::Dial { link, host, port });
+        self.actions.push(Action::Dial { link, host, port, service: Service::Bus });
         link
+    }
+
+    /// Returns the host at which a node is reached at present.
+    pub(crate) fn host_of<'a>(&self, record: &'a Record) -> &'a str {
+        self.peers.get(&record.id).map_or(&record.address.ip, |peer| peer.host(&record.address))
+    }
+
+    /// Opens a connection to the sentinels of another node.
+    pub(crate) fn dial_votes(&mut self, to: &Record, own: NodeId, settings: &Settings, now: Now) -> LinkId {
+        let address = (self.host_of(to).to_owned(), to.address.bus_port);
+        self.dial(Stage::Challenge(Purpose::Votes, Some(to.id)), address, own, settings, now)
     }
 
     /// Dials the nodes and addresses without a connection whose pause has ended.
@@ -122,7 +133,10 @@ impl Bus {
             meeting.link = None;
             meeting.attempts.fail(why, now);
         }
-        let (node, _) = link.peer()?;
+        let (node, purpose) = link.peer()?;
+        if purpose == Purpose::Votes {
+            self.ended.push(id);
+        }
         let peer = self.peers.get_mut(&node)?;
         peer.messages.take_if(|link| *link == id);
         peer.control.take_if(|link| *link == id)?;

@@ -59,8 +59,10 @@ impl Bus {
                 if let Some(why) = self.objection(dialer, purpose, map, now) {
                     return Err(self.refuse(id, why));
                 }
-                let is_earlier =
-                    |link: &super::Link| link.direction == Direction::Accepted && purpose != Purpose::Meet;
+                let is_earlier = |link: &super::Link| {
+                    link.direction == Direction::Accepted
+                        && matches!(purpose, Purpose::Control | Purpose::Messages)
+                };
                 self.close_all(
                     |link, node, of| is_earlier(link) && (node, of) == (dialer.node, purpose),
                     now,

@@ -30,8 +30,18 @@ pub struct LinkId(pub u64);
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[allow(missing_docs)]
 pub enum Level {
+    Verbose,
     Notice,
     Warning,
+}
+
+/// The port of a node that a connection leads to. Each has its own directive for TLS.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Service {
+    /// The bus.
+    Bus,
+    /// The port that replicas use.
+    Replication,
 }
 
 /// A task for the caller.
@@ -39,16 +49,22 @@ pub enum Level {
 #[allow(missing_docs)]
 pub enum Action {
     /// Connect, and report [`crate::Cluster::connected`] or [`crate::Cluster::closed`].
-    Dial { link: LinkId, host: String, port: u16 },
+    Dial { link: LinkId, host: String, port: u16, service: Service },
     /// Send these bytes. If too many are unsent, close the connection and report that.
     Send { link: LinkId, bytes: Bytes },
     /// Close a connection after a last attempt to send its bytes. Its end is not reported.
     Close(LinkId),
     /// Replace the file durably, and report [`crate::Cluster::saved`].
     Save { id: SaveId, text: String },
+    /// Replace the file of the votes durably, and report [`crate::Cluster::votes_saved`].
+    SaveVotes(String),
+    /// [`crate::Cluster::place`] may have changed, or the owner of a slot.
+    Reshaped,
+    /// [`crate::Cluster::awaits_successor`] has ended for a node.
+    Settled,
     /// Pass a message that was published on another node to the subscribers of this one.
     Deliver { channel: Vec<u8>, payload: Vec<u8> },
-    /// This node no longer has some of its slots.
+    /// The shard of this node may have lost slots.
     SlotsLost,
     /// The cluster has stopped serving clients.
     Down,
@@ -78,6 +94,8 @@ pub(crate) struct Bus {
     pub(crate) overflows: u64,
     /// Connections that fail their handshake cause no further log message before this time.
     quiet_until: Mono,
+    /// The connections of sentinels that have ended, until those are told.
+    pub(crate) ended: Vec<LinkId>,
     pub(crate) actions: Vec<Action>,
 }
 
@@ -94,6 +112,7 @@ impl Bus {
             received: Traffic::default(),
             overflows: 0,
             quiet_until: Mono::ZERO,
+            ended: Vec::new(),
             actions: Vec::new(),
         }
     }
@@ -110,6 +129,11 @@ impl Bus {
         }
     }
 
+    pub(crate) fn next_link(&mut self) -> LinkId {
+        self.last_link += 1;
+        LinkId(self.last_link)
+    }
+
     fn add_link(
         &mut self,
         node: NodeId,
@@ -118,9 +142,7 @@ impl Bus {
         timeout: Duration,
         now: Now,
     ) -> (LinkId, Party) {
-        self.last_link += 1;
-        let (id, own) =
-            (LinkId(self.last_link), Party { node, run: self.run, nonce: Id::random(&mut self.rng) });
+        let (id, own) = (self.next_link(), Party { node, run: self.run, nonce: Id::random(&mut self.rng) });
         self.links.insert(id, Link::new(direction, stage, own, now.wall(), now.mono + timeout));
         (id, own)
     }

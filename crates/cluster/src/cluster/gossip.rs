@@ -4,13 +4,15 @@
 //! from the receiver's, the two send each other all that they have. So a lost change arrives within one ping.
 
 use super::{Cluster, IpSource};
-use crate::bus::{Action, Direction, FOREIGN, Level, LinkId, Stage};
+use crate::bus::{Action, Direction, FOREIGN, Level, Link, LinkId, Stage};
 use crate::health::Condition;
 use crate::map::{Ban, MAX_NODES};
 use crate::message::{Digest, Message, Purpose};
 use crate::record::Record;
+use crate::witnesses::number;
 use std::net::IpAddr;
 use std::time::Duration;
+use tanist_sentinel::core::LinkLoss;
 use tanist_types::{Mono, NodeId, Now, Rng};
 
 /// A longer time between two ticks means that this process did not run.
@@ -49,6 +51,8 @@ impl Cluster {
         }
         self.bus.dial_missing(&self.map, &self.settings, now);
         self.evaluate();
+        self.tend_witnesses(now);
+        self.tick_sentinels(now.mono);
     }
 
     /// Begins a connection that has arrived at this node's address `local`. With a `refusal`, it is closed with that reason.
@@ -69,9 +73,20 @@ impl Cluster {
 
     /// Handles the end of a connection, or the failure to open it.
     pub fn closed(&mut self, link: LinkId, why: &str, now: Now) {
+        self.sentinels.ended(link, LinkLoss::Closed);
+        let was_open = self.bus.links.get(&link).is_some_and(Link::is_open);
         if let Some(node) = self.bus.forget_link(link, why, now.mono) {
             self.health.await_reply(node, now);
+            if was_open {
+                self.note_lost(node, now.mono);
+            }
         }
+    }
+
+    /// Handles a host that has refused a connection: no process listens on that port.
+    pub fn refused(&mut self, link: LinkId, now: Now) {
+        self.sentinels.ended(link, LinkLoss::Refused);
+        self.closed(link, "Connection refused", now);
     }
 
     /// Handles a connection that was closed because too many of its bytes were unsent.
@@ -89,6 +104,9 @@ impl Cluster {
 
     /// Handles bytes from a connection.
     pub fn received(&mut self, id: LinkId, bytes: &[u8], now: Now) {
+        if self.sentinels.leads_to_node(id) {
+            return self.node_replied(id, bytes);
+        }
         self.bus.received.bytes += bytes.len() as u64;
         self.bus.links.entry(id).and_modify(|link| link.append(bytes));
         while let Some(link) = self.bus.links.get_mut(&id) {
@@ -128,7 +146,7 @@ impl Cluster {
             (Purpose::Control, Message::Record(record)) => self.merge_record(*record, now),
             (Purpose::Control, Message::Ban(node, ban)) => self.merge_ban(node, ban, now),
             (Purpose::Control, Message::Ping { digest, suspects }) => {
-                let pong = Message::Pong(self.digest());
+                let pong = Message::Pong(self.digest(), self.member.offset);
                 let records = if digest == self.digest() { Vec::new() } else { self.all_records() };
                 self.bus.send(id, records.into_iter().chain([pong]));
                 let contact =
@@ -137,7 +155,11 @@ impl Cluster {
                     self.evaluate();
                 }
             }
-            (Purpose::Control, Message::Pong(digest)) if direction == Direction::Dialed => {
+            (Purpose::Votes, Message::Votes(shard, bytes)) => {
+                self.votes_received(id, other.node, shard, &bytes, now.mono)?
+            }
+            (Purpose::Control, Message::Pong(digest, offset)) if direction == Direction::Dialed => {
+                self.health.contacts.entry(other.node).and_modify(|contact| contact.offset = offset);
                 self.pong(id, other.node, digest, now)
             }
             (Purpose::Messages, Message::Publish { channel, payload }) => {
@@ -165,6 +187,10 @@ impl Cluster {
                 self.bus.send(id, [Message::Record(Box::new(self.published.clone()))])
             }
             (Purpose::Control, Direction::Dialed) => self.ping(other.node, now),
+            (Purpose::Votes, Direction::Dialed) => {
+                self.bus.links.entry(id).and_modify(|link| link.deadline = Mono::NEVER);
+                self.sentinels.opened(id);
+            }
             (Purpose::Control, Direction::Accepted) => {
                 self.bus.dial_soon(other.node);
                 self.bus.dial_missing(&self.map, &self.settings, now);
@@ -237,8 +263,10 @@ impl Cluster {
             return;
         }
         let known = self.map.others.get(&id);
+        // A version without replicas passes on only a part of a record.
+        let rank = |record: &Record| (record.version, record.process.is_some());
         let is_newer =
-            known.map_or(self.map.others.len() + 1 < MAX_NODES, |known| record.version > known.version);
+            known.map_or(self.map.others.len() + 1 < MAX_NODES, |known| rank(&record) > rank(known));
         if !is_newer || self.map.ban(id).is_active() {
             return;
         }
@@ -249,7 +277,7 @@ impl Cluster {
         if known.is_none() {
             self.bus.log(Level::Notice, format!("The node {} belongs to the cluster now.", record.label()));
         }
-        let has_own_epoch = record.config_epoch == self.map.own.config_epoch;
+        let has_own_epoch = record.config_epoch == self.map.own.config_epoch && record.lead.node == id;
         self.map.others.insert(id, record);
         if has_moved && self.bus.control_link(id).is_none() {
             self.bus.close_all(|link, node, _| node == id && link.direction == Direction::Dialed, now.mono);
@@ -259,7 +287,7 @@ impl Cluster {
             self.changed(now);
         }
         // Tools expect distinct epochs. This comes after the slots were assigned, which it must not decide.
-        if has_own_epoch && self.map.own.id < id {
+        if has_own_epoch && self.leads() && self.map.own.id < id {
             self.map.raise_own_epoch();
             self.changed(now);
         }
@@ -290,10 +318,7 @@ impl Cluster {
     }
 
     fn digest(&self) -> Digest {
-        let mix = |id: &NodeId, number: u64| {
-            let start = id.as_bytes().first_chunk().map_or(0, |bytes| u64::from_le_bytes(*bytes));
-            Rng::from_seed(start ^ number).next_u64()
-        };
+        let mix = |id: &NodeId, count: u64| Rng::from_seed(number(id) ^ count).next_u64();
         let records = [&self.published].into_iter().chain(self.map.others.values());
         let bans = self.map.bans.iter().map(|(id, ban)| mix(id, !u64::from(ban.0)));
         Digest(records.map(|record| mix(&record.id, record.version.0)).chain(bans).fold(0, u64::wrapping_add))

@@ -4,26 +4,31 @@
 //! never takes back what other nodes have seen.
 
 mod gossip;
+mod place;
 mod saving;
+mod sentinels;
 
 use crate::bus::{Action, Bus, Level};
-use crate::claims::Claims;
+
 use crate::health::{Contact, Health};
 use crate::map::Map;
 use crate::message::Message;
-use crate::nodes_file::{self, FileError};
+use crate::nodes_file::{self, Author, FileError};
 use crate::record::{Address, Record, Version};
 use crate::settings::Settings;
+use crate::shard::Process;
 use saving::Saving;
+use sentinels::Sentinels;
 use std::net::IpAddr;
-use tanist_types::{ConfigEpoch, HashSlot, Id, Mono, NodeId, Now, Rng};
+use tanist_types::{HashSlot, Id, LogPos, Mono, NodeId, Now, Rng};
 
+pub use place::{Mates, Member, Place, Primary};
 pub use saving::SaveId;
 
 /// Where the keys of a slot are.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Route<'a> {
-    /// On this node.
+    /// On this node, which is the primary of their shard.
     Here,
     /// On that node.
     Moved(&'a Record),
@@ -53,6 +58,13 @@ pub struct Cluster {
     pub(crate) health: Health,
     pub(crate) bus: Bus,
     saving: Saving,
+    author: Author,
+    pub(crate) member: Member,
+    sentinels: Sentinels,
+    /// The witnesses are not changed before this time.
+    witnesses_until: Mono,
+    /// The primaries whose connections have just ended, and until when clients wait for their successors.
+    lost_primaries: Vec<(NodeId, Mono)>,
     is_up: bool,
     /// When [`Cluster::tick`] was last called; `None` before [`Cluster::start`].
     last_tick: Option<Mono>,
@@ -65,7 +77,23 @@ impl Cluster {
     /// # Errors
     /// If the file cannot be used.
     pub fn open(file: &[u8], settings: Settings, mut rng: Rng, now: Now) -> Result<Cluster, FileError> {
-        let map = nodes_file::parse(file)?.unwrap_or_else(|| Map::new(new_record(&mut rng)));
+        let stored = nodes_file::parse(file)?;
+        let saving = Saving::new(stored.as_ref().map(|(map, _)| map.own.shard));
+        let (mut map, author) = stored.unwrap_or_else(|| (Map::new(new_record(&mut rng)), Author::Tanist));
+        let member = Member {
+            id: map.own.id,
+            is_primary: true,
+            has_copy: false,
+            may_succeed: true,
+            relies_on_witnesses: false,
+            offset: LogPos::ZERO,
+        };
+        map.own.process = Some(Process {
+            member: member.id,
+            ticket: Id::random(&mut rng),
+            has_copy: false,
+            may_take_over: true,
+        });
         let mut cluster = Cluster {
             settings: Settings::default(),
             published: map.own.clone(),
@@ -73,7 +101,12 @@ impl Cluster {
             map,
             health: Health::default(),
             bus: Bus::new(rng),
-            saving: Saving::default(),
+            saving,
+            author,
+            member,
+            sentinels: Sentinels::default(),
+            witnesses_until: Mono::ZERO,
+            lost_primaries: Vec::new(),
             is_up: false,
             last_tick: None,
         };
@@ -88,7 +121,7 @@ impl Cluster {
     pub fn start(&mut self, slots_with_keys: impl Iterator<Item = HashSlot>, now: Now) {
         let unassigned: Vec<HashSlot> =
             slots_with_keys.filter(|slot| self.map.was_never_owned(*slot)).collect();
-        if !unassigned.is_empty() {
+        if !unassigned.is_empty() && self.leads() {
             let text = format!(
                 "This node takes {} slots that have no owner, because it has keys in them.",
                 unassigned.len()
@@ -107,6 +140,7 @@ impl Cluster {
         self.settings = settings;
         self.bus.peers.values_mut().for_each(|peer| peer.next_ping = Mono::ZERO);
         self.update_address(now);
+        self.update_process(now);
         self.evaluate();
     }
 
@@ -128,6 +162,12 @@ impl Cluster {
         }
     }
 
+    /// Whether a slot belongs to the shard of this node.
+    #[must_use]
+    pub fn is_in_own_shard(&self, slot: HashSlot) -> bool {
+        self.map.owner(slot).is_some_and(|owner| owner.shard == self.map.own.shard)
+    }
+
     /// The record of this node.
     #[must_use]
     pub fn own(&self) -> &Record {
@@ -143,7 +183,7 @@ impl Cluster {
     /// The number of connections of the bus.
     #[must_use]
     pub fn connections(&self) -> usize {
-        self.bus.links.len()
+        self.bus.links.len() + self.sentinels.connections()
     }
 
     /// Sends a published message to the other nodes. Those that are not connected miss it.
@@ -155,16 +195,31 @@ impl Cluster {
     #[inline]
     #[must_use]
     pub fn has_actions(&self) -> bool {
-        !self.bus.actions.is_empty()
+        !self.bus.actions.is_empty() || !self.bus.ended.is_empty() || self.sentinels.have_work()
     }
 
     /// Returns the tasks since the last call, in order.
-    pub fn take_actions(&mut self) -> Vec<Action> {
+    pub fn take_actions(&mut self, now: Now) -> Vec<Action> {
+        self.run_sentinels(now);
         std::mem::take(&mut self.bus.actions)
+    }
+
+    /// Returns when [`Cluster::wake`] is due.
+    #[inline]
+    #[must_use]
+    pub fn next_deadline(&self) -> Mono {
+        self.lost_primaries.iter().fold(self.sentinels.deadline(), |next, (_, until)| next.min(*until))
+    }
+
+    /// Runs the timers that cannot wait for the next [`Cluster::tick`].
+    pub fn wake(&mut self, now: Now) {
+        self.sentinels.wake(now.mono);
+        self.settle(now.mono);
     }
 
     /// Derives the owners after a change of the map, and has the file written.
     pub(crate) fn changed(&mut self, now: Now) {
+        let had = self.map.own.claims.clone();
         let lost = self.map.assign_slots();
         if let Some(winner) = lost.first().and_then(|slot| self.map.owner(*slot)) {
             let text = format!(
@@ -174,8 +229,17 @@ impl Cluster {
                 winner.label()
             );
             self.bus.log(Level::Warning, text);
+        }
+        if had != self.map.own.claims {
             self.bus.actions.push(Action::SlotsLost);
         }
+        // The state file of the primary has its epoch, so a restart does not take that back.
+        if self.published.shard == self.map.own.shard && self.published.lead != self.map.own.lead {
+            self.published.lead.clone_from(&self.map.own.lead);
+            self.publish_own(now);
+        }
+        self.bus.actions.push(Action::Reshaped);
+        self.settle(now.mono);
         self.follow_map(now);
         self.save();
     }
@@ -200,7 +264,10 @@ impl Cluster {
     }
 
     fn evaluate(&mut self) {
-        let is_up = self.health.evaluate(&self.map, self.settings.requires_full_coverage);
+        self.sentinels.are_outdated = true;
+        let knows_all = self.health.contacts.len() >= self.map.others.len();
+        let is_up = self.health.evaluate(&self.map, self.settings.requires_full_coverage)
+            && (knows_all || self.last_tick.is_some());
         match (std::mem::replace(&mut self.is_up, is_up), is_up) {
             (false, true) => self.bus.log(Level::Notice, "Cluster state changed: ok".to_owned()),
             (true, false) => {
@@ -234,6 +301,7 @@ impl Cluster {
         let address = Address { ip, ..announced };
         if address != self.map.own.address {
             self.map.own.address = address;
+            self.sentinels.are_outdated = true;
             self.publish_own(now);
             self.save();
         }
@@ -244,32 +312,33 @@ impl Cluster {
         let time = Version(u64::try_from(now.wall_us).unwrap_or(0));
         self.published.version = Version(self.published.version.0.saturating_add(1)).max(time);
         self.published.address.clone_from(&self.map.own.address);
+        self.published.process = self.map.own.process;
         self.bus.broadcast(&Message::Record(Box::new(self.published.clone())));
     }
 
-    /// Leaves the cluster, with this record and no slots.
+    /// Handles that this node has another shard.
+    pub(crate) fn enter_shard(&mut self, now: Now) {
+        self.sentinels.request = None;
+        self.bus.actions.push(Action::SlotsLost);
+        self.changed(now);
+    }
+
+    /// Leaves the cluster, with the ids and the epoch of this record.
     pub(crate) fn begin_alone(&mut self, own: Record, now: Now) {
         self.bus.meetings.clear();
         for id in self.bus.links.keys().copied().collect::<Vec<_>>() {
             self.bus.close(id, "this node was reset", now.mono);
         }
-        let own = Record { claims: Claims::default(), address: self.map.own.address.clone(), ..own };
+        let fresh = Record::new(own.id, own.shard, self.map.own.address.clone());
+        let own = Record { config_epoch: own.config_epoch, process: self.map.own.process, ..fresh };
         self.published = Record { version: self.published.version, ..own.clone() };
         self.map = Map::new(own);
         self.publish_own(now);
-        self.bus.actions.push(Action::SlotsLost);
-        self.changed(now);
+        self.enter_shard(now);
     }
 }
 
 /// Returns the record of a new node.
 pub(crate) fn new_record(rng: &mut Rng) -> Record {
-    Record {
-        id: Id::random(rng),
-        shard: Id::random(rng),
-        config_epoch: ConfigEpoch(0),
-        version: Version::default(),
-        address: Address::default(),
-        claims: Claims::default(),
-    }
+    Record::new(Id::random(rng), Id::random(rng), Address::default())
 }

@@ -5,7 +5,7 @@ use crate::bus::{Action, Level};
 use crate::nodes_file;
 use crate::record::Record;
 use std::time::Duration;
-use tanist_types::{Mono, Now};
+use tanist_types::{Mono, Now, ShardId};
 
 /// Time after which a failed write is repeated.
 const RETRY: Duration = Duration::from_secs(1);
@@ -30,6 +30,14 @@ pub(super) struct Saving {
     stage: Stage,
     /// The last error that was logged, until a write succeeds.
     error: Option<String>,
+    /// The shard of this node in the file.
+    pub(super) stored_shard: Option<ShardId>,
+}
+
+impl Saving {
+    pub(super) fn new(stored_shard: Option<ShardId>) -> Saving {
+        Saving { stored_shard, ..Saving::default() }
+    }
 }
 
 impl Cluster {
@@ -39,6 +47,13 @@ impl Cluster {
         if self.last_tick.is_some() && !matches!(self.saving.stage, Stage::Writing(..)) {
             self.write();
         }
+    }
+
+    /// Has both files written, because their directory has changed.
+    pub fn save_elsewhere(&mut self) {
+        self.save();
+        self.sentinels.file.rewrite();
+        self.write_votes();
     }
 
     /// The state that contains all changes so far.
@@ -65,10 +80,16 @@ impl Cluster {
         match result {
             Ok(()) => {
                 self.saving.error = None;
-                let Record { id: node, claims, config_epoch, .. } = *stored;
-                let own = &mut self.published;
-                if node == own.id && (&claims, config_epoch) != (&own.claims, own.config_epoch) {
-                    (own.claims, own.config_epoch) = (claims, config_epoch);
+                if self.saving.stored_shard.replace(stored.shard) != Some(stored.shard) {
+                    self.bus.actions.push(Action::Reshaped);
+                }
+                let Record { version, address, process, .. } = self.published.clone();
+                let mut next = Record { version, address, process, ..*stored };
+                if next.shard == self.map.own.shard {
+                    next.lead.clone_from(&self.map.own.lead);
+                }
+                if next.id == self.published.id && next != self.published {
+                    self.published = next;
                     self.publish_own(now);
                 }
             }

@@ -209,7 +209,7 @@ fn connection_is_closed_for_anything_but_a_handshake() {
         let closes = network.with(0, |core, now| {
             let link = core.accept(ip, None, now);
             core.received(link, input.as_bytes(), now);
-            core.take_actions().contains(&Action::Close(link))
+            core.take_actions(now).contains(&Action::Close(link))
         });
         assert!(closes, "{input}");
     }

@@ -143,7 +143,7 @@ impl Network {
     pub(crate) fn with<R>(&mut self, i: usize, call: impl FnOnce(&mut Cluster, Now) -> R) -> R {
         let core = self.hosts[i].core.as_mut().unwrap();
         let result = call(core, self.now);
-        for action in core.take_actions() {
+        for action in core.take_actions(self.now) {
             match action {
                 Action::Dial { link, host, .. } => self.dials.push(((i, link), host)),
                 Action::Send { link, bytes } => {
@@ -168,7 +168,11 @@ impl Network {
                     self.hosts[i].messages.push(String::from_utf8(payload).unwrap())
                 }
                 Action::Log(_, text) => self.hosts[i].log += &(text + "\n"),
-                Action::SlotsLost | Action::Down => {}
+                Action::SlotsLost
+                | Action::Down
+                | Action::Reshaped
+                | Action::Settled
+                | Action::SaveVotes(_) => {}
             }
         }
         result

@@ -219,13 +219,13 @@ fn ignore_replayed(ctx: &mut Ctx<'_>) -> Outcome {
     Ok(())
 }
 
-/// `PUBLISH channel message`
+/// `PUBLISH channel message`. A replica in a cluster gets the messages of its primary on the bus.
 fn publish(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
-    if ctx.node.log.is_replaying {
+    if ctx.node.log.is_replaying || ctx.session.is_primary() && ctx.node.cluster.is_some() {
         return ignore_replayed(ctx);
     }
     let (channel, payload) = (args.at(1), args.at(2));
-    if channel == HELLO_CHANNEL.as_bytes() {
+    if channel == HELLO_CHANNEL.as_bytes() && ctx.node.cluster.is_none() {
         ctx.node.handle_hello(ctx.session, payload, ctx.now, ctx.outs);
     }
     let mut receivers = ctx.node.clients.own_messages(ctx.session, channel, payload);

@@ -37,8 +37,7 @@ fn shutdown(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
             b"save" if request.save.is_none() => request.save = Some(true),
             b"now" => request.now = true,
             b"force" => request.force = true,
-            // Only matters in cluster mode.
-            b"safe" => {}
+            b"safe" => request.is_safe = true,
             b"failover" => failover = true,
             b"abort" => abort = true,
             _ => return Err(Error::SYNTAX),
@@ -58,7 +57,8 @@ fn shutdown(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
         ctx.reply().ok();
         return Ok(());
     }
-    if failover {
+    // The primary of a shard hands over in any shutdown.
+    if failover && ctx.node.cluster.is_none() {
         return Err(Error::new("ERR SHUTDOWN FAILOVER is only supported in cluster mode."));
     }
     if ctx.in_transaction {

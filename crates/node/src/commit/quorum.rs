@@ -4,6 +4,7 @@ use super::Commit;
 use super::in_sync::InSync;
 use super::positions::{Copies, counted, node_of};
 use std::time::Duration;
+use tanist_cluster::Mates;
 use tanist_replication::{Address, Leases, Member, Members};
 use tanist_types::{LogPos, Mono, NodeId};
 
@@ -95,11 +96,12 @@ impl Quorum {
         self.is_settled || copies.committed() >= copies.configured_at
     }
 
-    /// Returns the next list of members, if one is due and allowed.
+    /// Returns the next list of members, if one is due and allowed. In a cluster, only `mates` may be members.
     pub(crate) fn next_members(
         &self,
         copies: Copies<'_>,
         uses_witnesses: bool,
+        mates: Option<&Mates>,
         now: Mono,
     ) -> Option<Members> {
         let members = copies.members().filter(|_| self.may_change_members(copies))?;
@@ -114,7 +116,7 @@ impl Quorum {
             true => copies.with_better_witnesses(now >= self.connecting_until, now),
             false => copies.without_a_witness(now).filter(|_| members.dropped().is_none()),
         };
-        copies.next_nodes(now).filter(is_possible).or_else(|| of_witnesses().filter(is_possible))
+        copies.next_nodes(mates, now).filter(is_possible).or_else(|| of_witnesses().filter(is_possible))
     }
 
     pub(super) fn note_committed(&mut self, up_to: LogPos) {
@@ -136,15 +138,22 @@ impl<'a> Copies<'a> {
 
     /// M2: returns the list with the next change of its nodes, if one is due. Only one node changes at a time. A new node
     /// replaces the lost one at its address.
-    fn next_nodes(&self, now: Mono) -> Option<Members> {
+    fn next_nodes(&self, mates: Option<&Mates>, now: Mono) -> Option<Members> {
         let members = self.members()?;
+        let is_mate = |id: &NodeId| mates.is_none_or(|mates| mates.ids.contains(id));
+        let has_left = |id: &NodeId| {
+            mates.is_some_and(|mates| mates.is_complete) && !is_mate(id) && *id != self.own.node
+        };
+        if let Some(gone) = members.nodes().iter().map(|member| member.id).find(has_left) {
+            return members.without(gone);
+        }
         // The first member did not know its own address yet.
         let missing = members.nodes().iter().filter(|member| member.address.is_none());
         if let Some((id, address)) = missing.filter_map(|m| Some((m.id, self.address_of(m.id)?))).next() {
             return Some(members.located(id, address));
         }
         for (_, link) in self.replicas.online() {
-            let Some(id) = node_of(link).filter(|id| !members.contains(*id)) else { continue };
+            let Some(id) = node_of(link).filter(|id| !members.contains(*id) && is_mate(id)) else { continue };
             if !link.info.keeps_data() || counted(link.acked(), false) < self.configured_at {
                 continue;
             }

@@ -66,8 +66,8 @@ impl Node {
         {
             return Verdict::Refuse(error);
         }
-        if let Some(error) = self.misrouting(session, (index, command), args, hash) {
-            return Verdict::Refuse(error);
+        if let Some(verdict) = self.misrouting(session, (index, command), args, hash) {
+            return verdict;
         }
         self.check_state(run, session, index, command, args)
     }
@@ -143,7 +143,7 @@ impl Node {
         if has_conditions && traits.uses_data() || reveals_log {
             if self.repl.commits_by_quorum(&self.log) {
                 if !self.commit.quorum.is_reached() {
-                    return Verdict::Refuse(Error::NO_QUORUM);
+                    return Verdict::Refuse(self.no_quorum());
                 }
             } else if self.repl.awaits_group(&self.log)
                 && (!self.is_replica() || self.repl.is_without_role() || !self.repl.copy.is_inherited)
@@ -471,8 +471,11 @@ impl Node {
 
     /// The error that names the primary, if this node knows it and the client follows redirections.
     pub(super) fn redirection_to_primary(&self, session: &Session) -> Option<Error> {
-        let primary =
-            self.repl.role.upstream().filter(|_| session.redirects && !self.repl.is_without_role())?;
+        let primary = self
+            .repl
+            .role
+            .upstream()
+            .filter(|_| session.redirects && !self.repl.is_without_role() && self.cluster.is_none())?;
         Some(Error::new(format!("REDIRECT {}:{}", primary.address.host, primary.address.port)))
     }
 

@@ -1,11 +1,11 @@
 //! Starts cluster mode, and connects the map with the shell and with the clients of this node.
 
-use crate::cluster::{self, ClusterState, Outbox};
+use crate::cluster::{self, ClusterState, Found, Outbox, VACANCY, VOTES_SUFFIX};
 use crate::input::BusEvent;
 use crate::node::Node;
 use crate::output::{BusTask, LogLevel, Output, Outputs};
 use std::net::IpAddr;
-use tanist_cluster::{Action, Cluster, FileError, Level, LinkId, Route, SaveId};
+use tanist_cluster::{Action, Cluster, FileError, Level, LinkId, SaveId, Service};
 use tanist_config::ServerConfig;
 use tanist_text::lossless;
 use tanist_types::{DbIndex, HashSlot, Now, Rng};
@@ -19,8 +19,14 @@ impl Node {
     /// Enters cluster mode with the content of `cluster-config-file`, if that exists. Called once, before the data is loaded.
     ///
     /// # Errors
-    /// If the file is damaged.
+    /// If the file is damaged, or does not belong to the data of this node.
     pub fn open_cluster(&mut self, file: Option<&[u8]>, now: Now, outs: &mut Outputs) -> Result<(), String> {
+        if file.is_some() && self.has_state_of_shard() && self.config.replicaof.take().is_some() {
+            outs.log(
+                LogLevel::Warning,
+                "'replicaof' has no effect, because this node belongs to a shard of a cluster.",
+            );
+        }
         let (config, name) = (&self.config, lossless::shown(&self.config.cluster_config_file));
         if config.replicaof.is_some() {
             log_standalone("it has 'replicaof'", "Remove one of the two directives", outs);
@@ -42,17 +48,45 @@ impl Node {
                     ));
                 }
             };
+        // It would serve the slots of its keys beside the primary of its shard.
+        if self.has_state_of_shard() && !core.has_stored_shard() {
+            return Err(format!(
+                "This node belongs to a shard of a cluster, but {name} is missing or empty. Restore that file. To add the node \
+         again as a new one instead, delete the data files and the .state file"
+            ));
+        }
+        if self.would_desert_shard(&core.place()) {
+            return Err(format!(
+                "{name} has this node as a replica in another shard than its data, so it may be an old copy. Restore the \
+         current one. To give up that data instead, delete the data files and the .state file"
+            ));
+        }
         self.cluster = Some(Box::new(ClusterState {
             core,
             // Without the file it may turn out to be a standalone node, whose clients connect while it loads.
             databases: file.map_or(u16::MAX, |_| databases(config)),
             bus_port,
-            had_file: file.is_some(),
+            found: Found {
+                map: file.is_some(),
+                state: self.repl.keeps_state() && !self.repl.election.durable().is_blank(),
+                shard: self.has_state_of_shard(),
+            },
             writing: SaveId::default(),
             unsaved: Vec::new(),
             outbox: Outbox::default(),
+            mates: Default::default(),
+            logins: Default::default(),
+            vacant_until: None,
+            was_current: false,
         }));
         Ok(())
+    }
+
+    /// Continues with the content of the file with the votes. Called after [`Node::open_cluster`], if that file exists.
+    pub fn load_votes(&mut self, file: &[u8]) {
+        if let Some(cluster) = &mut self.cluster {
+            cluster.core.load_votes(file);
+        }
     }
 
     /// Leaves cluster mode if the loaded files are those of a standalone node, which earlier versions ran in spite of
@@ -61,10 +95,11 @@ impl Node {
     /// # Errors
     /// If there is no such port.
     pub fn confirm_cluster(&mut self, outs: &mut Outputs) -> Result<Option<u16>, String> {
+        let was_in_shard = self.has_state_of_shard();
         let Some(cluster) = &mut self.cluster else { return Ok(None) };
         let name = lossless::shown(&self.config.cluster_config_file);
-        let is_in_group = self.repl.keeps_state() || self.config.quorum_commit;
-        if !cluster.had_file && (self.data.total_keys() > 0 || is_in_group) {
+        let is_in_group = cluster.found.state || self.repl.role.upstream().is_some();
+        if !cluster.found.map && (self.data.total_keys() > 0 || is_in_group) {
             let why = format!(
                 "it has {}, but no {name}",
                 if is_in_group { "the state of a group" } else { "data" }
@@ -77,7 +112,7 @@ impl Node {
             self.cluster = None;
             return Ok(None);
         }
-        if self.repl.role.upstream().is_some() || self.repl.belongs_to_group() {
+        if !was_in_shard && (self.repl.role.upstream().is_some() || self.repl.belongs_to_group()) {
             let remedy = "To take it out of that group, stop it and its sentinels, and delete the .state file in its dir";
             log_standalone("it is a member of a group", remedy, outs);
             self.cluster = None;
@@ -101,10 +136,14 @@ impl Node {
 
     /// Begins to talk to the other nodes. Called once, when the shell has the bus port and the file for itself.
     pub fn start_cluster(&mut self, now: Now, outs: &mut Outputs) {
-        let (before, data) = (outs.len(), &self.data);
+        let before = outs.len();
+        self.align_with_shard(now, outs);
+        let data = &self.data;
         if let Some(cluster) = &mut self.cluster {
-            let used: Vec<_> =
-                (0..data.databases()).map(|db| data.db(DbIndex(db))).filter(|db| !db.is_empty()).collect();
+            cluster.vacant_until = self.repl.is_replica().then_some(now.mono + VACANCY);
+            // The keys from a shard that it has left belong to that shard.
+            let used = (0..data.databases()).map(|db| data.db(DbIndex(db)));
+            let used: Vec<_> = used.filter(|db| !db.is_empty() && !cluster.found.shard).collect();
             cluster
                 .core
                 .start(HashSlot::all().filter(|slot| used.iter().any(|db| db.slot_len(*slot) > 0)), now);
@@ -138,6 +177,8 @@ impl Node {
             BusEvent::Connected(link, local) => cluster.core.connected(link, local),
             BusEvent::Received(link, bytes) => cluster.core.received(link, &bytes, now),
             BusEvent::Closed(link, why) => cluster.core.closed(link, &why, now),
+            BusEvent::Refused(link) => cluster.core.refused(link, now),
+            BusEvent::VotesSaved(result) => cluster.core.votes_saved(&result),
             BusEvent::Overflowed(link) => cluster.core.overflowed(link, now),
             BusEvent::Saved(result) => {
                 let writing = cluster.writing;
@@ -157,14 +198,32 @@ impl Node {
         }
     }
 
+    /// Returns the reply to `CLUSTER INFO`; empty outside of cluster mode.
+    #[must_use]
+    pub fn cluster_info(&self) -> String {
+        let fields = self.cluster.iter().flat_map(|cluster| cluster.core.describe_state());
+        fields.map(|(name, value)| format!("{name}:{value}\r\n")).collect()
+    }
+
     /// Applies a new configuration. The file follows a change of `dir`.
     pub(crate) fn configure_cluster(&mut self, has_moved: bool, now: Now) {
         if let Some(cluster) = &mut self.cluster {
             cluster.core.configure(cluster::settings(&self.config, cluster.bus_port), now);
             if has_moved {
-                cluster.core.save();
+                cluster.core.save_elsewhere();
             }
         }
+    }
+
+    /// Does the periodic work of the cluster.
+    pub(crate) fn cluster_cron(&mut self, now: Now, outs: &mut Outputs) {
+        let Some(cluster) = &mut self.cluster else { return };
+        cluster.core.tick(now);
+        if cluster.vacant_until.take_if(|until| *until <= now.mono).is_some() {
+            outs.release_paused();
+            self.reroute_blocked(now, outs);
+        }
+        self.align_with_shard(now, outs);
     }
 
     /// Sends the messages that may leave, and carries out the actions of the map. Called at the end of each step.
@@ -185,40 +244,72 @@ impl Node {
         if !at.rule.is_some_and(|rule| rule.has_unlogged) {
             cluster.outbox.flush((at.end, at.rule.map_or(at.end, |rule| rule.up_to)), &mut cluster.core, now);
         }
-        let limit = Some(self.config.cluster_link_sendbuf_limit)
-            .filter(|limit| *limit > 0)
-            .unwrap_or(DEFAULT_SEND_LIMIT);
-        let mut must_redirect = false;
-        for action in cluster.core.take_actions() {
+        loop {
+            let aftermath = self.pass_on_actions(now, outs);
+            if aftermath == Aftermath::Nothing {
+                return;
+            }
+            if aftermath == Aftermath::Reshaped {
+                self.dismiss_sentinels(outs);
+                self.align_with_shard(now, outs);
+            }
+            outs.release_paused();
+            self.reroute_blocked(now, outs);
+        }
+    }
+
+    fn pass_on_actions(&mut self, now: Now, outs: &mut Outputs) -> Aftermath {
+        let (config, mut aftermath) = (&self.config, Aftermath::Nothing);
+        let Some(cluster) = &mut self.cluster else { return aftermath };
+        let limit =
+            Some(config.cluster_link_sendbuf_limit).filter(|limit| *limit > 0).unwrap_or(DEFAULT_SEND_LIMIT);
+        let path = |suffix| {
+            lossless::path(&config.dir)
+                .join(lossless::path(&format!("{}{suffix}", config.cluster_config_file)))
+        };
+        for action in cluster.core.take_actions(now) {
             match action {
-                Action::Dial { link, host, port } => {
-                    outs.push(Output::Bus(BusTask::Dial { link, host, port }))
+                Action::Dial { link, host, port, service } => {
+                    let tls =
+                        if service == Service::Bus { config.tls_cluster } else { config.tls_replication };
+                    outs.push(Output::Bus(BusTask::Dial { link, host, port, tls }));
                 }
                 Action::Send { link, bytes } => outs.push(Output::Bus(BusTask::Send { link, bytes, limit })),
                 Action::Close(link) => outs.push(Output::Bus(BusTask::Close(link))),
                 Action::Save { id, text } => {
                     cluster.writing = id;
-                    let path = lossless::path(&self.config.dir)
-                        .join(lossless::path(&self.config.cluster_config_file));
-                    outs.push(Output::Bus(BusTask::Save { path, text }));
+                    outs.push(Output::Bus(BusTask::Save { path: path(""), text }));
+                }
+                Action::SaveVotes(text) => {
+                    outs.push(Output::Bus(BusTask::SaveVotes { path: path(VOTES_SUFFIX), text }))
                 }
                 Action::Deliver { channel, payload } => _ = self.clients.publish(&channel, &payload, outs),
                 Action::SlotsLost => {
                     self.clients.end_shard_subscriptions(
-                        |name| cluster.core.route(HashSlot::of(name)) != Route::Here,
+                        |name| !cluster.core.is_in_own_shard(HashSlot::of(name)),
                         outs,
                     );
-                    must_redirect = true;
+                    aftermath = aftermath.max(Aftermath::Rerouted);
                 }
-                Action::Down => must_redirect = true,
+                Action::Down | Action::Settled => aftermath = aftermath.max(Aftermath::Rerouted),
+                Action::Reshaped => aftermath = Aftermath::Reshaped,
+                Action::Log(Level::Verbose, text) => outs.log(LogLevel::Verbose, text),
                 Action::Log(Level::Notice, text) => outs.log(LogLevel::Notice, text),
                 Action::Log(Level::Warning, text) => outs.log(LogLevel::Warning, text),
             }
         }
-        if must_redirect {
-            self.reroute_blocked(now, outs);
-        }
+        aftermath
     }
+}
+
+/// What the actions of the map mean for the rest of the node. Each includes the earlier ones.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Aftermath {
+    Nothing,
+    /// Waiting commands may belong elsewhere.
+    Rerouted,
+    /// This node may have another shard or role.
+    Reshaped,
 }
 
 fn databases(config: &ServerConfig) -> u16 {

@@ -3,6 +3,7 @@
 //! The check runs when a command arrives, again at `EXEC`, for blocked clients when the map changes, and for each command of
 //! a script.
 
+use super::checks::Verdict;
 use crate::clients::session::Session;
 use crate::cluster::{ClusterState, viewer};
 use crate::command::{Command, Family, Flags};
@@ -21,6 +22,9 @@ use tanist_types::{HashSlot, Now};
 const CROSS_SLOT: Error = Error::fixed("CROSSSLOT Keys in request don't hash to the same slot");
 const UNASSIGNED: Error = Error::fixed("CLUSTERDOWN Hash slot not served");
 const DOWN: Error = Error::fixed("CLUSTERDOWN The cluster is down");
+const VACANT: Error = Error::fixed("CLUSTERDOWN The shard of this slot has no primary");
+const NO_MAJORITY: Error =
+    Error::fixed("CLUSTERDOWN The primary of this shard does not reach a majority of its members");
 const READS_ONLY: Error = Error::fixed("CLUSTERDOWN The cluster is down and only accepts read commands");
 
 /// Whether an error sends the client elsewhere. `EXEC` passes it on unchanged.
@@ -48,7 +52,7 @@ pub(crate) fn common_slot(
 }
 
 impl Node {
-    /// Returns why a command cannot run here. `hash` is that of its first key, if it is known.
+    /// Returns what happens to a command that cannot run here now. `hash` is that of its first key, if it is known.
     #[inline]
     pub(super) fn misrouting(
         &self,
@@ -56,19 +60,24 @@ impl Node {
         (index, command): (CommandIndex, &Command),
         args: Args<'_, '_>,
         hash: Option<KeyHash>,
-    ) -> Option<Error> {
+    ) -> Option<Verdict> {
         let cluster = self.cluster.as_deref()?;
         let slot = match (self.table.routing(index), hash) {
             (Routing::Local, _) => return None,
             (Routing::OneKey, Some(hash)) => Ok(Some(HashSlot::at(hash.0))),
             (Routing::OneKey | Routing::Keys, _) => common_slot(command, args, None),
+            (Routing::Map, _) => return cluster.core.awaits_successor(None).then_some(Verdict::Hold),
             (Routing::Restricted, _) => slot_of_restricted(cluster, session, command, args),
         };
         match slot {
-            Ok(Some(slot)) if !cluster.core.is_up() || !matches!(cluster.core.route(slot), Route::Here) => {
+            Ok(Some(slot))
+                if !cluster.core.is_up()
+                    || !matches!(cluster.core.route(slot), Route::Here)
+                    || self.is_replica() =>
+            {
                 self.refusal_of_slot(cluster, slot, session, command, args)
             }
-            slot => slot.err(),
+            slot => slot.err().map(Verdict::Refuse),
         }
     }
 
@@ -80,10 +89,10 @@ impl Node {
         session: &Session,
         command: &Command,
         args: Args<'_, '_>,
-    ) -> Option<Error> {
+    ) -> Option<Verdict> {
         // Clients wait for the end of `LOADING` without counting attempts.
         if self.is_loading() {
-            return Some(Error::LOADING);
+            return Some(Verdict::Refuse(Error::LOADING));
         }
         let down = match (command.family == Family::Pubsub, self.config.cluster_allow_reads_when_down) {
             _ if cluster.core.is_up() => None,
@@ -91,13 +100,36 @@ impl Node {
             (false, true) => self.call_traits(session, command, args).may_write().then_some(READS_ONLY),
             (false, false) => Some(DOWN),
         };
-        match cluster.core.route(slot) {
-            Route::Unassigned => Some(UNASSIGNED),
-            Route::Here => down,
-            Route::Moved(owner) => {
-                down.or_else(|| Some(Error::new(viewer(&self.config, session).redirection(slot, owner))))
+        let is_local = || match command.full_name {
+            "ssubscribe" | "sunsubscribe" => cluster.core.is_in_own_shard(slot),
+            _ => self.reads_copy(cluster, slot, session) && !self.call_traits(session, command, args).logs(),
+        };
+        let error = match (cluster.core.route(slot), down) {
+            (Route::Unassigned, _) => UNASSIGNED,
+            (_, Some(down)) => down,
+            (Route::Here, None) if !self.is_replica() => return None,
+            _ if is_local() => return None,
+            (Route::Here, None) if cluster.vacant_until.is_some() => return Some(Verdict::Hold),
+            (Route::Here, None) => VACANT,
+            (Route::Moved(owner), None) if cluster.core.awaits_successor(Some(owner.id)) => {
+                return Some(Verdict::Hold);
             }
-        }
+            (Route::Moved(owner), None) => Error::new(viewer(&self.config, session).redirection(slot, owner)),
+        };
+        Some(Verdict::Refuse(error))
+    }
+
+    /// Whether this replica serves a session's reads of a slot.
+    fn reads_copy(&self, cluster: &ClusterState, slot: HashSlot, session: &Session) -> bool {
+        session.readonly
+            && self.is_replica()
+            && cluster.core.is_in_own_shard(slot)
+            && self.has_copy_of_shard()
+    }
+
+    /// The error of a primary without its majority. No cluster client repeats a command after `NOQUORUM`.
+    pub(super) fn no_quorum(&self) -> Error {
+        if self.cluster.is_some() { NO_MAJORITY } else { Error::NO_QUORUM }
     }
 
     /// Returns why a script cannot run a command here. A script is never redirected, because it may have written already.
@@ -117,7 +149,8 @@ impl Node {
         }
         let Ok(slot) = common_slot(command, args, None) else { return Some(MIXED) };
         let slot = slot?;
-        if cluster.core.route(slot) != Route::Here {
+        // A script on a replica cannot write.
+        if cluster.core.route(slot) != Route::Here && !cluster.core.is_in_own_shard(slot) {
             return Some(Error::fixed("ERR Attempted to access a non local key in a cluster node"));
         }
         let may_run = self.config.cluster_allow_reads_when_down && !command.flags.has(Flags::WRITE);
@@ -128,13 +161,13 @@ impl Node {
     }
 
     /// Ends the waits of the blocked clients whose commands could no longer run here.
-    pub(super) fn reroute_blocked(&mut self, now: Now, outs: &mut Outputs) {
+    pub(crate) fn reroute_blocked(&mut self, now: Now, outs: &mut Outputs) {
         for id in self.clients.blocking.sessions() {
             let refusal = || {
                 let (session, args) = (self.clients.sessions.get(id)?, self.clients.blocking.command(id)?);
                 self.misrouting(session, self.resolve(args, self.table.find(args.at(0))).ok()?, args, None)
             };
-            if let Some(error) = refusal() {
+            if let Some(Verdict::Refuse(error)) = refusal() {
                 self.unblock(id, Some(&error), now, outs);
             }
         }
@@ -153,6 +186,7 @@ fn slot_of_restricted(
             .queue
             .iter()
             .try_fold(None, |slot, queued| common_slot(queued.command, queued.args.as_args(), slot)),
+        _ if command.full_name.starts_with("tanist|") && cluster.logins.contains_key(&session.id) => Ok(None),
         _ => restriction(cluster, command, args).map_or_else(|| common_slot(command, args, None), Err),
     }
 }

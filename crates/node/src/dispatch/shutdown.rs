@@ -30,6 +30,16 @@ impl Node {
             self.shutdown_step(now, outs);
             return self.follow_up(outs);
         }
+        if request.is_safe
+            && !request.force
+            && self.cluster.as_ref().is_some_and(|cluster| cluster.core.has_slots())
+            && !self.can_hand_over_shard()
+        {
+            return outs.log(
+                LogLevel::Warning,
+                "The shutdown is refused as unsafe: this node has slots, and no replica can take them over.",
+            );
+        }
         self.end_failover("this node is shutting down", now, outs);
         let timeout = if request.now { 0 } else { self.config.shutdown_timeout };
         let until = now.mono + Duration::from_secs(u64::from(timeout));
@@ -57,8 +67,17 @@ impl Node {
     fn expects_switchover(&self) -> bool {
         match self.repl.disk.has_failed() {
             true => self.repl.can_leave_failed_disk(&self.log, &self.commit, &self.clients),
+            false if self.cluster.is_some() => self.can_hand_over_shard(),
             false => self.repl.can_hand_over(&self.log, &self.commit, &self.clients),
         }
+    }
+
+    /// The same for a node of a cluster, with or without quorum commit.
+    fn can_hand_over_shard(&self) -> bool {
+        let has_successor = self.cluster.as_ref().is_some_and(|cluster| cluster.core.has_successor());
+        let has_begun = self.repl.role.hold().is_some() || self.is_replica();
+        let has_replica = self.repl.replicas.links.online().next().is_some() && !self.copies().is_only_copy();
+        has_successor && self.repl.role.upstream().is_none() && (has_begun || has_replica)
     }
 
     /// Makes a shutdown that cannot write the data wait for a switchover, after which another node has the data. Returns
@@ -95,7 +114,7 @@ impl Node {
             ending.is_copy = is_copy;
         }
         let has_time = self.shutdown.running.as_ref().is_some_and(|ending| ending.deadline() > now.mono);
-        if has_time && !self.repl.replicas.have_all(&self.log) {
+        if has_time && !self.repl.replicas.allow_exit(&self.log) {
             outs.log(LogLevel::Notice, "The shutdown waits until the replicas have caught up.");
         }
         if !self.receives_data() {
@@ -195,7 +214,8 @@ impl Node {
         let (receives_data, can_save) = (self.receives_data() || is_broken, !self.snapshot_running());
         let Some(ending) = &mut self.shutdown.running else { return };
         let awaits_script = matches!(self.scripting.busy(), Some(None)) && ending.lets_script_end();
-        if ending.end_wait_for_replicas(now.mono, || !awaits_script && self.repl.replicas.have_all(&self.log))
+        if ending
+            .end_wait_for_replicas(now.mono, || !awaits_script && self.repl.replicas.allow_exit(&self.log))
         {
             self.repl.replicas.log_lagging_replicas(&self.log, now, outs);
             self.log.finish_file(&self.config, &self.saving, now, outs);

@@ -94,6 +94,10 @@ impl Node {
     /// Applies the argument of a `PING` of the primary or of the append-only file, if it changes users.
     pub(super) fn apply_users_entry(&mut self, argument: &[u8], outs: &mut Outputs) {
         let Some(entry) = UsersEntry::parse(argument) else { return };
+        self.stats.dirty_since_save += 1;
+        if self.log.is_starting {
+            return self.clients.loaded_users.push(entry);
+        }
         let is_start = self.log.is_replaying;
         match entry {
             UsersEntry::Changes(changes) => {
@@ -104,7 +108,6 @@ impl Node {
             UsersEntry::End if is_start => self.revert_users(),
             UsersEntry::End => self.end_replicated_users(outs),
         }
-        self.stats.dirty_since_save += 1;
         self.adopt_users(outs);
     }
 
@@ -116,6 +119,10 @@ impl Node {
     /// Replaces the replicated users by those of a snapshot, if it has any. Returns whether it has.
     pub(super) fn load_snapshot_users(&mut self, field: Option<&[u8]>, outs: &mut Outputs) -> bool {
         let Some(UsersEntry::Changes(changes)) = field.and_then(UsersEntry::parse) else { return false };
+        if self.log.is_starting {
+            self.clients.loaded_users = vec![UsersEntry::End, UsersEntry::Changes(changes)];
+            return true;
+        }
         self.revert_users();
         self.change_users(changes, outs);
         self.adopt_users(outs);
@@ -133,6 +140,13 @@ impl Node {
 
     /// Ends the start: the directive is on if the data files have replicated users, and these override the configuration.
     pub(super) fn start_users(&mut self, outs: &mut Outputs) {
+        for entry in std::mem::take(&mut self.clients.loaded_users) {
+            match entry {
+                UsersEntry::Changes(changes) => self.change_users(changes, outs),
+                UsersEntry::End => self.revert_users(),
+            }
+        }
+        self.adopt_users(outs);
         if self.config.replicate_users {
             self.clients.replicated_users.get_or_insert_default();
         }

@@ -451,6 +451,13 @@ impl Downstream {
         let end = log.end();
         self.links.acks().all(|a| a.received >= end)
     }
+
+    /// Returns whether a failover after this node's exit would lose nothing. Without quorum commit, a replica whose full
+    /// resync is not complete could be promoted with its old data.
+    pub(crate) fn allow_exit(&self, log: &Log) -> bool {
+        let is_copying = self.links.attached().any(|(_, link)| !link.is_online() && link.info.keeps_data());
+        self.have_all(log) && (!is_copying || log.has_members() || log.end().0 == 0)
+    }
 }
 
 /// The limits for pending data. They are at least the size of the backlog, which takes no additional memory: lower ones

@@ -30,7 +30,11 @@ impl Repl {
     /// Whether this node is a primary that requests a switchover.
     pub(super) fn requests_handover(&self, log: &Log) -> bool {
         let handover = self.role.primary().map(|primary| primary.handover);
-        handover.is_some_and(|reason| reason.is_stopping && log.has_members() || reason.is_stand_in)
+        let is_in_shard =
+            || self.election.durable().group.as_deref().and_then(tanist_cluster::shard_of_group).is_some();
+        handover.is_some_and(|reason| {
+            reason.is_stopping && (log.has_members() || is_in_shard()) || reason.is_stand_in
+        })
     }
 
     /// Whether sentinels can begin or complete a switchover from this node. It is complete when the node follows its

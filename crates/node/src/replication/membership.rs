@@ -53,8 +53,10 @@ impl Repl {
     pub(crate) fn expects_members(&self, log: &Log) -> bool {
         let may_have_lost = !self.has_current_members(log);
         let had_members = self.election.durable().members().is_some();
-        log.has_members()
-            || may_have_lost && (had_members || self.awaits_group(log) && self.may_lack_members(log))
+        // A log that is being replayed shows the past.
+        log.has_members() && !log.is_starting
+            || (may_have_lost || log.is_starting)
+                && (had_members || self.awaits_group(log) && self.may_lack_members(log))
     }
 
     /// Whether this node is the primary of a group that uses quorum commit.

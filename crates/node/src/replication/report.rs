@@ -110,7 +110,8 @@ impl Repl {
         self.copy.stalls.info(retry_at.since(now.mono), &mut line);
         self.disk.info(&mut line);
         self.replicas.throttle.info(now.mono, &mut line);
-        if let Some(members) = log.members() {
+        // A log that is being replayed has lists with nodes that have left since.
+        if let Some(members) = log.members().filter(|_| !log.is_starting) {
             let (is_primary, copies) = (!self.is_replica(), self.copies(log));
             line("tanist_quorum_members", &members.nodes().len());
             if is_primary {

@@ -76,6 +76,8 @@ pub(crate) enum Routing {
     /// Its first argument is its only key.
     OneKey,
     Keys,
+    /// It describes the map.
+    Map,
     /// It has further rules, or is not allowed at all.
     Restricted,
 }
@@ -89,6 +91,7 @@ impl Routing {
                 "tanist|follow" | "tanist|fence" | "tanist|prepare" | "tanist|promote" | "tanist|restore",
                 _,
             ) => Routing::Restricted,
+            ("cluster|slots" | "cluster|nodes" | "cluster|shards", _) => Routing::Map,
             (_, []) => Routing::Local,
             (_, [KeySpec { begin: KeyBegin::Index(1), find: KeyFind::Range { last: 0, .. }, .. }]) => {
                 Routing::OneKey

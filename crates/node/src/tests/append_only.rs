@@ -721,7 +721,10 @@ fn loading_keeps_what_is_known_about_the_snapshot_file() {
 #[test]
 fn replicated_users_survive_restarts_and_rewrites() {
     let restarted = |files: &Files| {
-        let mut w = files.load(config(AppendFsync::No));
+        let mut w = World::with(config(AppendFsync::No));
+        w.node.begin_start();
+        files.load_into(&mut w, 0);
+        assert_eq!(w.ask("ACL USERS"), "[default]", "former users must not log in during the start");
         w.node.start_replication(w.now, &mut w.outs);
         (w.ask("ACL USERS"), w.node.config.replicate_users)
     };
@@ -742,4 +745,19 @@ fn replicated_users_survive_restarts_and_rewrites() {
         files.run_for(&mut w, 200);
         assert_eq!(restarted(&files), ("[default]".into(), false), "{preamble}");
     }
+}
+
+#[test]
+fn starting_node_does_not_show_the_members_in_its_files() {
+    let (mut w, mut files, c) = start(AppendFsync::No);
+    w.run(c, "CONFIG SET quorum-commit yes");
+    files.run_for(&mut w, 200);
+    let mut copy = World::with(config(AppendFsync::No));
+    copy.node.begin_start();
+    files.load_into(&mut copy, 0);
+    // A later entry could have ended quorum commit.
+    assert!(copy.node.log.has_members() && !copy.node.repl.expects_members(&copy.node.log));
+    assert!(!copy.ask("INFO replication").contains("tanist_member"));
+    copy.node.start_replication(copy.now, &mut copy.outs);
+    assert!(copy.ask("INFO replication").contains("tanist_member"));
 }

@@ -16,6 +16,7 @@ mod prepare;
 mod promote;
 mod restore;
 mod resume;
+mod shard;
 mod start;
 #[cfg(test)]
 mod tests;

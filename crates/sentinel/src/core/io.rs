@@ -218,6 +218,10 @@ pub enum Input {
     Used(Usage),
     /// SIGTERM or SIGINT arrived.
     Terminate,
+    /// The current state of an embedded sentinel's shard. It is repeated, whether it has changed or not.
+    Assigned(std::sync::Arc<crate::core::Assignment>),
+    /// An operator wants the node of an embedded sentinel to be the primary. It is repeated until that has happened.
+    TakeOver(crate::core::Urgency),
 }
 
 /// Log levels, as in Redis.

@@ -13,6 +13,7 @@
 //! | `election` | epochs, votes, and when this sentinel runs for leader |
 //! | `failover` | the steps of the leader, from the survey to the new primary |
 //! | `witness` | this sentinel as a witness of a group with two data nodes |
+//! | `embedded` | a sentinel inside a node of a cluster |
 //! | `clients`, `commands` | incoming connections and their users; the commands |
 //! | `conf` | settings, and `sentinel.conf`, which must be durable before a vote or an epoch is sent |
 //!
@@ -23,6 +24,7 @@ mod clients;
 mod commands;
 mod conf;
 mod election;
+mod embedded;
 mod events;
 mod failover;
 mod group;
@@ -39,6 +41,7 @@ mod witness;
 
 pub use clients::acl::ANONYMOUS_USER;
 pub use conf::{BadConfig, Config};
+pub use embedded::{AssignedNode, Assignment, LinkTarget, Promises, Urgency};
 pub use failover::pick_by_majority;
 pub use io::{Input, Level, LinkId, LinkLoss, Output, PersistId, ScriptEnd, ScriptId, SessionId, Usage};
 
@@ -116,6 +119,8 @@ pub struct Sentinel {
     /// When the next timer is due, as of the end of the last step.
     next: Option<Mono>,
     tilt: Tilt,
+    /// Set inside a node of a cluster.
+    embedded: Option<embedded::Embedded>,
     crash_after_election: bool,
     crash_after_promotion: bool,
     started: Now,
@@ -156,6 +161,7 @@ impl Sentinel {
             used: Usage::default(),
             next: None,
             tilt: Tilt::default(),
+            embedded: None,
             crash_after_election: false,
             crash_after_promotion: false,
             started: now,
@@ -199,6 +205,8 @@ impl Sentinel {
             Input::ScriptEnded { script, end } => self.script_ended(script, end),
             Input::Used(used) => self.used = used,
             Input::Terminate => self.terminate(),
+            Input::Assigned(shard) => self.assigned(&shard),
+            Input::TakeOver(urgency) => self.take_over(urgency),
         }
         let idle = self.run_due();
         let written = self.flush();

@@ -96,7 +96,7 @@ impl Sentinel {
         for n in g.nodes.values() {
             self.link_timers(g, &n.cmd, LinkRole::Command(n.ix), f);
             self.link_timers(g, &n.sub.link, LinkRole::Channel(n.ix), f);
-            if let Some(since) = n.sub.link.up_since() {
+            if let Some(since) = n.sub.link.up_since().filter(|_| self.embedded.is_none()) {
                 f(
                     since.max(n.sub.last_message) + self.timing.publish_period * 3,
                     Due::Replace(LinkRole::Channel(n.ix)),

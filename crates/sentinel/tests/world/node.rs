@@ -312,6 +312,9 @@ impl Node {
         if self.misconf {
             out.push_str("aof_last_write_status:err\r\n");
         }
+        if self.loading {
+            out.push_str("loading:1\r\n");
+        }
         let primary = self.role == "master";
         // An idle node has no primary, but is no replica either.
         let word = if primary || self.role == "idle" { "master" } else { "slave" };

@@ -1,5 +1,5 @@
 //! A client: asks the sentinels for the primary, runs one operation at a time on it, and reports each outcome
-//! to the oracle.
+//! to the oracle. In a cluster it begins with any node, and follows redirects.
 //!
 //! A connection error makes the outcome unknown. The client then stops writing to that register, since a
 //! delayed packet may still apply the write.
@@ -42,6 +42,8 @@ pub(crate) struct Addresses {
     pub(crate) sentinels: Vec<(String, u16)>,
     /// The nodes to try, used without sentinels.
     pub(crate) nodes: Vec<(String, u16)>,
+    /// In a cluster, the hash tag of its registers.
+    pub(crate) hash_tag: Option<String>,
 }
 
 pub(crate) struct Client {
@@ -56,6 +58,10 @@ pub(crate) struct Client {
     began_in: Epoch,
     /// Index of the next sentinel or node to ask.
     next_sentinel: usize,
+    /// The node that the last reply has named in `MOVED`.
+    redirect: Option<(String, u16)>,
+    /// Number of acknowledged writes to its registers.
+    pub(crate) written: u64,
     /// Starts no new operations: the run is about to be checked.
     pub(crate) stopped: bool,
     /// Generations of registers, one per slot.
@@ -66,7 +72,9 @@ pub(crate) struct Client {
 impl Client {
     pub(crate) fn new(number: usize, addresses: Addresses, work: WorkPlan, rng: Rng) -> Client {
         Client {
-            name: format!("c{number}"),
+            name: format!("{}c{number}", addresses.hash_tag.as_deref().unwrap_or_default()),
+            redirect: None,
+            written: 0,
             only_reads: number >= work.first_reader,
             generations: vec![0; 2 * work.keys as usize],
             addresses,
@@ -123,7 +131,8 @@ impl Client {
     fn find_primary(&mut self, ctx: &mut Ctx<'_>) {
         if self.addresses.sentinels.is_empty() {
             let nodes = &self.addresses.nodes;
-            let (server, port) = nodes[self.next_sentinel % nodes.len()].clone();
+            let (server, port) =
+                self.redirect.take().unwrap_or_else(|| nodes[self.next_sentinel % nodes.len()].clone());
             self.next_sentinel += 1;
             let conn = ctx.dial(&server, port);
             return self.enter(State::Dialling { conn, server }, ms(500), ctx);
@@ -142,6 +151,11 @@ impl Client {
                 encode_command(&mut bytes, &[b"SENTINEL", b"GET-MASTER-ADDR-BY-NAME", GROUP.as_bytes()]);
                 ctx.send(conn, Side::Opener, bytes);
                 self.enter(State::Asking { conn }, ms(500), ctx);
+            }
+            // A cluster client relies on `MOVED`.
+            State::Dialling { conn, server } if self.addresses.hash_tag.is_some() => {
+                self.state = State::Idle { conn, server };
+                self.begin(ctx);
             }
             State::Dialling { conn, server } => {
                 let mut bytes = Vec::new();
@@ -205,6 +219,8 @@ impl Client {
     fn finished(&mut self, conn: ConnId, server: String, op: &Op, replies: &[Value], ctx: &mut Ctx<'_>) {
         let outcome = op.evaluate(&server, replies, ctx.oracle);
         ctx.log_event(format_args!("{op} on {server}: {outcome:?}"));
+        self.redirect = replies.iter().find_map(redirect);
+        self.written += u64::from(outcome == Outcome::Done && op.slot().is_some());
         if outcome == Outcome::Done && op.writes() {
             ctx.watch.accepted_write(HostId::at(&server), ctx.world);
         }
@@ -279,6 +295,12 @@ impl Client {
         self.state = state;
         self.until = ctx.now.mono + timeout;
     }
+}
+
+fn redirect(reply: &Value) -> Option<(String, u16)> {
+    let target = std::str::from_utf8(reply.as_error()?.strip_prefix(b"MOVED ")?).ok()?;
+    let (host, port) = target.split_once(' ')?.1.rsplit_once(':')?;
+    Some((host.to_owned(), port.parse().ok()?))
 }
 
 fn is_primary(role: &Value) -> bool {

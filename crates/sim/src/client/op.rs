@@ -94,6 +94,8 @@ const REFUSALS: &[&str] = &[
     "NOAUTH",
     "BUSY",
     "EXECABORT",
+    "MOVED",
+    "CLUSTERDOWN",
 ];
 
 /// Returns the number in a reply; 0 for null.

@@ -1,6 +1,7 @@
 //! The process of a data node: connects the real node core to the simulated network and disk, like the real
 //! shell.
 
+mod bus;
 mod messages;
 mod settings;
 
@@ -13,6 +14,8 @@ use crate::plan::Plan;
 use crate::threads::{OwnNode, Shared, Threads};
 use crate::trace::Text;
 use crate::volume::ROOTS;
+use bus::Bus;
+pub(crate) use bus::{MAP_FILE, VOTES_FILE};
 use messages::{
     ACK, COUNTED, DURABLE_ACK, OFFSET, is_from_replica, is_promise, is_status_of_primary, position_after,
 };
@@ -70,6 +73,7 @@ pub(crate) struct NodeProcess {
     primary: Option<(u64, ConnId)>,
     /// Request-response connections to other processes, with their number and the unsent data.
     exchanges: BTreeMap<ConnId, (u64, Vec<u8>)>,
+    bus: Bus,
     /// The threads that work on files, or why the process cannot start.
     threads: Result<Threads, String>,
     shared: Rc<Shared>,
@@ -130,16 +134,25 @@ impl NodeProcess {
         shared.calls.speed.set(Some(plan.disk));
         node.begin_start();
         node.set_scale(plan.scale);
+        let mut outs = Outputs::new();
+        let threads = threads.and_then(|threads| {
+            if plan.shards > 0 {
+                node.open_cluster(disk.read(MAP_FILE).as_deref(), now, &mut outs)?;
+                disk.read(VOTES_FILE).inspect(|file| node.load_votes(file));
+            }
+            Ok(threads)
+        });
         let observer = node.connect(now, peer("0.0.0.0")).unwrap_or(SessionId(0));
         NodeProcess {
             node,
-            outs: Outputs::new(),
+            outs,
             spare: Outputs::new(),
             served: BTreeMap::new(),
             conns: BTreeMap::new(),
             observer,
             primary: None,
             exchanges: BTreeMap::new(),
+            bus: Bus::default(),
             threads,
             shared,
             is_loading: true,
@@ -153,6 +166,11 @@ impl NodeProcess {
     /// Returns a hash of the data; `None` while it is being loaded.
     pub(crate) fn data_hash(&self) -> Option<String> {
         (!self.is_loading).then(|| self.node.digest())
+    }
+
+    /// Whether it accepts connections of other nodes of a cluster.
+    pub(crate) fn has_bus(&self) -> bool {
+        !self.is_loading && self.node.config().cluster_enabled
     }
 
     pub(crate) fn deadline(&self) -> Option<Mono> {
@@ -214,7 +232,16 @@ impl NodeProcess {
     }
 
     fn handle_input(&mut self, input: ProcessEvent, ctx: &mut Ctx<'_>) {
+        let input = match self.bus.translate(input, ctx) {
+            Ok(event) => return self.node.step(ctx.now, Input::Bus(event), &mut self.outs),
+            Err(input) => input,
+        };
         match input {
+            ProcessEvent::AcceptedOnBus { conn } => {
+                if let Some(link) = self.node.accept_bus(bus::ip_of(ctx.me), true, ctx.now, &mut self.outs) {
+                    self.bus.accepted(link, conn);
+                }
+            }
             ProcessEvent::Started => _ = self.shared.calls.trace.replace(ctx.trace.on().then(Vec::new)),
             ProcessEvent::Returned(thread) => {
                 if let Ok(threads) = &mut self.threads {
@@ -244,7 +271,7 @@ impl NodeProcess {
                     self.node.step(ctx.now, Input::PrimaryConnected { attempt, peer }, &mut self.outs);
                 }
             }
-            // Only sentinels replace files this way.
+            // Only the bus replaces files this way.
             ProcessEvent::Replaced { .. } => {}
             ProcessEvent::Drained { conn } => {
                 if let Some(served) = self.served.get(&conn) {
@@ -270,6 +297,12 @@ impl NodeProcess {
             ctx.watch.fail(format!("W27: the files of {} {why}", ctx.me));
         }
         self.node.start_replication(ctx.now, &mut self.outs);
+        if self.node.config().cluster_enabled {
+            match self.node.confirm_cluster(&mut self.outs) {
+                Ok(Some(_)) => self.node.start_cluster(ctx.now, &mut self.outs),
+                other => ctx.watch.fail(format!("W19: {} does not start in cluster mode: {other:?}", ctx.me)),
+            }
+        }
     }
 
     /// Ends the process, which is right only if its disk is failing.
@@ -561,8 +594,9 @@ impl NodeProcess {
             Output::RewriteConfig { session, .. } => {
                 self.node.step(ctx.now, Input::Rewritten { session, result: Ok(()) }, &mut self.outs);
             }
-            // Neither an ACL file nor a cluster is configured.
-            Output::ReadUsers { .. } | Output::WriteUsers { .. } | Output::Bus(_) => {}
+            // No ACL file is configured.
+            Output::ReadUsers { .. } | Output::WriteUsers { .. } => {}
+            Output::Bus(task) => self.bus.perform(task, ctx),
             Output::File(task) => {
                 if ctx.trace.on() {
                     ctx.log_event(format_args!("file: {}", describe(&task)));

@@ -42,7 +42,18 @@ pub(super) fn config(index: usize, plan: &Plan) -> ServerConfig {
     if plan.work.second_database && index + 1 == plan.nodes {
         lines.push(("databases", vec!["1"]));
     }
-    if index > 0 {
+    let (own, timeout, silence) =
+        (HostId::node(index).address(), s.down_after.to_string(), s.silent_after.to_string());
+    if plan.shards > 0 {
+        lines.extend([
+            ("cluster-enabled", vec!["yes"]),
+            ("bind", vec![&own]),
+            ("cluster-node-timeout", vec![&timeout]),
+            ("cluster-silent-after", vec![&silence]),
+            // Otherwise one shard without a primary would leave the others without commands to check.
+            ("cluster-require-full-coverage", vec!["no"]),
+        ]);
+    } else if index > 0 {
         lines.push(("replicaof", vec![&primary, &port]));
     }
     for (name, args) in lines {

@@ -138,7 +138,10 @@ impl Ctx<'_> {
 impl Node {
     /// [`Ctx::adopt_users`] for all sessions except the running one.
     pub(crate) fn adopt_users(&mut self, outs: &mut Outputs) {
-        let ids: Vec<SessionId> = self.clients.sessions.ids().collect();
+        // The sentinels of a shard have a user that operators cannot change.
+        let is_client =
+            |id: &SessionId| self.cluster.as_ref().is_none_or(|cluster| !cluster.logins.contains_key(id));
+        let ids: Vec<SessionId> = self.clients.sessions.ids().filter(is_client).collect();
         for id in ids {
             let Some(session) = self.clients.sessions.get_mut(id) else { continue };
             if !adopt(session, self.clients.users.get(&session.user.name)) {

@@ -5,7 +5,7 @@ use crate::clients::session::{ReplyMode, Waiting};
 use crate::cluster::BUS_PORT_OFFSET;
 use crate::commands::prelude::*;
 use std::net::IpAddr;
-use tanist_cluster::{Cluster, Refusal, Reset, Route, SlotRange};
+use tanist_cluster::{Cluster, Refusal, Reset, Route, SlotRange, Urgency};
 use tanist_types::{ConfigEpoch, HashSlot, NodeId, Now};
 
 const CHANGES: Flags = Flags::of(&[ADMIN, STALE, Flags::NO_ASYNC_LOADING, NO_DATA]);
@@ -33,8 +33,8 @@ pub(in crate::commands) const COMMANDS: &[TableEntry] = &[
         .since("7.0.0")
         .about("Removes the owners of ranges of slots.", EVERY_SLOT)
         .args(RANGES),
-    TableEntry::new("cluster|failover", -2, Family::Cluster, no_replicas, &[CHANGES])
-        .about("Returns an error, because a shard has no replicas.", "O(1)")
+    TableEntry::new("cluster|failover", -2, Family::Cluster, failover, &[CHANGES])
+        .about("Begins to make this replica the primary of its shard.", "O(1)")
         .args(&[Arg::one_of("options", &[Arg::word("FORCE"), Arg::word("TAKEOVER")]).optional()]),
     TableEntry::new("cluster|flushslots", 2, Family::Cluster, flushslots, &[CHANGES])
         .about("Gives up all slots of an empty node.", EVERY_SLOT),
@@ -45,8 +45,8 @@ pub(in crate::commands) const COMMANDS: &[TableEntry] = &[
         .about("Joins the cluster of another node.", "O(N) for N nodes")
         .history(&[("4.0.0", "Accepts the port of the bus.")])
         .args(&[Arg::string("ip"), Arg::integer("port"), Arg::integer("cluster-bus-port").optional()]),
-    TableEntry::new("cluster|replicate", -3, Family::Cluster, no_replicas, &[CHANGES])
-        .about("Returns an error, because a shard has no replicas.", "O(1)")
+    TableEntry::new("cluster|replicate", -3, Family::Cluster, replicate, &[CHANGES])
+        .about("Makes this node a replica of a primary, or an empty primary.", EVERY_SLOT)
         .history(&[("9.0.0", "Accepts `NO ONE`.")])
         .args(&[NODE_ID]),
     TableEntry::new("cluster|reset", -2, Family::Cluster, reset, &[ADMIN, NOSCRIPT, STALE, NO_DATA])
@@ -205,7 +205,7 @@ fn reset(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
         Some(b"HARD") => Reset::Hard,
         Some(_) => return Err(Error::SYNTAX),
     };
-    if ctx.node.data.total_keys() > 0 {
+    if ctx.node.data.total_keys() > 0 && enabled(ctx.node)?.core.leads() {
         return Err(Error::fixed("ERR CLUSTER RESET can't be called with master nodes containing keys"));
     }
     change(ctx, |core, now| {
@@ -236,15 +236,39 @@ fn bumpepoch(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
     })
 }
 
-/// `CLUSTER REPLICATE`, `CLUSTER FAILOVER`
-fn no_replicas(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
-    enabled(ctx.node)?;
-    // `redis-cli --cluster create` ignores the error.
-    ctx.outs.log(
-        crate::output::LogLevel::Warning,
-        "This node stays a primary: a cluster has no replicas in this version.",
+/// `CLUSTER REPLICATE node-id | NO ONE`. The node changes its role when the file has its new shard.
+fn replicate(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+    let cluster = enabled(ctx.node)?;
+    match args.len() {
+        3 => {
+            let (primary, has_keys) = (known_node(cluster, args.at(2))?, ctx.node.data.total_keys() > 0);
+            change(ctx, |core, now| core.replicate(primary, has_keys, now))
+        }
+        4 if args.at(2).eq_ignore_ascii_case(b"NO") && args.at(3).eq_ignore_ascii_case(b"ONE") => {
+            change(ctx, |core, now| {
+                core.detach(now);
+                Ok(())
+            })
+        }
+        _ => Err(Error::SYNTAX),
+    }
+}
+
+/// `CLUSTER FAILOVER [FORCE | TAKEOVER]`. It replies before the failover has ended.
+fn failover(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+    let cluster = ctx.node.cluster.as_mut().ok_or(DISABLED)?;
+    let urgency = match args.get(2).map(<[u8]>::to_ascii_uppercase).as_deref() {
+        _ if args.len() > 3 => return Err(Error::SYNTAX),
+        None => Urgency::Planned,
+        Some(b"FORCE") => Urgency::Forced,
+        Some(b"TAKEOVER") => Urgency::AcceptLoss,
+        Some(_) => return Err(Error::SYNTAX),
+    };
+    cluster.core.fail_over(urgency, ctx.now).map_err(refused)?;
+    ctx.log(
+        crate::output::LogLevel::Notice,
+        "A client has requested that this node become the primary of its shard.",
     );
-    Err(Error::fixed(
-        "ERR In this version, a cluster has no replicas and no failover. For high availability, use a group with sentinels",
-    ))
+    ctx.reply().ok();
+    Ok(())
 }

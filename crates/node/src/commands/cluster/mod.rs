@@ -86,6 +86,11 @@ fn help(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
             "Count the keys of this node's slots.",
         ),
         ("MEET <ip> <port> [<bus-port>]", "Join the cluster of another node."),
+        ("REPLICATE <node-id> | NO ONE", "Become a replica of a primary, or an empty primary."),
+        (
+            "FAILOVER [FORCE|TAKEOVER]",
+            "Replace the primary: without loss, without its reply, or without a majority.",
+        ),
         ("FORGET <node-id>", "Remove a node from the cluster."),
         ("ADDSLOTS <slot> ... | ADDSLOTSRANGE <first> <last> ...", "Take slots that have no owner."),
         ("DELSLOTS <slot> ... | DELSLOTSRANGE <first> <last> ...", "Remove the owners of slots."),

@@ -4,7 +4,7 @@ use super::{enabled, parse_slot};
 use crate::commands::prelude::*;
 use std::cmp::Reverse;
 use std::sync::LazyLock;
-use tanist_cluster::{Route, SlotRange};
+use tanist_cluster::SlotRange;
 use tanist_commands::scan_options;
 use tanist_keyspace::Cursor;
 use tanist_types::{DbIndex, HashSlot};
@@ -103,8 +103,7 @@ fn slot_stats(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let used: Vec<_> =
         (0..data.databases()).map(|db| data.db(DbIndex(db))).filter(|db| !db.is_empty()).collect();
     let count = |slot| {
-        (core.route(slot) == Route::Here)
-            .then(|| (slot, used.iter().map(|db| db.slot_len(slot)).sum::<usize>()))
+        core.is_in_own_shard(slot).then(|| (slot, used.iter().map(|db| db.slot_len(slot)).sum::<usize>()))
     };
     let is = |at: usize, word: &str| args.at(at).eq_ignore_ascii_case(word.as_bytes());
     let rows: Vec<(HashSlot, usize)> = if is(2, "SLOTSRANGE") && args.len() == 5 {
@@ -197,9 +196,7 @@ fn clusterscan(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     };
     let (db, now) = (ctx.node.data.db(ctx.session.db), ctx.now.wall());
     let (mut keys, mut seen, mut replied) = (Vec::new(), 0, 0);
-    while let Some((slot, position)) =
-        next.filter(|(slot, _)| seen < count && core.route(*slot) == Route::Here)
-    {
+    while let Some((slot, position)) = next.filter(|(slot, _)| seen < count && core.is_in_own_shard(*slot)) {
         let position = db.scan_slot(slot, position, count - seen, &mut |entry| {
             seen += 1;
             replied += usize::from(filter.reply(entry, now, &mut Reply::new(&mut keys, ctx.session.proto)));

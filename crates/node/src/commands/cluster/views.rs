@@ -34,7 +34,7 @@ pub(in crate::commands) const COMMANDS: &[TableEntry] = &[
         .tips(NONDETERMINISTIC),
     TableEntry::new("cluster|replicas", 3, Family::Cluster, replicas, &[ADMIN, STALE, NO_DATA])
         .since("5.0.0")
-        .about("Lists the replicas of a node.", "O(1)")
+        .about("Lists the replicas of a node.", "O(N) for N replicas")
         .tips(NONDETERMINISTIC)
         .args(&[Arg::string("node-id")]),
     TableEntry::new("cluster|shards", 2, Family::Cluster, shards, &[ANY_STATE, NO_DATA])
@@ -43,7 +43,7 @@ pub(in crate::commands) const COMMANDS: &[TableEntry] = &[
         .tips(NONDETERMINISTIC)
         .history(&[("9.1.0", "Shows the `id` of each shard and the `availability-zone` of each node.")]),
     TableEntry::new("cluster|slaves", 3, Family::Cluster, replicas, &[ADMIN, STALE, NO_DATA])
-        .about("Old name of CLUSTER REPLICAS.", "O(1)")
+        .about("Old name of CLUSTER REPLICAS.", "O(N) for N replicas")
         .tips(NONDETERMINISTIC)
         .args(&[Arg::string("node-id")])
         .replaced("5.0.0", "`CLUSTER REPLICAS`"),
@@ -67,8 +67,8 @@ fn failure_reports(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 
 /// `CLUSTER INFO`
 fn info(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
-    let fields = enabled(ctx.node)?.core.describe_state();
-    let text: String = fields.iter().map(|(name, value)| format!("{name}:{value}\r\n")).collect();
+    enabled(ctx.node)?;
+    let text = ctx.node.cluster_info();
     ctx.reply().verbatim(*b"txt", text.as_bytes());
     Ok(())
 }
@@ -100,10 +100,16 @@ fn nodes(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
     Ok(())
 }
 
-/// `CLUSTER REPLICAS node-id`. A shard has one node.
+/// `CLUSTER REPLICAS node-id`
 fn replicas(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
-    known_node(enabled(ctx.node)?, args.at(2))?;
-    ctx.reply().array(0);
+    let cluster = enabled(ctx.node)?;
+    let lines = cluster
+        .core
+        .describe_replicas(known_node(cluster, args.at(2))?, viewer(&ctx.node.config, ctx.session));
+    let (lines, mut reply) =
+        (lines.ok_or(Error::fixed("ERR The specified node is not a master"))?, ctx.reply());
+    reply.array(lines.len());
+    lines.iter().for_each(|line| reply.bulk_str(line));
     Ok(())
 }
 

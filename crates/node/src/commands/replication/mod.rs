@@ -75,6 +75,9 @@ pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("tanist|probe", 3, Family::Server, tanist::execute, &[TANIST, NO_AUTH])
         .since("7.2.0")
         .about("Returns whether the process has this run id.", "O(1)"),
+    TableEntry::new("tanist|login", 5, Family::Server, tanist::login, &[TANIST, NO_AUTH])
+        .since("7.2.0")
+        .about("Identifies a sentinel of this node's shard.", "O(1)"),
     TableEntry::new("tanist|policy", 4, Family::Server, tanist::from_sentinel, &[TANIST])
         .since("7.2.0")
         .about("Sets the rule by which the sentinels choose a primary.", "O(1)"),
@@ -141,6 +144,9 @@ fn sync(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
 /// Takes over the role of this node's primary (`FAILOVER`).
 fn take_over(ctx: &mut Ctx<'_>, request: PsyncRequest) -> Outcome {
     match ctx.node.repl.election.role() {
+        _ if ctx.node.cluster.is_some() => {
+            return Err(Error::new("ERR PSYNC FAILOVER not allowed in cluster mode."));
+        }
         Role::Replica if ctx.node.repl.membership(&ctx.node.log) != Membership::None => return Err(MEMBER),
         Role::Replica => {}
         Role::Primary(_) => return Err(Error::new("ERR PSYNC FAILOVER can't be sent to a master.")),
@@ -174,7 +180,8 @@ fn start_sync(ctx: &mut Ctx<'_>, request: SyncRequest) -> Outcome {
     if ctx.node.repl.copy.stalls.has_partial_entry() {
         return Err(Error::PARTIAL_ENTRY);
     }
-    if ctx.node.repl.is_foreign_replica(link, request.request, &ctx.node.log) {
+    if ctx.node.repl.is_foreign_replica(link, request.request, &ctx.node.log) || is_of_other_shard(ctx, link)
+    {
         return Err(Error::fixed(PsyncReply::FOREIGN));
     }
     if ctx.node.repl.is_clone(link, &ctx.node.log, ctx.now) {
@@ -189,6 +196,14 @@ fn start_sync(ctx: &mut Ctx<'_>, request: SyncRequest) -> Outcome {
     crate::commands::connection::stop_messages(ctx);
     ctx.node.attach_replica(ctx.session, request, ctx.now, ctx.out, ctx.outs);
     Ok(())
+}
+
+/// Whether a replica belongs to a shard that is not this node's: their addresses may have changed.
+fn is_of_other_shard(ctx: &Ctx<'_>, link: LinkId) -> bool {
+    let group =
+        ctx.node.repl.replicas.links.get(link).and_then(|link| link.info.id.as_ref()?.group.as_deref());
+    let own = ctx.node.cluster.as_ref().map(|cluster| cluster.core.own().shard);
+    group.and_then(tanist_cluster::shard_of_group).is_some_and(|shard| Some(shard) != own)
 }
 
 /// `REPLCONF option value [option value ...]`

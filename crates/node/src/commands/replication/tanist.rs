@@ -1,16 +1,19 @@
 //! `TANIST`: the election protocol between sentinels and this node.
 
+use crate::clients::acl::{User, surroundings};
 use crate::clients::session::Waiting;
 use crate::commands::prelude::*;
 use crate::dispatch::NewRole;
 use crate::replication::Source;
+use std::sync::Arc;
 use std::time::Duration;
+use tanist_cluster::Ticket;
 use tanist_protocol::{
     Address, FenceRequest, FollowRequest, PickPolicy, Preparation, PrepareRequest, PromoteRequest, Refusal,
-    Request, WitnessCall, WitnessRecord,
+    Request, STATE_CHANNEL, WitnessCall, WitnessRecord,
 };
 use tanist_replication::RequestId;
-use tanist_types::NodeId;
+use tanist_types::{NodeId, ShardId};
 
 /// Maximum time for which one command can hold writes.
 const MAX_PAUSE: Duration = Duration::from_secs(60);
@@ -27,11 +30,40 @@ pub(super) fn help(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
             ("RESTORE", "Make this node the primary, and replace the data of its group with its own."),
             ("RESTORE FROM <host> <port>", "Copy the restored primary at this address, as a new node."),
             (
-                "FENCE, FOLLOW, HEARTBEAT, PAUSE, POLICY, PREPARE, PROBE, PROMOTE, RESUME, WITNESS",
+                "FENCE, FOLLOW, HEARTBEAT, LOGIN, PAUSE, POLICY, PREPARE, PROBE, PROMOTE, RESUME, WITNESS",
                 "Only sentinels send these.",
             ),
         ],
     )
+}
+
+/// `TANIST LOGIN shard node ticket`: gives a sentinel of this node's shard the permissions that it needs.
+pub(super) fn login(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+    const REFUSED: Error =
+        Error::fixed("WRONGPASS this process is not a node of that shard, or has another ticket");
+    const RULES: &str = "shard-sentinel on +ping +info +subscribe +client|setname +script|kill +tanist -tanist|restore -tanist|forget";
+    let parse = || {
+        Some((
+            ShardId::parse(args.at(2)).ok()?,
+            NodeId::parse(args.at(3)).ok()?,
+            Ticket::parse(args.at(4)).ok()?,
+        ))
+    };
+    let (shard, node, ticket) = parse().ok_or(REFUSED)?;
+    let cluster = ctx
+        .node
+        .cluster
+        .as_mut()
+        .filter(|cluster| cluster.core.admits(shard, node, Some(ticket)))
+        .ok_or(REFUSED)?;
+    let rules: Vec<Vec<u8>> =
+        format!("{RULES} resetchannels &{STATE_CHANNEL}").split(' ').map(Vec::from).collect();
+    let user = User::from_line(&rules, surroundings(&ctx.node.table, &ctx.node.config))
+        .map_err(|why| Error::new(format!("ERR {why}")))?;
+    cluster.logins.insert(ctx.session.id, (shard, node));
+    ctx.session.set_user(Arc::new(user), true);
+    ctx.reply().ok();
+    Ok(())
 }
 
 /// Executes a request that marks its session as a sentinel's.

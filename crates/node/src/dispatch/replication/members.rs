@@ -26,6 +26,7 @@ impl Node {
                 let (copies, uses_witnesses) =
                     (self.repl.copies(&self.log), self.config.quorum_commit_witnesses);
                 self.commit.in_sync.watch_own_disk(copies, self.log.file.is_slow, now.mono);
+                let mates = self.cluster.as_ref().map(|cluster| &cluster.mates);
                 // A suspended script or transaction has passed `min-replicas-to-write`, and may still write.
                 let next = self
                     .commit
@@ -33,7 +34,7 @@ impl Node {
                     .next_members(copies, now.mono)
                     .filter(|_| !self.scripting.is_suspended());
                 if let Some(members) =
-                    next.or_else(|| self.commit.quorum.next_members(copies, uses_witnesses, now.mono))
+                    next.or_else(|| self.commit.quorum.next_members(copies, uses_witnesses, mates, now.mono))
                 {
                     self.change_members(members, outs);
                 }
@@ -138,7 +139,8 @@ impl Node {
     pub(crate) fn begin_group(&mut self, now: Now, outs: &mut Outputs) {
         if self.repl.awaits_group(&self.log) {
             self.repl.copy.may_found = true;
-            if self.repl.is_without_role() {
+            // In a cluster, other nodes of its shard may have the data.
+            if self.repl.is_without_role() && self.cluster.is_none() {
                 self.promote_manually(now, outs);
             }
         }

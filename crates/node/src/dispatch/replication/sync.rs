@@ -77,6 +77,11 @@ impl Node {
             return;
         }
         self.repl.copy.erased.get_or_insert((self.log.lineage.current().id, self.log.end()));
+        self.discard_data(now, outs);
+    }
+
+    /// Deletes all keys, and begins a log that has nothing in common with any other.
+    pub(crate) fn discard_data(&mut self, now: Now, outs: &mut Outputs) {
         self.repl.replicas.close_all(outs);
         self.repl.replicas.abort_snapshot(&mut self.data, outs);
         outs.push(Output::Discard(self.data.flush_all()));

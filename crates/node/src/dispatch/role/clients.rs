@@ -42,9 +42,12 @@ impl Node {
         outs.release_paused();
     }
 
-    /// Closes normal and pubsub clients, except those of sentinels, those that follow redirections, and `by`.
+    /// Closes normal and pubsub clients, except those of sentinels, those that follow redirections, and `by`. In a
+    /// cluster all clients follow redirections.
     pub(crate) fn close_clients(&mut self, by: Option<SessionId>, outs: &mut Outputs) {
-        self.close_sessions(|s| Some(s.id) != by && !s.redirects, outs);
+        if self.cluster.is_none() {
+            self.close_sessions(|s| Some(s.id) != by && !s.redirects, outs);
+        }
     }
 
     /// Closes the normal and pubsub clients that `matches` selects, except sentinels. Blocked commands get no reply.

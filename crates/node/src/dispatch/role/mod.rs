@@ -2,13 +2,15 @@
 //!
 //! - `start`: the role after a start; `recovery`: the search for one after a restart.
 //! - `failover`: `FAILOVER`; `restore`: `TANIST RESTORE`; `clients`: the clients of a former role.
+//! - `shard`: the role of a node in a cluster.
 //!
-//! Invariant: a demoted node closes its clients in the same step.
+//! Invariant: a demoted node closes its clients in the same step. In a cluster it redirects them instead.
 
 mod clients;
 mod failover;
 mod recovery;
 mod restore;
+mod shard;
 mod start;
 
 use crate::clients::session::SessionId;
@@ -39,7 +41,8 @@ pub(crate) enum NewRole {
 impl Node {
     /// Ends the current role and begins another one. `by` is the session that has requested it, which stays open.
     pub(crate) fn change_role(&mut self, new: NewRole, by: Option<SessionId>, now: Now, outs: &mut Outputs) {
-        let is_promoted = matches!(new, NewRole::Primary(_));
+        let epoch = if let NewRole::Primary(epoch) = new { Some(epoch) } else { None };
+        let (was_primary, is_promoted) = (!self.is_replica(), epoch.is_some());
         if !is_promoted && !matches!(new, NewRole::HandOver(_)) {
             self.cancel_failover(by, now, outs);
         }
@@ -96,6 +99,7 @@ impl Node {
                 self.repl.role = Role::Recovering(Recovering { awaits_primary, ..Default::default() })
             }
         }
+        self.announce_role(was_primary, epoch, now);
         self.upstream_tick(now, outs);
         self.repl.replicas.refresh_min_replicas(now);
         outs.release_paused();
@@ -163,8 +167,10 @@ impl Node {
         self.repl.end_claim();
         self.log.keep_for_primary(now.mono);
         outs.log(LogLevel::Notice, format!("Connecting to PRIMARY {primary}"));
-        self.config.replicaof =
-            Some(tanist_config::PrimaryAddr { host: primary.host.clone(), port: primary.port });
+        // In a cluster, `CONFIG REWRITE` must not write the directive: with it, the node would start as a standalone one.
+        let is_in_shard = self.cluster.is_some() && self.has_state_of_shard();
+        self.config.replicaof = (!is_in_shard)
+            .then(|| tanist_config::PrimaryAddr { host: primary.host.clone(), port: primary.port });
         Box::new(Upstream::new(primary, &self.config, now))
     }
 

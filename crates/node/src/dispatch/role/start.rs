@@ -47,7 +47,7 @@ impl Node {
         let declared = self.repl.settings.is_declared_primary;
         let (watched, had_replicas) = (self.repl.is_watched(), !stored.peers.replicas().is_empty());
         let membership = self.repl.membership(&self.log);
-        let is_shard = self.cluster.as_ref().is_some_and(|cluster| cluster.had_file);
+        let is_shard = self.cluster.as_ref().is_some_and(|cluster| cluster.found.map);
         let restored = match self.repl.restore.files {
             // A file can be replaced by mistake, so other members give up committed writes only on request.
             Files::Replaced => {
@@ -58,6 +58,7 @@ impl Node {
         };
         match (role, configured) {
             _ if is_requested => self.restore(None, now, outs),
+            _ if self.start_in_shard(now, outs) => {}
             // A standalone replica is not part of the shard, so it cannot have taken over the slots.
             (DurableRole::Primary | DurableRole::Idle, None) if self.is_replica() && is_shard && !grouped => {
                 self.promote_manually(now, outs)

@@ -63,6 +63,19 @@ fn primary_continues_alone_once_most_witnesses_have_the_drop() {
     assert_eq!(c.run(0, "SET a 3"), "(none)");
 }
 
+#[test]
+fn read_that_waits_for_the_drop_is_answered_without_a_write() {
+    let (mut c, [mut a, mut b, _]) = witnessed(2);
+    c.stop(1);
+    c.advance_ms(100);
+    let id = c.members[0].world.connect();
+    c.members[0].world.replies(id, "EXISTS a");
+    assert!(report(&mut c, &mut a));
+    assert_eq!(c.members[0].replies.remove(&id), None);
+    assert!(report(&mut c, &mut b));
+    assert_eq!(c.members[0].replies.remove(&id).as_deref(), Some(&b":0\r\n"[..]));
+}
+
 /// B4
 #[test]
 fn floors_follow_each_epoch_although_both_nodes_are_a_majority() {

@@ -63,6 +63,9 @@ impl Sentinel {
                 return Err(format!("ERR Invalid argument '' for SENTINEL SET '{option}'"));
             }
             g.settings.renames.insert(value.to_ascii_uppercase(), second.to_owned());
+        } else if option == "excluded" {
+            let invalid = |_| format!("ERR Invalid argument '{value}' for SENTINEL SET '{option}'");
+            self.set_exclusions(g, value.parse().map_err(invalid)?)?;
         } else {
             let name = canonical(option);
             let known = GROUP_OPTIONS.contains(&name.as_str());

@@ -103,6 +103,9 @@ impl Sentinel {
         if g.settings.stale_view != STALE_VIEW {
             f.push(("stale-view-timeout", g.settings.stale_view.as_millis().to_string()));
         }
+        if !g.exclusions.is_empty() {
+            f.push(("excluded", g.exclusions.to_string()));
+        }
         if !g.settings.silent_after.is_zero() {
             let beat = &g.primary().heartbeat;
             f.push(("silent-after-milliseconds", g.settings.silent_after.as_millis().to_string()));

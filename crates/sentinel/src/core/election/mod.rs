@@ -24,6 +24,16 @@ use std::time::Duration;
 use tanist_protocol::Vote;
 use tanist_types::{Epoch, Mono};
 
+/// S-VO3: whether a switchover without a majority could replace a primary that the silent sentinels have elected. With quorum
+/// commit, the members prevent that.
+fn may_overrule_others(g: &Group, f: &Failover) -> bool {
+    let silent = g.peers.values().filter(|p| p.vote.epoch < f.epoch).count();
+    matches!(f.kind, Kind::Planned(_))
+        && !g.commits_by_quorum()
+        && silent > g.voters() / 2
+        && g.nodes.values().any(|n| !n.poll.is_fresh(f.since) && !n.is_gone())
+}
+
 impl Sentinel {
     /// Opens a new epoch and requests votes. Our own vote is neither sent nor counted before it is durable,
     /// and the leader does nothing before it is counted; so the others need not wait for our disk.
@@ -37,6 +47,9 @@ impl Sentinel {
         g.candidacy.at = None;
         g.failover = Some(self.open_epoch(g, epoch, kind, None));
         self.event(g, Level::Warning, "+try-failover", Subject::Group, "");
+        if matches!(kind, Kind::Planned(_)) {
+            g.nodes.keys().copied().collect::<Vec<_>>().into_iter().for_each(|ix| self.ask_info(g, ix));
+        }
         self.cast_own_vote(g, epoch);
     }
 
@@ -98,7 +111,8 @@ impl Sentinel {
         let opposed = votes <= answered;
         // As in Redis an operator's request needs no majority, but it must not override another leader of the
         // same epoch.
-        let by_operator = kind.is_ordered() && !opposed && answered >= reachable;
+        let by_operator =
+            kind.is_ordered() && !opposed && answered >= reachable && (alone || !may_overrule_others(g, f));
         if votes >= g.votes_needed() || by_operator && alone {
             self.elected(g);
         } else if by_operator {
@@ -124,7 +138,14 @@ impl Sentinel {
         let Phase::Electing { own_vote, alone } = f.phase else { return };
         let opposed = g.peers.values().any(|p| p.vote.epoch >= f.epoch && p.vote.leader != Some(self.me));
         if f.kind.is_ordered() && own_vote == OwnVote::Durable && !opposed {
-            return if alone { self.elected(g) } else { self.proceed_without_majority(g) };
+            if alone {
+                return self.elected(g);
+            } else if !may_overrule_others(g, f) {
+                return self.proceed_without_majority(g);
+            }
+            let text = "Switchover cancelled: most sentinels and a node do not reply, and may have another primary. A forced \
+                failover would give up its writes";
+            self.log(Level::Warning, text);
         }
         let (timeout, wait) = (self.timing.election_timeout, g.candidacy.back_off());
         if !g.has_enough_voters() {

@@ -10,7 +10,7 @@ use crate::core::monitor::takes_part;
 use crate::core::{Level, Sentinel, Subject, timing};
 use std::collections::BTreeMap;
 use std::time::Duration;
-use tanist_protocol::{FenceRequest, NodeStatus, PickPolicy, Refusal, Request};
+use tanist_protocol::{FenceRequest, LinkState, NodeStatus, PickPolicy, Refusal, Request};
 use tanist_resp::Value;
 use tanist_types::Epoch;
 
@@ -87,6 +87,8 @@ impl Sentinel {
         }
         if let (Some(n), Some(status)) = (g.nodes.get_mut(&ix), &status) {
             n.report = Some(Report { status: status.clone(), at });
+            // By its last `INFO`, it would need no `FOLLOW` if the same primary is elected again.
+            n.info.link_up &= status.link == LinkState::Up;
         }
         let status = status.filter(|s| g.pick_policy() == PickPolicy::BestEffort || !s.has_unsaved_promise());
         let Some(f) = &mut g.failover else { return };
@@ -255,7 +257,11 @@ impl Sentinel {
         let absent = g.nodes.values().filter(|n| candidates.iter().all(|c| c.ix != n.ix));
         let absent = absent.filter(|n| takes_part(g, n, self.me));
         let fenced = g.failover.as_ref().filter(|f| matches!(f.phase, Phase::Fencing { .. }));
+        // A primary that has restarted would otherwise erase the data of such a replica, or never return.
+        let may_bar = g.failover.as_ref().is_some_and(|f| f.kind == Kind::Crash)
+            && candidates.iter().all(|c| c.ix != g.primary);
         Rules {
+            barred: g.replicas().filter(|n| may_bar && !n.may_take_over).map(|n| n.ix).collect(),
             witnesses: fenced.map_or(Witnesses::Expected, |f| Witnesses::Replied(&f.witnesses.replies)),
             policy: g.pick_policy(),
             quorum: g.fence_quorum(),

@@ -20,7 +20,10 @@ impl Group {
 
     /// Returns whether the running switchover, if any, may choose this node: the operator has named no other one.
     pub(super) fn may_switch_to(&self, ix: NodeIx) -> bool {
-        !self.failover.as_ref().is_some_and(|f| matches!(f.kind, Kind::Planned(Some(named)) if named != ix))
+        match self.failover.as_ref().map(|f| f.kind) {
+            Some(Kind::Planned(Some(named))) => named == ix,
+            _ => self.nodes.get(&ix).is_some_and(|n| n.may_take_over),
+        }
     }
 }
 

@@ -105,6 +105,8 @@ pub(super) struct Rules<'a> {
     pub(super) witnesses: Witnesses<'a>,
     /// The primary that is being replaced.
     pub(super) primary: Option<NodeIx>,
+    /// The nodes that count, but must not be chosen.
+    pub(super) barred: Vec<NodeIx>,
 }
 
 impl Rules<'_> {
@@ -117,6 +119,7 @@ impl Rules<'_> {
             absent: Vec::new(),
             witnesses: Witnesses::Replied(&[]),
             primary: None,
+            barred: Vec::new(),
         }
     }
 
@@ -125,6 +128,7 @@ impl Rules<'_> {
     pub(super) fn admits(&self, candidate: &Candidate<'_>) -> bool {
         (self.is_complete || !candidate.status.is_newcomer && !candidate.status.has_outdated_files)
             && (candidate.status.voting || !candidate.status.is_incomplete)
+            && !self.barred.contains(&candidate.ix)
     }
 }
 

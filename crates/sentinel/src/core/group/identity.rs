@@ -84,7 +84,7 @@ impl Sentinel {
     /// `ix` was removed.
     pub(crate) fn merge_duplicates(&mut self, g: &mut Group, ix: NodeIx) -> bool {
         // A failover in progress refers to entries.
-        if g.failover.is_some() {
+        if g.failover.is_some() || self.embedded.is_some() {
             return true;
         }
         let Some(n) = g.nodes.get(&ix) else { return false };

@@ -24,6 +24,8 @@ pub(crate) struct DataNode {
     pub(crate) confirmed_run: Option<RunId>,
     /// The last Tanist node that was seen here in the right role.
     pub(crate) confirmed_node: Option<NodeId>,
+    /// The id under which a list of members, which may be outdated, has named this address.
+    pub(crate) listed_as: Option<NodeId>,
     /// Connection for commands.
     pub(crate) cmd: Link,
     pub(crate) sub: Subscription,
@@ -39,6 +41,8 @@ pub(crate) struct DataNode {
     /// The replication id under which it was a primary beside the real one.
     pub(crate) fork: Option<tanist_types::ReplId>,
     pub(crate) placement: Placement,
+    /// Whether it may replace its primary without an operator's request. Only a cluster forbids that.
+    pub(crate) may_take_over: bool,
 }
 
 /// The connection for the channels of hello messages and of state changes.
@@ -86,6 +90,7 @@ impl DataNode {
             run_since: now,
             confirmed_run: None,
             confirmed_node: None,
+            listed_as: None,
             cmd: Link::new(now),
             sub: Subscription { link: Link::new(now), last_message: now, has_state: false },
             detector: Detector::new(now),
@@ -98,6 +103,7 @@ impl DataNode {
             witness_reported: Mono::ZERO,
             fork: None,
             placement: Placement::new(now),
+            may_take_over: true,
         }
     }
 

@@ -33,7 +33,7 @@ impl Sentinel {
     /// Adds the IP address to `addr` if its host is a name. Returns false while the first lookup of this name is
     /// running.
     pub(crate) fn locate(&mut self, g: &Group, addr: &mut Addr) -> bool {
-        if !self.globals.resolve_hostnames || !addr.is_name() {
+        if !self.globals.resolve_hostnames || !addr.is_name() || self.embedded.is_some() {
             return true;
         }
         if let Some(ip) = g.ip_of_host(addr.host()) {

@@ -118,8 +118,11 @@ impl Sentinel {
         link.retry(self.now.mono);
     }
 
-    /// Removes a node from its group, and closes its links.
+    /// Removes a node from its group, and closes its links. An assigned node stays.
     pub(crate) fn remove_node(&mut self, g: &mut Group, ix: NodeIx) -> Option<DataNode> {
+        if self.embedded.is_some() {
+            return None;
+        }
         g.nodes.remove(&ix).inspect(|n| n.links().into_iter().for_each(|l| self.close_link(l)))
     }
 
@@ -141,13 +144,15 @@ impl Sentinel {
         let Some(&(group, role)) = self.links.get(&id) else { return };
         let now = self.now.mono;
         self.sessions.connected_from(local);
+        // Assigned addresses are compared as they are spelled.
+        let remote = self.embedded.is_none().then_some(remote);
         self.with_group(group, |s, g| {
             let Some(link) = link_of_mut(g, role) else { return };
             link.opened(now);
             match role {
                 LinkRole::Command(ix) => {
                     let Some(n) = g.nodes.get_mut(&ix) else { return };
-                    n.addr.resolved(remote);
+                    remote.inspect(|ip| n.addr.resolved(*ip));
                     n.poll.is_due = true;
                     s.send_handshake(g, role, "cmd");
                     s.ping_node(g, ix);
@@ -159,7 +164,9 @@ impl Sentinel {
                         n.sub.last_message = now;
                     }
                     s.send_handshake(g, role, "pubsub");
-                    s.subscribe_node(g, ix, HELLO_CHANNEL);
+                    if s.embedded.is_none() {
+                        s.subscribe_node(g, ix, HELLO_CHANNEL);
+                    }
                     if g.nodes.get(&ix).is_some_and(|n| n.sub.has_state) {
                         s.subscribe_node(g, ix, STATE_CHANNEL);
                     }
@@ -170,8 +177,8 @@ impl Sentinel {
                     s.send_heartbeat(g, ix);
                 }
                 LinkRole::Peer(ix) => {
-                    if let Some(p) = g.peers.get_mut(&ix) {
-                        p.addr.resolved(remote);
+                    if let Some((p, ip)) = g.peers.get_mut(&ix).zip(remote) {
+                        p.addr.resolved(ip);
                     }
                     s.send_handshake(g, role, "cmd");
                     s.ping_peer(g, ix);
@@ -235,6 +242,10 @@ impl Sentinel {
             LinkRole::Command(ix) => {
                 if let Some(n) = g.nodes.get_mut(&ix) {
                     n.detector.link_lost(now);
+                    // Without hello messages, nothing else shows that the subscription is broken too.
+                    if was_up && self.embedded.is_some() {
+                        self.reopen_link(&mut n.sub.link);
+                    }
                 }
                 // The instance and this sentinel may have been started together: give it time to subscribe.
                 let starting = !answered

@@ -62,7 +62,7 @@ fn is_healthy(primary: &NodeStatus) -> bool {
 impl Sentinel {
     /// Removes the nodes with a backup that are outside the group, so that no later election chooses them.
     pub(crate) fn check_claims(&mut self, g: &mut Group) {
-        if g.failover.is_some() {
+        if g.failover.is_some() || self.embedded.is_some() {
             return;
         }
         let claims: Vec<(NodeIx, Claim)> =

@@ -7,6 +7,7 @@ use crate::core::peers::usable;
 use crate::core::{Level, Sentinel, Subject};
 use tanist_protocol::Address;
 use tanist_resp::Value;
+use tanist_types::NodeId;
 
 impl Sentinel {
     /// Adds the replicas that the primary lists.
@@ -25,18 +26,41 @@ impl Sentinel {
     /// and then their votes are needed. While there is a primary, lists of other nodes may be older than its own.
     pub(super) fn discover_members(&mut self, g: &mut Group, ix: NodeIx) {
         let Some(n) = g.nodes.get(&ix) else { return };
-        if ix != g.primary && !g.primary().detector.down() || is_foreign_member(g, n, self.me) {
+        let is_current = ix == g.primary && !n.detector.down() && n.info.role == Some(Role::Primary);
+        // A node that replays its log shows the lists of the past.
+        if n.info.loading
+            || ix != g.primary && !g.primary().detector.down()
+            || is_foreign_member(g, n, self.me)
+        {
             return;
         }
         // A node that is not in its list has a backup or has left: the list is that of another group.
         if !n.info.members.iter().any(|(id, _)| n.node_id() == Some(*id)) {
             return;
         }
-        for (id, addr) in n.info.members.clone() {
-            if g.nodes.values().all(|n| n.node_id() != Some(id)) {
-                self.discover(g, addr);
+        let members = n.info.members.clone();
+        if is_current {
+            self.remove_former_members(g);
+        }
+        for (id, addr) in members {
+            if g.nodes.values().all(|n| n.node_id() != Some(id))
+                && let Some(n) = self.discover(g, addr).and_then(|ix| g.nodes.get_mut(&ix))
+            {
+                n.listed_as = (!is_current).then_some(id);
             }
         }
+    }
+
+    /// Removes the nodes that only an outdated list of members has named: the primary does not list them.
+    fn remove_former_members(&mut self, g: &mut Group) {
+        let members: Vec<NodeId> = g.primary().info.members.iter().map(|(id, _)| *id).collect();
+        let mut former = Vec::new();
+        for n in g.nodes.values_mut().filter(|n| n.ix != g.primary) {
+            if n.listed_as.take().is_some_and(|id| !members.contains(&id)) && n.confirmed_node.is_none() {
+                former.push(n.ix);
+            }
+        }
+        former.into_iter().for_each(|ix| self.remove_replica(g, ix));
     }
 
     /// Asks a sentinel with the same primary for its replicas, if this one knows none and cannot ask the primary. On a
@@ -57,18 +81,19 @@ impl Sentinel {
             usable(&Address::from_fields(text("ip")?, text("port")?)?)
         };
         if g.primary().detector.down() {
-            list.as_items().into_iter().flatten().filter_map(address).for_each(|addr| self.discover(g, addr));
+            for addr in list.as_items().into_iter().flatten().filter_map(address) {
+                self.discover(g, addr);
+            }
         }
     }
 
-    /// Adds a replica at this address, unless it is known.
-    fn discover(&mut self, g: &mut Group, mut addr: Addr) {
-        if addr.is_name() && !self.globals.resolve_hostnames {
-            return;
+    /// Adds a replica at this address, unless it is known. Returns the new one.
+    fn discover(&mut self, g: &mut Group, mut addr: Addr) -> Option<NodeIx> {
+        if addr.is_name() && !self.globals.resolve_hostnames || self.embedded.is_some() {
+            return None;
         }
-        if g.node_at(&addr).is_none() && self.locate(g, &mut addr) && g.node_at(&addr).is_none() {
-            self.add_replica(g, addr);
-        }
+        let is_new = g.node_at(&addr).is_none() && self.locate(g, &mut addr) && g.node_at(&addr).is_none();
+        is_new.then(|| self.add_replica(g, addr)).flatten()
     }
 
     /// Adds a new replica.

@@ -45,7 +45,8 @@ pub(crate) fn is_foreign_member(g: &Group, n: &DataNode, me: RunId) -> bool {
     let follows = || n.info.primary.as_ref().is_some_and(|addr| g.node_at(addr).is_some());
     let promised = || has_our_leader(g, status, me);
     let is_stranger = !status.group.is_empty() && n.confirmed_node.is_some() && !placed();
-    (is_stranger || has_later_log(g, n, status) || has_other_members(g, n, status))
+    let is_not_as_listed = n.confirmed_node.is_none() && n.listed_as.is_some_and(|id| id != status.node_id);
+    (is_stranger || is_not_as_listed || has_later_log(g, n, status) || has_other_members(g, n, status))
         && !follows()
         && !promised()
 }

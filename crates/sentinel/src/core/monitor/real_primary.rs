@@ -97,7 +97,9 @@ impl Sentinel {
         match end {
             End::Primary(ix) if settled && is_current(g, ix) => self.monitor_instead(g, ix, &chain),
             End::Silent(ix) if settled && self.is_lost(g, &chain, ix) => self.monitor_instead(g, ix, &chain),
-            End::Unknown(addr) if !established && self.is_alone(g, &chain) => self.try_address(g, addr),
+            End::Unknown(addr) if !established && self.embedded.is_none() && self.is_alone(g, &chain) => {
+                self.try_address(g, addr)
+            }
             _ => {}
         }
     }

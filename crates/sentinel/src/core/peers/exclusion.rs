@@ -2,10 +2,11 @@
 //!
 //! A host that was down when an operator removed it still has its list of the group, and a node with old data. Its sentinel
 //! would join again by its next hello, and could have that node elected. So the remaining sentinels store its id and reject
-//! its hellos and its requests for votes. The rejected sentinel then stops monitoring the group.
+//! its hellos and its requests for votes. The rejected sentinel then stops monitoring the group. A sentinel that has never met
+//! that host gets the id from the operator, through `SENTINEL SET <group> excluded`.
 
-use crate::core::group::GroupId;
-use crate::core::{Level, Sentinel, timing};
+use crate::core::group::{Group, GroupId, PeerIx};
+use crate::core::{Level, Sentinel, Subject, timing};
 use std::fmt;
 use std::str::FromStr;
 use tanist_resp::Value;
@@ -53,7 +54,7 @@ impl FromStr for Exclusions {
 
     fn from_str(text: &str) -> Result<Exclusions, Self::Err> {
         let mut all = Exclusions::default();
-        for id in text.split(',') {
+        for id in text.split_terminator(',') {
             all.add(id.parse()?);
         }
         Ok(all)
@@ -66,6 +67,21 @@ pub(crate) fn is_exclusion(reply: &Value) -> bool {
 }
 
 impl Sentinel {
+    /// Replaces the exclusions, and removes the sentinels that they name.
+    pub(crate) fn set_exclusions(&mut self, g: &mut Group, all: Exclusions) -> Result<(), &'static str> {
+        let named: Vec<PeerIx> = g.peers.values().filter(|p| all.contains(p.run_id)).map(|p| p.ix).collect();
+        // A smaller majority could elect a node that lacks acknowledged writes.
+        if !named.is_empty() && (g.failover.is_some() || g.primary().detector.down()) {
+            return Err("ERR The primary is down or being replaced: try again when the group has a primary");
+        }
+        for ix in named {
+            self.event(g, Level::Warning, "-sentinel", Subject::Peer(ix), "");
+            self.remove_peer(g, ix);
+        }
+        g.exclusions = all;
+        Ok(())
+    }
+
     /// Stops monitoring a group whose sentinels have excluded this one. Without other groups, it continues under a new id,
     /// so that an operator can add it to the group again.
     pub(crate) fn leave_excluded(&mut self, id: GroupId) {

@@ -90,6 +90,9 @@ impl Sentinel {
         for p in g.peers.values_mut() {
             self.send(&mut p.link, &["PUBLISH", HELLO_CHANNEL, &text], Awaiting::Published);
         }
+        if self.embedded.is_some() {
+            return;
+        }
         // A paused Redis or Valkey primary would hold the message, and with it the commands that demote it.
         let paused =
             (!g.is_tanist() && g.failover.as_ref().is_some_and(Failover::has_paused)).then_some(g.primary);
@@ -118,7 +121,8 @@ impl Sentinel {
             return self.forget_former_ids(g, hello.run_id, &hello.addr);
         }
         let names_ok = self.globals.resolve_hostnames || !(hello.addr.is_name() || hello.primary.is_name());
-        if !names_ok || g.exclusions.contains(hello.run_id) {
+        let is_assigned = || g.peer_by_id(&hello.run_id).is_some() && g.node_at(&hello.primary).is_some();
+        if !names_ok || g.exclusions.contains(hello.run_id) || self.embedded.is_some() && !is_assigned() {
             return;
         }
         if !(self.locate(g, &mut hello.addr) & self.locate(g, &mut hello.primary)) {

@@ -1,0 +1,264 @@
+//! The place of this node in its shard: what the map tells the data node, and what that reports back.
+//!
+//! The map decides which shard a node belongs to. Only an election decides which node is the primary; the map spreads the
+//! result.
+
+use super::Cluster;
+use crate::bus::{Action, Level};
+use crate::health::Condition;
+use crate::record::Record;
+use crate::shard::{Lead, Process, Ticket};
+use crate::witnesses::next_witnesses;
+use std::time::Duration;
+use tanist_protocol::Address;
+use tanist_types::{Epoch, LogPos, Mono, NodeId, Now, ShardId};
+
+/// Minimum time between two changes of the witnesses. Quorum commit replaces an absent one in half of it.
+const WITNESS_CHANGES: Duration = Duration::from_secs(5);
+/// How long clients wait for the successor of a primary whose connection has ended.
+const SUCCESSION: Duration = Duration::from_millis(100);
+
+/// The state of the data node, as far as the cluster depends on it.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Member {
+    /// Its id in its replication group.
+    pub id: NodeId,
+    /// Whether it accepts writes.
+    pub is_primary: bool,
+    /// Whether it has the data of its shard.
+    pub has_copy: bool,
+    /// Whether its data is recent enough to replace a primary that does not reply.
+    pub may_succeed: bool,
+    /// Whether its members of quorum commit include witnesses, which must therefore stay.
+    pub relies_on_witnesses: bool,
+    /// The end of its log.
+    pub offset: LogPos,
+}
+
+/// What the map says about this node's shard.
+#[derive(Clone, PartialEq, Eq, Debug)]
+#[allow(missing_docs)]
+pub struct Place {
+    pub shard: ShardId,
+    pub primary: Primary,
+    /// Whether the shard has no other node.
+    pub is_alone: bool,
+}
+
+/// The primary of this node's shard.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum Primary {
+    /// This node, even if it has lost that role in a restart or an election that is still running.
+    Own,
+    /// Another node.
+    Other {
+        /// The epoch of its promotion.
+        epoch: Epoch,
+        /// Its id in its replication group.
+        member: NodeId,
+        /// Where replicas reach it.
+        address: Address,
+    },
+    /// A node that has left, or that this process has not heard of yet.
+    Unknown,
+}
+
+/// The ids that the nodes of a shard have in their replication group. Only they may be members of quorum commit.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct Mates {
+    /// The known ids.
+    pub ids: Vec<NodeId>,
+    /// Whether all are known, so that any other member has left the shard.
+    pub is_complete: bool,
+}
+
+impl Cluster {
+    /// Returns the place of this node.
+    #[must_use]
+    pub fn place(&self) -> Place {
+        let (own, shard) = (&self.map.own, self.map.own_shard());
+        let other = |record: &Record| {
+            let address = record.replication_address(self.settings.replicates_with_tls)?;
+            Some(Primary::Other { epoch: shard.lead.epoch, member: record.process?.member, address })
+        };
+        let primary = match self.map.leads(own) {
+            true => Primary::Own,
+            false => self.map.primary_of(own).and_then(other).unwrap_or(Primary::Unknown),
+        };
+        Place { shard: own.shard, primary, is_alone: shard.nodes.len() == 1 }
+    }
+
+    /// Whether the map has this node as the primary of its shard.
+    #[must_use]
+    pub fn leads(&self) -> bool {
+        self.map.leads(&self.map.own)
+    }
+
+    /// Whether a restart would find this node in the same shard. Until then it must not take part in that.
+    #[must_use]
+    pub fn has_stored_shard(&self) -> bool {
+        self.saving.stored_shard == Some(self.map.own.shard)
+    }
+
+    /// Whether the other nodes have had the time to correct the map from the file.
+    #[must_use]
+    pub fn is_informed(&self) -> bool {
+        self.health.is_informed()
+    }
+
+    /// Whether Redis or Valkey had written the file.
+    #[must_use]
+    pub fn is_migrated(&self) -> bool {
+        self.author == crate::nodes_file::Author::Other
+    }
+
+    /// Returns the ids of this shard's nodes in their replication group.
+    #[must_use]
+    pub fn mates(&self) -> Mates {
+        let nodes = &self.map.own_shard().nodes;
+        let ids: Vec<NodeId> =
+            nodes.iter().filter_map(|id| Some(self.map.record(*id)?.process?.member)).collect();
+        Mates { is_complete: ids.len() == nodes.len() && self.is_informed(), ids }
+    }
+
+    /// Whether this primary has a replica that the sentinels could promote now.
+    #[must_use]
+    pub fn has_successor(&self) -> bool {
+        let shard = self.map.own_shard();
+        let is_able = |id| {
+            self.map
+                .record(id)
+                .and_then(|record| record.process)
+                .is_some_and(|process| process.has_copy && process.may_take_over)
+        };
+        shard.replicas().any(|id| self.is_connected(id) && is_able(id))
+            && shard.most_voters(|id| self.is_connected(id))
+    }
+
+    /// Whether this node is the primary of a shard with slots.
+    #[must_use]
+    pub fn has_slots(&self) -> bool {
+        self.map.sizes().contains_key(&self.map.own.id)
+    }
+
+    /// Whether a sentinel with these arguments of `TANIST LOGIN` may direct this node.
+    #[must_use]
+    pub fn admits(&self, shard: ShardId, from: NodeId, ticket: Option<Ticket>) -> bool {
+        let has_ticket =
+            ticket.is_none_or(|ticket| self.map.own.process.is_some_and(|own| own.ticket == ticket));
+        has_ticket && shard == self.map.own.shard && self.map.record(from).is_some()
+    }
+
+    pub(crate) fn is_connected(&self, node: NodeId) -> bool {
+        node == self.map.own.id || self.bus.control_link(node).is_some()
+    }
+
+    /// Records the state of the data node.
+    pub fn observe(&mut self, member: Member, now: Now) {
+        self.sentinels.are_outdated |= member.is_primary != self.member.is_primary;
+        self.member = member;
+        self.update_process(now);
+    }
+
+    pub(super) fn update_process(&mut self, now: Now) {
+        let Member { id, has_copy, may_succeed, .. } = self.member;
+        let may_take_over = may_succeed && !self.settings.stays_replica;
+        let process = self.map.own.process.map(|own| Process { member: id, has_copy, may_take_over, ..own });
+        if process != self.map.own.process {
+            self.map.own.process = process;
+            self.sentinels.are_outdated = true;
+            self.publish_own(now);
+        }
+    }
+
+    /// Records that this node was promoted in `epoch`, which its state file has. All nodes are told at once.
+    pub fn promoted(&mut self, epoch: Epoch, now: Now) {
+        self.sentinels.request = None;
+        self.member.is_primary = true;
+        self.sentinels.are_outdated = true;
+        let lead = &self.map.own.lead;
+        let next = Lead { epoch, node: self.map.own.id, changes: 0, witnesses: lead.witnesses.clone() };
+        if epoch <= lead.epoch {
+            return;
+        }
+        if !self.leads() {
+            self.map.drop_lost_claims();
+            self.map.raise_own_epoch();
+            self.bus.log(
+                Level::Notice,
+                format!(
+                    "This node is the primary of its shard now, with config epoch {}.",
+                    self.map.own.config_epoch.0
+                ),
+            );
+        }
+        self.map.own.lead = next;
+        self.changed(now);
+    }
+
+    /// Follows the primary that a file of Redis or Valkey names into its shard. That file may have missed a failover.
+    pub(super) fn follow_former_primary(&mut self, now: Now) {
+        let Record { shard, lead, .. } = &self.map.own;
+        let is_derived = lead.epoch == Epoch::ZERO && shard.as_bytes() == lead.node.as_bytes();
+        let former = self.map.others.get(&lead.node).filter(|former| is_derived && former.shard != *shard);
+        if let Some(primary) = former.and_then(|former| self.map.primary_of(former)) {
+            // It is refused until this process has heard of that primary.
+            _ = self.replicate(primary.id, false, now);
+        }
+    }
+
+    /// Changes a witness, if this node is a primary and a better list exists.
+    pub(super) fn tend_witnesses(&mut self, now: Now) {
+        let shard = self.map.own_shard();
+        // The other data node must learn of the change, and quorum commit needs it to follow.
+        let has_second = shard.nodes.len() == 1 || shard.replicas().any(|id| self.is_connected(id));
+        if !self.member.is_primary
+            || !self.leads()
+            || !has_second
+            || !self.is_informed()
+            || now.mono < self.witnesses_until
+        {
+            return;
+        }
+        let next = next_witnesses(&self.map, |id| self.health.condition(id) < Condition::Suspected);
+        let has_no_use = shard.nodes.len() != 2 && next.len() < shard.witnesses.len();
+        if next == shard.lead.witnesses || has_no_use && self.member.relies_on_witnesses {
+            return;
+        }
+        let labels: Vec<String> =
+            next.iter().filter_map(|id| self.map.record(*id)).map(Record::label).collect();
+        let labels = if labels.is_empty() { "none".to_owned() } else { labels.join(", ") };
+        self.bus.log(Level::Notice, format!("Witnesses of this shard: {labels}."));
+        let lead = &mut self.map.own.lead;
+        (lead.changes, lead.witnesses) = (lead.changes.saturating_add(1), next);
+        self.witnesses_until = now.mono + WITNESS_CHANGES;
+        self.changed(now);
+    }
+
+    /// Whether clients should not be sent to this primary, or to any if it is `None`: it may have just crashed. Some
+    /// clients keep an outdated map for half a minute.
+    #[inline]
+    #[must_use]
+    pub fn awaits_successor(&self, primary: Option<NodeId>) -> bool {
+        self.lost_primaries.iter().any(|(lost, _)| primary.is_none_or(|id| id == *lost))
+    }
+
+    /// Records that the connection to a node has ended.
+    pub(super) fn note_lost(&mut self, node: NodeId, now: Mono) {
+        let has_replicas =
+            |record: &Record| self.map.leads(record) && self.map.shard_of(record).nodes.len() > 1;
+        if self.map.record(node).is_some_and(has_replicas) && !self.awaits_successor(Some(node)) {
+            self.lost_primaries.push((node, now + SUCCESSION));
+        }
+    }
+
+    /// Ends the waits for primaries that were replaced, or whose time is over.
+    pub(super) fn settle(&mut self, now: Mono) {
+        let (map, before) = (&self.map, self.lost_primaries.len());
+        self.lost_primaries
+            .retain(|(id, until)| now < *until && map.record(*id).is_some_and(|record| map.leads(record)));
+        if self.lost_primaries.len() < before {
+            self.bus.actions.push(Action::Settled);
+        }
+    }
+}

@@ -1,0 +1,213 @@
+//! The role of a node in its shard (rules CL1 to CL5 in `docs/internals/invariants.md`).
+//!
+//! The map and the state file are written separately, and a crash can come between them. So nothing here reacts to a command:
+//! [`Node::align_with_shard`] compares the two, and corrects the node.
+
+use super::NewRole;
+use crate::cluster::VACANCY;
+use crate::node::Node;
+use crate::output::{LogLevel, Output, Outputs};
+use std::collections::BTreeSet;
+use tanist_cluster::{Member, Place, Primary, group_name, shard_of_group};
+use tanist_replication::{DurableRole, Origin};
+use tanist_types::{Epoch, Now};
+
+/// What a node does with the data of the shard that it leaves.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Belongings {
+    Kept,
+    Deleted,
+}
+
+impl Node {
+    /// Whether the state file is that of a node which has shared a shard with others.
+    pub(crate) fn has_state_of_shard(&self) -> bool {
+        self.repl.election.durable().group.as_deref().and_then(shard_of_group).is_some()
+    }
+
+    /// CL2: whether the stored map would take this node out of a shard in which it was no replica. No command does that
+    /// to a node with keys.
+    pub(crate) fn would_desert_shard(&self, place: &Place) -> bool {
+        let stored = self.repl.election.durable();
+        let is_other =
+            stored.group.as_deref().and_then(shard_of_group).is_some_and(|shard| shard != place.shard);
+        is_other && place.primary != Primary::Own && !matches!(stored.role, DurableRole::Replica(_))
+    }
+
+    /// Takes the role after a start, if this node has or had other nodes in its shard. Returns whether it does.
+    ///
+    /// CL1: a former primary waits for an election. It may have lost its data, or have been replaced.
+    pub(super) fn start_in_shard(&mut self, now: Now, outs: &mut Outputs) -> bool {
+        let Some(cluster) = &self.cluster else { return false };
+        let (place, stored) = (cluster.core.place(), self.repl.election.durable().clone());
+        let is_in_other_group = stored.group.is_some() && !self.has_state_of_shard();
+        let has_never_shared = place.is_alone && place.primary == Primary::Own && stored.group.is_none();
+        // A new node with quorum commit begins without a role, and gets one from its map.
+        let is_new = self.is_replica() && !cluster.found.state && self.data.total_keys() == 0;
+        if is_in_other_group || has_never_shared && !is_new {
+            return false;
+        }
+        // Redis keeps no more than the file, and would have continued as the primary too.
+        let is_migrated = cluster.core.is_migrated() && !cluster.found.state && self.data.total_keys() > 0;
+        let is_own = stored.group == Some(group_name(place.shard));
+        match stored.role {
+            DurableRole::Replica(primary) if is_own => {
+                self.change_role(NewRole::Replica(primary), None, now, outs)
+            }
+            _ if is_migrated && place.primary == Primary::Own => self.lead_unelected(now, outs),
+            role => {
+                self.repl.election.forget_primary();
+                self.repl.election.await_assignment();
+                self.change_role(NewRole::Fenced, None, now, outs);
+                self.repl.copy.is_outdated = true;
+                // The file of the map may lack its last promotion.
+                if let Some(cluster) =
+                    self.cluster.as_mut().filter(|_| is_own && role == DurableRole::Primary)
+                {
+                    cluster.core.promoted(stored.accepted, now);
+                }
+            }
+        }
+        if !is_own && stored.group.is_some() && place.primary == Primary::Own {
+            self.quit_shard(Belongings::Kept, now, outs);
+        }
+        true
+    }
+
+    /// Gives this node the group and the role that the map has for it, and reports its state to the map.
+    pub(crate) fn align_with_shard(&mut self, now: Now, outs: &mut Outputs) {
+        let Some(cluster) = &self.cluster else { return };
+        // A role lasts until a script has ended.
+        if cluster.core.has_stored_shard() && !self.is_loading() && !self.scripting.is_suspended() {
+            let (place, before) = (cluster.core.place(), self.repl.election.newest());
+            self.take_place(&place, now, outs);
+            if self.repl.election.newest() != before {
+                self.after_replication(now, outs);
+            }
+        }
+        let is_current = !self.is_replica() || self.repl.is_fresh_replica();
+        let was_current = is_current || self.cluster.as_ref().is_some_and(|cluster| cluster.was_current);
+        // CL5: its primary may have gone on for any time without it. With quorum commit, the election finds that out.
+        let is_compared = self.repl.expects_members(&self.log);
+        let member = Member {
+            may_succeed: was_current || is_compared || self.config.cluster_replica_validity_factor == 0,
+            id: self.repl.election.durable().node,
+            is_primary: !self.is_replica(),
+            has_copy: self.has_copy_of_shard(),
+            relies_on_witnesses: self.log.members().is_some_and(|members| members.has_witnesses()),
+            offset: self.log.end(),
+        };
+        if let Some(cluster) = &mut self.cluster {
+            cluster.was_current = was_current;
+            cluster.core.observe(member, now);
+            cluster.mates = cluster.core.mates();
+        }
+    }
+
+    fn take_place(&mut self, place: &Place, now: Now, outs: &mut Outputs) {
+        let (group, is_replica) = (group_name(place.shard), place.primary != Primary::Own);
+        // CL2: its epochs and its log would outrank those of the new shard.
+        let is_foreign = match &self.repl.election.durable().group {
+            Some(own) => *own != group,
+            None => is_replica && self.data.total_keys() == 0 && !self.repl.claims_group(),
+        };
+        if is_foreign {
+            self.quit_shard(Belongings::Deleted, now, outs);
+        }
+        if is_replica || !place.is_alone {
+            self.repl.election.join_group(&group);
+        }
+        match &place.primary {
+            // CL3: a later promise means that an election has replaced that primary, or is about to.
+            Primary::Other { epoch, member, address }
+                if *epoch >= self.repl.election.durable().promised.epoch
+                    && !self.repl.is_following(address)
+                    && !self.repl.claims_group() =>
+            {
+                self.repl.election.follow_in_group(&group, address, *member);
+                self.change_role(NewRole::Replica(address.clone()), None, now, outs);
+            }
+            Primary::Own if place.is_alone && self.is_replica() && self.may_lead_alone() => {
+                self.lead_unelected(now, outs)
+            }
+            Primary::Own | Primary::Other { .. } | Primary::Unknown => {}
+        }
+    }
+
+    /// Whether no other node can have more of this shard's data, given that the map lists none.
+    fn may_lead_alone(&self) -> bool {
+        let stored = self.repl.election.durable();
+        let is_map_current =
+            stored.group.is_none() || self.cluster.as_ref().is_some_and(|cluster| cluster.core.is_informed());
+        is_map_current
+            && !self.repl.copy.is_broken()
+            && self.repl.latest_members(&self.log).is_none_or(|members| members.is_only(stored.node))
+    }
+
+    fn lead_unelected(&mut self, now: Now, outs: &mut Outputs) {
+        self.repl.election.enter_group();
+        self.promote_manually(now, outs);
+        self.found_again(outs);
+    }
+
+    /// Continues as a new node without a role.
+    fn quit_shard(&mut self, belongings: Belongings, now: Now, outs: &mut Outputs) {
+        self.change_role(NewRole::Fenced, None, now, outs);
+        self.repl.end_claim();
+        self.repl.replicas.close_all(outs);
+        if belongings == Belongings::Deleted {
+            if let keys @ 1.. = self.data.total_keys() {
+                outs.log(
+                    LogLevel::Warning,
+                    format!("This node has left its shard, and deletes its copy of the {keys} keys there."),
+                );
+            }
+            self.stats.dirty_since_save += self.data.total_keys() as u64;
+            self.repl.copy = Default::default();
+            self.discard_data(now, outs);
+        }
+        self.log.lineage.set_members(None);
+        self.log.lineage.limit_epochs(Epoch::ZERO);
+        self.repl.copy.is_outdated = true;
+        self.identity.node_id = self.repl.election.quit_group(self.log.end_with_epoch(), &mut self.rng);
+    }
+
+    /// Whether the data of this node is that of its shard, though perhaps not the latest.
+    pub(crate) fn has_copy_of_shard(&self) -> bool {
+        let (copy, election) = (&self.repl.copy, &self.repl.election);
+        let group = election.durable().group.as_deref().and_then(shard_of_group);
+        let is_own = self.cluster.as_ref().is_some_and(|cluster| group == Some(cluster.core.own().shard));
+        !self.is_replica()
+            || is_own && election.origin() == Origin::Group && !copy.is_outdated && !copy.is_broken()
+    }
+
+    /// Tells the cluster that this node has left its role, or is the primary of an epoch.
+    pub(super) fn announce_role(&mut self, was_primary: bool, promoted: Option<Epoch>, now: Now) {
+        let Some(cluster) = &mut self.cluster else { return };
+        match promoted {
+            // B6: a restored replica waits for its election.
+            Some(_) if self.repl.claims_group() && !cluster.core.leads() => {}
+            Some(epoch) => {
+                cluster.vacant_until = None;
+                cluster.core.promoted(epoch, now);
+            }
+            None if was_primary => {
+                cluster.vacant_until = Some(now.mono + VACANCY);
+                // They may reveal entries that are never committed.
+                cluster.outbox = Default::default();
+            }
+            None => {}
+        }
+    }
+
+    /// CL4: closes the connections of sentinels that are no longer those of this node's shard.
+    pub(crate) fn dismiss_sentinels(&mut self, outs: &mut Outputs) {
+        let Some(cluster) = &self.cluster else { return };
+        let sessions =
+            cluster.logins.iter().filter(|(_, (shard, node))| !cluster.core.admits(*shard, *node, None));
+        for session in sessions.map(|(session, _)| *session).collect::<BTreeSet<_>>() {
+            self.closed(session);
+            outs.push(Output::Close { session, flush: false });
+        }
+    }
+}

@@ -1,0 +1,298 @@
+//! Failover in a cluster of real processes: three shards of two nodes.
+
+use tanist_lab::process::Signal;
+
+use super::{Server, Session, directory, ports, refused_start, wait_until};
+
+/// Node `i` and node `i + SHARDS` form a shard.
+const SHARDS: usize = 3;
+/// A hash tag of the first shard.
+const TAG: &str = "{b}";
+
+struct Cluster {
+    nodes: Vec<Server>,
+    port: u16,
+    options: String,
+}
+
+impl Cluster {
+    /// Returns when all replicas have their copy, and the first shard has the key `{b}n` with the value 1.
+    fn start(options: &str) -> Cluster {
+        let port = ports::free_block(4 * SHARDS as u16).unwrap();
+        let mut cluster = Cluster { nodes: Vec::new(), port, options: options.to_owned() };
+        cluster.nodes = (0..2 * SHARDS).map(|i| cluster.spawn(i, directory("shards"))).collect();
+        for (i, slots) in ["0 5460", "5461 10922", "10923 16383"].into_iter().enumerate() {
+            assert_eq!(cluster.call(i, &format!("CLUSTER ADDSLOTSRANGE {slots}")), "OK");
+        }
+        for i in 1..2 * SHARDS {
+            assert_eq!(cluster.call(i, &format!("CLUSTER MEET 127.0.0.1 {port} {}", port + 1)), "OK");
+        }
+        (0..2 * SHARDS).for_each(|i| cluster.await_reply(i, "CLUSTER INFO", "cluster_known_nodes:6"));
+        for i in 0..SHARDS {
+            let replicate = format!("CLUSTER REPLICATE {}", cluster.call(i, "CLUSTER MYID"));
+            cluster.await_reply(i + SHARDS, &replicate, "OK");
+        }
+        for i in 0..SHARDS {
+            cluster.await_roles(i, i + SHARDS);
+        }
+        assert_eq!(cluster.call(0, &format!("INCR {TAG}n")), "1");
+        assert_eq!(cluster.call_all(0, &[&format!("SET {TAG}copied 1"), "WAIT 1 60000"]), "1");
+        cluster
+    }
+
+    fn spawn(&self, i: usize, dir: tanist_lab::Directory) -> Server {
+        let port = self.port_of(i);
+        let options = format!(
+            "--cluster-enabled yes --bind 127.0.0.1 --port {port} --cluster-port {} --cluster-node-timeout 60000 \
+             --repl-diskless-sync-delay 0 {}",
+            port + 1,
+            self.options
+        );
+        Server::start_in(dir, &options.split_whitespace().chain(["--save", ""]).collect::<Vec<_>>())
+    }
+
+    fn port_of(&self, i: usize) -> u16 {
+        self.port + 2 * i as u16
+    }
+
+    fn connect(&self, i: usize) -> Session {
+        let mut client = self.nodes[i].connect();
+        client.command("AUTH secret");
+        client
+    }
+
+    fn call(&self, i: usize, line: &str) -> String {
+        self.call_all(i, &[line])
+    }
+
+    /// Returns the last reply, or the failure of the connection.
+    fn call_all(&self, i: usize, lines: &[&str]) -> String {
+        let mut client = self.connect(i);
+        let replies = lines.iter().map(|line| client.0.call_line(line).unwrap_or_else(|e| e.to_string()));
+        replies.reduce(|_, last| last).unwrap_or_default()
+    }
+
+    fn await_reply(&self, i: usize, line: &str, part: &str) {
+        wait_until(&format!("node {i} replies {part} to {line}"), || self.call(i, line).contains(part));
+    }
+
+    /// Waits until the replica has its copy, and all nodes name both.
+    fn await_roles(&self, primary: usize, replica: usize) {
+        let port = self.port_of(primary);
+        self.await_reply(replica, "ROLE", &format!("slave 127.0.0.1 {port} connected"));
+        let listed = format!("127.0.0.1 {port} {}", self.call(primary, "CLUSTER MYID"));
+        for i in 0..2 * SHARDS {
+            wait_until(&format!("node {i} lists the primary before the replica"), || {
+                let slots = self.call(i, "CLUSTER SLOTS");
+                let replica_at = slots.find(&format!("127.0.0.1 {} ", self.port_of(replica)));
+                slots.find(&listed).zip(replica_at).is_some_and(|(first, second)| first < second)
+            });
+            self.await_reply(i, "CLUSTER INFO", "cluster_state:ok");
+        }
+        if self.options.contains("quorum-commit yes") {
+            self.await_reply(primary, "INFO replication", "tanist_quorum_in_sync:2");
+            self.await_reply(primary, "INFO replication", "tanist_quorum_witnesses:3");
+        }
+    }
+
+    fn kill(&mut self, i: usize) {
+        self.nodes[i].process.signal(Signal::KILL);
+        self.nodes[i].process.wait().unwrap();
+    }
+
+    fn restart(&mut self, i: usize) {
+        self.nodes[i] = self.spawn(i, self.nodes[i].dir.clone());
+    }
+
+    /// Waits until this node serves the counter, which must have this value.
+    fn await_counter(&self, i: usize, value: &str) {
+        let mut reply = String::new();
+        wait_until(&format!("node {i} serves the first shard"), || {
+            reply = self.call(i, &format!("GET {TAG}n"));
+            !["MOVED", "CLUSTERDOWN", "LOADING"].iter().any(|error| reply.contains(error))
+        });
+        assert_eq!(reply, value);
+    }
+}
+
+#[test]
+fn replica_replaces_a_crashed_primary_which_returns_as_its_replica() {
+    for options in ["", "--quorum-commit yes --appendonly yes --requirepass secret --masterauth secret"] {
+        let mut cluster = Cluster::start(options);
+        let moved = |cluster: &Cluster, to| format!("MOVED 3300 127.0.0.1:{}", cluster.port_of(to));
+        let read = format!("GET {TAG}n");
+        assert!(cluster.call(3, &read).ends_with(&moved(&cluster, 0)));
+        assert_eq!(cluster.call_all(3, &["READONLY", &read]), "1");
+        assert!(cluster.call_all(3, &["READONLY", &format!("INCR {TAG}n")]).ends_with(&moved(&cluster, 0)));
+
+        cluster.kill(0);
+        cluster.await_counter(3, "1");
+        assert_eq!(cluster.call(3, &format!("INCR {TAG}n")), "2");
+        cluster.await_reply(1, &read, &moved(&cluster, 3));
+        cluster.restart(0);
+        assert!(!cluster.call(0, &format!("INCR {TAG}n")).starts_with(char::is_numeric));
+        cluster.await_roles(3, 0);
+        wait_until("the replica has the write", || cluster.call_all(0, &["READONLY", &read]) == "2");
+    }
+}
+
+#[test]
+fn primary_moves_on_request_and_at_shutdown() {
+    let mut cluster = Cluster::start("");
+    let mut client = cluster.connect(0);
+    assert!(client.command("CLUSTER FAILOVER").ends_with("You should send CLUSTER FAILOVER to a replica"));
+    for (option, old, new) in [("", 0, 3), ("FORCE", 3, 0), ("TAKEOVER", 0, 3)] {
+        assert_eq!(cluster.call(new, format!("CLUSTER FAILOVER {option}").trim_end()), "OK");
+        cluster.await_roles(new, old);
+        cluster.await_counter(new, "1");
+    }
+    assert!(client.command(&format!("GET {TAG}n")).contains("MOVED"), "its clients stay connected");
+    assert_eq!(cluster.call(3, &format!("INCR {TAG}n")), "2");
+    cluster.nodes[3].stop();
+    assert_eq!(cluster.call(0, &format!("INCR {TAG}n")), "3");
+}
+
+#[test]
+fn only_takeover_replaces_a_primary_without_a_majority() {
+    let mut cluster = Cluster::start("");
+    for i in [1, 2, 4, 5, 0] {
+        cluster.nodes[i].process.signal(Signal::STOP);
+    }
+    [1, 2, 4, 5, 0].into_iter().for_each(|i| cluster.kill(i));
+    cluster.nodes[3].wait_for_log("+sdown master");
+    assert!(cluster.call(3, "ROLE").starts_with("slave"));
+    assert_eq!(cluster.call(3, "CLUSTER FAILOVER TAKEOVER"), "OK");
+    cluster.await_reply(3, "ROLE", "master");
+    assert_eq!(cluster.call(3, "DBSIZE"), "2");
+}
+
+#[test]
+fn primary_that_restarts_empty_does_not_wipe_its_replica() {
+    let mut cluster = Cluster::start("");
+    // Nobody sees the crash.
+    (1..2 * SHARDS).for_each(|i| _ = cluster.nodes[i].process.signal(Signal::STOP));
+    cluster.kill(0);
+    cluster.restart(0);
+    (1..2 * SHARDS).for_each(|i| _ = cluster.nodes[i].process.signal(Signal::CONT));
+    cluster.await_roles(3, 0);
+    cluster.await_counter(3, "1");
+    cluster.await_reply(0, "DBSIZE", "2");
+}
+
+#[test]
+fn cluster_recovers_when_all_nodes_restart() {
+    for options in
+        ["--appendonly yes --appendfsync always", "--appendonly yes --appendfsync always --quorum-commit yes"]
+    {
+        let mut cluster = Cluster::start(options);
+        (0..2 * SHARDS).for_each(|i| _ = cluster.nodes[i].process.signal(Signal::STOP));
+        (0..2 * SHARDS).for_each(|i| cluster.kill(i));
+        (0..2 * SHARDS).for_each(|i| cluster.restart(i));
+        let mut primary = None;
+        wait_until("the first shard has a primary", || {
+            primary = [0, 3].into_iter().find(|i| cluster.call(*i, &format!("GET {TAG}n")) == "1");
+            primary.is_some()
+        });
+        cluster.await_roles(primary.unwrap(), 3 - primary.unwrap());
+    }
+}
+
+#[test]
+fn quorum_commit_goes_on_without_the_replica_which_then_cannot_take_over() {
+    let mut cluster = Cluster::start("--appendonly yes --appendfsync always --quorum-commit yes");
+    cluster.kill(3);
+    assert_eq!(cluster.call(0, &format!("INCR {TAG}n")), "2");
+    cluster.kill(0);
+    cluster.restart(3);
+    wait_until("an election has failed", || {
+        cluster.nodes.iter().any(|node| node.log().contains("-failover-abort-no-"))
+    });
+    assert!(cluster.call(3, "ROLE").starts_with("slave"));
+    cluster.restart(0);
+    cluster.await_counter(0, "2");
+}
+
+#[test]
+fn node_that_has_missed_writes_while_it_was_stopped_waits_for_its_primary() {
+    let mut cluster = Cluster::start("--appendonly yes");
+    cluster.nodes[0].stop();
+    cluster.await_counter(3, "1");
+    assert_eq!(cluster.call(3, &format!("INCR {TAG}n")), "2");
+    cluster.nodes[3].stop();
+    cluster.restart(0);
+    wait_until("an election has failed", || {
+        cluster.nodes.iter().any(|node| node.log().contains("-failover-abort-no-"))
+    });
+    cluster.restart(3);
+    cluster.await_roles(3, 0);
+    cluster.await_counter(3, "2");
+}
+
+#[test]
+fn replica_is_not_taken_out_of_its_cluster_by_replicaof_in_its_configuration() {
+    let mut cluster = Cluster::start("");
+    assert_eq!(cluster.call(3, "CONFIG GET replicaof").trim_end(), "replicaof");
+    cluster.kill(3);
+    cluster.options = format!("--replicaof 127.0.0.1 {}", cluster.port_of(1));
+    cluster.restart(3);
+    cluster.await_roles(0, 3);
+}
+
+#[test]
+fn primary_refuses_to_start_with_an_old_map_or_none() {
+    let mut cluster = Cluster::start("--appendonly yes");
+    let file = cluster.nodes[4].dir.join("nodes.conf");
+    assert_eq!(cluster.call(4, "CLUSTER SAVECONFIG"), "OK");
+    let old = std::fs::read(&file).unwrap();
+    assert_eq!(cluster.call(4, &format!("CLUSTER REPLICATE {}", cluster.call(0, "CLUSTER MYID"))), "OK");
+    cluster.await_roles(0, 4);
+    assert_eq!(cluster.call(4, "CLUSTER FAILOVER"), "OK");
+    cluster.await_roles(4, 0);
+    cluster.kill(4);
+
+    let (port, bus) = (cluster.port_of(4).to_string(), (cluster.port_of(4) + 1).to_string());
+    let options =
+        ["--cluster-enabled", "yes", "--appendonly", "yes", "--port", &port, "--cluster-port", &bus];
+    for (text, error) in [(old, "may be an old copy"), (Vec::new(), "is missing or empty")] {
+        std::fs::write(&file, text).unwrap();
+        assert!(refused_start(&cluster.nodes[4].dir, &options).contains(error));
+    }
+}
+
+#[test]
+fn replica_whose_file_of_redis_has_missed_a_failover_follows_the_new_primary() {
+    let mut cluster =
+        Cluster { nodes: Vec::new(), port: ports::free_block(6).unwrap(), options: String::new() };
+    let id = |i: usize| i.to_string().repeat(40);
+    // Node 0 was replaced by node 1, which node 2 does not know.
+    for (own, primary, epoch) in [(0, 1, 5), (1, 1, 5), (2, 0, 1)] {
+        let line = |i: usize| {
+            let (port, myself) = (cluster.port_of(i), if i == own { "myself," } else { "" });
+            let (role, slots) = if i == primary {
+                ("master -".into(), "0-16383")
+            } else {
+                (format!("slave {}", id(primary)), "")
+            };
+            format!("{} 127.0.0.1:{port}@{} {myself}{role} 0 0 {epoch} connected {slots}\n", id(i), port + 1)
+        };
+        let dir = directory("shards");
+        std::fs::write(dir.join("nodes.conf"), (0..3).map(line).collect::<String>()).unwrap();
+        cluster.nodes.push(cluster.spawn(own, dir));
+    }
+    wait_until("one node has the slots and two replicas", || {
+        (0..3).any(|i| {
+            cluster.call(i, "INFO replication").contains("connected_slaves:2")
+                && cluster.call(i, "SET a 1") == "OK"
+        })
+    });
+}
+
+#[test]
+fn replica_moves_to_another_shard_without_its_keys() {
+    let cluster = Cluster::start("");
+    assert_eq!(cluster.call(3, &format!("CLUSTER REPLICATE {}", cluster.call(1, "CLUSTER MYID"))), "OK");
+    cluster.await_roles(1, 3);
+    assert_eq!([cluster.call(3, "DBSIZE"), cluster.call(0, &format!("INCR {TAG}n"))], ["0", "2"]);
+    assert_eq!(cluster.call(3, "CLUSTER REPLICATE NO ONE"), "OK");
+    cluster.await_reply(3, "ROLE", "master");
+}

@@ -1,0 +1,216 @@
+//! The run of a cluster: an operator creates it, faults are injected, and every shard must recover.
+//!
+//! Each shard is a group, so it has a checker of its own. [`World::watch`] is that of the host which is running.
+
+use crate::clock::ms;
+use crate::host::Process;
+use crate::invariants::InvariantChecker;
+use crate::net::HostId;
+use crate::node::MAP_FILE;
+use crate::plan::{FaultKind, Plan};
+use crate::world::{Failure, NODE_PORT, World, checker};
+use tanist_protocol::{NodeRole, WitnessRecord};
+use tanist_types::HashSlot;
+
+/// The state of a cluster's run.
+#[derive(Debug, Default)]
+pub(crate) struct Shards {
+    /// The checker of each shard, once the cluster exists. That of the `watched` one is in [`World::watch`] instead.
+    checkers: Vec<InvariantChecker>,
+    watched: usize,
+    ids: Vec<String>,
+    /// Whether the invariants do not apply yet.
+    pub(crate) is_forming: bool,
+}
+
+/// Turns a plan into that of a cluster.
+pub(crate) fn plan(plan: &mut Plan) {
+    use FaultKind::{Kill, Outage, Power, Relapse, Shutdown, Switchover};
+    let seed = plan.seed as usize;
+    // Shards of two have three witnesses, or one and those in their own nodes. Shards of three have none.
+    let (shards, size) = [(3, 2), (3, 2), (2, 2), (3, 2), (2, 3)][seed % 5];
+    (plan.shards, plan.nodes, plan.sentinels, plan.clients) = (shards, shards * size, 0, shards);
+    (plan.work.confirming, plan.work.wait, plan.work.reads_all, plan.work.timeout) =
+        (false, 0, true, ms(500));
+    (plan.trouble, plan.faults.every, plan.faults.at_once) = (ms(10_000), ms(300), 1 + seed % 3);
+    (plan.settings.majority, plan.settings.commits) = (false, !seed.is_multiple_of(4));
+    (plan.settings.down_after, plan.settings.silent_after) = [(500, 0), (2_000, 300)][seed / 4 % 2];
+    plan.faults.kinds.extend([Kill, Shutdown, Relapse]);
+    if !seed.is_multiple_of(3) {
+        plan.settings.fsync = "always";
+        plan.faults.kinds.extend([Power, Power, Outage]);
+    }
+    if seed.is_multiple_of(8) {
+        plan.faults.kinds = vec![Switchover];
+    }
+}
+
+fn shard_of_slot(slot: HashSlot, plan: &Plan) -> usize {
+    slot.index() * plan.shards / HashSlot::COUNT
+}
+
+/// Returns a hash tag that belongs to the shard of a client.
+pub(crate) fn hash_tag(client: usize, plan: &Plan) -> String {
+    let is_own = |tag: &String| shard_of_slot(HashSlot::of(tag.as_bytes()), plan) == client % plan.shards;
+    (0..u16::MAX).map(|number| format!("{{{number}}}")).find(is_own).unwrap_or_default()
+}
+
+impl World {
+    pub(crate) fn run_cluster(&mut self) -> Result<(), Failure> {
+        self.create_cluster()?;
+        (0..self.plan.clients).for_each(|client| self.start(HostId::client(client)));
+        self.run_with_faults()?;
+        let recovered = self
+            .wait_until("all shards have recovered", self.recovery_timeout(), |w| w.primaries().is_some());
+        if recovered.is_err() && self.has_lost_votes() {
+            return Ok(());
+        }
+        recovered?;
+        let before = self.writes_of_clients();
+        let written = self.wait_until("clients can write in every shard", ms(10_000), |w| {
+            w.writes_of_clients().iter().zip(&before).all(|(now, before)| now > before)
+        });
+        if written.is_err() && self.has_lost_votes() {
+            return Ok(());
+        }
+        written?;
+        self.stop_clients();
+        self.wait_until("nodes agree", ms(15_000), |w| {
+            w.clients_are_idle()
+                && w.primaries().is_some_and(|all| all.iter().all(|id| w.has_equal_positions(*id)))
+        })?;
+        self.primaries().into_iter().flatten().try_for_each(|primary| self.check_final_state(primary))
+    }
+
+    /// Sends the commands of `redis-cli --cluster create`.
+    fn create_cluster(&mut self) -> Result<(), Failure> {
+        let (shards, first) = (self.plan.shards, HostId::node(0).address());
+        // A node that changes its shard breaks the rules of a group.
+        self.shards.is_forming = true;
+        self.nodes().for_each(|id| self.start(id));
+        self.wait_until("the nodes have started", ms(20_000), |w| {
+            w.nodes().all(|id| !w.map_of(id).is_empty())
+        })?;
+        for id in self.nodes() {
+            let mut slots = HashSlot::all().filter(|slot| shard_of_slot(*slot, &self.plan) == id.0);
+            if let Some((first, last)) = slots.next().zip(slots.last()) {
+                self.order_line(id, &format!("CLUSTER ADDSLOTSRANGE {first} {last}"));
+            }
+            if id.0 > 0 {
+                self.order_line(id, &format!("CLUSTER MEET {first} {NODE_PORT}"));
+            }
+        }
+        self.wait_until("the nodes know each other", ms(20_000), |w| {
+            w.nodes().all(|id| w.map_of(id).lines().count() > w.plan.nodes)
+        })?;
+        self.run_for(ms(500))?;
+
+        for primary in self.nodes().take(shards) {
+            let map = self.map_of(primary);
+            let own = map.lines().find(|line| line.contains("myself")).unwrap_or_default();
+            let word = |text: &str| text.split([' ', ',']).next().unwrap_or_default().to_owned();
+            self.shards.ids.push(own.split("shard-id=").nth(1).map(word).unwrap_or_default());
+            for replica in self.mates(primary).skip(1) {
+                self.order_line(replica, &format!("CLUSTER REPLICATE {}", word(own)));
+            }
+        }
+        self.wait_until("the new cluster is ready", ms(30_000), |w| {
+            let has_members =
+                |id: &HostId| w.node_status(*id).is_some_and(|s| s.members == w.plan.nodes / shards);
+            w.primaries().is_some_and(|all| !w.plan.settings.commits || all.iter().all(has_members))
+        })?;
+        // The primaries add their witnesses, and the members record that they rely on their disks.
+        self.run_for(ms(2_000))?;
+        self.shards.checkers = (0..shards).map(|_| checker(&self.plan)).collect();
+        (self.watch, self.shards.is_forming) = (checker(&self.plan), false);
+        Ok(())
+    }
+
+    fn order_line(&mut self, to: HostId, line: &str) {
+        self.order(to, &line.split(' ').map(str::as_bytes).collect::<Vec<_>>());
+    }
+
+    /// Makes the checker of a host's shard the current one.
+    pub(crate) fn watch_shard_of(&mut self, id: HostId) {
+        if let Some(shard) = (id.0 % 10).checked_rem(self.shards.checkers.len()) {
+            self.watch_shard(shard);
+        }
+    }
+
+    fn watch_shard(&mut self, shard: usize) {
+        let Shards { checkers, watched, .. } = &mut self.shards;
+        let broken = self.watch.broken.take();
+        std::mem::swap(&mut self.watch, &mut checkers[std::mem::replace(watched, shard)]);
+        std::mem::swap(&mut self.watch, &mut checkers[shard]);
+        self.watch.broken = broken;
+    }
+
+    /// W31: checks the records of witnesses in a file of votes that has become durable.
+    pub(crate) fn votes_saved(&mut self, file: &[u8]) {
+        for (id, promises) in String::from_utf8_lossy(file).lines().filter_map(|line| line.split_once(' ')) {
+            let shard =
+                self.shards.ids.iter().position(|other| other == id).filter(|_| !self.shards.is_forming);
+            let Some((shard, record)) = shard.zip(promises.rsplit(' ').next().and_then(WitnessRecord::parse))
+            else {
+                continue;
+            };
+            self.watch_shard(shard);
+            let result =
+                self.watch.commits.as_mut().map_or(Ok(()), |commits| commits.witnesses.saved(record));
+            self.watch.fail_on_error(result);
+        }
+    }
+
+    /// The nodes of a node's group or shard, including itself.
+    pub(crate) fn mates(&self, node: HostId) -> impl Iterator<Item = HostId> + use<> {
+        let shards = self.plan.shards.max(1);
+        self.nodes().filter(move |id| id.0 % shards == node.0 % shards)
+    }
+
+    /// Whether a key belongs to the group or shard of a node.
+    pub(crate) fn owns(&self, node: HostId, key: &str) -> bool {
+        node.0
+            .checked_rem(self.plan.shards)
+            .is_none_or(|shard| shard == shard_of_slot(HashSlot::of(key.as_bytes()), &self.plan))
+    }
+
+    fn map_of(&self, id: HostId) -> String {
+        let file = self.hosts.get(id).and_then(|host| host.disk.read(MAP_FILE));
+        String::from_utf8_lossy(&file.unwrap_or_default()).into_owned()
+    }
+
+    /// Returns the primary of each shard, if its other nodes follow it and all nodes have stored that it has the slots.
+    fn primaries(&self) -> Option<Vec<HostId>> {
+        let leads = |id: &HostId| {
+            self.node_status(*id).is_some_and(|s| s.role == NodeRole::Primary) && self.all_follow(*id)
+        };
+        let all: Vec<HostId> = self
+            .nodes()
+            .take(self.plan.shards)
+            .map(|id| self.mates(id).find(leads))
+            .collect::<Option<_>>()?;
+        let lists = |map: &str, primary: &HostId| {
+            let address = format!(" {}:", primary.address());
+            map.lines().any(|line| {
+                line.contains(&address) && line.contains("master") && line.contains(" connected ")
+            })
+        };
+        self.nodes()
+            .map(|id| self.map_of(id))
+            .all(|map| all.iter().all(|primary| lists(&map, primary)))
+            .then_some(all)
+    }
+
+    /// Whether a shard may have to wait for an operator, because a member of quorum commit has lost its data.
+    fn has_lost_votes(&self) -> bool {
+        let has_lost = |id| self.node_status(id).is_some_and(|s| !s.voting);
+        self.plan.settings.commits && !self.plan.keeps_votes() && self.nodes().any(has_lost)
+    }
+
+    fn writes_of_clients(&self) -> Vec<u64> {
+        let written = |process: &Process| {
+            if let Process::Client(client) = process { Some(client.written) } else { None }
+        };
+        self.hosts.all().filter_map(|host| written(host.process.as_ref()?)).collect()
+    }
+}
