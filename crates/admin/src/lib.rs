@@ -8,6 +8,7 @@ pub mod account;
 pub mod client;
 pub mod diagnosis;
 pub mod environment;
+mod exclusions;
 pub mod failover;
 pub mod founding;
 pub mod health;

@@ -54,17 +54,27 @@ impl StepDown {
         let [account, sentinel_account] =
             [Kind::Node, Kind::Sentinel].map(|kind| self.users.account(kind, &group));
         let (address, mut client) = local_node::find(port, &account)?;
+        let run_id = client.info("server")?.text("run_id").to_owned();
+        let given = self.name.as_deref().or(group.given_name());
+        let sentinels = group.sentinels_to_ask(OwnSentinel::Packaged);
+        if let (Some(name), Some(address)) = (given, sentinels.first())
+            && let Ok(mut sentinel) = address.login(None)
+            && sentinel_account.log_in(&mut sentinel).is_ok()
+            && let Some(other) = other_group_of(&mut sentinel, name, &run_id)
+        {
+            bail!(
+                "the node on port {port} belongs to {other}, not to {name}; choose another one with --port"
+            );
+        }
         if !has_replicas(&mut client)? {
             print_progress("nothing to do: this node is not a primary with replicas that are connected");
             return Ok(());
         }
         let deadline = Instant::now() + Duration::from_secs(self.timeout);
-        let run_id = client.info("server")?.text("run_id").to_owned();
         let mut node = Node { address, account: &account, client: Some(client) };
-        let given = self.name.as_deref().or(group.given_name());
         let mut switchover = Switchover::new(Request::any(self.allow_lost_writes), &sentinel_account);
         // A sentinel may be stopping too, so the next one is asked after each failure.
-        for address in group.sentinels_to_ask(OwnSentinel::Packaged).iter().cycle() {
+        for address in sentinels.iter().cycle() {
             // Without the role, a request could replace the next primary.
             let result = node.is_replica().and_then(|is_replica| {
                 if is_replica {
@@ -135,6 +145,18 @@ fn group_of(sentinel: &mut Client, given: Option<&str>, run_id: &str) -> Result<
     let is_real = |group: &&Fields| group.text("runid") == run_id && group.number("num-other-sentinels") > 0;
     let real = groups.iter().find(is_real).map(|group| group.text("name"));
     sentinels::choose(&groups, given.or(real), |group| group.text("runid") == run_id)
+}
+
+/// Returns the group of the process `run_id`, if the sentinel has the group `name` and lists the process only in another one.
+fn other_group_of(sentinel: &mut Client, name: &str, run_id: &str) -> Option<String> {
+    let mut groups = sentinels::groups(sentinel).ok()?;
+    groups.iter().find(|group| group.text("name") == name)?;
+    groups.retain(|group| {
+        let replicas = sentinels::members(sentinel, "REPLICAS", group.text("name")).unwrap_or_default();
+        replicas.iter().chain([group]).any(|node| node.text("runid") == run_id)
+    });
+    let names: Vec<&str> = groups.iter().map(|group| group.text("name")).collect();
+    names.first().filter(|_| !names.contains(&name)).map(|other| (*other).to_owned())
 }
 
 fn has_replicas(node: &mut Client) -> Result<bool> {

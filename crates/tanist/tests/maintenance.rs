@@ -276,6 +276,39 @@ fn removed_hosts_that_return_and_elect_a_primary_do_not_replace_the_data() {
 }
 
 #[test]
+fn sentinel_that_never_met_the_removed_hosts_excludes_them_too() {
+    let group = Group::start(5, "");
+    group.healthy(0);
+    let ids = [3, 4].map(|i| call(&group.sentinel(i), "SENTINEL MYID"));
+    let gone = [3, 4].map(|i| [group.node(i), group.sentinel(i)]).concat();
+    for member in &gone {
+        call(member, "SHUTDOWN");
+    }
+    let forget = |member: &String| {
+        call(&group.sentinel(1), &format!("SENTINEL FORGET shop {}", member.replace(':', " ")))
+    };
+    tanist_lab::wait_until("the sentinel is like a new one", || {
+        gone.iter().all(|member| forget(member) == "0")
+    });
+    let leave = format!("leave --sentinel {} {}", group.sentinel(1), gone.join(" "));
+    assert!(!group.expect(&leave, 0, "removed from shop").contains("warning"));
+    let description = call(&group.sentinel(1), "SENTINEL MASTER shop");
+    assert!(ids.iter().all(|id| description.contains(id)), "{description}");
+    let epoch = description.split(' ').skip_while(|word| *word != "config-epoch").nth(1).unwrap();
+    assert!(epoch.parse::<u64>().unwrap() > 1 << 19);
+}
+
+#[test]
+fn node_of_another_group_does_not_step_down() {
+    let (group, jobs) = (Group::start(3, ""), Group::start(1, ""));
+    group.healthy(0);
+    assert_eq!(call(&group.sentinel(0), &format!("SENTINEL MONITOR jobs 127.0.0.1 {} 2", jobs.port)), "OK");
+    for port in [group.port, group.port + 1] {
+        group.expect(&format!("step-down --port {port} --name jobs"), 2, "belongs to shop, not to jobs");
+    }
+}
+
+#[test]
 fn failover_that_the_last_sentinel_forces_is_reported() {
     let group = Group::start(3, "");
     group.healthy(2);
@@ -318,6 +351,26 @@ fn replica_does_not_leave_while_the_primary_has_no_role() {
     let leave = format!("leave --port {} --sentinel {}", group.port + 1, group.sentinel(1));
     group.expect(&leave, 2, "does not work as the primary");
     assert_eq!([group.node(1), group.sentinel(1)].map(|member| call(&member, "PING")), ["PONG"; 2]);
+}
+
+#[test]
+fn host_with_the_only_working_disk_does_not_leave() {
+    let group = Group::start(3, "");
+    group.healthy(0);
+    for node in [1, 2].map(|i| group.node(i)) {
+        let [dir, file] = ["dir", "dbfilename"]
+            .map(|name| call(&node, &format!("CONFIG GET {name}")).replacen(&format!("{name} "), "", 1));
+        let path = format!("{dir}/{file}");
+        _ = std::fs::remove_file(&path);
+        std::fs::create_dir(path).unwrap();
+        tanist_lab::wait_until("a save has failed", || {
+            call(&node, "BGSAVE");
+            call(&node, "INFO persistence").contains("rdb_last_bgsave_status:err")
+        });
+    }
+    let leave = format!("leave --port {} --sentinel {}", group.port, group.sentinel(0));
+    group.expect(&leave, 2, "the only stored copy");
+    assert_eq!(call(&group.node(0), "SET k v"), "OK");
 }
 
 #[test]

@@ -12,6 +12,7 @@ use super::settings::{set_user, surplus_users};
 use super::survey::{self, OtherSentinel, Survey};
 use super::warn;
 use crate::client::{Client, Fields, Lookup, Value, fields, items};
+use crate::exclusions::Exclusions;
 use crate::output::{print_result, print_stderr};
 use crate::{host, sentinels};
 
@@ -204,8 +205,37 @@ fn share_password(other: &mut OtherSentinel, password: &str) -> Result<()> {
 }
 
 impl Started {
-    /// Makes the sentinel monitor the group, unless it does already.
+    /// Makes the sentinel monitor the group, and reject the same removed hosts as the others.
     pub(super) fn monitor(&mut self, plan: &Plan, login: &Login) -> Result<()> {
+        let name = plan.name.as_str();
+
+        let mut members: Vec<_> =
+            self.others.iter_mut().filter(|other| other.names_primary_of(plan)).collect();
+        let mut all = Exclusions::of(members.iter().filter_map(|other| other.group(name)));
+        let id = self.client.request(&["SENTINEL", "MYID"])?.as_str().unwrap_or_default().to_owned();
+        if all.contains(&id) {
+            // This host was removed. The others may accept its sentinel once that has lost its old list of the group.
+            self.client.call(&["SENTINEL", "REMOVE", name])?;
+            all = all.without(&id);
+            for other in &mut members {
+                let description = other.group(name).cloned().unwrap_or_default();
+                all.assign(&mut other.client, &description).with_context(|| {
+                    format!("the sentinel {} still excludes the one of this host", other.address)
+                })?;
+            }
+        }
+        self.add_group(plan, login)?;
+        if all != Exclusions::default() {
+            let description = fields(&self.client.request(&["SENTINEL", "MASTER", name])?);
+            if let Err(e) = all.assign(&mut self.client, &description) {
+                warn(format_args!("this sentinel would accept those of removed hosts: {e}"));
+            }
+        }
+        Ok(())
+    }
+
+    /// Adds the group to the sentinel, unless it has it already.
+    fn add_group(&mut self, plan: &Plan, login: &Login) -> Result<()> {
         let name = plan.name.as_str();
         let (user, password) = (login.user.as_deref().unwrap_or_default(), login.password.as_str());
         let new = || Configuration::new(Kind::Sentinel, name);

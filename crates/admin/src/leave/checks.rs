@@ -101,6 +101,51 @@ pub(super) fn require_replicas(group: &mut Group, node: &mut Client, is_primary:
     Ok(())
 }
 
+/// Fails if the sentinels that are removed or do not reply could have elected a primary that stays. The removal would replace
+/// its data.
+pub(super) fn require_no_rival(replying: usize, silent: &[String], gone: usize) -> Result<()> {
+    if !silent.is_empty() && silent.len() + gone > replying {
+        bail!(
+            "nothing was changed: most sentinels do not reply. If only the network is down, they may have another primary, \
+             whose writes would be lost. First start {}, or name all hosts that are gone for good in one command",
+            silent.join(" and ")
+        );
+    }
+    Ok(())
+}
+
+/// Fails if the `node` that leaves can write its files, and no other one that has the data can. Returns a reason to wait if
+/// their files may not be complete yet.
+pub(super) fn require_stored_copy(group: &mut Group, node: &mut Client) -> Result<Option<String>> {
+    let own = node.info("default")?;
+    if has_disk_fault(&own) {
+        return Ok(None);
+    }
+    let (mut faulty, mut writing) = (Vec::new(), None);
+    for address in group.listed("REPLICAS")?.into_iter().chain([group.primary()?]) {
+        let address = address.to_string();
+        let info = group.node_account.connect(&address).and_then(|mut other| Ok(other.info("default")?));
+        let Ok(info) = info else { continue };
+        if info.text("run_id") == own.text("run_id") || info.text("master_link_status") == "down" {
+            continue;
+        } else if has_disk_fault(&info) {
+            faulty.push(address);
+        } else if info.number("aof_rewrite_in_progress") + info.number("aof_rewrite_scheduled") > 0 {
+            writing = Some(format!("nothing was changed: {address} is still writing its append-only file"));
+        } else {
+            return Ok(None);
+        }
+    }
+    if writing.is_none() && !faulty.is_empty() {
+        bail!(
+            "nothing was changed: no other node can write its files, so this host may have the only stored copy of the data. \
+             First repair the disk of {}, or add a host",
+            faulty.join(" or ")
+        );
+    }
+    Ok(writing)
+}
+
 /// Fails if writes would stop as soon as these nodes do.
 pub(super) fn require_majority(group: &Group, members: &[QuorumMember], leaving: &[String]) -> Result<()> {
     if leaving.is_empty() {
@@ -162,6 +207,16 @@ mod tests {
             let members: Vec<_> = (0..all).map(member).collect();
             let result = require_commit("g", &members, &[(all - 1).to_string()]);
             assert_eq!(result.is_ok(), may_leave, "{connected} of {all}");
+        }
+    }
+
+    #[test]
+    fn minority_removes_hosts_only_if_no_silent_one_stays() {
+        for (replying, silent, gone, may_leave) in
+            [(2, 1, 2, false), (1, 1, 1, false), (2, 0, 3, true), (2, 1, 1, true)]
+        {
+            let result = require_no_rival(replying, &vec!["h:1".to_owned(); silent], gone);
+            assert_eq!(result.is_ok(), may_leave, "{replying} reply, {silent} do not, {gone} are gone");
         }
     }
 

@@ -17,8 +17,8 @@ use clap::Args;
 use tanist_topology::{Endpoint, Kind};
 
 use self::checks::{
-    quorum_members, require_commit, require_majority, require_permission, require_replicas,
-    require_sentinels, require_witnesses,
+    quorum_members, require_commit, require_majority, require_no_rival, require_permission, require_replicas,
+    require_sentinels, require_stored_copy, require_witnesses,
 };
 use self::local::Local;
 use self::removal::{Departure, Remaining};
@@ -156,6 +156,7 @@ impl Leave {
         require_replicas(group, &mut node.client, is_primary)?;
         require_majority(group, &members, &departure.ids)?;
         require_sentinels(remaining.len(), &silent, &group.access)?;
+        self.retry(|| require_stored_copy(group, &mut node.client))?;
         warn_of_silent(&silent, &group.access);
 
         if is_primary {
@@ -230,9 +231,9 @@ impl Leave {
                 group.access.suggest_local("join HOST...")
             );
         }
-        let others = group.listed("SENTINELS")?.into_iter().filter(|sentinel| !is_gone(sentinel));
+        let (removed, others): (Vec<_>, Vec<_>) = group.listed("SENTINELS")?.into_iter().partition(is_gone);
         let addresses =
-            [group.access.sentinel.clone()].into_iter().chain(others.map(|other| other.to_string()));
+            [group.access.sentinel.clone()].into_iter().chain(others.iter().map(Endpoint::to_string));
         let (mut remaining, silent) = connect_all(group, addresses.collect())?;
         warn_of_silent(&silent, &group.access);
         let mut departure = Departure::default();
@@ -261,6 +262,9 @@ impl Leave {
                     group.access.suggest_local("leave")
                 );
             }
+        }
+        if members.is_empty() {
+            require_no_rival(remaining.len(), &silent, removed.len())?;
         }
         require_commit(&group.name, &members, &departure.ids)?;
         if !departure.ids.is_empty() {

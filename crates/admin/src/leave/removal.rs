@@ -11,6 +11,7 @@ use tanist_topology::Endpoint;
 use super::Leave;
 use crate::client::{Client, Fields, Lookup, fields};
 use crate::diagnosis::QuorumMember;
+use crate::exclusions::Exclusions;
 use crate::output::{print_progress, print_stderr};
 use crate::remote::Group;
 use crate::{host, sentinels};
@@ -77,6 +78,9 @@ impl Leave {
                 ));
             }
         }
+        if !self.gone.is_empty() {
+            self.keep_out(remaining, name, departure)?;
+        }
         let Some(sentinel) = remaining.first_mut() else { return Ok(()) };
         let mut nodes = sentinels::members(&mut sentinel.client, "REPLICAS", name)?;
         let primary = fields(&sentinel.client.request(&["SENTINEL", "MASTER", name])?);
@@ -86,14 +90,6 @@ impl Leave {
         {
             print_stderr(format_args!(
                 "warning: the removed sentinel may still count as a witness ({why:#})"
-            ));
-        }
-        if !self.gone.is_empty()
-            && let Err(why) = self.renew(sentinel, name)
-        {
-            print_stderr(format_args!(
-                "warning: the removed hosts could still elect a primary of their own ({why:#}). Send `SENTINEL RENEW {name}` \
-                 to a sentinel later"
             ));
         }
         nodes.push(primary);
@@ -109,8 +105,30 @@ impl Leave {
         Ok(())
     }
 
-    /// Moves the group to an epoch that the removed hosts will not reach with elections of their own.
-    fn renew(&self, sentinel: &mut Remaining, name: &str) -> Result<()> {
+    /// Lets every sentinel reject the removed ones, and lets one of them renew the group.
+    fn keep_out(&self, remaining: &mut [Remaining], name: &str, departure: &Departure) -> Result<()> {
+        let describe = |one: &mut Remaining| Ok(fields(&one.client.request(&["SENTINEL", "MASTER", name])?));
+        let descriptions: Vec<Fields> = remaining.iter_mut().map(describe).collect::<Result<_>>()?;
+        let all = Exclusions::of(&descriptions);
+        for (sentinel, description) in remaining.iter_mut().zip(&descriptions) {
+            if all.assign(&mut sentinel.client, description).is_err() {
+                departure.may_return.set(true);
+            }
+        }
+        // A sentinel of an earlier version neither shows nor takes exclusions, and may be the only one that has them.
+        let mut results = remaining.iter_mut().map(|sentinel| self.renew(sentinel, name));
+        if let Some(Err(why)) = results.find(|renewed| !matches!(renewed, Ok(false))) {
+            print_stderr(format_args!(
+                "warning: the removed hosts could still elect a primary of their own ({why:#}). Send `SENTINEL RENEW {name}` \
+                 to a sentinel later"
+            ));
+        }
+        Ok(())
+    }
+
+    /// Moves the group to an epoch that the removed hosts will not reach with elections of their own. Returns whether this
+    /// sentinel has seen a need for that.
+    fn renew(&self, sentinel: &mut Remaining, name: &str) -> Result<bool> {
         let mut goal = None;
         self.retry(|| {
             let group = fields(&sentinel.client.request(&["SENTINEL", "MASTER", name])?);
@@ -125,7 +143,8 @@ impl Leave {
             goal = goal.or(reply.as_int());
             let is_done = goal == Some(0) || is_unavailable(&error);
             Ok((!is_done).then(|| format!("the primary was not elected again. {error}")))
-        })
+        })?;
+        Ok(goal.is_some_and(|goal| goal > 0))
     }
 
     /// Lets the primary give up its witnesses. It would keep a missing one listed until another sentinel could replace it.
