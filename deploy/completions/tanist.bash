@@ -137,7 +137,7 @@ _tanist() {
             return 0
             ;;
         tanist__subcmd__drill)
-            opts="-h --runs --json --dir --accept-loss --sentinel --name --tls --cacert --cert --key --any-host --writers --confirming --pipeline --rate --warm-up --patience --down-for --coordinated --down-after --nodes --sentinels --port --directive --sentinel-directive --server-bin --sentinel-bin --proxies --keep --help crash hang reboot planned cut-off outage full-disk"
+            opts="-h --runs --json --dir --accept-loss --sentinel --cluster --name --tls --cacert --cert --key --any-host --writers --confirming --pipeline --rate --warm-up --patience --down-for --coordinated --down-after --shards --nodes --sentinels --port --directive --sentinel-directive --server-bin --sentinel-bin --proxies --keep --help crash hang reboot planned cut-off outage full-disk"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -152,6 +152,10 @@ _tanist() {
                     return 0
                     ;;
                 --sentinel)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --cluster)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
@@ -203,6 +207,10 @@ _tanist() {
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
+                --shards)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
                 --nodes)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
@@ -239,7 +247,7 @@ _tanist() {
             return 0
             ;;
         tanist__subcmd__durability)
-            opts="-h --fault --writers --rate --coordinated --json --down-after --nodes --sentinels --port --directive --sentinel-directive --server-bin --sentinel-bin --proxies --keep --help"
+            opts="-h --fault --writers --rate --coordinated --json --down-after --shards --nodes --sentinels --port --directive --sentinel-directive --server-bin --sentinel-bin --proxies --keep --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -258,6 +266,10 @@ _tanist() {
                     return 0
                     ;;
                 --down-after)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --shards)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
@@ -539,7 +551,7 @@ _tanist() {
             return 0
             ;;
         tanist__subcmd__serve)
-            opts="-h --dir --sentinel --name --tls --cacert --cert --key --any-host --listen --help"
+            opts="-h --dir --sentinel --cluster --name --tls --cacert --cert --key --any-host --listen --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -550,6 +562,10 @@ _tanist() {
                     return 0
                     ;;
                 --sentinel)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --cluster)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
@@ -595,7 +611,7 @@ _tanist() {
             return 0
             ;;
         tanist__subcmd__status)
-            opts="-h --dir --sentinel --name --tls --cacert --cert --key --any-host --user --sentinel-user --json --wait --agree --help"
+            opts="-h --dir --sentinel --cluster --name --tls --cacert --cert --key --any-host --user --sentinel-user --json --wait --agree --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -606,6 +622,10 @@ _tanist() {
                     return 0
                     ;;
                 --sentinel)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --cluster)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
@@ -691,13 +711,17 @@ _tanist() {
             return 0
             ;;
         tanist__subcmd__up)
-            opts="-h --topology --nodes --sentinels --dir --port --sentinel-port --name --down-after --quorum-commit --tls --directive --sentinel-directive --detach --server-bin --sentinel-bin --help"
+            opts="-h --topology --shards --nodes --sentinels --dir --port --sentinel-port --name --down-after --quorum-commit --tls --directive --sentinel-directive --detach --server-bin --sentinel-bin --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
             fi
             case "${prev}" in
                 --topology)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --shards)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
@@ -753,13 +777,17 @@ _tanist() {
             return 0
             ;;
         tanist__subcmd__watch)
-            opts="-h --sentinel --name --tls --cacert --cert --key --any-host --for --writers --rate --max-gap --json --help"
+            opts="-h --sentinel --cluster --name --tls --cacert --cert --key --any-host --for --writers --rate --max-gap --json --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
             fi
             case "${prev}" in
                 --sentinel)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --cluster)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;

@@ -26,13 +26,13 @@ end
 
 complete -c tanist -n "__fish_tanist_needs_command" -s h -l help -d 'Print help'
 complete -c tanist -n "__fish_tanist_needs_command" -s V -l version -d 'Print version'
-complete -c tanist -n "__fish_tanist_needs_command" -f -a "up" -d 'Start a group on this host and show its state; Ctrl-C stops it'
+complete -c tanist -n "__fish_tanist_needs_command" -f -a "up" -d 'Start a group or a cluster on this host and show its state; Ctrl-C stops it'
 complete -c tanist -n "__fish_tanist_needs_command" -f -a "join" -d 'Make the node and the sentinel of this host members of a group'
 complete -c tanist -n "__fish_tanist_needs_command" -f -a "leave" -d 'Remove a host from its group for good'
-complete -c tanist -n "__fish_tanist_needs_command" -f -a "status" -d 'Show the state of a group'
-complete -c tanist -n "__fish_tanist_needs_command" -f -a "serve" -d 'Show the state of a group in a browser'
+complete -c tanist -n "__fish_tanist_needs_command" -f -a "status" -d 'Show the state of a group or a cluster'
+complete -c tanist -n "__fish_tanist_needs_command" -f -a "serve" -d 'Show the state of a group or a cluster in a browser'
 complete -c tanist -n "__fish_tanist_needs_command" -f -a "failover" -d 'Replace the primary in a planned switchover, without losing a write'
-complete -c tanist -n "__fish_tanist_needs_command" -f -a "watch" -d 'Write to a group while you work on it, and report gaps and lost writes'
+complete -c tanist -n "__fish_tanist_needs_command" -f -a "watch" -d 'Write to a group, or to each shard of a cluster, while you work on it, and report gaps and lost writes'
 complete -c tanist -n "__fish_tanist_needs_command" -f -a "down" -d 'Stop a group and keep its data'
 complete -c tanist -n "__fish_tanist_needs_command" -f -a "drill" -d 'Make the primary fail and report which writes were lost'
 complete -c tanist -n "__fish_tanist_needs_command" -f -a "durability" -d 'Show how many acknowledged writes a group with these settings can lose'
@@ -45,7 +45,8 @@ complete -c tanist -n "__fish_tanist_needs_command" -f -a "server" -d 'Run one n
 complete -c tanist -n "__fish_tanist_needs_command" -f -a "sentinel" -d 'Run one sentinel, like redis-sentinel'
 complete -c tanist -n "__fish_tanist_needs_command" -f -a "container" -d 'Run a program as the entry point of a container'
 complete -c tanist -n "__fish_tanist_using_subcommand up" -l topology -d 'File that describes the group: its members and their directives. Each of its hosts gets a loopback address' -r -F
-complete -c tanist -n "__fish_tanist_using_subcommand up" -l nodes -d 'Number of nodes: one primary, the others replicas [default in a new group: 3]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand up" -l shards -d 'Start a cluster with this many shards instead of a group with sentinels' -r
+complete -c tanist -n "__fish_tanist_using_subcommand up" -l nodes -d 'Number of nodes: one primary, the others replicas [default in a new group: 3; in each shard of a cluster: 2]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand up" -l sentinels -d 'Number of sentinels [default in a new group: 3]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand up" -l dir -d 'Directory for data, configuration and logs; created if missing' -r -F
 complete -c tanist -n "__fish_tanist_using_subcommand up" -l port -d 'Port of the first node; the others follow [default in a new group: 6379]' -r
@@ -88,6 +89,7 @@ complete -c tanist -n "__fish_tanist_using_subcommand leave" -l any-host -d 'Acc
 complete -c tanist -n "__fish_tanist_using_subcommand leave" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c tanist -n "__fish_tanist_using_subcommand status" -l dir -d 'Directory of the group' -r -F
 complete -c tanist -n "__fish_tanist_using_subcommand status" -l sentinel -d 'A sentinel of a group that `tanist up` did not start. Passwords are read from REDISCLI_AUTH, or from TANIST_PASSWORD for the nodes and TANIST_SENTINEL_PASSWORD for the sentinels' -r
+complete -c tanist -n "__fish_tanist_using_subcommand status" -l cluster -d 'A node of a cluster that `tanist up` did not start. The password is read from REDISCLI_AUTH or TANIST_PASSWORD' -r
 complete -c tanist -n "__fish_tanist_using_subcommand status" -l name -d 'Name of the group, if the sentinel has several' -r
 complete -c tanist -n "__fish_tanist_using_subcommand status" -l cacert -d 'Certificates of the authorities that issued those of the servers [default: the authorities of this system]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand status" -l cert -d 'Certificate to show to the servers (tls-auth-clients)' -r
@@ -102,6 +104,7 @@ complete -c tanist -n "__fish_tanist_using_subcommand status" -l agree -d 'Requi
 complete -c tanist -n "__fish_tanist_using_subcommand status" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c tanist -n "__fish_tanist_using_subcommand serve" -l dir -d 'Directory of the group' -r -F
 complete -c tanist -n "__fish_tanist_using_subcommand serve" -l sentinel -d 'A sentinel of a group that `tanist up` did not start. Passwords are read from REDISCLI_AUTH, or from TANIST_PASSWORD for the nodes and TANIST_SENTINEL_PASSWORD for the sentinels' -r
+complete -c tanist -n "__fish_tanist_using_subcommand serve" -l cluster -d 'A node of a cluster that `tanist up` did not start. The password is read from REDISCLI_AUTH or TANIST_PASSWORD' -r
 complete -c tanist -n "__fish_tanist_using_subcommand serve" -l name -d 'Name of the group, if the sentinel has several' -r
 complete -c tanist -n "__fish_tanist_using_subcommand serve" -l cacert -d 'Certificates of the authorities that issued those of the servers [default: the authorities of this system]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand serve" -l cert -d 'Certificate to show to the servers (tls-auth-clients)' -r
@@ -123,13 +126,14 @@ complete -c tanist -n "__fish_tanist_using_subcommand failover" -l tls -d 'Conne
 complete -c tanist -n "__fish_tanist_using_subcommand failover" -l any-host -d 'Accept certificates of the authorities for any host'
 complete -c tanist -n "__fish_tanist_using_subcommand failover" -l allow-lost-writes -d 'Switch over even if that can lose writes: with only sentinels of Redis, or if the sentinel cannot reach the primary'
 complete -c tanist -n "__fish_tanist_using_subcommand failover" -s h -l help -d 'Print help'
-complete -c tanist -n "__fish_tanist_using_subcommand watch" -l sentinel -d 'A sentinel of the group. Passwords are read from REDISCLI_AUTH, or from TANIST_PASSWORD for the nodes and TANIST_SENTINEL_PASSWORD for the sentinels' -r
+complete -c tanist -n "__fish_tanist_using_subcommand watch" -l sentinel -d 'A sentinel of a group that `tanist up` did not start. Passwords are read from REDISCLI_AUTH, or from TANIST_PASSWORD for the nodes and TANIST_SENTINEL_PASSWORD for the sentinels' -r
+complete -c tanist -n "__fish_tanist_using_subcommand watch" -l cluster -d 'A node of a cluster that `tanist up` did not start. The password is read from REDISCLI_AUTH or TANIST_PASSWORD' -r
 complete -c tanist -n "__fish_tanist_using_subcommand watch" -l name -d 'Name of the group, if the sentinel has several' -r
 complete -c tanist -n "__fish_tanist_using_subcommand watch" -l cacert -d 'Certificates of the authorities that issued those of the servers [default: the authorities of this system]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand watch" -l cert -d 'Certificate to show to the servers (tls-auth-clients)' -r
 complete -c tanist -n "__fish_tanist_using_subcommand watch" -l key -d 'Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted' -r
 complete -c tanist -n "__fish_tanist_using_subcommand watch" -l for -d 'End after this many seconds' -r
-complete -c tanist -n "__fish_tanist_using_subcommand watch" -l writers -d 'Number of clients that write' -r
+complete -c tanist -n "__fish_tanist_using_subcommand watch" -l writers -d 'Number of clients that write; in a cluster, to each shard' -r
 complete -c tanist -n "__fish_tanist_using_subcommand watch" -l rate -d 'Writes per second and client' -r
 complete -c tanist -n "__fish_tanist_using_subcommand watch" -l max-gap -d 'Longest accepted time without an acknowledged write, in milliseconds' -r
 complete -c tanist -n "__fish_tanist_using_subcommand watch" -l tls -d 'Connect with TLS; a temporary group then uses it, too'
@@ -142,6 +146,7 @@ complete -c tanist -n "__fish_tanist_using_subcommand down" -s h -l help -d 'Pri
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -l runs -d 'Number of runs; with several, the report shows medians' -r
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -l dir -d 'Use the running group in this directory instead of a temporary one' -r -F
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -l sentinel -d 'A sentinel of a group that `tanist up` did not start. Passwords are read from REDISCLI_AUTH, or from TANIST_PASSWORD for the nodes and TANIST_SENTINEL_PASSWORD for the sentinels' -r
+complete -c tanist -n "__fish_tanist_using_subcommand drill" -l cluster -d 'A node of a cluster that `tanist up` did not start. The password is read from REDISCLI_AUTH or TANIST_PASSWORD' -r
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -l name -d 'Name of the group, if the sentinel has several' -r
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -l cacert -d 'Certificates of the authorities that issued those of the servers [default: the authorities of this system]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -l cert -d 'Certificate to show to the servers (tls-auth-clients)' -r
@@ -153,8 +158,9 @@ complete -c tanist -n "__fish_tanist_using_subcommand drill" -l rate -d 'Maximum
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -l warm-up -d 'Time of writing before the fault, in milliseconds' -r
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -l patience -d 'Time limit for the failover, and then for the recovery, in seconds' -r
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -l down-for -d 'How long the primary stays down, stopped or cut off, in milliseconds [default: 0 for reboot and outage, 8000 for cut-off, else until the failover is complete]' -r
-complete -c tanist -n "__fish_tanist_using_subcommand drill" -l down-after -d 'down-after-milliseconds of the sentinels [default: 1000, and silent-after-milliseconds 300]' -r
-complete -c tanist -n "__fish_tanist_using_subcommand drill" -l nodes -d 'Number of nodes, at least 2 [default: 3]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand drill" -l down-after -d 'down-after-milliseconds of the sentinels, or cluster-node-timeout [default: 1000, and silent-after-milliseconds 300]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand drill" -l shards -d 'Test a cluster with this many shards instead of a group with sentinels; the fault hits the first shard' -r
+complete -c tanist -n "__fish_tanist_using_subcommand drill" -l nodes -d 'Number of nodes, at least 2 [default: 3; in each shard of a cluster: 2]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -l sentinels -d 'Number of sentinels [default: 3]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -l port -d 'First port of the temporary group; the others follow [default: any free ports]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -l directive -d 'Directive for every node, \'NAME VALUE\'; can be repeated' -r
@@ -172,14 +178,15 @@ complete -c tanist -n "__fish_tanist_using_subcommand drill" -s h -l help -d 'Pr
 complete -c tanist -n "__fish_tanist_using_subcommand durability" -l fault -d 'Fault to test; can be repeated [default: all but full-disk]' -r -f -a "crash\t'Kill the primary (SIGKILL); start it again after the failover'
 hang\t'Stop the primary (SIGSTOP); continue it after the failover'
 reboot\t'Kill the primary, delete its data and start it again at once'
-planned\t'Replace the primary with SENTINEL FAILOVER; no write may be lost'
+planned\t'Replace the primary with SENTINEL FAILOVER or CLUSTER FAILOVER; no write may be lost'
 cut-off\t'Separate the primary and the clients on its host from the group; reconnect them later'
 outage\t'Kill all nodes at once and start them again'
 full-disk\t'Let all writes to the primary\'s files fail until the failover; no write may be lost'"
 complete -c tanist -n "__fish_tanist_using_subcommand durability" -l writers -d 'Number of clients that write' -r
 complete -c tanist -n "__fish_tanist_using_subcommand durability" -l rate -d 'Maximum writes per second and client [default: no limit]' -r
-complete -c tanist -n "__fish_tanist_using_subcommand durability" -l down-after -d 'down-after-milliseconds of the sentinels [default: 1000, and silent-after-milliseconds 300]' -r
-complete -c tanist -n "__fish_tanist_using_subcommand durability" -l nodes -d 'Number of nodes, at least 2 [default: 3]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand durability" -l down-after -d 'down-after-milliseconds of the sentinels, or cluster-node-timeout [default: 1000, and silent-after-milliseconds 300]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand durability" -l shards -d 'Test a cluster with this many shards instead of a group with sentinels; the fault hits the first shard' -r
+complete -c tanist -n "__fish_tanist_using_subcommand durability" -l nodes -d 'Number of nodes, at least 2 [default: 3; in each shard of a cluster: 2]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand durability" -l sentinels -d 'Number of sentinels [default: 3]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand durability" -l port -d 'First port of the temporary group; the others follow [default: any free ports]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand durability" -l directive -d 'Directive for every node, \'NAME VALUE\'; can be repeated' -r

@@ -30,8 +30,9 @@ _tanist() {
         case $line[1] in
             (up)
 _arguments "${_arguments_options[@]}" : \
-'(--nodes --sentinels --port --sentinel-port --name)--topology=[File that describes the group\: its members and their directives. Each of its hosts gets a loopback address]:FILE:_files' \
-'--nodes=[Number of nodes\: one primary, the others replicas \[default in a new group\: 3\]]:NODES:_default' \
+'(--shards --nodes --sentinels --port --sentinel-port --name)--topology=[File that describes the group\: its members and their directives. Each of its hosts gets a loopback address]:FILE:_files' \
+'(--sentinels --sentinel-port --sentinel-directive --sentinel-bin)--shards=[Start a cluster with this many shards instead of a group with sentinels]:N:_default' \
+'--nodes=[Number of nodes\: one primary, the others replicas \[default in a new group\: 3; in each shard of a cluster\: 2\]]:NODES:_default' \
 '--sentinels=[Number of sentinels \[default in a new group\: 3\]]:SENTINELS:_default' \
 '--dir=[Directory for data, configuration and logs; created if missing]:DIR:_files' \
 '--port=[Port of the first node; the others follow \[default in a new group\: 6379\]]:PORT:_default' \
@@ -89,8 +90,9 @@ _arguments "${_arguments_options[@]}" : \
 ;;
 (status)
 _arguments "${_arguments_options[@]}" : \
-'(--sentinel)--dir=[Directory of the group]:DIR:_files' \
+'(--sentinel --cluster)--dir=[Directory of the group]:DIR:_files' \
 '--sentinel=[A sentinel of a group that \`tanist up\` did not start. Passwords are read from REDISCLI_AUTH, or from TANIST_PASSWORD for the nodes and TANIST_SENTINEL_PASSWORD for the sentinels]:HOST:PORT:_default' \
+'(--sentinel)--cluster=[A node of a cluster that \`tanist up\` did not start. The password is read from REDISCLI_AUTH or TANIST_PASSWORD]:HOST:PORT:_default' \
 '--name=[Name of the group, if the sentinel has several]:NAME:_default' \
 '--cacert=[Certificates of the authorities that issued those of the servers \[default\: the authorities of this system\]]:FILE:_default' \
 '--cert=[Certificate to show to the servers (tls-auth-clients)]:FILE:_default' \
@@ -108,8 +110,9 @@ _arguments "${_arguments_options[@]}" : \
 ;;
 (serve)
 _arguments "${_arguments_options[@]}" : \
-'(--sentinel)--dir=[Directory of the group]:DIR:_files' \
+'(--sentinel --cluster)--dir=[Directory of the group]:DIR:_files' \
 '--sentinel=[A sentinel of a group that \`tanist up\` did not start. Passwords are read from REDISCLI_AUTH, or from TANIST_PASSWORD for the nodes and TANIST_SENTINEL_PASSWORD for the sentinels]:HOST:PORT:_default' \
+'(--sentinel)--cluster=[A node of a cluster that \`tanist up\` did not start. The password is read from REDISCLI_AUTH or TANIST_PASSWORD]:HOST:PORT:_default' \
 '--name=[Name of the group, if the sentinel has several]:NAME:_default' \
 '--cacert=[Certificates of the authorities that issued those of the servers \[default\: the authorities of this system\]]:FILE:_default' \
 '--cert=[Certificate to show to the servers (tls-auth-clients)]:FILE:_default' \
@@ -141,13 +144,14 @@ _arguments "${_arguments_options[@]}" : \
 ;;
 (watch)
 _arguments "${_arguments_options[@]}" : \
-'--sentinel=[A sentinel of the group. Passwords are read from REDISCLI_AUTH, or from TANIST_PASSWORD for the nodes and TANIST_SENTINEL_PASSWORD for the sentinels]:HOST:PORT:_default' \
+'--sentinel=[A sentinel of a group that \`tanist up\` did not start. Passwords are read from REDISCLI_AUTH, or from TANIST_PASSWORD for the nodes and TANIST_SENTINEL_PASSWORD for the sentinels]:HOST:PORT:_default' \
+'(--sentinel)--cluster=[A node of a cluster that \`tanist up\` did not start. The password is read from REDISCLI_AUTH or TANIST_PASSWORD]:HOST:PORT:_default' \
 '--name=[Name of the group, if the sentinel has several]:NAME:_default' \
 '--cacert=[Certificates of the authorities that issued those of the servers \[default\: the authorities of this system\]]:FILE:_default' \
 '--cert=[Certificate to show to the servers (tls-auth-clients)]:FILE:_default' \
 '--key=[Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted]:FILE:_default' \
 '--for=[End after this many seconds]:S:_default' \
-'--writers=[Number of clients that write]:WRITERS:_default' \
+'--writers=[Number of clients that write; in a cluster, to each shard]:WRITERS:_default' \
 '--rate=[Writes per second and client]:RATE:_default' \
 '--max-gap=[Longest accepted time without an acknowledged write, in milliseconds]:MS:_default' \
 '--tls[Connect with TLS; a temporary group then uses it, too]' \
@@ -170,6 +174,7 @@ _arguments "${_arguments_options[@]}" : \
 '--runs=[Number of runs; with several, the report shows medians]:RUNS:_default' \
 '--dir=[Use the running group in this directory instead of a temporary one]:DIR:_files' \
 '--sentinel=[A sentinel of a group that \`tanist up\` did not start. Passwords are read from REDISCLI_AUTH, or from TANIST_PASSWORD for the nodes and TANIST_SENTINEL_PASSWORD for the sentinels]:HOST:PORT:_default' \
+'(--sentinel)--cluster=[A node of a cluster that \`tanist up\` did not start. The password is read from REDISCLI_AUTH or TANIST_PASSWORD]:HOST:PORT:_default' \
 '--name=[Name of the group, if the sentinel has several]:NAME:_default' \
 '--cacert=[Certificates of the authorities that issued those of the servers \[default\: the authorities of this system\]]:FILE:_default' \
 '--cert=[Certificate to show to the servers (tls-auth-clients)]:FILE:_default' \
@@ -181,8 +186,9 @@ _arguments "${_arguments_options[@]}" : \
 '--warm-up=[Time of writing before the fault, in milliseconds]:MS:_default' \
 '--patience=[Time limit for the failover, and then for the recovery, in seconds]:S:_default' \
 '--down-for=[How long the primary stays down, stopped or cut off, in milliseconds \[default\: 0 for reboot and outage, 8000 for cut-off, else until the failover is complete\]]:MS:_default' \
-'--down-after=[down-after-milliseconds of the sentinels \[default\: 1000, and silent-after-milliseconds 300\]]:MS:_default' \
-'--nodes=[Number of nodes, at least 2 \[default\: 3\]]:NODES:_default' \
+'--down-after=[down-after-milliseconds of the sentinels, or cluster-node-timeout \[default\: 1000, and silent-after-milliseconds 300\]]:MS:_default' \
+'(--sentinels --sentinel-directive --sentinel-bin --proxies)--shards=[Test a cluster with this many shards instead of a group with sentinels; the fault hits the first shard]:N:_default' \
+'--nodes=[Number of nodes, at least 2 \[default\: 3; in each shard of a cluster\: 2\]]:NODES:_default' \
 '--sentinels=[Number of sentinels \[default\: 3\]]:SENTINELS:_default' \
 '--port=[First port of the temporary group; the others follow \[default\: any free ports\]]:PORT:_default' \
 '*--directive=[Directive for every node, '\''NAME VALUE'\''; can be repeated]:LINE:_default' \
@@ -201,7 +207,7 @@ _arguments "${_arguments_options[@]}" : \
 ':fault -- What happens to the primary:((crash\:"Kill the primary (SIGKILL); start it again after the failover"
 hang\:"Stop the primary (SIGSTOP); continue it after the failover"
 reboot\:"Kill the primary, delete its data and start it again at once"
-planned\:"Replace the primary with SENTINEL FAILOVER; no write may be lost"
+planned\:"Replace the primary with SENTINEL FAILOVER or CLUSTER FAILOVER; no write may be lost"
 cut-off\:"Separate the primary and the clients on its host from the group; reconnect them later"
 outage\:"Kill all nodes at once and start them again"
 full-disk\:"Let all writes to the primary'\''s files fail until the failover; no write may be lost"))' \
@@ -212,14 +218,15 @@ _arguments "${_arguments_options[@]}" : \
 '*--fault=[Fault to test; can be repeated \[default\: all but full-disk\]]:FAULT:((crash\:"Kill the primary (SIGKILL); start it again after the failover"
 hang\:"Stop the primary (SIGSTOP); continue it after the failover"
 reboot\:"Kill the primary, delete its data and start it again at once"
-planned\:"Replace the primary with SENTINEL FAILOVER; no write may be lost"
+planned\:"Replace the primary with SENTINEL FAILOVER or CLUSTER FAILOVER; no write may be lost"
 cut-off\:"Separate the primary and the clients on its host from the group; reconnect them later"
 outage\:"Kill all nodes at once and start them again"
 full-disk\:"Let all writes to the primary'\''s files fail until the failover; no write may be lost"))' \
 '--writers=[Number of clients that write]:WRITERS:_default' \
 '--rate=[Maximum writes per second and client \[default\: no limit\]]:RATE:_default' \
-'--down-after=[down-after-milliseconds of the sentinels \[default\: 1000, and silent-after-milliseconds 300\]]:MS:_default' \
-'--nodes=[Number of nodes, at least 2 \[default\: 3\]]:NODES:_default' \
+'--down-after=[down-after-milliseconds of the sentinels, or cluster-node-timeout \[default\: 1000, and silent-after-milliseconds 300\]]:MS:_default' \
+'(--sentinels --sentinel-directive --sentinel-bin --proxies)--shards=[Test a cluster with this many shards instead of a group with sentinels; the fault hits the first shard]:N:_default' \
+'--nodes=[Number of nodes, at least 2 \[default\: 3; in each shard of a cluster\: 2\]]:NODES:_default' \
 '--sentinels=[Number of sentinels \[default\: 3\]]:SENTINELS:_default' \
 '--port=[First port of the temporary group; the others follow \[default\: any free ports\]]:PORT:_default' \
 '*--directive=[Directive for every node, '\''NAME VALUE'\''; can be repeated]:LINE:_default' \
@@ -328,13 +335,13 @@ esac
 (( $+functions[_tanist_commands] )) ||
 _tanist_commands() {
     local commands; commands=(
-'up:Start a group on this host and show its state; Ctrl-C stops it' \
+'up:Start a group or a cluster on this host and show its state; Ctrl-C stops it' \
 'join:Make the node and the sentinel of this host members of a group' \
 'leave:Remove a host from its group for good' \
-'status:Show the state of a group' \
-'serve:Show the state of a group in a browser' \
+'status:Show the state of a group or a cluster' \
+'serve:Show the state of a group or a cluster in a browser' \
 'failover:Replace the primary in a planned switchover, without losing a write' \
-'watch:Write to a group while you work on it, and report gaps and lost writes' \
+'watch:Write to a group, or to each shard of a cluster, while you work on it, and report gaps and lost writes' \
 'down:Stop a group and keep its data' \
 'drill:Make the primary fail and report which writes were lost' \
 'durability:Show how many acknowledged writes a group with these settings can lose' \

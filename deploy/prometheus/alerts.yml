@@ -1,4 +1,4 @@
-# Alerts for Tanist, Redis and Valkey with sentinels. The metrics come from metrics-port or from redis_exporter.
+# Alerts for Tanist, Redis and Valkey with sentinels or in a cluster. The metrics come from metrics-port or from redis_exporter.
 # Each runbook is a section of docs/operate/monitoring.md. The sentinels of a group must be in the same job.
 groups:
   - name: tanist-group
@@ -59,6 +59,22 @@ groups:
           summary: "Sentinel {{ $labels.instance }} does not fail over: its clock or host stalls"
           runbook_url: https://github.com/tanist/tanist/blob/main/docs/operate/monitoring.md#sentineltilt
 
+  - name: tanist-cluster
+    rules:
+      - alert: SlotsNotServed
+        expr: redis_cluster_size > 0 and (redis_cluster_state == 0 or redis_cluster_slots_ok < 16384)
+        for: 30s
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} finds that its cluster does not serve all slots"
+          runbook_url: https://github.com/tanist/tanist/blob/main/docs/operate/monitoring.md#slotsnotserved
+      - alert: ShardWithoutReplica
+        expr: redis_connected_slaves == 0 and redis_cluster_size > 0 and on (job, instance) redis_instance_info{role="master"}
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "No replica can take over the slots of {{ $labels.instance }}"
+          runbook_url: https://github.com/tanist/tanist/blob/main/docs/operate/monitoring.md#shardwithoutreplica
   - name: tanist-node
     rules:
       - alert: NodeDown

@@ -35,6 +35,32 @@ tests:
       - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
         eval_time: 3m
         exp_samples: [{ labels: '{alertname="NoReplica"}', value: 1 }]
+  - name: SlotsNotServed
+    interval: 1m
+    input_series:
+      - { series: 'redis_cluster_size{instance="n1"}', values: '3x10' }
+      - { series: 'redis_cluster_state{instance="n1"}', values: '1x10' }
+      - { series: 'redis_cluster_slots_ok{instance="n1"}', values: '10000x10' }
+      - { series: 'redis_cluster_size{instance="n2"}', values: '3x10' }
+      - { series: 'redis_cluster_state{instance="n2"}', values: '1x10' }
+      - { series: 'redis_cluster_slots_ok{instance="n2"}', values: '16384x10' }
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 7m
+        exp_samples: [{ labels: '{alertname="SlotsNotServed"}', value: 1 }]
+  - name: ShardWithoutReplica
+    interval: 1m
+    input_series:
+      - { series: 'redis_cluster_size{instance="n1"}', values: '3x10' }
+      - { series: 'redis_connected_slaves{instance="n1"}', values: '0x10' }
+      - { series: 'redis_instance_info{instance="n1",role="master"}', values: '1x10' }
+      - { series: 'redis_cluster_size{instance="n2"}', values: '3x10' }
+      - { series: 'redis_connected_slaves{instance="n2"}', values: '0x10' }
+      - { series: 'redis_instance_info{instance="n2",role="slave"}', values: '1x10' }
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 7m
+        exp_samples: [{ labels: '{alertname="ShardWithoutReplica"}', value: 1 }]
   - name: FrequentFailovers
     interval: 1m
     input_series:

@@ -6,6 +6,7 @@
 
 pub mod account;
 pub mod client;
+pub mod cluster;
 pub mod diagnosis;
 pub mod environment;
 mod exclusions;

@@ -15,10 +15,10 @@ use tanist_topology::{Endpoint, Kind};
 use crate::account::{Account, Users};
 use crate::client::{Client, Fields, Lookup, TlsOptions, fields, items};
 use crate::diagnosis::{Findings, Members};
-use crate::environment;
 use crate::sentinels::{self, PASSWORD_HINT, USER_HINT};
 use crate::suggest::Access;
 use crate::switchover::{Request, Switchover};
+use crate::{environment, host};
 
 /// Time limit for each reply.
 const TIMEOUT: Duration = Duration::from_secs(2);
@@ -60,6 +60,9 @@ pub struct Remote {
     /// TANIST_PASSWORD for the nodes and TANIST_SENTINEL_PASSWORD for the sentinels
     #[arg(long, value_name = "HOST:PORT", value_parser = with_sentinel_port)]
     pub sentinel: Option<String>,
+    /// A node of a cluster that `tanist up` did not start. The password is read from REDISCLI_AUTH or TANIST_PASSWORD
+    #[arg(long, value_name = "HOST:PORT", value_parser = crate::cluster::with_node_port, conflicts_with = "sentinel")]
+    pub cluster: Option<String>,
     /// Name of the group, if the sentinel has several
     #[arg(long, requires = "sentinel")]
     pub name: Option<String>,
@@ -246,10 +249,12 @@ impl Group {
         }
         let (end, log) = (offset(&nodes[0].1), nodes[0].1.get("master_replid").cloned());
         let quorum = QuorumStatus::read(|name| nodes[0].1.get(name).map(String::as_str));
+        let replicas: Vec<String> = nodes[1..].iter().map(|(node, _)| node.address.clone()).collect();
         let nodes: Vec<NodeStatus> = nodes
             .into_iter()
             .map(|(mut node, info)| {
-                match other_log(&info, log.as_deref()).filter(|_| node.note.is_empty()) {
+                let note = other_log(&info, log.as_deref()).or_else(|| chained(&info, &replicas));
+                match note.filter(|_| node.note.is_empty()) {
                     Some(note) => node.note = note,
                     None if node.role == "replica" => {
                         node.lag = end.zip(offset(&info)).map(|(end, offset)| end.saturating_sub(offset));
@@ -298,8 +303,8 @@ impl Group {
         let question = ["SENTINEL", "GET-MASTER-ADDR-BY-NAME", &self.name];
         let primary = |sentinel: &mut Client| -> Result<Option<String>> {
             let mut named = sentinels::named(&sentinel.call(&question)?);
-            // A sentinel that has lost most others names no primary to clients, but can still force a failover.
-            if named.is_none() && matches!(request, Request::Lossy) {
+            // A sentinel that has lost most others names no primary to clients, but can still lead a failover.
+            if named.is_none() {
                 named = sentinels::endpoint(&fields(&sentinel.call(&["SENTINEL", "MASTER", question[2]])?));
             }
             Ok(named.map(|primary| primary.to_string()))
@@ -364,6 +369,15 @@ fn other_log(info: &BTreeMap<String, String>, log: Option<&str>) -> Option<Strin
         .then(|| format!("it follows {host}:{port}, and has another log than the primary"))
 }
 
+/// Returns the note about a replica that follows one of the `replicas`. The primary does not count its copy.
+fn chained(info: &BTreeMap<String, String>, replicas: &[String]) -> Option<String> {
+    let upstream =
+        Endpoint { host: info.get("master_host")?.clone(), port: info.get("master_port")?.parse().ok()? };
+    let mut replicas = replicas.iter().filter_map(|address| Endpoint::parse(address, 0).ok());
+    (replicas.any(|replica| host::is_same_member(&replica, &upstream)))
+        .then(|| format!("it follows the replica {upstream}, not the primary"))
+}
+
 /// Returns the end of a node's log.
 fn offset(info: &BTreeMap<String, String>) -> Option<u64> {
     info.get("slave_repl_offset").or_else(|| info.get("master_repl_offset"))?.parse().ok()
@@ -401,6 +415,11 @@ mod tests {
         let info = fields.into_iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
         assert_eq!([Some("x"), None].map(|log| other_log(&info, log)), [None, None]);
         assert!(other_log(&info, Some("y")).unwrap().starts_with("it follows b:1"));
+        assert_eq!(chained(&info, &["b:2".to_owned()]), None);
+        assert_eq!(
+            chained(&info, &["b:1".to_owned()]).unwrap(),
+            "it follows the replica b:1, not the primary"
+        );
     }
 
     #[test]

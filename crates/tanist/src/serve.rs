@@ -1,5 +1,6 @@
 //! `tanist serve`: the status page for a whole group.
 
+use std::collections::BTreeMap;
 use std::net::TcpListener;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -8,6 +9,8 @@ use std::time::{Duration, SystemTime};
 
 use anyhow::{Context, Result};
 use clap::Args;
+use tanist_admin::account::Users;
+use tanist_admin::cluster::{Cluster, Listed, Survey};
 use tanist_admin::output::print_result;
 use tanist_admin::remote::Remote;
 use tanist_admin::suggest::DEFAULT_DIR;
@@ -21,13 +24,13 @@ const PERIOD: Duration = Duration::from_millis(500);
 /// Number of failovers that the page shows.
 const FAILOVERS: usize = 20;
 
-/// Show the state of a group in a browser
+/// Show the state of a group or a cluster in a browser
 ///
 /// The page shows all nodes and sentinels, and the failovers since this command was started. It changes nothing.
 #[derive(Args, Debug)]
 pub(crate) struct Serve {
     /// Directory of the group
-    #[arg(long, default_value = DEFAULT_DIR, conflicts_with = "sentinel")]
+    #[arg(long, default_value = DEFAULT_DIR, conflicts_with_all = ["sentinel", "cluster"])]
     dir: PathBuf,
     #[command(flatten)]
     remote: Remote,
@@ -74,9 +77,19 @@ impl Serve {
                 Status { source: source.clone(), groups: vec![group] }.json()
             }));
         }
+        let mut history = ShardHistory::default();
+        if let Some(node) = &self.remote.cluster {
+            let (mut cluster, source) =
+                (Cluster::at(node, &self.remote.tls, &Users::default())?, format!("the node {node}"));
+            cluster.survey()?;
+            return Ok(Box::new(move || {
+                let groups = history.shards(cluster.survey().map_err(|e| format!("{e:#}")));
+                Status { source: source.clone(), groups }.json()
+            }));
+        }
         let mut layout = Layout::load(&self.dir)?;
         let log = Arc::new(EventLog::default());
-        let listeners = Listeners::start(&layout, &log, None);
+        let listeners = Listeners::start(&layout, &log);
         let mut watcher = Watcher::new(Duration::from_secs(1));
         Ok(Box::new(move || {
             let _running = &listeners;
@@ -87,16 +100,55 @@ impl Serve {
             let view = watcher.poll(&layout);
             let failovers = log.since(0).iter().filter_map(|event| failover(event, &layout.name)).collect();
             let source = format!("`tanist serve` for {}", layout.dir.display());
-            Status { source, groups: vec![group(&layout, &view, failovers)] }.json()
+            let groups = match view.cluster.clone() {
+                Some(survey) if survey.map.nodes().is_empty() => {
+                    history.shards(Err(view.agreement().err().unwrap_or_default()))
+                }
+                Some(survey) => history.shards(Ok(survey)),
+                None => vec![group(&layout, &view, failovers)],
+            };
+            Status { source, groups }.json()
         }))
     }
 }
 
+/// The last primary of each shard and its changes, by the name of the shard.
+#[derive(Default)]
+struct ShardHistory(BTreeMap<String, (Option<String>, Vec<PastFailover>)>);
+
+impl ShardHistory {
+    /// Returns what the page shows for a survey, or for the reason why there is none.
+    fn shards(&mut self, survey: Result<Survey, String>) -> Vec<GroupStatus> {
+        let trouble = |trouble| GroupStatus { trouble, ..GroupStatus::default() };
+        let survey = match survey {
+            Ok(survey) => survey,
+            Err(why) => return vec![trouble(why)],
+        };
+        let mut shards = survey.shards();
+        let owners: Vec<String> = survey.map.owners().map(Listed::shard_name).collect();
+        self.0.retain(|name, _| owners.contains(name));
+        for shard in shards.iter_mut().filter(|shard| owners.contains(&shard.name)) {
+            let (primary, failovers) =
+                self.0.entry(shard.name.clone()).or_insert_with(|| (shard.primary.clone(), Vec::new()));
+            if std::mem::replace(primary, shard.primary.clone()) != shard.primary {
+                failovers.push(done(SystemTime::now(), shard.primary.clone().unwrap_or_default()));
+                failovers.drain(..failovers.len().saturating_sub(FAILOVERS));
+            }
+            shard.failovers.clone_from(failovers);
+        }
+        let unassigned = survey.disagreement().filter(|_| survey.map.unassigned() > 0);
+        unassigned.map(trouble).into_iter().chain(shards).collect()
+    }
+}
+
+fn done(at: SystemTime, primary: String) -> PastFailover {
+    let at = at.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default().as_millis() as u64;
+    PastFailover { at, reason: String::new(), result: "done".to_owned(), duration: None, primary }
+}
+
 /// Returns the failover that an event reports. Each sentinel reports it; the first one counts.
 fn failover(event: &Event, name: &str) -> Option<PastFailover> {
-    let primary = event.switched_to(name)?.to_string();
-    let at = event.wall.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default().as_millis() as u64;
-    Some(PastFailover { at, reason: String::new(), result: "done".to_owned(), duration: None, primary })
+    Some(done(event.wall, event.switched_to(name)?.to_string()))
 }
 
 fn group(layout: &Layout, view: &View, switches: Vec<PastFailover>) -> GroupStatus {

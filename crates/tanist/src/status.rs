@@ -13,6 +13,7 @@ use serde::Serialize;
 use serde_json::Value;
 use tanist_admin::account::{Account, Users};
 use tanist_admin::client::{Lookup, TlsOptions};
+use tanist_admin::cluster::{Cluster, Survey};
 use tanist_admin::diagnosis::{Findings, Members};
 use tanist_admin::output::{print_result, to_json};
 use tanist_admin::remote::{self, Remote};
@@ -26,7 +27,7 @@ const REPLY_TIMEOUT: Duration = Duration::from_secs(1);
 /// The configuration file of the sentinel that the packages install.
 const PACKAGED_SENTINEL: &str = "/etc/tanist/sentinel.conf";
 
-/// Show the state of a group
+/// Show the state of a group or a cluster
 ///
 /// The exit status is 0 if the group is healthy: all members agree on the primary, it accepts writes, and the group would
 /// survive the next failure. Otherwise it is 1, and the last lines say what is missing and which command helps. Without
@@ -34,7 +35,7 @@ const PACKAGED_SENTINEL: &str = "/etc/tanist/sentinel.conf";
 #[derive(Args, Debug)]
 pub(crate) struct Status {
     /// Directory of the group
-    #[arg(long, default_value = DEFAULT_DIR, conflicts_with = "sentinel")]
+    #[arg(long, default_value = DEFAULT_DIR, conflicts_with_all = ["sentinel", "cluster"])]
     dir: PathBuf,
     #[command(flatten)]
     remote: Remote,
@@ -66,14 +67,15 @@ struct Report {
 impl Status {
     /// Prints the status. Returns whether the group is healthy.
     pub(crate) fn execute(&self) -> Result<bool> {
-        if self.remote.sentinel.is_none() && self.users.arguments().next().is_some() {
-            bail!("--user and --sentinel-user need --sentinel");
+        if self.is_of_directory() && self.users.arguments().next().is_some() {
+            bail!("--user and --sentinel-user need --sentinel or --cluster");
         }
         let deadline = Instant::now() + Duration::from_secs(self.wait);
         loop {
-            let report = match &self.remote.sentinel {
-                Some(sentinel) => self.of_group(sentinel),
-                None => self.of_directory(),
+            let report = match (&self.remote.sentinel, &self.remote.cluster) {
+                (Some(sentinel), _) => self.of_group(sentinel),
+                (_, Some(node)) => self.of_cluster(node),
+                _ => self.of_directory(),
             };
             let needs_only_agreement = |r: &Report| self.agree || self.wait == 0 && r.has_one_sentinel;
             let is_good = report
@@ -87,16 +89,20 @@ impl Status {
         }
     }
 
+    fn is_of_directory(&self) -> bool {
+        self.remote.sentinel.is_none() && self.remote.cluster.is_none()
+    }
+
     fn text(&self, report: Report, is_good: bool) -> String {
         let Report { agrees, findings: Findings { missing, warnings }, mut json, table, verdict, .. } =
             report;
         if self.json {
             (json["healthy"], json["missing"]) = (missing.is_empty().into(), missing.into());
             json["warnings"] = warnings.into();
-            return if self.remote.sentinel.is_some() { json.to_string() } else { format!("{json:#}") };
+            return if self.is_of_directory() { format!("{json:#}") } else { json.to_string() };
         }
         // For a directory, the verdict has the first finding.
-        let has_disagreement = !agrees && self.remote.sentinel.is_none();
+        let has_disagreement = !agrees && self.is_of_directory();
         let mut lines: Vec<String> = warnings.iter().map(|warning| format!("warning: {warning}")).collect();
         lines.extend(missing.iter().skip(has_disagreement.into()).map(|lack| format!("not healthy: {lack}")));
         // Scripts may look for the line about the agreement, so it is missing when that is not enough.
@@ -117,33 +123,11 @@ impl Status {
         }
         let layout = Layout::load(&self.dir)?;
         let view = Watcher::new(REPLY_TIMEOUT).poll(&layout);
-        let primary =
-            view.sentinels.iter().find_map(|sentinel| view.node_at(sentinel.primary?)).map(|node| node.addr);
-        let mut nodes: Vec<SocketAddr> =
-            view.nodes.iter().filter(|node| node.answers).map(|node| node.addr).collect();
-        nodes.sort_by_key(|node| Some(*node) != primary);
-        let access = access(&layout);
-        let members = Members {
-            name: &layout.name,
-            access: &access,
-            nodes: nodes.iter().map(ToString::to_string).collect(),
-            silent_nodes: view.nodes.len() - nodes.len(),
-            sentinels: view
-                .sentinels
-                .iter()
-                .filter(|sentinel| sentinel.answers)
-                .map(|sentinel| sentinel.addr.to_string())
-                .collect(),
-            node_account: &Account::with_password(layout.password(Kind::Node)),
-            sentinel_account: &Account::with_password(layout.password(Kind::Sentinel)),
+        let findings = match (&view.cluster, view.agreement()) {
+            (Some(cluster), Ok(_)) => cluster.findings(),
+            (Some(_), Err(why)) => Findings { missing: vec![why], ..Findings::default() },
+            (None, _) => diagnose(&layout, &view),
         };
-        let mut findings = match view.agreement() {
-            Ok(_) => members.diagnose(),
-            Err(why) => members.diagnose_nodes(why, None, primary.map(|node| node.to_string()).as_deref()),
-        };
-        let up = command("up --detach --dir NEW --port PORT --sentinel-port PORT", Path::new(""));
-        let instead = format!("Start a larger group with `{up}`");
-        findings.missing.iter_mut().for_each(|lack| *lack = lack.replace(&access.add_host(), &instead));
         let mut verdict = verdict(&view);
         if view.runs() && view.agreement().is_err() && layout.running().count() < layout.members.len() {
             verdict = format!("`{}` starts the members that are down\n{verdict}", command("up", &layout.dir));
@@ -155,6 +139,21 @@ impl Status {
             json: as_json(&layout, &view),
             table: table(&view),
             verdict,
+        })
+    }
+
+    fn of_cluster(&self, node: &str) -> Result<Report> {
+        let survey = Cluster::at(node, &self.remote.tls, &self.users)?.survey()?;
+        Ok(Report {
+            agrees: survey.disagreement().is_none(),
+            has_one_sentinel: false,
+            findings: survey.findings(),
+            json: to_json(tanist_metrics::status::Status {
+                source: format!("the node {node}"),
+                groups: survey.shards(),
+            }),
+            table: survey.table() + "\n",
+            verdict: survey.verdict(),
         })
     }
 
@@ -181,6 +180,38 @@ impl Status {
     }
 }
 
+/// Returns what keeps the group in a directory from surviving the next failure.
+fn diagnose(layout: &Layout, view: &View) -> Findings {
+    let primary =
+        view.sentinels.iter().find_map(|sentinel| view.node_at(sentinel.primary?)).map(|node| node.addr);
+    let mut nodes: Vec<SocketAddr> =
+        view.nodes.iter().filter(|node| node.answers).map(|node| node.addr).collect();
+    nodes.sort_by_key(|node| Some(*node) != primary);
+    let access = access(layout);
+    let members = Members {
+        name: &layout.name,
+        access: &access,
+        nodes: nodes.iter().map(ToString::to_string).collect(),
+        silent_nodes: view.nodes.len() - nodes.len(),
+        sentinels: view
+            .sentinels
+            .iter()
+            .filter(|sentinel| sentinel.answers)
+            .map(|sentinel| sentinel.addr.to_string())
+            .collect(),
+        node_account: &Account::with_password(layout.password(Kind::Node)),
+        sentinel_account: &Account::with_password(layout.password(Kind::Sentinel)),
+    };
+    let mut findings = match view.agreement() {
+        Ok(_) => members.diagnose(),
+        Err(why) => members.diagnose_nodes(why, None, primary.map(|node| node.to_string()).as_deref()),
+    };
+    let up = command("up --detach --dir NEW --port PORT --sentinel-port PORT", Path::new(""));
+    let instead = format!("Start a larger group with `{up}`");
+    findings.missing.iter_mut().for_each(|lack| *lack = lack.replace(&access.add_host(), &instead));
+    findings
+}
+
 /// Returns what other commands need to reach the group in a directory. They do not read its files.
 fn access(layout: &Layout) -> Access {
     let variables = [(Kind::Node, "TANIST_PASSWORD"), (Kind::Sentinel, "TANIST_SENTINEL_PASSWORD")];
@@ -197,7 +228,10 @@ fn access(layout: &Layout) -> Access {
 /// Returns one line that says whether all members agree.
 pub(crate) fn verdict(view: &View) -> String {
     match view.agreement() {
-        Ok(primary) => format!("all members agree: the primary is {primary}"),
+        Ok(primary) => view
+            .cluster
+            .as_ref()
+            .map_or(format!("all members agree: the primary is {primary}"), Survey::verdict),
         Err(why) if !view.runs() => why,
         Err(why) => format!("members do not agree: {why}"),
     }
@@ -210,11 +244,23 @@ pub(crate) fn table(view: &View) -> String {
     let (name, width) = place.column();
     let _ = writeln!(
         out,
-        "{:<11} {:>width$} {:>7}  {:<7} {:>13} {:>9} {:<4} flags",
-        "node", name, "pid", "role", "offset", "lag", "link"
+        "{:<11} {:>width$} {:>7}  {:<7} {:>13} {:>9} {:<4} {}",
+        "node",
+        name,
+        "pid",
+        "role",
+        "offset",
+        "lag",
+        "link",
+        if view.cluster.is_some() { "shard" } else { "flags" }
     );
     for node in &view.nodes {
         out.push_str(&node_line(node, place));
+    }
+    if let Some(cluster) = &view.cluster {
+        let quorums = cluster.shards().into_iter().filter_map(|shard| Some((shard.name, shard.quorum?)));
+        out.extend(quorums.map(|(name, quorum)| format!("{name}: {}", quorum.text())));
+        return out;
     }
     let _ = writeln!(
         out,
@@ -341,7 +387,8 @@ fn as_json(layout: &Layout, view: &View) -> Value {
         name: layout.name.clone(),
         dir: layout.dir.to_string_lossy().into_owned(),
         agree: agreement.is_ok(),
-        primary: agreement.as_ref().ok().copied(),
+        primary: agreement.as_ref().ok().copied().filter(|_| !layout.is_cluster()),
+        shards: view.cluster.as_ref().map(|cluster| to_json(cluster.shards())),
         reason: agreement.err(),
         quorum: view.quorum().map(to_json),
         nodes: view.nodes.iter().map(node).collect(),
@@ -355,6 +402,8 @@ struct GroupJson {
     dir: String,
     agree: bool,
     primary: Option<SocketAddr>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    shards: Option<Value>,
     reason: Option<String>,
     quorum: Option<Value>,
     nodes: Vec<NodeJson>,

@@ -7,11 +7,14 @@ use std::sync::atomic::Ordering;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use anyhow::Result;
-use clap::Args;
+use anyhow::{Result, ensure};
+use clap::{ArgGroup, Args};
 use serde::Serialize;
+use serde_json::json;
+use tanist_admin::account::Users;
+use tanist_admin::cluster::Cluster;
 use tanist_admin::output::{ms, print_report, print_stderr};
-use tanist_admin::remote::Target;
+use tanist_admin::remote::Remote;
 use tanist_admin::signals;
 use tanist_lab::clients::checker::Tally;
 use tanist_lab::clients::remote::{Clients, Findings};
@@ -19,18 +22,19 @@ use tanist_lab::clients::writers::{Load, WriterRecord};
 
 use crate::cli::at_least_one;
 
-/// Write to a group while you work on it, and report gaps and lost writes
+/// Write to a group, or to each shard of a cluster, while you work on it, and report gaps and lost writes
 ///
 /// Ends with Ctrl-C. The group's data is not touched: the writes have keys of their own, which are deleted at the end. The
 /// exit status is 1 if an acknowledged write was lost, or if no write was acknowledged for longer than --max-gap.
 #[derive(Args, Debug)]
+#[command(group = ArgGroup::new("target").args(["sentinel", "cluster"]).required(true))]
 pub(crate) struct Watch {
     #[command(flatten)]
-    target: Target,
+    target: Remote,
     /// End after this many seconds
     #[arg(long = "for", value_name = "S")]
     limit: Option<u64>,
-    /// Number of clients that write
+    /// Number of clients that write; in a cluster, to each shard
     #[arg(long, default_value_t = 4, value_parser = at_least_one)]
     writers: usize,
     /// Writes per second and client
@@ -74,22 +78,68 @@ impl Watch {
     /// Runs until Ctrl-C or the time limit. Returns whether the group kept all writes without a long gap.
     pub(crate) fn execute(&self) -> Result<bool> {
         let stop = signals::stop_flag()?;
-        let mut group = self.target.group()?;
-        let load =
-            Load { writers: self.writers, confirming: 0, pipeline: 1, rate: Some(f64::from(self.rate)) };
-        let clients = Clients::start(&mut group, load)?;
-        print_stderr(format_args!("writing to {}; Ctrl-C ends and reports", group.name));
+        let all = self.start()?;
+        let name = self
+            .target
+            .cluster
+            .as_ref()
+            .map_or_else(|| all[0].0.clone(), |_| format!("{} shards", all.len()));
+        print_stderr(format_args!("writing to {name}; Ctrl-C ends and reports"));
         let deadline = self.limit.map(|limit| Instant::now() + Duration::from_secs(limit));
         while !stop.load(Ordering::Relaxed) && deadline.is_none_or(|deadline| Instant::now() < deadline) {
             sleep(Duration::from_millis(20));
         }
-        let duration = clients.start_time().elapsed();
+        let durations: Vec<Duration> =
+            all.iter().map(|(_, clients)| clients.start_time().elapsed()).collect();
+        // All are finished before the first error is returned, so that their keys are deleted.
+        let reports: Vec<_> = all
+            .into_iter()
+            .zip(durations)
+            .map(|((name, clients), time)| Report::of(name, clients, time))
+            .collect();
+        let reports = reports.into_iter().collect::<Result<Vec<_>>>()?;
+        let json =
+            || if self.target.cluster.is_some() { json!({ "shards": reports }) } else { json!(reports[0]) };
+        print_report(self.json, json, || reports.iter().map(Report::text).collect::<Vec<_>>().join("\n"))?;
+        let is_good = |r: &Report| {
+            self.max_gap.is_none_or(|max| r.gap_ms <= max) && r.lost + r.wrong + r.refused_present == 0
+        };
+        Ok(reports.iter().all(is_good))
+    }
+
+    /// Starts the clients of the group, or of each shard. Returns them with its name.
+    fn start(&self) -> Result<Vec<(String, Clients)>> {
+        let load =
+            Load { writers: self.writers, confirming: 0, pipeline: 1, rate: Some(f64::from(self.rate)) };
+        let Some(node) = &self.target.cluster else {
+            let mut group = self.target.group(self.target.sentinel.as_deref().unwrap_or_default())?;
+            return Ok(vec![(group.name.clone(), Clients::start(&mut group, load)?)]);
+        };
+        let mut cluster = Cluster::at(node, &self.target.tls, &Users::default())?;
+        let (map, mut all) = (cluster.survey()?.map, Vec::new());
+        ensure!(map.owners().next().is_some(), "no node of that cluster has slots");
+        for primary in map.owners() {
+            match Clients::of_shard(&cluster, &map, primary, load) {
+                Ok(clients) => all.push((primary.shard_name(), clients)),
+                Err(error) => {
+                    all.into_iter().for_each(|(_, clients)| _ = clients.finish());
+                    return Err(error.context(primary.shard_name()));
+                }
+            }
+        }
+        Ok(all)
+    }
+}
+
+impl Report {
+    /// Stops the clients, and checks their writes. `duration` is the time since their start.
+    fn of(group: String, clients: Clients, duration: Duration) -> Result<Report> {
         let Findings { logs, tally, .. } = clients.finish()?;
         let Tally { acked, lost, refused, unknown, wrong, refused_present, .. } = tally;
         let (gap, gap_after) = longest_gap(&logs, duration);
         let primary = |(at, address)| Primary { address, after_ms: ms(at) };
-        let report = Report {
-            group: group.name,
+        Ok(Report {
+            group,
             duration_ms: ms(duration),
             acknowledged: acked,
             lost,
@@ -101,15 +151,14 @@ impl Watch {
             gap_after_ms: ms(gap_after),
             primaries: primaries(&logs).into_iter().map(primary).collect(),
             errors: logs.into_iter().flat_map(|log| log.errors).collect(),
-        };
-        print_report(self.json, || &report, || report.text())?;
-        Ok(self.max_gap.is_none_or(|max| report.gap_ms <= max) && lost + wrong + refused_present == 0)
+        })
     }
 }
 
 /// Returns the longest time without an acknowledgement from the first one until `end`, and when it began.
 fn longest_gap(logs: &[WriterRecord], end: Duration) -> (Duration, Duration) {
-    let mut acks: Vec<Duration> = logs.iter().flat_map(|log| log.acks.iter().copied()).collect();
+    let mut acks: Vec<Duration> =
+        logs.iter().flat_map(|log| log.acks.iter().copied()).filter(|at| *at <= end).collect();
     acks.push(end);
     acks.sort_unstable();
     acks.windows(2).map(|pair| (pair[1] - pair[0], pair[0])).max().unwrap_or_default()

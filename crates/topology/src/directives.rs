@@ -76,14 +76,39 @@ impl Directives {
         self.sentinel.splice(..0, line);
     }
 
+    /// Turns the timeouts of sentinels into those of a cluster's nodes.
+    ///
+    /// # Errors
+    /// If there is another directive for sentinels.
+    pub fn move_to_cluster(&mut self) -> anyhow::Result<()> {
+        for line in std::mem::take(&mut self.sentinel) {
+            let Some(("down-after-milliseconds", time)) = line.split_once(' ') else {
+                anyhow::bail!("'{line}': a cluster has no sentinels");
+            };
+            self.node.push(format!("cluster-node-timeout {time}"));
+        }
+        Ok(())
+    }
+
+    /// Like [`Directives::add_silent_after_default`], for the nodes of a cluster.
+    pub fn add_cluster_silent_after_default(&mut self) {
+        let line = self.silent_after_default().map(|ms| format!("cluster-silent-after {ms}"));
+        self.node.splice(..0, line);
+    }
+
     /// Returns whether these directives choose when the sentinels consider a node down.
     fn set_detection(&self) -> bool {
-        let lines = self.sentinel.iter().chain(self.member.iter().map(|(_, _, line)| line));
+        let lines = self.sentinel.iter().chain(&self.node).chain(self.member.iter().map(|(_, _, line)| line));
         let mut words = lines.flat_map(|line| line.split_ascii_whitespace().take(2));
         words.any(|word| {
-            ["down-after-milliseconds", "silent-after-milliseconds"]
-                .iter()
-                .any(|name| word.eq_ignore_ascii_case(name))
+            [
+                "down-after-milliseconds",
+                "silent-after-milliseconds",
+                "cluster-node-timeout",
+                "cluster-silent-after",
+            ]
+            .iter()
+            .any(|name| word.eq_ignore_ascii_case(name))
         })
     }
 

@@ -7,7 +7,7 @@ use tanist_text::words::quote_if_needed;
 
 use super::{DEFAULT_NAME, Directives, Endpoint, Kind, Topology, VALID_NAME, is_valid_name, yes_or_no};
 
-const LINES: &str = "expected 'group NAME', 'node HOST [PORT]', 'sentinel HOST [PORT]', 'quorum-commit yes', \
+const LINES: &str = "expected 'group NAME', 'node HOST [PORT]', 'sentinel HOST [PORT]', 'shards NUMBER', 'quorum-commit yes', \
                      'node-directive NAME VALUE', 'sentinel-directive NAME VALUE' or 'member-directive HOST PORT NAME VALUE'";
 
 impl Topology {
@@ -20,6 +20,7 @@ impl Topology {
             anyhow::anyhow!("{path}, line {}: '{}': {}", error.line, error.text, error.reason)
         })?;
         let mut topology = Topology {
+            shards: 0,
             name: DEFAULT_NAME.to_owned(),
             nodes: Vec::new(),
             sentinels: Vec::new(),
@@ -38,6 +39,15 @@ impl Topology {
         if topology.nodes.is_empty() {
             anyhow::bail!("{path} has no node; add a line 'node HOST PORT'");
         }
+        if topology.shards > 0 && !(topology.sentinels.is_empty() && topology.directives.sentinel.is_empty())
+        {
+            anyhow::bail!(
+                "{path} has shards and sentinels, but the nodes of a cluster fail over by themselves"
+            );
+        }
+        if topology.nodes.len() < topology.shards.into() {
+            anyhow::bail!("{path} has fewer nodes than shards; add a line 'node HOST PORT'");
+        }
         Ok(topology.with_sentinels())
     }
 
@@ -46,6 +56,10 @@ impl Topology {
         match (statement.name.as_str(), args.as_slice()) {
             ("group", [name]) if is_valid_name(name) => self.name.clone_from(name),
             ("group", [_]) => return Err(VALID_NAME.to_owned()),
+            ("shards", [count]) => {
+                self.shards =
+                    count.parse().ok().filter(|count| *count > 0).ok_or("expected a number from 1")?
+            }
             ("quorum-commit", [word]) => self.quorum_commit = yes_or_no(word).ok_or("expected yes or no")?,
             ("node", [host, port @ ..]) => self.add(Kind::Node, host, port)?,
             ("sentinel", [host, port @ ..]) => self.add(Kind::Sentinel, host, port)?,
@@ -181,53 +195,54 @@ mod tests {
     }
 
     proptest! {
-        #[test]
-        fn groups_are_read_as_written(
-            counts in (1..6_usize, 1..6_usize),
-            first_port in 1..65_000_u16,
-            directives in vec((0..4_usize, vec(vec(any::<u8>(), 1..8), 1..4)), 0..6),
-            form in any::<u8>(),
-        ) {
-            let end = if form % 2 == 0 { "\n" } else { "\r\n# node c\r\n\r\n" };
-            let hosts = |word: &str, count| (0..count).map(|i| Endpoint::new(&format!("{word}{i}"), first_port + i as u16)).collect();
-            let mut group = Topology {
-                name: "g".to_owned(),
-                nodes: hosts("n", counts.0),
-                sentinels: hosts("s", counts.1),
-                directives: Directives::default(),
-                quorum_commit: form % 5 == 0,
-            };
-            let mut text = format!("group g{end}quorum-commit {}{end}", if group.quorum_commit { "YES" } else { "no" });
-            for (word, kind) in [("node", Kind::Node), ("SENTINEL", Kind::Sentinel)] {
-                for member in group.members(kind) {
-                    text += &format!("{word} {} {}{end}", written(member.host.as_bytes(), form), member.port);
-                }
-            }
-            for (target, words) in &directives {
-                let line = join(words);
-                let words: Vec<String> = words.iter().map(|word| written(word, form)).collect();
-                let (word, member) = match target {
-                    0 => ("node-directive", None),
-                    1 => ("sentinel-directive", None),
-                    2 => ("member-directive", Some((Kind::Node, &group.nodes[0]))),
-                    _ => ("member-directive", Some((Kind::Sentinel, &group.sentinels[0]))),
+            #[test]
+            fn groups_are_read_as_written(
+                counts in (1..6_usize, 1..6_usize),
+                first_port in 1..65_000_u16,
+                directives in vec((0..4_usize, vec(vec(any::<u8>(), 1..8), 1..4)), 0..6),
+                form in any::<u8>(),
+            ) {
+                let end = if form % 2 == 0 { "\n" } else { "\r\n# node c\r\n\r\n" };
+                let hosts = |word: &str, count| (0..count).map(|i| Endpoint::new(&format!("{word}{i}"), first_port + i as u16)).collect();
+                let mut group = Topology {
+    shards: 0,
+                    name: "g".to_owned(),
+                    nodes: hosts("n", counts.0),
+                    sentinels: hosts("s", counts.1),
+                    directives: Directives::default(),
+                    quorum_commit: form % 5 == 0,
                 };
-                let address = member.map_or(String::new(), |(_, member)| format!("{} {} ", member.host, member.port));
-                text += &format!("{word} {address}{}{end}", words.join(" "));
-                match (target, member) {
-                    (_, Some((kind, _))) => group.directives.member.push((kind, 1, line)),
-                    (0, None) => group.directives.node.push(line),
-                    (_, None) => group.directives.sentinel.push(line),
+                let mut text = format!("group g{end}quorum-commit {}{end}", if group.quorum_commit { "YES" } else { "no" });
+                for (word, kind) in [("node", Kind::Node), ("SENTINEL", Kind::Sentinel)] {
+                    for member in group.members(kind) {
+                        text += &format!("{word} {} {}{end}", written(member.host.as_bytes(), form), member.port);
+                    }
                 }
+                for (target, words) in &directives {
+                    let line = join(words);
+                    let words: Vec<String> = words.iter().map(|word| written(word, form)).collect();
+                    let (word, member) = match target {
+                        0 => ("node-directive", None),
+                        1 => ("sentinel-directive", None),
+                        2 => ("member-directive", Some((Kind::Node, &group.nodes[0]))),
+                        _ => ("member-directive", Some((Kind::Sentinel, &group.sentinels[0]))),
+                    };
+                    let address = member.map_or(String::new(), |(_, member)| format!("{} {} ", member.host, member.port));
+                    text += &format!("{word} {address}{}{end}", words.join(" "));
+                    match (target, member) {
+                        (_, Some((kind, _))) => group.directives.member.push((kind, 1, line)),
+                        (0, None) => group.directives.node.push(line),
+                        (_, None) => group.directives.sentinel.push(line),
+                    }
+                }
+                let mut read = Topology::parse(text.as_bytes(), "f").unwrap();
+                read.directives.places.clear();
+                prop_assert_eq!(read, group);
             }
-            let mut read = Topology::parse(text.as_bytes(), "f").unwrap();
-            read.directives.places.clear();
-            prop_assert_eq!(read, group);
-        }
 
-        #[test]
-        fn random_bytes_do_not_panic(bytes in vec(any::<u8>(), 0..200)) {
-            let _ = Topology::parse(&[b"node a\n", &bytes[..]].concat(), "f");
+            #[test]
+            fn random_bytes_do_not_panic(bytes in vec(any::<u8>(), 0..200)) {
+                let _ = Topology::parse(&[b"node a\n", &bytes[..]].concat(), "f");
+            }
         }
-    }
 }

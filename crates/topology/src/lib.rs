@@ -92,6 +92,9 @@ impl fmt::Display for Endpoint {
 pub struct Topology {
     /// Its name on the sentinels.
     pub name: String,
+    /// Number of shards of a cluster, which has no sentinels; 0 for a single group. The first nodes are the primaries of a
+    /// new cluster, and the others are given to them in turn.
+    pub shards: u16,
     /// The data nodes. The first is the primary of a new group.
     pub nodes: Vec<Endpoint>,
     /// The sentinels.
@@ -128,11 +131,29 @@ impl Topology {
         }
         Ok(Topology {
             name: name.to_owned(),
+            shards: 0,
             nodes,
             sentinels,
             directives: Directives::default(),
             quorum_commit: false,
         })
+    }
+
+    /// Describes a cluster on this host whose shards have `size` nodes each, with ports in a row from `port`.
+    pub fn local_cluster(name: &str, shards: u16, size: u16, port: u16) -> Result<Topology> {
+        let nodes = shards.checked_mul(size).context("too many nodes for the available ports")?;
+        Ok(Topology { shards, ..Topology::local(name, (nodes, port), (0, 0))? })
+    }
+
+    /// Gives the nodes of a local cluster the ports after their own for the bus, so that one block of free ports is enough.
+    pub fn with_adjacent_bus(mut self) -> Result<Topology> {
+        let count = self.nodes.len();
+        for (number, node) in (1..).zip(&self.nodes) {
+            let port = u16::try_from(usize::from(node.port) + count)
+                .context("--port is too high: the last port is 65535")?;
+            self.directives.member.push((Kind::Node, number, format!("cluster-port {port}")));
+        }
+        Ok(self)
     }
 
     /// Adds the directives with which a local group starts quorum commit, if it is requested. As in a container, the other
@@ -155,7 +176,7 @@ impl Topology {
 
     /// Without sentinels, adds one on the host of each node.
     pub fn with_sentinels(mut self) -> Topology {
-        if self.sentinels.is_empty() {
+        if self.sentinels.is_empty() && self.shards == 0 {
             for node in &self.nodes {
                 let sentinel = Endpoint::new(&node.host, Kind::Sentinel.default_port());
                 if !self.sentinels.iter().any(|other| other.is(&sentinel)) {

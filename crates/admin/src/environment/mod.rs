@@ -90,7 +90,11 @@ impl Group {
                 if let Some(other) = DESCRIPTION.into_iter().find(|name| variable(name).is_some()) {
                     bail!("{other} and TANIST_TOPOLOGY are both set; remove one of them");
                 }
-                read_topology(path.as_ref()).context("TANIST_TOPOLOGY")?
+                let topology = read_topology(path.as_ref()).context("TANIST_TOPOLOGY")?;
+                if topology.shards > 0 {
+                    bail!("TANIST_TOPOLOGY describes a cluster, which only `tanist up --topology` can start");
+                }
+                topology
             }
             None => from_variables(&variable)?,
         };
@@ -230,6 +234,7 @@ fn from_variables(variable: &dyn Fn(&str) -> Option<String>) -> Result<Topology>
     let list =
         |name: &str, kind| endpoints(&variable(name).unwrap_or_default(), kind).context(name.to_owned());
     let topology = Topology {
+        shards: 0,
         name: variable("TANIST_GROUP").unwrap_or_else(|| DEFAULT_NAME.to_owned()),
         nodes: list("TANIST_NODES", Kind::Node)?,
         sentinels: list("TANIST_SENTINELS", Kind::Sentinel)?,

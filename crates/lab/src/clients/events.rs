@@ -1,7 +1,8 @@
 //! Records the sentinels' events with the time at which they were received.
 //!
 //! One thread per sentinel subscribes to all channels. All times are from this process's monotonic clock, so events of
-//! different sentinels, the fault and the acknowledged writes can be compared.
+//! different sentinels, the fault and the acknowledged writes can be compared. The nodes of a cluster have no events, so they
+//! are polled, and a change of the primary that one of them names is recorded as its `+switch-master`.
 
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
@@ -12,9 +13,13 @@ use tanist_admin::client::{Client, Value, items, text};
 use tanist_topology::Kind;
 
 use super::finder::Finder;
+use super::slots;
 use crate::group::view::parse_addr;
 use crate::group::{Layout, Member};
 use crate::{Stop, Workers};
+
+/// How often a node of a cluster is asked for the primary.
+const POLL_PERIOD: Duration = Duration::from_millis(20);
 
 /// An event of a sentinel.
 #[derive(Clone, Debug)]
@@ -88,14 +93,15 @@ impl EventLog {
 pub struct Listeners(Workers<()>);
 
 impl Listeners {
-    /// Subscribes to the sentinels of a group. Passes switches to `finder` too.
-    pub fn start(layout: &Layout, log: &Arc<EventLog>, finder: Option<&Arc<Finder>>) -> Listeners {
-        Listeners::subscribe(
-            layout.sentinels().map(Member::addr),
-            layout.password(Kind::Sentinel),
-            log,
-            finder,
-        )
+    /// Subscribes to the sentinels of a group.
+    pub fn start(layout: &Layout, log: &Arc<EventLog>) -> Listeners {
+        Listeners::subscribe(layout.sentinels().map(Member::addr), layout.password(Kind::Sentinel), log, None)
+    }
+
+    /// Listens to the sentinels or nodes of a finder, from where its clients are, and passes switches to it.
+    pub fn of(finder: &Arc<Finder>, log: &Arc<EventLog>) -> Listeners {
+        let (addresses, password, _) = finder.sources();
+        Listeners::subscribe(addresses.iter().copied(), password, log, Some(finder))
     }
 
     /// Subscribes to the sentinels at these addresses.
@@ -127,19 +133,36 @@ struct SentinelListener {
 
 impl SentinelListener {
     fn run(&self, stop: &Stop) {
+        let mut named = None;
         while !stop.is_set() {
-            if self.listen(stop).is_err() {
+            if self.listen(stop, &mut named).is_err() {
                 sleep(Duration::from_millis(20));
             }
         }
     }
 
-    fn listen(&self, stop: &Stop) -> std::io::Result<()> {
+    /// `named` is the primary that a node of a cluster has named last.
+    fn listen(&self, stop: &Stop, named: &mut Option<SocketAddr>) -> std::io::Result<()> {
         let (timeout, password) = (Duration::from_millis(200), self.password.as_deref());
         let mut client = match &self.finder {
             Some(finder) => finder.connect(self.addr, timeout, password)?,
             None => Client::login(self.addr, timeout, password)?,
         };
+        if let Some(finder) = &self.finder
+            && let (.., Some(key)) = finder.sources()
+        {
+            while !stop.is_set() {
+                if let Some(new) = slots::owner(&mut client, self.addr, key)?
+                    && let Some(old) = named.replace(new).filter(|old| *old != new)
+                {
+                    let payload =
+                        format!("{} {} {} {} {}", finder.name(), old.ip(), old.port(), new.ip(), new.port());
+                    self.push("+switch-master".to_owned(), payload);
+                }
+                sleep(POLL_PERIOD);
+            }
+            return Ok(());
+        }
         client.queue(&[b"PSUBSCRIBE", b"*"]);
         client.flush()?;
         while !stop.is_set() {
@@ -157,9 +180,12 @@ impl SentinelListener {
         let (Some(kind), Some(channel), Some(payload)) = (text(kind), text(channel), text(payload)) else {
             return;
         };
-        if kind != "pmessage" {
-            return;
+        if kind == "pmessage" {
+            self.push(channel, payload);
         }
+    }
+
+    fn push(&self, channel: String, payload: String) {
         let event =
             Event { at: Instant::now(), wall: SystemTime::now(), sentinel: self.index, channel, payload };
         if let Some(finder) = &self.finder

@@ -2,6 +2,7 @@
 //!
 //! A client asks any sentinel for the address, and subscribes to `+switch-master` on all of them. After a switch,
 //! connections to other addresses are closed at once, so that their owners do not wait for a hanging or demoted node.
+//! In a cluster, the nodes take the place of the sentinels, and the clients use a single slot.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -12,8 +13,9 @@ use std::time::Duration;
 use tanist_admin::client::Client;
 use tanist_topology::Kind;
 
+use super::slots;
 use crate::group::view::addr;
-use crate::group::{Layout, Member};
+use crate::group::{DRILLED_SLOT, Layout, Member};
 use crate::links::Site;
 
 /// The sentinels and the open connections, shared by all clients of a drill.
@@ -23,6 +25,8 @@ pub struct Finder {
     name: String,
     password: Option<String>,
     site: Option<Site>,
+    /// In a cluster, a key of the slot.
+    key: Option<String>,
     state: Mutex<State>,
     changed: Condvar,
 }
@@ -46,16 +50,38 @@ impl Finder {
     /// Creates a finder for the group `name`. `password` is that of the sentinels.
     pub fn new(sentinels: Vec<SocketAddr>, name: &str, password: Option<&str>) -> Finder {
         let (name, password) = (name.to_owned(), password.map(str::to_owned));
-        Finder { sentinels, name, password, site: None, state: Mutex::default(), changed: Condvar::new() }
+        Finder {
+            sentinels,
+            name,
+            password,
+            site: None,
+            key: None,
+            state: Mutex::default(),
+            changed: Condvar::new(),
+        }
     }
 
     /// Creates a finder for a local group.
     pub fn of(layout: &Layout) -> Finder {
+        if layout.is_cluster() {
+            let nodes = layout.nodes().map(Member::addr).collect();
+            return Finder::new(nodes, &layout.name, layout.password(Kind::Node)).for_slot(DRILLED_SLOT);
+        }
         Finder::new(
             layout.sentinels().map(Member::addr).collect(),
             &layout.name,
             layout.password(Kind::Sentinel),
         )
+    }
+
+    /// Finds the primary of a slot instead. The addresses are those of a cluster's nodes.
+    pub fn for_slot(self, slot: u16) -> Finder {
+        Finder { key: Some(slots::hash_tag("drill", slot)), ..self }
+    }
+
+    /// Returns the sentinels or nodes that it asks, their password, and the key if they are nodes.
+    pub(super) fn sources(&self) -> (&[SocketAddr], Option<&str>, Option<&str>) {
+        (&self.sentinels, self.password.as_deref(), self.key.as_deref())
     }
 
     /// Moves the clients that use this finder to a host of the group.
@@ -108,7 +134,10 @@ impl Finder {
 
     fn ask_one(&self, sentinel: SocketAddr) -> Option<SocketAddr> {
         let mut client = self.connect(sentinel, Duration::from_millis(250), self.password.as_deref()).ok()?;
-        addr(&client.call(&["SENTINEL", "GET-MASTER-ADDR-BY-NAME", &self.name]).ok()?)
+        match &self.key {
+            Some(key) => slots::owner(&mut client, sentinel, key).ok()?,
+            None => addr(&client.call(&["SENTINEL", "GET-MASTER-ADDR-BY-NAME", &self.name]).ok()?),
+        }
     }
 
     /// Registers a connection to be closed at the next switch. `None` if there was a switch since `generation`.

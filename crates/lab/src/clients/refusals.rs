@@ -1,12 +1,14 @@
 //! Explains the errors that the writers of a drill receive.
 
 /// The beginnings of error replies, and their causes.
-const CAUSES: [(&str, &str); 12] = [
+const CAUSES: [(&str, &str); 14] = [
+    ("CLUSTERDOWN", "A shard had no primary, or a node did not reach enough others."),
     ("ERR max number of clients", "The primary has reached maxclients: raise it, or use fewer --writers."),
     ("ERR unknown command", "The primary lacks a command that the clients need: check rename-command."),
     ("LOADING", "A node was still loading its data."),
     ("MASTERDOWN", "A node had no role or no connection to its primary yet."),
     ("MISCONF", "The primary could not write to its disk; its log names the error."),
+    ("MOVED", "A node that was not the primary redirected writes."),
     ("NOAUTH", "The nodes need a password: set REDISCLI_AUTH or TANIST_PASSWORD."),
     ("NOPERM", "The user 'default' needs SET, GET, DEL and WAIT on the keys drill:*."),
     ("NOQUORUM", "The majority of the members of quorum commit was not connected to the primary."),

@@ -8,8 +8,9 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
+use tanist_admin::cluster::{Cluster, Listed, Map};
 use tanist_admin::output::print_stderr;
-use tanist_admin::remote::Group;
+use tanist_admin::remote::{Group, resolve};
 
 use super::checker::{self, Tally};
 use super::events::{EventLog, Listeners};
@@ -20,7 +21,12 @@ use super::writers::{Load, Plan, WriterRecord, Writers, distinct_errors};
 /// How long the clients may need for their first write, and the group to name a primary at the end.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Writing clients of a group.
+/// Number of other shards whose primaries the clients of a shard ask.
+const OTHER_SHARDS: usize = 2;
+/// The name of the group in the events about a shard.
+pub const SHARD: &str = "shard";
+
+/// Writing clients of a group, or of a shard.
 pub struct Clients {
     plan: Plan,
     writers: Writers,
@@ -45,14 +51,30 @@ pub struct Findings {
 impl Clients {
     /// Starts the clients, and waits for the first write.
     pub fn start(group: &mut Group, load: Load) -> Result<Clients> {
-        let sentinels = group.sentinel_addresses()?;
-        let password = group.sentinel_account.password.as_deref();
-        let finder = Arc::new(Finder::new(sentinels.clone(), &group.name, password));
-        let events = Arc::new(EventLog::default());
-        let listeners = Listeners::subscribe(sentinels.iter().copied(), password, &events, Some(&finder));
-        let plan = Plan::new(load, group.node_account.password.clone());
+        let finder =
+            Finder::new(group.sentinel_addresses()?, &group.name, group.sentinel_account.password.as_deref());
+        Clients::with(finder, Plan::new(load, group.node_account.password.clone()))
+    }
+
+    /// Like [`Clients::start`], for the shard of a primary of a cluster.
+    pub fn of_shard(cluster: &Cluster, map: &Map, primary: &Listed, load: Load) -> Result<Clients> {
+        let slot = *primary.slots.first().context("the shard has no slots")?.start();
+        let others = map.owners().filter(|other| other.id != primary.id).take(OTHER_SHARDS);
+        let nodes = map
+            .replicas(primary)
+            .chain(others)
+            .chain([primary])
+            .filter_map(|node| resolve(&node.address).ok());
+        let password = cluster.account.password.clone();
+        let finder = Finder::new(nodes.collect(), SHARD, password.as_deref()).for_slot(slot);
+        Clients::with(finder, Plan::new(load, password).in_slot(Some(slot)))
+    }
+
+    fn with(finder: Finder, plan: Plan) -> Result<Clients> {
+        let (finder, events) = (Arc::new(finder), Arc::new(EventLog::default()));
+        let (listeners, sentinels) = (Listeners::of(&finder, &events), finder.sources().0.len());
         let writers = Writers::start(&plan, std::slice::from_ref(&finder));
-        let clients = Clients { plan, writers, finder, listeners, events, sentinels: sentinels.len() };
+        let clients = Clients { plan, writers, finder, listeners, events, sentinels };
         while clients.writers.acked() == 0 {
             if clients.plan.start_time.elapsed() > TIMEOUT {
                 bail!("no write was acknowledged: {}", why_no_write(&distinct_errors(&clients.stop().1)));
@@ -79,7 +101,7 @@ impl Clients {
         let password = plan.password.as_deref();
         let deadline = Instant::now() + TIMEOUT;
         let result = loop {
-            let primary = finder.ask(0).context("the sentinels name no primary");
+            let primary = finder.ask(0).context("no primary is named");
             let result = primary.and_then(|primary| {
                 let writers = checker::read_back(primary, password, &plan.tag, &logs)?;
                 checker::clean_up(primary, password, &plan.tag, &logs)?;

@@ -60,6 +60,11 @@ impl Plan {
     pub(crate) fn new(load: Load, password: Option<String>) -> Plan {
         Plan { load, tag: format!("{:08x}", crate::unique()), password, start_time: Instant::now() }
     }
+
+    /// Puts all keys into one slot of a cluster, if one is given.
+    pub(crate) fn in_slot(self, slot: Option<u16>) -> Plan {
+        Plan { tag: slot.map_or(self.tag.clone(), |slot| super::slots::hash_tag(&self.tag, slot)), ..self }
+    }
 }
 
 /// Returns the key of a write.

@@ -4,7 +4,7 @@ use std::fs;
 use std::io::ErrorKind;
 use std::time::{Duration, Instant};
 
-use anyhow::{Result, bail};
+use anyhow::{Context, Result, bail};
 use clap::ValueEnum;
 use tanist_admin::client::{Value, shown, text};
 use tanist_admin::switchover::request;
@@ -12,7 +12,7 @@ use tanist_config::ServerConfig;
 use tanist_text::lossless;
 
 use super::full_disk;
-use crate::group::{Layout, LocalGroup, config};
+use crate::group::{Layout, LocalGroup, Watcher, config};
 use crate::links::Links;
 use crate::process::{Identity, Signal};
 
@@ -25,7 +25,7 @@ pub enum Fault {
     Hang,
     /// Kill the primary, delete its data and start it again at once
     Reboot,
-    /// Replace the primary with SENTINEL FAILOVER; no write may be lost
+    /// Replace the primary with SENTINEL FAILOVER or CLUSTER FAILOVER; no write may be lost
     Planned,
     /// Separate the primary and the clients on its host from the group; reconnect them later
     CutOff,
@@ -87,6 +87,7 @@ impl Fault {
     pub fn strike(self, group: &mut LocalGroup, victim: usize, coordinated: bool) -> Result<Instant> {
         let now = Instant::now();
         match self {
+            Fault::Planned if group.layout.is_cluster() => planned_in_cluster(&group.layout),
             Fault::Planned => planned(&group.layout, coordinated),
             Fault::CutOff => group.cut_off(victim).map(|()| now),
             Fault::Outage => kill_nodes(group),
@@ -156,6 +157,17 @@ fn planned(layout: &Layout, coordinated: bool) -> Result<Instant> {
         }
     }
     bail!("SENTINEL FAILOVER {} was refused: {error}", layout.name)
+}
+
+fn planned_in_cluster(layout: &Layout) -> Result<Instant> {
+    let view = Watcher::new(Duration::from_secs(1)).poll(layout);
+    let primary = view.named_primary().map_err(anyhow::Error::msg)?;
+    let replica =
+        view.shard_of(primary).into_iter().find(|node| *node != primary).and_then(|node| layout.at(node));
+    let mut client = layout.login(replica.context("the shard has no replica")?)?;
+    let at = Instant::now();
+    client.request(&["CLUSTER", "FAILOVER"]).context("CLUSTER FAILOVER was refused")?;
+    Ok(at)
 }
 
 /// Deletes the files that the node would load. Its state file, which has its identity, stays, and so do copies that the user

@@ -28,7 +28,7 @@ use crate::clients::checker::{self, Tally};
 use crate::clients::events::{Event, EventLog};
 use crate::clients::refusals;
 use crate::clients::writers::{Load, Plan, WriterRecord, Writers, distinct_errors};
-use crate::group::{Layout, LocalGroup, View, Watcher, content};
+use crate::group::{DRILLED_SLOT, Layout, LocalGroup, View, Watcher, content};
 pub use faults::Fault;
 use report::{Run, SideTallies};
 use settings::{ExtraDirectives, Settings};
@@ -118,6 +118,8 @@ struct Drill<'a> {
     layout: Layout,
     victim: usize,
     old_primary: SocketAddr,
+    /// The nodes of the group, or of the shard that is drilled.
+    nodes: Vec<SocketAddr>,
     plan: Plan,
     settings: Settings,
     log: Arc<EventLog>,
@@ -141,16 +143,18 @@ impl<'a> Drill<'a> {
         let old_primary = view.agreement().map_err(|why| anyhow!("not ready for a drill: {why}"))?;
         let victim = layout.index_of(old_primary)?;
         let settings = Settings::read(&layout, &options.extra_directives);
-        let plan = Plan::new(options.load, layout.password.clone());
+        let slot = layout.is_cluster().then_some(DRILLED_SLOT);
+        let plan = Plan::new(options.load, layout.password.clone()).in_slot(slot);
         let log = Arc::new(EventLog::default());
         if options.fault == Fault::CutOff {
             faults::age_links(&layout);
         }
         let sides = Sides::start(group, options.fault, victim, &log)?;
         let writers = Writers::start(&plan, &sides.finders);
-        let replicas = layout.nodes().map(|n| n.addr()).filter(|a| *a != old_primary);
+        let nodes = view.shard_of(old_primary);
+        let replicas = nodes.iter().copied().filter(|a| *a != old_primary);
         let probe = probe::start(replicas, layout.password.as_deref());
-        let drill = Drill { options, victim, old_primary, plan, settings, sides, probe, log, layout };
+        let drill = Drill { options, victim, old_primary, nodes, plan, settings, sides, probe, log, layout };
         Ok((drill, writers))
     }
 
@@ -167,8 +171,24 @@ impl<'a> Drill<'a> {
         true
     }
 
+    /// Number of sentinels, or of a cluster's nodes, which take their place.
+    fn sentinels(&self) -> usize {
+        if self.layout.is_cluster() { self.layout.nodes().count() } else { self.layout.sentinels().count() }
+    }
+
     /// Number of sentinels that can replace the primary.
     fn electing_sentinels(&self) -> usize {
+        if self.layout.is_cluster() {
+            let host = |member| self.layout.host(member);
+            let is_hit = |node| {
+                self.options.fault == Fault::CutOff && host(node) == host(&self.layout.members[self.victim])
+            };
+            return self
+                .layout
+                .nodes()
+                .filter(|node| node.addr() != self.old_primary && !is_hit(node))
+                .count();
+        }
         let victims_host = self.layout.host(&self.layout.members[self.victim]);
         let is_cut_off = |host| self.options.fault == Fault::CutOff && host == victims_host;
         self.layout.sentinels().filter(|s| !is_cut_off(self.layout.host(s))).count()
@@ -209,9 +229,9 @@ impl<'a> Drill<'a> {
         mut findings: Findings,
         logs: &[WriterRecord],
     ) -> Result<Run> {
+        let sentinels = if self.layout.is_cluster() { self.electing_sentinels() } else { self.sentinels() };
         findings.times.role = self.probe.finish().into_iter().flatten().min().map(|at| after(fault, at));
         self.sides.finish();
-        let sentinels = self.layout.sentinels().count();
         findings.times.read_events(&self.log.since(0), &self.layout.name, fault, sentinels);
         let cut_off = cut_off_writers(self.options.fault, logs);
         findings.times.read_writers(&logs[cut_off..], fault - self.plan.start_time, findings.new_primary);
@@ -223,7 +243,7 @@ impl<'a> Drill<'a> {
             })?;
         let content = if self.options.is_temporary {
             kill_sentinels(group);
-            let same = content::same_content(&group.layout, Duration::from_secs(20));
+            let same = content::same_content(&group.layout.only(&self.nodes), Duration::from_secs(20));
             same.map_err(|e| findings.problems.push(format!("{e:#}"))).ok()
         } else {
             checker::clean_up(findings.new_primary, password, &self.plan.tag, logs)?;
@@ -335,7 +355,7 @@ impl Findings {
         let before = writers.acked();
         let deadline = Instant::now() + drill.options.patience;
         // Clients on the primary's host write to it until the sentinel there learns of the switch.
-        let all = drill.layout.sentinels().count();
+        let all = drill.sentinels();
         while drill.options.fault == Fault::CutOff
             && drill.switched_on(drill.electing_sentinels(), fault)
             && !drill.switched_on(all, fault)

@@ -7,10 +7,12 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use tanist_admin::client::Value;
+use tanist_admin::cluster::Listed;
+use tanist_admin::remote::connect;
 
 use super::STABLE_TIME;
 use super::settings::Settings;
-use crate::group::{Layout, Watcher};
+use crate::group::{Layout, View, Watcher};
 
 /// How long all nodes must be ready and without a primary if the settings show that none will be elected. The sentinels
 /// connect to all of them in this time, so that they choose the best one.
@@ -33,12 +35,13 @@ pub(super) fn accept_loss_if_needed(
     let (mut waiting_since, mut accepted) = (None, None);
     while Instant::now() < deadline {
         let view = watcher.poll(layout);
-        if view.nodes.iter().any(|node| node.role == "primary") {
+        if !view.lacks_primary() {
             break;
         }
         if !view.leaderless() {
             waiting_since = None;
-        } else if waiting_since.get_or_insert_with(Instant::now).elapsed() >= patience && accept_loss(layout)
+        } else if waiting_since.get_or_insert_with(Instant::now).elapsed() >= patience
+            && accept_loss(layout, &view)
         {
             accepted.get_or_insert_with(Instant::now);
             // It is repeated if the sentinels abort the failover.
@@ -49,8 +52,16 @@ pub(super) fn accept_loss_if_needed(
     accepted
 }
 
-/// Returns whether a sentinel has begun the failover.
-fn accept_loss(layout: &Layout) -> bool {
+/// Returns whether a sentinel, or a node of a shard without a primary, has begun the failover.
+fn accept_loss(layout: &Layout, view: &View) -> bool {
+    if let Some(cluster) = &view.cluster {
+        let take_over = |replica: &Listed| {
+            connect(&replica.address, layout.password.as_deref())
+                .is_ok_and(|mut client| client.request(&["CLUSTER", "FAILOVER", "TAKEOVER"]).is_ok())
+        };
+        return cluster.leaderless().filter(|primary| cluster.map.replicas(primary).any(take_over)).count()
+            > 0;
+    }
     layout.sentinels().any(|sentinel| {
         let reply = layout
             .login(sentinel)

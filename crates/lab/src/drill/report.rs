@@ -118,9 +118,13 @@ impl Run {
             Some("yes") => " With appendonly yes and appendfsync always, the group continues by itself.",
             _ => "",
         };
+        let command = match self.settings.is_of_cluster() {
+            true => "CLUSTER FAILOVER TAKEOVER",
+            false => "SENTINEL FAILOVER <group> ACCEPT-LOSS",
+        };
         Some(format!(
             "The group then waited for an operator, as its settings demand: no node could prove that it had all \
-             writes. The drill sent SENTINEL FAILOVER <group> ACCEPT-LOSS. After a real outage, writes stop until you \
+             writes. The drill sent {command}. After a real outage, writes stop until you \
              do that.{remedy}"
         ))
     }

@@ -7,8 +7,9 @@ use std::io;
 use std::time::Duration;
 
 use serde::{Serialize, Serializer};
+use tanist_admin::account::Account;
 use tanist_admin::client::{Client, fields};
-use tanist_admin::remote::{self, Group};
+use tanist_admin::remote;
 use tanist_config::{Directive, ServerConfig};
 use tanist_metrics::status::GroupStatus;
 use tanist_topology::Kind;
@@ -30,6 +31,9 @@ const NODE_DIRECTIVES: [&str; 12] = [
     "maxmemory",
     "maxmemory-policy",
 ];
+
+/// Directives that affect failovers in a cluster.
+const CLUSTER_DIRECTIVES: [&str; 3] = ["cluster-enabled", "cluster-node-timeout", "cluster-silent-after"];
 
 /// Number of the first [`NODE_DIRECTIVES`] that every summary names.
 const DURABILITY_DIRECTIVES: usize = 7;
@@ -102,14 +106,17 @@ impl Settings {
     }
 
     /// Reads the settings of a group that `tanist` did not start. Its members are named by their addresses.
-    pub fn of_group(group: &Group, status: &GroupStatus) -> Settings {
+    pub fn of_group(status: &GroupStatus, nodes: &Account, sentinels: &Account) -> Settings {
         let node = |address: &String| {
-            let client = remote::connect(address, group.node_account.password.as_deref()).ok();
+            let client = remote::connect(address, nodes.password.as_deref()).ok();
             (address.clone(), client.and_then(|mut client| read_node(&mut client, &[]).ok()))
         };
         let sentinel = |address: &String| {
-            let client = remote::connect(address, group.sentinel_account.password.as_deref()).ok();
-            (address.clone(), client.and_then(|mut client| read_sentinel(&mut client, &group.name, &[]).ok()))
+            let client = remote::connect(address, sentinels.password.as_deref()).ok();
+            (
+                address.clone(),
+                client.and_then(|mut client| read_sentinel(&mut client, &status.name, &[]).ok()),
+            )
         };
         Settings {
             nodes: status.nodes.iter().map(|member| node(&member.address)).collect(),
@@ -123,6 +130,11 @@ impl Settings {
         let mut values = self.nodes.iter().map(|(_, values)| values.as_ref()?.get(name)?.as_deref());
         let first = values.next()??;
         values.all(|value| value == Some(first)).then_some(first)
+    }
+
+    /// Whether the nodes are those of a cluster.
+    pub(crate) fn is_of_cluster(&self) -> bool {
+        self.node_value("cluster-enabled") == Some("yes")
     }
 
     /// Whether all nodes sync every write to their disks.
@@ -153,7 +165,11 @@ impl Settings {
                 values(name).iter().map(|v| if v.is_empty() { "\"\"" } else { *v }).collect();
             format!("{name} {}", shown.join(" or "))
         };
-        let names = NODE_DIRECTIVES[..DURABILITY_DIRECTIVES].iter().copied().chain([SILENT_AFTER]);
+        let names = NODE_DIRECTIVES[..DURABILITY_DIRECTIVES]
+            .iter()
+            .chain(&CLUSTER_DIRECTIVES[1..])
+            .copied()
+            .chain([SILENT_AFTER]);
         names.filter(has_effect).map(line).collect()
     }
 
@@ -191,7 +207,9 @@ impl Settings {
             if !not_reported.is_empty() {
                 items.push(format!("not reported by {}", not_reported.join(" and ")));
             }
-            write_items(&mut out, kind, &items);
+            if !(members.is_empty() && self.is_of_cluster()) {
+                write_items(&mut out, kind, &items);
+            }
         }
         out
     }
@@ -255,7 +273,12 @@ fn is_tanist(layout: &Layout, node: &Member) -> bool {
 
 fn read_node(client: &mut Client, extra_directives: &[String]) -> io::Result<Values> {
     let mut values = Values::new();
-    for name in NODE_DIRECTIVES.into_iter().chain(extra_directives.iter().map(String::as_str)) {
+    let is_cluster = client.setting("cluster-enabled").is_ok_and(|value| value == "yes");
+    for name in NODE_DIRECTIVES
+        .into_iter()
+        .chain(CLUSTER_DIRECTIVES.into_iter().filter(|_| is_cluster))
+        .chain(extra_directives.iter().map(String::as_str))
+    {
         let reply = client.call(&["CONFIG", "GET", name])?;
         let reported = fields(&reply).into_iter();
         // A pattern also matches the old names of directives.

@@ -26,16 +26,16 @@ impl Sides {
         log: &Arc<EventLog>,
     ) -> Result<Sides> {
         let layout = &group.layout;
+        let finder = Arc::new(Finder::of(layout));
+        let mut listeners = vec![Listeners::of(&finder, log)];
         let Some(links) = group.links().filter(|_| fault == Fault::CutOff) else {
-            let finder = Arc::new(Finder::of(layout));
-            let listeners = vec![Listeners::start(layout, log, Some(&finder))];
             return Ok(Sides { finders: vec![finder], listeners });
         };
         let hosts = [layout.host(&layout.members[victim]), layout.client_host()];
         let place = |host| Ok(Arc::new(Finder::of(layout).at(links.site(host)?)));
         let finders = hosts.into_iter().map(place).collect::<Result<Vec<_>>>()?;
-        let mut listeners = vec![Listeners::start(layout, log, None)];
-        listeners.extend(finders.iter().map(|f| Listeners::start(layout, &Arc::default(), Some(f))));
+
+        listeners.extend(finders.iter().map(|finder| Listeners::of(finder, &Arc::default())));
         Ok(Sides { finders, listeners })
     }
 

@@ -11,6 +11,13 @@ use crate::group::content::Content;
 /// Maximum line width in columns.
 const WIDTH: usize = 100;
 
+/// The labels that differ for a cluster, by the name of their row.
+const CLUSTER_LABELS: [(&str, &str); 3] = [
+    ("switch_first_ms", "a node names the new primary"),
+    ("switch_all_ms", "all other nodes name it"),
+    ("accept_loss_ms", "TAKEOVER sent by the drill"),
+];
+
 impl Report {
     /// The report as text.
     pub fn text(&self) -> String {
@@ -62,7 +69,12 @@ impl Report {
         let many = self.runs.len() > 1;
         let (head, unit) = if many { ("median        min        max", "ms") } else { ("ms", "") };
         let _ = writeln!(out, "\n{:<38}{head:>12} {unit}", "Times after the fault");
-        for (_, label, pick) in ROWS {
+        let is_cluster = self.runs.iter().any(|run| run.settings.is_of_cluster());
+        for (name, label, pick) in ROWS {
+            let label = CLUSTER_LABELS
+                .iter()
+                .find(|(row, _)| is_cluster && *row == name)
+                .map_or(label, |(_, label)| label);
             let values = self.values(pick);
             let Some(middle) = median(values.clone()) else {
                 continue;
@@ -101,12 +113,13 @@ impl Run {
                 &format!("{unknown} because the connection was lost ({} executed).", t.unknown_present),
             );
         }
+        let nodes = if self.settings.is_of_cluster() { "nodes of the shard" } else { "nodes" };
         match &self.content {
             Some(Content { keys, digest: Some(_) }) => {
-                paragraph(out, &format!("Afterwards all nodes have the same {keys} keys."));
+                paragraph(out, &format!("Afterwards all {nodes} have the same {keys} keys."));
             }
             Some(Content { keys, digest: None }) => {
-                paragraph(out, &format!("Afterwards all nodes have {keys} keys."));
+                paragraph(out, &format!("Afterwards all {nodes} have {keys} keys."));
             }
             None => {}
         }
@@ -145,6 +158,9 @@ impl Run {
             Fault::Outage => format!("All nodes were killed at once and {}.", returned("were started again")),
             Fault::FullDisk => {
                 format!("The disk of the primary, {node}, was full and {}.", returned("had space again"))
+            }
+            Fault::Planned if self.settings.is_of_cluster() => {
+                format!("A replica was asked to replace the primary, {node}.")
             }
             Fault::Planned => format!("The sentinels were asked to replace the primary, {node}."),
         }

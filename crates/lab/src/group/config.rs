@@ -41,11 +41,18 @@ pub fn first(layout: &Layout, member: &Member, directives: &Directives) -> Strin
             .set_for_group("failover-timeout", "10000")
             .set_for_group("parallel-syncs", layout.nodes().count().max(1).to_string()),
     };
+    if layout.is_cluster() {
+        config.set("cluster-enabled", "yes").set("cluster-node-timeout", DOWN_AFTER_MS.to_string());
+        config.set("cluster-announce-ip", member.ip.to_string());
+        if layout.tls {
+            config.set("tls-cluster", "yes");
+        }
+    }
     if let Some(password) = &layout.password {
         config.node_password(lossless::bytes(password));
     }
     config.directives(directives, member.index);
-    if member.kind == Kind::Node && member.index > 1 {
+    if member.kind == Kind::Node && member.index > 1 && !layout.is_cluster() {
         config.follow(&primary);
     }
     config.file()

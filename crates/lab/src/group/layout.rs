@@ -98,6 +98,8 @@ pub struct Layout {
     pub name: String,
     /// Sentinels that must agree that the primary is down.
     pub quorum: usize,
+    /// Number of shards of a cluster, which has no sentinels; 0 for a single group.
+    pub shards: usize,
     /// Data nodes, then sentinels.
     pub members: Vec<Member>,
     /// How the members reach each other.
@@ -123,6 +125,17 @@ const FILE: &str = "cluster.json";
 pub(super) const TLS_DIR: &str = "tls";
 
 impl Layout {
+    /// Whether it is a cluster.
+    pub fn is_cluster(&self) -> bool {
+        self.shards > 0
+    }
+
+    /// Returns the layout with only the members at these addresses.
+    pub fn only(&self, addresses: &[SocketAddr]) -> Layout {
+        let members = self.members.iter().filter(|m| addresses.contains(&m.addr())).cloned().collect();
+        Layout { members, ..self.clone() }
+    }
+
     /// Data nodes.
     pub fn nodes(&self) -> impl Iterator<Item = &Member> {
         self.members.iter().filter(|m| m.kind == Kind::Node)
@@ -238,7 +251,8 @@ impl Layout {
             Ipv4Addr::LOCALHOST => String::new(),
             ip => format!(" -h {ip}"),
         };
-        format!("redis-cli{host} -p {}{ask}{tls}", member.port)
+        let follow = if self.is_cluster() { " -c" } else { "" };
+        format!("redis-cli{follow}{host} -p {}{ask}{tls}", member.port)
     }
 
     /// Removes processes that have ended, and the supervisor.
@@ -351,6 +365,7 @@ mod tests {
                 home: None,
                 name: "tanist".into(),
                 quorum: 1,
+                shards: 0,
                 members: vec![Member::new(Kind::Node, 1, 7001), Member::new(Kind::Sentinel, 1, 7101)],
                 network: Network::Direct,
                 server: Program::Own,

@@ -2,6 +2,7 @@
 //!
 //! Members run in their own process groups, so that Ctrl-C reaches only the `tanist` that supervises them.
 
+mod cluster;
 pub mod config;
 pub mod content;
 mod hosts;
@@ -31,6 +32,7 @@ use tanist_topology::{Endpoint, Host, Kind, Network, Topology, VALID_NAME, is_va
 use crate::links::Links;
 use crate::process::{self, Identity, Launcher, Program, lock_starts};
 use crate::{certificates, ports};
+pub use cluster::DRILLED_SLOT;
 pub use layout::{Layout, Member};
 use stop::STOP_GRACE;
 pub use view::{NodeView, SentinelView, View, Watcher};
@@ -63,7 +65,10 @@ impl GroupSpec {
     /// Returns the layout of the group, and changes nothing.
     pub fn plan(&self) -> Result<Layout> {
         let topology = &self.topology;
-        if topology.nodes.is_empty() || topology.sentinels.is_empty() {
+        if topology.shards > 0 && self.network == Network::Proxies {
+            bail!("the links of a cluster can only be cut with network namespaces, which need root");
+        }
+        if topology.nodes.is_empty() || topology.sentinels.is_empty() && topology.shards == 0 {
             bail!("a group needs at least one node and one sentinel");
         }
         if !is_valid_name(&topology.name) {
@@ -76,6 +81,7 @@ impl GroupSpec {
             home: None,
             name: topology.name.clone(),
             quorum: majority(topology.sentinels.len()),
+            shards: topology.shards.into(),
             members: members(topology)?,
             network: self.network,
             server: self.server.clone(),
@@ -210,6 +216,10 @@ impl LocalGroup {
     /// called repeatedly, and its error ends the start.
     pub fn start(&mut self, limit: Duration, mut check_stopped: impl FnMut() -> Result<()>) -> Result<()> {
         self.start_all(Kind::Node)?;
+        if self.layout.is_cluster() {
+            self.wait_nodes(Wait::new(limit), &mut check_stopped)?;
+            return if self.is_new { cluster::create(&self.layout, limit, check_stopped) } else { Ok(()) };
+        }
         if self.is_new {
             quorum::begin(&self.layout, limit, &mut check_stopped)?;
         }
@@ -280,7 +290,7 @@ impl LocalGroup {
             }
             let online = view.nodes.iter().map(|n| n.online.len()).sum::<usize>();
             let ready = view.nodes.iter().filter(|n| n.answers && n.loading.is_none()).count();
-            let ready_count = if self.is_new { online + 1 } else { ready };
+            let ready_count = if self.is_new && !self.layout.is_cluster() { online + 1 } else { ready };
             if ready_count >= view.nodes.len() {
                 return Ok(());
             }
@@ -363,6 +373,10 @@ impl LocalGroup {
 
 /// Explains how to continue if no node becomes the primary.
 fn leaderless(layout: &Layout) -> String {
+    if layout.is_cluster() {
+        return "a shard has no primary yet. If this lasts, no node can prove that it has all writes. To promote the node with \
+                the most data, even if writes are lost, send `CLUSTER FAILOVER TAKEOVER` to a replica of that shard".to_owned();
+    }
     let sentinel = layout.sentinels().next().map(|s| layout.cli(s)).unwrap_or_default();
     format!(
         "no node is the primary yet. If this lasts, the sentinels cannot tell which node has all writes. To promote the \
@@ -393,7 +407,9 @@ impl Layout {
     pub fn describes(&self, topology: &Topology) -> Result<bool> {
         let own =
             |members: &[Member]| members.iter().map(|m| (m.kind, m.index, m.addr())).collect::<Vec<_>>();
-        Ok(self.name == topology.name && own(&self.members) == own(&members(topology)?))
+        Ok(self.name == topology.name
+            && self.shards == usize::from(topology.shards)
+            && own(&self.members) == own(&members(topology)?))
     }
 }
 

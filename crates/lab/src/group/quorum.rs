@@ -9,34 +9,38 @@ use anyhow::{Context, Result, bail};
 use tanist_admin::client::Lookup;
 use tanist_admin::diagnosis::MAX_MEMBERS;
 
-use super::{Layout, LocalGroup, Member};
+use super::{Layout, LocalGroup, Member, View};
 
 /// Time between two attempts.
 const PAUSE: Duration = Duration::from_millis(10);
 
 impl LocalGroup {
-    /// Turns quorum commit on or off in the running group with this primary, and saves that in the files of its nodes.
-    pub fn set_quorum_commit(&self, primary: SocketAddr, is_on: bool, limit: Duration) -> Result<()> {
-        let (layout, value) = (&self.layout, if is_on { "yes" } else { "no" });
-        let primary = layout
-            .nodes()
-            .find(|node| node.addr() == primary)
-            .context("the primary is no node of the group")?;
-        layout.login_within(primary, limit)?.request(&["CONFIG", "SET", "quorum-commit", value])?;
-        wait_members(layout, primary, limit, || Ok(()))?;
-        let deadline = Instant::now() + limit;
-        for node in layout.nodes() {
-            let mut client = layout.login_within(node, limit)?;
-            while client.setting("quorum-commit")? != value {
-                if Instant::now() >= deadline {
-                    bail!("{} has not received the change of quorum commit", node.label());
-                }
-                sleep(PAUSE);
-            }
-            client.request(&["CONFIG", "REWRITE"])?;
+    /// Turns quorum commit on or off in the running group or in all shards, and saves that in the files of the nodes.
+    pub fn set_quorum_commit(&self, view: &View, is_on: bool, limit: Duration) -> Result<()> {
+        for primary in view.nodes.iter().filter(|node| node.role == "primary") {
+            set(&self.layout.only(&view.shard_of(primary.addr)), primary.addr, is_on, limit)?;
         }
         Ok(())
     }
+}
+
+fn set(layout: &Layout, primary: SocketAddr, is_on: bool, limit: Duration) -> Result<()> {
+    let value = if is_on { "yes" } else { "no" };
+    let primary = layout.at(primary).context("the primary is no node of the group")?;
+    layout.login_within(primary, limit)?.request(&["CONFIG", "SET", "quorum-commit", value])?;
+    wait_members(layout, primary, limit, || Ok(()))?;
+    let deadline = Instant::now() + limit;
+    for node in layout.nodes() {
+        let mut client = layout.login_within(node, limit)?;
+        while client.setting("quorum-commit")? != value {
+            if Instant::now() >= deadline {
+                bail!("{} has not received the change of quorum commit", node.label());
+            }
+            sleep(PAUSE);
+        }
+        client.request(&["CONFIG", "REWRITE"])?;
+    }
+    Ok(())
 }
 
 /// Starts quorum commit on the primary, if its configuration has it. Its replicas can only connect after that. The

@@ -7,6 +7,8 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use tanist_admin::client::{Client, fields, items, text};
+use tanist_admin::cluster::{Listed, Reading, Survey};
+use tanist_admin::remote::connect;
 use tanist_admin::suggest::command;
 use tanist_metrics::QuorumStatus;
 use tanist_protocol::MAX_WITNESSES;
@@ -15,6 +17,7 @@ use tanist_topology::Kind;
 
 use crate::process::Program;
 
+use super::DRILLED_SLOT;
 use super::layout::{Layout, Member, reported_at};
 
 /// State that a node reports.
@@ -88,6 +91,8 @@ pub struct View {
     pub sentinels: Vec<SentinelView>,
     /// Number of witnesses that a primary of two nodes will get, as far as the program of the sentinels is known.
     pub expected_witnesses: usize,
+    /// What the nodes of a cluster report.
+    pub cluster: Option<Survey>,
 }
 
 impl NodeView {
@@ -165,24 +170,56 @@ impl View {
 
     /// Returns the state of quorum commit, if the group uses it.
     pub fn quorum(&self) -> Option<&QuorumStatus> {
+        // Each shard of a cluster has its own.
+        if self.cluster.is_some() {
+            return None;
+        }
         // A former primary may not know yet that it has a successor.
         let named = self.named_primary().ok().and_then(|primary| self.node_at(primary)).map(|node| node.addr);
         let reporting = self.nodes.iter().filter(|node| node.quorum.is_some());
         reporting.max_by_key(|node| Some(node.addr) == named)?.quorum.as_ref()
     }
 
-    /// Whether all nodes are ready and none is the primary.
+    /// Whether all nodes are ready, and the group or a shard of the cluster has no primary.
     pub fn leaderless(&self) -> bool {
-        self.nodes.iter().all(|n| n.answers && n.loading.is_none() && n.role != "primary")
+        self.nodes.iter().all(|n| n.answers && n.loading.is_none()) && self.lacks_primary()
     }
 
-    /// Returns the primary if all members agree; else the reason why they do not.
+    /// Whether the group or a shard of the cluster has no node that replies as its primary.
+    pub fn lacks_primary(&self) -> bool {
+        match &self.cluster {
+            Some(cluster) if !cluster.map.nodes().is_empty() => cluster.leaderless().next().is_some(),
+            _ => self.nodes.iter().all(|n| n.role != "primary"),
+        }
+    }
+
+    /// Returns a primary and the nodes that follow it; in a group, all nodes.
+    pub fn shard_of(&self, primary: SocketAddr) -> Vec<SocketAddr> {
+        let belongs =
+            |n: &&NodeView| self.cluster.is_none() || n.addr == primary || n.follows == Some(primary);
+        self.nodes.iter().filter(belongs).map(|n| n.addr).collect()
+    }
+
+    /// Returns the primary if all members agree; else the reason why they do not. In a cluster it is that of the
+    /// [`DRILLED_SLOT`].
     pub fn agreement(&self) -> Result<SocketAddr, String> {
         if !self.runs() {
             return Err(format!("the group is not running; `{}` starts it", command("up", &self.dir)));
         }
         if let Some(why) = self.nodes.iter().find_map(NodeView::loading_text) {
             return Err(why);
+        }
+        if let Some(cluster) = &self.cluster {
+            let silent =
+                self.nodes.iter().find(|n| !n.answers).map(|n| format!("{} does not answer", n.label));
+            let is_unlisted =
+                |n: &&NodeView| cluster.map.nodes().iter().all(|node| node.address != n.addr.to_string());
+            let unlisted =
+                || self.nodes.iter().find(is_unlisted).map(|n| format!("{} is not in the cluster", n.label));
+            return silent
+                .or_else(unlisted)
+                .or_else(|| cluster.disagreement())
+                .map_or_else(|| self.named_primary(), Err);
         }
         let primary = self.named_primary()?;
         self.nodes_follow(primary)?;
@@ -206,6 +243,10 @@ impl View {
 
     /// Returns the primary that all sentinels name.
     pub fn named_primary(&self) -> Result<SocketAddr, String> {
+        if let Some(cluster) = &self.cluster {
+            let owner = cluster.agreed_owner(DRILLED_SLOT).and_then(|owner| owner.address.parse().ok());
+            return owner.ok_or_else(|| "the nodes name different primaries".to_owned());
+        }
         let mut named = None;
         for s in &self.sentinels {
             let Some(primary) = s.primary else {
@@ -310,8 +351,41 @@ impl Watcher {
         if layout.sentinel == Program::Own && view.sentinels.len() >= MAX_WITNESSES {
             view.expected_witnesses = MAX_WITNESSES;
         }
+        if layout.is_cluster() {
+            view.cluster = Some(self.survey(layout, &view));
+        }
         finish(&mut view);
         view
+    }
+
+    /// Asks the nodes that have just replied about their cluster.
+    fn survey(&mut self, layout: &Layout, view: &View) -> Survey {
+        let mut readings = BTreeMap::new();
+        for (member, _) in layout.nodes().zip(&view.nodes).filter(|(_, node)| node.answers) {
+            let address = member.addr().to_string();
+            readings.extend(
+                self.ask(layout, member, |c| Reading::read(c, &address))
+                    .ok()
+                    .map(|reading| (address, reading)),
+            );
+        }
+        let map = readings
+            .values()
+            .map(|reading| &reading.map)
+            .max_by_key(|map| map.nodes().len())
+            .cloned()
+            .unwrap_or_default();
+        let mut read = |node: &Listed| match readings.remove(&node.address) {
+            // Users may have added nodes of their own.
+            None if node.address.parse().is_ok_and(|addr| layout.at(addr).is_none()) => {
+                let client = connect(&node.address, layout.password(Kind::Node)).ok();
+                client.and_then(|mut client| Reading::read(&mut client, &node.address).ok())
+            }
+            reading => reading,
+        };
+        let all: Vec<_> =
+            map.nodes().iter().map(|node| read(node).ok_or_else(|| "does not answer".to_owned())).collect();
+        Survey::new(map, all)
     }
 
     fn node(&mut self, layout: &Layout, member: &Member) -> NodeView {
@@ -426,8 +500,19 @@ fn read_info(node: &mut NodeView, info: &BTreeMap<String, String>) {
     }
 }
 
-/// Computes the replicas' lag and the sentinels' flags of each node.
+/// Computes the replicas' lag, and the sentinels' flags of each node or the slots of its shard.
 fn finish(view: &mut View) {
+    if let Some(cluster) = &view.cluster {
+        for shard in cluster.shards() {
+            for status in &shard.nodes {
+                if let Some(node) = view.nodes.iter_mut().find(|node| node.addr.to_string() == status.address)
+                {
+                    (node.lag, node.flags) = (status.lag, shard.name.clone());
+                }
+            }
+        }
+        return;
+    }
     let end = view.nodes.iter().filter(|n| n.role == "primary").filter_map(|n| n.offset).max();
     let named = |s: &SentinelView| s.primary.and_then(|primary| view.node_at(primary)).map(|node| node.addr);
     let named: Vec<Option<SocketAddr>> = view.sentinels.iter().map(named).collect();

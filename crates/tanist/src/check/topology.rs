@@ -29,7 +29,14 @@ pub(super) fn check(path: &Path) -> Result<Vec<String>> {
     let (nodes, sentinels) = (topology.nodes.len(), topology.sentinels.len());
     let counted = |n: usize, noun: &str| format!("{n} {noun}{}", if n == 1 { "" } else { "s" });
     let members = format!("{} and {}", counted(nodes, "node"), counted(sentinels, "sentinel"));
-    let mut out = vec![format!("topology of the group \"{}\", {members}, good", topology.name)];
+    let mut out = vec![match topology.shards {
+        0 => format!("topology of the group \"{}\", {members}, good", topology.name),
+        shards => format!(
+            "topology of a cluster, {} and {}, good",
+            counted(shards.into(), "shard"),
+            counted(nodes, "node")
+        ),
+    }];
     let has_several_hosts = spans_hosts(&topology);
     check_each(&topology.directives, &topology.name, |line, place| {
         // Included files are on the members' hosts.
@@ -40,7 +47,8 @@ pub(super) fn check(path: &Path) -> Result<Vec<String>> {
         out.extend(warnings.map(|why| format!("warning: {place}: {why}")));
         Ok(())
     })?;
-    let weaknesses = failover(&topology).into_iter().chain(node_settings(&topology));
+    let placement = if topology.shards > 0 { failover_in_cluster(&topology) } else { failover(&topology) };
+    let weaknesses = placement.into_iter().chain(node_settings(&topology));
     out.extend(weaknesses.map(|why| format!("warning: {why}")));
     Ok(out)
 }
@@ -96,6 +104,22 @@ fn failover(topology: &Topology) -> Option<String> {
     Some(why.to_owned())
 }
 
+/// The same for a cluster.
+fn failover_in_cluster(topology: &Topology) -> Option<String> {
+    let (shards, nodes) = (usize::from(topology.shards), &topology.nodes);
+    let is_weak = |shard: &usize| {
+        survivors(topology, &nodes.iter().skip(*shard).step_by(shards).cloned().collect::<Vec<_>>()) == 0
+    };
+    match (0..shards).find(is_weak) {
+        Some(shard) => Some(format!(
+            "{} has no replica on another host; the nodes after the primaries follow them in turn",
+            nodes[shard]
+        )),
+        None => (survivors(topology, nodes) < majority(nodes.len()))
+            .then(|| "a failover needs a majority of the nodes; use three hosts".to_owned()),
+    }
+}
+
 /// Returns the settings with which the nodes would not work as a group.
 fn node_settings(topology: &Topology) -> Vec<String> {
     let read = |index| {
@@ -120,7 +144,7 @@ fn node_settings(topology: &Topology) -> Vec<String> {
             "remove replicaof: the sentinels decide which node is the primary",
         ),
         (
-            any(&|config| config.cluster_enabled),
+            topology.shards == 0 && any(&|config| config.cluster_enabled),
             "remove cluster-enabled: the nodes of a cluster have no sentinels",
         ),
         (
@@ -129,7 +153,7 @@ fn node_settings(topology: &Topology) -> Vec<String> {
         ),
         (any(&|config| config.requirepass != configs[0].requirepass), "all nodes need the same password"),
         (
-            has_quorum_commit && topology.nodes.len() > MAX_MEMBERS,
+            has_quorum_commit && topology.nodes.len() > MAX_MEMBERS * usize::from(topology.shards.max(1)),
             "quorum commit counts only five nodes; the others are plain replicas",
         ),
     ];

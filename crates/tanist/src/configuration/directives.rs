@@ -132,7 +132,18 @@ fn why_reserved(layout: &Layout, kind: Kind, name: &str, args: &[String]) -> Opt
             Some(_) => "members connect to each other at 127.0.0.1; add that address",
             None => "every member has its own address; use 'bind *' for all",
         }),
+        (Kind::Node, "replicaof" | "slaveof", _) if layout.is_cluster() => {
+            Some("the nodes elect the primary of each shard")
+        }
         (Kind::Node, "replicaof" | "slaveof", _) => Some(SENTINELS_DECIDE),
+        (Kind::Node, "cluster-enabled", Some("no")) if layout.is_cluster() => {
+            Some("the nodes of a cluster need it")
+        }
+        (Kind::Node, "cluster-announce-ip" | "cluster-announce-port" | "cluster-announce-bus-port", _)
+            if layout.is_cluster() =>
+        {
+            Some("every node has its own address")
+        }
         (_, "logfile", Some(file)) if !file.is_empty() => {
             Some("every member's log is the file 'log' in its directory")
         }

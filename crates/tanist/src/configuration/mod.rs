@@ -12,7 +12,22 @@ use tanist_lab::process::Program;
 use tanist_runtime::config_dir::ConfigDir;
 use tanist_sentinel::core::{BadConfig, Config};
 use tanist_text::lossless;
-use tanist_topology::Kind;
+use tanist_topology::{Kind, Topology};
+
+/// Completes the directives that decide when a primary counts as down. Only Tanist has heartbeats, so the last argument says
+/// whether it runs the nodes, and the sentinels.
+pub(crate) fn add_detection(topology: &mut Topology, [own_nodes, own_sentinels]: [bool; 2]) -> Result<()> {
+    let directives = &mut topology.directives;
+    if topology.shards > 0 {
+        directives.move_to_cluster()?;
+        if own_nodes {
+            directives.add_cluster_silent_after_default();
+        }
+    } else if own_sentinels {
+        directives.add_silent_after_default();
+    }
+    Ok(())
+}
 
 /// Checks the description of a group that is about to be created, and prints the warnings.
 pub fn checked(spec: GroupSpec) -> Result<GroupSpec> {

@@ -17,10 +17,11 @@ impl Drill {
         if self.fault == Fault::CutOff && self.writers < 2 {
             bail!("cut-off needs --writers 2 or more: half of the clients are on the primary's host");
         }
-        match (&self.dir, &self.remote.sentinel) {
-            (Some(_), Some(_)) => bail!("--dir and --sentinel are two groups: use one of them"),
+        let remote = [("--sentinel", &self.remote.sentinel), ("--cluster", &self.remote.cluster)];
+        match (&self.dir, remote.into_iter().find(|(_, address)| address.is_some())) {
+            (Some(_), Some((remote, _))) => bail!("--dir and {remote} are two groups: use one of them"),
             (Some(dir), None) => self.check_existing(dir),
-            (None, Some(_)) => self.check_group(),
+            (None, Some((remote, _))) => self.check_group(remote),
             (None, None) => self.check_temporary(),
         }
     }
@@ -81,7 +82,7 @@ impl Drill {
         let instead = match option {
             "--down-after" => restart("--down-after MS"),
             "--directive" | "--sentinel-directive" => restart(&format!("{option} LINE")),
-            "--nodes" | "--sentinels" => create(&format!(" {option} N")),
+            "--shards" | "--nodes" | "--sentinels" => create(&format!(" {option} N")),
             "--proxies" => "run cut-off without --dir".to_owned(),
             "--port" => create(""),
             _ => create(&format!(" {option} PATH")),
@@ -94,17 +95,17 @@ impl Drill {
     }
 
     /// A group that others use must not lose their writes.
-    fn check_group(&self) -> Result<()> {
+    fn check_group(&self, remote: &str) -> Result<()> {
         if self.fault != Fault::Planned {
             bail!(
-                "{} cannot be used with --sentinel: the group's clients could lose writes. Use planned, or omit --sentinel to \
+                "{} cannot be used with {remote}: the group's clients could lose writes. Use planned, or omit {remote} to \
                  break a temporary group",
                 self.fault.name()
             );
         }
         match self.temporary_option() {
             Some(option) => {
-                bail!("{option} cannot be used with --sentinel: the group is running and keeps its settings")
+                bail!("{option} cannot be used with {remote}: the group is running and keeps its settings")
             }
             None => Ok(()),
         }
@@ -117,6 +118,7 @@ impl Drill {
             (group.down_after.is_some(), "--down-after"),
             (!group.directive.is_empty(), "--directive"),
             (!group.sentinel_directive.is_empty(), "--sentinel-directive"),
+            (group.shards.is_some(), "--shards"),
             (group.nodes.is_some(), "--nodes"),
             (group.sentinels.is_some(), "--sentinels"),
             (group.proxies, "--proxies"),

@@ -12,10 +12,12 @@ use std::time::Duration;
 use anyhow::{Result, bail};
 use clap::Args;
 use indicatif::{ProgressBar, ProgressStyle};
-use tanist_admin::remote::{self, Remote};
+use tanist_admin::account::{Account, Users};
+use tanist_admin::cluster::Cluster;
+use tanist_admin::remote::Remote;
 use tanist_admin::{output, signals};
 use tanist_lab::clients::writers::Load;
-use tanist_lab::drill::existing::replace_primary;
+use tanist_lab::drill::existing::{Running, replace_primary};
 use tanist_lab::drill::report::{Report, Run};
 use tanist_lab::drill::{Fault, Options, PHASES, own_data, run, stopped};
 use tanist_lab::group::temporary::{abandon_on_stop, version};
@@ -25,7 +27,7 @@ use crate::cli::at_least_one;
 use options::GroupOptions;
 
 /// Heading of the options that apply only to a temporary group.
-const TEMPORARY: &str = "Options for the temporary group (without --dir and --sentinel)";
+const TEMPORARY: &str = "Options for the temporary group (without --dir, --sentinel and --cluster)";
 
 /// Limit of the times in options: a year.
 const MAX_SECONDS: u64 = 365 * 24 * 3600;
@@ -102,6 +104,7 @@ impl Drill {
             let (run, version) = match (&self.dir, &self.remote.sentinel) {
                 (Some(dir), _) => self.on_existing(dir, &bar, &stop)?,
                 (_, Some(sentinel)) => self.on_group(sentinel, &bar, &stop)?,
+                _ if self.remote.cluster.is_some() => self.on_cluster(&bar, &stop)?,
                 _ => {
                     bar.set_message("starting a group");
                     self.group.clone().with_tls(self.remote.tls.tls).drill(
@@ -120,7 +123,7 @@ impl Drill {
     }
 
     fn is_temporary(&self) -> bool {
-        self.dir.is_none() && self.remote.sentinel.is_none()
+        self.dir.is_none() && self.remote.sentinel.is_none() && self.remote.cluster.is_none()
     }
 
     /// `None`: until the failover is complete.
@@ -132,7 +135,11 @@ impl Drill {
         let group = match (&self.dir, &self.remote.sentinel) {
             (Some(dir), _) => format!("group in {}", dir.display()),
             (_, Some(sentinel)) => format!("group of the sentinel {sentinel}"),
-            _ => self.group.setting(),
+            _ => self
+                .remote
+                .cluster
+                .as_ref()
+                .map_or_else(|| self.group.setting(), |node| format!("cluster of the node {node}")),
         };
         format!("{group}, {} writers, pipeline {}", self.writers, self.pipeline)
     }
@@ -160,6 +167,9 @@ impl Drill {
         let mut group = LocalGroup::open(dir)?;
         group.layout.require_own()?;
         group.lock()?;
+        if group.layout.nodes().count() <= group.layout.shards {
+            bail!("the cluster in {} has no replicas, but a drill needs one", dir.display());
+        }
         if group.layout.nodes().count() < 2 {
             bail!(
                 "the group in {} has only one node, but a drill needs a replica. Create another group with \
@@ -179,8 +189,29 @@ impl Drill {
 
     fn on_group(&self, sentinel: &str, bar: &ProgressBar, stop: &Arc<AtomicBool>) -> Result<(Run, String)> {
         let mut group = self.remote.group(sentinel)?;
-        let run = replace_primary(&mut group, &self.options(stop), &mut |phase| show(bar, phase))?;
-        let mut primary = remote::connect(&run.to, group.node_account.password.as_deref())?;
+        let account = group.node_account.clone();
+        self.on_running(&mut group, &account, bar, stop)
+    }
+
+    fn on_cluster(&self, bar: &ProgressBar, stop: &Arc<AtomicBool>) -> Result<(Run, String)> {
+        let mut cluster = Cluster::at(
+            self.remote.cluster.as_deref().unwrap_or_default(),
+            &self.remote.tls,
+            &Users::default(),
+        )?;
+        let account = cluster.account.clone();
+        self.on_running(&mut cluster, &account, bar, stop)
+    }
+
+    fn on_running(
+        &self,
+        running: &mut dyn Running,
+        account: &Account,
+        bar: &ProgressBar,
+        stop: &Arc<AtomicBool>,
+    ) -> Result<(Run, String)> {
+        let run = replace_primary(running, &self.options(stop), &mut |phase| show(bar, phase))?;
+        let mut primary = account.connect(&run.to)?;
         Ok((run, view::version(&primary.info("server")?)))
     }
 }

@@ -23,10 +23,13 @@ use crate::configuration;
 /// Size, programs and settings of a temporary group.
 #[derive(Args, Clone, Debug)]
 pub(crate) struct GroupOptions {
-    /// down-after-milliseconds of the sentinels [default: 1000, and silent-after-milliseconds 300]
+    /// down-after-milliseconds of the sentinels, or cluster-node-timeout [default: 1000, and silent-after-milliseconds 300]
     #[arg(long, value_name = "MS", value_parser = clap::value_parser!(u64).range(1..=u64::from(u32::MAX)))]
     pub(super) down_after: Option<u64>,
-    /// Number of nodes, at least 2 [default: 3]
+    /// Test a cluster with this many shards instead of a group with sentinels; the fault hits the first shard
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=512), conflicts_with_all = ["sentinels", "sentinel_directive", "sentinel_bin", "proxies"])]
+    pub(super) shards: Option<u16>,
+    /// Number of nodes, at least 2 [default: 3; in each shard of a cluster: 2]
     #[arg(long, value_parser = clap::value_parser!(u16).range(2..))]
     pub(super) nodes: Option<u16>,
     /// Number of sentinels [default: 3]
@@ -85,6 +88,9 @@ impl GroupOptions {
     /// Describes the group.
     pub(crate) fn setting(&self) -> String {
         let (nodes, sentinels) = (self.nodes(), self.sentinels());
+        if let Some(shards) = self.shards {
+            return format!("{shards} shards of {nodes} nodes");
+        }
         format!("{nodes} nodes, {sentinels} sentinels, down-after {} ms", self.down_after())
     }
 
@@ -118,6 +124,12 @@ impl GroupOptions {
                 u64::from(needed) + 1,
                 replicas = nodes - 1
             );
+        }
+        if loaded.config.cluster_enabled && self.shards.is_none() {
+            bail!("a drill tests a group with sentinels. Leave out 'cluster-enabled yes', or use --shards");
+        }
+        if self.shards == Some(1) && nodes == 2 {
+            bail!("two nodes are no majority without one of them. Use --shards 2, or --nodes 3");
         }
         require_group(&loaded.config, nodes, self.tls)?;
         if faults.contains(&Fault::FullDisk) {
@@ -157,7 +169,7 @@ impl GroupOptions {
     }
 
     fn nodes(&self) -> u16 {
-        self.nodes.unwrap_or(3)
+        self.nodes.unwrap_or(if self.shards.is_some() { 2 } else { 3 })
     }
 
     fn sentinels(&self) -> u16 {
@@ -169,7 +181,16 @@ impl GroupOptions {
         self.down_after.unwrap_or(config::DOWN_AFTER_MS)
     }
 
-    fn spec(&self, network: Network) -> Result<GroupSpec> {
+    fn cluster(&self, shards: u16) -> Result<Topology> {
+        let nodes = shards
+            .checked_mul(self.nodes())
+            .filter(|nodes| *nodes <= 1024)
+            .context("a cluster has at most 1024 nodes")?;
+        let port = self.port.map_or_else(|| ports::free_block(2 * nodes), Ok)?;
+        Topology::local_cluster("drill", shards, self.nodes(), port)?.with_adjacent_bus()
+    }
+
+    fn group(&self, network: Network) -> Result<Topology> {
         let port = match self.port {
             Some(port) => port,
             None => {
@@ -184,27 +205,32 @@ impl GroupOptions {
         };
         let sentinel_port =
             port.checked_add(self.nodes()).context("--port is too high: the last port is 65535")?;
-        let topology = Topology::local("drill", (self.nodes(), port), (self.sentinels(), sentinel_port))?;
-        let mut directives =
-            Directives::of_options(&self.directive, &self.sentinel_directive, self.down_after);
-        if self.sentinel_bin.is_none() {
-            directives.add_silent_after_default();
-        }
+        Topology::local("drill", (self.nodes(), port), (self.sentinels(), sentinel_port))
+    }
+
+    fn spec(&self, network: Network) -> Result<GroupSpec> {
+        let mut topology = self.shards.map_or_else(|| self.group(network), |shards| self.cluster(shards))?;
+        topology.directives.extend(Directives::of_options(
+            &self.directive,
+            &self.sentinel_directive,
+            self.down_after,
+        ));
+        configuration::add_detection(
+            &mut topology,
+            [&self.server_bin, &self.sentinel_bin].map(Option::is_none),
+        )?;
         Ok(GroupSpec {
             network,
             server: Program::given(self.server_bin.as_ref()),
             sentinel: Program::given(self.sentinel_bin.as_ref()),
             tls: self.tls,
-            ..temporary::spec("drill", Topology { directives, ..topology })
+            ..temporary::spec("drill", topology)
         })
     }
 }
 
 /// Rejects settings with which several nodes on one machine cannot form a group.
 fn require_group(config: &ServerConfig, nodes: u16, has_tls: bool) -> Result<()> {
-    if config.cluster_enabled {
-        bail!("a drill tests a group with sentinels. Leave out 'cluster-enabled yes'");
-    }
     if nodes == 1 {
         return Ok(());
     }

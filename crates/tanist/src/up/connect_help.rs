@@ -8,15 +8,9 @@ use tanist_topology::Kind;
 
 /// Returns commands and code to connect to the group, ready to be copied.
 pub(super) fn text(layout: &Layout, primary: SocketAddr, detached: bool) -> String {
-    let name = &layout.name;
     let node = layout.at(primary).map(|n| layout.cli(n)).unwrap_or_default();
-    let sentinel = layout.sentinels().next().map(|s| layout.cli(s)).unwrap_or_default();
-    let sentinels: Vec<String> = layout.sentinels().map(|s| format!("(\"{}\", {})", s.ip, s.port)).collect();
-    let node_arguments = python_arguments(layout, Kind::Node);
-    let sentinel_arguments = match python_arguments(layout, Kind::Sentinel).strip_prefix(", ") {
-        Some(arguments) => format!(", sentinel_kwargs=dict({arguments})"),
-        None => String::new(),
-    };
+    let connect =
+        if layout.is_cluster() { of_cluster(layout, &node, primary) } else { of_group(layout, &node) };
     let drill = command("drill crash", &layout.dir);
     let stop = if detached {
         format!(
@@ -27,19 +21,34 @@ pub(super) fn text(layout: &Layout, primary: SocketAddr, detached: bool) -> Stri
     } else {
         "Ctrl-C stops the group and keeps its data.".to_owned()
     };
+    format!("\n{connect}\ntest failover:  {drill}\n\n{stop}\n\n")
+}
+
+fn of_group(layout: &Layout, node: &str) -> String {
+    let name = &layout.name;
+    let sentinel = layout.sentinels().next().map(|s| layout.cli(s)).unwrap_or_default();
+    let sentinels: Vec<String> = layout.sentinels().map(|s| format!("(\"{}\", {})", s.ip, s.port)).collect();
+    let node_arguments = python_arguments(layout, Kind::Node);
+    let sentinel_arguments = match python_arguments(layout, Kind::Sentinel).strip_prefix(", ") {
+        Some(arguments) => format!(", sentinel_kwargs=dict({arguments})"),
+        None => String::new(),
+    };
     format!(
-        r#"
-primary:        {node}
+        r#"primary:        {node}
 sentinels:      {sentinel} sentinel get-master-addr-by-name {name}
 Python client:  from redis.sentinel import Sentinel
                 s = Sentinel([{}]{sentinel_arguments})
-                s.master_for("{name}"{node_arguments}).set("key", "value")
-test failover:  {drill}
-
-{stop}
-
-"#,
+                s.master_for("{name}"{node_arguments}).set("key", "value")"#,
         sentinels.join(", ")
+    )
+}
+
+fn of_cluster(layout: &Layout, node: &str, address: SocketAddr) -> String {
+    let (ip, port, arguments) = (address.ip(), address.port(), python_arguments(layout, Kind::Node));
+    format!(
+        r#"any node:       {node}
+Python client:  from redis.cluster import RedisCluster
+                RedisCluster("{ip}", {port}{arguments}).set("key", "value")"#
     )
 }
 
@@ -57,6 +66,11 @@ fn python_arguments(layout: &Layout, kind: Kind) -> String {
 
 /// Returns a warning if the group cannot survive the loss of a member.
 pub(super) fn warning(layout: &Layout) -> Option<String> {
+    if layout.is_cluster() {
+        let is_weak = layout.nodes().count() < (2 * layout.shards).max(3);
+        return is_weak
+            .then(|| "warning: a failover needs a replica in each shard, and three nodes in all".to_owned());
+    }
     let sentinels = layout.sentinels().count();
     if layout.nodes().count() < 2 {
         return Some(

@@ -24,7 +24,7 @@ const REDRAW: Duration = Duration::from_millis(500);
 /// Shows the group until `stop` is set or no member is running.
 pub(super) fn show(group: &mut LocalGroup, stop: &AtomicBool) -> Result<()> {
     let log = Arc::new(EventLog::default());
-    let listeners = Listeners::start(&group.layout, &log, None);
+    let listeners = Listeners::start(&group.layout, &log);
     let result = if std::io::stdout().is_terminal() {
         show_on_terminal(group, &log, stop)
     } else {

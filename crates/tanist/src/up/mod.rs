@@ -5,7 +5,6 @@ mod live;
 mod relocate;
 pub(crate) mod restart;
 
-use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::sleep;
@@ -17,20 +16,23 @@ use tanist_admin::environment::read_topology;
 use tanist_admin::output::{print_progress, print_stderr};
 use tanist_admin::signals;
 use tanist_admin::suggest::DEFAULT_DIR;
-use tanist_lab::group::{GroupSpec, Layout, LocalGroup};
+use tanist_lab::group::{GroupSpec, Layout, LocalGroup, View};
 use tanist_lab::process::{Identity, Program, Signal};
 use tanist_topology::hosts::loopback_addresses;
 use tanist_topology::{Directives, Network, Topology};
 
 use crate::configuration;
 
-/// Start a group on this host and show its state; Ctrl-C stops it.
+/// Start a group or a cluster on this host and show its state; Ctrl-C stops it.
 #[derive(Args, Debug)]
 pub(crate) struct Up {
     /// File that describes the group: its members and their directives. Each of its hosts gets a loopback address
-    #[arg(long, value_name = "FILE", conflicts_with_all = ["nodes", "sentinels", "port", "sentinel_port", "name"])]
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["shards", "nodes", "sentinels", "port", "sentinel_port", "name"])]
     topology: Option<PathBuf>,
-    /// Number of nodes: one primary, the others replicas [default in a new group: 3]
+    /// Start a cluster with this many shards instead of a group with sentinels
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=512), conflicts_with_all = ["sentinels", "sentinel_port", "sentinel_directive", "sentinel_bin"])]
+    shards: Option<u16>,
+    /// Number of nodes: one primary, the others replicas [default in a new group: 3; in each shard of a cluster: 2]
     #[arg(long)]
     nodes: Option<u16>,
     /// Number of sentinels [default in a new group: 3]
@@ -86,9 +88,9 @@ impl Up {
         // started.
         let previous_supervisor =
             group.layout.supervisor.replace(Identity::of(std::process::id() as i32).context("/proc")?);
-        let started = self.start_members(&mut group, &stop).and_then(|primary| {
-            quorum_commit.map_or(Ok(()), |is_on| group.set_quorum_commit(primary, is_on, START_TIMEOUT))?;
-            Ok(primary)
+        let started = self.start_members(&mut group, &stop).and_then(|view| {
+            quorum_commit.map_or(Ok(()), |is_on| group.set_quorum_commit(&view, is_on, START_TIMEOUT))?;
+            view.agreement().map_err(Error::msg)
         });
         let primary = match started {
             Ok(primary) => primary,
@@ -142,6 +144,9 @@ impl Up {
             None => self.check_same_spec(&group.layout)?,
         }
         directives.extend(self.directives());
+        if group.layout.is_cluster() {
+            directives.move_to_cluster()?;
+        }
         self.check_same_programs(&group.layout)?;
         if self.tls && !group.layout.tls {
             bail!("the group in {} was created without --tls; choose another --dir", self.dir.display());
@@ -178,7 +183,15 @@ impl Up {
                 layout.name
             );
         }
-        let (nodes, sentinels) = (layout.nodes().count(), layout.sentinels().count());
+        if self.shards.is_some_and(|shards| usize::from(shards) != layout.shards) {
+            let has = if layout.is_cluster() {
+                format!("a cluster of {} shards", layout.shards)
+            } else {
+                "a group with sentinels".to_owned()
+            };
+            bail!("{dir} holds {has}; start it without --shards, or choose another --dir");
+        }
+        let (nodes, sentinels) = (layout.nodes().count() / layout.shards.max(1), layout.sentinels().count());
         let port = layout.nodes().next().map_or(0, |m| m.port);
         let sentinel_port = layout.sentinels().next().map_or(0, |m| m.port);
         let same = self.nodes.is_none_or(|n| usize::from(n) == nodes)
@@ -187,6 +200,11 @@ impl Up {
             && self.sentinel_port.is_none_or(|p| p == sentinel_port);
         if same {
             return Ok(());
+        }
+        if layout.is_cluster() {
+            bail!(
+                "the cluster in {dir} has shards of {nodes} nodes from port {port}; start it without these options, or choose another --dir"
+            );
         }
         bail!(
             "the group in {dir} has {nodes} nodes from port {port} and {sentinels} sentinels from port \
@@ -207,7 +225,7 @@ impl Up {
         )
     }
 
-    fn start_members(&self, group: &mut LocalGroup, stop: &AtomicBool) -> Result<SocketAddr> {
+    fn start_members(&self, group: &mut LocalGroup, stop: &AtomicBool) -> Result<View> {
         let start = Instant::now();
         let (all, dir) = (group.layout.members.len(), group.layout.dir.display());
         match group.layout.running().count() {
@@ -232,12 +250,20 @@ impl Up {
             other => other?,
         };
         print_progress(format_args!("ready after {:.1} s", start.elapsed().as_secs_f64()));
-        view.agreement().map_err(Error::msg)
+        Ok(view)
     }
 
     fn spec(&self, topology: Option<Topology>) -> Result<GroupSpec> {
         let by_options = || {
             let name = self.name.as_deref().unwrap_or("tanist");
+            if let Some(shards) = self.shards {
+                return Topology::local_cluster(
+                    name,
+                    shards,
+                    self.nodes.unwrap_or(2),
+                    self.port.unwrap_or(6379),
+                );
+            }
             let nodes = (self.nodes.unwrap_or(3), self.port.unwrap_or(6379));
             Topology::local(name, nodes, (self.sentinels.unwrap_or(3), self.sentinel_port.unwrap_or(26379)))
         };
@@ -248,9 +274,10 @@ impl Up {
             topology.directives.node.insert(1, "replicate-users yes".to_owned());
         }
         topology.directives.extend(self.directives());
-        if self.sentinel_bin.is_none() {
-            topology.directives.add_silent_after_default();
-        }
+        configuration::add_detection(
+            &mut topology,
+            [&self.server_bin, &self.sentinel_bin].map(Option::is_none),
+        )?;
         configuration::checked(GroupSpec {
             dir: self.dir.clone(),
             topology,

@@ -1,0 +1,78 @@
+//! Clusters that `tanist` did not start: everything is asked from their nodes, which may be those of Redis or Valkey.
+
+mod map;
+mod survey;
+
+use std::convert::Infallible;
+use std::io::ErrorKind;
+use std::thread;
+
+use anyhow::{Context, Result, anyhow};
+use tanist_topology::{Endpoint, Kind};
+
+use crate::account::{Account, Users};
+use crate::client::TlsOptions;
+use crate::environment;
+pub use map::{Listed, Map, SLOTS};
+pub use survey::{Reading, Survey};
+
+/// Number of nodes that are asked at the same time, so that silent ones do not add up.
+const AT_ONCE: usize = 32;
+
+/// A running cluster.
+#[derive(Debug)]
+pub struct Cluster {
+    /// The nodes to ask for the map: the given one, and then those of the last map.
+    known: Vec<String>,
+    /// The login on the nodes.
+    pub account: Account,
+}
+
+/// Adds the default port of nodes to an address that has none.
+pub(crate) fn with_node_port(address: &str) -> Result<String, Infallible> {
+    let endpoint = Endpoint::parse(address, Kind::Node.default_port());
+    Ok(endpoint.map_or_else(|_| address.to_owned(), |endpoint| endpoint.to_string()))
+}
+
+impl Cluster {
+    /// Prepares to ask the node at this address.
+    pub fn at(node: &str, tls: &TlsOptions, users: &Users) -> Result<Cluster> {
+        tls.apply()?;
+        let variables = environment::Group::for_client()?;
+        variables.use_tls()?;
+        Ok(Cluster { known: vec![node.to_owned()], account: users.account(Kind::Node, &variables) })
+    }
+
+    fn read(&self, address: &str) -> Result<Reading> {
+        Reading::read(&mut self.account.connect(address)?, address).map_err(|error| match error.kind() {
+            ErrorKind::PermissionDenied => {
+                anyhow!("{address} refuses: {error} Set REDISCLI_AUTH or TANIST_PASSWORD")
+            }
+            ErrorKind::Other => anyhow!("{address} is no node of a cluster, or refuses: {error}"),
+            _ => anyhow!(error).context(format!("{address} does not reply")),
+        })
+    }
+
+    /// Asks all nodes.
+    pub fn survey(&mut self) -> Result<Survey> {
+        let mut maps = self.known.iter().map(|address| self.read(address).map(|reading| reading.map));
+        let map =
+            maps.next().context("there is no node")?.or_else(|error| maps.flatten().next().ok_or(error))?;
+        self.known.truncate(1);
+        self.known.extend(map.nodes().iter().map(|node| node.address.clone()));
+        let read = |node: &Listed| {
+            self.read(&node.address).map_err(|e| format!("cannot be asked: {}", e.root_cause()))
+        };
+        let read_all = |nodes: &[Listed]| {
+            thread::scope(|scope| {
+                let threads: Vec<_> = nodes.iter().map(|node| scope.spawn(|| read(node))).collect();
+                let result = |thread: thread::ScopedJoinHandle<'_, _>| {
+                    thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+                };
+                threads.into_iter().map(result).collect::<Vec<_>>()
+            })
+        };
+        let readings: Vec<_> = map.nodes().chunks(AT_ONCE).flat_map(read_all).collect();
+        Ok(Survey::new(map, readings))
+    }
+}

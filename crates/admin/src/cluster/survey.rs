@@ -1,0 +1,311 @@
+//! What all nodes of a cluster report, whether they agree, and whether the cluster would survive the next failure.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Write as _;
+use std::io;
+
+use tanist_metrics::QuorumStatus;
+use tanist_metrics::status::{GroupStatus, NodeStatus};
+use tanist_protocol::MAX_WITNESSES;
+
+use super::map::{Listed, Map};
+use crate::client::{Client, Fields, Lookup, text};
+use crate::diagnosis::Findings;
+
+/// What one node reports.
+#[derive(Clone, Debug)]
+pub struct Reading {
+    /// Its map.
+    pub map: Map,
+    is_up: bool,
+    /// `INFO replication`
+    info: Fields,
+}
+
+/// The map of one node, and what the nodes in it report.
+#[derive(Clone, Debug, Default)]
+pub struct Survey {
+    /// The map.
+    pub map: Map,
+    /// By id. The error is the rest of a sentence about the node.
+    readings: BTreeMap<String, Result<Reading, String>>,
+}
+
+impl Reading {
+    /// Asks the node at this address.
+    pub fn read(client: &mut Client, address: &str) -> io::Result<Reading> {
+        let mut ask = |subcommand| {
+            client.request(&["CLUSTER", subcommand]).map(|reply| text(&reply).unwrap_or_default())
+        };
+        let (map, is_up) = (Map::parse(&ask("NODES")?, address), ask("INFO")?.contains("cluster_state:ok"));
+        Ok(Reading { map, is_up, info: client.info("replication")? })
+    }
+
+    fn is_primary(&self) -> bool {
+        self.info.text("role") == "master" && self.info.text("tanist_role") != "idle"
+    }
+
+    fn quorum(&self) -> Option<QuorumStatus> {
+        QuorumStatus::read(|name| self.info.get(name).map(String::as_str))
+    }
+
+    fn offset(&self) -> u64 {
+        let offset = self.info.get("slave_repl_offset").or(self.info.get("master_repl_offset"));
+        offset.and_then(|offset| offset.parse().ok()).unwrap_or_default()
+    }
+}
+
+impl Survey {
+    /// Creates a survey with the reading of each node of the map, in its order.
+    pub fn new(map: Map, readings: impl IntoIterator<Item = Result<Reading, String>>) -> Survey {
+        let checked = |(node, reading): (&Listed, Result<Reading, String>)| {
+            let is_same = |reading: &Reading| reading.map.own().is_some_and(|own| own.id == node.id);
+            let other = || format!("has another id than {}, which `CLUSTER FORGET` removes", node.id);
+            (node.id.clone(), reading.and_then(|reading| Some(reading).filter(is_same).ok_or_else(other)))
+        };
+        Survey { readings: map.nodes().iter().zip(readings).map(checked).collect(), map }
+    }
+
+    fn reading(&self, node: &Listed) -> Option<&Reading> {
+        self.readings.get(&node.id)?.as_ref().ok()
+    }
+
+    /// The primaries of the map whose shard has no node in that role.
+    pub fn leaderless(&self) -> impl Iterator<Item = &Listed> {
+        let leads = |node| self.reading(node).is_some_and(Reading::is_primary);
+        self.map.owners().filter(move |primary| !self.map.replicas(primary).chain([*primary]).any(leads))
+    }
+
+    /// The owner of a slot, if all nodes that reply name the same one.
+    pub fn agreed_owner(&self, slot: u16) -> Option<&Listed> {
+        let owner = self.map.owner(slot)?;
+        let mut named = self.readings.values().flatten().map(|reading| reading.map.owner(slot));
+        named.all(|named| named.is_some_and(|named| named.id == owner.id)).then_some(owner)
+    }
+
+    /// Returns the rest of a sentence about what is wrong with a node.
+    fn note(&self, node: &Listed) -> Option<String> {
+        let reading = match self.readings.get(&node.id)? {
+            Ok(reading) => reading,
+            Err(why) => return Some(why.clone()),
+        };
+        let note = match node.primary {
+            None if !reading.is_primary() => {
+                "waits for an election; if that lasts, `CLUSTER FAILOVER TAKEOVER` on a replica ends it, and can lose writes"
+            }
+            Some(_) if reading.info.text("master_link_status") != "up" => "is not in sync with its primary",
+            _ if !reading.map.agrees_with(&self.map) => "has another map than the node that was asked",
+            _ if !reading.is_up => "reports that the cluster is down",
+            _ => {
+                let suspect = reading.map.nodes().iter().find(|other| other.is_failing);
+                // A node that does not reply has a note of its own.
+                let suspect = suspect.filter(|other| self.reading(other).is_some());
+                return suspect
+                    .map(|other| format!("cannot reach {}", other.address))
+                    .or_else(|| self.quorum_note(reading));
+            }
+        };
+        Some(note.to_owned())
+    }
+
+    /// A shard with quorum commit survives a failure only when it counts all its nodes, and two of them also witnesses.
+    fn quorum_note(&self, primary: &Reading) -> Option<String> {
+        let quorum = primary.quorum()?;
+        let size = 1 + self.map.replicas(primary.map.own()?).count();
+        let connected = quorum.witnesses_connected.filter(|_| size == 2 && self.map.nodes().len() > size);
+        match (quorum.trouble(), connected) {
+            (trouble, _) if !trouble.is_empty() => Some(format!("reports that {trouble}")),
+            _ if quorum.members.len() < size.min(crate::diagnosis::MAX_MEMBERS) => {
+                Some("does not count all its replicas for quorum commit yet".to_owned())
+            }
+            (_, Some(count @ ..MAX_WITNESSES)) => Some(format!("has {count} of {MAX_WITNESSES} witnesses")),
+            _ => None,
+        }
+    }
+
+    /// Returns the first sentence about these nodes. One that does not reply is the likely cause of the others.
+    fn first_note<'a>(&self, nodes: impl Iterator<Item = &'a Listed>) -> Option<String> {
+        let notes = nodes.filter_map(|node| Some((node, self.note(node)?)));
+        let (node, note) = notes.min_by_key(|(node, _)| self.reading(node).is_some())?;
+        Some(format!("{} {note}", node.address))
+    }
+
+    /// Returns why the cluster is not in a steady state in which it serves all slots.
+    pub fn disagreement(&self) -> Option<String> {
+        match self.map.unassigned() {
+            0 => self.first_note(self.map.nodes().iter()),
+            count => {
+                Some(format!("{count} slots have no owner; `CLUSTER ADDSLOTSRANGE` gives them to a primary"))
+            }
+        }
+    }
+
+    /// The sentence for a cluster without a disagreement.
+    pub fn verdict(&self) -> String {
+        match self.map.owners().count() {
+            1 => "all nodes agree: one shard serves all slots".to_owned(),
+            count => format!("all nodes agree: {count} shards serve all slots"),
+        }
+    }
+
+    /// Returns what keeps the cluster from surviving the next failure.
+    pub fn findings(&self) -> Findings {
+        let mut findings =
+            Findings { missing: self.disagreement().into_iter().collect(), ..Findings::default() };
+        let hosts: BTreeSet<&str> = self.map.nodes().iter().map(Listed::host).collect();
+        for primary in self.map.owners() {
+            let (address, mut replicas) = (&primary.address, self.map.replicas(primary).peekable());
+            if replicas.peek().is_none() {
+                let remedy = format!("Add a node, and send it `CLUSTER REPLICATE {}`", primary.id);
+                findings.missing.push(format!("{address} has no replica. {remedy}"));
+            } else if hosts.len() > 1 && replicas.all(|replica| replica.host() == primary.host()) {
+                findings
+                    .missing
+                    .push(format!("{address} has replicas only on its own host. Add one on another host"));
+            }
+        }
+        let is_tanist =
+            self.readings.values().flatten().any(|reading| reading.info.contains_key("tanist_role"));
+        let (voters, kind) = match is_tanist {
+            true => (self.map.nodes().len(), "nodes"),
+            false => (self.map.owners().count(), "primaries"),
+        };
+        if voters < 3 {
+            findings
+                .missing
+                .push(format!("a failover needs a majority, and so a cluster with at least three {kind}"));
+        } else if hosts.len() == 2 {
+            findings
+                .missing
+                .push("with two hosts, the loss of one can leave no majority. Add a third".to_owned());
+        }
+        let moving = self
+            .readings
+            .values()
+            .flatten()
+            .filter_map(|reading| reading.map.own())
+            .filter(|own| own.is_moving);
+        findings.warnings.extend(moving.map(|node| format!("{} is moving a slot", node.address)));
+        let commits: BTreeSet<bool> = self
+            .map
+            .owners()
+            .filter_map(|owner| self.reading(owner))
+            .filter(|r| r.is_primary())
+            .map(|r| r.quorum().is_some())
+            .collect();
+        findings
+            .warnings
+            .extend((commits.len() > 1).then(|| "only some shards have quorum commit".to_owned()));
+        findings
+    }
+
+    /// Returns the state of the shard of a primary.
+    pub fn shard(&self, primary: &Listed) -> GroupStatus {
+        let end = self.reading(primary).map(Reading::offset);
+        let nodes = || [primary].into_iter().chain(self.map.replicas(primary));
+        let node = |node: &Listed| NodeStatus {
+            address: node.address.clone(),
+            role: if node.id == primary.id { "primary" } else { "replica" }.to_owned(),
+            is_up: self.reading(node).is_some(),
+            lag: end
+                .zip(self.reading(node))
+                .filter(|_| node.id != primary.id)
+                .map(|(end, own)| end.saturating_sub(own.offset())),
+            note: self.note(node).unwrap_or_default(),
+        };
+        GroupStatus {
+            name: primary.shard_name(),
+            primary: Some(primary.address.clone()),
+            trouble: self.first_note(nodes()).unwrap_or_default(),
+            quorum: self.reading(primary).and_then(Reading::quorum),
+            nodes: nodes().map(node).collect(),
+            ..GroupStatus::default()
+        }
+    }
+
+    /// Returns the state of each shard. A replica whose primary is not in the map is a shard of its own.
+    pub fn shards(&self) -> Vec<GroupStatus> {
+        let leads = |node: &&Listed| node.primary.as_deref().and_then(|id| self.map.node(id)).is_none();
+        self.map.nodes().iter().filter(leads).map(|primary| self.shard(primary)).collect()
+    }
+
+    /// Returns a table of all shards.
+    pub fn table(&self) -> String {
+        let width = self.map.nodes().iter().map(|node| node.address.len()).max().unwrap_or_default();
+        let mut out = format!("  {:<width$}  {:<8} {:>9}\n", "node", "role", "lag");
+        for shard in self.shards() {
+            let quorum = shard.quorum.map(|quorum| format!("; quorum commit: {}", quorum.summary()));
+            let _ = writeln!(out, "{}{}", shard.name, quorum.unwrap_or_default());
+            for NodeStatus { address, role, lag, note, .. } in shard.nodes {
+                let lag = lag.map_or_else(|| "-".to_owned(), |lag| lag.to_string());
+                let _ = writeln!(
+                    out,
+                    "{}",
+                    format!("  {address:<width$}  {role:<8} {lag:>9}  {note}").trim_end()
+                );
+            }
+        }
+        out
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const MAP: &str = "a h1:1@2 master - 0 0 1 connected 0-99\nb h2:1@2 slave a 0 0 1 connected\n\
+                       c h2:3@4 master - 0 0 2 connected 100-16383\nd h3:1@2 slave c 0 0 2 connected";
+
+    /// Returns what is missing in a cluster with this map, whose node `b` is changed.
+    fn missing(text: &str, change: impl Fn(Reading) -> Result<Reading, String>) -> Vec<String> {
+        let map = Map::parse(text, "");
+        let read = |node: &Listed| {
+            let own = text.replace(
+                &format!("{}@{} ", node.address, node.bus_port),
+                &format!("{}@0 myself,", node.address),
+            );
+            let role = if node.primary.is_some() { "slave" } else { "master" };
+            let info = [("role", role), ("master_link_status", "up"), ("tanist_role", "")];
+            let info = info.map(|(name, value)| (name.to_owned(), value.to_owned())).into();
+            let reading = Reading { map: Map::parse(&own, ""), is_up: true, info };
+            if node.id == "b" { change(reading) } else { Ok(reading) }
+        };
+        Survey::new(map.clone(), map.nodes().iter().map(read)).findings().missing
+    }
+
+    #[test]
+    fn node_that_differs_is_named() {
+        assert_eq!(missing(MAP, Ok), [""; 0]);
+        assert_eq!(missing(MAP, |_| Err("does not reply".to_owned())), ["h2:1 does not reply"]);
+        assert_eq!(
+            missing(MAP, |b| Ok(Reading { is_up: false, ..b })),
+            ["h2:1 reports that the cluster is down"]
+        );
+        assert_eq!(
+            missing(MAP, |b| Ok(Reading { info: Fields::new(), ..b })),
+            ["h2:1 is not in sync with its primary"]
+        );
+        for (from, to, note) in [
+            ("0-99", "0-98", "another map"),
+            ("h3:1@2 ", "h3:1@2 fail?,", "cannot reach h3:1"),
+            ("b h2", "e h2", "another id"),
+        ] {
+            let map = Map::parse(&MAP.replace("h2:1@2 ", "h2:1@2 myself,").replace(from, to), "");
+            let found = missing(MAP, |b| Ok(Reading { map: map.clone(), ..b }));
+            assert!(found[0].contains(note), "{found:?}");
+        }
+    }
+
+    #[test]
+    fn cluster_that_would_not_survive_a_failure_is_not_healthy() {
+        for (from, to, lack) in [
+            ("0-99", "0-89", "10 slots have no owner"),
+            ("slave c", "slave a", "h2:3 has no replica"),
+            ("b h2:1", "b h1:5", "h1:1 has replicas only on its own host"),
+            ("d h3:1", "d h1:5", "with two hosts"),
+        ] {
+            let found = missing(&MAP.replace(from, to), Ok);
+            assert!(found.len() == 1 && found[0].starts_with(lack), "{found:?}");
+        }
+    }
+}

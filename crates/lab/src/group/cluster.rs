@@ -1,0 +1,54 @@
+//! Makes a cluster of the nodes of a new layout, with the commands that `redis-cli --cluster create` sends.
+
+use std::thread::sleep;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, ensure};
+use tanist_admin::client::Client;
+use tanist_admin::cluster::{Listed, Reading, SLOTS};
+
+use super::{Layout, Member};
+
+/// Drills concern the shard of this slot.
+pub const DRILLED_SLOT: u16 = 0;
+
+/// `check_stopped` is called repeatedly, and its error ends the wait.
+pub(super) fn create(
+    layout: &Layout,
+    limit: Duration,
+    mut check_stopped: impl FnMut() -> Result<()>,
+) -> Result<()> {
+    let connect = |node: &Member| -> Result<(Client, Listed)> {
+        let mut client = layout.login(node)?;
+        let own = Reading::read(&mut client, &node.addr().to_string())?.map.own().cloned();
+        Ok((client, own.context("it does not list itself")?))
+    };
+    let nodes = layout
+        .nodes()
+        .map(|node| connect(node).with_context(|| format!("cannot add {} to the cluster", node.label())));
+    let (mut clients, listed): (Vec<Client>, Vec<Listed>) = nodes.collect::<Result<_>>()?;
+    let first = layout.nodes().next().context("there is no node")?;
+    let start = |shard: usize| shard * usize::from(SLOTS) / layout.shards;
+    for (i, client) in clients.iter_mut().enumerate() {
+        client.request_line(&format!("CLUSTER SET-CONFIG-EPOCH {}", i + 1))?;
+        if i < layout.shards {
+            client.request_line(&format!("CLUSTER ADDSLOTSRANGE {} {}", start(i), start(i + 1) - 1))?;
+        }
+    }
+    for client in &mut clients[1..] {
+        client.request_line(&format!("CLUSTER MEET {} {} {}", first.ip, first.port, listed[0].bus_port))?;
+    }
+    let deadline = Instant::now() + limit;
+    // The primaries choose their witnesses among the nodes that they know.
+    for (client, node) in clients.iter_mut().zip(&listed) {
+        while Reading::read(client, &node.address)?.map.nodes().len() < listed.len() {
+            ensure!(Instant::now() < deadline, "{} has not met all other nodes", node.address);
+            check_stopped()?;
+            sleep(Duration::from_millis(20));
+        }
+    }
+    for (i, client) in clients.iter_mut().enumerate().skip(layout.shards) {
+        client.request(&["CLUSTER", "REPLICATE", &listed[i % layout.shards].id])?;
+    }
+    Ok(())
+}

@@ -1,0 +1,98 @@
+//! Tests the commands of `tanist` on a cluster.
+
+mod support;
+
+use serde_json::Value;
+use tanist_lab::{Directory, ports};
+
+use support::{call, command, text};
+
+/// A cluster of `tanist up`, from a topology file.
+struct Cluster {
+    dir: Directory,
+    port: u16,
+}
+
+impl Cluster {
+    fn start(lines: &str) -> Cluster {
+        let cluster = Cluster { dir: Directory::new("shards").unwrap(), port: ports::free_block(8).unwrap() };
+        let node = |port| {
+            format!("node localhost {port}\nmember-directive localhost {port} cluster-port {}\n", port + 4)
+        };
+        let nodes: String = (cluster.port..cluster.port + 4).map(node).collect();
+        std::fs::write(cluster.dir.join("topology"), format!("Shards 2\r\n{nodes}{lines}")).unwrap();
+        cluster.expect("check topology", 0, "a cluster, 2 shards and 4 nodes, good");
+        cluster.expect("up --detach --topology topology", 0, "RedisCluster(");
+        cluster
+    }
+
+    /// Runs `tanist`, and checks its exit status and output. Returns the standard output.
+    fn expect(&self, words: &str, status: i32, expected: &str) -> String {
+        let words = words.replace("NODE", &ports::local(self.port + 1).to_string());
+        let output = command().args(words.split(' ')).current_dir(&self.dir).output().unwrap();
+        let all = text(&output);
+        assert!(output.status.code() == Some(status) && all.contains(expected), "tanist {words}: {all}");
+        String::from_utf8_lossy(&output.stdout).into_owned()
+    }
+
+    fn json(&self, words: &str) -> Value {
+        serde_json::from_str(&self.expect(words, 0, "")).unwrap()
+    }
+}
+
+impl Drop for Cluster {
+    fn drop(&mut self) {
+        let _ = command().args(["down", "--force"]).current_dir(&self.dir).output();
+    }
+}
+
+#[test]
+fn cluster_is_started_observed_drilled_and_started_again() {
+    let cluster = Cluster::start("quorum-commit yes\n");
+    assert_eq!(call(cluster.port, "SET {b}kept 1"), "OK");
+    cluster.expect("status --wait 60", 0, "all nodes agree: 2 shards serve all slots");
+    let status = cluster.json("status --json --wait 60 --cluster NODE");
+    assert_eq!(
+        (&status["groups"][1]["name"], &status["healthy"]),
+        (&"slots 8192-16383".into(), &true.into())
+    );
+    assert_eq!(status["groups"][0]["quorum"]["witnesses"], 3);
+
+    let watched = cluster.json("watch --json --for 1 --writers 1 --cluster NODE");
+    assert!([0, 1].iter().all(|i| watched["shards"][i]["acknowledged"].as_u64() > Some(0)), "{watched}");
+    for drill in ["crash --dir cluster", "planned --cluster NODE"] {
+        cluster.expect("status --wait 60", 0, "");
+        let run = cluster.json(&format!("drill {drill} --json --rate 50 --writers 2 --warm-up 100"))["runs"]
+            [0]
+        .take();
+        assert!(run["old_primary"] != run["new_primary"] && run["writes"]["lost"] == 0, "{run}");
+    }
+    cluster.expect("drill crash --cluster NODE", 2, "crash cannot be used with --cluster");
+
+    call(cluster.port + 3, "SHUTDOWN");
+    cluster.expect(
+        "status --cluster NODE",
+        1,
+        &format!("not healthy: 127.0.0.1:{} cannot be asked", cluster.port + 3),
+    );
+    cluster.expect("status", 1, "node-4 does not answer");
+    cluster.expect("down", 0, "stopped");
+    cluster.expect("up --detach --shards 3", 2, "holds a cluster of 2 shards");
+    cluster.expect("up --detach", 0, "ready after");
+    assert!([0, 2].iter().any(|i| call(cluster.port + i, "GET {b}kept") == "1"));
+    assert!(
+        [0, 2].iter().all(|i| call(cluster.port + i, "DBSIZE") == "1"),
+        "the keys of the drills are deleted"
+    );
+}
+
+#[test]
+fn temporary_cluster_keeps_its_writes_when_a_primary_hangs_or_loses_its_data() {
+    for fault in ["hang", "reboot"] {
+        let words = ["drill", fault, "--shards", "3", "--rate", "50", "--directive", "quorum-commit yes"];
+        let output = command().args(words).output().unwrap();
+        let text = text(&output).replace("\n    ", " ");
+        assert!(output.status.success() && text.contains("node-4 took over"), "{text}");
+        assert!(text.contains("all nodes of the shard have the same"), "{text}");
+    }
+}
