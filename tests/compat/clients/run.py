@@ -82,6 +82,13 @@ def cluster_programs():
     yield "ioredis, cluster", ["node", ROOM / "node_cluster.js"], ["ioredis"]
 
 
+def failover_programs():
+    """The same for those that kill a primary."""
+    yield "redis-py, cluster, failover", [ROOM / "venv/bin/python", HERE / "redis_py_failover.py"], []
+    for library in ["ioredis", "node-redis"]:
+        yield f"{library}, cluster, failover", ["node", ROOM / "node_failover.js"], [library]
+
+
 def result(command):
     """Returns whether a program succeeded, and its output."""
     try:
@@ -106,17 +113,34 @@ def with_sentinels(tanist):
         return result([REDIS_RS, "sentinel", sentinels[0].port, "mymaster"])
 
 
+def start_cluster(machine, server, count, *lines):
+    """Starts a cluster whose first three nodes have the slots."""
+    buses = [machine.free_port() for _ in range(count)]
+    nodes = [Member(machine, [server], "cluster-enabled yes", f"cluster-port {bus}", *lines) for bus in buses]
+    for node in nodes:
+        node.await_start()
+        node.call("CLUSTER", "MEET", "127.0.0.1", nodes[0].port, buses[0])
+    for node, slots in zip(nodes, [(0, 5000), (5001, 11000), (11001, 16383)], strict=False):
+        node.call("CLUSTER", "ADDSLOTSRANGE", *slots)
+    parts = ["cluster_state:ok", f"cluster_known_nodes:{count}"]
+    wait("the cluster", lambda: all(part in node.call("CLUSTER", "INFO") for node in nodes for part in parts), 30)
+    return nodes
+
+
 def with_cluster(server, command, rest):
     """Starts a cluster of three nodes, and a client that gets the port of one."""
     with Machine() as machine:
-        buses = [machine.free_port() for _ in range(3)]
-        nodes = [Member(machine, [server], "cluster-enabled yes", f"cluster-port {bus}") for bus in buses]
-        for node, slots in zip(nodes, [(0, 5000), (5001, 11000), (11001, 16383)], strict=True):
-            node.await_start()
-            node.call("CLUSTER", "ADDSLOTSRANGE", *slots)
-            node.call("CLUSTER", "MEET", "127.0.0.1", nodes[0].port, buses[0])
-        wait("the cluster", lambda: all("cluster_state:ok" in node.call("CLUSTER", "INFO") for node in nodes), 30)
-        return result([*command, nodes[0].port, *rest])
+        return result([*command, start_cluster(machine, server, 3)[0].port, *rest])
+
+
+def with_failover(server, command, rest):
+    """The same with a replica for that node, and quorum commit. The client also gets the id of its process."""
+    with Machine() as machine:
+        primary, *_, replica = start_cluster(machine, server, 4, "quorum-commit yes", "repl-diskless-sync-delay 0")
+        replica.call("CLUSTER", "REPLICATE", primary.call("CLUSTER", "MYID"))
+        parts = ["tanist_quorum_in_sync:2", "tanist_quorum_witnesses_connected:3"]
+        wait("the witnesses", lambda: all(part in primary.call("INFO", "replication") for part in parts), 30)
+        return result([*command, primary.port, primary.process.pid, *rest])
 
 
 def main():
@@ -146,9 +170,10 @@ def main():
             if not server.is_running():
                 good, text = False, text + f"\nthe server ended with {server.process.returncode}"
         failed += not report(name, good, text)
-    for name, command, rest in cluster_programs():
-        if args.only in name and not args.tls:
-            failed += not report(name, *with_cluster(args.server, command, rest))
+    for run, listed in [(with_cluster, cluster_programs()), (with_failover, failover_programs())]:
+        for name, command, rest in listed:
+            if args.only in name and not args.tls:
+                failed += not report(name, *run(args.server, command, rest))
     if args.tanist and args.only in "redis-rs, sentinels":
         failed += not report("redis-rs, sentinels", *with_sentinels(args.tanist))
     sys.exit(1 if failed else 0)

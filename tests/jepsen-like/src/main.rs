@@ -23,6 +23,7 @@ mod restarts;
 mod run;
 mod server;
 mod setting;
+mod shard;
 mod workloads;
 
 use std::process::ExitCode;

@@ -10,10 +10,11 @@ use tanist_lab::clients::finder::{Finder, PrimaryConnector};
 use tanist_lab::{Stop, Workers};
 
 use crate::checker::{Operation, What};
+use crate::shard;
 
 /// Returns the key of a register.
 pub(crate) fn key(register: usize) -> String {
-    format!("register:{register}")
+    shard::key(format_args!("register:{register}"))
 }
 
 /// Starts one writer per register, and `readers` readers. Each returns its history.

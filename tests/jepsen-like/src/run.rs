@@ -29,7 +29,7 @@ pub(crate) fn run(options: &Options) -> Result<bool> {
     let group = &mut throwaway.group;
     let finder = Arc::new(Finder::of(&group.layout));
     let log = Arc::new(EventLog::default());
-    let listeners = Listeners::start(&group.layout, &log, Some(&finder));
+    let listeners = Listeners::of(&finder, &log);
     let settings = active_settings(&group.layout);
     let events = Events::start(&group.layout, &log);
     let start_of_run = Instant::now();

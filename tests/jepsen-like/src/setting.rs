@@ -42,7 +42,10 @@ pub(crate) struct Setting {
     /// File that describes the members and their directives, instead of the options for them
     #[arg(long, value_name = "FILE", conflicts_with_all = ["nodes", "sentinels", "port"])]
     topology: Option<PathBuf>,
-    /// Number of nodes
+    /// Test a cluster with this many shards. The clients use the first one, and faults of sentinels hit the others
+    #[arg(long, value_parser = clap::value_parser!(u16).range(2..=10), conflicts_with_all = ["topology", "sentinels", "sentinel_bin", "mixed"])]
+    pub(crate) shards: Option<u16>,
+    /// Number of nodes, or of those in each shard
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u16).range(2..=50))]
     nodes: u16,
     /// Number of sentinels
@@ -95,6 +98,9 @@ impl Setting {
             &self.sentinel_directive,
             self.down_after,
         ));
+        if topology.shards > 0 {
+            topology.directives.move_to_cluster()?;
+        }
         let [server, sentinel] =
             [&self.server_bin, &self.sentinel_bin].map(|path| Program::given(path.as_ref()));
         tanist::configuration::checked(GroupSpec {
@@ -106,6 +112,10 @@ impl Setting {
     }
 
     fn local_topology(&self, name: &str) -> Result<Topology> {
+        if let Some(shards) = self.shards {
+            let port = self.port.map_or_else(|| ports::free_block(2 * shards * self.nodes), Ok)?;
+            return Topology::local_cluster(name, shards, self.nodes, port)?.with_adjacent_bus();
+        }
         // Proxies need as many ports as the members.
         let port = self.port.map_or_else(|| ports::free_block(2 * (self.nodes + self.sentinels)), Ok)?;
         let sentinel_port = port.checked_add(self.nodes).context("the ports would exceed 65535")?;

@@ -224,6 +224,15 @@ impl GroupFault {
         }
     }
 
+    /// The same for a cluster.
+    fn obstacle_in_cluster(self, has_hosts: bool) -> Option<&'static str> {
+        match self {
+            GroupFault::Member(_, Action::Replace | Action::Move | Action::OtherDeployment)
+            | GroupFault::NameServer => Some("is not implemented for a cluster"),
+            _ => (!has_hosts && self.needs_links()).then_some("needs network namespaces"),
+        }
+    }
+
     /// Whether it can happen at the same time as another one: it leaves enough members for a failover.
     fn can_be_combined(self) -> bool {
         use GroupFault::{FullRestart, NameServer, Primary, Resync, RollingRestart};
@@ -276,7 +285,7 @@ pub(crate) fn prepare(names: &[String], setting: &Setting) -> Result<Possible> {
     }
     let has_hosts = !setting.proxies && isolate()?;
     strike::ignore_file_limit();
-    let needs_links = faults.iter().any(|fault| fault.needs_links());
+    let needs_links = setting.shards.is_none() && faults.iter().any(|fault| fault.needs_links());
     let network = match has_hosts {
         true => Network::Namespaces,
         false if needs_links => Network::Proxies,
@@ -284,7 +293,8 @@ pub(crate) fn prepare(names: &[String], setting: &Setting) -> Result<Possible> {
     };
     let (mut possible, mut skipped) = (Vec::new(), Vec::new());
     for fault in faults {
-        match fault.obstacle(has_hosts) {
+        match fault.obstacle(has_hosts).or(setting.shards.and_then(|_| fault.obstacle_in_cluster(has_hosts)))
+        {
             None => possible.push(fault),
             Some(why) => skipped.push(format!("{} ({why})", fault.name())),
         }

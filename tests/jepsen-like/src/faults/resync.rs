@@ -14,6 +14,7 @@ use super::strike::power_outage;
 use super::{RECOVERY_TIMEOUT, Rig, login, primary};
 use crate::disk;
 use crate::events::Event;
+use crate::shard;
 
 /// Time limit of each step. If one is not reached, the fault continues, and the counts of events show it.
 const STEP_TIMEOUT: Duration = Duration::from_secs(4);
@@ -102,10 +103,10 @@ fn overflow_backlog(primary: &mut Client) -> Result<()> {
     let (start, filler) = (Instant::now(), "x".repeat(FILLER));
     while field(primary, "repl_backlog_first_byte_offset")? <= position + 1 && start.elapsed() < STEP_TIMEOUT
     {
-        primary.call(&["SET", "filler", &filler])?;
+        primary.call(&["SET", &shard::key("filler"), &filler])?;
         sleep(Duration::from_millis(1));
     }
-    primary.call(&["DEL", "filler"])?;
+    primary.call(&["DEL", &shard::key("filler")])?;
     Ok(())
 }
 

@@ -12,7 +12,7 @@ use tanist_lab::clients::events::EventLog;
 use tanist_lab::drill::Fault;
 use tanist_lab::group::{Layout, LocalGroup, Member, config};
 use tanist_lab::process::Signal;
-use tanist_topology::Kind;
+
 use tanist_types::Rng;
 
 use super::foreign::Deployment;
@@ -20,6 +20,7 @@ use super::{GroupFault, PAIR_TIME, RECOVERY_TIMEOUT, Rig, name_server, resync, s
 use crate::disk;
 use crate::events::Event;
 use crate::server::copy_dir;
+use crate::shard;
 
 /// A planned switchover without effect is requested again after this time.
 const RETRY_AFTER: Duration = Duration::from_secs(5);
@@ -76,15 +77,19 @@ pub(crate) enum Action {
 impl GroupFault {
     /// Draws the member that the fault hits.
     pub(super) fn victim(self, layout: &Layout, primary: usize, rng: &mut Rng) -> usize {
-        let kind = match self {
-            GroupFault::Member(Target::Replica, _) | GroupFault::Resync(_) => Kind::Node,
-            GroupFault::Member(Target::Sentinel | Target::Leader, _) => Kind::Sentinel,
+        let needs_node = match self {
+            GroupFault::Member(Target::Replica, _) | GroupFault::Resync(_) => true,
+            GroupFault::Member(Target::Sentinel | Target::Leader, _) => false,
             _ => return primary,
         };
-        let members = layout.members.iter().enumerate();
-        let others: Vec<usize> =
-            members.filter(|(i, m)| m.kind == kind && *i != primary).map(|(i, _)| i).collect();
-        let leader = matches!(self, GroupFault::Member(Target::Leader, _)).then(|| leader(layout)).flatten();
+        // In a cluster, the nodes of the other shards take the place of the sentinels.
+        let nodes = shard::nodes(layout);
+        let fits = |i: &usize| nodes.at(layout.members[*i].addr()).is_some() == needs_node && *i != primary;
+        let others: Vec<usize> = (0..layout.members.len()).filter(fits).collect();
+        let leader = matches!(self, GroupFault::Member(Target::Leader, _))
+            .then(|| leader(layout))
+            .flatten()
+            .filter(fits);
         leader.unwrap_or_else(|| others[rng.below(others.len() as u64) as usize])
     }
 

@@ -15,6 +15,7 @@ use tanist_types::Rng;
 
 use super::request::{known, numbers, transaction};
 use crate::events::{Event, Events};
+use crate::shard;
 
 /// Time limit of a confirmation in milliseconds. With `appendfsync everysec` one takes up to a second.
 const CONFIRM_TIMEOUT: &str = "2000";
@@ -43,7 +44,7 @@ pub(super) struct Writer<'a> {
 }
 
 impl Ledger {
-    /// Its key, and its name in reports.
+    /// The name of its key, and in reports.
     pub(super) fn name(self) -> &'static str {
         match self {
             Ledger::Confirmed => "confirmed",
@@ -95,7 +96,8 @@ impl Ledger {
         rng: &mut Rng,
     ) -> io::Result<Outcome> {
         let (element, replicas) = (element.to_string(), writer.replicas.to_string());
-        let push = vec!["RPUSH", self.name(), &element];
+        let key = shard::key(self.name());
+        let push = vec!["RPUSH", &key, &element];
         if self == Ledger::WithSnapshot {
             let command = if rng.chance(3, 4) { "BGSAVE" } else { "BGREWRITEAOF" };
             let Some(replies) = transaction(client, &[push, vec![command]])? else {
@@ -124,7 +126,8 @@ impl Ledger {
     /// Reads the list at the end of the run.
     pub(super) fn read(self, client: &mut Client, start: Instant) -> Operation {
         let begin = micros(start);
-        let reply = client.call(&["LRANGE", self.name(), "0", "-1"]).and_then(known).ok().flatten();
+        let reply =
+            client.call(&["LRANGE", &shard::key(self.name()), "0", "-1"]).and_then(known).ok().flatten();
         let outcome = if reply.is_some() { Outcome::Acked } else { Outcome::Unknown };
         let action = Action::Elements { key: 0, elements: reply.as_ref().map(numbers).unwrap_or_default() };
         Operation { client: 1, begin, end: micros(start), outcome, action }

@@ -37,6 +37,7 @@ use crate::events::{Counts, Event, Events, describe};
 use crate::faults::{self, GroupFault, Persistence, RECOVERY_TIMEOUT, Rig, Schedule, connect};
 use crate::report::{self, Course, Injected, NodeStates, Sampler, Series, Verdict, VerdictJson};
 use crate::setting::{self, Setting};
+use crate::shard;
 
 /// Run workloads while faults are injected, and check what the clients saw
 #[derive(Args, Debug)]
@@ -139,7 +140,7 @@ impl Workloads {
         throwaway.keep = true;
         let group = &mut throwaway.group;
         let log = Arc::new(EventLog::default());
-        let observer = Listeners::start(&group.layout, &log, None);
+        let observer = Listeners::of(&Arc::new(Finder::of(&group.layout)), &log);
         let settings = setting::active_settings(&group.layout);
         let events = Events::start(&group.layout, &log);
         let rig = Rig { directives: &spec.topology.directives, disks: &disks, events: &events };
@@ -205,7 +206,7 @@ impl Workloads {
         let configured = Persistence::of(&mut client)?;
         let persistence =
             if self.operator.contains(&Task::SwitchAppendonly) { Persistence::None } else { configured };
-        let replicas = layout.nodes().count() - 1;
+        let replicas = shard::nodes(&layout).nodes().count() - 1;
         let deposits = open_accounts(&mut client, replicas, configured, start)?;
 
         let (finder, stop) = (finders[0].clone(), AtomicBool::new(false));
@@ -221,8 +222,8 @@ impl Workloads {
             .collect();
         let (ledgers, fast) = (self.ledgers(persistence), self.wait_for.map(|count| (count.into(), pace)));
         let sampler = Sampler::start(&layout, start);
-        let lists = (0..self.keys).map(|key| format!("list:{key}"));
-        let lists = lists.chain(ledgers.iter().map(|ledger| ledger.name().to_owned())).collect();
+        let lists = (0..self.keys).map(|key| shard::key(format_args!("list:{key}")));
+        let lists = lists.chain(ledgers.iter().map(|ledger| shard::key(ledger.name()))).collect();
         let mut replica_check = ReplicaCheck { sampler: &sampler, lists, difference: None };
 
         let (faults, ledgers) = thread::scope(|scope| {
@@ -268,7 +269,7 @@ impl Workloads {
             loss = self.setting.loss(faults::allowed_loss(&mut last, faults, persistence)?);
             broken.extend(recorded.difference.take());
             // Without writes, all nodes must soon have the same data.
-            let equal = content::same_content(&group.layout, RECOVERY_TIMEOUT).map(drop);
+            let equal = content::same_content(&shard::nodes(&group.layout), RECOVERY_TIMEOUT).map(drop);
             let errors = [equal, faults::no_dead_entries(&group.layout)].into_iter().filter_map(Result::err);
             broken.extend(errors.map(|why| format!("{why:#}")));
         }
@@ -327,12 +328,12 @@ fn finders(group: &LocalGroup) -> Result<(Vec<Arc<Finder>>, Vec<Listeners>)> {
     let finders: Vec<Arc<Finder>> = match group.links() {
         None => vec![Arc::new(Finder::of(layout))],
         Some(links) => {
-            let hosts =
-                [layout.client_host()].into_iter().chain(layout.nodes().map(|node| layout.host(node)));
+            let nodes = shard::nodes(layout);
+            let hosts = [layout.client_host()].into_iter().chain(nodes.nodes().map(|node| layout.host(node)));
             hosts.map(|host| Ok(Arc::new(Finder::of(layout).at(links.site(host)?)))).collect::<Result<_>>()?
         }
     };
-    let listen = |finder| Listeners::start(layout, &Arc::default(), Some(finder));
+    let listen = |finder| Listeners::of(finder, &Arc::default());
     let listeners = finders.iter().map(listen).collect();
     Ok((finders, listeners))
 }
@@ -345,7 +346,7 @@ fn open_accounts(
     persistence: Persistence,
     start: Instant,
 ) -> Result<Operation> {
-    let accounts = (0..ACCOUNTS).flat_map(|i| [format!("account:{i}"), BALANCE.to_string()]);
+    let accounts = (0..ACCOUNTS).flat_map(|i| [shard::key(format_args!("account:{i}")), BALANCE.to_string()]);
     let command: Vec<String> = ["MSET".to_owned()].into_iter().chain(accounts).collect();
     client.call(&command)?;
     let (count, timeout) = (replicas.to_string(), "15000");

@@ -11,6 +11,7 @@ use tanist_lab::group::{Layout, LocalGroup};
 use super::request::numbers;
 use crate::faults::{Observer, RECOVERY_TIMEOUT, login};
 use crate::report::Sampler;
+use crate::shard;
 
 /// A failover between two reads can cause a difference, but not this often in a row.
 const ATTEMPTS: usize = 3;
@@ -42,7 +43,9 @@ impl ReplicaCheck<'_> {
     /// Describes a list of a replica that is no beginning of the primary's.
     fn compare(&self, group: &mut LocalGroup) -> Result<Option<String>> {
         let view = group.wait_agreement(RECOVERY_TIMEOUT, || Ok(()))?;
-        let mut order: Vec<usize> = (0..view.nodes.len()).collect();
+        let nodes = shard::nodes(&group.layout);
+        let mut order: Vec<usize> =
+            (0..view.nodes.len()).filter(|i| nodes.at(view.nodes[*i].addr).is_some()).collect();
         // The primary is read last, when it has all that the replicas had.
         order.sort_by_key(|node| view.nodes[*node].role == "primary");
         let read = |node: &usize| self.read(&mut login(&group.layout, *node)?);
@@ -63,6 +66,8 @@ impl ReplicaCheck<'_> {
     }
 
     fn read(&self, client: &mut Client) -> Result<Vec<Vec<u64>>> {
+        // Only a replica in a cluster needs it.
+        client.call(&["READONLY"])?;
         let list = |key: &String| match client.call(&["LRANGE", key, "0", "-1"])? {
             Value::Error(_) => bail!("the node refuses reads"),
             reply => Ok(numbers(&reply)),

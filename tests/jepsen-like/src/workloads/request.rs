@@ -5,6 +5,8 @@ use std::io;
 use histories::{Action, Outcome, Step};
 use tanist_admin::client::{Client, Value, items, text};
 
+use crate::shard;
+
 /// Number of accounts, and what each has at first.
 pub(super) const ACCOUNTS: u64 = 5;
 pub(super) const BALANCE: u64 = 1000;
@@ -27,25 +29,27 @@ fn send(client: &mut Client, action: Action) -> io::Result<Option<Action>> {
     let mut call = |command: &[&str]| known(client.call(command)?);
     Ok(match action {
         Action::Add { key, element } => {
-            call(&["RPUSH", &format!("set:{key}"), &element.to_string()])?.map(|_| action)
+            call(&["RPUSH", &shard::key(format_args!("set:{key}")), &element.to_string()])?.map(|_| action)
         }
         Action::Remove { key, element } => {
-            call(&["LREM", &format!("set:{key}"), "1", &element.to_string()])?.map(|_| action)
+            call(&["LREM", &shard::key(format_args!("set:{key}")), "1", &element.to_string()])?
+                .map(|_| action)
         }
-        Action::Elements { key, .. } => call(&["LRANGE", &format!("set:{key}"), "0", "-1"])?
+        Action::Elements { key, .. } => call(&["LRANGE", &shard::key(format_args!("set:{key}")), "0", "-1"])?
             .map(|reply| Action::Elements { key, elements: numbers(&reply) }),
         Action::Write { key, value } => {
-            call(&["SET", &format!("register:{key}"), &value.to_string()])?.map(|_| action)
+            call(&["SET", &shard::key(format_args!("register:{key}")), &value.to_string()])?.map(|_| action)
         }
-        Action::Read { key, .. } => call(&["GET", &format!("register:{key}")])?
+        Action::Read { key, .. } => call(&["GET", &shard::key(format_args!("register:{key}"))])?
             .map(|reply| Action::Read { key, value: number(&reply) }),
         Action::Increment { key, by } => {
-            call(&["INCRBY", &format!("counter:{key}"), &by.to_string()])?.map(|_| action)
+            call(&["INCRBY", &shard::key(format_args!("counter:{key}")), &by.to_string()])?.map(|_| action)
         }
-        Action::Count { key, .. } => call(&["GET", &format!("counter:{key}")])?
+        Action::Count { key, .. } => call(&["GET", &shard::key(format_args!("counter:{key}"))])?
             .map(|reply| Action::Count { key, value: number(&reply) }),
         Action::Balances { .. } => {
-            let accounts: Vec<String> = (0..ACCOUNTS).map(|i| format!("account:{i}")).collect();
+            let accounts: Vec<String> =
+                (0..ACCOUNTS).map(|i| shard::key(format_args!("account:{i}"))).collect();
             let command: Vec<&str> =
                 ["MGET"].into_iter().chain(accounts.iter().map(String::as_str)).collect();
             call(&command)?.map(|reply| {
@@ -54,22 +58,25 @@ fn send(client: &mut Client, action: Action) -> io::Result<Option<Action>> {
             })
         }
         Action::Push { key, element } => {
-            call(&["RPUSH", &format!("queue:{key}"), &element.to_string()])?.map(|_| action)
+            call(&["RPUSH", &shard::key(format_args!("queue:{key}")), &element.to_string()])?.map(|_| action)
         }
-        Action::Pop { key, .. } => call(&["BLPOP", &format!("queue:{key}"), "0.2"])?
+        Action::Pop { key, .. } => call(&["BLPOP", &shard::key(format_args!("queue:{key}")), "0.2"])?
             .map(|reply| Action::Pop { key, element: items(&reply).get(1).map(number) }),
-        Action::Rest { key, .. } => call(&["LRANGE", &format!("queue:{key}"), "0", "-1"])?
+        Action::Rest { key, .. } => call(&["LRANGE", &shard::key(format_args!("queue:{key}")), "0", "-1"])?
             .map(|reply| Action::Rest { key, elements: numbers(&reply) }),
         Action::Lend { key, value, ttl } => {
             let ttl = (ttl / 1000).to_string();
-            call(&["SET", &format!("loan:{key}"), &value.to_string(), "PX", &ttl])?.map(|_| action)
+            call(&["SET", &shard::key(format_args!("loan:{key}")), &value.to_string(), "PX", &ttl])?
+                .map(|_| action)
         }
-        Action::Look { key, .. } => {
-            call(&["GET", &format!("loan:{key}")])?.map(|reply| Action::Look { key, value: number(&reply) })
-        }
+        Action::Look { key, .. } => call(&["GET", &shard::key(format_args!("loan:{key}"))])?
+            .map(|reply| Action::Look { key, value: number(&reply) }),
         Action::Transfer { from, to, amount } => {
-            let (payer, payee, sum) =
-                (format!("account:{from}"), format!("account:{to}"), amount.to_string());
+            let (payer, payee, sum) = (
+                shard::key(format_args!("account:{from}")),
+                shard::key(format_args!("account:{to}")),
+                amount.to_string(),
+            );
             // Each form is used for half of the transfers.
             let done = if amount % 2 == 0 {
                 call(&["EVAL", TRANSFER, "2", &payer, &payee, &sum])?
@@ -87,8 +94,8 @@ fn lists(client: &mut Client, steps: Vec<Step>) -> io::Result<Option<Vec<Step>>>
     let texts: Vec<(String, String)> = steps
         .iter()
         .map(|step| match step {
-            Step::Append { key, element } => (format!("list:{key}"), element.to_string()),
-            Step::Read { key, .. } => (format!("list:{key}"), String::new()),
+            Step::Append { key, element } => (shard::key(format_args!("list:{key}")), element.to_string()),
+            Step::Read { key, .. } => (shard::key(format_args!("list:{key}")), String::new()),
         })
         .collect();
     let command = |(step, (key, element)): (&Step, &'_ (String, String))| match step {
