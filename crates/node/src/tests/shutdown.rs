@@ -60,14 +60,13 @@ fn repeated_shutdown_keeps_the_first_deadline() {
 #[test]
 fn shutdown_waits_for_the_full_resync_of_a_replica_but_not_of_a_backup() {
     for (options, exits) in [("", false), (" rdb-only 1", true)] {
-        let mut c = Group::replicated(2);
-        c.run(0, "SET a 1");
-        let w = &mut c.members[0].world;
+        let w = &mut World::new();
         let config = &mut w.node.config;
         (config.shutdown_timeout, config.save) = (10, Vec::new());
         assert_eq!(w.ask("CONFIG SET repl-diskless-sync yes repl-diskless-sync-delay 60"), "OK");
         let link = w.connect();
         w.raw(link, format!("REPLCONF capa eof{options}\r\nPSYNC ? -1\r\n").as_bytes());
+        assert_eq!(w.ask("SET a 1"), "OK");
         w.node.shutdown_by_signal(w.now, ShutdownRequest::default(), &mut w.outs);
         assert_eq!(outcome(w).0, exits, "{options}");
     }
