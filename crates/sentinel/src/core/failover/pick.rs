@@ -76,8 +76,10 @@ impl<'a> Candidate<'a> {
         let can_do_without = theirs.iter().filter(|id| !majority.contains(id)).count() > theirs.len() / 2;
         let is_later = other.log_end > self.status.log_end;
         let is_related = theirs.iter().any(|id| own.contains(id));
-        // A sole member cannot have missed an epoch of its group, so its files are an old copy.
-        let has_missed_epoch = own.len() == 1 && is_related && other.log_end.epoch > self.status.accepted;
+        // A sole member cannot have missed an epoch of its group, so its files are an old copy. After a crash, its own log
+        // can have an epoch that its state file lacks.
+        let has_missed_epoch =
+            own.len() == 1 && is_related && is_later && other.log_end.epoch > self.status.accepted;
         has_missed_epoch
             || can_do_without
                 && match own.len() {
@@ -261,6 +263,13 @@ mod tests {
             member.members = Some([2, 3, 4].map(|n| status(n, 2, 10).node_id).to_vec());
             assert_eq!(picked(&[founder, member], PickPolicy::Majority, 2, None), expected);
         }
+    }
+
+    #[test]
+    fn sole_member_is_picked_although_its_state_file_lacks_its_last_promotion() {
+        let mut sole = status(1, 5, 10);
+        (sole.members, sole.accepted) = (Some(vec![sole.node_id]), Epoch(4));
+        assert_eq!(picked(&[sole], PickPolicy::Majority, 1, None), Some(0));
     }
 
     #[test]
