@@ -197,6 +197,8 @@ def change_password(group):
         group.each(use)
         addresses = " ".join(host.address for host in group.hosts)
         group.run(group.primary()[0], f"REDISCLI_AUTH=new-secret tanist join {addresses}; redis-cli PING")
+        primary = group.primary()[0]
+        refused(group, primary, f"TANIST_PASSWORD=mistyped tanist join {primary.address}", "is not its password")
         # The clients of this test still have the old one until here.
     group.each(remove)
     group.password = "new-secret"

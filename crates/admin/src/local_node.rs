@@ -92,7 +92,11 @@ pub fn find(port: u16, account: &Account) -> Result<(SocketAddr, Client)> {
             (_, Err(_)) => {}
         }
     }
-    found
+    let (address, mut client) = found?;
+    if client.info("server").is_ok_and(|info| info.text("redis_mode") == "sentinel") {
+        bail!("port {port} is that of a sentinel; give the port of the node");
+    }
+    Ok((address, client))
 }
 
 #[cfg(test)]

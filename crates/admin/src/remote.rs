@@ -22,6 +22,8 @@ use crate::{environment, host};
 
 /// Time limit for each reply.
 const TIMEOUT: Duration = Duration::from_secs(2);
+/// The view of a sentinel that lacks the group, or most of its other sentinels.
+const NAMES_NONE: &str = "names no primary";
 
 /// A group, named by one of its sentinels.
 #[derive(Args, Clone, Debug)]
@@ -218,6 +220,10 @@ impl Group {
                 let leave = self.access.suggest(&format!("leave {address}"));
                 format!("Start {address}, or remove it with `{leave}` if it is gone for good")
             }
+            None if status.trouble.ends_with(NAMES_NONE) => format!(
+                "`--wait` waits until it has found the other sentinels. If it no longer monitors the group, run `{}` on its host",
+                self.access.suggest_local("join HOST...")
+            ),
             None => {
                 "`--wait` waits until that is resolved; if it lasts, the log of that member has the reason"
                     .to_owned()
@@ -292,7 +298,7 @@ impl Group {
         });
         let view = match &named {
             Ok(Some(primary)) => format!("names {primary}"),
-            Ok(None) => "names no primary".to_owned(),
+            Ok(None) => NAMES_NONE.to_owned(),
             Err(_) => "does not reply".to_owned(),
         };
         SentinelStatus { address: address.to_owned(), is_up: named.is_ok(), view }

@@ -306,6 +306,7 @@ fn node_of_another_group_does_not_step_down() {
     for port in [group.port, group.port + 1] {
         group.expect(&format!("step-down --port {port} --name jobs"), 2, "belongs to shop, not to jobs");
     }
+    group.expect(&format!("step-down --port {}", group.dir.sentinel_port), 2, "is that of a sentinel");
 }
 
 #[test]
@@ -354,7 +355,7 @@ fn replica_does_not_leave_while_the_primary_has_no_role() {
 }
 
 #[test]
-fn host_with_the_only_working_disk_does_not_leave() {
+fn host_with_the_only_working_disk_neither_leaves_nor_steps_down() {
     let group = Group::start(3, "");
     group.healthy(0);
     for node in [1, 2].map(|i| group.node(i)) {
@@ -370,6 +371,10 @@ fn host_with_the_only_working_disk_does_not_leave() {
     }
     let leave = format!("leave --port {} --sentinel {}", group.port, group.sentinel(0));
     group.expect(&leave, 2, "the only stored copy");
+    // The sentinel needs a moment to get the status of the replicas.
+    std::thread::sleep(std::time::Duration::from_secs(2));
+    group.expect(&format!("step-down --timeout 1 --port {}", group.port), 2, "cannot write its files");
+    group.expect(&format!("failover --to {}", group.node(1)), 2, "cannot write its files");
     assert_eq!(call(&group.node(0), "SET k v"), "OK");
 }
 

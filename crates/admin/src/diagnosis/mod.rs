@@ -288,6 +288,8 @@ fn try_write(primary: &mut Client) -> Option<String> {
         Ok(()) => None,
         // This user may not write, which says nothing about the others.
         Err(e) if e.kind() == ErrorKind::PermissionDenied => None,
+        // The command was renamed.
+        Err(e) if e.to_string().contains("unknown command") => None,
         Err(e) if matches!(e.kind(), ErrorKind::WouldBlock | ErrorKind::TimedOut) => {
             Some(rules::HELD.to_owned())
         }

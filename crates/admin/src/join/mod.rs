@@ -142,6 +142,9 @@ impl Join {
         let mut survey = Survey::of(&group.topology.nodes, &this, &service, logins)?;
         // A primary that accepts writes must not seem to be behind its replicas.
         node.read_state()?;
+        if group.topology.nodes.len() == 1 {
+            node.require_own_password()?;
+        }
         let access = Access { users: self.users.clone(), tls: self.tls.clone(), ..Access::default() };
         let plan = Plan::new(group, &this, &node.state, &mut survey, &logins.node, &access)?;
         if self.existing && plan.origin != Origin::Existing {

@@ -134,6 +134,17 @@ impl LocalNode {
         Ok(status.map(|status| status.node_id.to_string()).unwrap_or_default())
     }
 
+    /// Fails if the node has replicas and would get another password. Only other hosts could show that it is not mistyped.
+    pub(super) fn require_own_password(&mut self) -> Result<()> {
+        if self.state.has_replicas && !self.state.is_open && self.login.send(&mut self.client).is_err() {
+            bail!(
+                "the node on this host has replicas, and TANIST_PASSWORD is not its password. Correct it, and list all hosts \
+                 of the group"
+            );
+        }
+        Ok(())
+    }
+
     /// Fails unless the node can write its configuration and its users. Only an attempt shows that.
     pub(super) fn require_writable_files(&mut self) -> Result<()> {
         save(&mut self.client)

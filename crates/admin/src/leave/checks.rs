@@ -44,8 +44,11 @@ pub(super) fn require_permission(sentinel: &mut Client, address: &str) -> Result
 /// the data, and no member can be removed.
 pub(super) fn info_of_primary(group: &mut Group) -> Result<Fields> {
     let primary = group.primary()?.to_string();
-    let info = group.node_account.connect(&primary)?.info("replication");
-    let info = info.with_context(|| format!("the primary {primary}"))?;
+    let info = group.node_account.connect(&primary).and_then(|mut node| Ok(node.info("replication")?));
+    let info = info.with_context(|| {
+        let status = group.access.suggest("status");
+        format!("nothing was stopped, because the primary {primary} cannot be asked; `{status}` shows what is missing")
+    })?;
     if info.text("role") != "master" || info.text("tanist_role") == NodeRole::Idle.word() {
         bail!(
             "nothing was stopped: {primary} does not work as the primary, so another node may have the only copy of the data. \

@@ -87,7 +87,8 @@ impl Leave {
                  It would become a member again, and without quorum commit its old data could replace that of the group",
             );
         }
-        if remaining.len() < 3 {
+        let hosts = remaining.first_mut().and_then(|one| one.number_of_sentinels(&group.name));
+        if hosts.unwrap_or(remaining.len()) < 3 {
             print_stderr(format_args!(
                 "warning: with fewer than three hosts, no failover is possible when one is lost. {}",
                 group.access.add_host()

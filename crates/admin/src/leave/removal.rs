@@ -218,6 +218,12 @@ impl Leave {
 }
 
 impl Remaining {
+    /// Returns the number of sentinels of the group, with this one and with those that do not reply.
+    pub(super) fn number_of_sentinels(&mut self, name: &str) -> Option<usize> {
+        let group = fields(&self.client.request(&["SENTINEL", "MASTER", name]).ok()?);
+        Some(group.number("num-other-sentinels") + 1)
+    }
+
     /// Returns the descriptions of the replicas and of the other sentinels.
     pub(super) fn listed(&mut self, name: &str) -> Result<Vec<Fields>> {
         let mut list = |kind| {

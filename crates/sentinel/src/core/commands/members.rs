@@ -30,6 +30,9 @@ fn address(call: &Call<'_>, at: usize) -> Result<Addr, &'static str> {
 const NO_PRIMARY: &str =
     "NOGOODPRIMARY This sentinel cannot reach the primary, so a switchover could lose writes";
 
+const FAILED_DISK: &str =
+    "NOGOODSLAVE The replica cannot write its files, and would hand the role back at once";
+
 /// Returns the replica at this address, if a planned switchover to it can begin.
 fn named_target(g: &Group, me: RunId, addr: &Addr) -> Result<NodeIx, &'static str> {
     match g.node_at(addr).filter(|ix| *ix != g.primary) {
@@ -78,6 +81,11 @@ impl Sentinel {
             // As in Redis, this is how operators replace a primary that is down.
             None => Kind::Forced,
         };
+        if let Kind::Planned(named) = kind
+            && named.or_else(|| self.planned_target(g)).is_some_and(|target| g.would_hand_back(target))
+        {
+            return Err(FAILED_DISK.into());
+        }
         let id = g.id;
         self.log(Level::Warning, format!("A client has requested a failover of '{}'", call.text(2)));
         self.with_group(id, |s, g| {

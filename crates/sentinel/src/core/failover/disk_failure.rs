@@ -50,6 +50,12 @@ impl Group {
         self.primary().status_of_run().is_some_and(|s| s.role == NodeRole::Primary && s.is_misconf)
     }
 
+    /// Whether `target` would refuse writes because of its disk, while the disk of the primary works.
+    pub(crate) fn would_hand_back(&self, target: NodeIx) -> bool {
+        self.primary().disk() == DiskCondition::Working
+            && self.nodes[&target].status_of_run().is_some_and(|status| status.is_misconf)
+    }
+
     /// Whether the last switchover away from the failed disk had this target, and was aborted.
     pub(super) fn was_tried(&self, ix: NodeIx) -> bool {
         self.outage.disk_failure.is_some_and(|failure| failure.last_target == Some(ix))
