@@ -87,6 +87,8 @@ def failover_programs():
     yield "redis-py, cluster, failover", [ROOM / "venv/bin/python", HERE / "redis_py_failover.py"], []
     for library in ["ioredis", "node-redis"]:
         yield f"{library}, cluster, failover", ["node", ROOM / "node_failover.js"], [library]
+    for kind in ["blocking", "async"]:
+        yield f"redis-rs, cluster, failover, {kind}", [REDIS_RS, "failover"], [kind]
 
 
 def result(command):

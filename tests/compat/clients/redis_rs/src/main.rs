@@ -4,6 +4,9 @@
 //!     redis-rs-client PORT 2|3
 //!     redis-rs-client sentinel PORT GROUP
 //!     redis-rs-client cluster PORT 2|3
+//!     redis-rs-client failover PORT PID blocking|async
+
+mod failover;
 
 use redis::streams::{StreamMaxlen, StreamRangeReply, StreamReadOptions, StreamReadReply};
 use redis::{Commands, Connection, ErrorKind, RedisResult, ServerErrorKind, TlsCertificates, Value, pipe};
@@ -16,8 +19,10 @@ fn main() {
     let result = match words[..] {
         ["sentinel", port, group] => sentinel(port, group),
         ["cluster", port, protocol] => cluster(port, protocol),
+        ["failover", port, primary, "blocking"] => failover::blocking(port, primary),
+        ["failover", port, primary, "async"] => failover::asynchronous(port, primary),
         [port, protocol] => everything(port, protocol),
-        _ => panic!("redis-rs-client [cluster] PORT 2|3, or redis-rs-client sentinel PORT GROUP"),
+        _ => panic!("unknown arguments; the first lines of main.rs list the valid ones"),
     };
     result.expect("every command succeeds");
 }
