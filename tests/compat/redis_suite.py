@@ -1,21 +1,23 @@
 #!/usr/bin/env python3
 """Runs Redis' own Tcl test suite with a Tanist server. The suite is not part of this repository.
 
-    redis_suite.py SERVER [UNIT...] [--jobs N] [--port N] [--only TEST] [--patience SECONDS] [--accurate] [--verbose]
-                   [--retry]
+    redis_suite.py SERVER [UNIT...] [--cluster] [--jobs N] [--port N] [--only TEST] [--patience SECONDS] [--accurate]
+                   [--verbose] [--retry]
 
 SERVER is a program that acts as a server if it is called redis-server, and checks files as redis-check-aof.
 The suite comes from Debian's source package of redis. It is fetched with apt, verified by its signatures and
 stored in CARGO_TARGET_DIR (or target/) for later runs. apt's own state and lists are not changed, so root is
 only needed to install a missing package (tcl, dpkg-dev, redis-tools). UNIT is a name like unit/type/string,
-or a part of one; by default all UNITS run, each in its own directory, whose logs are kept until the next run.
+or the end of one; by default all UNITS run, each in its own directory, whose logs are kept until the next run.
+With --cluster, the CLUSTER_UNITS of Redis' runtest-cluster run instead, which take several minutes.
 Some tests point a server at other hosts, so the suite runs in a network namespace that has only loopback.
 
 redis_suite_disabled.txt lists disabled tests with reasons. redis_suite_changes.txt lists replacements for
 text of the suite (Redis 7.0) that Redis 7.2 and Valkey contradict. With --retry, units with failures run once
 more, alone, because some tests depend on timing. Prints the failures and a table with the
 passed, failed and disabled tests of each unit. Exits with 1 if a test fails that is not disabled, a unit does
-not finish, a disabled test or replaced text does not exist, or less than PASS_PERCENT of the tests pass.
+not finish, a disabled test or replaced text does not exist, or less than PASS_PERCENT of the tests of all
+UNITS pass.
 """
 import argparse
 import concurrent.futures
@@ -27,6 +29,7 @@ import signal
 import subprocess
 import sys
 import threading
+import time
 
 from lab import TARGET
 from lab.processes import start
@@ -35,10 +38,11 @@ HERE = pathlib.Path(__file__).resolve().parent
 SUITE_DIRECTORY = TARGET / "redis-suite"
 DISABLED = HERE / "redis_suite_disabled.txt"
 CHANGES = HERE / "redis_suite_changes.txt"
+CLUSTER_RUNNER = HERE / "redis_suite_cluster.tcl"
 KEYRING = "/usr/share/keyrings/debian-archive-keyring.gpg"
 RELEASE = "bookworm"
 PACKAGES = {"tclsh": "tcl", "dpkg-source": "dpkg-dev", "redis-cli": "redis-tools", "redis-benchmark": "redis-tools",
-            "ip": "iproute2"}
+            "ip": "iproute2", "ps": "procps"}
 # Set in the network namespace of the suite.
 ISOLATED = "REDIS_SUITE_ISOLATED"
 # Minimum percentage of all tests, including disabled ones.
@@ -47,6 +51,8 @@ PASS_PERCENT = 97
 # Ports for the servers of a unit; the suite tries one after the other.
 PORTS_PER_UNIT = 200
 UNIT_SECONDS = 1500
+# The suite's test_helper.tcl enforces --patience itself, and gets this long to print the state of its servers.
+GRACE_SECONDS = 10
 
 # Number of printed lines of a failure; the complete output is in the unit's directory.
 SHOWN_LINES, SHOWN_WIDTH = 14, 400
@@ -64,7 +70,24 @@ unit/introspection unit/introspection-2 unit/limits unit/obuf-limits unit/bitops
 unit/memefficiency unit/hyperloglog unit/lazyfree unit/wait unit/pause unit/querybuf unit/pendingquerybuf unit/tls
 unit/tracking unit/oom-score-adj unit/shutdown unit/networking unit/client-eviction unit/violations unit/replybufsize
 integration/aof integration/aof-multi-part integration/dismiss-mem integration/shutdown
+unit/cluster unit/cluster-scripting unit/cluster/announced-endpoints unit/cluster/links unit/cluster/misc
+unit/cluster/packet
 """.split()
+
+# Redis itself has switched off the units 20 and 21.
+CLUSTER_UNITS = ["cluster/tests/" + name for name in """
+00-base 01-faildet 02-failover 03-failover-loop 04-resharding 05-slave-selection 06-slave-stop-cond 07-replica-migration
+08-update-msg 09-pubsub 10-manual-failover 11-manual-takeover 12-replica-migration-2 12.1-replica-migration-3
+13-no-failover-option 14-consistency-check 15-cluster-slots 16-transactions-on-replica 17-diskless-load-swapdb 18-info
+19-cluster-nodes-slots 22-replica-in-sync 23-multiple-slot-operations 24-links 25-pubsubshard-slot-migration
+26-pubsubshard 27-endpoints 28-cluster-shards 29-slot-migration-response
+""".split()]
+# These units need the 20 nodes that runtest-cluster starts. The others get 10, which halves the load.
+LARGE_CLUSTERS = """
+05-slave-selection 07-replica-migration 12-replica-migration-2 12.1-replica-migration-3 15-cluster-slots 27-endpoints
+28-cluster-shards
+""".split()
+ALL_UNITS = UNITS + CLUSTER_UNITS
 
 # Settings that the suite expects but that have changed since: in Redis 7.2 small sets are listpacks, in
 # Valkey 8 memory is freed in the background. The suite also relies on a single thread: commands of one client
@@ -78,6 +101,8 @@ CONFIG = {
     "lazyfree-lazy-user-flush": "no",
     "io-threads": "1",
 }
+# The settings of runtest-cluster, and a single thread.
+CLUSTER_CONFIG = ["cluster-enabled yes", "appendonly yes", "enable-protected-configs yes", "enable-debug-command yes", "io-threads 1"]
 
 LINE = re.compile(r"^\[([^\]]+)\]: ?(.*)$")
 COLOUR = re.compile(r"\x1b\[[0-9;]*m")
@@ -90,7 +115,7 @@ def listed(path):
     for number, line in enumerate(path.read_text().splitlines(), 1):
         if line.startswith("[") and line.endswith("]"):
             unit, reason = line[1:-1], None
-            if unit not in UNITS:
+            if unit not in ALL_UNITS:
                 sys.exit(f"{path.name}:{number}: no such unit: {unit}")
         elif line.startswith("# "):
             reason = line[2:]
@@ -131,7 +156,7 @@ class Result:
                 self.ignored.append(rest)
             elif kind.endswith(" done"):
                 self.ended = True
-        self.unknown = [name for name in disabled if not any(covers(name, test) for test in self.skipped)]
+        self.unknown = [name for name in disabled if self.ended and not any(covers(name, test) for test in self.skipped)]
 
     def good(self):
         return self.ended and not self.failed and not self.unknown
@@ -149,9 +174,12 @@ def main():
     server = pathlib.Path(args.server).resolve()
     if not os.access(server, os.X_OK):
         sys.exit(f"{server} is not an executable file")
-    units = [u for u in UNITS if not args.units or any(part == u or u.endswith("/" + part) for part in args.units)]
+    named = [u for u in ALL_UNITS if any(part == u or u.endswith("/" + part) for part in args.units)]
+    units = named if args.units else CLUSTER_UNITS if args.cluster else UNITS
     if not units:
-        sys.exit("no such unit; available:" + ", ".join(UNITS))
+        sys.exit("no such unit; available: " + ", ".join(ALL_UNITS))
+    if args.only and set(units) & set(CLUSTER_UNITS):
+        sys.exit("--only does not work with the units of cluster/tests, whose tests build on each other")
     install_missing()
     source = fetch(SUITE_DIRECTORY)
     isolate()
@@ -159,7 +187,7 @@ def main():
 
     def one(worker, unit):
         port = args.port + worker * PORTS_PER_UNIT
-        folder = SUITE_DIRECTORY / "run" / unit
+        folder = SUITE_DIRECTORY / "run" / unit.replace("/", "-")
         prepare(source, folder, server)
         change(folder / "tests" / f"{unit}.tcl", changes.get(unit, {}))
         result = run(unit, folder, port, disabled.get(unit, {}), args)
@@ -178,7 +206,7 @@ def main():
         results = [r for part in pool.map(work, range(args.jobs)) for r in part]
     if args.retry and not stopped.is_set():
         results = [r if r.good() else again(r.unit, one) for r in results]
-    sys.exit(0 if summary(results, whole=not args.only) else 1)
+    sys.exit(0 if summary(results, whole=units == UNITS and not args.only) else 1)
 
 
 def isolate():
@@ -204,6 +232,7 @@ def arguments():
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("server", metavar="SERVER")
     parser.add_argument("units", metavar="UNIT", nargs="*")
+    parser.add_argument("--cluster", action="store_true", help="run the units of runtest-cluster instead of the others")
     parser.add_argument("--jobs", type=int, default=1, help="number of units that run in parallel")
     parser.add_argument("--port", type=int, default=22000, help="first port for the servers")
     parser.add_argument("--only", action="append", default=[], metavar="TEST", help="run only this test, by name or /PATTERN")
@@ -283,24 +312,28 @@ def change(path, changes):
     path.write_text(text, errors="surrogateescape")
 
 
-def run(unit, folder, port, disabled, args):
-    (folder / "disabled").write_text("".join(name + "\n" for name in disabled))
+def command_for(unit, port, args):
+    if unit.startswith("cluster/"):
+        return ["tclsh", CLUSTER_RUNNER, unit, port, 20 if unit.split("/")[-1] in LARGE_CLUSTERS else 10, *CLUSTER_CONFIG]
     command = ["tclsh", "tests/test_helper.tcl", "--single", unit, "--clients", "1", "--durable", "--dont-clean"]
     command += ["--timeout", str(args.patience), "--skipfile", "disabled", "--baseport", str(port + 40)]
     command += ["--portcount", str(PORTS_PER_UNIT - 40)]
     command += [word for pair in CONFIG.items() for word in ("--config", *pair)]
     command += ["--accurate"] if args.accurate else []
-    command += [word for test in args.only for word in ("--only", test)]
+    return command + [word for test in args.only for word in ("--only", test)]
+
+
+def run(unit, folder, port, disabled, args):
+    (folder / "disabled").write_text("".join(name + "\n" for name in disabled))
     log = folder / "output"
     result = Result(unit)
     log.unlink(missing_ok=True)
     # A process group, so that leftovers of a broken unit can be killed.
-    suite = start(command, log, cwd=folder, start_new_session=True)
+    suite = start(command_for(unit, port, args), log, cwd=folder, start_new_session=True)
     running.add(suite.pid)
     try:
-        suite.wait(timeout=UNIT_SECONDS)
-    except subprocess.TimeoutExpired:
-        result.failed.append([f"the unit has not ended after {UNIT_SECONDS} seconds"])
+        if problem := await_end(suite, log, args.patience):
+            result.failed.append([problem])
     finally:
         end_group(suite.pid)
         suite.wait()
@@ -310,6 +343,19 @@ def run(unit, folder, port, disabled, args):
         print(text)
     result.read(text, [] if args.only else disabled)
     return result
+
+
+def await_end(suite, log, patience):
+    """Waits for the end of a unit. Returns None, or why it was not awaited any longer."""
+    for _ in range(UNIT_SECONDS):
+        try:
+            suite.wait(timeout=1)
+            return None
+        except subprocess.TimeoutExpired:
+            if time.time() - log.stat().st_mtime > patience + GRACE_SECONDS:
+                last = log.read_text(errors="replace").strip().rpartition("\n")[2]
+                return f"no result for {patience} seconds after: {last}"
+    return f"the unit has not ended after {UNIT_SECONDS} seconds"
 
 
 def end_group(leader):
@@ -338,11 +384,11 @@ def show(result):
 
 
 def summary(results, whole):
-    rows = [r.row() for r in sorted(results, key=lambda r: UNITS.index(r.unit))]
+    rows = [r.row() for r in sorted(results, key=lambda r: ALL_UNITS.index(r.unit))]
     rows.append(("all", *(sum(column) for column in list(zip(*rows))[1:])))
-    print(f"\n{'unit':28}{'passed':>8}{'failed':>8}{'disabled':>9}{'percent':>9}")
+    print(f"\n{'unit':44}{'passed':>8}{'failed':>8}{'disabled':>9}{'percent':>9}")
     for unit, passed, failed, disabled in rows:
-        print(f"{unit:28}{passed:8}{failed:8}{disabled:9}{percent(passed, failed, disabled):8.1f}%")
+        print(f"{unit:44}{passed:8}{failed:8}{disabled:9}{percent(passed, failed, disabled):8.1f}%")
     enough = not whole or percent(*rows[-1][1:]) >= PASS_PERCENT
     if not enough:
         print(f"less than {PASS_PERCENT} % of the tests pass")
