@@ -274,6 +274,11 @@ def join_without_primary(group, add):
     group.each(f"{sentinel} SET mymaster quorum 9")
     primary.run("systemctl stop tanist-sentinel; systemctl kill --signal KILL tanist-server; systemctl stop tanist-server")
     expect("waits for it", group.run(new, add))
+    # A member gets nothing from another replica.
+    group.run(replicas[0], "redis-cli ACL SETUSER outdated")
+    expect("keeps its users", group.run(replicas[1], add.splitlines()[1]))
+    assert "outdated" not in group.run(replicas[1], "redis-cli ACL USERS")
+    group.run(replicas[0], "redis-cli ACL DELUSER outdated")
     for host in (*replicas, new):
         group.run(host, f"{sentinel} SET mymaster quorum 2")
     group.wait(new, "redis-cli INFO replication | grep master_link_status:up")

@@ -66,7 +66,10 @@ pub fn connect(address: SocketAddr) -> io::Result<Client> {
 pub(crate) fn log_in(address: SocketAddr, account: &Account) -> Result<Client> {
     let mut client = match connect(address) {
         Err(e) if e.kind() == ErrorKind::ConnectionRefused => {
-            return Err(e).context(format!("nothing listens on port {} of this host", address.port()));
+            return Err(e).context(format!(
+                "nothing listens on port {} of this host; --port names another one",
+                address.port()
+            ));
         }
         client => client?,
     };

@@ -374,7 +374,11 @@ fn host_with_the_only_working_disk_neither_leaves_nor_steps_down() {
     // The sentinel needs a moment to get the status of the replicas.
     std::thread::sleep(std::time::Duration::from_secs(2));
     group.expect(&format!("step-down --timeout 1 --port {}", group.port), 2, "cannot write its files");
-    group.expect(&format!("failover --to {}", group.node(1)), 2, "cannot write its files");
+    group.expect(
+        &format!("failover --sentinel {} --to {}", group.sentinel(0), group.node(1)),
+        2,
+        "cannot write its files",
+    );
     assert_eq!(call(&group.node(0), "SET k v"), "OK");
 }
 

@@ -169,13 +169,7 @@ impl Join {
         if group.topology.quorum_commit {
             quorum::require_tanist(&mut survey, &plan.name, &logins.sentinel)?;
         }
-        let mut settings = Settings::default();
-        let model =
-            if plan.follows() { survey.model(&plan) } else { survey.model_for_primary(&plan, &node.state) };
-        if let Some(model) = model.filter(|_| !self.own_settings) {
-            settings = Settings::compare(&mut model.client, &model.address, &mut node.client)
-                .context("to join without the users and settings of the group, add --own-settings")?;
-        }
+        let mut settings = self.settings(&plan, &mut node, &mut survey)?;
         if settings.ends_persistence() {
             let mut replicas =
                 survey.nodes.iter_mut().filter(|other| other.state.is_replica_of(&plan.primary));
@@ -191,6 +185,34 @@ impl Join {
         unread::require_none(&mut node.client)?;
         node.require_writable_files()?;
         Ok((plan, node, sentinel, settings, survey))
+    }
+
+    /// Returns the users and settings that the node gets from the group.
+    fn settings(&self, plan: &Plan, node: &mut LocalNode, survey: &mut Survey) -> Result<Settings> {
+        let model =
+            if plan.follows() { survey.model(plan) } else { survey.model_for_primary(plan, &node.state) };
+        let Some(model) = model.filter(|_| !self.own_settings) else { return Ok(Settings::default()) };
+        // That replica may have missed changes, or have settings of its own.
+        let is_from_replica = plan.follows() && !host::is_same_member(&model.address, &plan.primary);
+        if is_from_replica && node.state.has_been_member() {
+            warn("the primary does not reply, so this node keeps its users and settings");
+            return Ok(Settings::default());
+        }
+        let mut settings = Settings::compare(&mut model.client, &model.address, &mut node.client)
+            .context("to join without the users and settings of the group, add --own-settings")?;
+        if is_from_replica && model.state.stays_replica {
+            warn(format_args!(
+                "no settings were copied from {}, which has `replica-priority 0`. Repeat this command when the primary replies",
+                model.address
+            ));
+            settings.keep_own_values();
+        } else if is_from_replica && settings.summary().is_some() {
+            warn(format_args!(
+                "the primary does not reply, so the users and settings are those of {}",
+                model.address
+            ));
+        }
+        Ok(settings)
     }
 
     fn group(&self) -> Result<(Group, Logins)> {

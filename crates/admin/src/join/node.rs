@@ -1,7 +1,7 @@
 //! Checks and configures the node of this host.
 
 use std::io::ErrorKind;
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
@@ -30,6 +30,7 @@ pub(super) const SYNC_TIMEOUT: Duration = Duration::from_secs(60);
 pub(super) struct LocalNode {
     pub(super) client: Client,
     pub(super) state: NodeState,
+    address: SocketAddr,
     login: Login,
     past: Past,
 }
@@ -100,7 +101,7 @@ impl LocalNode {
             bail!("the disk of the node on this host is full or read-only. Free some space in its dir first");
         }
         let state = NodeState { is_open, ..NodeState::default() };
-        Ok(LocalNode { client, state, login: logins.node.clone(), past: Past::Nothing })
+        Ok(LocalNode { client, state, address: *address, login: logins.node.clone(), past: Past::Nothing })
     }
 
     pub(super) fn read_state(&mut self) -> Result<()> {
@@ -252,13 +253,27 @@ impl LocalNode {
         Ok(())
     }
 
+    /// Returns the node's `INFO` and its id. A change of its role closes the connection, which is then opened again.
+    fn read_progress(&mut self) -> Result<(Fields, String)> {
+        if self.client.call(&["PING"]).is_err() {
+            self.client = local_node::connect(self.address)?;
+            self.client.set_timeout(Some(REPLY_TIMEOUT))?;
+            self.login.send(&mut self.client)?;
+        }
+        Ok((self.client.info("default")?, self.id()?))
+    }
+
     /// Waits until the replica has the data and, with quorum commit, counts. Returns `false` at once if the primary has not
     /// joined yet.
     pub(super) fn await_data(&mut self, plan: &Plan, survey: &Survey) -> Result<bool> {
         let (mut progress, mut since) = ((0, 0), Instant::now());
         loop {
-            let info = self.client.info("default")?;
-            let (members, id) = (QuorumMember::all(&info), self.id()?);
+            let (info, id) = self.read_progress()?;
+            // A primary with a full disk hands over to the first node that can write.
+            if info.text("role") == "master" {
+                return save(&mut self.client).map(|()| true);
+            }
+            let members = QuorumMember::all(&info);
             let counts = members.is_empty()
                 || members.len() >= MAX_MEMBERS
                 || members.iter().any(|member| member.id == id);

@@ -92,6 +92,9 @@ pub(super) fn start(listed: &[Endpoint], plan: &Plan, login: &Login, was_member:
                     return Err(missing
                         .context("quorum commit is not on; repeat this command when all listed hosts run"));
                 }
+                None if !plan.is_primary_up && plan.origin == Origin::Existing => {
+                    "quorum commit is unchanged"
+                }
                 None => "quorum commit starts when this command runs while all listed hosts have joined",
             };
             return Ok(print_result(format_args!("{text}; {missing:#}"))?);

@@ -81,12 +81,13 @@ impl Settings {
         let cannot = |what: &str| format!("cannot read the {what} of {address}");
         let theirs = fields(&model.request(&["CONFIG", "GET", "*"]).with_context(|| cannot("settings"))?);
         let mut settings = Settings::of_values(&theirs, &fields(&own.request(&["CONFIG", "GET", "*"])?))?;
+        // In this order, a user that is being changed is never replaced with its earlier state.
+        let present = own.request(&["ACL", "LIST"])?;
         let users = match model.request(&["ACL", "LIST"]) {
             // Redis 5 has no users.
             Err(_) if !theirs.contains_key("aclfile") => Value::Array(Vec::new()),
             users => users.with_context(|| cannot("users"))?,
         };
-        let present = own.request(&["ACL", "LIST"])?;
         for name in surplus_users(&present, &users) {
             settings.warnings.push(format!(
                 "this node has the user '{name}', which the group lacks. If it must not log in, send `ACL DELUSER {name}` to \
@@ -105,6 +106,11 @@ impl Settings {
             }
         }
         Ok(settings)
+    }
+
+    /// Leaves out everything but the users.
+    pub(super) fn keep_own_values(&mut self) {
+        self.values.clear();
     }
 
     fn of_values(theirs: &Fields, ours: &Fields) -> Result<Settings> {

@@ -46,6 +46,8 @@ pub(super) struct NodeState {
     pub(super) is_newcomer: bool,
     /// Whether it refuses to copy the node at the address of its primary, which is not the one that it has followed.
     pub(super) has_foreign_primary: bool,
+    /// Whether it has `replica-priority 0`, and so may have settings that do not suit a primary.
+    pub(super) stays_replica: bool,
     /// The end of its replication log.
     pub(super) end: Position,
     /// Where its log left the previous replication id, as after a promotion.
@@ -214,6 +216,7 @@ impl NodeState {
             starts,
             has_replicas: info.number("connected_slaves") > 0,
             is_open: false,
+            stays_replica: info.text("slave_priority") == "0",
             is_newcomer: status.as_ref().is_some_and(|status| status.is_newcomer),
             has_foreign_primary: status.is_some_and(|status| status.has_foreign_primary),
             end: Position {
@@ -225,6 +228,16 @@ impl NodeState {
                 offset: info.number("second_repl_offset").saturating_sub(1),
             },
         })
+    }
+
+    /// The greatest replica is most like its primary.
+    fn rank(&self) -> impl Ord + use<> {
+        (!self.stays_replica, self.end.offset)
+    }
+
+    /// Whether it has had users and settings as a member, which those of another replica must not replace.
+    pub(super) fn has_been_member(&self) -> bool {
+        !self.is_newcomer || self.has_data && self.follows.is_some()
     }
 
     pub(super) fn is_replica_of(&self, primary: &Endpoint) -> bool {
@@ -433,7 +446,7 @@ impl Survey {
         let nodes = self.nodes.iter_mut();
         let members = nodes
             .filter(|node| is_primary(&node.address) || node.state.follows.as_ref().is_some_and(is_primary));
-        members.max_by_key(|node| is_primary(&node.address))
+        members.max_by_key(|node| (is_primary(&node.address), node.state.rank()))
     }
 
     /// The same for a new node that takes the place of the primary, with its files: one of that primary's replicas.
@@ -445,7 +458,7 @@ impl Survey {
             let is_tanist = !replica.starts.is_empty();
             replica.has_data && replica.is_replica_of(&plan.this) && (own.is_open || !is_tanist)
         };
-        self.nodes.iter_mut().find(|node| is_model(&node.state))
+        self.nodes.iter_mut().filter(|node| is_model(&node.state)).max_by_key(|node| node.state.rank())
     }
 }
 

@@ -8,6 +8,7 @@ use std::thread::sleep;
 use std::time::Duration;
 
 use anyhow::Result;
+use tanist_sentinel::core::ANONYMOUS_USER;
 
 use crate::client::{Client, text};
 use crate::remote::Group;
@@ -35,7 +36,11 @@ impl Turn {
         let mut connections: Vec<Client> = addresses.iter().filter_map(announce).collect();
         let has_rival = |sentinel: &mut Client| {
             let list = sentinel.request(&["CLIENT", "LIST"]).ok().as_ref().and_then(text).unwrap_or_default();
-            let mut names = list.split(' ').filter_map(|field| field.strip_prefix("name="));
+            // Clients without a password can choose any name.
+            let anonymous = format!(" user={ANONYMOUS_USER} ");
+            let fields =
+                list.lines().filter(|line| !line.contains(&anonymous)).flat_map(|line| line.split(' '));
+            let mut names = fields.filter_map(|field| field.strip_prefix("name="));
             names.any(|name| name.starts_with(PREFIX) && name != own)
         };
         if !connections.iter_mut().any(has_rival) {

@@ -86,7 +86,7 @@ pub(super) fn rejection(error: webpki::Error) -> Error {
         }
         E::EndEntityUsedAsCa | E::UnsupportedCertVersion => refusal::no_authority(None),
         E::UnsupportedSignatureAlgorithmContext(_) => refusal::because(&format!(
-            "or one of its issuers has a signature that is not supported, such as SHA-1. Issue it again with `{ISSUE}`"
+            "or one of its issuers has a signature that is not supported, such as SHA-1 or some forms of RSA-PSS. Issue it again with `{ISSUE}`"
         )),
         E::RequiredEkuNotFoundContext(_) => refusal::purpose("extendedKeyUsage"),
         error => refusal::because(&format!("is not accepted: {error}")),

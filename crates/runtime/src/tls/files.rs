@@ -260,7 +260,7 @@ impl Identity {
             !own.fields.is_self_issued() && !own.fields.signature_algorithm().is_some_and(is_supported);
         let warning = is_weak.then(|| {
             own.error(format!(
-                "has a signature that other Tanist processes refuse, such as SHA-1. Issue it again with `{ISSUE}`"
+                "has a signature that other Tanist processes refuse, such as SHA-1 or some forms of RSA-PSS. Issue it again with `{ISSUE}`"
             ))
         });
         let mut chain: Vec<_> = certificates.iter().map(|certificate| certificate.der.clone()).collect();
