@@ -40,6 +40,8 @@ pub enum Refusal {
     EarlierVersion(NodeId),
     #[error("Only a primary can take slots")]
     NotPrimary,
+    #[error("Target node is not a master")]
+    ReplicaAsOwner,
     #[error("You should send CLUSTER FAILOVER to a replica")]
     NotReplica,
     #[error("Master is down or failed, please use CLUSTER FAILOVER FORCE")]
@@ -105,7 +107,9 @@ impl Cluster {
     /// Makes `node` the owner of a slot, if that needs no move: it is the owner already, or it is this node and the slot has
     /// no owner that replies.
     pub fn set_owner(&mut self, slot: HashSlot, node: NodeId, now: Now) -> Result<(), Refusal> {
-        self.map.record(node).ok_or(Refusal::UnknownNode(node))?;
+        if !self.map.leads(self.map.record(node).ok_or(Refusal::UnknownNode(node))?) {
+            return Err(Refusal::ReplicaAsOwner);
+        }
         match self.map.owner(slot).map(|owner| owner.id) {
             Some(owner) if owner == node => {}
             Some(owner) if self.health.condition(owner) < Condition::Suspected => return Err(Refusal::Move),
@@ -208,9 +212,10 @@ impl Cluster {
         }
     }
 
-    /// Begins to make this node the primary of its shard. The attempts end after the failover timeout.
-    pub fn fail_over(&mut self, urgency: Urgency, now: Now) -> Result<(), Refusal> {
-        if self.leads() && self.member.is_primary {
+    /// Begins to make this node the primary of its shard. The attempts end after the failover timeout. `is_isolated`: it has
+    /// lost the majority of quorum commit, which only a new election can give up.
+    pub fn fail_over(&mut self, urgency: Urgency, is_isolated: bool, now: Now) -> Result<(), Refusal> {
+        if self.leads() && self.member.is_primary && !(is_isolated && urgency == Urgency::AcceptLoss) {
             return Err(Refusal::NotReplica);
         }
         let primary = self.map.own_shard().primary().filter(|id| *id != self.map.own.id);

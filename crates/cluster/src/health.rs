@@ -109,10 +109,15 @@ impl Health {
         let replying = owners.keys().filter(|id| self.condition(**id) == Condition::Replying).count();
         let served: usize =
             owners.iter().filter(|(id, _)| self.condition(**id) != Condition::Failed).map(|(_, n)| n).sum();
-        // The voters that a primary does not reach may have replaced it.
+        // The voters that a primary does not reach may have replaced it. If other owners report their failure, a successor
+        // among them lacks the majority to serve clients.
+        let may_be_beyond = |id| match self.condition(id) {
+            Condition::Failed => owners.len() < 2,
+            condition => condition == Condition::Suspected,
+        };
         let is_cut_off = map.leads(&map.own)
             && map.own_shard().replicas().next().is_some()
-            && map.own_shard().most_voters(|id| self.condition(id) >= Condition::Suspected);
+            && map.own_shard().most_voters(may_be_beyond);
         replying >= majority && !is_cut_off && (served == HashSlot::COUNT || !requires_full_coverage)
     }
 }

@@ -3,7 +3,7 @@
 use crate::claims::Claims;
 use crate::shard::{Lead, Process, Revision};
 use std::fmt::Write as _;
-use tanist_types::{ConfigEpoch, NodeId, ShardId};
+use tanist_types::{ConfigEpoch, Epoch, NodeId, ShardId};
 
 /// Maximum length in bytes of a name in an address.
 const MAX_NAME: usize = 255;
@@ -130,6 +130,12 @@ impl Address {
 }
 
 impl Record {
+    /// Orders the copies of a record that come from files, which have no version. Its author may be down, and only some nodes
+    /// may have stored that it has taken slots.
+    pub(crate) fn stored_rank(&self) -> Option<(ConfigEpoch, Revision, Epoch)> {
+        (self.version == Version::default()).then_some((self.config_epoch, self.revision, self.lead.epoch))
+    }
+
     /// Returns the record of a node that is alone in its shard, and has no slots.
     pub(crate) fn new(id: NodeId, shard: ShardId, address: Address) -> Record {
         let (config_epoch, version, claims, revision) = Default::default();

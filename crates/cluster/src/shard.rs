@@ -70,6 +70,11 @@ impl Revision {
         Revision(epoch.max(self.0), self.1.saturating_add(1))
     }
 
+    /// Returns a number for a digest.
+    pub(crate) fn number(self) -> u64 {
+        self.0.0.rotate_left(32) ^ self.1
+    }
+
     /// Parses `epoch.count`.
     pub(crate) fn parse(text: &str) -> Option<Revision> {
         let (epoch, count) = text.split_once('.')?;

@@ -27,7 +27,9 @@ pub(crate) fn next_witnesses(map: &Map, is_alive: impl Fn(NodeId) -> bool) -> Ve
 }
 
 fn best_witnesses(map: &Map, shard: &Shard, is_alive: impl Fn(NodeId) -> bool) -> Vec<NodeId> {
-    if shard.nodes.len() < 2 || shard.nodes.iter().filter(|id| is_alive(**id)).count() > 2 {
+    let alive = shard.nodes.iter().filter(|id| is_alive(**id)).count();
+    // Its own nodes would still be a majority after the next failure.
+    if shard.nodes.len() < 2 || alive > shard.nodes.len() / 2 + 1 {
         return Vec::new();
     }
     let is_listed = |record: &Record| shard.witnesses.contains(&record.id);
@@ -103,6 +105,12 @@ mod tests {
         assert!(next(&[(0, "a"), (1, "b")], &[], &[]).is_empty());
         let three = [(0, "a"), (0, "b"), (0, "c"), (3, "d")];
         assert_eq!([next(&three, &[], &[]), next(&three, &[], &[2])], [vec![], vec![3]]);
+    }
+
+    #[test]
+    fn large_shard_gets_witnesses_before_it_loses_its_majority() {
+        let five = [(0, "a"), (0, "b"), (0, "c"), (0, "d"), (0, "e"), (5, "f")];
+        assert_eq!([next(&five, &[], &[1]), next(&five, &[], &[1, 2])], [vec![], vec![5]]);
     }
 
     #[test]

@@ -89,7 +89,11 @@ impl Outbox {
         for message in self.messages.iter_mut().rev().take_while(|message| message.needs.is_none()) {
             message.needs = Some(end);
         }
-        let needs = self.messages.iter_mut().map(|message| *message.needs.get_or_insert(end));
+        // A full resync can have discarded the entries that a message waits for.
+        let needs = self
+            .messages
+            .iter_mut()
+            .map(|message| *message.needs.insert(message.needs.unwrap_or(end).min(end)));
         let count = needs.take_while(|needs| *needs <= released).count();
         for message in self.messages.drain(..count) {
             self.bytes -= size_of::<Outgoing>() + message.channel.len() + message.payload.len();

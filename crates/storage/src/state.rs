@@ -23,6 +23,8 @@ use tanist_durable::{
 use tanist_node::{Address, DurableRole, Input, PersistentState, decode_state, encode_state};
 use tanist_types::Rng;
 
+/// Maximum size in bytes of a `cluster-config-file` that is searched for the former ports.
+const MAX_MAP_BYTES: u64 = 64 << 20;
 /// Maximum size of a state file in bytes.
 const MAX_FILE_BYTES: u64 = 1 << 20;
 
@@ -49,7 +51,7 @@ impl<F: FileSystem> StateFile<F> {
     }
 
     /// Like [`StateFile::new`]. If there is no such file, it takes over that of a stopped node which has listened on
-    /// one of the ports of this one: the port after which that file is named has changed.
+    /// one of the ports of this one, or on one that its map of a cluster has for it: the port after which that file is named has changed.
     ///
     /// # Errors
     /// If that file cannot be renamed, or the disk fails during the search: the node would start as a new one.
@@ -86,7 +88,10 @@ impl<F: FileSystem> StateFile<F> {
     /// Locks and returns the file of a stopped node that has listened on one of the configured ports.
     async fn lock_former(&self, fs: &F, config: &ServerConfig) -> io::Result<Option<Self>> {
         let dir = directory_of(&self.path);
-        let ports = || [config.port, config.tls_port].into_iter().filter(|port| *port != 0);
+        let in_cluster =
+            if config.cluster_enabled { ports_in_map(fs, dir, config).await? } else { Vec::new() };
+        let ports =
+            || [config.port, config.tls_port].into_iter().chain(in_cluster.clone()).filter(|port| *port != 0);
         let all = if_accessible(Self::all_in(fs, dir).await)?;
         for mut other in all.into_iter().filter(|other| other.path != self.path) {
             let bytes = if_accessible(read_whole(fs, &other.path, MAX_FILE_BYTES).await)?.unwrap_or_default();
@@ -359,6 +364,19 @@ async fn read(fs: &impl FileSystem, path: &Path, rng: &mut Rng) -> io::Result<Op
     }
 }
 
+/// Returns the ports that the `cluster-config-file` has for its own node.
+async fn ports_in_map<F: FileSystem>(fs: &F, dir: &Path, config: &ServerConfig) -> io::Result<Vec<u16>> {
+    let path = dir.join(tanist_text::lossless::path(&config.cluster_config_file));
+    let bytes = if_accessible(read_whole(fs, &path, MAX_MAP_BYTES).await)?.unwrap_or_default();
+    let text = String::from_utf8_lossy(&bytes);
+    let own = text.lines().find(|line| line.split(' ').nth(2).is_some_and(|flags| flags.contains("myself")));
+    let (address, fields) = own.and_then(|line| line.split(' ').nth(1)?.split_once('@')).unwrap_or_default();
+    let named = fields
+        .split(',')
+        .filter_map(|field| field.strip_prefix("tls-port=").or(field.strip_prefix("tcp-port=")));
+    Ok(address.rsplit(':').take(1).chain(named).filter_map(|port| port.parse().ok()).collect())
+}
+
 #[cfg(test)]
 #[allow(clippy::disallowed_methods, reason = "these tests use real files")]
 mod tests {
@@ -385,6 +403,20 @@ mod tests {
             let copy = id(2);
             assert_eq!((copy == state.node, id(2)), (closed || !has_times, copy));
         }
+    }
+
+    #[test]
+    fn node_of_a_cluster_keeps_its_file_at_another_port() {
+        let temporary = tempfile::tempdir().unwrap();
+        let dir = temporary.path();
+        for port in [1, 2] {
+            std::fs::write(dir.join(format!("tanist-{port}.state")), format!("{port}")).unwrap();
+        }
+        std::fs::write(dir.join("nodes.conf"), "a h:1@11 master -\nb h:2@12,,tls-port=0 myself,master -\n")
+            .unwrap();
+        let config = ServerConfig { port: 3, cluster_enabled: true, ..ServerConfig::default() };
+        let file = run_blocking(StateFile::find(&Os, dir, &config)).unwrap();
+        assert_eq!(std::fs::read(file.path()).unwrap(), b"2");
     }
 
     #[test]

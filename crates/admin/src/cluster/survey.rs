@@ -132,8 +132,15 @@ impl Survey {
 
     /// Returns why the cluster is not in a steady state in which it serves all slots.
     pub fn disagreement(&self) -> Option<String> {
+        // It may have the data of the slots without an owner, which a new owner would lack.
+        let is_orphan =
+            |node: &&Listed| node.primary.as_deref().is_some_and(|id| self.map.node(id).is_none());
+        let orphan = self.map.nodes().iter().find(is_orphan);
         match self.map.unassigned() {
             0 => self.first_note(self.map.nodes().iter()),
+            count if orphan.is_some() => orphan.map(|Listed { address, .. }| {
+                format!("{count} slots have no owner; `CLUSTER FAILOVER TAKEOVER` on {address}, whose primary is gone, keeps its data")
+            }),
             count => {
                 Some(format!("{count} slots have no owner; `CLUSTER ADDSLOTSRANGE` gives them to a primary"))
             }
@@ -294,6 +301,13 @@ mod tests {
             let found = missing(MAP, |b| Ok(Reading { map: map.clone(), ..b }));
             assert!(found[0].contains(note), "{found:?}");
         }
+    }
+
+    #[test]
+    fn replica_of_a_forgotten_primary_is_promoted_instead_of_giving_its_slots_away() {
+        let map = MAP.split_once('\n').unwrap().1.replace("slave a", "slave -");
+        let found = missing(&map, |b| Ok(Reading { info: Fields::new(), ..b }));
+        assert!(found[0].contains("TAKEOVER"), "{found:?}");
     }
 
     #[test]

@@ -182,7 +182,16 @@ impl Bus {
                     link.queued.0.push(bytes.clone());
                     link.queued.1 += bytes.len();
                 }
-                _ => {}
+                Some((id, _)) => {
+                    self.overflows += 1;
+                    self.log(
+                        Level::Warning,
+                        "Published messages were dropped: a node does not accept them.".to_owned(),
+                    );
+                    self.close(id, "it reads too slowly", now.mono);
+                    peer.messages = None;
+                }
+                None => {}
             }
         }
         self.peers = peers;

@@ -264,7 +264,7 @@ impl Cluster {
         }
         let known = self.map.others.get(&id);
         // A version without replicas passes on only a part of a record.
-        let rank = |record: &Record| (record.version, record.process.is_some());
+        let rank = |record: &Record| (record.version, record.process.is_some(), record.stored_rank());
         let is_newer =
             known.map_or(self.map.others.len() + 1 < MAX_NODES, |known| rank(&record) > rank(known));
         if !is_newer || self.map.ban(id).is_active() {
@@ -272,8 +272,10 @@ impl Cluster {
         }
         let endpoint = |record: &Record| (record.address.ip.clone(), record.address.bus_port);
         let has_moved = known.is_some_and(|known| endpoint(known) != endpoint(&record));
-        let is_same =
-            known.is_some_and(|known| Record { version: known.version, ..record.clone() } == *known);
+        let is_stored = known.is_some_and(|known| {
+            Record { version: known.version, process: known.process, ..record.clone() } == *known
+        });
+        let has_same_process = known.is_some_and(|known| known.process == record.process);
         if known.is_none() {
             self.bus.log(Level::Notice, format!("The node {} belongs to the cluster now.", record.label()));
         }
@@ -283,8 +285,12 @@ impl Cluster {
             self.bus.close_all(|link, node, _| node == id && link.direction == Direction::Dialed, now.mono);
             self.bus.dial_soon(id);
         }
-        if !is_same {
+        if !is_stored {
             self.changed(now);
+        } else if !has_same_process {
+            // Neither the owners nor the file depend on it, and both are expensive if the slots are scattered.
+            self.bus.actions.push(Action::Reshaped);
+            self.evaluate();
         }
         // Tools expect distinct epochs. This comes after the slots were assigned, which it must not decide.
         if has_own_epoch && self.leads() && self.map.own.id < id {
@@ -321,7 +327,13 @@ impl Cluster {
         let mix = |id: &NodeId, count: u64| Rng::from_seed(number(id) ^ count).next_u64();
         let records = [&self.published].into_iter().chain(self.map.others.values());
         let bans = self.map.bans.iter().map(|(id, ban)| mix(id, !u64::from(ban.0)));
-        Digest(records.map(|record| mix(&record.id, record.version.0)).chain(bans).fold(0, u64::wrapping_add))
+        let age = |record: &Record| match record.stored_rank() {
+            Some((config_epoch, revision, epoch)) => [config_epoch.0, revision.number(), epoch.0]
+                .into_iter()
+                .fold(0, |all, one| Rng::from_seed(all ^ one).next_u64()),
+            None => record.version.0,
+        };
+        Digest(records.map(|record| mix(&record.id, age(record))).chain(bans).fold(0, u64::wrapping_add))
     }
 
     fn label(&self, id: NodeId) -> String {

@@ -84,6 +84,7 @@ impl Cluster {
             id: map.own.id,
             is_primary: true,
             has_copy: false,
+            has_keys: true,
             may_succeed: true,
             relies_on_witnesses: false,
             offset: LogPos::ZERO,
@@ -121,7 +122,10 @@ impl Cluster {
     pub fn start(&mut self, slots_with_keys: impl Iterator<Item = HashSlot>, now: Now) {
         let unassigned: Vec<HashSlot> =
             slots_with_keys.filter(|slot| self.map.was_never_owned(*slot)).collect();
-        if !unassigned.is_empty() && self.leads() {
+        // Its snapshot can still have the keys of the cluster that it has left.
+        let was_reset =
+            self.author == Author::Tanist && self.map.others.is_empty() && self.map.current_epoch.0 > 0;
+        if !unassigned.is_empty() && self.leads() && !was_reset {
             let text = format!(
                 "This node takes {} slots that have no owner, because it has keys in them.",
                 unassigned.len()
@@ -323,8 +327,9 @@ impl Cluster {
         self.changed(now);
     }
 
-    /// Leaves the cluster, with the ids and the epoch of this record.
+    /// Leaves the cluster, with the ids and the epoch of this record. Under the same id, it keeps the current epoch.
     pub(crate) fn begin_alone(&mut self, own: Record, now: Now) {
+        let current_epoch = if own.id == self.map.own.id { self.map.current_epoch } else { own.config_epoch };
         self.bus.meetings.clear();
         for id in self.bus.links.keys().copied().collect::<Vec<_>>() {
             self.bus.close(id, "this node was reset", now.mono);
@@ -333,6 +338,7 @@ impl Cluster {
         let own = Record { config_epoch: own.config_epoch, process: self.map.own.process, ..fresh };
         self.published = Record { version: self.published.version, ..own.clone() };
         self.map = Map::new(own);
+        self.map.current_epoch = current_epoch;
         self.publish_own(now);
         self.enter_shard(now);
     }

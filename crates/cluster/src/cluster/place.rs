@@ -27,6 +27,8 @@ pub struct Member {
     pub is_primary: bool,
     /// Whether it has the data of its shard.
     pub has_copy: bool,
+    /// Whether it has any keys.
+    pub has_keys: bool,
     /// Whether its data is recent enough to replace a primary that does not reply.
     pub may_succeed: bool,
     /// Whether its members of quorum commit include witnesses, which must therefore stay.
@@ -135,6 +137,12 @@ impl Cluster {
             && shard.most_voters(|id| self.is_connected(id))
     }
 
+    /// Returns the number of replicas of this node's shard that it reaches on the bus.
+    #[must_use]
+    pub fn running_replicas(&self) -> usize {
+        self.map.own_shard().replicas().filter(|id| *id != self.map.own.id && self.is_connected(*id)).count()
+    }
+
     /// Whether this node is the primary of a shard with slots.
     #[must_use]
     pub fn has_slots(&self) -> bool {
@@ -196,11 +204,16 @@ impl Cluster {
         self.changed(now);
     }
 
-    /// Follows the primary that a file of Redis or Valkey names into its shard. That file may have missed a failover.
+    /// Follows a primary that has become a replica in another shard: it had no slots, or a file of Redis or Valkey names it,
+    /// which may have missed a failover.
     pub(super) fn follow_former_primary(&mut self, now: Now) {
-        let Record { shard, lead, .. } = &self.map.own;
+        let Record { shard, lead, claims, .. } = &self.map.own;
         let is_derived = lead.epoch == Epoch::ZERO && shard.as_bytes() == lead.node.as_bytes();
-        let former = self.map.others.get(&lead.node).filter(|former| is_derived && former.shard != *shard);
+        let is_orphan = |former: &Record| {
+            claims.iter().next().is_none() && !self.map.leads(former) && !self.member.has_keys
+        };
+        let former = self.map.others.get(&lead.node);
+        let former = former.filter(|former| former.shard != *shard && (is_derived || is_orphan(former)));
         if let Some(primary) = former.and_then(|former| self.map.primary_of(former)) {
             // It is refused until this process has heard of that primary.
             _ = self.replicate(primary.id, false, now);

@@ -3,7 +3,7 @@
 mod network;
 
 use network::{Network, TIMEOUT_MS, slots};
-use tanist_cluster::{Action, Refusal, Reset, Route};
+use tanist_cluster::{Action, Cluster, Refusal, Reset, Route};
 use tanist_types::HashSlot;
 
 const ALL: &[usize] = &[0, 1, 2];
@@ -139,6 +139,23 @@ fn restarted_node_never_serves_a_slot_that_was_taken_meanwhile() {
 }
 
 #[test]
+fn former_owner_learns_from_the_files_of_the_others_while_the_new_one_is_down() {
+    let mut network = Network::formed(4, 1);
+    network.crash(0);
+    network.run(2 * TIMEOUT_MS);
+    let heir = network.id(1);
+    network.with(1, |core, now| core.set_owner(HashSlot::FIRST, heir, now)).unwrap();
+    network.run(100);
+    (1..4).for_each(|i| network.crash(i));
+    [2, 3, 0].into_iter().for_each(|i| network.start(i));
+    while network.step() {
+        assert!(!serves(&network, 0, 0));
+    }
+    network.run(300);
+    assert!(serves(&network, 0, 1) && !serves(&network, 0, 0));
+}
+
+#[test]
 fn forgotten_node_stays_out_until_it_is_met_again() {
     let mut network = Network::formed(4, 1);
     let forgotten = network.id(3);
@@ -162,12 +179,27 @@ fn forgotten_node_stays_out_until_it_is_met_again() {
 fn reset_node_is_not_drawn_back_into_its_cluster() {
     for reset in [Reset::Soft, Reset::Hard] {
         let mut network = Network::formed(3, 1);
-        let id = network.id(2);
+        let (id, epoch) = (network.id(2), network.field(2, "cluster_current_epoch"));
         network.with(2, |core, now| core.reset(reset, now));
+        assert_eq!(
+            network.field(2, "cluster_current_epoch"),
+            if reset == Reset::Soft { &epoch } else { "0" }
+        );
         network.run(2 * TIMEOUT_MS);
         assert_eq!((network.map(2).len(), network.field(2, "cluster_slots_assigned")), (1, "0".to_owned()));
         assert_eq!(network.id(2) == id, reset == Reset::Soft);
     }
+}
+
+#[test]
+fn reset_node_claims_no_slots_for_the_keys_of_an_old_snapshot() {
+    let mut network = Network::formed(3, 1);
+    network.with(2, |core, now| core.reset(Reset::Soft, now));
+    network.run(100);
+    let (host, rng) = (&network.hosts[2], tanist_types::Rng::from_seed(1));
+    let mut core = Cluster::open(host.file.as_bytes(), host.settings.clone(), rng, network.now).unwrap();
+    core.start([HashSlot::FIRST].into_iter(), network.now);
+    assert_eq!(core.route(HashSlot::FIRST), Route::Unassigned);
 }
 
 #[test]

@@ -61,6 +61,9 @@ fn debug(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
         (b"pause-cron", 3) => switches::pause_cron(ctx, args.at(2)),
         (b"quicklist-packed-threshold", 3) => switches::packed_threshold(ctx, args.at(2)),
         (b"replybuffer", 4) => switches::reply_buffer(ctx, args),
+        (b"clusterlink", 5) if ctx.node.cluster.is_some() => {
+            Err(Error::fixed("ERR DEBUG CLUSTERLINK is not supported: the bus is not that of Redis"))
+        }
         (b"clusterlink", 5) => {
             Err(Error::fixed("ERR Debug option only available for cluster mode enabled setup!"))
         }

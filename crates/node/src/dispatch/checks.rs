@@ -344,6 +344,7 @@ impl Node {
         let alone = (!self.is_replica() && lacks_replicas).then_some(Error::NO_REPLICAS);
         let alone =
             (!self.is_replica() && self.config.quorum_commit_forming).then_some(Error::FORMING).or(alone);
+        let alone = self.is_shard_forming().then_some(super::routing::FORMING).or(alone);
         if in_script { alone.or(unsaved) } else { unsaved.or(alone) }
     }
 
@@ -503,6 +504,7 @@ impl Node {
             || self.is_replica()
             || self.cannot_save()
             || self.config.quorum_commit_forming
+            || self.lacks_second_member()
             || self.config.min_replicas_to_write > 0;
         match (has_any, self.log.has_members()) {
             (false, true) => Conditions::Quorum,

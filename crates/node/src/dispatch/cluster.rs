@@ -84,7 +84,10 @@ impl Node {
 
     /// Continues with the content of the file with the votes. Called after [`Node::open_cluster`], if that file exists.
     pub fn load_votes(&mut self, file: &[u8]) {
-        if let Some(cluster) = &mut self.cluster {
+        // WI4: the state file is deleted after a disk was restored. An old record must not count as that of the witness.
+        let is_trusted =
+            |cluster: &&mut Box<ClusterState>| cluster.found.state || cluster.core.place().is_alone;
+        if let Some(cluster) = self.cluster.as_mut().filter(is_trusted) {
             cluster.core.load_votes(file);
         }
     }

@@ -25,6 +25,8 @@ const DOWN: Error = Error::fixed("CLUSTERDOWN The cluster is down");
 const VACANT: Error = Error::fixed("CLUSTERDOWN The shard of this slot has no primary");
 const NO_MAJORITY: Error =
     Error::fixed("CLUSTERDOWN The primary of this shard does not reach a majority of its members");
+pub(super) const FORMING: Error =
+    Error::fixed("CLUSTERDOWN The first replica of this shard is not in sync yet");
 const READS_ONLY: Error = Error::fixed("CLUSTERDOWN The cluster is down and only accepts read commands");
 
 /// Whether an error sends the client elsewhere. `EXEC` passes it on unchanged.

@@ -80,6 +80,13 @@ impl Node {
         has_successor && self.repl.role.upstream().is_none() && (has_begun || has_replica)
     }
 
+    /// Whether this primary of a shard has a replica that runs but is not connected, as just after an election. Without quorum
+    /// commit, that one would be promoted without the last writes.
+    fn lacks_running_replica(&self) -> bool {
+        let running = self.cluster.as_ref().map_or(0, |cluster| cluster.core.running_replicas());
+        !self.is_replica() && !self.log.has_members() && running > self.repl.replicas.links.attached().count()
+    }
+
     /// Makes a shutdown that cannot write the data wait for a switchover, after which another node has the data. Returns
     /// whether it waits.
     pub(crate) fn leave_failed_disk(&mut self, now: Now, outs: &mut Outputs) -> bool {
@@ -212,11 +219,12 @@ impl Node {
         // Such data is not saved. The files stay as they are.
         let is_broken = self.repl.copy.is_broken();
         let (receives_data, can_save) = (self.receives_data() || is_broken, !self.snapshot_running());
+        let awaits_replica = self.shutdown.running.is_some() && self.lacks_running_replica();
         let Some(ending) = &mut self.shutdown.running else { return };
         let awaits_script = matches!(self.scripting.busy(), Some(None)) && ending.lets_script_end();
-        if ending
-            .end_wait_for_replicas(now.mono, || !awaits_script && self.repl.replicas.allow_exit(&self.log))
-        {
+        if ending.end_wait_for_replicas(now.mono, || {
+            !awaits_script && !awaits_replica && self.repl.replicas.allow_exit(&self.log)
+        }) {
             self.repl.replicas.log_lagging_replicas(&self.log, now, outs);
             self.log.finish_file(&self.config, &self.saving, now, outs);
         }

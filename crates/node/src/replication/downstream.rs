@@ -85,6 +85,12 @@ impl Downstream {
         }
     }
 
+    /// `is_awaited`: clients wait for the first replica, so its snapshot does not wait for others.
+    pub(crate) fn set_sync_delay(&mut self, config: &ServerConfig, is_awaited: bool) {
+        let usual = replicas_config(config);
+        self.links.configure(if is_awaited { ReplicasConfig { sync_max: 1, ..usual } } else { usual });
+    }
+
     pub(super) fn configure(&mut self, config: &ServerConfig, now: Now) {
         self.links.configure(replicas_config(config));
         self.min_replicas = (config.min_replicas_to_write, secs(config.min_replicas_max_lag));

@@ -71,7 +71,7 @@ impl Repl {
 
     /// Whether this node is the primary, or was until it was fenced, and has lost its majority. Replicas in a full resync
     /// may restore it, and a failover would interrupt them.
-    pub(super) fn is_isolated(&self, log: &Log, commit: &Commit) -> bool {
+    pub(crate) fn is_isolated(&self, log: &Log, commit: &Commit) -> bool {
         self.needs_confirmation(log)
             && !commit.quorum.is_reached()
             && self.election.ex_primary().is_some()

@@ -296,3 +296,50 @@ fn replica_moves_to_another_shard_without_its_keys() {
     assert_eq!(cluster.call(3, "CLUSTER REPLICATE NO ONE"), "OK");
     cluster.await_reply(3, "ROLE", "master");
 }
+
+#[test]
+fn replica_follows_its_primary_without_slots_into_another_shard() {
+    let cluster = Cluster::start("");
+    assert_eq!(cluster.call(2, "CLUSTER DELSLOTSRANGE 10923 16383"), "OK");
+    cluster.await_reply(5, "CLUSTER INFO", "cluster_slots_assigned:10923");
+    assert_eq!(cluster.call(2, &format!("CLUSTER REPLICATE {}", cluster.call(0, "CLUSTER MYID"))), "OK");
+    cluster.await_reply(5, "ROLE", &format!("slave 127.0.0.1 {} connected", cluster.port));
+    cluster.await_reply(5, "DBSIZE", "2");
+}
+
+#[test]
+fn connection_whose_write_a_full_resync_has_discarded_still_publishes() {
+    let cluster = Cluster::start("--appendonly yes");
+    assert_eq!(cluster.call(3, "CLUSTER REPLICATE NO ONE"), "OK");
+    cluster.await_reply(3, "ROLE", "master");
+    let (mut publisher, mut subscriber) = (cluster.connect(3), cluster.connect(1));
+    assert_eq!(publisher.command("FLUSHALL"), "OK");
+    assert_eq!(cluster.call(3, &format!("CLUSTER REPLICATE {}", cluster.call(0, "CLUSTER MYID"))), "OK");
+    cluster.await_roles(0, 3);
+    subscriber.command("SUBSCRIBE news");
+    publisher.command("PUBLISH news x");
+    assert_eq!(subscriber.read_text(), "message news x");
+}
+
+#[test]
+fn primary_that_restarts_empty_waits_for_a_replica_that_is_away() {
+    let mut cluster = Cluster::start("");
+    cluster.nodes[3].process.signal(Signal::STOP);
+    cluster.kill(0);
+    cluster.restart(0);
+    wait_until("an election has failed", || {
+        cluster.nodes.iter().any(|node| node.log().contains("-failover-abort-no-"))
+    });
+    cluster.nodes[3].process.signal(Signal::CONT);
+    cluster.await_roles(3, 0);
+    cluster.await_counter(3, "1");
+}
+
+#[test]
+fn primary_that_has_lost_its_majority_for_good_continues_after_takeover() {
+    let mut cluster = Cluster::start("--quorum-commit yes");
+    (1..2 * SHARDS).for_each(|i| _ = cluster.nodes[i].process.signal(Signal::STOP));
+    (1..2 * SHARDS).for_each(|i| cluster.kill(i));
+    cluster.await_reply(0, "CLUSTER FAILOVER TAKEOVER", "OK");
+    cluster.await_reply(0, "DBSIZE", "2");
+}

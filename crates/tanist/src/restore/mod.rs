@@ -252,6 +252,16 @@ fn set_aside(path: &Path) -> Result<()> {
 fn reach(state: &PersistentState, config: &ServerConfig) -> String {
     const FOR_A_TEST: &str = "If you only want to test the backup, do not start this node: use one with an empty directory, \
         another port and no replicaof line.";
+    let map = lossless::path(&config.dir).join(lossless::path(&config.cluster_config_file));
+    let nodes =
+        fs::read_to_string(&map).map_or(0, |text| text.lines().filter(|line| line.contains('@')).count());
+    if config.cluster_enabled && nodes > 1 {
+        return format!(
+            "That group is its shard in the cluster of {nodes} nodes in {}. If you only want to test the backup, delete that \
+             file: otherwise this node replaces the original one as soon as that stops.",
+            map.display()
+        );
+    }
     let sentinels = state.peers.sentinels();
     if let Some(first) = sentinels.first() {
         let all: Vec<String> = sentinels.iter().map(|sentinel| sentinel.address.to_string()).collect();

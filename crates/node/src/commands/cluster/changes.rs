@@ -256,6 +256,7 @@ fn replicate(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 
 /// `CLUSTER FAILOVER [FORCE | TAKEOVER]`. It replies before the failover has ended.
 fn failover(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+    let is_isolated = ctx.node.repl.is_isolated(&ctx.node.log, &ctx.node.commit);
     let cluster = ctx.node.cluster.as_mut().ok_or(DISABLED)?;
     let urgency = match args.get(2).map(<[u8]>::to_ascii_uppercase).as_deref() {
         _ if args.len() > 3 => return Err(Error::SYNTAX),
@@ -264,7 +265,7 @@ fn failover(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
         Some(b"TAKEOVER") => Urgency::AcceptLoss,
         Some(_) => return Err(Error::SYNTAX),
     };
-    cluster.core.fail_over(urgency, ctx.now).map_err(refused)?;
+    cluster.core.fail_over(urgency, is_isolated, ctx.now).map_err(refused)?;
     ctx.log(
         crate::output::LogLevel::Notice,
         "A client has requested that this node become the primary of its shard.",

@@ -1,5 +1,5 @@
-//! `DEBUG` switches that test suites use. Switches for features that this server lacks (forking, cluster
-//! links, fixed reply buffers, hash table resizing) are accepted without effect.
+//! `DEBUG` switches that test suites use. Switches for features that this server lacks (forking, the bus of
+//! Redis, fixed reply buffers, hash table resizing) are accepted without effect.
 
 use crate::commands::prelude::*;
 use tanist_types::ReplId;

@@ -1,4 +1,4 @@
-//! The role of a node in its shard (rules CL1 to CL5 in `docs/internals/invariants.md`).
+//! The role of a node in its shard (rules CL1 to CL6 in `docs/internals/invariants.md`).
 //!
 //! The map and the state file are written separately, and a crash can come between them. So nothing here reacts to a command:
 //! [`Node::align_with_shard`] compares the two, and corrects the node.
@@ -50,6 +50,11 @@ impl Node {
         // Redis keeps no more than the file, and would have continued as the primary too.
         let is_migrated = cluster.core.is_migrated() && !cluster.found.state && self.data.total_keys() > 0;
         let is_own = stored.group == Some(group_name(place.shard));
+        // B9: it may have lost data that only a node has which is down, or is still loading it.
+        let may_lack_data = !self.config.appendonly || self.config.primary_resume_timeout == 0;
+        if is_own && may_lack_data && !self.repl.expects_members(&self.log) {
+            self.repl.election.note_outdated_files();
+        }
         match stored.role {
             DurableRole::Replica(primary) if is_own => {
                 self.change_role(NewRole::Replica(primary), None, now, outs)
@@ -94,6 +99,7 @@ impl Node {
             id: self.repl.election.durable().node,
             is_primary: !self.is_replica(),
             has_copy: self.has_copy_of_shard(),
+            has_keys: self.is_loading() || self.data.total_keys() > 0,
             relies_on_witnesses: self.log.members().is_some_and(|members| members.has_witnesses()),
             offset: self.log.end(),
         };
@@ -102,6 +108,7 @@ impl Node {
             cluster.core.observe(member, now);
             cluster.mates = cluster.core.mates();
         }
+        self.repl.replicas.set_sync_delay(&self.config, self.is_shard_forming());
     }
 
     fn take_place(&mut self, place: &Place, now: Now, outs: &mut Outputs) {
@@ -164,12 +171,26 @@ impl Node {
             }
             self.stats.dirty_since_save += self.data.total_keys() as u64;
             self.repl.copy = Default::default();
+            self.save_after_flush(now, outs);
             self.discard_data(now, outs);
         }
         self.log.lineage.set_members(None);
         self.log.lineage.limit_epochs(Epoch::ZERO);
         self.repl.copy.is_outdated = true;
         self.identity.node_id = self.repl.election.quit_group(self.log.end_with_epoch(), &mut self.rng);
+    }
+
+    /// Whether quorum commit counts only this node, although its shard has another one.
+    pub(crate) fn lacks_second_member(&self) -> bool {
+        self.config.quorum_commit
+            && self.cluster.as_ref().is_some_and(|cluster| cluster.mates.ids.len() > 1)
+            && self.log.members().is_none_or(|members| members.nodes().len() < 2)
+    }
+
+    /// CL6: whether this is the primary of a new shard, which must not acknowledge writes with one copy. A shard with keys
+    /// keeps serving them while it gets its first replica.
+    pub(crate) fn is_shard_forming(&self) -> bool {
+        self.lacks_second_member() && !self.is_replica() && self.data.total_keys() == 0
     }
 
     /// Whether the data of this node is that of its shard, though perhaps not the latest.
@@ -184,7 +205,10 @@ impl Node {
     /// Tells the cluster that this node has left its role, or is the primary of an epoch.
     pub(super) fn announce_role(&mut self, was_primary: bool, promoted: Option<Epoch>, now: Now) {
         let Some(cluster) = &mut self.cluster else { return };
+        let former = self.repl.election.durable().group.as_deref().and_then(shard_of_group);
         match promoted {
+            // It has been moved to another shard during its election.
+            Some(_) if former.is_some_and(|shard| shard != cluster.core.own().shard) => {}
             // B6: a restored replica waits for its election.
             Some(_) if self.repl.claims_group() && !cluster.core.leads() => {}
             Some(epoch) => {
