@@ -72,7 +72,9 @@ impl World {
 
     /// Records a fault that justifies the loss of writes.
     pub(crate) fn disrupt(&mut self) {
-        if !self.plan.keeps_acknowledged() {
+        // The primary of a shard hands over before it stops, and is not replaced by a node that has missed its writes.
+        let is_orderly = self.plan.shards > 0 && self.plan.faults.kinds == [FaultKind::Shutdown];
+        if !self.plan.keeps_acknowledged() && !is_orderly {
             self.oracle.disrupt(self.now);
         }
     }

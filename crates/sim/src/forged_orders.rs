@@ -30,6 +30,9 @@ impl World {
 
     /// Sends a forged order to a data node.
     pub(crate) fn send_forged_order(&mut self, node: HostId) {
+        if self.plan.shards > 0 {
+            return self.send_forged_login(node);
+        }
         let promised = self.watch.promised(node);
         if promised == Epoch::ZERO {
             return;

@@ -26,6 +26,8 @@ struct Seen {
     run: RunId,
     leads: bool,
     follows: bool,
+    /// The node that a replica dials.
+    primary: Option<HostId>,
     promised: Promise,
     accepted: Epoch,
     history: ReplId,
@@ -43,6 +45,10 @@ impl Seen {
             run: s.run,
             leads: s.role == NodeRole::Primary,
             follows: s.link == LinkState::Up,
+            primary: s
+                .primary
+                .filter(|_| s.role == NodeRole::Replica)
+                .map(|address| HostId::at(&address.host)),
             promised: s.promised,
             accepted: s.accepted,
             history: s.history,
@@ -66,6 +72,8 @@ pub(crate) struct InvariantChecker {
     primaries_by_epoch: BTreeMap<Epoch, (RunId, ReplId)>,
     /// Whether a restarted primary may resume in its epoch, with a new run and history.
     pub(crate) may_resume: bool,
+    /// Whether the group is a shard, whose nodes also take their primary from the map.
+    pub(crate) is_shard: bool,
     /// Whether nodes may take part in elections although they cannot write their state files (F5).
     pub(crate) may_be_unsaved: bool,
     /// The elected node of each epoch.
@@ -162,6 +170,23 @@ impl InvariantChecker {
         self.one_primary_per_epoch(id, &now, before.as_ref());
         self.promises_are_kept(id, &now, before);
         self.no_service_below_promise(id, &now);
+        if let Some(before) = before.filter(|b| self.is_shard && b.run == now.run) {
+            self.no_return_to_former_primary(id, &now, &before);
+        }
+    }
+
+    /// W14: a fenced node of a shard stays available for its election. It does not dial a node of an earlier epoch.
+    fn no_return_to_former_primary(&mut self, id: HostId, s: &Seen, before: &Seen) {
+        let was_fenced = !before.leads && before.primary.is_none() && before.promised.leader.is_some();
+        let Some(primary) = s.primary.filter(|_| was_fenced) else { return };
+        let committed = self.commitments.get(&primary).map(|(promised, _)| *promised);
+        let known = self.last.get(&primary).map(|seen| seen.promised.epoch).max(committed);
+        if let Some(epoch) = known.filter(|epoch| *epoch < s.promised.epoch) {
+            self.fail(format!(
+                "W14: {id} has promised {}, and returns to {primary} of {epoch}",
+                s.promised.epoch
+            ));
+        }
     }
 
     /// Records the answer to a fence.

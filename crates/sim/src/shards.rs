@@ -3,14 +3,17 @@
 //! Each shard is a group, so it has a checker of its own. [`World::watch`] is that of the host which is running.
 
 use crate::clock::ms;
+use crate::disk::StopKind;
 use crate::host::Process;
 use crate::invariants::InvariantChecker;
 use crate::net::HostId;
 use crate::node::MAP_FILE;
 use crate::plan::{FaultKind, Plan};
 use crate::world::{Failure, NODE_PORT, World, checker};
+use tanist_node::Node;
 use tanist_protocol::{NodeRole, WitnessRecord};
-use tanist_types::HashSlot;
+use tanist_resp::Value;
+use tanist_types::{HashSlot, RunId};
 
 /// The state of a cluster's run.
 #[derive(Debug, Default)]
@@ -19,13 +22,13 @@ pub(crate) struct Shards {
     checkers: Vec<InvariantChecker>,
     watched: usize,
     ids: Vec<String>,
-    /// Whether the invariants do not apply yet.
+    /// Whether the invariants do not apply, because nodes are changing their shards.
     pub(crate) is_forming: bool,
 }
 
 /// Turns a plan into that of a cluster.
 pub(crate) fn plan(plan: &mut Plan) {
-    use FaultKind::{Kill, Outage, Power, Relapse, Shutdown, Switchover};
+    use FaultKind::{Impostor, Kill, Outage, Power, Relapse, Shutdown, Switchover};
     let seed = plan.seed as usize;
     // Shards of two have three witnesses, or one and those in their own nodes. Shards of three have none.
     let (shards, size) = [(3, 2), (3, 2), (2, 2), (3, 2), (2, 3)][seed % 5];
@@ -41,8 +44,14 @@ pub(crate) fn plan(plan: &mut Plan) {
         plan.faults.kinds.extend([Power, Power, Outage]);
     }
     if seed.is_multiple_of(8) {
-        plan.faults.kinds = vec![Switchover];
+        plan.faults.kinds = vec![Switchover, Switchover, Impostor];
+    } else if seed % 16 == 4 {
+        (plan.faults.kinds, plan.settings.fsync) = (vec![Shutdown], "everysec");
     }
+}
+
+fn first_word(text: &str) -> String {
+    text.split([' ', ',']).next().unwrap_or_default().to_owned()
 }
 
 fn shard_of_slot(slot: HashSlot, plan: &Plan) -> usize {
@@ -59,6 +68,9 @@ impl World {
     pub(crate) fn run_cluster(&mut self) -> Result<(), Failure> {
         self.create_cluster()?;
         (0..self.plan.clients).for_each(|client| self.start(HostId::client(client)));
+        if self.plan.faults.kinds == [FaultKind::Shutdown] {
+            self.stop_primaries_in_turn()?;
+        }
         self.run_with_faults()?;
         let recovered = self
             .wait_until("all shards have recovered", self.recovery_timeout(), |w| w.primaries().is_some());
@@ -79,7 +91,87 @@ impl World {
             w.clients_are_idle()
                 && w.primaries().is_some_and(|all| all.iter().all(|id| w.has_equal_positions(*id)))
         })?;
+        self.check_final_states()?;
+        self.move_replica_and_back()
+    }
+
+    /// CL5: a primary is shut down, and later its successor. The first one returns first, without the writes in between.
+    fn stop_primaries_in_turn(&mut self) -> Result<(), Failure> {
+        let mut away = None;
+        for _ in 0..2 {
+            self.run_for(ms(3_000))?;
+            let leads = |id: &HostId| self.node_status(*id).is_some_and(|s| s.role == NodeRole::Primary);
+            let Some(primary) = self.mates(HostId::node(0)).find(leads) else { break };
+            self.order_line(primary, "SHUTDOWN");
+            let limit = self.now + ms(15_000);
+            while self.node_status(primary).is_some() && self.now < limit {
+                self.run_for(ms(10))?;
+            }
+            // It restarts at once, but nobody can tell.
+            away.replace(primary).into_iter().for_each(|former| self.cut_off(former, false));
+            self.cut_off(primary, true);
+        }
+        self.run_for(ms(8_000))?;
+        away.into_iter().for_each(|last| self.cut_off(last, false));
+        self.run_for(ms(2_000))
+    }
+
+    fn cut_off(&mut self, node: HostId, is_cut: bool) {
+        for other in self.hosts.ids().filter(|other| *other != node).collect::<Vec<_>>() {
+            self.net.set_cut(self.now, node, other, is_cut, &mut self.queue);
+            self.net.set_cut(self.now, other, node, is_cut, &mut self.queue);
+        }
+    }
+
+    fn check_final_states(&mut self) -> Result<(), Failure> {
         self.primaries().into_iter().flatten().try_for_each(|primary| self.check_final_state(primary))
+    }
+
+    /// CL2: a replica of the first shard visits the second one. Neither shard may lose or gain data by that.
+    fn move_replica_and_back(&mut self) -> Result<(), Failure> {
+        let Some(&[home, other, ..]) = self.primaries().as_deref() else { return Ok(()) };
+        let Some(replica) = self.mates(home).find(|id| *id != home) else { return Ok(()) };
+        self.shards.is_forming = true;
+        for primary in [other, home] {
+            let order = format!("CLUSTER REPLICATE {}", first_word(&self.own_line(primary)));
+            self.order_line(replica, &order);
+            // The map and the state file are written one after the other.
+            let delay = self.fault_rng.between(ms(0), ms(40));
+            self.run_for(delay)?;
+            if self.fault_rng.chance(1, 2) {
+                self.end(replica, StopKind::Process);
+                self.start(replica);
+                self.run_for(ms(1_000))?;
+                self.order_line(replica, &order);
+                self.run_for(ms(500))?;
+            }
+            let position = |w: &World, id| w.node_status(id).map(|s| (s.history, s.log_end));
+            self.wait_until("the replica has moved", ms(30_000), |w| {
+                position(w, replica) == position(w, primary)
+            })?;
+            if self.node(replica).map(Node::digest) != self.node(primary).map(Node::digest) {
+                return Err(Failure {
+                    what: format!("W10: {replica} has other data than its new primary {primary}"),
+                });
+            }
+        }
+        self.wait_until("all shards have recovered from the move", ms(30_000), |w| {
+            w.primaries().is_some_and(|all| all.iter().all(|id| w.has_equal_positions(*id)))
+        })?;
+        self.check_final_states()
+    }
+
+    /// CL4: logs in as a sentinel of the node's shard, with the ticket of another process.
+    pub(crate) fn send_forged_login(&mut self, node: HostId) {
+        let Some(shard) = self.shards.ids.get(node.0 % self.plan.shards).cloned() else { return };
+        let (id, ticket) = (first_word(&self.own_line(node)), RunId::random(&mut self.fault_rng).to_string());
+        let conn = self.order(node, &["TANIST", "LOGIN", &shard, &id, &ticket].map(str::as_bytes));
+        self.impostors.insert(conn);
+    }
+
+    /// Returns the line of a node in its own map.
+    fn own_line(&self, node: HostId) -> String {
+        self.map_of(node).lines().find(|line| line.contains("myself")).unwrap_or_default().to_owned()
     }
 
     /// Sends the commands of `redis-cli --cluster create`.
@@ -106,14 +198,13 @@ impl World {
         self.run_for(ms(500))?;
 
         for primary in self.nodes().take(shards) {
-            let map = self.map_of(primary);
-            let own = map.lines().find(|line| line.contains("myself")).unwrap_or_default();
-            let word = |text: &str| text.split([' ', ',']).next().unwrap_or_default().to_owned();
-            self.shards.ids.push(own.split("shard-id=").nth(1).map(word).unwrap_or_default());
+            let own = self.own_line(primary);
+            self.shards.ids.push(own.split("shard-id=").nth(1).map(first_word).unwrap_or_default());
             for replica in self.mates(primary).skip(1) {
-                self.order_line(replica, &format!("CLUSTER REPLICATE {}", word(own)));
+                self.order_line(replica, &format!("CLUSTER REPLICATE {}", first_word(&own)));
             }
         }
+        self.write_to_new_shard()?;
         self.wait_until("the new cluster is ready", ms(30_000), |w| {
             let has_members =
                 |id: &HostId| w.node_status(*id).is_some_and(|s| s.members == w.plan.nodes / shards);
@@ -123,6 +214,27 @@ impl World {
         self.run_for(ms(2_000))?;
         self.shards.checkers = (0..shards).map(|_| checker(&self.plan)).collect();
         (self.watch, self.shards.is_forming) = (checker(&self.plan), false);
+        Ok(())
+    }
+
+    /// CL6: tries to write to the first shard in the time between the arrival of its replica and its first sync.
+    fn write_to_new_shard(&mut self) -> Result<(), Failure> {
+        let primary = HostId::node(0);
+        let (id, key) = (first_word(&self.own_line(primary)), hash_tag(0, &self.plan));
+        for _ in 0..if self.plan.settings.commits { 200 } else { 0 } {
+            self.run_for(ms(1))?;
+            let replicas = self.observe(primary, &[b"CLUSTER", b"REPLICAS", id.as_bytes()]);
+            if matches!(replicas, Some(Value::Array(all)) if !all.is_empty())
+                && self.node_status(primary).is_some_and(|s| s.members < 2)
+                && self
+                    .observe(primary, &[b"DEL", key.as_bytes()])
+                    .is_some_and(|reply| reply.as_int().is_some())
+            {
+                return Err(Failure {
+                    what: format!("W8: {primary} acknowledges writes without its first replica"),
+                });
+            }
+        }
         Ok(())
     }
 

@@ -82,7 +82,7 @@ pub(crate) struct World {
     /// The operator's pending commands by connection.
     operator: BTreeMap<ConnId, Vec<u8>>,
     /// Connections with forged orders, which must be rejected.
-    impostors: BTreeSet<ConnId>,
+    pub(crate) impostors: BTreeSet<ConnId>,
     pub(crate) leaders: Leaders,
     /// The end of each data node's log when an operator copied its files.
     pub(crate) copied_at: BTreeMap<HostId, tanist_replication::LogEnd>,
@@ -588,6 +588,7 @@ pub(crate) fn checker(plan: &Plan) -> InvariantChecker {
     if plan.faults.kinds.contains(&FaultKind::Wipe) || plan.settings.resumes || has_no_sentinels {
         watch.allow_loss();
     }
+    watch.is_shard = plan.shards > 0;
     watch.may_resume = plan.settings.resumes;
     // Without sentinels no node receives the policy, and leaders discard its replies instead (F5).
     watch.may_be_unsaved = (!plan.settings.majority || plan.sentinels == 0) && !plan.settings.commits;
