@@ -57,11 +57,7 @@ class ConnectHelp:
         return f"the help of `tanist up {self.options}`"
 
     def run(self, sandbox):
-        output = sandbox.run(f"tanist up --detach {self.options}")
-        parts = re.findall(r"^(\w[\w ]+): +(.*(?:\n {16}.*)*)", output[output.index("\nprimary:") :], re.MULTILINE)
-        lines = {label: text.replace("\n" + " " * 16, "\n") for label, text in parts}
-        if list(lines) != ["primary", "sentinels", "Python client", "test failover", "show status", "stop"]:
-            raise Mistake(f"this test does not run all of these lines:\n{output}")
+        lines = printed_help(sandbox, self.options, ["primary", "sentinels"])
         password = "echo secret | " if "--askpass" in lines["primary"] else ""
         sandbox.run(f"python3 -c {shlex.quote(lines['Python client'].replace('<password>', 'secret'))}")
         sandbox.run(f"{password}prints value {lines['primary']} GET key; {password}prints master {lines['primary']} ROLE")
@@ -70,6 +66,49 @@ class ConnectHelp:
         if "--dir" in lines["test failover"] or not self.options:
             sandbox.run(f"{lines['test failover']} --rate 100")
         sandbox.run(f"eventually {lines['show status']}; {lines['stop']}; fails {lines['show status']}")
+
+
+@dataclasses.dataclass
+class ClusterHelp:
+    """The same for a cluster."""
+
+    options: str
+
+    def __str__(self):
+        return f"the help of `tanist up --shards 2 {self.options}`"
+
+    def run(self, sandbox):
+        lines = printed_help(sandbox, f"--shards 2 {self.options}", ["any node"])
+        sandbox.run(
+            f"python3 -c {shlex.quote(lines['Python client'].replace('<password>', 'secret'))}"
+        )
+        sandbox.run(
+            f"{'echo secret | ' if '--askpass' in lines['any node'] else ''}prints value {lines['any node']} GET key"
+        )
+        sandbox.run(f"{lines['test failover']} --rate 100")
+        sandbox.run(
+            f"eventually {lines['show status']}; {lines['stop']}; fails {lines['show status']}"
+        )
+
+
+def printed_help(sandbox, options, first_labels):
+    """Starts a group or a cluster, and returns the printed commands by their labels."""
+    output = sandbox.run(f"tanist up --detach {options}")
+    parts = re.findall(
+        r"^(\w[\w ]+): +(.*(?:\n {16}.*)*)",
+        output[output.index(f"\n{first_labels[0]}:") :],
+        re.MULTILINE,
+    )
+    lines = {label: text.replace("\n" + " " * 16, "\n") for label, text in parts}
+    if list(lines) != [
+        *first_labels,
+        "Python client",
+        "test failover",
+        "show status",
+        "stop",
+    ]:
+        raise Mistake(f"this test does not run all of these lines:\n{output}")
+    return lines
 
 
 SMALL = "--nodes 2 --sentinels 1"
@@ -132,6 +171,51 @@ CASES = [
     ConnectHelp(""),
     ConnectHelp(f"{DIR} --name other --quorum-commit {PASSWORDS}"),
     ConnectHelp("--tls"),
+    ClusterHelp(f"{DIR} --tls --quorum-commit --directive 'requirepass secret'"),
+    Remedy(
+        "tanist up --detach --shards 2; redis-cli CLUSTER DELSLOTS 5; redis-cli -p 6382 CLUSTER REPLICATE NO ONE",
+        "tanist status --cluster 127.0.0.1",
+        ["CLUSTER ADDSLOTSRANGE"],
+        f"redis-cli -p 6382 $(tanist status | grep -o 'CLUSTER REPLICATE [0-9a-f]*'); {HEALTHY}",
+        fill={"ADDSLOTSRANGE": "ADDSLOTSRANGE 5 5"},
+    ),
+    Remedy(
+        # The only node of a shard that has all writes loses its data.
+        """tanist up --detach --shards 2 --quorum-commit; redis-cli SET b value; tanist down
+        rm -r cluster/node-[13]/appendonlydir; rm -f cluster/node-[13]/*.rdb
+        tanist up --detach >>up.log 2>&1 &""",
+        "cat up.log",
+        ["CLUSTER FAILOVER TAKEOVER"],
+        HEALTHY,
+        fill={
+            "CLUSTER": "for port in 6379 6381; do redis-cli -p $port CLUSTER",
+            "TAKEOVER": "TAKEOVER || true; done",
+        },
+    ),
+    Remedy(
+        # Both nodes of a shard stop, and its replica starts again.
+        """tanist up --detach --shards 3; redis-cli -p 6382 SHUTDOWN; redis-cli SHUTDOWN
+        tanist-server cluster/node-4/tanist.conf --daemonize yes""",
+        "redis-cli -p 6382 CLUSTER FAILOVER",
+        ["CLUSTER FAILOVER FORCE"],
+        "eventually prints master redis-cli -p 6382 ROLE",
+        client="redis-cli -p 6382",
+    ),
+    Remedy(
+        "tanist up --detach --shards 2",
+        "redis-cli CLUSTER FORGET $(redis-cli -p 6379 CLUSTER MYID)",
+        ["CLUSTER FORGET"],
+        "eventually prints cluster_known_nodes:3 redis-cli -p 6382 CLUSTER INFO",
+        fill={"FORGET": "FORGET $(redis-cli CLUSTER MYID)"},
+        client="redis-cli -p 6380",
+    ),
+    Remedy(
+        "printf '%s\\n' 'shards 3' 'node 127.0.0.1 '{7001..7006} >shards.conf",
+        "TANIST_TOPOLOGY=shards.conf tanist step-down",
+        ["tanist up --topology"],
+        HEALTHY,
+        fill={"--topology": "--topology shards.conf --detach"},
+    ),
     ConnectHelp(f"{DIR} --tls {PASSWORDS}"),
     ConnectHelp('--topology "$REPOSITORY/deploy/docker/topology.conf"'),
     Remedy(
@@ -431,6 +515,8 @@ ELSEWHERE = [
     ("tanist join", "tests/deploy/procedures.py", '"Add a host"'),
     ("tanist leave", "tests/deploy/procedures.py", '"Remove a host"'),
     ("tanist failover", "tests/deploy/procedures.py", '"Move the primary"'),
+    ("CLUSTER DELSLOTS", "tests/manual/messages.py", "redis-cli CLUSTER DELSLOTS 5"),
+    ("CLUSTER REPLICATE", "tests/manual/messages.py", "grep -o 'CLUSTER REPLICATE"),
     ("ACL SETUSER", "crates/tanist/tests/maintenance.rs", "`ACL SETUSER member +psync`"),
     ("ACL DELUSER", "tests/deploy/procedures.py", "redis-cli ACL DELUSER old"),
     ("CONFIG SET min-replicas-to-write", "crates/tanist/tests/maintenance.rs", "`CONFIG SET min-replicas-to-write 0`"),
@@ -442,6 +528,7 @@ ELSEWHERE = [
 # Texts that look like suggestions but need no test, and why.
 NO_TEST = {
     "SENTINEL FAILOVER name COORDINATED": "advice for Valkey's sentinels",
+    "CLUSTER REPLICAS": "the successor of a command, in the command table",
     "tanist serve": "the status page names the command that serves it",
 }
 

@@ -7,7 +7,7 @@ from lab import ROOT
 # Comments and character literals are matched too, so that their quotes do not begin a string.
 TOKEN = re.compile(r"""//[^\n]*|'(?:\\.|[^'\\])'|r#"(?P<raw>.*?)"\#|"(?P<text>(?:\\.|[^"\\])*)["]""", re.DOTALL)
 PROGRAMS = r"tanist|redis-cli|(?:\./)?redis-check-aof|systemctl|openssl|chown|chmod|\{\w*\} sentinel"
-COMMANDS = r"SENTINEL|CONFIG|TANIST|ACL|CLIENT|REPLICAOF"
+COMMANDS = r"SENTINEL|CONFIG|TANIST|ACL|CLIENT|CLUSTER|REPLICAOF"
 SUGGESTIONS = [
     # A constant that several messages share.
     re.compile(r"^openssl .*"),
