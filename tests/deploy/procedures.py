@@ -301,8 +301,9 @@ def join_after_running_alone(group, add):
     group.wait(new, "sleep 2; systemctl restart tanist-server; sleep 2; grep 'config-epoch .* [1-9]' /etc/tanist/sentinel.conf")
     new.address = "10.0.0.15"
     subprocess.run(["ip", "-n", new.name, "address", "add", f"{new.address}/24", "dev", "eth0"], check=True)
+    group.run(new, "redis-cli -p 26379 SENTINEL MONITOR trial 10.0.0.5 6379 2")
     with group.writing("add a host that has run alone"):
-        group.run(new, f"{join} {new.address}")
+        expect("former group trial", group.run(new, f"{join} {new.address}"))
         group.hosts.append(new)
         group.status(new)
     assert group.primary()[0] is primary

@@ -520,6 +520,7 @@ ELSEWHERE = [
     ("ACL SETUSER", "crates/tanist/tests/maintenance.rs", "`ACL SETUSER member +psync`"),
     ("ACL DELUSER", "tests/deploy/procedures.py", "redis-cli ACL DELUSER old"),
     ("CONFIG SET min-replicas-to-write", "crates/tanist/tests/maintenance.rs", "`CONFIG SET min-replicas-to-write 0`"),
+    ("SENTINEL FLUSHCONFIG", "crates/tanist/tests/maintenance.rs", "SENTINEL FLUSHCONFIG"),
     ("SENTINEL RENEW", "crates/tanist/tests/maintenance.rs", "SENTINEL RENEW shop"),
     ("TANIST FORGET", "crates/node/src/tests/quorum/mod.rs", "TANIST FORGET"),
     ("TANIST RESTORE FROM", "crates/tanist/tests/group/restore.rs", "TANIST RESTORE FROM"),

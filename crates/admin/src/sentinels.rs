@@ -7,6 +7,7 @@ use tanist_topology::{Endpoint, Kind};
 
 use crate::account::Account;
 use crate::client::{Client, Fields, Login, Lookup, Value, fields, items, text};
+use crate::host;
 
 /// How the password of the sentinels is given, as the end of an error.
 pub(crate) const PASSWORD_HINT: &str =
@@ -107,6 +108,26 @@ pub(crate) fn choose(
         (None, _, Some(name)) => name.clone(),
         (None, names, None) => bail!("monitors several groups; choose one with --name: {}", names.join(", ")),
     })
+}
+
+/// Returns the addresses of the nodes in the description of a group, and of its replicas.
+pub(crate) fn nodes(sentinel: &mut Client, group: &Fields) -> io::Result<Vec<Endpoint>> {
+    let replicas = members(sentinel, "REPLICAS", group.text("name"))?;
+    Ok([group].into_iter().chain(&replicas).filter_map(endpoint).collect())
+}
+
+/// Returns this name of a group, and the others under which the sentinel monitors any of its nodes.
+pub(crate) fn names(sentinel: &mut Client, name: &str) -> io::Result<Vec<String>> {
+    let (own, others): (Vec<Fields>, Vec<Fields>) =
+        groups(sentinel)?.into_iter().partition(|group| group.text("name") == name);
+    let mut names = vec![name.to_owned()];
+    for (own, other) in own.iter().cycle().zip(&others) {
+        let (ours, theirs) = (nodes(sentinel, own)?, nodes(sentinel, other)?);
+        if ours.iter().any(|node| theirs.iter().any(|other| host::is_same_member(node, other))) {
+            names.push(other.text("name").to_owned());
+        }
+    }
+    Ok(names)
 }
 
 #[cfg(test)]

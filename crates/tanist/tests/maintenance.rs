@@ -383,6 +383,32 @@ fn host_with_the_only_working_disk_neither_leaves_nor_steps_down() {
 }
 
 #[test]
+fn host_leaves_under_all_names_of_its_group_and_an_unsaved_removal_is_reported() {
+    let group = Group::start(4, "");
+    group.healthy(0);
+    for i in 0..4 {
+        assert_eq!(
+            call(&group.sentinel(i), &format!("SENTINEL MONITOR second 127.0.0.1 {} 3", group.port)),
+            "OK"
+        );
+    }
+    let lists = |kind: &str, port: u16| {
+        call(&group.sentinel(0), &format!("SENTINEL {kind} second")).contains(&format!("port {port}"))
+    };
+    let lists_host = || [lists("REPLICAS", group.port + 3), lists("SENTINELS", group.dir.sentinel_port + 3)];
+    tanist_lab::wait_until("the second name has the host", || lists_host() == [true; 2]);
+    let info = call(&group.sentinel(1), "INFO server");
+    let file = info.lines().find_map(|line| line.strip_prefix("config_file:")).unwrap().trim();
+    std::fs::remove_file(file).unwrap();
+    std::fs::create_dir(file).unwrap();
+    let leave = format!("leave --name shop --port {} --sentinel {}", group.port + 3, group.sentinel(3));
+    group.expect(&leave, 0, &format!("{} has not saved the removal", group.sentinel(1)));
+    assert_eq!(lists_host(), [false; 2]);
+    std::fs::remove_dir(file).unwrap();
+    assert_eq!(call(&group.sentinel(1), "SENTINEL FLUSHCONFIG"), "OK");
+}
+
+#[test]
 fn hosts_that_leave_at_once_take_turns() {
     let group = Group::start(3, "--quorum-commit");
     group.healthy(0);

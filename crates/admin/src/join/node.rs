@@ -105,7 +105,9 @@ impl LocalNode {
     }
 
     pub(super) fn read_state(&mut self) -> Result<()> {
-        self.state = NodeState { is_open: self.state.is_open, ..NodeState::read(&mut self.client)? };
+        let is_watched = super::probe::count_sentinels(&mut self.client) > 0;
+        self.state =
+            NodeState { is_open: self.state.is_open, is_watched, ..NodeState::read(&mut self.client)? };
         Ok(())
     }
 

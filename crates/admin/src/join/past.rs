@@ -46,8 +46,8 @@ impl Past {
                 .is_some_and(|host| plan.is_in_group(&Endpoint::new(host, plan.primary.port), survey));
         if *has_data && !returns && !may_discard {
             bail!(
-                "the node on this host has data, which it would replace with that of the group. Use --discard-data if it is \
-                 not needed"
+                "the node on this host has data, which it would replace with that of the group. If the other hosts have lost \
+                 theirs, this is the last copy: make a backup of it. Use --discard-data if it is not needed"
             );
         }
         let must_flush =
@@ -114,7 +114,7 @@ pub(super) fn require_no_other_group(own: &NodeState, plan: &Plan, survey: &mut 
             plan.primary,
             at.host
         ),
-        None if own.has_replicas && monitored.any(is_this) => bail!(
+        None if own.has_replicas && (own.is_watched || monitored.any(is_this)) => bail!(
             "the node on this host is the primary of another group than that of {}, and its replicas would lose their \
              data. {remedy}",
             plan.primary

@@ -83,7 +83,7 @@ impl LocalSentinel {
         Ok(LocalSentinel { service, warnings, others, picks_by_majority })
     }
 
-    /// Starts the service, sets the password, and removes the example, a mistyped primary, or another group of that name.
+    /// Starts the service, sets the password, and removes the example, a mistyped primary, or a former group of the node.
     pub(super) fn start(mut self, plan: &Plan, logins: &Logins) -> Result<Started> {
         let mut own = self.service.start(logins)?;
         self.warnings.iter().for_each(warn);
@@ -101,6 +101,11 @@ impl LocalSentinel {
             if is_example || is_mistyped || name == plan.name && plan.replaces_own_group {
                 own.client.request(&["SENTINEL", "REMOVE", name])?;
                 example = group;
+            } else if name != plan.name && is_former_group(&mut own.client, &group, plan, &self.others)? {
+                own.client.request(&["SENTINEL", "REMOVE", name])?;
+                print_result(format_args!(
+                    "the sentinel of this host no longer monitors its former group {name}"
+                ))?;
             }
         }
         Ok(Started {
@@ -110,6 +115,18 @@ impl LocalSentinel {
             picks_by_majority: self.picks_by_majority,
         })
     }
+}
+
+/// Whether a group lists the node of this host, and is not a second name of the one that it joins. The sentinel would direct
+/// that node without the votes of the others.
+fn is_former_group(own: &mut Client, group: &Fields, plan: &Plan, others: &[OtherSentinel]) -> Result<bool> {
+    let has_primary = |group: &Fields| {
+        sentinels::endpoint(group).is_some_and(|at| host::is_same_member(&at, &plan.primary))
+    };
+    let is_second_name = has_primary(group) && group.number("num-other-sentinels") > 0
+        || others.iter().filter_map(|other| other.group(group.text("name"))).any(has_primary);
+    let is_this = |at: &Endpoint| at.port == plan.this.port && host::is_local(&at.host);
+    Ok(!is_second_name && sentinels::nodes(own, group)?.iter().any(is_this))
 }
 
 /// Makes the password necessary for changes. Clients and sentinels that have used the group before keep working.

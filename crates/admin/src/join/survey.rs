@@ -40,6 +40,8 @@ pub(super) struct NodeState {
     /// Whether its directory has an append-only file that it does not use.
     pub(super) has_unused_file: bool,
     pub(super) has_replicas: bool,
+    /// Whether any sentinel is connected to it. That is known only for the node of this host.
+    pub(super) is_watched: bool,
     /// Whether it needs no password.
     pub(super) is_open: bool,
     /// Whether it has never shared a log with another node, as far as its files show.
@@ -215,6 +217,7 @@ impl NodeState {
             has_unused_file: persistence.text("tanist_aof_unused") == "1",
             starts,
             has_replicas: info.number("connected_slaves") > 0,
+            is_watched: false,
             is_open: false,
             stays_replica: info.text("slave_priority") == "0",
             is_newcomer: status.as_ref().is_some_and(|status| status.is_newcomer),

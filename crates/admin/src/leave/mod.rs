@@ -181,12 +181,13 @@ impl Leave {
         }
         // The waits may have been long. After this point, the node stops even if it cannot save its data.
         checks::info_of_primary(group)?;
-        let has_other_groups = sentinels::groups(&mut sentinel.client)?.len() > 1;
+        let names = sentinels::names(&mut sentinel.client, &group.name)?;
+        let has_other_groups = sentinels::groups(&mut sentinel.client)?.len() > names.len();
         node.disable()?;
         if !has_other_groups {
             sentinel.disable()?;
         }
-        sentinel.remove(&group.name)?;
+        names.iter().try_for_each(|name| sentinel.remove(name))?;
         sentinel.warn_of_proxy(&remaining);
         if let Some(other) = remaining.first() {
             group.access.sentinel.clone_from(&other.address);

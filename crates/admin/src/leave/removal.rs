@@ -63,14 +63,17 @@ impl Leave {
         self.retry(|| {
             let mut open = None;
             for sentinel in &mut *remaining {
-                open = self.forget(sentinel, name, departure)?.or(open);
+                for name in sentinels::names(&mut sentinel.client, name)? {
+                    open = self.forget(sentinel, &name, departure)?.or(open);
+                }
             }
             let is_settled = std::mem::replace(&mut was_clean, open.is_none());
             Ok(open.or_else(|| (!is_settled).then(|| "the sentinels have not settled".to_owned())))
         })?;
         for sentinel in &mut *remaining {
             // The members are removed by now, so a repeated command would find nothing to do.
-            if let Err(why) = lower_quorum(sentinel, name) {
+            let names = sentinels::names(&mut sentinel.client, name)?;
+            if let Err(why) = names.iter().try_for_each(|name| lower_quorum(sentinel, name)) {
                 print_stderr(format_args!(
                     "warning: the sentinel {} may need more votes than the majority of the remaining ones ({why:#}). \
                      Check its quorum, and its disk",
@@ -81,6 +84,7 @@ impl Leave {
         if !self.gone.is_empty() {
             self.keep_out(remaining, name, departure)?;
         }
+        remaining.iter_mut().for_each(|sentinel| sentinel.warn_unless_saved(departure));
         let Some(sentinel) = remaining.first_mut() else { return Ok(()) };
         let mut nodes = sentinels::members(&mut sentinel.client, "REPLICAS", name)?;
         let primary = fields(&sentinel.client.request(&["SENTINEL", "MASTER", name])?);
@@ -218,6 +222,20 @@ impl Leave {
 }
 
 impl Remaining {
+    /// A sentinel changes its lists even if it cannot write its file, and has the old ones after a restart.
+    fn warn_unless_saved(&mut self, departure: &Departure) {
+        let result = self.client.request(&["SENTINEL", "FLUSHCONFIG"]);
+        if let Some(why) = result.err().map(|e| e.to_string()).filter(|why| !is_unavailable(why)) {
+            print_stderr(format_args!(
+                "warning: the sentinel {} has not saved the removal ({why}). Repair its disk, and send it `SENTINEL FLUSHCONFIG`. \
+                 If it has restarted by then, remove {} there again. Until then, start no node on that host: the group could \
+                 take it for its primary, and copy its data",
+                self.address,
+                departure.listed()
+            ));
+        }
+    }
+
     /// Returns the number of sentinels of the group, with this one and with those that do not reply.
     pub(super) fn number_of_sentinels(&mut self, name: &str) -> Option<usize> {
         let group = fields(&self.client.request(&["SENTINEL", "MASTER", name]).ok()?);
