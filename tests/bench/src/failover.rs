@@ -63,6 +63,21 @@ pub(super) fn reboot(setting: &Setting, contender: &Contender) -> Result<Vec<Sam
     ])
 }
 
+/// Three shards of two nodes.
+pub(super) fn cluster(setting: &Setting, contender: &Contender) -> Result<Vec<Sample>> {
+    let gap = |fault| {
+        let mut options = vec!["--shards", "3"];
+        if fault == "hang" && contender.own() {
+            options.extend(["--directive", "cluster-silent-after 300"]);
+        }
+        sample(
+            &format!("cluster-gap-{fault}"),
+            &drill(setting, contender, fault, &options)?["median"]["gap_ms"],
+        )
+    };
+    ["crash", "planned", "hang"].into_iter().map(gap).collect()
+}
+
 fn sample(row: &str, value: &Value) -> Result<Sample> {
     Ok(Sample { row: row.to_owned(), value: value.as_f64().with_context(|| format!("no {row}"))? })
 }
@@ -75,7 +90,10 @@ fn drill(setting: &Setting, contender: &Contender, fault: &str, extra: &[&str]) 
     command.args(["-c", &all]).arg(&setting.tanist).args(["drill", fault, "--json"]).args(extra);
     command.args(["--down-after", "1000"]).current_dir(root());
     if let Some(sentinel) = &contender.sentinel {
-        command.arg("--server-bin").arg(&contender.server).arg("--sentinel-bin").arg(sentinel);
+        command.arg("--server-bin").arg(&contender.server);
+        if !extra.contains(&"--shards") {
+            command.arg("--sentinel-bin").arg(sentinel);
+        }
     }
     let out = command.output().context("cannot run the drill")?;
     serde_json::from_slice(&out.stdout)

@@ -6,6 +6,7 @@
 
 mod bullmq;
 mod chart;
+mod cluster;
 mod cpu;
 mod elements;
 mod failover;

@@ -3,8 +3,8 @@
 use anyhow::Result;
 
 use super::{
-    Contender, Sample, Setting, bullmq, cpu, elements, failover, file, fullsync, memory, quorum, replica,
-    snapshot, stalls, tls,
+    Contender, Sample, Setting, bullmq, cluster, cpu, elements, failover, file, fullsync, memory, quorum,
+    replica, snapshot, stalls, tls,
 };
 
 /// Rows that are measured together.
@@ -17,7 +17,7 @@ pub(super) struct Measurement {
     pub(super) measure: fn(&Setting, &Contender) -> Result<Vec<Sample>>,
 }
 
-pub(super) static MEASUREMENTS: [Measurement; 26] = [
+pub(super) static MEASUREMENTS: [Measurement; 30] = [
     Measurement {
         name: "gap-crash",
         about: "Pause in writes after the primary is killed, in ms",
@@ -173,5 +173,29 @@ pub(super) static MEASUREMENTS: [Measurement; 26] = [
         about: "CPU time per call of BullMQ's script that adds a job, in µs",
         rounds: 1,
         measure: bullmq::add_job,
+    },
+    Measurement {
+        name: "cluster-gap",
+        about: "Pause in writes to one of three shards after a crash, a switchover and a frozen primary, in ms",
+        rounds: 3,
+        measure: failover::cluster,
+    },
+    Measurement {
+        name: "cluster-cpu",
+        about: "CPU time per command in cluster mode, in pipelines of 100, in µs",
+        rounds: 3,
+        measure: cluster::cpu,
+    },
+    Measurement {
+        name: "cluster-memory",
+        about: "Memory that cluster mode adds to each of four million keys, in bytes",
+        rounds: 1,
+        measure: cluster::added_memory,
+    },
+    Measurement {
+        name: "cluster-idle",
+        about: "CPU time in ms and traffic in kB of each of 100 idle nodes, per second",
+        rounds: 1,
+        measure: cluster::idle,
     },
 ];
