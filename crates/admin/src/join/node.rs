@@ -105,9 +105,9 @@ impl LocalNode {
     }
 
     pub(super) fn read_state(&mut self) -> Result<()> {
-        let is_watched = super::probe::count_sentinels(&mut self.client) > 0;
+        let watchers = super::probe::count_sentinels(&mut self.client);
         self.state =
-            NodeState { is_open: self.state.is_open, is_watched, ..NodeState::read(&mut self.client)? };
+            NodeState { is_open: self.state.is_open, watchers, ..NodeState::read(&mut self.client)? };
         Ok(())
     }
 
@@ -197,6 +197,10 @@ impl LocalNode {
         if plan.this.host.parse::<IpAddr>().is_err() || is_clone || !is_member && plan.has_other_source() {
             node.configure(config(plan).announce(&plan.this.host, None))?;
         }
+        // The node takes a connection that has asked for its status for a sentinel's. It must know that an operator moves it,
+        // or it would count as a member of the group with the log that it has.
+        self.reconnect()?;
+        let node = &mut self.client;
         let Endpoint { host, port } = &plan.primary;
         if self.past != Past::Nothing {
             node.request(&Request::Restore(Some(Address { host: host.clone(), port: *port })).words())?;
@@ -258,11 +262,17 @@ impl LocalNode {
     /// Returns the node's `INFO` and its id. A change of its role closes the connection, which is then opened again.
     fn read_progress(&mut self) -> Result<(Fields, String)> {
         if self.client.call(&["PING"]).is_err() {
-            self.client = local_node::connect(self.address)?;
-            self.client.set_timeout(Some(REPLY_TIMEOUT))?;
-            self.login.send(&mut self.client)?;
+            self.reconnect()?;
         }
         Ok((self.client.info("default")?, self.id()?))
+    }
+
+    fn reconnect(&mut self) -> Result<()> {
+        let mut client = local_node::connect(self.address)?;
+        client.set_timeout(Some(REPLY_TIMEOUT))?;
+        self.login.send(&mut client)?;
+        self.client = client;
+        Ok(())
     }
 
     /// Waits until the replica has the data and, with quorum commit, counts. Returns `false` at once if the primary has not
@@ -273,6 +283,13 @@ impl LocalNode {
             let (info, id) = self.read_progress()?;
             // A primary with a full disk hands over to the first node that can write.
             if info.text("role") == "master" {
+                let own = NodeState::read(&mut self.client)?;
+                if survey.node(&plan.primary).is_some_and(|primary| !own.has_writes_of(&primary.state)) {
+                    bail!(
+                        "the node has become a primary without the data of {}. Its log has the reason",
+                        plan.primary
+                    );
+                }
                 return save(&mut self.client).map(|()| true);
             }
             let members = QuorumMember::all(&info);

@@ -98,6 +98,13 @@ pub(super) fn require_no_other_group(own: &NodeState, plan: &Plan, survey: &mut 
     if is_related && !survey.has_other_peers(plan) {
         return Ok(());
     }
+    if own.follows.is_none() && !own.has_replicas && own.watchers > 1 && survey.has_other_peers(plan) {
+        bail!(
+            "sentinels of another group than that of {} monitor the node on this host, and would promote it again. Stop them, \
+             or remove that group from them",
+            plan.primary
+        );
+    }
     let remedy = "Run `tanist leave` on this host while its sentinel runs, start tanist-server again, and repeat this command";
     // The link of a node that has just started is not up yet.
     let is_live = |at| own.is_linked || own.has_data && matches!(survey::connect(at), Ok(Presence::Found(_)));
@@ -114,7 +121,7 @@ pub(super) fn require_no_other_group(own: &NodeState, plan: &Plan, survey: &mut 
             plan.primary,
             at.host
         ),
-        None if own.has_replicas && (own.is_watched || monitored.any(is_this)) => bail!(
+        None if own.has_replicas && (own.watchers > 0 || monitored.any(is_this)) => bail!(
             "the node on this host is the primary of another group than that of {}, and its replicas would lose their \
              data. {remedy}",
             plan.primary

@@ -172,8 +172,9 @@ impl Plan {
                 .is_some_and(|at| !(is_same_member(&at, &primary) || is_this(&at) && is_this(&primary)))
         };
         Ok(Plan {
-            replaces_own_group: own_view
-                .is_some_and(|view| names_another(&view) && (is_stranger || is_lone(&view))),
+            replaces_own_group: own_view.is_some_and(|view| {
+                names_another(&view) && (is_stranger || is_lone(&view) || survey.is_new_to(&name, &primary))
+            }),
             neighbours: listed.iter().filter(|at| *at != this).cloned().collect(),
             name,
             this: this.clone(),

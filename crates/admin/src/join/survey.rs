@@ -40,8 +40,8 @@ pub(super) struct NodeState {
     /// Whether its directory has an append-only file that it does not use.
     pub(super) has_unused_file: bool,
     pub(super) has_replicas: bool,
-    /// Whether any sentinel is connected to it. That is known only for the node of this host.
-    pub(super) is_watched: bool,
+    /// The number of sentinels that are connected to it. That is known only for the node of this host.
+    pub(super) watchers: usize,
     /// Whether it needs no password.
     pub(super) is_open: bool,
     /// Whether it has never shared a log with another node, as far as its files show.
@@ -217,7 +217,7 @@ impl NodeState {
             has_unused_file: persistence.text("tanist_aof_unused") == "1",
             starts,
             has_replicas: info.number("connected_slaves") > 0,
-            is_watched: false,
+            watchers: 0,
             is_open: false,
             stays_replica: info.text("slave_priority") == "0",
             is_newcomer: status.as_ref().is_some_and(|status| status.is_newcomer),
@@ -418,6 +418,14 @@ impl Survey {
         let views = || self.sentinels.iter().filter_map(|sentinel| sentinel.group(name));
         views().any(|view| view.number("num-other-sentinels") > 0)
             && !views().filter_map(sentinels::endpoint).any(is_ours)
+            && !self.sentinels.iter_mut().any(|sentinel| sentinel.lists_this_host(name))
+    }
+
+    /// Whether other sentinels monitor this primary, and none of them lists the one of this host.
+    pub(super) fn is_new_to(&mut self, name: &str, primary: &Endpoint) -> bool {
+        let mut named =
+            self.sentinels.iter().filter_map(|sentinel| sentinels::endpoint(sentinel.group(name)?));
+        named.any(|at| host::is_same_member(&at, primary))
             && !self.sentinels.iter_mut().any(|sentinel| sentinel.lists_this_host(name))
     }
 

@@ -34,6 +34,8 @@ impl Cluster {
         }
         for i in 0..SHARDS {
             cluster.await_roles(i, i + SHARDS);
+            // No failover is possible before the witnesses have arrived.
+            cluster.await_reply(i, "PUBSUB NUMSUB __tanist__:state", "state 5");
         }
         assert_eq!(cluster.call(0, &format!("INCR {TAG}n")), "1");
         assert_eq!(cluster.call_all(0, &[&format!("SET {TAG}copied 1"), "WAIT 1 60000"]), "1");
