@@ -139,6 +139,31 @@ def group_waits_for_an_operator_after_an_outage(case):
     case.wait("the restart", lambda: len(case.series("redis_uptime_in_seconds", "", restarted)) == 3)
 
 
+def start_shard(case):
+    """Starts a cluster of one shard. Returns its primary and its replica."""
+    ports = [case.machine.free_port() for _ in range(2)]
+    primary, replica = (case.node("cluster-enabled yes", f"cluster-port {port}") for port in ports)
+    primary.call("CLUSTER", "ADDSLOTSRANGE", 0, 16383)
+    replica.call("CLUSTER", "MEET", "127.0.0.1", primary.port, ports[0])
+    case.wait("the meeting", lambda: replica.call("CLUSTER", "REPLICATE", primary.call("CLUSTER", "MYID")) == "OK")
+    case.wait("a replica in sync", lambda: "master_link_status:up" in replica.call("INFO", "replication"))
+    return primary, replica
+
+
+@fires("SlotsNotServed")
+def slot_loses_its_owner(case):
+    primary, _ = start_shard(case)
+    yield
+    primary.call("CLUSTER", "DELSLOTS", 5)
+
+
+@fires("ShardWithoutReplica")
+def replica_of_a_shard_dies(case):
+    _, replica = start_shard(case)
+    yield
+    replica.kill()
+
+
 @fires("NoFailoverPossible", "MemberMissing")
 def pod_of_a_sentinel_disappears(case):
     _, sentinels = case.start(1, 2)
