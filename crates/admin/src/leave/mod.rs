@@ -63,9 +63,25 @@ pub struct Leave {
     users: Users,
     #[command(flatten)]
     tls: TlsOptions,
+    #[arg(skip)]
+    origin: Origin,
+}
+
+/// Who has decided that the hosts are gone.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+enum Origin {
+    #[default]
+    Operator,
+    /// It may bring them back with their files, and nobody would run `join` there.
+    Orchestrator,
 }
 
 impl Leave {
+    /// Whether the sentinels of the hosts are rejected if they return.
+    fn excludes(&self) -> bool {
+        !self.gone.is_empty() && self.origin == Origin::Operator
+    }
+
     /// Returns when no member counts the host any more.
     pub fn execute(&self) -> Result<()> {
         // The port of the sentinel on this host depends on TLS.

@@ -81,7 +81,7 @@ impl Leave {
                 ));
             }
         }
-        if !self.gone.is_empty() {
+        if self.excludes() {
             self.keep_out(remaining, name, departure)?;
         }
         remaining.iter_mut().for_each(|sentinel| sentinel.warn_unless_saved(departure));
@@ -184,8 +184,8 @@ impl Leave {
                 Ok(String::from_utf8_lossy(reply.as_error().unwrap_or_default()).into_owned())
             };
             // A host that leaves by itself deletes its list of the group, and may join again under the same id.
-            let mut error = send(if self.gone.is_empty() { "FORGET" } else { "EXCLUDE" })?;
-            if !self.gone.is_empty() && is_unavailable(&error) {
+            let mut error = send(if self.excludes() { "EXCLUDE" } else { "FORGET" })?;
+            if self.excludes() && is_unavailable(&error) {
                 departure.may_return.set(true);
                 error = send("FORGET")?;
             }

@@ -6,7 +6,7 @@
 use anyhow::{Context, Result};
 use tanist_topology::{Endpoint, Kind};
 
-use super::Leave;
+use super::{Leave, Origin};
 use crate::account::{Account, Users};
 use crate::client::{Client, TlsOptions};
 use crate::diagnosis::QuorumMember;
@@ -52,6 +52,7 @@ pub fn remove_surplus(group: &Group, node: &mut Client, account: &Account) -> Re
         timeout: STEP_TIMEOUT,
         users: Users::default(),
         tls: TlsOptions::default(),
+        origin: Origin::Orchestrator,
     };
     leave.execute().map(|()| leave.gone)
 }
