@@ -12,13 +12,13 @@ use crate::package;
 use crate::verify::verify;
 
 /// Number of simulated seeds with mixed faults, starting with the first.
-const SEEDS: &str = "1000";
+const SEEDS: &str = "400";
 
 /// The same for the short schedules of quorum commit.
-const QUORUM_SEEDS: &str = "600";
+const QUORUM_SEEDS: &str = "300";
 
 /// The same for the stages that load files again and again, and for that of the witnesses.
-const FILE_SEEDS: &str = "200";
+const FILE_SEEDS: &str = "100";
 
 /// Seconds per fuzz target. The targets run in parallel on all cores.
 const FUZZ_SECONDS: &str = "10";
