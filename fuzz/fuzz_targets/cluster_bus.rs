@@ -39,7 +39,7 @@ fuzz_target!(|data: &[u8]| {
     bytes.chunks(usize::from(mode) + 1).for_each(|chunk| cluster.received(link, chunk, now));
     assert!(!has_password || cluster.describe_nodes(Viewer::default()) == before);
     cluster.saved(Ok(()), now);
-    for action in cluster.take_actions() {
+    for action in cluster.take_actions(now) {
         if let Action::Save { text, .. } = action {
             assert!(open(text.as_bytes(), Vec::new()).is_some(), "{text}");
         }
