@@ -107,7 +107,7 @@ impl World {
             while self.node_status(primary).is_some() && self.now < limit {
                 self.run_for(ms(10))?;
             }
-            // It restarts at once, but nobody can tell.
+            // It restarts at once, so a partition keeps it unreachable.
             away.replace(primary).into_iter().for_each(|former| self.cut_off(former, false));
             self.cut_off(primary, true);
         }

@@ -72,7 +72,7 @@ pub struct Leave {
 enum Origin {
     #[default]
     Operator,
-    /// It may bring them back with their files, and nobody would run `join` there.
+    /// It may restart them with their volumes, without running `join`.
     Orchestrator,
 }
 

@@ -171,7 +171,7 @@ fn only_takeover_replaces_a_primary_without_a_majority() {
 #[test]
 fn primary_that_restarts_empty_does_not_wipe_its_replica() {
     let mut cluster = Cluster::start("");
-    // Nobody sees the crash.
+    // The other nodes are frozen, so they do not detect the crash.
     (1..2 * SHARDS).for_each(|i| _ = cluster.nodes[i].process.signal(Signal::STOP));
     cluster.kill(0);
     cluster.restart(0);
