@@ -32,6 +32,8 @@ impl IdleStep {
     fn run(mut self) -> Ended {
         let start = Instant::now();
         let output = self.command.output();
+        // If the run exceeds its time, these lines show which step was still running.
+        println!("== {} has ended in the background", self.name);
         Ended { name: self.name, output, duration: start.elapsed() }
     }
 }

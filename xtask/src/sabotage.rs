@@ -22,6 +22,9 @@ const VARIABLE: &str = "TANIST_LEFT_OUT";
 /// does.
 const MAX_SEEDS: u64 = 2_000;
 
+/// Maximum number of events in these seeds, or about two minutes. All seeds of a cluster would take an hour.
+const MAX_EVENTS: u64 = 50_000_000;
+
 /// The function that the changed code calls; appended to the crate on which all others depend.
 const SWITCH: &str = r#"
 #[doc(hidden)]
@@ -192,6 +195,7 @@ fn check_detected(simulator: &Path, rule: &Rule) -> Result<()> {
     };
     let mut search = stage(&rule.seed.to_string());
     search.args(["--seeds", &MAX_SEEDS.to_string(), "--until", &rule.invariant]).env(VARIABLE, &rule.name);
+    search.args(["--max-events", &MAX_EVENTS.to_string()]);
     let found = output(&mut search).context("not detected")?;
     println!("{}: {}: seed {}", rule.name, rule.description, found.trim());
     let seed = found.split(' ').next().unwrap_or_default();

@@ -27,6 +27,9 @@ struct Options {
     /// Run seeds until one breaks this invariant (W9), or one of several (W6/W10); that counts as success
     #[arg(long, conflicts_with = "seed")]
     until: Option<String>,
+    /// Give that search up after this many events
+    #[arg(long, requires = "until")]
+    max_events: Option<u64>,
     /// Print every event; needs --seed
     #[arg(long, requires = "seed")]
     trace: bool,
@@ -58,16 +61,21 @@ fn run_one(options: &Options, seed: u64) -> bool {
 /// Ignores failures of other invariants.
 fn run_until_broken(options: &Options, name: &str) -> bool {
     let batch = batch(options);
-    let found = (options.start..options.start + options.seeds).find_map(|seed| {
-        let (_, failure) = run_plan(batch.plan(seed), Tracing::Off).failure?;
-        let (broken, _) = failure.what.split_once(':')?;
-        name.split('/').any(|n| n == broken).then_some((seed, failure.what))
-    });
-    match &found {
-        Some((seed, what)) => println!("{seed} {}", what.lines().next().unwrap_or_default()),
-        None => println!("none of {} seeds breaks {name}", options.seeds),
+    let (mut seeds, mut events) = (0, 0);
+    while seeds < options.seeds && options.max_events.is_none_or(|limit| events < limit) {
+        let seed = options.start + seeds;
+        let report = run_plan(batch.plan(seed), Tracing::Off);
+        let is_sought = |what: &String| {
+            what.split_once(':').is_some_and(|(broken, _)| name.split('/').any(|n| n == broken))
+        };
+        if let Some(what) = report.failure.map(|(_, failure)| failure.what).filter(is_sought) {
+            println!("{seed} {}", what.lines().next().unwrap_or_default());
+            return true;
+        }
+        (seeds, events) = (seeds + 1, events + report.events);
     }
-    found.is_some()
+    eprintln!("none of {seeds} seeds breaks {name}");
+    false
 }
 
 fn batch(options: &Options) -> Batch {

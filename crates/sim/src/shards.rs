@@ -47,6 +47,8 @@ pub(crate) fn plan(plan: &mut Plan) {
         plan.faults.kinds = vec![Switchover, Switchover, Impostor];
     } else if seed % 16 == 4 {
         (plan.faults.kinds, plan.settings.fsync) = (vec![Shutdown], "everysec");
+        // That is the default. Without it, B9 would keep the restarted node from being elected, too.
+        plan.settings.resumes = true;
     }
 }
 
