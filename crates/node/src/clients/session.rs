@@ -223,7 +223,7 @@ impl Session {
     /// Whether the client seems to be a sentinel.
     pub(crate) fn is_sentinel(&self) -> bool {
         self.sentinel
-            || self.name.starts_with(tanist_protocol::SENTINEL_PREFIX.as_bytes())
+            || self.has_name_of_sentinel()
             || SENTINEL_CHANNELS.iter().any(|channel| self.channels.contains(*channel))
     }
 
@@ -243,7 +243,12 @@ impl Session {
     /// Whether this is the connection on which a Tanist sentinel sends commands. Other clients may ask for
     /// the status too.
     pub(crate) fn is_tanist_sentinel(&self) -> bool {
-        self.sentinel && self.name.starts_with(tanist_protocol::SENTINEL_PREFIX.as_bytes())
+        self.sentinel && self.has_name_of_sentinel()
+    }
+
+    /// Whether the client has named itself as sentinels do. An operator who has asked for the status has not.
+    pub(crate) fn has_name_of_sentinel(&self) -> bool {
+        self.name.starts_with(tanist_protocol::SENTINEL_PREFIX.as_bytes())
     }
 
     /// Whether its command is blocked or delayed.

@@ -288,12 +288,10 @@ impl Group {
     fn connect(&mut self, from: usize, attempt: u64, port: u16) {
         self.members[from].held = false;
         self.members[from].up = Some((attempt, port));
-        let to = usize::from(port - 7000);
-        if self.members[to].down {
+        let Some(to) = port.checked_sub(7000).map(usize::from).filter(|to| !self.members[*to].down) else {
             let closed = Input::PrimaryClosed { attempt, why: "refused".into() };
-            let member = &mut self.members[from].world;
-            return member.step(closed);
-        }
+            return self.members[from].world.step(closed);
+        };
         let peer = Peer { addr: format!("10.0.0.{from}:5000"), local: true, ..Peer::default() };
         let target = &mut self.members[to].world;
         let session = target.node.connect(target.now, peer).expect("an accepted connection");

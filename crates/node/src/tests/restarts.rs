@@ -418,7 +418,11 @@ fn node_of_another_group_is_a_newcomer_until_its_files_have_the_new_log() {
     c.fill(2, "a", 2);
     c.members[2].down = true;
     assert_eq!(c.field(1, "newcomer"), "0");
-    c.run(1, "REPLICAOF h 7002");
+    // An operator who asks for the status does not become a sentinel by that.
+    let world = &mut c.members[1].world;
+    let operator = world.connect();
+    world.run_all(operator, &["TANIST STATUS", "REPLICAOF h 7002"]);
+    c.run_until_idle();
     assert_eq!(c.field(1, "newcomer"), "1");
     let mut boot = 1;
     let mut is_newcomer_after_restart = |c: &mut Group| {

@@ -17,7 +17,7 @@ pub(super) const RESTORED: Error =
 pub(super) fn replicaof(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let membership = ctx.node.repl.membership(&ctx.node.log);
     // A sentinel that sends this command does not know which node has all committed writes.
-    if membership != Membership::None && ctx.session.is_sentinel() {
+    if membership != Membership::None && ctx.session.has_name_of_sentinel() {
         return Err(MEMBER);
     }
     if args.at(1).eq_ignore_ascii_case(b"no") && args.at(2).eq_ignore_ascii_case(b"one") {
@@ -32,7 +32,7 @@ pub(super) fn replicaof(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 fn no_one(ctx: &mut Ctx<'_>, membership: Membership) -> Outcome {
     let node = &mut *ctx.node;
     // The target of the failover may have taken over. A sentinel has considered that; an operator must abort first.
-    if node.repl.role.failover_runs() && !ctx.session.is_sentinel() {
+    if node.repl.role.failover_runs() && !ctx.session.has_name_of_sentinel() {
         return Err(Error::new("ERR REPLICAOF not allowed while failing over."));
     }
     node.check_whole_entries()?;
@@ -65,7 +65,7 @@ fn no_one(ctx: &mut Ctx<'_>, membership: Membership) -> Outcome {
 
 fn follow(ctx: &mut Ctx<'_>, primary: Address, membership: Membership) -> Outcome {
     let (node, by) = (&mut *ctx.node, ctx.session.id);
-    if node.repl.claims_group() && ctx.session.is_sentinel() {
+    if node.repl.claims_group() && ctx.session.has_name_of_sentinel() {
         return Err(RESTORED);
     }
     let same = node.repl.is_following(&primary);
@@ -77,9 +77,9 @@ fn follow(ctx: &mut Ctx<'_>, primary: Address, membership: Membership) -> Outcom
         Membership::Learner if same => Source::Any,
         _ => node.prepare_for_new_primary(),
     };
-    let starts_over = !ctx.session.is_sentinel() && node.repl.is_restored_alone(&node.log);
+    let starts_over = !ctx.session.has_name_of_sentinel() && node.repl.is_restored_alone(&node.log);
     // B7: a sentinel moves a node within its group; an operator may add it to another one.
-    if source == Source::Any && !same && !ctx.session.is_sentinel() {
+    if source == Source::Any && !same && !ctx.session.has_name_of_sentinel() {
         node.repl.election.leave_group();
     }
     node.repl.election.follow_manually(&primary);

@@ -6,15 +6,21 @@ use crate::node::Node;
 use crate::output::{LogLevel, Outputs};
 use crate::replication::Source;
 use tanist_replication::{Address, Members};
-use tanist_types::{Epoch, LogPos, Now};
+use tanist_types::{Epoch, LogPos, NodeId, Now};
 
 impl Node {
     /// Makes this node the primary with the data that it has, and the only member if its group uses quorum commit.
     /// `by` is the session that requested it.
     pub(crate) fn restore(&mut self, by: Option<SessionId>, now: Now, outs: &mut Outputs) {
         let keys = self.data.total_keys();
-        let text = format!("Restoring: the {keys} keys of this node replace the data of its group");
-        outs.log(LogLevel::Warning, text);
+        // `tanist leave` makes a node the replica of port 0. A sentinel that has missed the removal still lists it.
+        let has_left = self.config.replicaof.as_ref().is_some_and(|primary| primary.port == 0);
+        let effect = if has_left {
+            "begin a new group, because it has left its own"
+        } else {
+            "replace the data of its group"
+        };
+        outs.log(LogLevel::Warning, format!("Restoring: the {keys} keys of this node {effect}"));
         if self.config.replicaof.is_some() {
             outs.log(
                 LogLevel::Warning,
@@ -24,7 +30,11 @@ impl Node {
         self.cancel_failover(by, now, outs);
         let former = self.repl.latest_members(&self.log).cloned();
         let commits_by_quorum = former.is_some() || self.config.quorum_commit;
-        self.repl.begin_claim(&self.log, now);
+        if has_left {
+            self.forget_epochs();
+        } else {
+            self.repl.begin_claim(&self.log, now);
+        }
         // The files may have been edited, so they need not be what their replication id and position say. They are
         // written again, and no replica continues from that position.
         self.restart_file(now, outs);
@@ -67,12 +77,16 @@ impl Node {
     /// Gives up restored data that no group has accepted, with the epochs that the restore has skipped, and continues as
     /// a new node. The node has left its role before.
     pub(crate) fn abandon_restore(&mut self, why: &str, outs: &mut Outputs) {
-        // Until the full resync ends, its log must not rank above that of the group.
-        self.log.lineage.limit_epochs(Epoch::ZERO);
+        let id = self.forget_epochs();
         self.repl.copy.needs_full_resync = true;
-        let id = self.repl.election.start_over(self.log.end_with_epoch(), &mut self.rng);
-        self.identity.node_id = id;
         let text = format!("The restored data is given up: {why}. This node continues as the new node {id}");
         outs.log(LogLevel::Warning, text);
+    }
+
+    /// Continues as a new node in epoch zero, so that its log does not rank above that of any group. Returns the new id.
+    fn forget_epochs(&mut self) -> NodeId {
+        self.log.lineage.limit_epochs(Epoch::ZERO);
+        self.identity.node_id = self.repl.election.start_over(self.log.end_with_epoch(), &mut self.rng);
+        self.identity.node_id
     }
 }

@@ -200,6 +200,23 @@ fn node_with_a_tested_backup_joins_a_group() {
 }
 
 #[test]
+fn restore_on_a_node_that_has_left_claims_no_group() {
+    for (has_left, expected) in [(false, ("1", true)), (true, ("0", false))] {
+        let mut c = Group::new(1);
+        c.run(0, "SET a 1");
+        c.run(0, &format!("TANIST FENCE g 5 {} 0", super::leader("1")));
+        let promote = super::promote_line(&mut c, 0, 5);
+        assert_eq!([promote.as_str(), "SET a 2"].map(|line| c.run(0, line)), ["OK"; 2]);
+        if has_left {
+            c.run(0, "TANIST RESTORE FROM h 0");
+        }
+        assert_eq!(["TANIST RESTORE", "INCR a"].map(|line| c.run(0, line)), ["OK", ":3"]);
+        let has_epoch = c.field(0, "accepted-epoch") != "0";
+        assert_eq!((c.field(0, "restored").as_str(), has_epoch), expected);
+    }
+}
+
+#[test]
 fn one_election_settles_the_claims_of_all_restored_nodes() {
     let mut c = group(3);
     (0..3).for_each(|i| c.stop(i));
