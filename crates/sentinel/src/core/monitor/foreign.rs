@@ -4,6 +4,7 @@
 //! The protocol cannot tell two groups of the same name apart, so only clear cases are left alone, and
 //! logged:
 //! - a hello from an unknown sentinel about an unknown primary;
+//! - such a hello about a replica or a newcomer, while our primary works;
 //! - a primary that was never seen in the right role here, and has replicas of which none is ours;
 //! - a Tanist node that was in a group and is not the one that we knew at its address;
 //! - a member of quorum commit among other members, none of which we know;
@@ -111,6 +112,18 @@ pub(crate) fn is_foreign_primary(g: &Group, n: &DataNode) -> bool {
     !proven && !n.info.replicas.is_empty() && !has_our_replica(g, n)
 }
 
+/// Returns whether our primary works, and the node follows it or has never had its place here. The sentinels of a group that
+/// the node has come from may still name it as their primary.
+fn cannot_have_taken_over(g: &Group, n: &DataNode) -> bool {
+    let primary = g.primary();
+    let leads = primary.is_reachable()
+        && primary.info.role == Some(Role::Primary)
+        && primary.confirmed_run == primary.run_id
+        && has_our_replica(g, primary);
+    let follows = n.is_reachable() && n.info.role == Some(Role::Replica) && n.follows(primary);
+    leads && n.ix != g.primary && (follows || n.confirmed_run.is_none())
+}
+
 fn has_our_replica(g: &Group, n: &DataNode) -> bool {
     n.info.replicas.iter().any(|replica| g.node_at(replica).is_some())
 }
@@ -134,12 +147,15 @@ impl Sentinel {
     }
 
     /// Returns whether a hello is of another group: from an unknown sentinel, about a primary that is neither
-    /// one of our nodes nor the one that our primary follows.
+    /// one of our nodes that may have taken over, nor the one that our primary follows.
     pub(crate) fn is_foreign_hello(&self, g: &Group, hello: &Hello) -> bool {
         let named = &hello.primary;
         let followed = g.primary().info.primary.as_ref().is_some_and(|a| a.same(named));
         // A host name may belong to any of our addresses.
-        let ours = g.node_at(named).is_some_and(|ix| !is_foreign_primary(g, &g.nodes[&ix]));
+        let ours = g
+            .node_at(named)
+            .map(|ix| &g.nodes[&ix])
+            .is_some_and(|n| !is_foreign_primary(g, n) && !cannot_have_taken_over(g, n));
         let known = named.is_name() || ours || followed;
         g.peer_by_id(&hello.run_id).is_none() && !known
     }
