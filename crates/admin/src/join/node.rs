@@ -197,8 +197,8 @@ impl LocalNode {
         if plan.this.host.parse::<IpAddr>().is_err() || is_clone || !is_member && plan.has_other_source() {
             node.configure(config(plan).announce(&plan.this.host, None))?;
         }
-        // The node takes a connection that has asked for its status for a sentinel's. It must know that an operator moves it,
-        // or it would count as a member of the group with the log that it has.
+        // A node of an earlier release takes a connection that has asked for its status for a sentinel's. It must know that an
+        // operator moves it, or it would count as a member of the group with the log that it has.
         self.reconnect()?;
         let node = &mut self.client;
         let Endpoint { host, port } = &plan.primary;

@@ -23,6 +23,10 @@ impl Past {
         let NodeState { follows, detached_from, has_data, has_replicas, .. } = own;
         let primary = survey.node(&plan.primary).map(|node| &node.state);
         let is_awaited = plan.origin == Origin::Awaited;
+        // Its former group has had more elections than this one.
+        if !has_data && !own.is_linked && primary.is_some_and(|primary| own.promised > primary.promised) {
+            return Ok(Past::Identity);
+        }
         if follows.as_ref().is_some_and(|at| plan.is_in_group(at, survey)) {
             // The address proves nothing: a reinstalled host may have begun a new group there.
             let copies_it = own.is_replica_of(&plan.primary) && (own.is_linked || own.is_syncing);
@@ -143,6 +147,10 @@ mod tests {
             ("3 open; 1 log=a replicas", Some(Nothing), Identity),
             ("3 log=b; 1 log=a replicas", None, Identity),
             ("3 log=b", None, Data),
+            // It is empty, and would refuse the epoch of the primary.
+            ("3 promised=2; 1 log=a replicas promised=1", Some(Identity), Identity),
+            ("3 of=1 promised=2; 1 log=a replicas promised=1", Some(Identity), Identity),
+            ("3 of=1 promised=1; 1 log=a replicas promised=1", Some(Nothing), Nothing),
             // Members repeat the command.
             ("3 of=1 log=a; 1 log=a", Some(Nothing), Nothing),
             ("3 of=1 log=a; 1 log=b after=a", Some(Nothing), Nothing),

@@ -333,6 +333,11 @@ fn name(
     };
     let all: BTreeSet<&str> = groups.iter().map(|group| group.text("name")).collect();
     let running: BTreeSet<&str> = groups.iter().filter(is_ours).map(|group| group.text("name")).collect();
+    // The listed hosts have the default group on other ports, so the command may be meant for a second one.
+    let is_beside = |group: &Fields| {
+        let is_on = |at: Endpoint| listed.iter().any(|node| host::is_same(&node.host, &at.host));
+        group.text("name") == DEFAULT_NAME && !is_lone(group) && sentinels::endpoint(group).is_some_and(is_on)
+    };
     let list = |names: &BTreeSet<&str>| Vec::from_iter(names.iter().copied()).join(", ");
     let name = match (given, running.first()) {
         (Some(given), Some(_)) if !running.contains(given) => {
@@ -344,7 +349,9 @@ fn name(
         (Some(given), _) => given,
         (None, Some(only)) if running.len() == 1 => only,
         (None, Some(_)) if running.contains(DEFAULT_NAME) => DEFAULT_NAME,
-        (None, None) if all.is_empty() || all.contains(DEFAULT_NAME) => DEFAULT_NAME,
+        (None, None) if all.is_empty() || all.contains(DEFAULT_NAME) && !groups.iter().any(is_beside) => {
+            DEFAULT_NAME
+        }
         (None, _) => bail!(
             "the sentinels of these hosts monitor {}; choose the group, or a new one, with --name",
             list(&all)

@@ -40,6 +40,7 @@ fn node(words: &[&str]) -> NodeState {
             ("ids", ids) => state.starts = ids.split(',').filter_map(Position::parse).collect(),
             ("linked", _) => state.is_linked = true,
             ("syncing", _) => state.is_syncing = true,
+            ("promised", epoch) => state.promised = epoch.parse().unwrap(),
             ("of", host) => state.follows = Some(at(host)),
             ("left", host) => state.detached_from = Some(at(host).host),
             ("log", id) => (state.has_data, state.end) = (true, Position { id: id.into(), offset: 100 }),
@@ -114,4 +115,12 @@ fn new_node_with_the_files_of_the_primary_copies_the_settings_of_a_replica() {
         let plan = scene.plan().unwrap();
         assert_eq!(scene.survey.model_for_primary(&plan, &scene.own).is_some(), has_model, "{text}");
     }
+}
+
+#[test]
+fn group_on_other_ports_of_the_listed_hosts_is_joined_only_by_name() {
+    let mut scene = Scene::of("3 open; view 1 replicas=2 seen");
+    scene.survey.groups[0].insert("port".into(), "6380".into());
+    let error = scene.plan().err().unwrap().to_string();
+    assert!(error.ends_with("choose the group, or a new one, with --name"), "{error}");
 }

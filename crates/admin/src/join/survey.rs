@@ -50,6 +50,8 @@ pub(super) struct NodeState {
     pub(super) has_foreign_primary: bool,
     /// Whether it has `replica-priority 0`, and so may have settings that do not suit a primary.
     pub(super) stays_replica: bool,
+    /// The epoch that it has promised. It refuses a primary of an earlier one.
+    pub(super) promised: u64,
     /// The end of its replication log.
     pub(super) end: Position,
     /// Where its log left the previous replication id, as after a promotion.
@@ -221,6 +223,7 @@ impl NodeState {
             is_open: false,
             stays_replica: info.text("slave_priority") == "0",
             is_newcomer: status.as_ref().is_some_and(|status| status.is_newcomer),
+            promised: status.as_ref().map_or(0, |status| status.promised.epoch.0),
             has_foreign_primary: status.is_some_and(|status| status.has_foreign_primary),
             end: Position {
                 id: info.text("master_replid").to_owned(),
