@@ -4,8 +4,8 @@
 //! acceptor: CHALLENGE node run nonce
 //! dialer:   HELLO node run nonce purpose proof proof
 //! acceptor: WELCOME proof proof | REFUSED reason
-//! then:     RECORD ... | BAN node count | PING digest suspects | PONG digest offset | PUBLISH channel payload
-//!           | VOTES shard bytes
+//! then:     RECORD ... | BAN node count | PING digest suspects inventory | INVENTORY marks | PONG digest offset
+//!           | PUBLISH channel payload | VOTES shard bytes
 //! ```
 
 use crate::claims::Claims;
@@ -13,6 +13,7 @@ use crate::map::{Ban, MAX_NODES};
 use crate::proof::{MAX_PROOFS, Party};
 use crate::record::{Address, Record, Version};
 use crate::shard::{Lead, Process, Revision};
+use std::collections::BTreeSet;
 use std::str::FromStr;
 use tanist_resp::{Args, encode_command};
 use tanist_types::{ConfigEpoch, LogPos, NodeId, ShardId};
@@ -45,6 +46,19 @@ impl Purpose {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct Digest(pub(crate) u64);
 
+/// Identifies one version of a record or of a ban.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(crate) struct Mark(pub(crate) u64);
+
+/// What the sender of a ping expects if the digests differ.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Repair {
+    /// An exchange of inventories.
+    Inventory,
+    /// All records, because its version has no inventories.
+    Everything,
+}
+
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) enum Message {
     Challenge(Party),
@@ -63,7 +77,10 @@ pub(crate) enum Message {
     Ping {
         digest: Digest,
         suspects: Vec<NodeId>,
+        repair: Repair,
     },
+    /// The records and bans that the sender has.
+    Inventory(BTreeSet<Mark>),
     /// The position is the end of the sender's log.
     Pong(Digest, LogPos),
     /// Whole commands or replies of the sentinels of a shard.
@@ -124,7 +141,16 @@ impl Message {
             b"BAN" => Message::Ban(parsed(word(1))?, Ban(parsed(word(2))?)),
             b"PING" => {
                 let suspects = text(word(2))?.split_terminator(',').take(MAX_NODES).map(|id| id.parse().ok());
-                Message::Ping { digest: Digest(parsed(word(1))?), suspects: suspects.collect::<Option<_>>()? }
+                let repair = if word(3).is_some() { Repair::Inventory } else { Repair::Everything };
+                Message::Ping {
+                    digest: Digest(parsed(word(1))?),
+                    suspects: suspects.collect::<Option<_>>()?,
+                    repair,
+                }
+            }
+            b"INVENTORY" => {
+                let (marks, []) = word(1)?.as_chunks() else { return None };
+                Message::Inventory(marks.iter().map(|bytes| Mark(u64::from_be_bytes(*bytes))).collect())
             }
             b"PONG" => Message::Pong(Digest(parsed(word(1))?), LogPos(parsed(word(2)).unwrap_or(0))),
             b"VOTES" => Message::Votes(parsed(word(1))?, word(2)?.to_vec()),
@@ -162,9 +188,14 @@ impl Message {
                 ("RECORD", texts.collect(), Vec::new())
             }
             Message::Ban(id, ban) => ("BAN", vec![id.to_string(), ban.0.to_string()], Vec::new()),
-            Message::Ping { digest, suspects } => {
+            Message::Ping { digest, suspects, repair } => {
                 let suspects: Vec<String> = suspects.iter().map(NodeId::to_string).collect();
-                ("PING", vec![digest.0.to_string(), suspects.join(",")], Vec::new())
+                let last = (*repair == Repair::Inventory).then_some(&b"i"[..]);
+                ("PING", vec![digest.0.to_string(), suspects.join(",")], Vec::from_iter(last))
+            }
+            Message::Inventory(marks) => {
+                let bytes: Vec<u8> = marks.iter().flat_map(|mark| mark.0.to_be_bytes()).collect();
+                return encode_command(out, &[&b"INVENTORY"[..], &bytes]);
             }
             Message::Pong(digest, end) => ("PONG", vec![digest.0.to_string(), end.to_string()], Vec::new()),
             Message::Votes(shard, bytes) => ("VOTES", vec![shard.to_string()], vec![bytes]),

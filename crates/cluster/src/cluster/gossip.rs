@@ -1,19 +1,20 @@
 //! Pings, and the exchange of records.
 //!
 //! A node sends each change of its own record to all others at once. A ping carries a digest of all records; if that differs
-//! from the receiver's, the two send each other all that they have. So a lost change arrives within one ping.
+//! from the receiver's, the two exchange their inventories, and each sends what the other lacks. The pong comes after that. So a
+//! lost change arrives within one ping, and a node that has got a pong has the records of its sender.
 
 use super::{Cluster, IpSource};
 use crate::bus::{Action, Direction, FOREIGN, Level, Link, LinkId, Stage};
 use crate::health::Condition;
 use crate::map::{Ban, MAX_NODES};
-use crate::message::{Digest, Message, Purpose};
+use crate::message::{Message, Purpose, Repair};
 use crate::record::Record;
-use crate::witnesses::number;
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::time::Duration;
 use tanist_sentinel::core::LinkLoss;
-use tanist_types::{Mono, NodeId, Now, Rng};
+use tanist_types::{Mono, NodeId, Now};
 
 /// A longer time between two ticks means that this process did not run.
 const STALL: Duration = Duration::from_millis(500);
@@ -145,22 +146,26 @@ impl Cluster {
             }
             (Purpose::Control, Message::Record(record)) => self.merge_record(*record, now),
             (Purpose::Control, Message::Ban(node, ban)) => self.merge_ban(node, ban, now),
-            (Purpose::Control, Message::Ping { digest, suspects }) => {
-                let pong = Message::Pong(self.digest(), self.member.offset);
-                let records = if digest == self.digest() { Vec::new() } else { self.all_records() };
-                self.bus.send(id, records.into_iter().chain([pong]));
+            (Purpose::Control, Message::Ping { digest, suspects, repair }) => {
+                let own = self.digest();
+                match repair {
+                    _ if digest == own => self.bus.send(id, [Message::Pong(own, self.member.offset)]),
+                    Repair::Inventory => self.bus.send(id, [self.inventory()]),
+                    Repair::Everything => self.send_missing(id, direction, &BTreeSet::new()),
+                }
                 let contact =
                     self.health.contacts.get_mut(&other.node).filter(|contact| contact.suspects != suspects);
                 if contact.map(|contact| contact.suspects = suspects).is_some() {
                     self.evaluate();
                 }
             }
+            (Purpose::Control, Message::Inventory(theirs)) => self.send_missing(id, direction, &theirs),
             (Purpose::Votes, Message::Votes(shard, bytes)) => {
                 self.votes_received(id, other.node, shard, &bytes, now.mono)?
             }
-            (Purpose::Control, Message::Pong(digest, offset)) if direction == Direction::Dialed => {
+            (Purpose::Control, Message::Pong(_, offset)) if direction == Direction::Dialed => {
                 self.health.contacts.entry(other.node).and_modify(|contact| contact.offset = offset);
-                self.pong(id, other.node, digest, now)
+                self.pong(id, other.node, now)
             }
             (Purpose::Messages, Message::Publish { channel, payload }) => {
                 self.bus.actions.push(Action::Deliver { channel, payload });
@@ -225,8 +230,8 @@ impl Cluster {
     fn ping(&mut self, node: NodeId, now: Now) {
         self.health.await_reply(node, now);
         let Some(id) = self.bus.control_link(node) else { return };
-        self.bus
-            .send(id, [Message::Ping { digest: self.digest(), suspects: self.health.suspects().collect() }]);
+        let suspects = self.health.suspects().collect();
+        self.bus.send(id, [Message::Ping { digest: self.digest(), suspects, repair: Repair::Inventory }]);
         let deadline = now.mono + self.settings.link_timeout();
         self.bus.links.entry(id).and_modify(|link| link.deadline = link.deadline.min(deadline));
         self.bus
@@ -235,13 +240,9 @@ impl Cluster {
             .and_modify(|peer| peer.next_ping = now.mono + self.settings.time_between_pings());
     }
 
-    fn pong(&mut self, link: LinkId, node: NodeId, digest: Digest, now: Now) {
+    fn pong(&mut self, link: LinkId, node: NodeId, now: Now) {
         self.bus.links.entry(link).and_modify(|link| link.deadline = Mono::NEVER);
         self.bus.peers.entry(node).and_modify(|peer| peer.attempts.failure.clear());
-        // The records of the other node came before this message, so it lacks something.
-        if digest != self.digest() {
-            self.bus.send(link, self.all_records());
-        }
         let before = self.health.replied(node, now);
         if before >= Condition::Suspected {
             self.bus.log(Level::Notice, format!("The node {} replies again.", self.label(node)));
@@ -314,26 +315,6 @@ impl Cluster {
     pub(crate) fn set_ban(&mut self, id: NodeId, ban: Ban, now: Now) {
         self.merge_ban(id, ban, now);
         self.bus.broadcast(&Message::Ban(id, ban));
-    }
-
-    /// The bans come first, because they decide which records count.
-    fn all_records(&self) -> Vec<Message> {
-        let records = [&self.published].into_iter().chain(self.map.others.values());
-        let bans = self.map.bans.iter().map(|(id, ban)| Message::Ban(*id, *ban));
-        bans.chain(records.map(|record| Message::Record(Box::new(record.clone())))).collect()
-    }
-
-    fn digest(&self) -> Digest {
-        let mix = |id: &NodeId, count: u64| Rng::from_seed(number(id) ^ count).next_u64();
-        let records = [&self.published].into_iter().chain(self.map.others.values());
-        let bans = self.map.bans.iter().map(|(id, ban)| mix(id, !u64::from(ban.0)));
-        let age = |record: &Record| match record.stored_rank() {
-            Some((config_epoch, revision, epoch)) => [config_epoch.0, revision.number(), epoch.0]
-                .into_iter()
-                .fold(0, |all, one| Rng::from_seed(all ^ one).next_u64()),
-            None => record.version.0,
-        };
-        Digest(records.map(|record| mix(&record.id, age(record))).chain(bans).fold(0, u64::wrapping_add))
     }
 
     fn label(&self, id: NodeId) -> String {

@@ -4,6 +4,7 @@
 //! never takes back what other nodes have seen.
 
 mod gossip;
+mod inventory;
 mod place;
 mod saving;
 mod sentinels;

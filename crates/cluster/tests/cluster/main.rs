@@ -273,3 +273,28 @@ fn idle_nodes_send_only_pings() {
     network.run(5 * TIMEOUT_MS);
     assert_eq!(sent(&network) - before, 4 * 2 * 10);
 }
+
+#[test]
+fn node_that_has_missed_a_change_gets_only_that_record() {
+    let mut network = Network::new(4, 1);
+    for i in 0..3 {
+        let share: Vec<HashSlot> = HashSlot::all().skip(i).step_by(3).collect();
+        network.with(i, |core, now| core.add_slots(&share, now)).unwrap();
+        network.meet(i + 1, 0);
+    }
+    network.run(2 * TIMEOUT_MS);
+    let sent = |network: &Network| network.field(1, "cluster_stats_bytes_sent").parse::<usize>().unwrap();
+    let before = sent(&network);
+    // The broadcast is lost with the connections, which are closed for their silence.
+    network.hosts[3].is_cut_off = true;
+    network.run(2 * TIMEOUT_MS);
+    network.hosts[3].settings.address.hostname = "renamed".into();
+    let settings = network.hosts[3].settings.clone();
+    network.with(3, |core, now| core.configure(settings, now));
+    network.hosts[3].is_cut_off = false;
+    network.run(2 * TIMEOUT_MS);
+    network.assert_agreement(&[0, 1, 2, 3], "after the partition");
+    assert!(network.map(1).iter().any(|line| line.contains("renamed")));
+    let scattered_record = "999:1,".len() * HashSlot::COUNT / 3;
+    assert!(sent(&network) - before < scattered_record, "{}", sent(&network) - before);
+}
