@@ -15,6 +15,9 @@ use self::table::SYNCED;
 pub(crate) use self::table::{PLANS, STORAGE};
 use crate::faults::GroupFault;
 
+/// The program of Valkey, which is sought in `PATH`.
+const VALKEY: &str = "valkey-server";
+
 /// Run named plans: faults that users have reported, and others that belong together
 #[derive(Args, Debug)]
 pub(crate) struct Plans {
@@ -91,6 +94,11 @@ impl Plan {
         self.options.contains(&"--server-bin")
     }
 
+    /// Whether it needs Valkey, and that is not installed. Debian's stable release does not have it.
+    fn lacks_valkey(&self) -> bool {
+        self.options.contains(&VALKEY) && Command::new(VALKEY).arg("--version").output().is_err()
+    }
+
     pub(crate) fn is_control(&self) -> bool {
         self.options.contains(&"--control")
     }
@@ -112,7 +120,12 @@ impl Plans {
                 .with_context(|| format!("unknown plan {name:?}; see --list"))
         };
         let plans: Vec<&Plan> = if self.all {
-            PLANS.iter().filter(|plan| !(self.quorum_commit && plan.has_redis())).collect()
+            let suitable = PLANS.iter().filter(|plan| !(self.quorum_commit && plan.has_redis()));
+            let (skipped, plans): (Vec<&Plan>, _) = suitable.partition(|plan| plan.lacks_valkey());
+            skipped
+                .iter()
+                .for_each(|plan| println!("{}: skipped, because {VALKEY} is not installed", plan.name));
+            plans
         } else {
             self.names.iter().map(named).collect::<Result<_>>()?
         };

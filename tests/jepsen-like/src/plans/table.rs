@@ -294,6 +294,13 @@ pub(crate) static PLANS: &[Plan] = &[
         &["--control", "--server-bin", "redis-server", "--shards", "3", "--nodes", "2"],
     ),
     plan(
+        "valkey-cluster-partition",
+        "control: so does a cluster of Valkey",
+        "cut-off",
+        "failover",
+        &["--control", "--server-bin", super::VALKEY, "--shards", "3", "--nodes", "2"],
+    ),
+    plan(
         "redis-switchover",
         "control: Redis loses writes in a planned switchover",
         "planned",
