@@ -37,14 +37,10 @@ pub(crate) fn ci() -> Result<()> {
     // Later builds replace the file, and then the system no longer reports its path.
     let xtask = std::env::current_exe()?;
     require_released_commit()?;
-    verify(true)?;
-    let alerts = root().join("deploy/prometheus/alerts_test.yml");
-    step("alerts", Command::new("promtool").args(["test", "rules"]).arg(alerts))?;
-    step("chart", &mut Command::new(root().join("tests/deploy/chart.py")))?;
-    // Built together, since they share most crates. Many tests wait for other processes.
+    // Built together, since they share most crates.
     let packages = ["build", "--release", "--package", "tanist", "--package", "tanist-sim"];
     let build = IdleStep::new("build", Path::new(cargo().get_program()), &packages);
-    run_beside([build], || step("tests", cargo().args(["test", "--workspace", "--no-fail-fast"])))?;
+    run_beside([build], test_sources)?;
     let simulator = target_dir().join("release/tanist-sim");
     let computations = [
         IdleStep::new("sim", &simulator, &["--seeds", SEEDS]),
@@ -62,6 +58,15 @@ pub(crate) fn ci() -> Result<()> {
         IdleStep::new("fuzz targets", &xtask, &["fuzz", "--seconds", FUZZ_SECONDS, "--seed", FUZZ_SEED]),
     ];
     run_beside(computations, test_real_processes)
+}
+
+/// Runs the checks and tests that need no release binary. Many of them leave a core idle.
+fn test_sources() -> Result<()> {
+    verify(true)?;
+    let alerts = root().join("deploy/prometheus/alerts_test.yml");
+    step("alerts", Command::new("promtool").args(["test", "rules"]).arg(alerts))?;
+    step("chart", &mut Command::new(root().join("tests/deploy/chart.py")))?;
+    step("tests", cargo().args(["test", "--workspace", "--no-fail-fast"]))
 }
 
 /// Runs the tests of the release binary. They mostly wait for timeouts.

@@ -246,7 +246,7 @@ fn build(tree: &Path) -> Result<PathBuf> {
     let mut build = cargo();
     build.current_dir(tree).env("CARGO_TARGET_DIR", target_dir());
     build.args(["build", "--quiet", "--package", "tanist-sim", "--profile", "sabotage"]);
-    let settings = ["inherits=\"release\"", "lto=false", "codegen-units=16", "debug=false", "opt-level=1"];
+    let settings = ["inherits=\"release\"", "lto=\"off\"", "codegen-units=16", "debug=false", "opt-level=1"];
     for setting in settings {
         build.args(["--config", &format!("profile.sabotage.{setting}")]);
     }
