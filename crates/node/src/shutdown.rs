@@ -53,7 +53,7 @@ struct Retry {
 /// A shutdown in progress.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct Shutdown {
-    request: ShutdownRequest,
+    pub(crate) request: ShutdownRequest,
     /// Sessions blocked in `SHUTDOWN`. They only get a reply if the shutdown is cancelled.
     clients: Vec<SessionId>,
     awaits: Awaits,
@@ -324,6 +324,16 @@ impl Shutdowns {
         outs.log(LogLevel::Notice, "Shutdown manually aborted.");
         self.cancel(clients, outs);
         Ok(())
+    }
+
+    /// Cancels a shutdown that `SAFE` does not permit. It is not repeated.
+    pub(crate) fn refuse(&mut self, why: &str, clients: &mut Clients, outs: &mut Outputs) {
+        outs.log(
+            LogLevel::Warning,
+            format!("The shutdown is refused as unsafe: this node has slots, and {why}."),
+        );
+        self.retry = None;
+        self.cancel(clients, outs);
     }
 
     /// Cancels the shutdown because the process must not end.

@@ -205,15 +205,21 @@ impl Cluster {
     }
 
     /// Follows a primary that has become a replica in another shard: it had no slots, or a file of Redis or Valkey names it,
-    /// which may have missed a failover.
+    /// which has missed a failover. This node deletes its data then, so that shard must continue the same claims.
     pub(super) fn follow_former_primary(&mut self, now: Now) {
         let Record { shard, lead, claims, .. } = &self.map.own;
         let is_derived = lead.epoch == Epoch::ZERO && shard.as_bytes() == lead.node.as_bytes();
-        let is_orphan = |former: &Record| {
-            claims.iter().next().is_none() && !self.map.leads(former) && !self.member.has_keys
+        let is_orphan = claims.iter().next().is_none() && !self.member.has_keys;
+        // A slot that an operator has assigned again has a later generation.
+        let is_continued = |former: &Record| {
+            claims.ranges().any(|(range, generation)| former.claims.get(range.first) == Some(generation))
         };
-        let former = self.map.others.get(&lead.node);
-        let former = former.filter(|former| former.shard != *shard && (is_derived || is_orphan(former)));
+        let former = self
+            .map
+            .others
+            .get(&lead.node)
+            .filter(|former| former.shard != *shard && !self.map.leads(former));
+        let former = former.filter(|former| is_orphan || is_derived && is_continued(former));
         if let Some(primary) = former.and_then(|former| self.map.primary_of(former)) {
             // It is refused until this process has heard of that primary.
             _ = self.replicate(primary.id, false, now);

@@ -122,6 +122,16 @@ impl Node {
             return Ok(None);
         }
         cluster.databases = databases(&self.config);
+        let port = cluster.bus_port;
+        self.admit_used_databases(outs);
+        let port = port
+            .ok_or("The port of the cluster bus would exceed 65535. Set 'cluster-port', or a lower 'port'.");
+        Ok(Some(port?))
+    }
+
+    /// Lets clients use all databases with keys. The files or the primary may have more than `cluster-databases`.
+    pub(crate) fn admit_used_databases(&mut self, outs: &mut Outputs) {
+        let Some(cluster) = &mut self.cluster else { return };
         let last_used = (0..self.data.databases()).rfind(|db| !self.data.db(DbIndex(*db)).is_empty());
         if let Some(db) = last_used.filter(|db| *db >= cluster.databases) {
             cluster.databases = db + 1;
@@ -131,10 +141,6 @@ impl Node {
             );
             outs.log(LogLevel::Warning, text);
         }
-        let port = cluster
-            .bus_port
-            .ok_or("The port of the cluster bus would exceed 65535. Set 'cluster-port', or a lower 'port'.");
-        Ok(Some(port?))
     }
 
     /// Begins to talk to the other nodes. Called once, when the shell has the bus port and the file for itself.

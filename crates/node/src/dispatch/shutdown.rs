@@ -30,15 +30,8 @@ impl Node {
             self.shutdown_step(now, outs);
             return self.follow_up(outs);
         }
-        if request.is_safe
-            && !request.force
-            && self.cluster.as_ref().is_some_and(|cluster| cluster.core.has_slots())
-            && !self.can_hand_over_shard()
-        {
-            return outs.log(
-                LogLevel::Warning,
-                "The shutdown is refused as unsafe: this node has slots, and no replica can take them over.",
-            );
+        if self.must_hand_over(request) && !self.can_hand_over_shard() {
+            return self.shutdown.refuse("no replica can take them over", &mut self.clients, outs);
         }
         self.end_failover("this node is shutting down", now, outs);
         let timeout = if request.now { 0 } else { self.config.shutdown_timeout };
@@ -61,6 +54,13 @@ impl Node {
         self.shutdown_step(now, outs);
         // The shell calls this for a signal: writes must wait from now on.
         self.follow_up(outs);
+    }
+
+    /// Whether `SAFE` keeps this node from stopping before another one has its slots.
+    fn must_hand_over(&self, request: ShutdownRequest) -> bool {
+        request.is_safe
+            && !request.force
+            && self.cluster.as_ref().is_some_and(|cluster| cluster.core.has_slots())
     }
 
     /// Whether a switchover from this node can begin or is not complete yet.
@@ -209,6 +209,14 @@ impl Node {
         let can_follow = self.shutdown.awaits_switchover() && self.expects_switchover();
         let Some(ending) = &mut self.shutdown.running else { return };
         if ending.end_wait_for_switchover(now.mono, can_follow) {
+            let request = ending.request;
+            if self.must_hand_over(request) && self.repl.role.upstream().is_none() {
+                return self.shutdown.refuse(
+                    "no replica has taken them over in time",
+                    &mut self.clients,
+                    outs,
+                );
+            }
             if !self.is_replica() {
                 outs.log(LogLevel::Warning, "No other member was promoted: shutting down as the primary.");
             }

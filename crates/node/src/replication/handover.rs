@@ -30,8 +30,7 @@ impl Repl {
     /// Whether this node is a primary that requests a switchover.
     pub(super) fn requests_handover(&self, log: &Log) -> bool {
         let handover = self.role.primary().map(|primary| primary.handover);
-        let is_in_shard =
-            || self.election.durable().group.as_deref().and_then(tanist_cluster::shard_of_group).is_some();
+        let is_in_shard = || self.stored_shard().is_some();
         handover.is_some_and(|reason| {
             reason.is_stopping && (log.has_members() || is_in_shard()) || reason.is_stand_in
         })

@@ -53,7 +53,7 @@ fn pair(directives: &[(&str, &str)]) -> (World, SessionId) {
         dialed.unwrap(),
         other.node.accept_bus([10, 0, 0, 2].into(), true, other.now, &mut other.outs).unwrap(),
     ];
-    for from in [1, 0, 1, 0, 1] {
+    for from in [1, 0, 1, 0, 1, 0, 1] {
         for task in tasks(&mut nodes[from]) {
             if let BusTask::Send { bytes, .. } = task {
                 nodes[1 - from].step(Input::Bus(BusEvent::Received(links[1 - from], bytes.into())));

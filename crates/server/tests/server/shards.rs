@@ -42,6 +42,37 @@ impl Cluster {
         cluster
     }
 
+    /// Starts one shard of three nodes with the files of Redis. Each view has the primary and its config epoch.
+    fn of_redis(has_key: bool, views: [(usize, u64); 3]) -> Cluster {
+        let options = "--appendonly yes".to_owned();
+        let mut cluster = Cluster { nodes: Vec::new(), port: ports::free_block(6).unwrap(), options };
+        let id = |i: usize| i.to_string().repeat(40);
+        for (own, (primary, epoch)) in views.into_iter().enumerate() {
+            let line = |i: usize| {
+                let (port, myself) = (cluster.port_of(i), if i == own { "myself," } else { "" });
+                let (role, slots) = if i == primary {
+                    ("master -".into(), "0-16383")
+                } else {
+                    (format!("slave {}", id(primary)), "")
+                };
+                format!(
+                    "{} 127.0.0.1:{port}@{} {myself}{role} 0 0 {epoch} connected {slots}\n",
+                    id(i),
+                    port + 1
+                )
+            };
+            let dir = directory("shards");
+            std::fs::write(dir.join("nodes.conf"), (0..3).map(line).collect::<String>()).unwrap();
+            // A primary with keys continues without an election.
+            if own == primary && has_key {
+                std::fs::write(dir.join("appendonly.aof"), "*3\r\n$3\r\nSET\r\n$1\r\na\r\n$1\r\n0\r\n")
+                    .unwrap();
+            }
+            cluster.nodes.push(cluster.spawn(own, dir));
+        }
+        cluster
+    }
+
     fn spawn(&self, i: usize, dir: tanist_lab::Directory) -> Server {
         let port = self.port_of(i);
         let options = format!(
@@ -262,25 +293,53 @@ fn primary_refuses_to_start_with_an_old_map_or_none() {
 }
 
 #[test]
+fn replica_from_redis_keeps_its_data_when_its_primary_is_reset() {
+    let mut cluster = Cluster::of_redis(true, [(0, 1); 3]);
+    (1..3).for_each(|i| cluster.await_reply(i, "ROLE", "connected"));
+    cluster.await_reply(0, "SET a 1", "OK");
+    assert_eq!(cluster.call_all(0, &["SET a 1", "WAIT 2 60000"]), "2");
+    (1..3).for_each(|i| _ = cluster.nodes[i].stop());
+    assert_eq!(cluster.call_all(0, &["FLUSHALL", "CLUSTER RESET"]), "OK");
+    cluster.restart(1);
+    let port = cluster.port_of(1);
+    assert_eq!(cluster.call(0, &format!("CLUSTER MEET 127.0.0.1 {port} {}", port + 1)), "OK");
+    let shard = cluster.call(0, "CLUSTER MYSHARDID");
+    wait_until("the replica knows of the reset", || {
+        std::fs::read_to_string(cluster.nodes[1].dir.join("nodes.conf")).is_ok_and(|map| map.contains(&shard))
+    });
+    assert_ne!(cluster.call(1, "CLUSTER MYSHARDID"), shard);
+    assert_eq!(cluster.call(1, "DBSIZE"), "1");
+}
+
+#[test]
+fn safe_shutdown_is_refused_if_the_handover_fails() {
+    let mut cluster = Cluster::start("");
+    assert_eq!(cluster.call(3, "CONFIG SET replica-priority 0"), "OK");
+    assert!(cluster.call(0, "SHUTDOWN SAFE").contains("Errors trying to SHUTDOWN"));
+    assert_eq!(cluster.call(0, &format!("INCR {TAG}n")), "2");
+    assert_eq!(cluster.call(3, "CONFIG SET replica-priority 100"), "OK");
+    wait_until("the handover succeeds", || !cluster.call(0, "SHUTDOWN SAFE").contains("Errors"));
+    cluster.nodes[0].process.wait().unwrap();
+    cluster.await_counter(3, "2");
+}
+
+#[test]
+fn promoted_replica_serves_all_databases_of_its_primary() {
+    let mut cluster = Cluster::start("--cluster-databases 4");
+    cluster.kill(3);
+    cluster.options.clear();
+    cluster.restart(3);
+    cluster.await_roles(0, 3);
+    assert_eq!(cluster.call_all(0, &["SELECT 3", &format!("SET {TAG}n 7"), "WAIT 1 60000"]), "1");
+    cluster.kill(0);
+    cluster.await_counter(3, "1");
+    assert_eq!(cluster.call_all(3, &["SELECT 3", &format!("GET {TAG}n")]), "7");
+}
+
+#[test]
 fn replica_whose_file_of_redis_has_missed_a_failover_follows_the_new_primary() {
-    let mut cluster =
-        Cluster { nodes: Vec::new(), port: ports::free_block(6).unwrap(), options: String::new() };
-    let id = |i: usize| i.to_string().repeat(40);
     // Node 0 was replaced by node 1, which node 2 does not know.
-    for (own, primary, epoch) in [(0, 1, 5), (1, 1, 5), (2, 0, 1)] {
-        let line = |i: usize| {
-            let (port, myself) = (cluster.port_of(i), if i == own { "myself," } else { "" });
-            let (role, slots) = if i == primary {
-                ("master -".into(), "0-16383")
-            } else {
-                (format!("slave {}", id(primary)), "")
-            };
-            format!("{} 127.0.0.1:{port}@{} {myself}{role} 0 0 {epoch} connected {slots}\n", id(i), port + 1)
-        };
-        let dir = directory("shards");
-        std::fs::write(dir.join("nodes.conf"), (0..3).map(line).collect::<String>()).unwrap();
-        cluster.nodes.push(cluster.spawn(own, dir));
-    }
+    let cluster = Cluster::of_redis(false, [(1, 5), (1, 5), (0, 1)]);
     wait_until("one node has the slots and two replicas", || {
         (0..3).any(|i| {
             cluster.call(i, "INFO replication").contains("connected_slaves:2")

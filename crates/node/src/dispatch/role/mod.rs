@@ -100,6 +100,9 @@ impl Node {
             }
         }
         self.announce_role(was_primary, epoch, now);
+        if epoch.is_some() {
+            self.admit_used_databases(outs);
+        }
         self.upstream_tick(now, outs);
         self.repl.replicas.refresh_min_replicas(now);
         outs.release_paused();

@@ -8,7 +8,7 @@ use crate::cluster::VACANCY;
 use crate::node::Node;
 use crate::output::{LogLevel, Output, Outputs};
 use std::collections::BTreeSet;
-use tanist_cluster::{Member, Place, Primary, group_name, shard_of_group};
+use tanist_cluster::{Member, Place, Primary, group_name};
 use tanist_replication::{DurableRole, Origin};
 use tanist_types::{Epoch, Now};
 
@@ -22,15 +22,14 @@ enum Belongings {
 impl Node {
     /// Whether the state file is that of a node which has shared a shard with others.
     pub(crate) fn has_state_of_shard(&self) -> bool {
-        self.repl.election.durable().group.as_deref().and_then(shard_of_group).is_some()
+        self.repl.stored_shard().is_some()
     }
 
     /// CL2: whether the stored map would take this node out of a shard in which it was no replica. No command does that
     /// to a node with keys.
     pub(crate) fn would_desert_shard(&self, place: &Place) -> bool {
         let stored = self.repl.election.durable();
-        let is_other =
-            stored.group.as_deref().and_then(shard_of_group).is_some_and(|shard| shard != place.shard);
+        let is_other = self.repl.stored_shard().is_some_and(|shard| shard != place.shard);
         is_other && place.primary != Primary::Own && !matches!(stored.role, DurableRole::Replica(_))
     }
 
@@ -196,16 +195,18 @@ impl Node {
     /// Whether the data of this node is that of its shard, though perhaps not the latest.
     pub(crate) fn has_copy_of_shard(&self) -> bool {
         let (copy, election) = (&self.repl.copy, &self.repl.election);
-        let group = election.durable().group.as_deref().and_then(shard_of_group);
-        let is_own = self.cluster.as_ref().is_some_and(|cluster| group == Some(cluster.core.own().shard));
+        let is_own = self
+            .cluster
+            .as_ref()
+            .is_some_and(|cluster| self.repl.stored_shard() == Some(cluster.core.own().shard));
         !self.is_replica()
             || is_own && election.origin() == Origin::Group && !copy.is_outdated && !copy.is_broken()
     }
 
     /// Tells the cluster that this node has left its role, or is the primary of an epoch.
     pub(super) fn announce_role(&mut self, was_primary: bool, promoted: Option<Epoch>, now: Now) {
+        let former = self.repl.stored_shard();
         let Some(cluster) = &mut self.cluster else { return };
-        let former = self.repl.election.durable().group.as_deref().and_then(shard_of_group);
         match promoted {
             // It has been moved to another shard during its election.
             Some(_) if former.is_some_and(|shard| shard != cluster.core.own().shard) => {}

@@ -271,6 +271,11 @@ impl Repl {
         self.election.role() == tanist_replication::Role::Idle
     }
 
+    /// Returns the shard that the state file names.
+    pub(crate) fn stored_shard(&self) -> Option<tanist_types::ShardId> {
+        self.election.durable().group.as_deref().and_then(tanist_cluster::shard_of_group)
+    }
+
     /// Returns whether this node appears as a primary that is not ready: it was one, and no other is known.
     pub(crate) fn is_resuming(&self) -> bool {
         self.role.search().is_some()
@@ -290,6 +295,10 @@ impl Repl {
         match self.membership(log) {
             _ if self.copy.erased.is_some() => {
                 "It has deleted its data from memory for a copy that is not complete. A restart loads its files again."
+            }
+            // A node of a cluster refuses `REPLICAOF`.
+            _ if self.stored_shard().is_some() => {
+                "Start the other nodes of its shard. To restore a backup, see 'tanist restore --help'."
             }
             Membership::None if self.election.durable().has_outdated_files => {
                 "Its files are outdated or damaged, so others may have more. Start the other nodes, or make it the primary with \
