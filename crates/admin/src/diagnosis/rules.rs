@@ -296,6 +296,11 @@ fn successor(facts: &Facts) -> Option<String> {
     if may_lead.is_empty() {
         return Some("no replica may be promoted. Send `CONFIG SET replica-priority 100` to one".to_owned());
     }
+    if may_lead.iter().all(|node| node.info.text("tanist_disk_state") == DiskCondition::Recovered.word()) {
+        let text = "the disks of all replicas have failed within the last ten seconds, so none would take over from a primary \
+                    with a full disk; `--wait` waits for that";
+        return Some(text.to_owned());
+    }
     let nodes = || nodes(facts);
     // Beside Redis or Valkey nodes, the sentinels choose by the offsets alone.
     let has_votes =

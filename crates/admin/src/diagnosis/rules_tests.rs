@@ -293,7 +293,7 @@ fn groups_that_survive_a_failure_are_healthy() {
 #[test]
 fn each_lack_is_named_with_its_remedy() {
     type Change = fn(&mut Facts);
-    let cases: [(&str, Change); 38] = [
+    let cases: [(&str, Change); 39] = [
         ("A new member runs at 10.0.0.3:6379. Send `TANIST FORGET n2`", |f| {
             members(f, &["primary", "online", "lost"]);
             let id = status(&mut f.replicas[1]).node_id;
@@ -339,6 +339,9 @@ fn each_lack_is_named_with_its_remedy() {
         ("10.0.0.3:6379 is paused", |f| set(&mut f.replicas[1].info, "paused_reason", "client_pause")),
         ("disk of 10.0.0.3:6379 is full", |f| set(&mut f.replicas[1].info, "tanist_disk_free", "4096")),
         ("10.0.0.3:6379 is slow or hangs", |f| set(&mut f.replicas[1].info, "tanist_disk_state", "slow")),
+        ("within the last ten seconds", |f| {
+            f.replicas.iter_mut().for_each(|node| set(&mut node.info, "tanist_disk_state", "recovered"))
+        }),
         ("send it `BGREWRITEAOF`", |f| {
             set(&mut f.primary.info, "aof_enabled", "1");
             set(&mut f.primary.info, "aof_last_bgrewrite_status", "err");

@@ -193,24 +193,28 @@ impl Join {
             if plan.follows() { survey.model(plan) } else { survey.model_for_primary(plan, &node.state) };
         let Some(model) = model.filter(|_| !self.own_settings) else { return Ok(Settings::default()) };
         // That replica may have missed changes, or have settings of its own.
-        let is_from_replica = plan.follows() && !host::is_same_member(&model.address, &plan.primary);
-        if is_from_replica && node.state.has_been_member() {
+        let is_from_replica = !host::is_same_member(&model.address, &plan.primary);
+        if is_from_replica && plan.follows() && node.state.has_been_member() {
             warn("the primary does not reply, so this node keeps its users and settings");
             return Ok(Settings::default());
         }
         let mut settings = Settings::compare(&mut model.client, &model.address, &mut node.client)
             .context("to join without the users and settings of the group, add --own-settings")?;
+        if !plan.follows() {
+            settings.keep_keys(&node.client.info("default")?);
+        }
+        let (why, remedy) = match plan.follows() {
+            true => ("the primary does not reply", "Repeat this command when the primary replies"),
+            false => ("this node takes the place of the primary", "Set those that a primary needs yourself"),
+        };
+        let address = &model.address;
         if is_from_replica && model.state.stays_replica {
             warn(format_args!(
-                "no settings were copied from {}, which has `replica-priority 0`. Repeat this command when the primary replies",
-                model.address
+                "no settings were copied from {address}, which has `replica-priority 0`. {remedy}"
             ));
             settings.keep_own_values();
         } else if is_from_replica && settings.summary().is_some() {
-            warn(format_args!(
-                "the primary does not reply, so the users and settings are those of {}",
-                model.address
-            ));
+            warn(format_args!("{why}, so the users and settings are those of {address}"));
         }
         Ok(settings)
     }

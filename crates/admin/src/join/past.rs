@@ -49,9 +49,14 @@ impl Past {
                 .as_ref()
                 .is_some_and(|host| plan.is_in_group(&Endpoint::new(host, plan.primary.port), survey));
         if *has_data && !returns && !may_discard {
+            let hint = if own.is_idle {
+                " It has no role yet: if it has just started, try again in a few seconds."
+            } else {
+                ""
+            };
             bail!(
-                "the node on this host has data, which it would replace with that of the group. If the other hosts have lost \
-                 theirs, this is the last copy: make a backup of it. Use --discard-data if it is not needed"
+                "the node on this host has data, which it would replace with that of the group.{hint} If the other hosts have \
+                 lost theirs, this is the last copy: make a backup of it. Use --discard-data if it is not needed"
             );
         }
         let must_flush =

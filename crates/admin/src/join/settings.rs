@@ -162,6 +162,24 @@ impl Settings {
         Ok(settings)
     }
 
+    /// Leaves out a limit of memory that the data of a primary exceeds, with its policy. A replica ignores that limit, but the
+    /// primary would delete keys on all nodes. `memory` is its `INFO`.
+    pub(super) fn keep_keys(&mut self, memory: &Fields) {
+        const LIMITS: [&str; 2] = ["maxmemory", "maxmemory-policy"];
+        let copied =
+            self.values.iter().find(|(name, _)| *name == LIMITS[0]).and_then(|(_, limit)| limit.parse().ok());
+        let (limit, used) = (copied.unwrap_or(memory.number("maxmemory")), memory.number("used_memory"));
+        if limit == 0 || used <= limit && memory.text("loading") != "1" {
+            return;
+        }
+        for (name, value) in self.values.extract_if(.., |(name, _)| LIMITS.contains(name)) {
+            self.warnings.push(format!(
+                "`{name} {value}` was not copied, because the data of this primary may exceed the limit: it has {used} bytes now. \
+                 Set it yourself if keys may be evicted or writes refused"
+            ));
+        }
+    }
+
     /// Whether the node would be left with neither snapshots nor an append-only file.
     pub(super) fn ends_persistence(&self) -> bool {
         let copies =
@@ -318,6 +336,28 @@ mod tests {
         assert!(settings.ends_persistence());
         settings.keep_snapshots();
         assert_eq!((settings.values, settings.warnings.len()), (vec![("maxmemory", "5".into())], 1));
+    }
+
+    #[test]
+    fn limit_that_would_evict_keys_of_the_primary_is_not_copied() {
+        let (limit, policy) = (("maxmemory", "100"), ("maxmemory-policy", "allkeys-lru"));
+        for (own, info, copied) in [
+            (None, ("used_memory", "100"), 2),
+            (None, ("used_memory", "101"), 0),
+            (None, ("loading", "1"), 0),
+            (Some(limit), ("used_memory", "101"), 0),
+        ] {
+            let mut settings = compare(&[limit, policy], own.as_slice()).unwrap();
+            let differences = settings.values.len();
+            settings.keep_keys(
+                &own.into_iter().chain([info]).map(|(name, value)| (name.into(), value.into())).collect(),
+            );
+            assert_eq!(
+                (settings.values.len(), settings.warnings.len()),
+                (copied, differences - copied),
+                "{own:?} {info:?}"
+            );
+        }
     }
 
     #[test]

@@ -88,7 +88,16 @@ impl Leave {
         self.tls.apply()?;
         environment::Group::for_client()?.use_tls()?;
         let sentinel = self.sentinel.clone().unwrap_or_else(|| OwnSentinel::OnDefaultPort.find().to_string());
-        let mut group = Target::new(&sentinel, self.name.clone(), self.tls.clone()).group_as(&self.users)?;
+        let target = Target::new(&sentinel, self.name.clone(), self.tls.clone());
+        let mut group = target.group_as(&self.users).inspect_err(|error| {
+            let is_refused = |cause: &std::io::Error| cause.kind() == std::io::ErrorKind::ConnectionRefused;
+            if self.gone.is_empty() && error.chain().filter_map(|cause| cause.downcast_ref()).any(is_refused) {
+                print_stderr(
+                    "warning: if an earlier attempt was interrupted, stop the node of this host, and run `tanist leave HOST` on \
+                     a host that stays",
+                );
+            }
+        })?;
         let _turn = self.await_turn(&mut group)?;
         let (mut remaining, departure) =
             if self.gone.is_empty() { self.stop_this_host(&mut group)? } else { self.find_gone(&mut group)? };
