@@ -13,6 +13,9 @@ use super::scan;
 /// No block is shorter, in bytes. So a block that begins less late does not follow one whose first line was destroyed.
 const MIN_BLOCK: u64 = 19;
 
+/// A write that fails or is interrupted ends at a multiple of this many bytes.
+const SECTOR: u64 = 512;
+
 /// Why the rest cannot be loaded.
 #[derive(Debug)]
 pub(super) enum Cause {
@@ -61,6 +64,7 @@ impl Rest {
         // A changed byte may be a line end, too. Then the rest of its line cannot be read.
         let has_blank_line = blank_end.is_some_and(|end| scanned.fault.is_none_or(|fault| fault.at > end));
         let size = file.metadata()?.len();
+        let lacks_more_than_line_end = |end: u64| end.saturating_sub(size) > 2;
         let is_moved = match (end, next.or(unread.blocks.into_iter().find(|&at| at > from))) {
             (None, _) => false,
             (Some(end), Some(next)) if next == end => false,
@@ -68,7 +72,14 @@ impl Rest {
             // A last block that is too short may also be incomplete. Then it has gaps, or can be read up to its end.
             (Some(end), None) => match scanned.fault.filter(|fault| !fault.is_incomplete_end()) {
                 Some(_) => size != end && size < end.saturating_add(MIN_BLOCK) && !unread.has_zero,
-                None => scanned.whole > end,
+                // Only an editor is likely to end it between two commands, in the middle of a sector.
+                None => {
+                    scanned.whole > end
+                        || scanned.fault.is_none()
+                            && commands > 0
+                            && lacks_more_than_line_end(end)
+                            && !size.is_multiple_of(SECTOR)
+                }
             },
         };
         let cause = match scanned.fault {

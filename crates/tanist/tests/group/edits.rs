@@ -122,6 +122,18 @@ fn slips_of_an_edit_are_accepted_or_named_and_lose_no_write() {
 }
 
 #[test]
+fn edit_in_the_last_transaction_is_not_taken_for_an_incomplete_end() {
+    let mut group = Group::new("last-block", 1, COMMANDS_ONLY);
+    group.call(0, "EVAL redis.call('FLUSHALL');redis.call('SET','later',1) 0");
+    group.stop(0);
+    group.edit(0, FLUSHALL, "");
+    group.check(0, &["--fix"], false, "--accept-edit keeps");
+    group.check(0, &["--fix", "--yes"], true, "accepted the commands");
+    group.start(0);
+    assert_eq!(group.call(0, "GET later"), "1");
+}
+
+#[test]
 fn file_with_a_renamed_command_is_repaired_without_the_configuration() {
     let mut group = Group::new("edited-renamed", 1, &format!("{COMMANDS_ONLY}\nrename-command FLUSHDB WIPE"));
     group.set(&[0], "wiped", "1");
