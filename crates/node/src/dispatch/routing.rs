@@ -151,8 +151,9 @@ impl Node {
         }
         let Ok(slot) = common_slot(command, args, None) else { return Some(MIXED) };
         let slot = slot?;
-        // A script on a replica cannot write.
-        if cluster.core.route(slot) != Route::Here && !cluster.core.is_in_own_shard(slot) {
+        // A replica only reads the keys of its shard. If it is read-only, a write fails with another error.
+        let would_write = command.flags.has(Flags::WRITE) && !self.config.replica_read_only;
+        if cluster.core.route(slot) != Route::Here && (would_write || !cluster.core.is_in_own_shard(slot)) {
             return Some(Error::fixed("ERR Attempted to access a non local key in a cluster node"));
         }
         let may_run = self.config.cluster_allow_reads_when_down && !command.flags.has(Flags::WRITE);

@@ -55,11 +55,12 @@ impl Sentinel {
     /// published that it does, which its last status may not show.
     pub(crate) fn report_as_witness(&mut self, g: &mut Group, ix: NodeIx, is_called: bool) {
         let Some(status) = g.nodes.get(&ix).and_then(|n| n.status_of_run()) else { return };
-        // A retired witness is replaced for its silence. That needs both data nodes, so it continues while one is down.
+        // A retired witness is replaced for its silence. That needs both data nodes, so it continues while one is down or
+        // has left.
         let is_retired = self.embedded.as_ref().is_some_and(|own| !own.is_witness);
         let is_sought = !is_retired && ix == g.primary && (is_called || status.seeks_witnesses);
         if !is_sought && status.witnesses.is_empty()
-            || is_retired && g.nodes.values().all(|n| n.is_reachable())
+            || is_retired && g.nodes.len() > 1 && g.nodes.values().all(|n| n.is_reachable())
         {
             return;
         }

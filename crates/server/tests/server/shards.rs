@@ -1,5 +1,7 @@
 //! Failover in a cluster of real processes: three shards of two nodes.
 
+use std::io::{BufRead as _, BufReader, Write as _};
+use std::net::{TcpListener, TcpStream};
 use tanist_lab::process::Signal;
 
 use super::{Server, Session, directory, ports, refused_start, wait_until};
@@ -403,4 +405,61 @@ fn primary_that_has_lost_its_majority_for_good_continues_after_takeover() {
     (1..2 * SHARDS).for_each(|i| cluster.kill(i));
     cluster.await_reply(0, "CLUSTER FAILOVER TAKEOVER", "OK");
     cluster.await_reply(0, "DBSIZE", "2");
+}
+
+/// Replies to a replica like an empty Redis.
+fn serve_like_redis(stream: &TcpStream) -> std::io::Result<()> {
+    let snapshot = [b"+FULLRESYNC ", &[b'a'; 40][..], b" 0\r\n$18\r\nREDIS0009\xff", &[0; 8]].concat();
+    for line in BufReader::new(stream).lines() {
+        let reply: &[u8] = match line?.as_str() {
+            "PING" => b"+PONG\r\n",
+            "REPLCONF" => b"+OK\r\n",
+            "PSYNC" => &snapshot,
+            _ => continue,
+        };
+        (&mut &*stream).write_all(reply)?;
+    }
+    Ok(())
+}
+
+#[test]
+fn replica_does_not_copy_redis_at_the_address_of_its_primary() {
+    let mut cluster = Cluster::start("--appendonly yes --appendfsync always");
+    cluster.await_reply(3, "INFO persistence", "aof_rewrite_in_progress:0");
+    cluster.nodes[3].stop();
+    cluster.kill(0);
+    let listener = TcpListener::bind(("127.0.0.1", cluster.port)).unwrap();
+    std::thread::spawn(move || {
+        listener
+            .incoming()
+            .flatten()
+            .for_each(|stream| _ = std::thread::spawn(move || serve_like_redis(&stream)))
+    });
+    cluster.restart(3);
+    cluster.nodes[3].wait_for_log("does not belong to this node's group");
+    assert_eq!(cluster.call(3, "DBSIZE"), "2");
+}
+
+#[test]
+fn script_cannot_write_on_a_writable_replica() {
+    let cluster = Cluster::start("--replica-read-only no");
+    let run = |command| cluster.call(3, &format!("EVAL return(redis.call('{command}','{TAG}n')) 0"));
+    assert!(run("del").contains("non local key"), "{}", run("del"));
+    assert_eq!(run("get"), "1");
+}
+
+#[test]
+fn takeover_ends_the_wait_for_witnesses_that_have_left_with_the_replica() {
+    let cluster = Cluster::start("--appendonly yes --quorum-commit yes");
+    // The primary does not notice that they leave before its replica does.
+    let others = [1, 2, 4, 5];
+    others.into_iter().for_each(|i| _ = cluster.nodes[i].process.signal(Signal::STOP));
+    assert_eq!(cluster.call(3, "CLUSTER REPLICATE NO ONE"), "OK");
+    cluster.nodes[0].wait_for_log("majority of the members is lost");
+    assert_eq!(cluster.call(3, &format!("CLUSTER REPLICATE {}", cluster.call(0, "CLUSTER MYID"))), "OK");
+    cluster.await_reply(0, "INFO replication", "connected_slaves:1");
+    assert_eq!(cluster.call(0, "CLUSTER FAILOVER TAKEOVER"), "OK");
+    cluster.await_reply(0, "INFO replication", "tanist_quorum_members:2");
+    cluster.await_reply(0, &format!("SET {TAG}x 1"), "OK");
+    cluster.await_counter(0, "1");
 }

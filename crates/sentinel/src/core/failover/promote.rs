@@ -20,8 +20,12 @@ impl Sentinel {
             if let Phase::Fencing { answers, .. } = &f.phase { candidates(answers) } else { Vec::new() };
         let answer = answers.iter().find(|c| c.ix == target).map(|c| c.status.clone());
         // It may lack entries that others have acknowledged, which only an operator or the last resort accepts.
-        let is_forced =
-            f.kind == Kind::AcceptLoss && pick(&answers, &self.rules(g, &answers), None).is_none();
+        // A sole node is always eligible, but cannot commit without the witnesses that it has lost.
+        let is_stranded = answer.as_ref().is_some_and(|status| {
+            status.is_isolated && status.members.as_ref().is_some_and(|all| all.len() == 1)
+        });
+        let is_forced = f.kind == Kind::AcceptLoss
+            && (is_stranded || pick(&answers, &self.rules(g, &answers), None).is_none());
         let alone = answer.as_ref().is_some_and(|chosen| f.leaves_alone(chosen, &answers));
         let Some(f) = &mut g.failover else { return };
         // A disk that was slow with the promise is as slow with the promotion.
