@@ -10,6 +10,8 @@ mod daemon;
 mod debugging;
 #[path = "server/files.rs"]
 mod files;
+#[path = "server/foreign.rs"]
+mod foreign;
 #[path = "server/heartbeats.rs"]
 mod heartbeats;
 #[path = "server/loading.rs"]

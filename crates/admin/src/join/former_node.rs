@@ -8,9 +8,12 @@ use tanist_config::file::ConfigFile;
 use super::node::setting;
 use super::warn;
 use crate::client::Client;
+use crate::host;
 
 /// The files of the packages of Valkey and Redis.
 const PATHS: [&str; 3] = ["/etc/valkey/valkey.conf", "/etc/redis/redis.conf", "/etc/redis.conf"];
+/// Their services.
+const SERVICES: [&str; 2] = ["valkey-server", "redis-server"];
 /// The directives that decide whether a node keeps its data, and whether it is promoted.
 const NAMES: [&str; 3] = ["appendonly", "appendfsync", "replica-priority"];
 
@@ -33,6 +36,23 @@ pub(super) fn warn_of_lost_settings(node: &mut Client) -> Result<()> {
             warn(format_args!(
                 "{path} has `{name} {value}`, and this node has `{own}`. To keep the former setting, change it with `CONFIG \
                  SET` and `CONFIG REWRITE`"
+            ));
+        }
+    }
+    Ok(())
+}
+
+/// Warns if its service would start at the next boot, and might take the port of `node`.
+pub(super) fn warn_of_enabled_service(node: &mut Client) -> Result<()> {
+    let Some((_, text)) = file() else { return Ok(()) };
+    if read(&text).port.to_string() == setting(node, "port")? {
+        for service in SERVICES
+            .into_iter()
+            .filter(|service| host::systemctl(&["is-enabled", "--quiet", service]).is_ok())
+        {
+            warn(format_args!(
+                "the service {service} is still enabled. Disable it: after a reboot it could take the port of this node, and \
+                 clients would use its outdated data"
             ));
         }
     }

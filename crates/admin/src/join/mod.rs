@@ -110,6 +110,7 @@ impl Join {
         }
         settings.report()?;
         former_node::warn_of_lost_settings(&mut node.client)?;
+        former_node::warn_of_enabled_service(&mut node.client)?;
         if plan.hosts < 3 {
             print_stderr(
                 "warning: with fewer than three hosts, no failover is possible when one is lost, because the remaining \

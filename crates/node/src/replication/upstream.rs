@@ -487,8 +487,10 @@ impl Repl {
         primary: Option<PrimaryState>,
         kind: AttachKind,
     ) -> Result<(), LinkFault> {
-        // R8: Redis ignores the nodes in the handshake. It cannot be a member, nor a node of a shard.
-        let needs_tanist = self.fellow_members(log).is_some() || self.stored_shard().is_some();
+        // R8: Redis ignores the nodes in the handshake. It is no member, no node of a shard, and not the node that was followed.
+        let needs_tanist = self.fellow_members(log).is_some()
+            || self.stored_shard().is_some()
+            || self.election.durable().followed.is_some();
         if primary.is_none() && up.source != Source::Any && needs_tanist {
             return Err(LinkFault::Foreign);
         }

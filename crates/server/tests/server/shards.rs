@@ -1,9 +1,8 @@
 //! Failover in a cluster of real processes: three shards of two nodes.
 
-use std::io::{BufRead as _, BufReader, Write as _};
-use std::net::{TcpListener, TcpStream};
 use tanist_lab::process::Signal;
 
+use super::foreign::start_empty_redis;
 use super::{Server, Session, directory, ports, refused_start, wait_until};
 
 /// Node `i` and node `i + SHARDS` form a shard.
@@ -407,34 +406,13 @@ fn primary_that_has_lost_its_majority_for_good_continues_after_takeover() {
     cluster.await_reply(0, "DBSIZE", "2");
 }
 
-/// Replies to a replica like an empty Redis.
-fn serve_like_redis(stream: &TcpStream) -> std::io::Result<()> {
-    let snapshot = [b"+FULLRESYNC ", &[b'a'; 40][..], b" 0\r\n$18\r\nREDIS0009\xff", &[0; 8]].concat();
-    for line in BufReader::new(stream).lines() {
-        let reply: &[u8] = match line?.as_str() {
-            "PING" => b"+PONG\r\n",
-            "REPLCONF" => b"+OK\r\n",
-            "PSYNC" => &snapshot,
-            _ => continue,
-        };
-        (&mut &*stream).write_all(reply)?;
-    }
-    Ok(())
-}
-
 #[test]
 fn replica_does_not_copy_redis_at_the_address_of_its_primary() {
     let mut cluster = Cluster::start("--appendonly yes --appendfsync always");
     cluster.await_reply(3, "INFO persistence", "aof_rewrite_in_progress:0");
     cluster.nodes[3].stop();
     cluster.kill(0);
-    let listener = TcpListener::bind(("127.0.0.1", cluster.port)).unwrap();
-    std::thread::spawn(move || {
-        listener
-            .incoming()
-            .flatten()
-            .for_each(|stream| _ = std::thread::spawn(move || serve_like_redis(&stream)))
-    });
+    start_empty_redis(cluster.port);
     cluster.restart(3);
     cluster.nodes[3].wait_for_log("does not belong to this node's group");
     assert_eq!(cluster.call(3, "DBSIZE"), "2");
