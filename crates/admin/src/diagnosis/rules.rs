@@ -289,6 +289,11 @@ fn pause(replica: &Node) -> Option<String> {
 fn successor(facts: &Facts) -> Option<String> {
     let Facts { primary, replicas, .. } = facts;
     let add_host = facts.access.add_host();
+    if replicas.is_empty() && primary.info.number("connected_slaves") > 0 {
+        let text = "the sentinels list none of the replicas of the primary. If that lasts, check whether these have \
+                    `replica-announced no`, or announce a wrong address";
+        return Some(text.to_owned());
+    }
     if replicas.is_empty() {
         return Some(format!("there is no replica that could replace the primary. {add_host}"));
     }

@@ -293,7 +293,7 @@ fn groups_that_survive_a_failure_are_healthy() {
 #[test]
 fn each_lack_is_named_with_its_remedy() {
     type Change = fn(&mut Facts);
-    let cases: [(&str, Change); 39] = [
+    let cases: [(&str, Change); 40] = [
         ("A new member runs at 10.0.0.3:6379. Send `TANIST FORGET n2`", |f| {
             members(f, &["primary", "online", "lost"]);
             let id = status(&mut f.replicas[1]).node_id;
@@ -309,7 +309,14 @@ fn each_lack_is_named_with_its_remedy() {
         ("10.0.0.3:6379 cannot write its files", |f| {
             set(&mut f.replicas[1].info, "aof_last_write_status", "err")
         }),
-        ("no replica that could", |f| f.replicas.clear()),
+        ("no replica that could", |f| {
+            f.replicas.clear();
+            set(&mut f.primary.info, "connected_slaves", "0");
+        }),
+        ("`replica-announced no`", |f| {
+            f.replicas.clear();
+            set(&mut f.primary.info, "connected_slaves", "2");
+        }),
         ("replica-priority 100", |f| {
             f.replicas.iter_mut().for_each(|n| set(&mut n.info, "slave_priority", "0"))
         }),

@@ -157,6 +157,7 @@ impl Join {
         version::require_readable(&mut node.client, &plan, &mut survey)?;
         if !self.discard_data {
             past::require_no_unused_file(&node.state)?;
+            past::require_no_later_election(&node.state, &plan, &survey)?;
         }
         if plan.follows() {
             past::require_no_other_group(&node.state, &plan, &mut survey)?;

@@ -23,8 +23,11 @@ impl Past {
         let NodeState { follows, detached_from, has_data, has_replicas, .. } = own;
         let primary = survey.node(&plan.primary).map(|node| &node.state);
         let is_awaited = plan.origin == Origin::Awaited;
-        // Its former group has had more elections than this one.
-        if !has_data && !own.is_linked && primary.is_some_and(|primary| own.promised > primary.promised) {
+        // It comes from another group, which has had more elections than this one.
+        let refuses = |primary: &NodeState| {
+            own.promised > primary.promised && (may_discard || !own.is_related_to(primary))
+        };
+        if !has_data && !own.is_linked && primary.is_some_and(refuses) {
             return Ok(Past::Identity);
         }
         if follows.as_ref().is_some_and(|at| plan.is_in_group(at, survey)) {
@@ -76,6 +79,21 @@ impl Past {
             Past::Nothing
         })
     }
+}
+
+/// Fails if the node knows of an election in the group that the chosen primary has missed. The sentinels that name that
+/// primary are outdated then. An empty node counts too, because its last writes may have deleted the keys.
+pub(super) fn require_no_later_election(own: &NodeState, plan: &Plan, survey: &Survey) -> Result<()> {
+    let is_outdated = |primary: &NodeState| own.promised > primary.promised && own.is_related_to(primary);
+    if !own.is_linked && survey.node(&plan.primary).is_some_and(|primary| is_outdated(&primary.state)) {
+        bail!(
+            "the node on this host has taken part in a later election than {}, so it may have writes that the other one lacks. \
+             If this host is a member, start the service tanist-sentinel here, and wait until the group has a primary. Use \
+             --discard-data only if it has run with a copy of the group's data, as in a trial",
+            plan.primary
+        );
+    }
+    Ok(())
 }
 
 /// Fails if the node is empty only because it has not loaded its append-only file. The group's `appendonly yes` would
@@ -185,6 +203,24 @@ mod tests {
             let results =
                 [false, true].map(|discard| Past::of(&scene.own, &plan, &scene.survey, discard).ok());
             assert_eq!(results, [plain, Some(discarding)], "{text}");
+        }
+    }
+
+    #[test]
+    fn node_does_not_follow_a_primary_that_it_has_succeeded() {
+        for (text, is_refused) in [
+            ("3 idle promised=1 ids=a@0,b@100; 1 idle log=a ids=a@0; view 1 seen", true),
+            ("3 of=2 promised=1 log=b after=a; 1 idle log=a; view 1 seen", true),
+            ("3 promised=1 ids=x@0,b@100; 1 log=a ids=a@0 replicas", false),
+            ("3 of=1 promised=1 log=a; 1 promised=1 log=a replicas", false),
+        ] {
+            let mut scene = Scene::of(text);
+            let plan = scene.plan().unwrap();
+            assert_eq!(
+                require_no_later_election(&scene.own, &plan, &scene.survey).is_err(),
+                is_refused,
+                "{text}"
+            );
         }
     }
 

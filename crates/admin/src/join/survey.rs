@@ -255,6 +255,13 @@ impl NodeState {
         [&other.end, &other.previous_end].iter().any(|end| end.id == self.end.id)
     }
 
+    /// Whether the two logs have a common beginning, as far as the nodes remember.
+    pub(super) fn is_related_to(&self, other: &NodeState) -> bool {
+        self.shares_log_with(other)
+            || other.shares_log_with(self)
+            || self.starts.iter().any(|own| other.starts.iter().any(|start| start.id == own.id))
+    }
+
     /// Whether its log contains the whole log of the other node.
     pub(super) fn has_writes_of(&self, other: &NodeState) -> bool {
         let earlier = self.starts.windows(2).map(|pair| (&pair[0].id, pair[1].offset));
