@@ -506,10 +506,11 @@ pub(crate) fn append_dir(text: &str) -> Result<(), &'static str> {
 }
 
 /// Checks `proc-title-template`: text with known `{variables}`, where `{{` is a literal brace. The title must
-/// not be empty when title, socket and file are.
+/// not be empty when title and socket are.
 pub(crate) fn title_template(text: &str) -> Result<(), &'static str> {
-    const NEVER_EMPTY: [&str; 6] = ["listen-addr", "server-mode", "port", "tls-port", "host", "pid"];
-    const MAYBE_EMPTY: [&str; 3] = ["title", "unixsocket", "config-file"];
+    const NEVER_EMPTY: [&str; 7] =
+        ["config-file", "listen-addr", "server-mode", "port", "tls-port", "host", "pid"];
+    const MAYBE_EMPTY: [&str; 2] = ["title", "unixsocket"];
     let bad = Err("template format is invalid or contains unknown variables");
     let (mut rest, mut has_text) = (text, false);
     while let Some(open) = rest.find('{') {

@@ -281,7 +281,7 @@ fn numbers_are_parsed_as_by_valkey() {
 
 #[test]
 fn process_title_needs_known_variables_and_text() {
-    for good in ["{title} {port}", "{{title}}", "a", "{config-file}x", "}"] {
+    for good in ["{title} {port}", "{{title}}", "a", "{config-file}x", "{title} {config-file}", "}"] {
         assert_eq!(set("proc-title-template", good), format!("OK {good}"));
     }
     for bad in ["", "  ", "{title}", "{title} {unixsocket} ", "{bad}", "{", "{title", "{}", "{TITLE}"] {
