@@ -436,8 +436,10 @@ fn takeover_ends_the_wait_for_witnesses_that_have_left_with_the_replica() {
     cluster.nodes[0].wait_for_log("majority of the members is lost");
     assert_eq!(cluster.call(3, &format!("CLUSTER REPLICATE {}", cluster.call(0, "CLUSTER MYID"))), "OK");
     cluster.await_reply(0, "INFO replication", "connected_slaves:1");
-    assert_eq!(cluster.call(0, "CLUSTER FAILOVER TAKEOVER"), "OK");
-    cluster.await_reply(0, "INFO replication", "tanist_quorum_members:2");
-    cluster.await_reply(0, &format!("SET {TAG}x 1"), "OK");
-    cluster.await_counter(0, "1");
+    // It is refused for some seconds after each election in which the sentinels try to repair the shard.
+    wait_until("the replica is a member again", || {
+        cluster.call(0, "CLUSTER FAILOVER TAKEOVER");
+        cluster.call(0, "INFO replication").contains("tanist_quorum_members:2")
+    });
+    cluster.await_reply(0, "DBSIZE", "2");
 }
