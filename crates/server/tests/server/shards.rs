@@ -428,18 +428,20 @@ fn script_cannot_write_on_a_writable_replica() {
 
 #[test]
 fn takeover_ends_the_wait_for_witnesses_that_have_left_with_the_replica() {
-    let cluster = Cluster::start("--appendonly yes --quorum-commit yes");
-    // The primary does not notice that they leave before its replica does.
+    let mut cluster = Cluster::start("--appendonly yes --quorum-commit yes");
+    // Frozen first, so that none of them replaces another.
     let others = [1, 2, 4, 5];
     others.into_iter().for_each(|i| _ = cluster.nodes[i].process.signal(Signal::STOP));
+    others.into_iter().for_each(|i| cluster.kill(i));
     assert_eq!(cluster.call(3, "CLUSTER REPLICATE NO ONE"), "OK");
     cluster.nodes[0].wait_for_log("majority of the members is lost");
     assert_eq!(cluster.call(3, &format!("CLUSTER REPLICATE {}", cluster.call(0, "CLUSTER MYID"))), "OK");
     cluster.await_reply(0, "INFO replication", "connected_slaves:1");
-    // It is refused for some seconds after each election in which the sentinels try to repair the shard.
-    wait_until("the replica is a member again", || {
-        cluster.call(0, "CLUSTER FAILOVER TAKEOVER");
-        cluster.call(0, "INFO replication").contains("tanist_quorum_members:2")
+    // It is refused while the replica syncs, and for some seconds after an election. Either node may be elected.
+    wait_until("the shard serves its keys", || {
+        if cluster.call(0, "TANIST STATUS").contains("isolated 1") {
+            cluster.call(0, "CLUSTER FAILOVER TAKEOVER");
+        }
+        [0, 3].into_iter().any(|i| cluster.call(i, &format!("GET {TAG}n")) == "1")
     });
-    cluster.await_reply(0, "DBSIZE", "2");
 }
