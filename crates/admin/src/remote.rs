@@ -98,6 +98,12 @@ pub struct Group {
     pub name: String,
 }
 
+/// Returns the address of the sentinel of this host's services.
+#[must_use]
+pub fn packaged_sentinel() -> String {
+    crate::sentinels::OwnSentinel::Packaged.find().to_string()
+}
+
 /// Adds the default port of sentinels to an address that has none.
 pub(crate) fn with_sentinel_port(address: &str) -> Result<String, Infallible> {
     let port = Kind::Sentinel.default_port();
@@ -338,7 +344,10 @@ impl Group {
                 return Ok((new, start.elapsed()));
             }
         }
-        Err(anyhow!("no switchover within {} s; {}", limit.as_secs(), switchover.explanation()))
+        let (seconds, why) = (limit.as_secs(), switchover.explanation());
+        Err(anyhow!(
+            "no switchover within {seconds} s; {why}. The last attempt can still complete in the next seconds"
+        ))
     }
 }
 

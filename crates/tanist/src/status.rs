@@ -118,7 +118,10 @@ impl Status {
         if self.dir == Path::new(DEFAULT_DIR) && !self.dir.exists() && is_packaged() {
             bail!(
                 "there is no group in the directory {DEFAULT_DIR}. `{}` shows the group of this host's services",
-                command("status --sentinel 127.0.0.1:26379", Path::new(""))
+                command(
+                    &format!("status --sentinel {}", tanist_admin::remote::packaged_sentinel()),
+                    Path::new("")
+                )
             );
         }
         let layout = Layout::load(&self.dir)?;

@@ -83,6 +83,12 @@ fn unread(config: &ServerConfig, running: &Fields, users: &[&[u8]]) -> Vec<Strin
             && value_of(running, directive) == Some(&default)
     };
     unread.extend(Directive::all().iter().filter(is_unread).map(|directive| directive.name.to_owned()));
+    // A node that listens only on loopback addresses would be opened to all interfaces.
+    let is_local = |bind: &str| bind.split(' ').all(crate::host::is_loopback);
+    let named = config.get("bind").filter(|bind| Some(bind) != defaults.get("bind").as_ref());
+    if running.get("bind").is_some_and(|bind| is_local(bind)) && named.is_some_and(|bind| !is_local(&bind)) {
+        unread.push("bind".to_owned());
+    }
     unread
 }
 
@@ -99,6 +105,13 @@ mod tests {
         let running = [("appendonly", "no"), ("maxmemory", "7"), ("appendfsync", "always"), save];
         let running = running.map(|(name, value)| (name.to_owned(), value.to_owned())).into();
         assert_eq!(unread(&file, &running, &[b"default"]), ["user app", "appendonly"]);
+    }
+
+    #[test]
+    fn address_that_the_node_does_not_listen_on_yet_is_unread() {
+        let file = Loaded::read(b"bind 10.0.0.1 127.0.0.1", &mut |_| Ok(Vec::new())).unwrap().config;
+        let with = |bind: &str| unread(&file, &[("bind".to_owned(), bind.to_owned())].into(), &[]);
+        assert_eq!([with("127.0.0.1 -::1"), with("10.0.0.1 127.0.0.1")], [vec!["bind"], vec![]]);
     }
 
     #[test]

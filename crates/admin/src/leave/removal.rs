@@ -162,6 +162,20 @@ impl Leave {
         if info.number("tanist_quorum_in_sync") < info.number("tanist_quorum_members") {
             bail!("the primary needs its witnesses while the other node is away");
         }
+        // The process of a container handles its signals itself.
+        if self.origin == super::Origin::Operator {
+            let mut second = group.node_account.connect(&primary.to_string())?;
+            crate::signals::on_stop(move || {
+                let is_restored = second.request(&["CONFIG", "SET", SETTING, "yes"]).is_ok();
+                let rest = if is_restored {
+                    String::new()
+                } else {
+                    format!("; set {SETTING} to yes on the primary again")
+                };
+                crate::output::print_stderr(format_args!("tanist: interrupted{rest}"));
+                std::process::exit(130);
+            })?;
+        }
         node.request(&["CONFIG", "SET", SETTING, "no"])?;
         let ended = self.retry(|| {
             let left = node.info("replication")?.number("tanist_quorum_witnesses");
