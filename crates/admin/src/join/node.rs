@@ -57,6 +57,11 @@ pub(super) fn setting(node: &mut Client, name: &str) -> Result<String> {
     Ok(fields(&node.request(&["CONFIG", "GET", name])?).text(name).to_owned())
 }
 
+/// Whether a value of `bind` keeps other hosts out. The command then replaces it.
+pub(super) fn binds_only_loopback(bind: &str) -> bool {
+    bind.split(' ').all(host::is_loopback)
+}
+
 fn save(node: &mut Client) -> Result<()> {
     if !setting(node, "aclfile")?.is_empty() {
         node.request(&["ACL", "SAVE"]).context("the node cannot save its users")?;
@@ -216,7 +221,7 @@ impl LocalNode {
             node.request(&["CONFIG", "SET", "replicate-users", "yes"])?;
         }
         // This comes after the role, or former replicas could copy an empty primary at this address.
-        if setting(node, "bind")?.split(' ').all(host::is_loopback) {
+        if binds_only_loopback(&setting(node, "bind")?) {
             node.request(&["CONFIG", "SET", "bind", "* -::*"])?;
         }
         save(node)

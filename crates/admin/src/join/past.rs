@@ -81,7 +81,7 @@ impl Past {
     }
 }
 
-/// Fails if the node knows of an election in the group that the chosen primary has missed. The sentinels that name that
+/// Fails if the node has taken part in an election that the chosen primary has missed. The sentinels that name that
 /// primary are outdated then. An empty node counts too, because its last writes may have deleted the keys.
 pub(super) fn require_no_later_election(own: &NodeState, plan: &Plan, survey: &Survey) -> Result<()> {
     let is_outdated = |primary: &NodeState| own.promised > primary.promised && own.is_related_to(primary);

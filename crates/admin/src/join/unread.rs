@@ -8,6 +8,7 @@ use tanist_config::{Directive, Loaded, ServerConfig};
 use tanist_runtime::config_dir::ConfigDir;
 use tanist_runtime::durable;
 
+use super::node::binds_only_loopback;
 use super::settings::{is_shared, value_of};
 use crate::client::{Client, Fields, Lookup, Value, fields, items};
 
@@ -84,9 +85,10 @@ fn unread(config: &ServerConfig, running: &Fields, users: &[&[u8]]) -> Vec<Strin
     };
     unread.extend(Directive::all().iter().filter(is_unread).map(|directive| directive.name.to_owned()));
     // A node that listens only on loopback addresses would be opened to all interfaces.
-    let is_local = |bind: &str| bind.split(' ').all(crate::host::is_loopback);
     let named = config.get("bind").filter(|bind| Some(bind) != defaults.get("bind").as_ref());
-    if running.get("bind").is_some_and(|bind| is_local(bind)) && named.is_some_and(|bind| !is_local(&bind)) {
+    if running.get("bind").is_some_and(|bind| binds_only_loopback(bind))
+        && named.is_some_and(|bind| !binds_only_loopback(&bind))
+    {
         unread.push("bind".to_owned());
     }
     unread

@@ -305,7 +305,7 @@ fn replica_from_redis_keeps_its_data_when_its_primary_is_reset() {
     let port = cluster.port_of(1);
     assert_eq!(cluster.call(0, &format!("CLUSTER MEET 127.0.0.1 {port} {}", port + 1)), "OK");
     let shard = cluster.call(0, "CLUSTER MYSHARDID");
-    wait_until("the replica knows of the reset", || {
+    wait_until("the replica has stored the reset", || {
         std::fs::read_to_string(cluster.nodes[1].dir.join("nodes.conf")).is_ok_and(|map| map.contains(&shard))
     });
     assert_ne!(cluster.call(1, "CLUSTER MYSHARDID"), shard);
