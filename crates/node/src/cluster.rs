@@ -53,6 +53,8 @@ pub(crate) struct ClusterState {
     pub(crate) vacant_until: Option<Mono>,
     /// Whether this process has been the primary of its shard, or has received the log of one.
     pub(crate) was_current: bool,
+    /// The shard that the map had for this node when the two were last compared.
+    pub(crate) aligned_shard: Option<ShardId>,
 }
 
 /// Published messages for the other nodes. Like those for local subscribers, they must not reveal a write that can still be

@@ -78,6 +78,7 @@ impl Node {
             logins: Default::default(),
             vacant_until: None,
             was_current: false,
+            aligned_shard: None,
         }));
         Ok(())
     }

@@ -10,24 +10,22 @@ const SHARDS: usize = 3;
 /// A hash tag of the first shard.
 const TAG: &str = "{b}";
 
-struct Cluster {
-    nodes: Vec<Server>,
+pub(super) struct Cluster {
+    pub(super) nodes: Vec<Server>,
     port: u16,
     options: String,
 }
 
 impl Cluster {
     /// Returns when all replicas have their copy, and the first shard has the key `{b}n` with the value 1.
-    fn start(options: &str) -> Cluster {
-        let port = ports::free_block(4 * SHARDS as u16).unwrap();
+    pub(super) fn start(options: &str) -> Cluster {
+        let port = ports::free_block(4 * SHARDS as u16 + 2).unwrap();
         let mut cluster = Cluster { nodes: Vec::new(), port, options: options.to_owned() };
         cluster.nodes = (0..2 * SHARDS).map(|i| cluster.spawn(i, directory("shards"))).collect();
         for (i, slots) in ["0 5460", "5461 10922", "10923 16383"].into_iter().enumerate() {
             assert_eq!(cluster.call(i, &format!("CLUSTER ADDSLOTSRANGE {slots}")), "OK");
         }
-        for i in 1..2 * SHARDS {
-            assert_eq!(cluster.call(i, &format!("CLUSTER MEET 127.0.0.1 {port} {}", port + 1)), "OK");
-        }
+        (1..2 * SHARDS).for_each(|i| cluster.meet(i));
         (0..2 * SHARDS).for_each(|i| cluster.await_reply(i, "CLUSTER INFO", "cluster_known_nodes:6"));
         for i in 0..SHARDS {
             let replicate = format!("CLUSTER REPLICATE {}", cluster.call(i, "CLUSTER MYID"));
@@ -85,33 +83,38 @@ impl Cluster {
         Server::start_in(dir, &options.split_whitespace().chain(["--save", ""]).collect::<Vec<_>>())
     }
 
-    fn port_of(&self, i: usize) -> u16 {
+    /// Lets a node meet the first one.
+    fn meet(&self, i: usize) {
+        assert_eq!(self.call(i, &format!("CLUSTER MEET 127.0.0.1 {} {}", self.port, self.port + 1)), "OK");
+    }
+
+    pub(super) fn port_of(&self, i: usize) -> u16 {
         self.port + 2 * i as u16
     }
 
-    fn connect(&self, i: usize) -> Session {
+    pub(super) fn connect(&self, i: usize) -> Session {
         let mut client = self.nodes[i].connect();
         client.command("AUTH secret");
         client
     }
 
-    fn call(&self, i: usize, line: &str) -> String {
+    pub(super) fn call(&self, i: usize, line: &str) -> String {
         self.call_all(i, &[line])
     }
 
     /// Returns the last reply, or the failure of the connection.
-    fn call_all(&self, i: usize, lines: &[&str]) -> String {
+    pub(super) fn call_all(&self, i: usize, lines: &[&str]) -> String {
         let mut client = self.connect(i);
         let replies = lines.iter().map(|line| client.0.call_line(line).unwrap_or_else(|e| e.to_string()));
         replies.reduce(|_, last| last).unwrap_or_default()
     }
 
-    fn await_reply(&self, i: usize, line: &str, part: &str) {
+    pub(super) fn await_reply(&self, i: usize, line: &str, part: &str) {
         wait_until(&format!("node {i} replies {part} to {line}"), || self.call(i, line).contains(part));
     }
 
     /// Waits until the replica has its copy, and all nodes name both.
-    fn await_roles(&self, primary: usize, replica: usize) {
+    pub(super) fn await_roles(&self, primary: usize, replica: usize) {
         let port = self.port_of(primary);
         self.await_reply(replica, "ROLE", &format!("slave 127.0.0.1 {port} connected"));
         let listed = format!("127.0.0.1 {port} {}", self.call(primary, "CLUSTER MYID"));
@@ -129,17 +132,17 @@ impl Cluster {
         }
     }
 
-    fn kill(&mut self, i: usize) {
+    pub(super) fn kill(&mut self, i: usize) {
         self.nodes[i].process.signal(Signal::KILL);
         self.nodes[i].process.wait().unwrap();
     }
 
-    fn restart(&mut self, i: usize) {
+    pub(super) fn restart(&mut self, i: usize) {
         self.nodes[i] = self.spawn(i, self.nodes[i].dir.clone());
     }
 
     /// Waits until this node serves the counter, which must have this value.
-    fn await_counter(&self, i: usize, value: &str) {
+    pub(super) fn await_counter(&self, i: usize, value: &str) {
         let mut reply = String::new();
         wait_until(&format!("node {i} serves the first shard"), || {
             reply = self.call(i, &format!("GET {TAG}n"));
@@ -444,4 +447,52 @@ fn takeover_ends_the_wait_for_witnesses_that_have_left_with_the_replica() {
         }
         [0, 3].into_iter().any(|i| cluster.call(i, &format!("GET {TAG}n")) == "1")
     });
+}
+
+#[test]
+fn restored_node_that_was_emptied_does_not_replace_the_data_of_the_shard_that_it_joins() {
+    let mut cluster = Cluster::start("");
+    cluster.nodes.push(cluster.spawn(6, directory("shards")));
+    assert_eq!(cluster.call(6, "TANIST RESTORE"), "OK");
+    cluster.meet(6);
+    cluster.await_reply(6, &format!("CLUSTER REPLICATE {}", cluster.call(0, "CLUSTER MYID")), "OK");
+    cluster.await_reply(6, "ROLE", &format!("slave 127.0.0.1 {} connected", cluster.port));
+    assert_eq!([cluster.call(0, "DBSIZE"), cluster.call(6, "DBSIZE")], ["2", "2"]);
+}
+
+#[test]
+fn forgotten_successor_is_not_admitted_to_the_shard_that_has_continued_without_it() {
+    let mut cluster = Cluster::start("--appendonly yes");
+    cluster.kill(0);
+    cluster.await_counter(3, "1");
+    assert_eq!(cluster.call(3, "CLUSTER SAVECONFIG"), "OK");
+    let id = cluster.call(3, "CLUSTER MYID");
+    cluster.kill(3);
+    assert_eq!(cluster.call(1, &format!("CLUSTER FORGET {id}")), "OK");
+    cluster.restart(0);
+    cluster.await_counter(0, "1");
+    assert_eq!(cluster.call(0, &format!("INCR {TAG}n")), "2");
+    // As after many elections. The first node may have won one too.
+    let (file, lead) = (cluster.nodes[3].dir.join("nodes.conf"), format!(":{id}:"));
+    std::fs::write(&file, std::fs::read_to_string(&file).unwrap().replace(&lead, &format!("00{lead}")))
+        .unwrap();
+    cluster.restart(3);
+    cluster.meet(3);
+    cluster.nodes[0].wait_for_log("is not admitted again");
+    cluster.await_counter(0, "2");
+}
+
+#[test]
+fn takeover_continues_a_shard_whose_other_voters_were_forgotten() {
+    let mut cluster = Cluster::start("--quorum-commit yes --cluster-require-full-coverage no");
+    let ids: Vec<String> = (1..2 * SHARDS).map(|i| cluster.call(i, "CLUSTER MYID")).collect();
+    (1..2 * SHARDS).for_each(|i| _ = cluster.nodes[i].process.signal(Signal::STOP));
+    (1..2 * SHARDS).for_each(|i| cluster.kill(i));
+    cluster.await_reply(0, "TANIST STATUS", "isolated 1");
+    // Their replies wait for the majority.
+    let mut clients = ids.iter().map(|id| (cluster.connect(0), id)).collect::<Vec<_>>();
+    clients.iter_mut().for_each(|(client, id)| client.send(format!("CLUSTER FORGET {id}\r\n").as_bytes()));
+    cluster.await_reply(0, "CLUSTER INFO", "cluster_known_nodes:1");
+    assert_eq!(cluster.call(0, "CLUSTER FAILOVER TAKEOVER"), "OK");
+    cluster.await_counter(0, "1");
 }

@@ -258,7 +258,7 @@ fn reach(state: &PersistentState, config: &ServerConfig) -> String {
     if config.cluster_enabled && nodes > 1 {
         return format!(
             "That group is its shard in the cluster of {nodes} nodes in {}. If you only want to test the backup, delete that \
-             file: otherwise this node replaces the original one as soon as that stops.",
+             file and the .state file: otherwise this node replaces the original one as soon as that stops.",
             map.display()
         );
     }

@@ -117,6 +117,7 @@ impl Cluster {
         let epoch = known.unwrap_or_default().max(self.map.own.lead.epoch);
         self.sentinels.request =
             Some(Request { urgency, epoch, until: now.mono + self.settings.failover_timeout });
+        self.sentinels.are_outdated = true;
         self.pursue_request(now.mono);
     }
 
@@ -126,6 +127,7 @@ impl Cluster {
             let text =
                 "Manual failover timed out: this node is not in sync, or the lines above name another cause.";
             self.bus.log(Level::Warning, text.to_owned());
+            self.sentinels.are_outdated = true;
         }
         let shard = self.map.own.shard;
         if let Some((request, running)) = self.sentinels.request.zip(self.sentinels.running.get(&shard)) {
@@ -217,7 +219,8 @@ impl Cluster {
 
     /// Whether this node runs a sentinel for a shard. A node that is alone needs one only to elect itself.
     fn watches(&self, shard: &Shard) -> bool {
-        let needs_election = || !self.member.is_primary && self.health.is_informed();
+        let needs_election =
+            || self.sentinels.request.is_some() || !self.member.is_primary && self.health.is_informed();
         shard.voters().any(|id| id == self.map.own.id) && (shard.voters().count() > 1 || needs_election())
     }
 

@@ -80,6 +80,12 @@ impl Node {
 
     /// Gives this node the group and the role that the map has for it, and reports its state to the map.
     pub(crate) fn align_with_shard(&mut self, now: Now, outs: &mut Outputs) {
+        let Some(cluster) = &mut self.cluster else { return };
+        // CL2: a restore was meant for the shard that this node was in. Its claim would replace the data of the next one.
+        let shard = cluster.core.own().shard;
+        if cluster.aligned_shard.replace(shard).is_some_and(|before| before != shard) {
+            self.repl.end_claim();
+        }
         let Some(cluster) = &self.cluster else { return };
         // A role lasts until a script has ended.
         if cluster.core.has_stored_shard() && !self.is_loading() && !self.scripting.is_suspended() {
