@@ -1,4 +1,4 @@
-//! Bytes on the bus of a cluster, before and after a handshake, and the content of nodes.conf.
+//! Bytes on the bus of a cluster, before and after a handshake, the content of nodes.conf, and the ledger of moves.
 //!
 //! Without the password, nothing may change. Whatever a node with it sends, the file that results must load again.
 #![no_main]
@@ -24,13 +24,18 @@ fuzz_target!(|data: &[u8]| {
     let passwords = if has_password { vec![b"secret".to_vec()] } else { Vec::new() };
     let Some(mut cluster) = open(if mode % 4 == 1 { input } else { FILE }, passwords) else { return };
     cluster.start(std::iter::empty(), now);
+    if cluster.apply_ledger_entry(input, now) {
+        let ledger = cluster.encode_ledger();
+        cluster.load_ledger(ledger.as_deref().map(str::as_bytes), now);
+        assert_eq!(cluster.encode_ledger(), ledger);
+    }
     let (before, link) = (cluster.describe_nodes(Viewer::default()), cluster.accept([10, 0, 0, 1].into(), None, now));
     let mut bytes = Vec::new();
     if has_password {
         bytes.extend_from_slice(input);
     } else if mode % 4 > 1 {
         // Lines of words reach the messages sooner than raw bytes.
-        let purpose = ["control", "meet", "messages"][usize::from(mode / 4 % 3)];
+        let purpose = ["control", "meet", "messages", "move"][usize::from(mode / 4 % 4)];
         encode_command(&mut bytes, &[b"HELLO", OTHER, OTHER, OTHER, purpose.as_bytes()]);
         for line in input.split(|byte| *byte == b'\n').take(8) {
             encode_command(&mut bytes, &line.split(|byte| *byte == b' ').collect::<Vec<_>>());

@@ -150,7 +150,7 @@ impl World {
         let agrees = |core: &Cluster| match core.route(slot) {
             Route::Here => core.own().id == owner,
             Route::Moved(record) => record.id == owner,
-            Route::Unassigned => false,
+            _ => false,
         };
         assert!(self.nodes.iter().all(agrees), "the maps differ");
         idle(self) - start

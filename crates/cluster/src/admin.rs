@@ -47,10 +47,25 @@ pub enum Refusal {
     #[error("Master is down or failed, please use CLUSTER FAILOVER FORCE")]
     PrimaryIsDown,
     #[error(
-        "This version cannot move slots. For a slot without keys, send CLUSTER DELSLOTS to its owner, and then CLUSTER \
-         ADDSLOTS to the new one"
+        "Slot {0} belongs to another node, which replies. To move it, send CLUSTER MIGRATESLOTS to that node"
     )]
-    Move,
+    OtherOwner(HashSlot),
+    #[error("I'm not the owner of hash slot {0}")]
+    NotOwner(HashSlot),
+    #[error("I'm already the owner of hash slot {0}")]
+    AlreadyOwner(HashSlot),
+    #[error("I am already migrating slot {0}.")]
+    Moving(HashSlot),
+    #[error("Slots are already served by the target node.")]
+    SameShard,
+    #[error("The slots must all belong to one other node")]
+    NoSingleSource,
+    #[error("Only a primary can move slots")]
+    ReplicaAsMover,
+    #[error("The node {0} runs a version that cannot move slots. Upgrade all nodes first")]
+    CannotMove(NodeId),
+    #[error("Can't assign hashslot {0} to a different node while I still hold keys for this hash slot.")]
+    HasKeys(HashSlot),
 }
 
 /// What `CLUSTER RESET` keeps.
@@ -66,7 +81,9 @@ pub enum Reset {
 impl Cluster {
     /// Takes slots that have no owner.
     pub fn add_slots(&mut self, slots: &[HashSlot], now: Now) -> Result<(), Refusal> {
-        if let Some(slot) = slots.iter().find(|slot| self.map.owner(**slot).is_some()) {
+        if let Some(slot) =
+            slots.iter().find(|slot| self.map.owner(**slot).is_some() || self.has_partial_copy(**slot))
+        {
             return Err(Refusal::Assigned(*slot));
         }
         if !self.leads() {
@@ -84,9 +101,12 @@ impl Cluster {
         }
         let is_alive =
             |owner: NodeId| owner != self.map.own.id && self.health.condition(owner) < Condition::Suspected;
-        if slots.iter().filter_map(|slot| self.map.owner(*slot)).any(|owner| is_alive(owner.id)) {
-            return Err(Refusal::Move);
+        if let Some(slot) =
+            slots.iter().find(|slot| self.map.owner(**slot).is_some_and(|owner| is_alive(owner.id)))
+        {
+            return Err(Refusal::OtherOwner(*slot));
         }
+        self.give_up_gained(&slots.iter().copied().collect());
         let removals = || slots.iter().map(|slot| (*slot, None));
         if slots.iter().any(|slot| self.map.own.claims.get(*slot).is_some()) {
             self.map.own.claims.change(removals());
@@ -101,26 +121,6 @@ impl Cluster {
         }
         self.bus.actions.push(Action::SlotsLost);
         self.changed(now);
-        Ok(())
-    }
-
-    /// Makes `node` the owner of a slot, if that needs no move: it is the owner already, or it is this node and the slot has
-    /// no owner that replies.
-    pub fn set_owner(&mut self, slot: HashSlot, node: NodeId, now: Now) -> Result<(), Refusal> {
-        if !self.map.leads(self.map.record(node).ok_or(Refusal::UnknownNode(node))?) {
-            return Err(Refusal::ReplicaAsOwner);
-        }
-        match self.map.owner(slot).map(|owner| owner.id) {
-            Some(owner) if owner == node => {}
-            Some(owner) if self.health.condition(owner) < Condition::Suspected => return Err(Refusal::Move),
-            // Tools send the command to all nodes. The new owner publishes its claim itself.
-            _ if node != self.map.own.id => {}
-            _ if !self.leads() => return Err(Refusal::NotPrimary),
-            _ => {
-                self.map.claim(&[slot]);
-                self.changed(now);
-            }
-        }
         Ok(())
     }
 

@@ -1,7 +1,7 @@
 //! Sets of slots, each slot with a generation.
 
 use std::fmt;
-use tanist_types::HashSlot;
+use tanist_types::{HashSlot, SlotRange, SlotSet};
 
 /// Counts the changes of a slot's owner. Of two claims, the one with the higher generation wins.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -12,42 +12,6 @@ impl Generation {
 
     pub(crate) fn after(known: Option<Generation>) -> Generation {
         known.map_or(Generation::FIRST, |known| Generation(known.0.saturating_add(1)))
-    }
-}
-
-/// The slots from `first` to `last`, with both.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[allow(missing_docs)]
-pub struct SlotRange {
-    pub first: HashSlot,
-    pub last: HashSlot,
-}
-
-impl SlotRange {
-    /// Iterates over its slots.
-    pub fn slots(self) -> impl Iterator<Item = HashSlot> {
-        (self.first.number()..=self.last.number()).filter_map(HashSlot::new)
-    }
-
-    pub(crate) fn len(self) -> usize {
-        self.last.index() + 1 - self.first.index()
-    }
-
-    /// Parses `5` or `5-9`.
-    pub(crate) fn parse(text: &str) -> Option<SlotRange> {
-        let (first, last) = text.split_once('-').unwrap_or((text, text));
-        let slot = |text: &str| HashSlot::new(text.parse().ok()?);
-        Some(SlotRange { first: slot(first)?, last: slot(last)? }).filter(|range| range.first <= range.last)
-    }
-}
-
-impl fmt::Display for SlotRange {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if self.first == self.last {
-            write!(f, "{}", self.first)
-        } else {
-            write!(f, "{}-{}", self.first, self.last)
-        }
     }
 }
 
@@ -88,6 +52,39 @@ impl Claims {
     /// The ranges must ascend.
     pub(crate) fn of(ranges: impl IntoIterator<Item = (SlotRange, Option<Generation>)>) -> Claims {
         Claims(runs(ranges))
+    }
+
+    pub(crate) const fn new() -> Claims {
+        Claims(Vec::new())
+    }
+
+    pub(crate) fn of_slots(slots: &SlotSet, generation: Generation) -> Claims {
+        Claims::of(slots.ranges().map(|range| (range, Some(generation))))
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Keeps the higher generation of each slot.
+    pub(crate) fn raise(&mut self, other: &Claims) {
+        if !other.is_empty() {
+            let pieces = pieces([&*self, other].into_iter()).into_iter();
+            *self =
+                Claims::of(pieces.map(|piece| (piece, self.get(piece.first).max(other.get(piece.first)))));
+        }
+    }
+
+    /// Returns the highest generation of any of these slots.
+    pub(crate) fn highest(&self, slots: &SlotSet) -> Option<Generation> {
+        let is_touched =
+            |range: &SlotRange| slots.first_from(range.first).is_some_and(|slot| slot <= range.last);
+        self.0.iter().filter(|(range, _)| is_touched(range)).map(|(_, generation)| *generation).max()
+    }
+
+    /// Returns the slots whose generation is not below this one.
+    pub(crate) fn since(&self, generation: Generation) -> SlotSet {
+        self.0.iter().filter(|(_, own)| *own >= generation).map(|(range, _)| *range).collect()
     }
 
     pub(crate) fn ranges(&self) -> impl Iterator<Item = (SlotRange, Generation)> {

@@ -50,10 +50,10 @@ impl Viewer {
         }
     }
 
-    /// Returns the error that sends the client to the owner of a slot.
+    /// Returns the error that sends the client to the owner of a slot. `code` is `MOVED` or `ASK`.
     #[must_use]
-    pub fn redirection(self, slot: HashSlot, owner: &Record) -> String {
-        format!("MOVED {slot} {}:{}", self.endpoint(&owner.address), self.port(&owner.address))
+    pub fn redirection(self, code: &str, slot: HashSlot, owner: &Record) -> String {
+        format!("{code} {slot} {}:{}", self.endpoint(&owner.address), self.port(&owner.address))
     }
 }
 
@@ -141,6 +141,9 @@ impl Cluster {
             primary.unwrap_or(record).config_epoch.0
         );
         self.map.ranges_of(*id).for_each(|range| _ = write!(text, " {range}"));
+        if *id == self.map.own.id {
+            text += &self.describe_open_slots();
+        }
         text
     }
 
@@ -254,7 +257,7 @@ impl Cluster {
         };
         let (assigned, suspected, failed) =
             (owners.values().sum(), slots_in(Condition::Suspected), slots_in(Condition::Failed));
-        let counts: [(&str, usize); 10] = [
+        let counts: [(&str, usize); 12] = [
             ("cluster_slots_assigned", assigned),
             ("cluster_slots_ok", assigned - suspected - failed),
             ("cluster_slots_pfail", suspected),
@@ -265,6 +268,8 @@ impl Cluster {
             ("cluster_voting_nodes_fail", owners_in(Condition::Failed).count()),
             ("cluster_known_nodes", self.map.others.len() + 1),
             ("cluster_size", owners.len()),
+            ("cluster_slots_moving", self.moving_slots().len()),
+            ("cluster_slots_undecided", self.undecided_slots().len()),
         ];
         let numbers = [
             ("cluster_current_epoch", self.map.current_epoch.0),

@@ -28,6 +28,8 @@ pub(crate) struct Contact {
     pub(crate) suspects: Vec<NodeId>,
     /// The end of its log, by its last reply.
     pub(crate) offset: LogPos,
+    /// Its last reply was that of a version without hand-overs of slots.
+    pub(crate) cannot_move: bool,
 }
 
 /// The contacts with all other nodes.

@@ -10,7 +10,7 @@
 //!
 //! Modules from the bottom up: `claims`, `shard`, `record`, `map`, `witnesses`, `nodes_file`, `votes_file`, `message`,
 //! `proof`, `health`, `bus` (connections), `cluster` (the state, its changes by other nodes, and the sentinels), `admin`
-//! (changes by the operator), `describe` (replies).
+//! (changes by the operator), `moves` (slots that move to another shard with their keys), `describe` (replies).
 
 #![forbid(unsafe_code)]
 
@@ -22,6 +22,7 @@ mod describe;
 mod health;
 mod map;
 mod message;
+mod moves;
 mod nodes_file;
 mod proof;
 mod record;
@@ -32,11 +33,12 @@ mod witnesses;
 
 pub use admin::{Refusal, Reset};
 pub use bus::{Action, Level, LinkId, Service};
-pub use claims::SlotRange;
 pub use cluster::{Cluster, Mates, Member, Place, Primary, Route, SaveId};
 pub use describe::{EndpointKind, Viewer};
+pub use moves::{Direction, Job, JobId, JobState, Progress, Store, Work};
 pub use nodes_file::{FileError, MAX_FILE_SIZE};
 pub use record::{Address, Record};
 pub use settings::Settings;
 pub use shard::{Ticket, group_name, shard_of_group};
 pub use tanist_sentinel::core::Urgency;
+pub use tanist_types::SlotRange;

@@ -3,11 +3,11 @@
 //! A slot belongs to the shard whose claim has the highest generation, then the highest config epoch, then the highest
 //! shard id, and is served by the primary of that shard. A shard drops its claims that have lost.
 
-use crate::claims::{Claims, Generation, SlotRange, pieces, runs};
+use crate::claims::{Claims, Generation, pieces, runs};
 use crate::record::Record;
 use crate::shard::Shard;
 use std::collections::BTreeMap;
-use tanist_types::{ConfigEpoch, HashSlot, NodeId, ShardId};
+use tanist_types::{ConfigEpoch, HashSlot, NodeId, ShardId, SlotRange, SlotSet};
 
 /// Maximum number of nodes. Further ones are ignored.
 pub(crate) const MAX_NODES: usize = 1024;
@@ -45,8 +45,8 @@ pub(crate) struct Map {
     owners: Vec<(SlotRange, NodeId)>,
     /// The number of slots of each node that has some.
     sizes: BTreeMap<NodeId, usize>,
-    /// A bit for each slot of this node.
-    own_slots: Box<[u64; HashSlot::COUNT / 64]>,
+    /// The slots of this node.
+    own_slots: SlotSet,
 }
 
 impl Map {
@@ -61,7 +61,7 @@ impl Map {
             generations: Claims::default(),
             owners: Vec::new(),
             sizes: BTreeMap::new(),
-            own_slots: Box::new([0; HashSlot::COUNT / 64]),
+            own_slots: SlotSet::new(),
         };
         map.form_shards();
         map
@@ -100,7 +100,7 @@ impl Map {
 
     #[inline]
     pub(crate) fn is_own(&self, slot: HashSlot) -> bool {
-        self.own_slots[slot.index() / 64] >> (slot.index() % 64) & 1 == 1
+        self.own_slots.contains(slot)
     }
 
     pub(crate) fn owner(&self, slot: HashSlot) -> Option<&Record> {
@@ -114,6 +114,19 @@ impl Map {
 
     pub(crate) fn ranges_of(&self, id: NodeId) -> impl Iterator<Item = SlotRange> + Clone {
         self.owners.iter().filter(move |(_, owner)| *owner == id).map(|(range, _)| *range)
+    }
+
+    pub(crate) fn slots_of(&self, id: NodeId) -> SlotSet {
+        self.ranges_of(id).collect()
+    }
+
+    pub(crate) fn own_slots(&self) -> &SlotSet {
+        &self.own_slots
+    }
+
+    /// Returns the primary of a shard.
+    pub(crate) fn primary_in(&self, shard: ShardId) -> Option<&Record> {
+        self.record(self.shards.get(&shard)?.primary()?)
     }
 
     /// Returns the number of slots of each node that has some.
@@ -165,6 +178,30 @@ impl Map {
             self.own.claims.change(lost);
             self.own.revise();
         }
+    }
+
+    /// Changes this node's claims as the hand-overs of its shard demand: it has `gained` some slots, and others are `gone`.
+    /// A later generation in the map overrides both. Returns whether the claims have changed.
+    pub(crate) fn adopt(&mut self, gained: &Claims, gone: &Claims) -> bool {
+        self.generations.raise(gone);
+        let claim = |slot| {
+            let is_open = |generation: &Generation| {
+                let is_rival = |owner: &Record| {
+                    owner.shard != self.own.shard && owner.claims.get(slot) >= Some(*generation)
+                };
+                self.generations.get(slot) <= Some(*generation) && !self.owner(slot).is_some_and(is_rival)
+            };
+            let claim = self.own.claims.get(slot).max(gained.get(slot).filter(is_open));
+            claim.filter(|claim| Some(*claim) > gone.get(slot))
+        };
+        let pieces = pieces([&self.own.claims, &self.generations, gained, gone].into_iter());
+        let claims = Claims::of(pieces.into_iter().map(|piece| (piece, claim(piece.first))));
+        let has_changed = claims != self.own.claims;
+        if has_changed {
+            self.own.claims = claims;
+            self.own.revise();
+        }
+        has_changed
     }
 
     pub(crate) fn was_never_owned(&self, slot: HashSlot) -> bool {
@@ -226,18 +263,15 @@ impl Map {
         self.current_epoch =
             self.records().map(|record| record.config_epoch).fold(self.current_epoch, Ord::max);
         self.sizes.clear();
-        self.own_slots.fill(0);
+        self.own_slots = self.slots_of(self.own.id);
         for &(range, id) in &self.owners {
-            *self.sizes.entry(id).or_default() += range.len();
-            if id == self.own.id {
-                range.slots().for_each(|slot| self.own_slots[slot.index() / 64] |= 1 << (slot.index() % 64));
-            }
+            *self.sizes.entry(id).or_default() += range.count();
         }
         if !self.leads(&self.own) {
             return Vec::new();
         }
         let lost: Vec<HashSlot> =
-            self.own.claims.iter().map(|(slot, _)| slot).filter(|slot| !self.is_own(*slot)).collect();
+            self.own.claims.since(Generation(0)).without(&self.own_slots).iter().collect();
         if !lost.is_empty() {
             self.own.claims.change(lost.iter().map(|&slot| (slot, None)));
             self.own.revise();

@@ -4,12 +4,13 @@
 //! acceptor: CHALLENGE node run nonce
 //! dialer:   HELLO node run nonce purpose proof proof
 //! acceptor: WELCOME proof proof | REFUSED reason
-//! then:     RECORD ... | BAN node count | PING digest suspects inventory | INVENTORY marks | PONG digest offset
-//!           | PUBLISH channel payload | VOTES shard bytes
+//! then:     RECORD ... | BAN node count | PING digest suspects inventory | INVENTORY marks | PONG digest offset moves
+//!           | PUBLISH channel payload | VOTES shard bytes | MOVE ... (see `moves::message`)
 //! ```
 
 use crate::claims::Claims;
 use crate::map::{Ban, MAX_NODES};
+use crate::moves::{self, Notice, Transfer};
 use crate::proof::{MAX_PROOFS, Party};
 use crate::record::{Address, Record, Version};
 use crate::shard::{Lead, Process, Revision};
@@ -29,6 +30,8 @@ pub(crate) enum Purpose {
     Messages,
     /// The requests of one sentinel to another one, and their replies.
     Votes,
+    /// The keys of one hand-over of slots.
+    Move,
 }
 
 impl Purpose {
@@ -38,6 +41,7 @@ impl Purpose {
             Purpose::Control => "control",
             Purpose::Messages => "messages",
             Purpose::Votes => "votes",
+            Purpose::Move => "move",
         }
     }
 }
@@ -81,8 +85,14 @@ pub(crate) enum Message {
     },
     /// The records and bans that the sender has.
     Inventory(BTreeSet<Mark>),
-    /// The position is the end of the sender's log.
-    Pong(Digest, LogPos),
+    /// `offset` is the end of the sender's log. `moves_slots`: its version can take part in hand-overs.
+    Pong {
+        digest: Digest,
+        offset: LogPos,
+        moves_slots: bool,
+    },
+    Transfer(Transfer),
+    Notice(Notice),
     /// Whole commands or replies of the sentinels of a shard.
     Votes(ShardId, Vec<u8>),
     Publish {
@@ -93,11 +103,11 @@ pub(crate) enum Message {
     Unknown,
 }
 
-fn text(word: Option<&[u8]>) -> Option<&str> {
+pub(crate) fn text(word: Option<&[u8]>) -> Option<&str> {
     std::str::from_utf8(word?).ok()
 }
 
-fn parsed<T: FromStr>(word: Option<&[u8]>) -> Option<T> {
+pub(crate) fn parsed<T: FromStr>(word: Option<&[u8]>) -> Option<T> {
     text(word)?.parse().ok()
 }
 
@@ -113,7 +123,8 @@ impl Message {
             b"CHALLENGE" => Message::Challenge(party()?),
             b"HELLO" => {
                 let mut all =
-                    [Purpose::Meet, Purpose::Control, Purpose::Messages, Purpose::Votes].into_iter();
+                    [Purpose::Meet, Purpose::Control, Purpose::Messages, Purpose::Votes, Purpose::Move]
+                        .into_iter();
                 let purpose = all.find(|purpose| word(4) == Some(purpose.word().as_bytes()))?;
                 Message::Hello { dialer: party()?, purpose, proofs: proofs(5) }
             }
@@ -152,7 +163,12 @@ impl Message {
                 let (marks, []) = word(1)?.as_chunks() else { return None };
                 Message::Inventory(marks.iter().map(|bytes| Mark(u64::from_be_bytes(*bytes))).collect())
             }
-            b"PONG" => Message::Pong(Digest(parsed(word(1))?), LogPos(parsed(word(2)).unwrap_or(0))),
+            b"PONG" => Message::Pong {
+                digest: Digest(parsed(word(1))?),
+                offset: LogPos(parsed(word(2)).unwrap_or(0)),
+                moves_slots: word(3).is_some(),
+            },
+            b"MOVE" => moves::parse_message(args)?,
             b"VOTES" => Message::Votes(parsed(word(1))?, word(2)?.to_vec()),
             b"PUBLISH" => Message::Publish { channel: word(1)?.to_vec(), payload: word(2)?.to_vec() },
             _ => Message::Unknown,
@@ -197,7 +213,13 @@ impl Message {
                 let bytes: Vec<u8> = marks.iter().flat_map(|mark| mark.0.to_be_bytes()).collect();
                 return encode_command(out, &[&b"INVENTORY"[..], &bytes]);
             }
-            Message::Pong(digest, end) => ("PONG", vec![digest.0.to_string(), end.to_string()], Vec::new()),
+            Message::Pong { digest, offset, moves_slots } => (
+                "PONG",
+                vec![digest.0.to_string(), offset.to_string()],
+                Vec::from_iter(moves_slots.then_some(&b"m"[..])),
+            ),
+            Message::Transfer(transfer) => return transfer.encode(out),
+            Message::Notice(notice) => return notice.encode(out),
             Message::Votes(shard, bytes) => ("VOTES", vec![shard.to_string()], vec![bytes]),
             Message::Publish { channel, payload } => ("PUBLISH", Vec::new(), vec![channel, payload]),
             Message::Unknown => return,

@@ -3,13 +3,13 @@
 //! Tanist adds variables, which Redis skips: `generations` of the slots, the revisions and leads of the `shards`, and
 //! `forgotten` ids.
 
-use crate::claims::{Claims, Generation, SlotRange};
+use crate::claims::{Claims, Generation};
 use crate::map::{Ban, MAX_NODES, Map};
 use crate::record::{Address, Record};
 use crate::shard::{Lead, Revision};
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
-use tanist_types::{ConfigEpoch, HashSlot, NodeId, ShardId};
+use tanist_types::{ConfigEpoch, HashSlot, NodeId, ShardId, SlotRange};
 
 /// Maximum size of the file in bytes.
 pub const MAX_FILE_SIZE: u64 = 4 << 20;

@@ -31,6 +31,8 @@ pub struct Settings {
     pub failover_timeout: Duration,
     /// Whether this node replaces its primary only on request.
     pub stays_replica: bool,
+    /// Maximum number of ended jobs that are kept for the operator.
+    pub max_ended_jobs: usize,
     /// The renamed commands, in upper case, with their new names.
     pub renames: std::collections::BTreeMap<String, String>,
 }

@@ -384,8 +384,10 @@ directives! {
     "cluster-require-full-coverage" [] cluster_require_full_coverage: bool = true, Bool, Runtime, Active;
     /// Milliseconds without heartbeats after which the primary of a shard is replaced; 0 leaves that to `cluster-node-timeout`.
     "cluster-silent-after" [] cluster_silent_after: u32 = 0, Int::new(0, I32_MAX), Runtime, Active;
-    "cluster-slot-migration-log-max-len" [] cluster_slot_migration_log_max_len: u64 = 1000, Int::new(0, i64::MAX), Runtime, NoEffect;
-    "cluster-slot-stats-enabled" [] cluster_slot_stats_enabled: bool = false, Bool, Runtime, NoEffect;
+    /// Number of ended moves of slots that `CLUSTER GETSLOTMIGRATIONS` lists.
+    "cluster-slot-migration-log-max-len" [] cluster_slot_migration_log_max_len: u64 = 1000, Int::new(0, i64::MAX), Runtime, Active;
+    /// Whether `CLUSTER SLOT-STATS` counts the processor time and the traffic of each slot.
+    "cluster-slot-stats-enabled" [] cluster_slot_stats_enabled: bool = false, Bool, Runtime, Active;
     "slot-migration-max-failover-repl-bytes" [] slot_migration_max_failover_repl_bytes: i64 = 0, MemoryOrNone, Runtime, NoEffect;
 
     // Data, expiry and memory

@@ -2,6 +2,7 @@
 
 use crate::entry::Entry;
 use crate::index::KeyHasher;
+use crate::masks::Masks;
 use crate::snapshot::DbSlot;
 use crate::store::Store;
 use tanist_collections::KeyHash;
@@ -204,6 +205,7 @@ impl Db {
         &mut self,
         now: UnixMs,
         budget: usize,
+        masks: &Masks,
         report: &mut dyn FnMut(Entry<'_>),
     ) -> ExpireProgress {
         let mut progress = ExpireProgress::default();
@@ -215,6 +217,7 @@ impl Db {
                 progress.examined += 1;
                 match entry.expiry() {
                     Some(at) if at > now => ttl_ms += at.0.abs_diff(now.0) as u128,
+                    _ if masks.freezes(entry.key()) => {}
                     _ => {
                         progress.expired += 1;
                         report(entry);

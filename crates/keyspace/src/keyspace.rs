@@ -1,14 +1,15 @@
 //! All databases, and operations on several of them: `MOVE`, `COPY`, `SWAPDB`, `FLUSHALL`, snapshots.
 
 use crate::access::{Access, AccessOnWrite};
-use crate::db::{Db, ExpireProgress};
+use crate::db::{Cursor, Db, ExpireProgress};
 use crate::entry::{Entry, OwnedEntry};
 use crate::index::{KeyHasher, KeyOrder};
+use crate::masks::Masks;
 use crate::snapshot::{self, Snapshot, SnapshotPart, SnapshotProgress};
 use crate::store::Store;
 use crate::write::{DbMut, Writer};
 use tanist_collections::{DeferredFree, EncodingPolicy, KeyHash, Seed};
-use tanist_types::{DbIndex, UnixMs};
+use tanist_types::{DbIndex, HashSlot, Rng, SlotSet, UnixMs};
 
 /// Memory that is no longer used. Drop it to free it, on any thread.
 #[derive(Debug, Default)]
@@ -59,6 +60,7 @@ pub struct Keyspace {
     deferred_free: Vec<OwnedEntry>,
     /// Keys created since the last [`Keyspace::take_created`]; `None` if they are not recorded.
     created: Option<CreatedKeys>,
+    masks: Masks,
 }
 
 impl Keyspace {
@@ -87,6 +89,7 @@ impl Keyspace {
             garbage: Vec::new(),
             deferred_free: Vec::new(),
             created: None,
+            masks: Masks::default(),
         }
     }
 
@@ -190,6 +193,48 @@ impl Keyspace {
     #[must_use]
     pub fn total_keys(&self) -> usize {
         self.dbs.iter().map(Db::len).sum()
+    }
+
+    /// Returns the number of keys in a slot, over all databases.
+    #[must_use]
+    pub fn slot_len(&self, slot: HashSlot) -> usize {
+        self.dbs.iter().map(|db| db.slot_len(slot)).sum()
+    }
+
+    /// The slots that are hidden or frozen.
+    #[inline]
+    #[must_use]
+    pub fn masks(&self) -> &Masks {
+        &self.masks
+    }
+
+    /// Replaces the masks. They stay when the data is flushed or replaced.
+    pub fn set_masks(&mut self, masks: Masks) {
+        self.masks = masks;
+    }
+
+    /// Returns the number of keys in a database that are not hidden.
+    #[must_use]
+    pub fn visible_len(&self, index: DbIndex) -> usize {
+        let db = self.db(index);
+        db.len() - self.masks.hidden.iter().map(|slot| db.slot_len(slot)).sum::<usize>()
+    }
+
+    /// Returns a random entry that is not hidden; `None` if the database has none.
+    pub fn random_visible(&self, index: DbIndex, rng: &mut Rng) -> Option<Entry<'_>> {
+        const TRIES: usize = 16;
+        let db = self.db(index);
+        let drawn = (0..TRIES).map_while(|_| db.random(rng)).find(|entry| !self.masks.hides(entry.key()));
+        if drawn.is_some() || db.is_empty() {
+            return drawn;
+        }
+        let visible =
+            HashSlot::all().filter(|slot| db.slot_len(*slot) > 0 && !self.masks.hidden.contains(*slot));
+        let visible: Vec<HashSlot> = visible.collect();
+        let slot = *visible.get(rng.below(visible.len().max(1) as u64) as usize)?;
+        let mut first = None;
+        db.scan_slot(slot, Cursor(0), 1, &mut |entry| _ = first.get_or_insert_with(|| entry.key().to_vec()));
+        first.and_then(|key| db.find(&key, self.hash(&key)))
     }
 
     /// Whether any hash has fields that expire.
@@ -307,7 +352,7 @@ impl Keyspace {
     }
 
     /// Runs one step of active expiry: checks about `budget` entries with an expiry, continuing after the
-    /// last step, and reports those that have expired at `now`. The node removes them through the log.
+    /// last step, and reports those that have expired at `now`. The node removes them through the log. Frozen keys are skipped.
     pub fn expired(
         &mut self,
         index: DbIndex,
@@ -315,7 +360,7 @@ impl Keyspace {
         budget: usize,
         report: &mut dyn FnMut(Entry<'_>),
     ) -> ExpireProgress {
-        self.dbs[index.index()].expired(now, budget, report)
+        self.dbs[index.index()].expired(now, budget, &self.masks, report)
     }
 
     /// Starts a snapshot of the current data. Collections over `piece_threshold` bytes are emitted in pieces,
@@ -323,7 +368,14 @@ impl Keyspace {
     /// [`Keyspace::snapshot_abort`] first to free it in the background.
     pub fn snapshot_begin(&mut self, piece_threshold: usize) {
         drop(self.snapshot_abort());
-        self.snapshot = Some(Snapshot::begin(&mut self.dbs, piece_threshold));
+        self.snapshot = Some(Snapshot::begin(&mut self.dbs, None, piece_threshold));
+    }
+
+    /// Like [`Keyspace::snapshot_begin`], for the keys of some slots. The keys must be in [`KeyOrder::Slot`]. The counts of
+    /// the snapshot are those of the whole databases.
+    pub fn snapshot_begin_slots(&mut self, slots: SlotSet, piece_threshold: usize) {
+        drop(self.snapshot_abort());
+        self.snapshot = Some(Snapshot::begin(&mut self.dbs, Some(slots), piece_threshold));
     }
 
     /// Whether a snapshot is active.

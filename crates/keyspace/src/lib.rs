@@ -6,7 +6,7 @@
 //!
 //! Modules from the bottom up: `access` (LRU and LFU bits), `value` and `object` (what a key can hold), `entry`
 //! (key and value in one allocation), `index` (the order of keys), `store` (the table that owns the entries, and the index of those with an
-//! expiry), `db` (reads) and `write`, `snapshot`, `keyspace`, `bulk` (loading). Only `entry` and `store` have unsafe
+//! expiry), `db` (reads) and `write`, `snapshot`, `masks`, `keyspace`, `bulk` (loading). Only `entry` and `store` have unsafe
 //! code.
 
 #![deny(unsafe_code)]
@@ -21,6 +21,7 @@ mod db;
 mod entry;
 mod index;
 mod keyspace;
+mod masks;
 mod object;
 mod snapshot;
 mod store;
@@ -33,6 +34,7 @@ pub use db::{Cursor, Db, ExpireProgress};
 pub use entry::{Entry, OwnedEntry};
 pub use index::KeyOrder;
 pub use keyspace::{Garbage, Keyspace};
+pub use masks::Masks;
 pub use object::{Object, Typed};
 pub use snapshot::{CollectionHead, CollectionInfo, Piece, SnapshotPart, SnapshotProgress};
 pub use tanist_collections::{self as collections, Collection, EncodingPolicy, KeyHash};

@@ -1,10 +1,11 @@
 //! This node's part in a cluster: the map, and the replies and messages that wait because of it.
 
 use crate::clients::session::{Session, SessionId};
+use crate::stats::slots::SlotLoads;
 use std::collections::{BTreeMap, VecDeque};
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
-use tanist_cluster::{Address, Cluster, EndpointKind, Mates, SaveId, Settings, Viewer};
+use tanist_cluster::{Address, Cluster, EndpointKind, JobId, Mates, SaveId, Settings, Viewer};
 use tanist_config::ServerConfig;
 use tanist_config::choice::EndpointType;
 use tanist_text::lossless;
@@ -44,6 +45,9 @@ pub(crate) struct ClusterState {
     pub(crate) writing: SaveId,
     /// The replies that wait until the file has a state.
     pub(crate) unsaved: Vec<(SaveId, SessionId, Vec<u8>)>,
+    /// The sessions whose reply is the result of a job.
+    pub(crate) job_waiters: Vec<(JobId, SessionId)>,
+    pub(crate) slot_loads: SlotLoads,
     pub(crate) outbox: Outbox,
     /// The nodes that may be members of quorum commit.
     pub(crate) mates: Mates,
@@ -146,6 +150,7 @@ pub(crate) fn settings(config: &ServerConfig, bus_port: Option<u16>) -> Settings
         silent_after: Duration::from_millis(config.cluster_silent_after.into()),
         failover_timeout: Duration::from_millis(config.cluster_manual_failover_timeout.into()),
         stays_replica: config.cluster_replica_no_failover,
+        max_ended_jobs: usize::try_from(config.cluster_slot_migration_log_max_len).unwrap_or(usize::MAX),
         renames: renames.collect(),
         passwords: passwords.map(|password| lossless::bytes(password).into_owned()).collect(),
         node_timeout: Duration::from_millis(config.cluster_node_timeout.min(u32::MAX.into())),

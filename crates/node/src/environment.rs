@@ -41,7 +41,8 @@ impl Environment for NodeEnvironment<'_> {
     }
 
     fn may_expire(&self) -> bool {
-        may_expire(self.config, self.log, self.repl)
+        // The source of imported slots sends the removals.
+        may_expire(self.config, self.log, self.repl) && !self.session.is_primary()
     }
 
     fn is_paused_for_expiry(&self) -> bool {

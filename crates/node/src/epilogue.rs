@@ -5,6 +5,7 @@ use crate::commit::{Copies, Positions};
 use crate::input::Stopped;
 use crate::node::Node;
 use crate::output::Outputs;
+use tanist_cluster::Work;
 use tanist_types::Now;
 
 impl Node {
@@ -17,6 +18,7 @@ impl Node {
         if self.has_ready_clients() {
             self.serve_ready(now, &Stopped(now.mono), outs);
         }
+        self.advance_moves(Work::Decisions, now, outs);
         self.follow_cluster(now, outs);
         if self.config.maxmemory > 0 {
             self.schedule_eviction();

@@ -10,6 +10,7 @@
 //! - `stats`: statistics. `clients`: sessions, users, blocked clients, pub/sub, client-side caching.
 //! - `config_changes`, `migration`, `shutdown`: the state of `CONFIG SET`, `MIGRATE` and `SHUTDOWN` while they wait.
 //! - `cluster`: the map of a cluster. `snapshot`: saving and loading. `log`: the replication log and the append-only file.
+//! - `transfer`: the keys of slots that move to another shard.
 //! - `commit`: when output may leave. `replication`: the role, and the links to other nodes.
 //! - `scripting`: scripts, functions and suspended work. `memory`: expiry and eviction.
 //! - `environment`: what the data commands of `tanist-commands` can access.
@@ -43,6 +44,7 @@ mod shutdown;
 mod snapshot;
 mod stats;
 mod table;
+mod transfer;
 
 #[cfg(test)]
 mod tests;

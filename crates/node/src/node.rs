@@ -22,7 +22,9 @@ use crate::snapshot::{Loader, Saving};
 use crate::stats::Stats;
 use crate::stats::observe::Thresholds;
 use crate::table::CommandTable;
+use crate::transfer::Transfers;
 use std::time::Duration;
+use tanist_cluster::Work;
 use tanist_commands::usage::Usage;
 use tanist_config::ServerConfig;
 use tanist_keyspace::{KeyOrder, Keyspace};
@@ -60,6 +62,7 @@ pub struct Node {
     pub(crate) repl: Repl,
     /// Set in cluster mode.
     pub(crate) cluster: Option<Box<ClusterState>>,
+    pub(crate) transfers: Transfers,
     pub(crate) memory: Memory,
     pub(crate) stats: Stats,
     pub(crate) scripting: Scripting,
@@ -117,6 +120,7 @@ impl Node {
             commit: Commit::default(),
             repl,
             cluster: None,
+            transfers: Transfers::default(),
             memory: Memory::default(),
             stats: Stats::new(table.len(), Thresholds::of(&config)),
             table,
@@ -210,7 +214,10 @@ impl Node {
             Input::FileFailed(why) => self.file_failed(why, now, outs),
             Input::FilesLoaded(result) => self.files_reloaded(result, now, outs),
             Input::SnapshotLoaded(result) => self.snapshot_loaded(now, result, outs),
-            Input::Bus(event) => self.bus_event(event, now, outs),
+            Input::Bus(event) => {
+                self.bus_event(event, now, outs);
+                self.advance_moves(Work::Slice, now, outs);
+            }
             Input::Host(facts) => self.set_host_info(*facts),
             Input::Reconfigured { result, .. } => self.reconfigured(result),
             Input::UsersRead { session, result } => self.users_read(session, result, outs),
@@ -244,7 +251,10 @@ impl Node {
         if let Some(cluster) = &self.cluster {
             next = next.min(cluster.core.next_deadline());
         }
-        let busy = self.memory.expire_more || self.memory.eviction.more || self.scripting.has_slice_to_run();
+        let busy = self.memory.expire_more
+            || self.memory.eviction.more
+            || self.scripting.has_slice_to_run()
+            || self.clients.tracking.is_sweeping();
         if busy { Mono::ZERO } else { next }
     }
 
@@ -294,6 +304,8 @@ impl Node {
         }
         self.replication_tick(now, outs);
         self.blocking_tick(now, outs);
+        self.clients.sweep_tracked_keys(outs);
+        self.advance_moves(Work::Slice, now, outs);
     }
 
     /// The session that applies the primary's log; `self.clients.sessions` does not contain it.

@@ -15,6 +15,12 @@ impl Node {
         &self.config
     }
 
+    /// The state of its cluster, if it belongs to one.
+    #[must_use]
+    pub fn cluster(&self) -> Option<&tanist_cluster::Cluster> {
+        self.cluster.as_ref().map(|cluster| &cluster.core)
+    }
+
     /// The mode as `INFO` and `HELLO` name it.
     pub(crate) fn mode(&self) -> &'static str {
         if self.cluster.is_some() { "cluster" } else { "standalone" }

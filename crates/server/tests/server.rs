@@ -18,6 +18,8 @@ mod heartbeats;
 mod loading;
 #[path = "server/metrics.rs"]
 mod metrics;
+#[path = "server/moves.rs"]
+mod moves;
 #[path = "server/shards.rs"]
 mod shards;
 #[path = "server/supervised.rs"]

@@ -80,7 +80,7 @@ impl World {
     }
 
     /// Schedules the repair of a fault.
-    fn start_fault(&mut self, ailment: ActiveFault) {
+    pub(crate) fn start_fault(&mut self, ailment: ActiveFault) {
         let lasts = match &ailment {
             // Longer than a failover takes.
             ActiveFault::Relapse(..) => {
@@ -165,19 +165,8 @@ impl World {
                 self.order(node, &[b"CONFIG", b"SET", b"appendfsync", policy.as_bytes()]);
                 None
             }
-            FaultKind::Pause => {
-                let id = self.any_server()?;
-                let host = self.hosts.get_mut(id)?;
-                (host.power == Power::Up).then(|| {
-                    host.power = Power::Paused;
-                    ActiveFault::Paused(id)
-                })
-            }
-            FaultKind::Isolate => {
-                let id = self.any_server()?;
-                let all: Vec<HostId> = self.hosts.ids().filter(|h| *h != id).collect();
-                self.cut(all.into_iter().flat_map(|h| [(h, id), (id, h)]).collect())
-            }
+            FaultKind::Pause => self.any_server().and_then(|id| self.pause(id)),
+            FaultKind::Isolate => self.any_server().and_then(|id| self.cut_from_all(id)),
             FaultKind::Split => self.split(),
             FaultKind::Relapse => {
                 if self.plan.schedules > 0 {
@@ -287,6 +276,19 @@ impl World {
                 None
             }
         }
+    }
+
+    pub(crate) fn pause(&mut self, id: HostId) -> Option<ActiveFault> {
+        let host = self.hosts.get_mut(id)?;
+        (host.power == Power::Up).then(|| {
+            host.power = Power::Paused;
+            ActiveFault::Paused(id)
+        })
+    }
+
+    pub(crate) fn cut_from_all(&mut self, id: HostId) -> Option<ActiveFault> {
+        let all: Vec<HostId> = self.hosts.ids().filter(|h| *h != id).collect();
+        self.cut(all.into_iter().flat_map(|h| [(h, id), (id, h)]).collect())
     }
 
     fn end_any(&mut self, how: StopKind) -> Option<ActiveFault> {

@@ -10,7 +10,8 @@
 //! - `host`: a process and its access to the world; `node`, `sentinel`, `client`: the processes.
 //! - `threads`, `calls`: run the server's file code on the simulated disk; `operators`: commands that concern files.
 //! - `faults`: injected faults; `leaders`: elections without sentinels; `starts`: operators who disturb starts;
-//!   `witnesses`: situations of a group with two data nodes; `shards`: the phases of a cluster's run.
+//!   `witnesses`: situations of a group with two data nodes; `shards`: the phases of a cluster's run;
+//!   `moves`: its operator moves slots.
 //! - `invariants`, `oracle`: invariants and client guarantees.
 //! - `run`: the phases of a run; `batch`: many runs; `stage`: plans for one kind of fault.
 
@@ -27,6 +28,7 @@ mod forged_orders;
 mod host;
 mod invariants;
 mod leaders;
+mod moves;
 mod net;
 mod node;
 mod operators;

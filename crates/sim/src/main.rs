@@ -114,6 +114,9 @@ fn run_many(options: &Options) -> bool {
         "writes: {} done, {} confirmed, {} refused, {} unknown, {} lost with reason; {} reads",
         t.done, t.confirmed, t.refused, t.unknown, t.lost, t.reads
     );
+    if t.handovers > 0 {
+        println!("{} hand-overs of slots", t.handovers);
+    }
     outcome.failed.is_empty() && outcome.differing.is_empty()
 }
 

@@ -53,6 +53,8 @@ pub struct Tally {
     pub lost: u64,
     /// Checked reads.
     pub reads: u64,
+    /// Hand-overs of slots that were released.
+    pub handovers: u64,
 }
 
 impl Tally {
@@ -64,6 +66,7 @@ impl Tally {
         self.confirmed += other.confirmed;
         self.lost += other.lost;
         self.reads += other.reads;
+        self.handovers += other.handovers;
     }
 }
 
@@ -73,6 +76,9 @@ pub(crate) struct Oracle {
     registers: BTreeMap<String, Register>,
     /// The keys of single registers, oldest first.
     singles: Vec<String>,
+    /// The temporary keys whose creation was acknowledged and whose deletion has not begun, and those whose deletion was.
+    created: Vec<String>,
+    deleted: Vec<String>,
     pub(crate) tally: Tally,
     /// Time of the last fault that justifies losses.
     disrupted: Option<Mono>,
@@ -124,6 +130,29 @@ impl Oracle {
             }
             Outcome::Unknown => self.tally.unknown += 1,
         }
+    }
+
+    /// Returns a temporary key of a client, and whether it exists. Each is created once and deleted once.
+    pub(crate) fn next_temporary(&mut self, client: &str, rng: &mut Rng) -> (String, bool) {
+        match self.created.iter().position(|key| key.starts_with(client)).filter(|_| rng.chance(2, 5)) {
+            Some(at) => (self.created.remove(at), true),
+            None => (format!("{client}:t{}", rng.next_u64()), false),
+        }
+    }
+
+    /// Records that a temporary key was created, or deleted if it `existed`.
+    pub(crate) fn changed_temporary(&mut self, key: &str, existed: bool) {
+        if existed { &mut self.deleted } else { &mut self.created }.push(key.to_owned());
+    }
+
+    /// The temporary keys, each with whether it must exist. A fault that justifies losses leaves that open.
+    pub(crate) fn temporaries(&self) -> impl Iterator<Item = (&str, bool)> {
+        let all = self
+            .created
+            .iter()
+            .map(|key| (key.as_str(), true))
+            .chain(self.deleted.iter().map(|key| (key.as_str(), false)));
+        all.filter(|_| self.disrupted.is_none())
     }
 
     /// Records that enough replicas have confirmed a write.

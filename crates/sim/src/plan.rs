@@ -46,6 +46,8 @@ pub struct Plan {
     pub copies_snapshot: bool,
     /// The run begins with situations in which the rules of witnesses matter.
     pub tests_witnesses: bool,
+    /// An operator moves slots between the shards while the faults are injected.
+    pub moves_slots: bool,
     /// Whether data nodes have a planted bug that the simulator must find. Never set by a seed.
     pub canary: bool,
 }
@@ -304,6 +306,8 @@ pub struct WorkPlan {
     pub confirming: bool,
     /// Whether the clients also change common data that exists from the start.
     pub shared_data: bool,
+    /// Whether the clients also create keys and delete them again.
+    pub deletes: bool,
     /// Whether clients also read what others write.
     pub reads_all: bool,
     /// Number of the first client that only reads what others write.
@@ -350,6 +354,7 @@ impl Plan {
                 wait: nodes / 2,
                 confirming: false,
                 shared_data: false,
+                deletes: false,
                 reads_all: false,
                 first_reader: usize::MAX,
                 second_database: false,
@@ -360,6 +365,7 @@ impl Plan {
             seeded_nodes: 0,
             copies_snapshot: false,
             tests_witnesses: false,
+            moves_slots: false,
             canary: false,
         };
         // A single lost packet must not count as a failure of the node.

@@ -54,7 +54,7 @@ pub fn run_plan(plan: Plan, tracing: Tracing) -> Report {
         events: world.events,
         trace: world.trace.digest(),
         last: world.trace.last().map(str::to_owned).collect(),
-        tally: world.oracle.tally,
+        tally: Tally { handovers: world.moves.released, ..world.oracle.tally },
     }
 }
 
@@ -76,7 +76,7 @@ impl World {
             return if self.loss_accepted { Ok(()) } else { self.finish_unless_stuck() };
         }
         if self.plan.work.shared_data {
-            self.order_all(HostId::node(0), &fill());
+            self.order_all(HostId::node(0), &fill(""));
             self.run_for(ms(100))?;
         }
         if self.plan.tests_witnesses {
@@ -374,7 +374,8 @@ impl World {
 
     /// W7: a node has no partial transaction.
     fn check_pairs(&mut self, id: HostId) {
-        let pairs: Vec<String> = self.oracle.keys().filter(|key| is_pair(key)).map(str::to_owned).collect();
+        let pairs: Vec<String> =
+            self.oracle.keys().filter(|key| is_pair(key) && self.owns(id, key)).map(str::to_owned).collect();
         for key in pairs {
             if let (Some(a), Some(b)) = (self.number(id, &key), self.number(id, &second_key(&key))) {
                 self.oracle.read_pair(&key, a, b, &id.to_string());

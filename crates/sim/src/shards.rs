@@ -69,17 +69,28 @@ pub(crate) fn hash_tag(client: usize, plan: &Plan) -> String {
 impl World {
     pub(crate) fn run_cluster(&mut self) -> Result<(), Failure> {
         self.create_cluster()?;
+        if self.plan.moves_slots {
+            self.fill_slots()?;
+        }
         (0..self.plan.clients).for_each(|client| self.start(HostId::client(client)));
         if self.plan.faults.kinds == [FaultKind::Shutdown] {
             self.stop_primaries_in_turn()?;
         }
-        self.run_with_faults()?;
+        if self.plan.moves_slots {
+            self.reshard_with_faults()?
+        } else {
+            self.run_with_faults()?
+        }
         let recovered = self
             .wait_until("all shards have recovered", self.recovery_timeout(), |w| w.primaries().is_some());
         if recovered.is_err() && self.has_lost_votes() {
             return Ok(());
         }
         recovered?;
+        match self.await_end_of_moves() {
+            Err(_) if self.has_lost_votes() => return Ok(()),
+            ended => ended?,
+        }
         let before = self.writes_of_clients();
         let written = self.wait_until("clients can write in every shard", ms(10_000), |w| {
             w.writes_of_clients().iter().zip(&before).all(|(now, before)| now > before)
@@ -94,7 +105,7 @@ impl World {
                 && w.primaries().is_some_and(|all| all.iter().all(|id| w.has_equal_positions(*id)))
         })?;
         self.check_final_states()?;
-        self.move_replica_and_back()
+        if self.plan.moves_slots { self.check_moved_keys() } else { self.move_replica_and_back() }
     }
 
     /// CL5: a primary is shut down, and later its successor. The first one returns first, without the writes in between.
@@ -240,7 +251,7 @@ impl World {
         Ok(())
     }
 
-    fn order_line(&mut self, to: HostId, line: &str) {
+    pub(crate) fn order_line(&mut self, to: HostId, line: &str) {
         self.order(to, &line.split(' ').map(str::as_bytes).collect::<Vec<_>>());
     }
 
@@ -283,9 +294,9 @@ impl World {
 
     /// Whether a key belongs to the group or shard of a node.
     pub(crate) fn owns(&self, node: HostId, key: &str) -> bool {
-        node.0
-            .checked_rem(self.plan.shards)
-            .is_none_or(|shard| shard == shard_of_slot(HashSlot::of(key.as_bytes()), &self.plan))
+        self.node(node)
+            .and_then(Node::cluster)
+            .is_none_or(|cluster| cluster.is_in_own_shard(HashSlot::of(key.as_bytes())))
     }
 
     fn map_of(&self, id: HostId) -> String {
@@ -294,7 +305,7 @@ impl World {
     }
 
     /// Returns the primary of each shard, if its other nodes follow it and all nodes have stored that it has the slots.
-    fn primaries(&self) -> Option<Vec<HostId>> {
+    pub(crate) fn primaries(&self) -> Option<Vec<HostId>> {
         let leads = |id: &HostId| {
             self.node_status(*id).is_some_and(|s| s.role == NodeRole::Primary) && self.all_follow(*id)
         };

@@ -62,6 +62,8 @@ pub enum Stage {
     Witnesses,
     /// Nodes of a cluster crash, hang and are isolated, and clients follow redirects. Most clusters have quorum commit.
     Shards,
+    /// The same while an operator moves slots, with further faults just after the steps of the hand-overs.
+    Moves,
 }
 
 impl Stage {
@@ -91,7 +93,7 @@ impl Stage {
         plan.faults.lasts = ms(2_000);
         plan.faults.at_once = 2;
         plan.faults.kinds = match self {
-            Stage::Storm | Stage::Shards => {
+            Stage::Storm | Stage::Shards | Stage::Moves => {
                 vec![Kill, Pause, Isolate, Split, Pair, OneWay, Reset, Switchover, Force]
             }
             Stage::Blackouts => vec![Power, Power, Pause, Pair, OneWay, Force],
@@ -224,6 +226,7 @@ impl Stage {
             Stage::FullDisks => crate::disk_failures::plan(&mut plan),
             Stage::Witnesses => crate::witnesses::plan(&mut plan),
             Stage::Shards => crate::shards::plan(&mut plan),
+            Stage::Moves => crate::moves::plan(&mut plan),
             Stage::QuorumShort => shorten(&mut plan),
             Stage::Files => {
                 shorten(&mut plan);

@@ -10,6 +10,7 @@ use crate::faults::ActiveFault;
 use crate::host::{Action, Ctx, Host, Hosts, Loss, Power, Process, ProcessEvent};
 use crate::invariants::InvariantChecker;
 use crate::leaders::Leaders;
+use crate::moves::Moves;
 use crate::net::{Arrived, ConnId, HostId, Net, Segment, Side};
 use crate::node::{NodeProcess, VOTES_FILE};
 use crate::oracle::Oracle;
@@ -46,6 +47,8 @@ pub(crate) enum Event {
     Tell(HostId, u32, Box<ProcessEvent>),
     /// Time to inject a fault.
     Fault,
+    /// Time to kill a process.
+    Crash(HostId),
     /// Time to repair a fault.
     Repair(Box<ActiveFault>),
 }
@@ -68,6 +71,7 @@ pub(crate) struct World {
     pub(crate) trace: Trace,
     pub(crate) watch: InvariantChecker,
     pub(crate) shards: Shards,
+    pub(crate) moves: Moves,
     pub(crate) oracle: Oracle,
     /// Draws faults.
     pub(crate) fault_rng: Rng,
@@ -127,6 +131,7 @@ impl World {
             trace: Trace::new(tracing),
             watch,
             shards: Shards::default(),
+            moves: Moves::default(),
             oracle,
             now: Mono::ZERO,
             queue: Queue::new(),
@@ -165,6 +170,9 @@ impl World {
             if let Some(node) = self.watch.fenced.take() {
                 self.maybe_forge_order(node);
             }
+            if let Some(node) = self.moves.stepped.take() {
+                self.maybe_strike(node);
+            }
             let broken = self.watch.broken.take().filter(|_| !self.shards.is_forming);
             if let Some(what) = broken.or_else(|| self.oracle.broken.take()) {
                 return Err(Failure { what });
@@ -197,6 +205,7 @@ impl World {
                 }
             }
             Event::Fault => self.inject_next_fault(),
+            Event::Crash(id) => self.crash(id),
             Event::Repair(ailment) => self.repair(*ailment),
         }
     }
@@ -292,6 +301,12 @@ impl World {
                 self.watch.counts_synced(id, &status);
             }
             self.watch.commits(id, &status);
+        }
+        if let Process::Node(node) = &process
+            && self.plan.moves_slots
+        {
+            let result = self.moves.observe(id, &node.node);
+            self.watch.fail_on_error(result);
         }
         host.process = Some(process);
         self.perform(id, actions.drain(..));

@@ -31,6 +31,7 @@ fn seeds_pass_on_every_stage() {
         Stage::Silences,
         Stage::Witnesses,
         Stage::Shards,
+        Stage::Moves,
     ] {
         // Runs end early when too many nodes have lost their files.
         let seeds = if matches!(stage, Stage::Starts | Stage::Files) { 16 } else { 4 };
@@ -48,5 +49,6 @@ fn seeds_pass_on_every_stage() {
                 1_000
             };
         assert!(outcome.tally.done > min_writes, "{stage:?}: too few writes: {:?}", outcome.tally);
+        assert_eq!(outcome.tally.handovers > 20, stage == Stage::Moves, "{stage:?}: {:?}", outcome.tally);
     }
 }

@@ -10,6 +10,7 @@ mod position;
 mod rng;
 mod sighting;
 mod slot;
+mod slot_set;
 mod time;
 
 pub use epoch::{ConfigEpoch, Epoch, EpochOverflow};
@@ -18,4 +19,5 @@ pub use position::{ByteLen, DbIndex, LogEnd, LogPos};
 pub use rng::Rng;
 pub use sighting::Sighting;
 pub use slot::HashSlot;
+pub use slot_set::{SlotRange, SlotSet};
 pub use time::{Mono, Now, UnixMs};

@@ -79,10 +79,17 @@ impl Bus {
         self.peers.get(&record.id).map_or(&record.address.ip, |peer| peer.host(&record.address))
     }
 
-    /// Opens a connection to the sentinels of another node.
-    pub(crate) fn dial_votes(&mut self, to: &Record, own: NodeId, settings: &Settings, now: Now) -> LinkId {
+    /// Opens a connection to another node that the caller keeps track of.
+    pub(crate) fn dial_for(
+        &mut self,
+        purpose: Purpose,
+        to: &Record,
+        own: NodeId,
+        settings: &Settings,
+        now: Now,
+    ) -> LinkId {
         let address = (self.host_of(to).to_owned(), to.address.bus_port);
-        self.dial(Stage::Challenge(Purpose::Votes, Some(to.id)), address, own, settings, now)
+        self.dial(Stage::Challenge(purpose, Some(to.id)), address, own, settings, now)
     }
 
     /// Dials the nodes and addresses without a connection whose pause has ended.

@@ -61,7 +61,7 @@ impl Bus {
                 }
                 let is_earlier = |link: &super::Link| {
                     link.direction == Direction::Accepted
-                        && matches!(purpose, Purpose::Control | Purpose::Messages)
+                        && matches!(purpose, Purpose::Control | Purpose::Messages | Purpose::Move)
                 };
                 self.close_all(
                     |link, node, of| is_earlier(link) && (node, of) == (dialer.node, purpose),

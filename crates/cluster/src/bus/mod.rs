@@ -60,12 +60,16 @@ pub enum Action {
     SaveVotes(String),
     /// [`crate::Cluster::place`] may have changed, or the owner of a slot.
     Reshaped,
-    /// [`crate::Cluster::awaits_successor`] has ended for a node.
+    /// [`crate::Cluster::awaits_successor`] has ended for a node, or another wait of clients.
     Settled,
     /// Pass a message that was published on another node to the subscribers of this one.
     Deliver { channel: Vec<u8>, payload: Vec<u8> },
     /// The shard of this node may have lost slots.
     SlotsLost,
+    /// [`crate::Cluster::hidden_slots`] or [`crate::Cluster::held_slots`] may have changed, and with them some routes.
+    Masked,
+    /// A job has ended. The error is why it has not moved all of its slots.
+    JobEnded(crate::JobId, Result<(), String>),
     /// The cluster has stopped serving clients.
     Down,
     /// Write a line to the log.
@@ -157,6 +161,11 @@ impl Bus {
         self.sent.messages += messages as u64;
         self.sent.bytes += bytes.len() as u64;
         self.actions.push(Action::Send { link, bytes });
+    }
+
+    /// Lets a connection stay open until its user closes it.
+    pub(crate) fn keep(&mut self, link: LinkId) {
+        self.links.entry(link).and_modify(|link| link.deadline = Mono::NEVER);
     }
 
     /// Returns the connection on which this node pings another one, if its handshake has ended.

@@ -55,6 +55,7 @@ impl Cluster {
         self.bus.dial_missing(&self.map, &self.settings, now);
         self.evaluate();
         self.tend_witnesses(now);
+        self.close_idle_slots(now);
         self.tick_sentinels(now.mono);
     }
 
@@ -158,7 +159,7 @@ impl Cluster {
             (Purpose::Control, Message::Ping { digest, suspects, repair }) => {
                 let own = self.digest();
                 match repair {
-                    _ if digest == own => self.bus.send(id, [Message::Pong(own, self.member.offset)]),
+                    _ if digest == own => self.bus.send(id, [self.pong_message(own)]),
                     Repair::Inventory => self.bus.send(id, [self.inventory()]),
                     Repair::Everything => self.send_missing(id, direction, &BTreeSet::new()),
                 }
@@ -172,8 +173,15 @@ impl Cluster {
             (Purpose::Votes, Message::Votes(shard, bytes)) => {
                 self.votes_received(id, other.node, shard, &bytes, now.mono)?
             }
-            (Purpose::Control, Message::Pong(_, offset)) if direction == Direction::Dialed => {
-                self.health.contacts.entry(other.node).and_modify(|contact| contact.offset = offset);
+            (Purpose::Control, Message::Notice(notice)) => self.notice_received(other.node, notice),
+            (Purpose::Move, Message::Transfer(transfer)) => {
+                self.transfer_received(id, other.node, transfer, now)?
+            }
+            (Purpose::Control, Message::Pong { offset, moves_slots, .. })
+                if direction == Direction::Dialed =>
+            {
+                let contact = self.health.contacts.entry(other.node);
+                contact.and_modify(|contact| (contact.offset, contact.cannot_move) = (offset, !moves_slots));
                 self.pong(id, other.node, now)
             }
             (Purpose::Messages, Message::Publish { channel, payload }) => {
@@ -202,7 +210,7 @@ impl Cluster {
             }
             (Purpose::Control, Direction::Dialed) => self.ping(other.node, now),
             (Purpose::Votes, Direction::Dialed) => {
-                self.bus.links.entry(id).and_modify(|link| link.deadline = Mono::NEVER);
+                self.bus.keep(id);
                 self.sentinels.opened(id);
             }
             (Purpose::Control, Direction::Accepted) => {
@@ -262,7 +270,7 @@ impl Cluster {
     }
 
     fn pong(&mut self, link: LinkId, node: NodeId, now: Now) {
-        self.bus.links.entry(link).and_modify(|link| link.deadline = Mono::NEVER);
+        self.bus.keep(link);
         self.bus.peers.entry(node).and_modify(|peer| peer.attempts.failure.clear());
         let before = self.health.replied(node, now);
         if before >= Condition::Suspected {
@@ -338,7 +346,7 @@ impl Cluster {
         self.bus.broadcast(&Message::Ban(id, ban));
     }
 
-    fn label(&self, id: NodeId) -> String {
+    pub(crate) fn label(&self, id: NodeId) -> String {
         self.map.record(id).map_or_else(|| id.to_string(), Record::label)
     }
 }

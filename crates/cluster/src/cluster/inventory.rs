@@ -33,6 +33,10 @@ impl Cluster {
         Digest(self.marks().fold(0, |sum, mark| sum.wrapping_add(mark.0)))
     }
 
+    pub(super) fn pong_message(&self, digest: Digest) -> Message {
+        Message::Pong { digest, offset: self.member.offset, moves_slots: true }
+    }
+
     pub(super) fn inventory(&self) -> Message {
         Message::Inventory(self.marks().collect())
     }
@@ -47,7 +51,7 @@ impl Cluster {
         messages.extend(records.map(|record| Message::Record(Box::new(record.clone()))));
         messages.push(match direction {
             Direction::Dialed => self.inventory(),
-            Direction::Accepted => Message::Pong(self.digest(), self.member.offset),
+            Direction::Accepted => self.pong_message(self.digest()),
         });
         self.bus.send(link, messages);
     }

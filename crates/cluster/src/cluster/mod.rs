@@ -14,6 +14,7 @@ use crate::bus::{Action, Bus, Level};
 use crate::health::{Contact, Health};
 use crate::map::Map;
 use crate::message::Message;
+use crate::moves::Moves;
 use crate::nodes_file::{self, Author, FileError};
 use crate::record::{Address, Record, Version};
 use crate::settings::Settings;
@@ -33,6 +34,12 @@ pub enum Route<'a> {
     Here,
     /// On that node.
     Moved(&'a Record),
+    /// On that node, which has just got them. The tool that has moved them has not closed the slot yet.
+    Asked(&'a Record),
+    /// They are being handed over, and commands must wait for the result.
+    Held,
+    /// They were being handed over, and the other shard does not reply.
+    Undecided,
     /// The slot has no owner.
     Unassigned,
 }
@@ -62,6 +69,7 @@ pub struct Cluster {
     author: Author,
     pub(crate) member: Member,
     sentinels: Sentinels,
+    pub(crate) moves: Moves,
     /// The witnesses are not changed before this time.
     witnesses_until: Mono,
     /// The primaries whose connections have just ended, and until when clients wait for their successors.
@@ -107,6 +115,7 @@ impl Cluster {
             author,
             member,
             sentinels: Sentinels::default(),
+            moves: Moves::default(),
             witnesses_until: Mono::ZERO,
             lost_primaries: Vec::new(),
             is_up: false,
@@ -160,7 +169,9 @@ impl Cluster {
     #[inline]
     #[must_use]
     pub fn route(&self, slot: HashSlot) -> Route<'_> {
-        if self.map.is_own(slot) {
+        if let Some(route) = self.detour(slot) {
+            route
+        } else if self.map.is_own(slot) {
             Route::Here
         } else {
             self.map.owner(slot).map_or(Route::Unassigned, Route::Moved)
@@ -170,7 +181,8 @@ impl Cluster {
     /// Whether a slot belongs to the shard of this node.
     #[must_use]
     pub fn is_in_own_shard(&self, slot: HashSlot) -> bool {
-        self.map.owner(slot).is_some_and(|owner| owner.shard == self.map.own.shard)
+        let is_mapped = self.map.owner(slot).is_some_and(|owner| owner.shard == self.map.own.shard);
+        self.route(slot) == Route::Here || is_mapped && !self.is_away(slot)
     }
 
     /// The record of this node.
@@ -213,7 +225,9 @@ impl Cluster {
     #[inline]
     #[must_use]
     pub fn next_deadline(&self) -> Mono {
-        self.lost_primaries.iter().fold(self.sentinels.deadline(), |next, (_, until)| next.min(*until))
+        self.lost_primaries
+            .iter()
+            .fold(self.sentinels.deadline().min(self.moves.deadline()), |next, (_, until)| next.min(*until))
     }
 
     /// Runs the timers that cannot wait for the next [`Cluster::tick`].
@@ -225,7 +239,15 @@ impl Cluster {
     /// Derives the owners after a change of the map, and has the file written.
     pub(crate) fn changed(&mut self, now: Now) {
         let had = self.map.own.claims.clone();
-        let lost = self.map.assign_slots();
+        let mut lost = self.map.assign_slots();
+        if self.adopt_ledger() {
+            lost.extend(self.map.assign_slots());
+        }
+        // A node that misses the winner's record would find the slots without an owner.
+        if let Some(winner) = lost.first().and_then(|slot| self.map.owner(*slot)) {
+            self.bus.broadcast(&Message::Record(Box::new(winner.clone())));
+        }
+        lost.retain(|slot| !self.is_away(*slot));
         if let Some(winner) = lost.first().and_then(|slot| self.map.owner(*slot)) {
             let text = format!(
                 "This node has lost {} slots, such as {} to {}, whose claim wins. It keeps their keys, but does not serve them.",
@@ -312,6 +334,16 @@ impl Cluster {
         }
     }
 
+    /// Whether the other nodes were sent the current claims of this one.
+    pub(crate) fn has_published_claims(&self) -> bool {
+        self.published.revision == self.map.own.revision
+    }
+
+    /// Whether [`Cluster::start`] was called.
+    pub(crate) fn has_started(&self) -> bool {
+        self.last_tick.is_some()
+    }
+
     /// Sends a new version of this node's record to all others.
     fn publish_own(&mut self, now: Now) {
         let time = Version(u64::try_from(now.wall_us).unwrap_or(0));
@@ -324,6 +356,7 @@ impl Cluster {
     /// Handles that this node has another shard.
     pub(crate) fn enter_shard(&mut self, now: Now) {
         self.sentinels.request = None;
+        self.stop_moves("this node has left its shard", now);
         self.bus.actions.push(Action::SlotsLost);
         self.changed(now);
     }

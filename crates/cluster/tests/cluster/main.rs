@@ -123,10 +123,13 @@ fn restarted_node_never_serves_a_slot_that_was_taken_meanwhile() {
     for seed in 0..8 {
         let mut network = Network::formed(3, seed);
         let (slot, heir) = (HashSlot::FIRST, network.id(1));
-        assert_eq!(network.with(1, |core, now| core.set_owner(slot, heir, now)), Err(Refusal::Move));
+        assert_eq!(
+            network.with(1, |core, now| core.delete_slots(&[slot], now)),
+            Err(Refusal::OtherOwner(slot))
+        );
         network.crash(0);
         network.run(2 * TIMEOUT_MS);
-        network.with(1, |core, now| core.set_owner(slot, heir, now)).unwrap();
+        network.with(1, |core, now| core.set_owner(slot, heir, false, now)).unwrap();
         network.run(100);
         network.start(0);
         while network.step() {
@@ -139,12 +142,29 @@ fn restarted_node_never_serves_a_slot_that_was_taken_meanwhile() {
 }
 
 #[test]
+fn slot_is_not_taken_without_its_keys_in_a_move_or_by_a_node_that_is_cut_off() {
+    for is_cut_off in [false, true] {
+        let mut network = Network::formed(3, 1);
+        let (slot, owner, heir) = (HashSlot::FIRST, network.id(0), network.id(1));
+        if !is_cut_off {
+            network
+                .with(1, |core, now| core.open_slot(slot, tanist_cluster::Direction::Import, owner, now))
+                .unwrap();
+        }
+        network.hosts[usize::from(is_cut_off)].is_cut_off = true;
+        network.run(2 * TIMEOUT_MS);
+        let job = network.with(1, |core, now| core.set_owner(slot, heir, false, now)).unwrap();
+        assert!(job.is_some() && !network.core(1).is_in_own_shard(slot));
+    }
+}
+
+#[test]
 fn former_owner_learns_from_the_files_of_the_others_while_the_new_one_is_down() {
     let mut network = Network::formed(4, 1);
     network.crash(0);
     network.run(2 * TIMEOUT_MS);
     let heir = network.id(1);
-    network.with(1, |core, now| core.set_owner(HashSlot::FIRST, heir, now)).unwrap();
+    network.with(1, |core, now| core.set_owner(HashSlot::FIRST, heir, false, now)).unwrap();
     network.run(100);
     (1..4).for_each(|i| network.crash(i));
     [2, 3, 0].into_iter().for_each(|i| network.start(i));

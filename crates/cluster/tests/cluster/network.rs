@@ -169,6 +169,8 @@ impl Network {
                 }
                 Action::Log(_, text) => self.hosts[i].log += &(text + "\n"),
                 Action::SlotsLost
+                | Action::Masked
+                | Action::JobEnded(..)
                 | Action::Down
                 | Action::Reshaped
                 | Action::Settled

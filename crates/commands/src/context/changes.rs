@@ -64,7 +64,7 @@ impl Ctx<'_> {
     /// [`Ctx::event`] for another database.
     #[inline]
     pub(crate) fn event_in(&mut self, db: DbIndex, class: u8, event: &str, key: &[u8]) {
-        if self.notifies(class) {
+        if self.notifies(class) && !self.data.masks().hides(key) {
             self.publish_new_keys();
             self.env.publish(class, event, db, key);
         }
@@ -75,7 +75,9 @@ impl Ctx<'_> {
     pub fn publish_new_keys(&mut self) {
         if self.data.has_created() {
             for (db, key) in self.data.take_created() {
-                self.env.publish(b'n', "new", db, &key);
+                if !self.data.masks().hides(&key) {
+                    self.env.publish(b'n', "new", db, &key);
+                }
             }
         }
     }

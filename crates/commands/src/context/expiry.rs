@@ -11,7 +11,10 @@ impl Ctx<'_> {
     /// expired key as on a primary; writes from the primary's log do not remove it.
     pub(crate) fn expire_if_due(&mut self, key: &[u8], hash: KeyHash) {
         let may_have_expired = self.db().expires_len() > 0 && !self.caller.is_primary;
-        if may_have_expired && self.db().is_expired(key, hash, self.expiry_now()) && self.may_remove_expired()
+        if may_have_expired
+            && self.db().is_expired(key, hash, self.expiry_now())
+            && self.may_remove_expired()
+            && !self.data.masks().freezes(key)
         {
             self.db_mut().remove(key, hash);
             self.stats.expired_keys += 1;

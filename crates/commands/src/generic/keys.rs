@@ -85,6 +85,9 @@ fn keys(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let db = ctx.data.db(ctx.caller.db);
     let mut hidden: Vec<Box<[u8]>> = Vec::new();
     db.scan(Cursor(0), usize::MAX, &mut |entry| {
+        if ctx.data.masks().hides(entry.key()) {
+            return;
+        }
         count += usize::from(filter.reply(entry, now, &mut reply));
         if removes_hidden && entry.expiry().is_some_and(|at| at <= now) {
             hidden.push(entry.key().into());
@@ -127,6 +130,9 @@ fn scan(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let mut expired: Vec<Box<[u8]>> = Vec::new();
     let db = ctx.data.db(ctx.caller.db);
     let next = db.scan(cursor, count, &mut |entry| {
+        if ctx.data.masks().hides(entry.key()) {
+            return;
+        }
         if entry.expiry().is_some_and(|at| at <= now) {
             expired.push(entry.key().into());
         } else {
@@ -202,7 +208,7 @@ fn randomkey(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
     const MAX_TRIES: usize = 100;
     let (now, may_expire) = (ctx.expiry_now(), ctx.env.may_expire());
     for tries in 1.. {
-        let Some(entry) = ctx.data.db(ctx.caller.db).random(ctx.rng) else { break };
+        let Some(entry) = ctx.data.random_visible(ctx.caller.db, ctx.rng) else { break };
         if entry.expiry().is_none_or(|at| at > now) || tries == MAX_TRIES {
             Reply::new(ctx.out, ctx.caller.proto).bulk(entry.key());
             return Ok(());

@@ -25,7 +25,7 @@ use crate::value::{StrRef, ValueRef};
 use large::LargeCollections;
 use queue::Queue;
 use tanist_collections::{DeferredFree, KeyHash, SkipSet};
-use tanist_types::DbIndex;
+use tanist_types::{DbIndex, HashSlot, SlotSet};
 
 pub use part::{CollectionHead, CollectionInfo, Piece, SnapshotPart};
 pub(crate) use part::{tracker, tracker_bytes};
@@ -38,6 +38,8 @@ pub(crate) struct DbSlot(usize);
 #[derive(Debug)]
 pub(crate) struct Snapshot {
     databases: Vec<Database>,
+    /// The hash slots to which it is limited, if any.
+    only: Option<Box<SlotSet>>,
     /// The database that is being walked.
     at: DbSlot,
     /// Position in that database: entries with lower hashes have been emitted.
@@ -76,7 +78,7 @@ pub struct SnapshotProgress {
 impl Snapshot {
     /// Starts a snapshot and assigns a slot to each database that is not empty. Collections over
     /// `piece_threshold` bytes are emitted in pieces.
-    pub(crate) fn begin(dbs: &mut [Db], piece_threshold: usize) -> Snapshot {
+    pub(crate) fn begin(dbs: &mut [Db], only: Option<SlotSet>, piece_threshold: usize) -> Snapshot {
         let mut databases = Vec::new();
         for (index, db) in (0..=u16::MAX).map(DbIndex).zip(dbs) {
             db.snapshot_slot = (!db.is_empty()).then_some(DbSlot(databases.len()));
@@ -93,14 +95,26 @@ impl Snapshot {
         }
         let total = databases.iter().map(|db| db.len as u64).sum();
         let (queue, large) = (Queue::default(), LargeCollections::default());
-        Snapshot { databases, at: DbSlot(0), cursor: 0, queue, large, piece_threshold, emitted: 0, total }
+        Snapshot {
+            databases,
+            only: only.map(Box::new),
+            at: DbSlot(0),
+            cursor: 0,
+            queue,
+            large,
+            piece_threshold,
+            emitted: 0,
+            total,
+        }
     }
 
     /// Lets the walk skip a hash that is ahead of it. Returns true the first time: then the caller must save
     /// the old value, if there is one.
     #[inline]
     pub(crate) fn claim(&mut self, slot: DbSlot, h: KeyHash) -> bool {
-        (slot > self.at || slot == self.at && h.0 >= self.cursor) && self.databases[slot.0].skip_set.insert(h)
+        (slot > self.at || slot == self.at && h.0 >= self.cursor)
+            && self.only.as_ref().is_none_or(|only| only.contains(HashSlot::at(h.0)))
+            && self.databases[slot.0].skip_set.insert(h)
     }
 
     /// Saves the old value of an entry whose hash was claimed.
@@ -245,6 +259,10 @@ impl Snapshot {
             if left == 0 {
                 return 0;
             }
+            if let Some(only) = &self.only {
+                let Some(slot) = only.first_from(HashSlot::at(self.cursor)) else { return left };
+                self.cursor = self.cursor.max(slot.start());
+            }
             let Database { index, detached, skip_set, .. } = &mut self.databases[self.at.0];
             let (store, live) = match (detached, live) {
                 (Some(store), _) => (store, None),
@@ -253,9 +271,13 @@ impl Snapshot {
             };
             // Each bucket costs a little, so that a run of empty ones is bounded too.
             left = left.saturating_sub(16);
-            let piece_threshold = self.piece_threshold;
+            let (piece_threshold, only) = (self.piece_threshold, &self.only);
             let next = store.visit(self.cursor, &mut |entry| {
                 if !skip_set.is_empty() && skip_set.contains(store.hash(entry)) {
+                    return;
+                }
+                // Small hash slots share a bucket.
+                if only.as_ref().is_some_and(|only| !only.contains(HashSlot::of(entry.key()))) {
                     return;
                 }
                 if part::is_large(entry, piece_threshold) {

@@ -8,7 +8,7 @@ use crate::error::Error;
 use crate::table::CommandIndex;
 use hashbrown::HashMap;
 use tanist_resp::OwnedArgs;
-use tanist_types::DbIndex;
+use tanist_types::{DbIndex, HashSlot, SlotSet};
 
 /// The state of the node when an `EXEC` began. It holds for all commands of the transaction, which is then never cut
 /// short.
@@ -167,6 +167,16 @@ impl Clients {
                 && s.watched_key_expired(db, key)
             {
                 self.watchers.fail_watch(s);
+            }
+        }
+    }
+
+    /// Marks the watched keys in some slots as changed, because another node may change them.
+    pub(crate) fn mark_watchers_in(&mut self, slots: &SlotSet) {
+        let watched = self.watchers.keys.iter().filter(|((_, key), _)| slots.contains(HashSlot::of(key)));
+        for id in watched.flat_map(|(_, ids)| ids.clone()).collect::<Vec<_>>() {
+            if let Some(session) = self.sessions.get_mut(id) {
+                self.watchers.fail_watch(session);
             }
         }
     }

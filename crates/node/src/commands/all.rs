@@ -22,7 +22,14 @@ const SECTIONS: &[&[&[TableEntry]]] = &[
     &[database::COMMANDS],
     &[replication::COMMANDS],
     client::FILES,
-    &[cluster::COMMANDS, cluster::views::COMMANDS, cluster::changes::COMMANDS, cluster::slots::COMMANDS],
+    &[
+        cluster::COMMANDS,
+        cluster::views::COMMANDS,
+        cluster::changes::COMMANDS,
+        cluster::moves::COMMANDS,
+        cluster::slot_stats::COMMANDS,
+        cluster::slots::COMMANDS,
+    ],
     &[
         acl::COMMANDS,
         acl::file::COMMANDS,

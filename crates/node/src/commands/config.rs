@@ -100,6 +100,7 @@ fn resetstat(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
     ctx.node.memory.expiry.reset();
     ctx.node.scripting.scripts.reset_evicted();
     ctx.node.saving.saves = 0;
+    ctx.node.cluster.iter_mut().for_each(|cluster| cluster.slot_loads = Default::default());
     ctx.reply().ok();
     Ok(())
 }

@@ -44,7 +44,7 @@ const FLUSH_TYPE: Arg =
 
 /// `DBSIZE`
 fn dbsize(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
-    let len = ctx.db().len();
+    let len = ctx.node.data.visible_len(ctx.db_index());
     ctx.reply().int(len as i64);
     Ok(())
 }
@@ -52,6 +52,7 @@ fn dbsize(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
 /// `FLUSHDB [ASYNC | SYNC]`
 fn flushdb(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     check_flush_type(args)?;
+    abort_moves(ctx)?;
     let db = ctx.db_index();
     let keys = ctx.db().len() as u64;
     record_flush(ctx, args, keys);
@@ -68,6 +69,7 @@ fn flushdb(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 /// saved, except in a transaction or script and with `CLIENT REPLY` off.
 fn flushall(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     check_flush_type(args)?;
+    abort_moves(ctx)?;
     ctx.node.save_after_flush(ctx.now, ctx.outs);
     let keys = ctx.node.data.total_keys() as u64;
     record_flush(ctx, args, keys);
@@ -85,6 +87,19 @@ fn flushall(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
         ctx.reply().ok();
     }
     Ok(())
+}
+
+/// Aborts the hand-overs of slots before a flush. One that only its source can decide prevents the flush.
+fn abort_moves(ctx: &mut Ctx<'_>) -> Outcome {
+    match &mut ctx.node.cluster {
+        Some(cluster) if cluster.core.awaits_release() && !ctx.session.is_primary() => Err(Error::fixed(
+            "TRYAGAIN This node has the keys of slots that another shard is handing over to it",
+        )),
+        cluster => {
+            cluster.iter_mut().for_each(|cluster| cluster.core.note_flush());
+            Ok(())
+        }
+    }
 }
 
 /// Counts each key as a change. Logs the command even if there were no keys: a replica may still hold expired

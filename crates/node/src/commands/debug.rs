@@ -114,6 +114,12 @@ impl Node {
     /// Returns the digest of all data (`DEBUG DIGEST`); it equals Redis' for the same data.
     #[must_use]
     pub fn digest(&self) -> String {
+        self.digest_of(&|_| true)
+    }
+
+    /// Like [`Node::digest`], for some of the keys.
+    #[must_use]
+    pub fn digest_of(&self, is_meant: &dyn Fn(&[u8]) -> bool) -> String {
         let mut all = Digest::default();
         for index in 0..self.data.databases() {
             let db = self.data.db(DbIndex(index));
@@ -124,6 +130,9 @@ impl Node {
             let mut cursor = tanist_keyspace::Cursor(0);
             loop {
                 cursor = db.scan(cursor, 1000, &mut |entry| {
+                    if !is_meant(entry.key()) {
+                        return;
+                    }
                     let mut one = Digest::default();
                     one.mix(entry.key());
                     mix_value(&mut one, &entry);

@@ -1,4 +1,4 @@
-//! `MIGRATE`: sends keys to another server, then removes them here.
+//! `MIGRATE`: sends keys to another server, then removes them here. For an open slot of a cluster, see `cluster::moves`.
 //!
 //! The shell opens the connection and the client is blocked. Reads continue, but all writes, expiry and
 //! eviction wait until the target has replied or the timeout ends, so no write between dump and removal is
@@ -111,6 +111,14 @@ fn migrate(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     if ctx.session.is_primary() {
         return Err(Error::fixed("ERR MIGRATE is not allowed in the replication stream"));
     }
+    let port = parse_int(args.at(2)).ok().and_then(|port| port.try_into().ok()).unwrap_or(0);
+    let existing =
+        migrated(args).map(|i| args.at(i)).find(|key| ctx.db().find(key, ctx.node.data.hash(key)).is_some());
+    if let Some(key) = existing.filter(|_| !options.copy)
+        && super::cluster::moves::migrate_slot(ctx, key, port)?
+    {
+        return Ok(());
+    }
     let (mut bytes, identity, head) = opening(&options, args.at(4));
     let mut keys = Vec::new();
     for i in migrated(args) {
@@ -147,7 +155,6 @@ fn migrate(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
         (true, true) => {}
     }
     let host = String::from_utf8_lossy(args.at(1)).into_owned();
-    let port = parse_int(args.at(2)).ok().and_then(|port| port.try_into().ok()).unwrap_or(0);
     // As in Valkey, the setting of the cluster applies.
     let tls = ctx.node.config.tls_cluster;
     ctx.outs.push(Output::Exchange { number, host, port, tls, identity, bytes });

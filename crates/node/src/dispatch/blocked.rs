@@ -58,7 +58,10 @@ impl Node {
     fn expire_at(&mut self, turn: &Turn, now: Now, outs: &mut Outputs) {
         let Some((db, key)) = self.clients.blocking.key(turn) else { return };
         let hash = self.data.hash(key);
-        if !self.is_paused_for_expiry() && self.data.db(db).is_expired(key, hash, now.wall()) {
+        if !self.is_paused_for_expiry()
+            && self.data.db(db).is_expired(key, hash, now.wall())
+            && !self.data.masks().freezes(key)
+        {
             let key: Box<[u8]> = key.into();
             let (_, mut remover) = self.remover(outs);
             if remover.may_expire() {

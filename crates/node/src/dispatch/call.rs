@@ -6,6 +6,7 @@ use crate::clients::session::{ReplyMode, Session, Waiting};
 use crate::command::{Command, Family, Flags};
 use crate::context::{Ctx, Handler};
 use crate::node::Node;
+use crate::stats::slots::SlotLoad;
 use crate::table::CommandIndex;
 use std::time::Duration;
 use tanist_keyspace::KeyHash;
@@ -135,6 +136,20 @@ impl Node {
         let stats = &mut self.stats.commands[index.slot()];
         stats.calls += 1;
         stats.time += cost;
+        if self.config.cluster_slot_stats_enabled {
+            let load = SlotLoad { cpu: cost, bytes_in: sizes.0 as u64, bytes_out: sizes.1 as u64 };
+            self.count_slot_load(session, command, args, load);
+        }
+    }
+
+    /// Adds the cost of a client's command to its slot. That of a script includes its commands.
+    #[inline(never)]
+    fn count_slot_load(&mut self, session: &Session, command: &Command, args: Args<'_, '_>, load: SlotLoad) {
+        if let Some(cluster) = self.cluster.as_mut().filter(|_| !session.in_script && !session.is_primary())
+            && let Ok(Some(slot)) = super::common_slot(command, args, None)
+        {
+            cluster.slot_loads.add(slot, load);
+        }
     }
 
     /// Follows a command that may have changed more than data.

@@ -73,6 +73,8 @@ impl Node {
             },
             writing: SaveId::default(),
             unsaved: Vec::new(),
+            job_waiters: Vec::new(),
+            slot_loads: Default::default(),
             outbox: Outbox::default(),
             mates: Default::default(),
             logins: Default::default(),
@@ -114,12 +116,14 @@ impl Node {
             );
             log_standalone(&why, &remedy, outs);
             self.cluster = None;
+            self.mask_slots(outs);
             return Ok(None);
         }
         if !was_in_shard && (self.repl.role.upstream().is_some() || self.repl.belongs_to_group()) {
             let remedy = "To take it out of that group, stop it and its sentinels, and delete the .state file in its dir";
             log_standalone("it is a member of a group", remedy, outs);
             self.cluster = None;
+            self.mask_slots(outs);
             return Ok(None);
         }
         cluster.databases = databases(&self.config);
@@ -259,6 +263,9 @@ impl Node {
             if aftermath == Aftermath::Nothing {
                 return;
             }
+            if aftermath >= Aftermath::Masked {
+                self.mask_slots(outs);
+            }
             if aftermath == Aftermath::Reshaped {
                 self.dismiss_sentinels(outs);
                 self.align_with_shard(now, outs);
@@ -302,6 +309,16 @@ impl Node {
                     aftermath = aftermath.max(Aftermath::Rerouted);
                 }
                 Action::Down | Action::Settled => aftermath = aftermath.max(Aftermath::Rerouted),
+                Action::Masked => aftermath = aftermath.max(Aftermath::Masked),
+                Action::JobEnded(job, result) => {
+                    let reply = result.map_or_else(
+                        |why| format!("-ERR The slot was not moved: {}\r\n", why.replace(['\r', '\n'], " ")),
+                        |()| "+OK\r\n".to_owned(),
+                    );
+                    for (_, session) in cluster.job_waiters.extract_if(.., |(awaited, _)| *awaited == job) {
+                        self.clients.release(session, reply.as_bytes(), outs);
+                    }
+                }
                 Action::Reshaped => aftermath = Aftermath::Reshaped,
                 Action::Log(Level::Verbose, text) => outs.log(LogLevel::Verbose, text),
                 Action::Log(Level::Notice, text) => outs.log(LogLevel::Notice, text),
@@ -318,6 +335,8 @@ enum Aftermath {
     Nothing,
     /// Waiting commands may belong elsewhere.
     Rerouted,
+    /// Other slots may be hidden or frozen.
+    Masked,
     /// This node may have another shard or role.
     Reshaped,
 }

@@ -64,7 +64,18 @@ impl Node {
     pub fn load_end(&mut self, now: Now, outs: &mut Outputs) -> Result<u64, LoadError> {
         let Some(loader) = self.loading.take() else { return Ok(0) };
         let Loaded {
-            data, log, lineage, stream_db, functions, users, keys, expired, empty, checksum, ..
+            data,
+            log,
+            lineage,
+            stream_db,
+            functions,
+            users,
+            ledger,
+            keys,
+            expired,
+            empty,
+            checksum,
+            ..
         } = loader.finish()?;
         if empty > 0 {
             let text = format!("Skipped {empty} keys of the snapshot that have no elements");
@@ -73,6 +84,7 @@ impl Node {
         self.replace_libraries(&functions, outs).map_err(LoadError::Functions)?;
         self.load_snapshot_users(users.as_deref(), outs);
         outs.push(Output::Discard(self.data.replace(data)));
+        self.load_ledger(ledger.as_deref(), now, outs);
         self.note_loaded(keys, now);
         self.stats.load_expired_keys = expired;
         let saved = SavedLog { end: log, lineage, stream_db, checksum };
@@ -127,6 +139,9 @@ impl Node {
                 .map_err(|why| FileError::Snapshot(LoadError::Functions(why)))?;
             outs.push(Output::Discard(self.data.replace(base.data)));
             self.load_snapshot_users(base.users.as_deref().filter(|_| load.is_start()), outs);
+            if load.is_start() {
+                self.load_ledger(base.ledger.as_deref(), now, outs);
+            }
             if load.is_start()
                 && let Some((id, position)) = base.log
             {

@@ -8,7 +8,8 @@
 //! Work on files that affects several components is directed here too: [`saves`], [`loads`] and [`file_check`] for snapshots,
 //! [`append_only`] for the append-only file, [`shutdown`] for the end of the process. [`apply`] runs the commands of a
 //! log, [`script`] those of scripts, and [`suspended`] continues scripts after a pause. [`users`] replicates users.
-//! In a cluster, [`routing`] checks the slots of commands, and [`cluster`] connects the map with the rest.
+//! In a cluster, [`routing`] checks the slots of commands, [`cluster`] connects the map with the rest, and
+//! [`moves`] the hand-overs of slots.
 
 mod append_only;
 mod apply;
@@ -22,6 +23,7 @@ mod loads;
 mod lookup;
 mod memory;
 mod monitors;
+mod moves;
 mod permissions;
 mod queue;
 mod replica;

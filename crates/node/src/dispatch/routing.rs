@@ -23,6 +23,8 @@ const CROSS_SLOT: Error = Error::fixed("CROSSSLOT Keys in request don't hash to 
 const UNASSIGNED: Error = Error::fixed("CLUSTERDOWN Hash slot not served");
 const DOWN: Error = Error::fixed("CLUSTERDOWN The cluster is down");
 const VACANT: Error = Error::fixed("CLUSTERDOWN The shard of this slot has no primary");
+const UNDECIDED: Error =
+    Error::fixed("CLUSTERDOWN This slot is being handed over, and the other shard does not reply");
 const NO_MAJORITY: Error =
     Error::fixed("CLUSTERDOWN The primary of this shard does not reach a majority of its members");
 pub(super) const FORMING: Error =
@@ -31,7 +33,7 @@ const READS_ONLY: Error = Error::fixed("CLUSTERDOWN The cluster is down and only
 
 /// Whether an error sends the client elsewhere. `EXEC` passes it on unchanged.
 pub(super) fn is_redirection(error: &Error) -> bool {
-    matches!(error.code(), "REDIRECT" | "MOVED" | "CROSSSLOT" | "CLUSTERDOWN")
+    matches!(error.code(), "REDIRECT" | "MOVED" | "ASK" | "CROSSSLOT" | "CLUSTERDOWN")
 }
 
 /// Returns the slot of a command's keys, which must also be `known` if that is set.
@@ -68,7 +70,13 @@ impl Node {
             (Routing::Local, _) => return None,
             (Routing::OneKey, Some(hash)) => Ok(Some(HashSlot::at(hash.0))),
             (Routing::OneKey | Routing::Keys, _) => common_slot(command, args, None),
-            (Routing::Map, _) => return cluster.core.awaits_successor(None).then_some(Verdict::Hold),
+            (Routing::Map, _) => {
+                return (cluster.core.awaits_successor(None) || cluster.core.awaits_owner())
+                    .then_some(Verdict::Hold);
+            }
+            (Routing::AllKeys, _) => {
+                return self.waits_for_handover(cluster, command).then_some(Verdict::Hold);
+            }
             (Routing::Restricted, _) => slot_of_restricted(cluster, session, command, args),
         };
         match slot {
@@ -104,6 +112,8 @@ impl Node {
         };
         let is_local = || match command.full_name {
             "ssubscribe" | "sunsubscribe" => cluster.core.is_in_own_shard(slot),
+            // Tools move stray keys out of an open slot, and may name keys that have moved already.
+            "migrate" => cluster.core.is_open(slot) && !self.data.masks().frozen.contains(slot),
             _ => self.reads_copy(cluster, slot, session) && !self.call_traits(session, command, args).logs(),
         };
         let error = match (cluster.core.route(slot), down) {
@@ -113,12 +123,30 @@ impl Node {
             _ if is_local() => return None,
             (Route::Here, None) if cluster.vacant_until.is_some() => return Some(Verdict::Hold),
             (Route::Here, None) => VACANT,
-            (Route::Moved(owner), None) if cluster.core.awaits_successor(Some(owner.id)) => {
+            (Route::Held, None) => return Some(Verdict::Hold),
+            (Route::Undecided, None) => UNDECIDED,
+            (Route::Moved(owner) | Route::Asked(owner), None)
+                if cluster.core.awaits_successor(Some(owner.id)) =>
+            {
                 return Some(Verdict::Hold);
             }
-            (Route::Moved(owner), None) => Error::new(viewer(&self.config, session).redirection(slot, owner)),
+            (Route::Moved(owner), None) => {
+                Error::new(viewer(&self.config, session).redirection("MOVED", slot, owner))
+            }
+            (Route::Asked(owner), None) => {
+                Error::new(viewer(&self.config, session).redirection("ASK", slot, owner))
+            }
         };
         Some(Verdict::Refuse(error))
+    }
+
+    /// Whether a command with [`Routing::AllKeys`] must wait.
+    #[cold]
+    fn waits_for_handover(&self, cluster: &ClusterState, command: &Command) -> bool {
+        match command.flags.has(Flags::WRITE) {
+            true => cluster.core.awaits_release() && cluster.core.delays_clients(),
+            false => self.transfers.has_snapshot(),
+        }
     }
 
     /// Whether this replica serves a session's reads of a slot.
@@ -153,7 +181,8 @@ impl Node {
         let slot = slot?;
         // A replica only reads the keys of its shard. If it is read-only, a write fails with another error.
         let would_write = command.flags.has(Flags::WRITE) && !self.config.replica_read_only;
-        if cluster.core.route(slot) != Route::Here && (would_write || !cluster.core.is_in_own_shard(slot)) {
+        let reads_copy = || self.is_replica() && !would_write && cluster.core.is_in_own_shard(slot);
+        if cluster.core.route(slot) != Route::Here && !reads_copy() {
             return Some(Error::fixed("ERR Attempted to access a non local key in a cluster node"));
         }
         let may_run = self.config.cluster_allow_reads_when_down && !command.flags.has(Flags::WRITE);

@@ -33,6 +33,7 @@ impl Node {
             lineage: self.log.snapshot_lineage(),
             functions: self.library_codes(),
             users: self.snapshot_users(),
+            ledger: self.snapshot_ledger(),
         }
     }
 

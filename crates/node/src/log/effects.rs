@@ -122,7 +122,7 @@ impl Effects {
     }
 }
 
-pub(super) fn encode_select(out: &mut Vec<u8>, db: DbIndex) {
+pub(crate) fn encode_select(out: &mut Vec<u8>, db: DbIndex) {
     let mut digits = itoa::Buffer::new();
     encode_command(out, &[b"SELECT", digits.format(db.0).as_bytes()]);
 }

@@ -52,6 +52,8 @@ pub(crate) struct Log {
     pub(crate) is_starting: bool,
     /// Entries come from this node's commands, because it is the primary. Otherwise they come from another log.
     pub(crate) takes_effects: bool,
+    /// While slots are copied to another shard, the entries that were not searched for their changes yet.
+    pub(crate) tap: Option<Vec<u8>>,
     /// Entries recorded for tests.
     #[cfg(test)]
     pub(crate) recorded: Option<Vec<u8>>,
@@ -74,6 +76,7 @@ impl Log {
             is_replaying: false,
             is_starting: false,
             takes_effects,
+            tap: None,
             #[cfg(test)]
             recorded: None,
         }
@@ -138,6 +141,9 @@ impl Log {
     #[inline]
     pub(crate) fn append(&mut self, entries: &[u8]) {
         self.backlog.append(entries);
+        if let Some(tap) = &mut self.tap {
+            tap.extend_from_slice(entries);
+        }
         #[cfg(test)]
         if let Some(recorded) = &mut self.recorded {
             recorded.extend_from_slice(entries);

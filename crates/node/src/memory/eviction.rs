@@ -232,7 +232,9 @@ impl Memory {
             while let Some(Candidate { db, key, .. }) = self.eviction.pool.pop() {
                 let hash = remover.data.hash(&key);
                 let entry = remover.data.db(db).find(&key, hash);
-                if entry.is_some_and(|e| scope == Scope::All || e.expiry().is_some()) {
+                if entry.is_some_and(|e| scope == Scope::All || e.expiry().is_some())
+                    && !remover.data.masks().freezes(&key)
+                {
                     return Some((db, key));
                 }
             }
@@ -303,16 +305,19 @@ impl Remover<'_> {
     }
 }
 
+/// Returns a random key that may be evicted.
 fn random<'d>(
     data: &'d tanist_keyspace::Keyspace,
     db: DbIndex,
     scope: Scope,
     rng: &mut tanist_types::Rng,
 ) -> Option<Entry<'d>> {
-    match scope {
+    const TRIES: usize = 64;
+    let draw = |_| match scope {
         Scope::All => data.db(db).random(rng),
         Scope::Volatile => data.db(db).random_volatile(rng),
-    }
+    };
+    (0..TRIES).map_while(draw).find(|entry| !data.masks().freezes(entry.key()))
 }
 
 /// Limits of one slice. At least one key is evicted.

@@ -83,7 +83,11 @@ impl FieldCycle {
         let key_hash = remover.data.hash(&hash.key);
         self.expired.clear();
         let mut examined = 0;
-        let found = remover.data.db(hash.db).find_live(&hash.key, key_hash, now);
+        let found = remover
+            .data
+            .db(hash.db)
+            .find_live(&hash.key, key_hash, now)
+            .filter(|_| !remover.data.masks().freezes(&hash.key));
         if let Some(ValueRef::Hash(value)) = found.map(|entry| entry.value()) {
             let mut note = |field: &[u8]| self.expired.push(field.to_vec());
             let (seen, next) = value.scan_expired(hash.from, now, budget, &mut note);

@@ -64,6 +64,8 @@ pub(crate) struct SnapshotSource<'a> {
     pub(crate) functions: Vec<Vec<u8>>,
     /// The replicated users.
     pub(crate) users: Option<Vec<u8>>,
+    /// The ledger of hand-overs.
+    pub(crate) ledger: Option<String>,
     pub(crate) stored_use: StoredUse,
     pub(crate) rng: &'a mut Rng,
 }
@@ -243,7 +245,7 @@ impl Downstream {
         now: Now,
         outs: &mut Outputs,
     ) {
-        let SnapshotSource { data, functions, users, stored_use, rng } = from;
+        let SnapshotSource { data, functions, users, ledger, stored_use, rng } = from;
         let replicas = &self.links;
         let expiring = data.has_expiring_fields();
         let version = if expiring && replicas.snapshot_reads_valkey_80() {
@@ -266,10 +268,11 @@ impl Downstream {
             lineage: Some(log.lineage.to_string()),
             functions: if filter == SnapshotFilter::Nothing { Vec::new() } else { functions },
             users,
+            ledger,
         };
         if filter != SnapshotFilter::All {
             // Without the keys, it is the data of no position. A node that loads it must not continue the log.
-            let head = SnapshotInfo { log: None, lineage: None, users: None, ..head };
+            let head = SnapshotInfo { log: None, lineage: None, users: None, ledger: None, ..head };
             self.links.feed_snapshot(&empty_snapshot(version, &head));
             self.links.complete_snapshot();
             return;

@@ -67,6 +67,8 @@ pub(crate) struct Loaded {
     pub(crate) functions: Vec<Vec<u8>>,
     /// The replicated users, as the argument of their entry in a log.
     pub(crate) users: Option<Vec<u8>>,
+    /// The ledger of the hand-overs of slots, in the same form.
+    pub(crate) ledger: Option<Vec<u8>>,
     pub(crate) keys: u64,
     /// Number of expired keys.
     pub(crate) expired: u64,
@@ -238,6 +240,7 @@ impl Loader {
                 stream_db: None,
                 functions: Vec::new(),
                 users: None,
+                ledger: None,
                 keys: 0,
                 expired: 0,
                 empty: 0,
@@ -296,6 +299,7 @@ impl Loader {
                 Item::Aux { key, value } => match key {
                     b"repl-id" => self.repl_id = ReplId::parse(&value.to_vec()).ok(),
                     b"tanist-lineage" => self.loaded.lineage = String::from_utf8(value.to_vec()).ok(),
+                    b"tanist-slots" => self.loaded.ledger = Some(value.to_vec()),
                     b"tanist-users" => self.loaded.users = Some(value.to_vec()),
                     b"repl-offset" => {
                         self.repl_offset = number(value).and_then(|n| n.try_into().ok()).map(LogPos)
@@ -448,6 +452,7 @@ mod tests {
             lineage: None,
             functions: vec![b"code".to_vec()],
             users: None,
+            ledger: None,
         }
     }
 

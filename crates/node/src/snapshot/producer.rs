@@ -34,7 +34,7 @@ pub(crate) struct RdbFormat {
     pub(crate) stored_use: StoredUse,
 }
 
-/// Metadata of a snapshot. Commands are written with time, log position, libraries and users only.
+/// Metadata of a snapshot. Commands are written with time, log position, libraries, users and ledger only.
 #[derive(Clone, Debug)]
 pub(crate) struct SnapshotInfo {
     /// Time of its start.
@@ -51,6 +51,8 @@ pub(crate) struct SnapshotInfo {
     pub(crate) functions: Vec<Vec<u8>>,
     /// The replicated users, as the argument of their entry in a log.
     pub(crate) users: Option<Vec<u8>>,
+    /// The ledger of the hand-overs of slots, in the same form.
+    pub(crate) ledger: Option<String>,
 }
 
 /// A snapshot being produced. The keyspace keeps the matching state until [`Producer::slice`] returns true.
@@ -101,6 +103,9 @@ impl Producer {
                 head.extend_from_slice(&position);
                 info.functions.iter().for_each(|code| put_library(code, &mut head));
                 info.users.iter().for_each(|users| encode_command(&mut head, &[b"PING", users]));
+                info.ledger
+                    .iter()
+                    .for_each(|ledger| encode_command(&mut head, &[b"PING", ledger.as_bytes()]));
                 Encoder::Commands { encoder: CommandEncoder::default(), head, position }
             }
         };

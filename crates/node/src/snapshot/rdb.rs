@@ -49,6 +49,9 @@ impl RdbEncoder {
         if let Some(users) = &info.users {
             writer.aux("tanist-users", Aux::Text(users));
         }
+        if let Some(ledger) = &info.ledger {
+            writer.aux("tanist-slots", Aux::Text(ledger.as_bytes()));
+        }
         writer.aux("aof-base", Aux::Number(info.is_base.into()));
         for code in &info.functions {
             writer.function(code);

@@ -7,6 +7,7 @@ pub(crate) mod histogram;
 pub(crate) mod latency;
 pub(crate) mod observe;
 mod rates;
+pub(crate) mod slots;
 
 use activity::Activity;
 use command_log::CommandLogs;

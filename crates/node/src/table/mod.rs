@@ -78,6 +78,8 @@ pub(crate) enum Routing {
     Keys,
     /// It describes the map.
     Map,
+    /// It saves or deletes all keys, and waits for a hand-over of slots that needs them.
+    AllKeys,
     /// It has further rules, or is not allowed at all.
     Restricted,
 }
@@ -92,6 +94,7 @@ impl Routing {
                 _,
             ) => Routing::Restricted,
             ("cluster|slots" | "cluster|nodes" | "cluster|shards", _) => Routing::Map,
+            ("save" | "bgsave" | "flushall" | "flushdb", _) => Routing::AllKeys,
             (_, []) => Routing::Local,
             (_, [KeySpec { begin: KeyBegin::Index(1), find: KeyFind::Range { last: 0, .. }, .. }]) => {
                 Routing::OneKey

@@ -196,7 +196,7 @@ fn slot_that_was_given_up_is_not_taken_again_at_a_start() {
 #[test]
 fn slot_of_a_node_that_replies_cannot_be_deleted_elsewhere() {
     let (mut w, c) = pair(&[]);
-    assert!(w.run(c, "CLUSTER DELSLOTS 15495").starts_with("-ERR This version cannot move slots"));
+    assert!(w.run(c, "CLUSTER DELSLOTS 15495").starts_with("-ERR Slot 15495 belongs to another node"));
     assert_eq!(w.run(c, "GET a"), MOVED);
 }
 

@@ -16,13 +16,13 @@ const COLLECTIONS: u64 = 2;
 /// Initial number of elements of a collection. The nodes' settings make it a large one.
 const ELEMENTS: u64 = 48;
 
-/// Commands that create the data.
-pub(crate) fn fill() -> Vec<Vec<String>> {
+/// Commands that create the data. All keys begin with `tag`.
+pub(crate) fn fill(tag: &str) -> Vec<Vec<String>> {
     let mut commands: Vec<Vec<String>> =
-        (0..STRINGS).map(|i| words(&["SET", &format!("counter:{i}"), &i.to_string()])).collect();
+        (0..STRINGS).map(|i| words(&["SET", &format!("{tag}counter:{i}"), &i.to_string()])).collect();
     for i in 0..COLLECTIONS {
         let create = |name: &str, key: &str, element: &dyn Fn(u64) -> Vec<String>| {
-            let mut command = words(&[name, &format!("{key}:{i}")]);
+            let mut command = words(&[name, &format!("{tag}{key}:{i}")]);
             command.extend((0..ELEMENTS).flat_map(element));
             command
         };
@@ -31,19 +31,19 @@ pub(crate) fn fill() -> Vec<Vec<String>> {
         commands.push(create("SADD", "set", &|n| vec![member(n)]));
         commands.push(create("HSET", "hash", &|n| vec![member(n), n.to_string()]));
         commands.push(create("ZADD", "zset", &|n| vec![n.to_string(), member(n)]));
-        let entry = |_| words(&["XADD", &format!("stream:{i}"), "*", "field", "value"]);
+        let entry = |_| words(&["XADD", &format!("{tag}stream:{i}"), "*", "field", "value"]);
         commands.extend((0..ELEMENTS).map(entry));
     }
     commands
 }
 
 /// Draws a command that changes the data.
-pub(super) fn change(rng: &mut Rng) -> Vec<String> {
-    let counter = format!("counter:{}", rng.below(STRINGS));
+pub(super) fn change(rng: &mut Rng, tag: &str) -> Vec<String> {
+    let counter = format!("{tag}counter:{}", rng.below(STRINGS));
     let member = format!("member:{}", rng.below(ELEMENTS));
     let kind = ["list", "set", "hash", "zset", "stream"][rng.below(5) as usize];
     let index = rng.below(COLLECTIONS);
-    let (key, next) = (format!("{kind}:{index}"), format!("{kind}:{}", (index + 1) % COLLECTIONS));
+    let (key, next) = (format!("{tag}{kind}:{index}"), format!("{tag}{kind}:{}", (index + 1) % COLLECTIONS));
     let pick = rng.below(16);
     match (pick, kind) {
         (0..8, _) => words(&["INCR", &counter]),

@@ -298,7 +298,8 @@ impl Client {
 }
 
 fn redirect(reply: &Value) -> Option<(String, u16)> {
-    let target = std::str::from_utf8(reply.as_error()?.strip_prefix(b"MOVED ")?).ok()?;
+    let error = std::str::from_utf8(reply.as_error()?).ok()?;
+    let target = error.strip_prefix("MOVED ").or_else(|| error.strip_prefix("ASK "))?;
     let (host, port) = target.split_once(' ')?.1.rsplit_once(':')?;
     Some((host.to_owned(), port.parse().ok()?))
 }

@@ -22,6 +22,8 @@ pub(super) enum Op {
     ReadPair { key: String },
     /// Writes a key that expires soon. It is never read, but all nodes must agree on it.
     Expiring { key: String, millis: u64 },
+    /// Creates a key that no other operation writes, or deletes it if it `exists`.
+    Temporary { key: String, exists: bool },
     /// Changes data that all clients share.
     Change { words: Vec<String> },
 }
@@ -52,7 +54,16 @@ pub(super) fn draw(
     oracle: &mut Oracle,
 ) -> Op {
     if work.shared_data && rng.chance(1, 2) {
-        return Op::Change { words: dataset::change(rng) };
+        return Op::Change {
+            words: dataset::change(
+                rng,
+                client.split_inclusive('}').next().filter(|tag| tag.starts_with('{')).unwrap_or_default(),
+            ),
+        };
+    }
+    if work.deletes && rng.chance(1, 4) {
+        let (key, exists) = oracle.next_temporary(client, rng);
+        return Op::Temporary { key, exists };
     }
     let index = rng.below(work.keys);
     let single = format!("{client}:{index}.{}", generations[index as usize]);
@@ -95,6 +106,7 @@ const REFUSALS: &[&str] = &[
     "BUSY",
     "EXECABORT",
     "MOVED",
+    "ASK",
     "CLUSTERDOWN",
 ];
 
@@ -116,7 +128,11 @@ impl Op {
     pub(super) fn slot(&self) -> Option<usize> {
         match self {
             Op::Write { slot, .. } | Op::Confirmed { slot, .. } | Op::Pair { slot, .. } => Some(*slot),
-            Op::Read { .. } | Op::ReadPair { .. } | Op::Expiring { .. } | Op::Change { .. } => None,
+            Op::Read { .. }
+            | Op::ReadPair { .. }
+            | Op::Expiring { .. }
+            | Op::Temporary { .. }
+            | Op::Change { .. } => None,
         }
     }
 
@@ -163,6 +179,8 @@ impl Op {
             Op::Read { key, .. } => command(&["GET", key]),
             Op::ReadPair { key } => command(&["MGET", key, &second_key(key)]),
             Op::Expiring { key, millis } => command(&["SET", key, "soon", "PX", &millis.to_string()]),
+            Op::Temporary { key, exists: false } => command(&["SET", key, "1"]),
+            Op::Temporary { key, exists: true } => command(&["DEL", key]),
             Op::Change { words } => command(&words.iter().map(String::as_str).collect::<Vec<_>>()),
         }
         out
@@ -208,7 +226,14 @@ impl Op {
                 }
                 other => oracle.fail(format!("MGET on {server} answers {other:?}")),
             },
-            Op::Read { .. } | Op::ReadPair { .. } | Op::Expiring { .. } | Op::Change { .. } => {}
+            Op::Temporary { key, exists } if outcome == Outcome::Done => {
+                oracle.changed_temporary(key, *exists)
+            }
+            Op::Read { .. }
+            | Op::ReadPair { .. }
+            | Op::Expiring { .. }
+            | Op::Temporary { .. }
+            | Op::Change { .. } => {}
         }
         outcome
     }
@@ -221,7 +246,11 @@ impl Op {
             | Op::Pair { key, number, .. } => {
                 oracle.wrote(key, *number, Outcome::Unknown);
             }
-            Op::Read { .. } | Op::ReadPair { .. } | Op::Expiring { .. } | Op::Change { .. } => {}
+            Op::Read { .. }
+            | Op::ReadPair { .. }
+            | Op::Expiring { .. }
+            | Op::Temporary { .. }
+            | Op::Change { .. } => {}
         }
     }
 }
@@ -261,6 +290,7 @@ impl fmt::Display for Op {
             Op::Read { key, .. } => write!(f, "GET {key}"),
             Op::ReadPair { key } => write!(f, "MGET {key}"),
             Op::Expiring { key, millis } => write!(f, "SET {key} PX {millis}"),
+            Op::Temporary { key, exists } => write!(f, "{} {key}", if *exists { "DEL" } else { "SET" }),
             Op::Change { words } => f.write_str(&words.join(" ")),
         }
     }

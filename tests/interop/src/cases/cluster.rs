@@ -55,7 +55,33 @@ fn require_keys(peer: &Kind, entry: &Server) -> Result<()> {
     Ok(())
 }
 
-/// `redis-cli --cluster` creates, checks, calls, saves, grows and shrinks a cluster.
+/// Moves some slots to the last node, which has this id, repairs an interrupted move, and empties the node again.
+fn reshard(peer: &Kind, nodes: &[Server], id: &str) -> Result<()> {
+    let (first, source) = (nodes[0].addr.to_string(), nodes[0].request("CLUSTER MYID")?);
+    let await_agreement = || eventually("the nodes agree", || Ok(manage(peer, &["check", &first]).is_ok()));
+    manage(
+        peer,
+        &["reshard", &first, "--cluster-from", &source, "--cluster-to", id, "--cluster-slots", "250"],
+    )?;
+    ensure!(nodes[3].request("DBSIZE")? != "0", "no key has moved");
+    await_agreement()?;
+    // The slot of key:0.
+    nodes[3].request(&format!("CLUSTER SETSLOT 2592 IMPORTING {source}"))?;
+    nodes[0].request(&format!("CLUSTER SETSLOT 2592 MIGRATING {id}"))?;
+    manage(peer, &["fix", &first])?;
+    await_agreement()?;
+    require_keys(peer, &nodes[1])?;
+    manage(peer, &["rebalance", &first, "--cluster-weight", &format!("{id}=0")])?;
+    await_agreement()?;
+
+    let outside = start(peer, &[])?;
+    outside.request("SET imported 1")?;
+    manage(peer, &["import", &first, "--cluster-from", &outside.addr.to_string()])?;
+    ensure!(send(peer, &nodes[0], &["GET", "imported"])? == "1", "the key was not imported");
+    Ok(())
+}
+
+/// `redis-cli --cluster` creates, checks, calls, saves, grows, reshards and shrinks a cluster.
 pub(super) fn managed_by_their_tool(ours: &Kind, theirs: &Kind) -> Result<()> {
     let mut nodes = create(ours, theirs)?;
     let first = nodes[0].addr.to_string();
@@ -82,7 +108,9 @@ pub(super) fn managed_by_their_tool(ours: &Kind, theirs: &Kind) -> Result<()> {
     manage(theirs, &["add-node", &nodes[3].addr.to_string(), &first])?;
     await_up(&nodes)?;
     require_keys(theirs, &nodes[3])?;
-    manage(theirs, &["del-node", &first, &nodes[3].request("CLUSTER MYID")?])?;
+    let id = nodes[3].request("CLUSTER MYID")?;
+    reshard(theirs, &nodes, &id)?;
+    manage(theirs, &["del-node", &first, &id])?;
     nodes.pop();
     await_up(&nodes)?;
     require_keys(theirs, &nodes[1])

@@ -6,7 +6,7 @@
 use super::Sentinels;
 use crate::bus::{Action, LinkId, Service};
 use crate::cluster::Cluster;
-use crate::message::Message;
+use crate::message::{Message, Purpose};
 use std::net::{IpAddr, Ipv4Addr};
 use tanist_resp::{Decoder, Value, encode_command};
 use tanist_sentinel::core::{self as sentinel, Input, LinkLoss, LinkTarget, SessionId};
@@ -105,16 +105,15 @@ impl Sentinels {
 impl Cluster {
     pub(super) fn connect_sentinel(&mut self, shard: ShardId, link: sentinel::LinkId, now: Now) {
         let target = self.sentinels.running.get(&shard).and_then(|running| running.core.target_of(link));
-        let opened =
-            match target {
-                Some(LinkTarget::Node(node)) => self
-                    .dial_node(shard, node)
-                    .map(|id| (id, End::Node { link, is_logged_in: false, replies: Decoder::new() })),
-                Some(LinkTarget::Peer(node)) => self.map.others.get(&node).map(|to| {
-                    (self.bus.dial_votes(to, self.map.own.id, &self.settings, now), End::Peer(link))
-                }),
-                None => None,
-            };
+        let opened = match target {
+            Some(LinkTarget::Node(node)) => self
+                .dial_node(shard, node)
+                .map(|id| (id, End::Node { link, is_logged_in: false, replies: Decoder::new() })),
+            Some(LinkTarget::Peer(node)) => self.map.others.get(&node).map(|to| {
+                (self.bus.dial_for(Purpose::Votes, to, self.map.own.id, &self.settings, now), End::Peer(link))
+            }),
+            None => None,
+        };
         match opened {
             Some((id, end)) => _ = self.sentinels.connections.insert(id, Connection { shard, end }),
             None => {
@@ -231,7 +230,7 @@ impl Cluster {
         {
             self.bus.close(earlier, "the connection was replaced", now);
         }
-        self.bus.links.entry(id).and_modify(|link| link.deadline = Mono::NEVER);
+        self.bus.keep(id);
         self.sentinels.connections.insert(id, Connection { shard, end: End::Session(from) });
         let opened =
             Input::SessionOpened { session: SessionId(id.0), remote: from.to_string(), local: String::new() };

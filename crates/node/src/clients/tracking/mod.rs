@@ -135,6 +135,15 @@ impl Clients {
         }
     }
 
+    /// Invalidates more keys of the slots that have left this node.
+    pub(crate) fn sweep_tracked_keys(&mut self, outs: &mut Outputs) {
+        const KEYS_PER_SLICE: usize = 1000;
+        for key in self.tracking.next_swept(KEYS_PER_SLICE) {
+            let readers = self.tracking.take(&key).unwrap_or_default();
+            self.invalidate_readers(&key, &readers, ChangedBy::NoClient, outs);
+        }
+    }
+
     /// Sends invalidations for a changed key.
     #[inline]
     pub(crate) fn invalidate(&mut self, key: &[u8], by: ChangedBy, outs: &mut Outputs) {

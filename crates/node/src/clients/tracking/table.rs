@@ -4,6 +4,7 @@ use super::{ChangedBy, Pending};
 use crate::clients::session::SessionId;
 use std::collections::BTreeMap;
 use std::ops::Bound;
+use tanist_types::{HashSlot, SlotSet};
 
 /// Sessions that have read a key. Most keys have one, which needs no allocation.
 #[derive(Debug)]
@@ -50,8 +51,19 @@ struct Prefix {
     changes: Changes,
 }
 
+/// The search for the recorded keys of slots that have left this node.
+#[derive(Debug, Default)]
+struct Sweep {
+    slots: SlotSet,
+    /// It continues after this key.
+    last: Option<Box<[u8]>>,
+    /// Whether slots were added after it had begun, so that it must begin again at the end.
+    is_repeated: bool,
+}
+
 #[derive(Debug, Default)]
 pub(crate) struct Table {
+    sweep: Option<Sweep>,
     readers: BTreeMap<Box<[u8]>, Readers>,
     /// Total number of readers over all keys.
     items: usize,
@@ -131,6 +143,37 @@ impl Table {
         let readers = self.take(&key)?;
         self.cursor.clone_from(&key);
         Some((key, readers))
+    }
+
+    /// Has the recorded keys of these slots invalidated, in slices. Also a key that does not exist can be cached.
+    pub(crate) fn begin_sweep(&mut self, slots: &SlotSet) {
+        if !self.readers.is_empty() {
+            let sweep = self.sweep.get_or_insert_default();
+            (sweep.slots, sweep.is_repeated) = (sweep.slots.union(slots), sweep.last.is_some());
+        }
+    }
+
+    #[inline]
+    pub(crate) fn is_sweeping(&self) -> bool {
+        self.sweep.is_some()
+    }
+
+    /// Returns the keys of the sweep's slots among the next `count` recorded ones.
+    pub(super) fn next_swept(&mut self, count: usize) -> Vec<Box<[u8]>> {
+        let Some(sweep) = &mut self.sweep else { return Vec::new() };
+        let from = sweep.last.as_deref().map_or(Bound::Unbounded, Bound::Excluded);
+        let keys: Vec<&Box<[u8]>> =
+            self.readers.range::<[u8], _>((from, Bound::Unbounded)).take(count).map(|(key, _)| key).collect();
+        let found = keys
+            .iter()
+            .filter(|key| sweep.slots.contains(HashSlot::of(key)))
+            .map(|key| (*key).clone())
+            .collect();
+        sweep.last = keys.last().map(|key| (*key).clone());
+        if keys.is_empty() && !std::mem::take(&mut sweep.is_repeated) {
+            self.sweep = None;
+        }
+        found
     }
 
     pub(super) fn clear(&mut self) {

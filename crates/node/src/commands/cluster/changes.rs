@@ -1,19 +1,19 @@
 //! The subcommands of `CLUSTER` that change the map. Each replies when the `cluster-config-file` has its change.
 
-use super::{DISABLED, enabled, known_node, parse_slot, unknown_node};
+use super::{DISABLED, enabled, known_node, parse_ranges, refused, unknown_node};
 use crate::clients::session::{ReplyMode, Waiting};
 use crate::cluster::BUS_PORT_OFFSET;
 use crate::commands::prelude::*;
 use std::net::IpAddr;
-use tanist_cluster::{Cluster, Refusal, Reset, Route, SlotRange, Urgency};
+use tanist_cluster::{Cluster, Refusal, Reset, Route, Urgency};
 use tanist_types::{ConfigEpoch, HashSlot, NodeId, Now};
 
-const CHANGES: Flags = Flags::of(&[ADMIN, STALE, Flags::NO_ASYNC_LOADING, NO_DATA]);
+pub(super) const CHANGES: Flags = Flags::of(&[ADMIN, STALE, Flags::NO_ASYNC_LOADING, NO_DATA]);
 const EVERY_SLOT: &str = "O(S + N) for S slots of the cluster and N nodes";
 const SLOTS: &[Arg] = &[Arg::integer("slot").multiple()];
-const RANGES: &[Arg] =
-    &[Arg::block("range", &[Arg::integer("start-slot"), Arg::integer("end-slot")]).multiple()];
-const NODE_ID: Arg = Arg::string("node-id");
+pub(super) const RANGE: Arg =
+    Arg::block("range", &[Arg::integer("start-slot"), Arg::integer("end-slot")]).multiple();
+pub(super) const NODE_ID: Arg = Arg::string("node-id");
 
 pub(in crate::commands) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("cluster|addslots", -3, Family::Cluster, addslots, &[CHANGES])
@@ -22,7 +22,7 @@ pub(in crate::commands) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("cluster|addslotsrange", -4, Family::Cluster, addslots, &[CHANGES])
         .since("7.0.0")
         .about("Takes ranges of slots that have no owner.", EVERY_SLOT)
-        .args(RANGES),
+        .args(&[RANGE]),
     TableEntry::new("cluster|bumpepoch", 2, Family::Cluster, bumpepoch, &[CHANGES])
         .about("Makes the config epoch of this node the highest one.", EVERY_SLOT)
         .tips(NONDETERMINISTIC),
@@ -32,7 +32,7 @@ pub(in crate::commands) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("cluster|delslotsrange", -4, Family::Cluster, delslots, &[CHANGES])
         .since("7.0.0")
         .about("Removes the owners of ranges of slots.", EVERY_SLOT)
-        .args(RANGES),
+        .args(&[RANGE]),
     TableEntry::new("cluster|failover", -2, Family::Cluster, failover, &[CHANGES])
         .about("Begins to make this replica the primary of its shard.", "O(1)")
         .args(&[Arg::one_of("options", &[Arg::word("FORCE"), Arg::word("TAKEOVER")]).optional()]),
@@ -57,21 +57,13 @@ pub(in crate::commands) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("cluster|set-config-epoch", 3, Family::Cluster, set_config_epoch, &[CHANGES])
         .about("Sets the config epoch of a new node.", EVERY_SLOT)
         .args(&[Arg::integer("config-epoch")]),
-    TableEntry::new("cluster|setslot", -4, Family::Cluster, setslot, &[CHANGES])
-        .about("Takes a slot whose owner does not reply.", EVERY_SLOT)
-        .history(&[("8.0.0", "Accepts `TIMEOUT`.")])
-        .args(&[
-            Arg::integer("slot"),
-            Arg::one_of("subcommand", &[NODE_ID.after("NODE"), Arg::word("STABLE")]),
-        ]),
 ];
 
-fn refused(refusal: Refusal) -> Error {
-    Error::new(format!("ERR {refusal}"))
-}
-
 /// Makes a change, and replies `OK` when it is stored.
-fn change(ctx: &mut Ctx<'_>, change: impl FnOnce(&mut Cluster, Now) -> Result<(), Refusal>) -> Outcome {
+pub(super) fn change(
+    ctx: &mut Ctx<'_>,
+    change: impl FnOnce(&mut Cluster, Now) -> Result<(), Refusal>,
+) -> Outcome {
     change_and_reply(ctx, |core, now| change(core, now).map(|()| "OK".to_owned()))
 }
 
@@ -95,29 +87,16 @@ fn change_and_reply(
     Ok(())
 }
 
-/// Parses the single slots or the ranges of a command. None may be named twice.
+/// Parses the single slots or the ranges of a command.
 fn named_slots(ctx: &Ctx<'_>, args: Args<'_, '_>) -> Result<Vec<HashSlot>, Error> {
     enabled(ctx.node)?;
     let width = if ctx.command.name.ends_with("range") { 2 } else { 1 };
     if !args.len().is_multiple_of(width) {
         return Err(ctx.arity_error());
     }
-    let (mut slots, mut is_named) = (Vec::new(), vec![false; HashSlot::COUNT]);
-    for at in (2..args.len()).step_by(width) {
-        let (first, last) = (parse_slot(args.at(at))?, parse_slot(args.at(at + width - 1))?);
-        if first > last {
-            return Err(Error::new(format!(
-                "ERR start slot number {first} is greater than end slot number {last}"
-            )));
-        }
-        for slot in (SlotRange { first, last }).slots() {
-            if std::mem::replace(&mut is_named[slot.index()], true) {
-                return Err(Error::new(format!("ERR Slot {slot} specified multiple times")));
-            }
-            slots.push(slot);
-        }
-    }
-    Ok(slots)
+    Ok(parse_ranges(args.iter().skip(2).step_by(width).zip(args.iter().skip(1 + width).step_by(width)))?
+        .iter()
+        .collect())
 }
 
 /// `CLUSTER ADDSLOTS slot [slot ...]`, `CLUSTER ADDSLOTSRANGE first last [first last ...]`
@@ -140,25 +119,6 @@ fn flushslots(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
     }
     let slots: Vec<HashSlot> = HashSlot::all().filter(|slot| core.route(*slot) == Route::Here).collect();
     change(ctx, |core, now| core.delete_slots(&slots, now))
-}
-
-/// `CLUSTER SETSLOT slot NODE node-id | STABLE | IMPORTING node-id | MIGRATING node-id [TIMEOUT milliseconds]`
-fn setslot(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
-    let (cluster, slot) = (enabled(ctx.node)?, parse_slot(args.at(2)));
-    let (slot, words) = (slot?, args.iter().skip(4).collect::<Vec<_>>());
-    let words = match &words[..] {
-        [words @ .., option, _] if option.eq_ignore_ascii_case(b"TIMEOUT") => words,
-        words => words,
-    };
-    match (&args.at(3).to_ascii_uppercase()[..], words) {
-        (b"STABLE", []) => change(ctx, |_, _| Ok(())),
-        (b"IMPORTING" | b"MIGRATING", [_]) => Err(refused(Refusal::Move)),
-        (b"NODE", [node]) => {
-            let node = known_node(cluster, node)?;
-            change(ctx, |core, now| core.set_owner(slot, node, now))
-        }
-        _ => Err(Error::fixed("ERR Invalid CLUSTER SETSLOT action or number of arguments. Try CLUSTER HELP")),
-    }
 }
 
 /// `CLUSTER MEET ip port [bus-port]`. It replies before the other node has.

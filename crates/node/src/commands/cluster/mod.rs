@@ -1,16 +1,20 @@
-//! Commands for cluster mode: `views` describe the map, `changes` change it, and `slots` read the keys of slots.
+//! Commands for cluster mode: `views` describe the map, `changes` change it, `moves` move slots with their keys, and
+//! `slots` and `slot_stats` read and measure these.
 //!
 //! `READONLY` also has an effect without cluster mode: a replica redirects clients that sent `CLIENT CAPA redirect` to the
 //! primary, but serves their reads after `READONLY`.
 
 pub(super) mod changes;
+pub(super) mod moves;
+pub(super) mod slot_stats;
 pub(super) mod slots;
 pub(super) mod views;
 
 use crate::cluster::ClusterState;
 use crate::commands::prelude::*;
 use crate::node::Node;
-use tanist_types::{HashSlot, NodeId};
+use tanist_cluster::Refusal;
+use tanist_types::{HashSlot, NodeId, SlotRange, SlotSet};
 
 pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("asking", 1, Family::Cluster, asking, &[FAST, NO_DATA])
@@ -38,6 +42,27 @@ fn parse_slot(text: &[u8]) -> Result<HashSlot, Error> {
     parse_int(text).ok().and_then(|number| HashSlot::new(number.try_into().ok()?)).ok_or(INVALID_SLOT)
 }
 
+/// Parses ranges, each given by its first and its last slot. No slot may be named twice.
+fn parse_ranges<'a>(ranges: impl Iterator<Item = (&'a [u8], &'a [u8])>) -> Result<SlotSet, Error> {
+    let mut slots = SlotSet::new();
+    for (first, last) in ranges {
+        let (first, last) = (parse_slot(first)?, parse_slot(last)?);
+        if first > last {
+            return Err(Error::new(format!(
+                "ERR start slot number {first} is greater than end slot number {last}"
+            )));
+        }
+        if let Some(slot) = (SlotRange { first, last }).slots().find(|slot| !slots.insert(*slot)) {
+            return Err(Error::new(format!("ERR Slot {slot} specified multiple times")));
+        }
+    }
+    Ok(slots)
+}
+
+fn refused(refusal: Refusal) -> Error {
+    Error::new(format!("ERR {refusal}"))
+}
+
 fn unknown_node(text: &[u8]) -> Error {
     Error::new(format!("ERR Unknown node {}", quoted(text)))
 }
@@ -47,7 +72,7 @@ fn known_node(cluster: &ClusterState, text: &[u8]) -> Result<NodeId, Error> {
     NodeId::parse(text).ok().filter(|id| cluster.core.record(*id).is_some()).ok_or_else(|| unknown_node(text))
 }
 
-/// `ASKING`. No slot is ever being imported, so it changes nothing.
+/// `ASKING`. A source replies `ASK` only when the target owns the whole slot, so it changes nothing.
 fn asking(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
     enabled(ctx.node)?;
     ctx.reply().ok();
@@ -82,8 +107,8 @@ fn help(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
         ("COUNTKEYSINSLOT <slot>", "Count the keys that this node has in a slot."),
         ("GETKEYSINSLOT <slot> <count>", "List some of those keys."),
         (
-            "SLOT-STATS (SLOTSRANGE <first> <last> | ORDERBY key-count [LIMIT <n>] [ASC|DESC])",
-            "Count the keys of this node's slots.",
+            "SLOT-STATS (SLOTSRANGE <first> <last> [MEMORY] | ORDERBY <metric> [LIMIT <n>] [ASC|DESC])",
+            "Measure the keys and the load of this node's slots.",
         ),
         ("MEET <ip> <port> [<bus-port>]", "Join the cluster of another node."),
         ("REPLICATE <node-id> | NO ONE", "Become a replica of a primary, or an empty primary."),
@@ -95,7 +120,21 @@ fn help(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
         ("ADDSLOTS <slot> ... | ADDSLOTSRANGE <first> <last> ...", "Take slots that have no owner."),
         ("DELSLOTS <slot> ... | DELSLOTSRANGE <first> <last> ...", "Remove the owners of slots."),
         ("FLUSHSLOTS", "Give up all slots of this node, which must be empty."),
-        ("SETSLOT <slot> NODE <node-id>", "Take a slot whose owner does not reply."),
+        (
+            "MIGRATESLOTS SLOTSRANGE <first> <last> ... NODE <node-id> ...",
+            "Begin to move slots of this node to other primaries.",
+        ),
+        (
+            "GETSLOTMIGRATIONS | CANCELSLOTMIGRATIONS",
+            "List the moves of this node, or cancel those away from it.",
+        ),
+        ("MIGRATION IMPORT <first> <last> ...", "Begin to move slots of another primary to this node."),
+        ("MIGRATION (STATUS | CANCEL) (ID <id> | ALL)", "List or cancel moves."),
+        (
+            "SETSLOT <slot> (IMPORTING <node-id> | MIGRATING <node-id> | STABLE)",
+            "Open a slot, so that MIGRATE moves it, or close it.",
+        ),
+        ("SETSLOT <slot> NODE <node-id>", "End the move of a slot, or take one whose owner does not reply."),
         (
             "SET-CONFIG-EPOCH <epoch> | BUMPEPOCH",
             "Set the config epoch of a new node, or make it the highest one.",

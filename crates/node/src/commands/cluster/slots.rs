@@ -2,12 +2,10 @@
 
 use super::{enabled, parse_slot};
 use crate::commands::prelude::*;
-use std::cmp::Reverse;
 use std::sync::LazyLock;
-use tanist_cluster::SlotRange;
 use tanist_commands::scan_options;
 use tanist_keyspace::Cursor;
-use tanist_types::{DbIndex, HashSlot};
+use tanist_types::HashSlot;
 
 pub(in crate::commands) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("cluster|countkeysinslot", 3, Family::Cluster, countkeysinslot, &[STALE])
@@ -20,29 +18,6 @@ pub(in crate::commands) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("cluster|keyslot", 3, Family::Cluster, keyslot, &[STALE, NO_DATA])
         .about("Returns the hash slot of a key.", "O(N) for a key of N bytes")
         .args(&[Arg::string("key")]),
-    TableEntry::new("cluster|slot-stats", -4, Family::Cluster, slot_stats, &[ANY_STATE])
-        .since("8.0.0")
-        .about(
-            "Counts the keys in each slot of this node.",
-            "O(S * D + S * log(S)) for S slots and D databases with keys",
-        )
-        .tips(&["nondeterministic_output", "request_policy:all_shards"])
-        .args(&[Arg::one_of(
-            "filter",
-            &[
-                Arg::block("slotsrange", &[Arg::integer("start-slot"), Arg::integer("end-slot")])
-                    .after("SLOTSRANGE"),
-                Arg::block(
-                    "orderby",
-                    &[
-                        Arg::string("metric"),
-                        Arg::integer("limit").option("LIMIT"),
-                        Arg::one_of("order", &[Arg::word("ASC"), Arg::word("DESC")]).optional(),
-                    ],
-                )
-                .after("ORDERBY"),
-            ],
-        )]),
     TableEntry::new("clusterscan", -2, Family::Cluster, clusterscan, &[READONLY])
         .keys(&[KeySpec::CHANNEL])
         .since("9.1.0")
@@ -68,11 +43,16 @@ fn keyslot(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     Ok(())
 }
 
+/// Returns the number of keys that clients see in a slot of the selected database.
+fn visible_keys(ctx: &Ctx<'_>, slot: HashSlot) -> usize {
+    if ctx.node.data.masks().hidden.contains(slot) { 0 } else { ctx.db().slot_len(slot) }
+}
+
 /// `CLUSTER COUNTKEYSINSLOT slot`
 fn countkeysinslot(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     enabled(ctx.node)?;
     parse_int(args.at(2))?;
-    let count = ctx.db().slot_len(parse_slot(args.at(2)).map_err(|_| Error::fixed("ERR Invalid slot"))?);
+    let count = visible_keys(ctx, parse_slot(args.at(2)).map_err(|_| Error::fixed("ERR Invalid slot"))?);
     ctx.reply().int(count as i64);
     Ok(())
 }
@@ -83,8 +63,8 @@ fn getkeysinslot(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     parse_int(args.at(2))?;
     let wanted = parse_slot(args.at(2)).ok().zip(usize::try_from(parse_int(args.at(3))?).ok());
     let (slot, count) = wanted.ok_or(Error::fixed("ERR Invalid slot or number of keys"))?;
+    let (mut missing, mut cursor) = (count.min(visible_keys(ctx, slot)), Cursor(0));
     let (db, mut reply) = (ctx.node.data.db(ctx.session.db), Reply::new(ctx.out, ctx.session.proto));
-    let (mut missing, mut cursor) = (count.min(db.slot_len(slot)), Cursor(0));
     reply.array(missing);
     while missing > 0 {
         cursor = db.scan_slot(slot, cursor, missing, &mut |entry| {
@@ -93,60 +73,6 @@ fn getkeysinslot(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
                 reply.bulk(entry.key());
             }
         });
-    }
-    Ok(())
-}
-
-/// `CLUSTER SLOT-STATS SLOTSRANGE first last | ORDERBY key-count [LIMIT count] [ASC | DESC]`
-fn slot_stats(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
-    let (core, data) = (&enabled(ctx.node)?.core, &ctx.node.data);
-    let used: Vec<_> =
-        (0..data.databases()).map(|db| data.db(DbIndex(db))).filter(|db| !db.is_empty()).collect();
-    let count = |slot| {
-        core.is_in_own_shard(slot).then(|| (slot, used.iter().map(|db| db.slot_len(slot)).sum::<usize>()))
-    };
-    let is = |at: usize, word: &str| args.at(at).eq_ignore_ascii_case(word.as_bytes());
-    let rows: Vec<(HashSlot, usize)> = if is(2, "SLOTSRANGE") && args.len() == 5 {
-        let (first, last) = (parse_slot(args.at(3))?, parse_slot(args.at(4))?);
-        if first > last {
-            return Err(Error::new(format!(
-                "ERR Start slot number {first} is greater than end slot number {last}"
-            )));
-        }
-        SlotRange { first, last }.slots().filter_map(count).collect()
-    } else if is(2, "ORDERBY") {
-        if !is(3, "key-count") {
-            return Err(Error::fixed("ERR Unrecognized sort metric for ORDERBY."));
-        }
-        let (mut limit, mut ascends, mut at) = (16, false, 4);
-        while at < args.len() {
-            if is(at, "LIMIT") && at + 1 < args.len() {
-                let number = parse_int(args.at(at + 1)).ok().and_then(|number| usize::try_from(number).ok());
-                limit = number.filter(|number| (1..=HashSlot::COUNT).contains(number)).ok_or(
-                    Error::fixed("ERR Limit has to lie in between 1 and 16384 (maximum number of slots)."),
-                )?;
-                at += 2;
-            } else if is(at, "ASC") || is(at, "DESC") {
-                (ascends, at) = (is(at, "ASC"), at + 1);
-            } else {
-                return Err(Error::SYNTAX);
-            }
-        }
-        let mut rows: Vec<_> = HashSlot::all().filter_map(count).collect();
-        rows.sort_by_key(|&(_, keys)| if ascends { (keys, Reverse(0)) } else { (0, Reverse(keys)) });
-        rows.truncate(limit);
-        rows
-    } else {
-        return Err(Error::SYNTAX);
-    };
-    let mut reply = ctx.reply();
-    reply.array(rows.len());
-    for (slot, keys) in rows {
-        reply.array(2);
-        reply.int(slot.number().into());
-        reply.map(1);
-        reply.bulk(b"key-count");
-        reply.int(keys as i64);
     }
     Ok(())
 }

@@ -89,13 +89,13 @@ pub(super) fn stats(from: &Source<'_>, f: &mut Fields) {
 pub(super) fn keyspace(from: &Source<'_>, f: &mut Fields) {
     for index in 0..from.node.data.databases() {
         let db = from.node.data.db(DbIndex(index));
-        if db.is_empty() {
+        let keys = from.node.data.visible_len(DbIndex(index));
+        if keys == 0 {
             continue;
         }
         let line = format!(
-            "keys={},expires={},avg_ttl={},keys_with_volatile_items={}",
-            db.len(),
-            db.expires_len(),
+            "keys={keys},expires={},avg_ttl={},keys_with_volatile_items={}",
+            db.expires_len().min(keys),
             db.avg_ttl_ms(),
             db.expiring_fields_len()
         );

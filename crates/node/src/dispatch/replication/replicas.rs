@@ -19,14 +19,7 @@ impl Node {
         out: &mut Vec<u8>,
         outs: &mut Outputs,
     ) {
-        if self.log.backlog.activate() {
-            // Entries written without a backlog were not recorded: a new replication id is needed.
-            let id = ReplId::random(&mut self.rng);
-            let end = self.log.end();
-            self.log.lineage.rename(id, end);
-            self.repl.replicas.sent_up_to = end;
-            self.log.selected = None;
-        }
+        self.keep_backlog();
         let decision = self.repl.attach_replica(&mut self.log, session, request, now, out);
         let name = self.repl.replicas.replica_name(LinkId(session.id.0));
         match decision {
@@ -49,6 +42,18 @@ impl Node {
             }
         }
         self.serve_replicas(now, outs);
+    }
+
+    /// Keeps the entries of the log for replicas from now on.
+    pub(crate) fn keep_backlog(&mut self) {
+        if self.log.backlog.activate() {
+            // Entries written without a backlog were not recorded: a new replication id is needed.
+            let id = ReplId::random(&mut self.rng);
+            let end = self.log.end();
+            self.log.lineage.rename(id, end);
+            self.repl.replicas.sent_up_to = end;
+            self.log.selected = None;
+        }
     }
 
     /// Handles an acknowledgement.
@@ -140,10 +145,17 @@ impl Node {
         self.repl.replicas.tend_links(&mut self.log, pings, now, outs);
         let is_due = self.repl.replicas.links.snapshot_due().is_some_and(|at| at <= now.mono);
         if is_due && !self.snapshot_running() {
-            let (functions, users) = (self.library_codes(), self.snapshot_users());
+            let (functions, users, ledger) =
+                (self.library_codes(), self.snapshot_users(), self.snapshot_ledger());
             let stored_use = StoredUse::new(&self.config);
-            let source =
-                SnapshotSource { data: &mut self.data, functions, users, stored_use, rng: &mut self.rng };
+            let source = SnapshotSource {
+                data: &mut self.data,
+                functions,
+                users,
+                ledger,
+                stored_use,
+                rng: &mut self.rng,
+            };
             // After the snapshot, a primary's log begins by selecting a database. A replica's log continues in the last
             // selected one.
             self.log.selected.take_if(|_| self.log.takes_effects);

@@ -85,6 +85,7 @@ impl Node {
         self.repl.replicas.close_all(outs);
         self.repl.replicas.abort_snapshot(&mut self.data, outs);
         outs.push(Output::Discard(self.data.flush_all()));
+        self.load_ledger(None, now, outs);
         self.clients.mark_all_watchers();
         self.clients.sessions.discard_writes();
         self.clients.invalidate_all(outs);
@@ -113,6 +114,7 @@ impl Node {
         self.repl.replicas.close_all(outs);
         self.repl.replicas.abort_snapshot(&mut self.data, outs);
         outs.push(Output::Discard(self.data.replace(loaded.data)));
+        self.load_ledger(loaded.ledger.as_deref(), now, outs);
         self.clients.mark_all_watchers();
         self.clients.sessions.discard_writes();
         self.clients.invalidate_all(outs);

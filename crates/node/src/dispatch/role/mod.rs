@@ -52,6 +52,7 @@ impl Node {
         let mut awaits_primary = Some(now.mono + PRIMARY_TIMEOUT);
         match self.take_role(outs) {
             Role::Primary(old) => {
+                self.stop_moves(now, outs);
                 if matches!(new, NewRole::HandOver(_)) {
                     waiters = old.waiters;
                 } else {

@@ -1,0 +1,197 @@
+//! What the replication log of a shard says about its hand-overs.
+//!
+//! The ledger belongs to the data: snapshots contain it, and the argument of a `PING` in the log changes it. An entry has the
+//! same form as a whole ledger. Its `gained` and `gone` slots are added to the earlier ones, and the rest replaces them.
+//!
+//! ```text
+//! tanist-slots SHARD [copying=HANDOVER] [ready=HANDOVER] [released=HANDOVER] [stale=SLOTS] [gained=CLAIMS] [gone=CLAIMS]
+//! HANDOVER: ID/SOURCE-SHARD:EPOCH/TARGET-SHARD:EPOCH/GENERATION/SLOTS
+//! ```
+
+use crate::claims::{Claims, Generation};
+use std::fmt;
+use tanist_types::{Epoch, Id, ShardId, SlotSet};
+
+const PREFIX: &str = "tanist-slots ";
+
+/// Type parameter of [`HandoverId`].
+#[derive(Debug)]
+pub(crate) enum HandoverKind {}
+/// Chosen anew for each attempt.
+pub(crate) type HandoverId = Id<HandoverKind>;
+
+/// A shard in a hand-over, and the epoch of its primary when that began.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) struct Side {
+    pub(crate) shard: ShardId,
+    pub(crate) epoch: Epoch,
+}
+
+/// One attempt to pass some slots to another shard. It succeeds or fails as a whole.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(crate) struct Handover {
+    pub(crate) id: HandoverId,
+    pub(crate) source: Side,
+    pub(crate) target: Side,
+    /// The generation with which the target claims the slots.
+    pub(crate) generation: Generation,
+    pub(crate) slots: SlotSet,
+}
+
+impl Handover {
+    pub(crate) fn claims(&self) -> Claims {
+        Claims::of_slots(&self.slots, self.generation)
+    }
+
+    pub(crate) fn parse(text: &str) -> Option<Handover> {
+        let [id, source, target, generation, slots] = text.splitn(5, '/').collect::<Vec<_>>()[..] else {
+            return None;
+        };
+        let side = |text: &str| {
+            let (shard, epoch) = text.split_once(':')?;
+            Some(Side { shard: shard.parse().ok()?, epoch: Epoch(epoch.parse().ok()?) })
+        };
+        Some(Handover {
+            id: id.parse().ok()?,
+            source: side(source)?,
+            target: side(target)?,
+            generation: Generation(generation.parse().ok()?),
+            slots: SlotSet::parse(slots).filter(|slots| !slots.is_empty())?,
+        })
+    }
+}
+
+impl fmt::Display for Handover {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Handover { id, source, target, generation, slots } = self;
+        write!(
+            f,
+            "{id}/{}:{}/{}:{}/{}/{slots}",
+            source.shard, source.epoch, target.shard, target.epoch, generation.0
+        )
+    }
+}
+
+/// How much of an import the shard has.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Extent {
+    /// A part of the keys. It is of no use without the connection on which it has arrived.
+    Copying,
+    /// All keys. Only the source can decide the hand-over now.
+    Ready,
+}
+
+/// See the module comment.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub(crate) struct Ledger {
+    /// The shard that has written it. It means nothing in another one, which a backup can bring it to.
+    pub(crate) shard: Option<ShardId>,
+    pub(crate) import: Option<(Handover, Extent)>,
+    /// The shard no longer serves these slots, and keeps their keys until the target has stored that it owns them.
+    pub(crate) released: Option<Handover>,
+    /// The slots whose keys are being deleted.
+    pub(crate) stale: SlotSet,
+    /// The generation with which the shard has last received each slot.
+    pub(crate) gained: Claims,
+    /// The generation up to which the shard has given up each slot.
+    pub(crate) gone: Claims,
+}
+
+impl Ledger {
+    pub(crate) const EMPTY: Ledger = Ledger {
+        shard: None,
+        import: None,
+        released: None,
+        stale: SlotSet::new(),
+        gained: Claims::new(),
+        gone: Claims::new(),
+    };
+
+    /// Returns an entry of a shard that changes nothing.
+    pub(crate) fn next_entry(&self, shard: ShardId) -> Ledger {
+        let (import, released, stale) = (self.import.clone(), self.released.clone(), self.stale.clone());
+        Ledger { shard: Some(shard), import, released, stale, ..Ledger::EMPTY }
+    }
+
+    pub(crate) fn apply(&mut self, entry: Ledger) {
+        let before = std::mem::replace(self, entry);
+        if before.shard == self.shard {
+            self.gained.raise(&before.gained);
+            self.gone.raise(&before.gone);
+        }
+    }
+
+    /// The import that waits for the decision of its source.
+    pub(crate) fn ready(&self) -> Option<&Handover> {
+        self.import.as_ref().filter(|(_, extent)| *extent == Extent::Ready).map(|(handover, _)| handover)
+    }
+
+    /// Whether the primary has nothing to do for it.
+    #[inline]
+    pub(crate) fn is_at_rest(&self) -> bool {
+        self.import.is_none() && self.released.is_none() && self.stale.is_empty()
+    }
+
+    /// Iterates over the sets of slots whose keys the shard has, but does not serve.
+    pub(crate) fn hidden(&self) -> impl Iterator<Item = &SlotSet> {
+        let handovers = self.import.iter().map(|(handover, _)| handover).chain(&self.released);
+        handovers.map(|handover| &handover.slots).chain([&self.stale])
+    }
+
+    /// Parses an entry. Unknown fields are ignored.
+    pub(crate) fn parse(entry: &[u8]) -> Option<Ledger> {
+        let mut words = std::str::from_utf8(entry.strip_prefix(PREFIX.as_bytes())?).ok()?.split(' ');
+        let mut ledger = Ledger { shard: Some(words.next()?.parse().ok()?), ..Ledger::EMPTY };
+        for word in words {
+            match word.split_once('=')? {
+                ("copying", text) => ledger.import = Some((Handover::parse(text)?, Extent::Copying)),
+                ("ready", text) => ledger.import = Some((Handover::parse(text)?, Extent::Ready)),
+                ("released", text) => ledger.released = Some(Handover::parse(text)?),
+                ("stale", text) => ledger.stale = SlotSet::parse(text)?,
+                ("gained", text) => ledger.gained = Claims::parse(text)?,
+                ("gone", text) => ledger.gone = Claims::parse(text)?,
+                _ => {}
+            }
+        }
+        Some(ledger)
+    }
+
+    /// Returns its text; `None` if it was never written.
+    pub(crate) fn encode(&self) -> Option<String> {
+        let import = |(handover, extent): &(Handover, Extent)| match extent {
+            Extent::Copying => format!("copying={handover}"),
+            Extent::Ready => format!("ready={handover}"),
+        };
+        let words = [
+            Some(format!("{PREFIX}{}", self.shard?)),
+            self.import.as_ref().map(import),
+            self.released.as_ref().map(|handover| format!("released={handover}")),
+            (!self.stale.is_empty()).then(|| format!("stale={}", self.stale)),
+            (!self.gained.is_empty()).then(|| format!("gained={}", self.gained)),
+            (!self.gone.is_empty()).then(|| format!("gone={}", self.gone)),
+        ];
+        Some(words.into_iter().flatten().collect::<Vec<_>>().join(" "))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn entry(shard: char, fields: &str) -> Ledger {
+        Ledger::parse(format!("{PREFIX}{} {fields}", shard.to_string().repeat(40)).as_bytes()).unwrap()
+    }
+
+    #[test]
+    fn entry_replaces_the_running_handovers_and_adds_to_the_finished_ones_of_its_shard() {
+        let id = "1".repeat(40);
+        let handover = format!("{id}/{id}:2/{id}:0/3/5-9,20");
+        let mut ledger =
+            entry('a', &format!("ready={handover} released={handover} stale=7 gained=0-9:2 later=x"));
+        assert_eq!(Ledger::parse(ledger.encode().unwrap().as_bytes()).as_ref(), Some(&ledger));
+        ledger.apply(entry('a', "gained=5-12:1 gone=3:4"));
+        assert_eq!(ledger, entry('a', "gained=0-9:2,10-12:1 gone=3:4"));
+        ledger.apply(entry('b', "stale=1"));
+        assert_eq!(ledger, entry('b', "stale=1"));
+    }
+}

@@ -1,0 +1,130 @@
+//! The messages of moves. Each is `MOVE`, a verb and its arguments.
+
+use super::jobs::JobId;
+use super::ledger::{Handover, HandoverId};
+use crate::claims::Generation;
+use crate::message::{Message, parsed, text};
+use tanist_resp::{Args, encode_command};
+use tanist_types::SlotSet;
+
+/// Maximum length of a reason, in characters.
+const MAX_REASON: usize = 500;
+
+/// What the source proposes.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(crate) struct Offer {
+    pub(crate) handover: Handover,
+    /// The job that it is a part of, and all slots of that job.
+    pub(crate) job: JobId,
+    pub(crate) all: SlotSet,
+    pub(crate) has_quorum_commit: bool,
+}
+
+/// A message on the connection of one hand-over.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(crate) enum Transfer {
+    Offer(Box<Offer>),
+    /// The target has no keys in the slots, and will claim them with this generation.
+    Accept(Generation),
+    /// The sender ends the hand-over for this reason.
+    Abort(String),
+    /// The next bytes of the commands that create and change the keys. Without bytes, it tests the connection.
+    Data(Vec<u8>),
+    /// The target and its replicas have applied this many bytes.
+    Applied(u64),
+    /// The source holds the commands for the slots, and has sent all changes.
+    End,
+    /// The target has committed that it has all keys.
+    Ready,
+}
+
+/// A message between two primaries. It may be lost, repeated or late, and may reach a successor.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(crate) enum Notice {
+    /// The target has all keys, and needs the decision.
+    Query(Handover),
+    /// The source has committed the release.
+    Released(Handover),
+    /// The source has not released the slots, and never will.
+    Aborted(HandoverId),
+    /// The target has stored that it owns the slots, so the source may delete their keys.
+    Owned(HandoverId),
+    /// The target has lost its copy, so the source must take the slots back.
+    Lost(HandoverId),
+    /// The target requests that the source run a job.
+    Request(JobId, SlotSet),
+    /// That job has ended.
+    Outcome(JobId, Result<(), String>),
+}
+
+fn encode(out: &mut Vec<u8>, verb: &str, arguments: &[String]) {
+    let words = ["MOVE", verb].into_iter().chain(arguments.iter().map(String::as_str));
+    encode_command(out, &words.map(str::as_bytes).collect::<Vec<_>>());
+}
+
+impl Transfer {
+    pub(crate) fn encode(&self, out: &mut Vec<u8>) {
+        match self {
+            Transfer::Offer(offer) => {
+                let Offer { handover, job, all, has_quorum_commit } = &**offer;
+                let words =
+                    [handover.to_string(), job.to_string(), all.to_string(), has_quorum_commit.to_string()];
+                encode(out, "OFFER", &words);
+            }
+            Transfer::Accept(generation) => encode(out, "ACCEPT", &[generation.0.to_string()]),
+            Transfer::Abort(why) => encode(out, "ABORT", std::slice::from_ref(why)),
+            Transfer::Data(bytes) => encode_command(out, &[b"MOVE", b"DATA", bytes]),
+            Transfer::Applied(bytes) => encode(out, "APPLIED", &[bytes.to_string()]),
+            Transfer::End => encode(out, "END", &[]),
+            Transfer::Ready => encode(out, "READY", &[]),
+        }
+    }
+}
+
+impl Notice {
+    pub(crate) fn encode(&self, out: &mut Vec<u8>) {
+        match self {
+            Notice::Query(handover) => encode(out, "QUERY", &[handover.to_string()]),
+            Notice::Released(handover) => encode(out, "RELEASED", &[handover.to_string()]),
+            Notice::Aborted(id) => encode(out, "ABORTED", &[id.to_string()]),
+            Notice::Owned(id) => encode(out, "OWNED", &[id.to_string()]),
+            Notice::Lost(id) => encode(out, "LOST", &[id.to_string()]),
+            Notice::Request(job, slots) => encode(out, "REQUEST", &[job.to_string(), slots.to_string()]),
+            Notice::Outcome(job, Ok(())) => encode(out, "SUCCEEDED", &[job.to_string()]),
+            Notice::Outcome(job, Err(why)) => encode(out, "FAILED", &[job.to_string(), why.clone()]),
+        }
+    }
+}
+
+/// Returns `None` if a known message is malformed.
+pub(crate) fn parse_message(args: Args<'_, '_>) -> Option<Message> {
+    let word = |i| args.get(i);
+    let handover = || Handover::parse(text(word(2))?);
+    let slots = |at| SlotSet::parse(text(word(at))?);
+    // A reason goes to the log and into replies.
+    let reason =
+        |at| Some(text(word(at))?.chars().filter(|c| !c.is_control()).take(MAX_REASON).collect::<String>());
+    Some(match word(1)? {
+        b"OFFER" => Message::Transfer(Transfer::Offer(Box::new(Offer {
+            handover: handover()?,
+            job: parsed(word(3))?,
+            all: slots(4)?,
+            has_quorum_commit: parsed(word(5))?,
+        }))),
+        b"ACCEPT" => Message::Transfer(Transfer::Accept(Generation(parsed(word(2))?))),
+        b"ABORT" => Message::Transfer(Transfer::Abort(reason(2)?)),
+        b"DATA" => Message::Transfer(Transfer::Data(word(2)?.to_vec())),
+        b"APPLIED" => Message::Transfer(Transfer::Applied(parsed(word(2))?)),
+        b"END" => Message::Transfer(Transfer::End),
+        b"READY" => Message::Transfer(Transfer::Ready),
+        b"QUERY" => Message::Notice(Notice::Query(handover()?)),
+        b"RELEASED" => Message::Notice(Notice::Released(handover()?)),
+        b"ABORTED" => Message::Notice(Notice::Aborted(parsed(word(2))?)),
+        b"OWNED" => Message::Notice(Notice::Owned(parsed(word(2))?)),
+        b"LOST" => Message::Notice(Notice::Lost(parsed(word(2))?)),
+        b"REQUEST" => Message::Notice(Notice::Request(parsed(word(2))?, slots(3)?)),
+        b"SUCCEEDED" => Message::Notice(Notice::Outcome(parsed(word(2))?, Ok(()))),
+        b"FAILED" => Message::Notice(Notice::Outcome(parsed(word(2))?, Err(reason(3)?))),
+        _ => Message::Unknown,
+    })
+}

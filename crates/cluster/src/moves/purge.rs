@@ -1,0 +1,54 @@
+//! Deletes the keys of the ledger's stale slots: those that were handed over, and those of aborted imports.
+
+use super::{Store, Work};
+use crate::cluster::Cluster;
+use tanist_types::{HashSlot, LogPos, Now};
+
+/// Number of keys that a slice deletes.
+const SLICE_KEYS: usize = 512;
+
+/// The progress since the ledger has last changed.
+#[derive(Debug, Default)]
+pub(super) struct Purge {
+    /// The stale slots below this one have no keys.
+    next: Option<HashSlot>,
+    /// The next slice waits until the replicas have the log up to here.
+    awaited: LogPos,
+}
+
+impl Cluster {
+    pub(super) fn purge(&mut self, store: &mut dyn Store, work: Work, now: Now) {
+        let stale = &self.ledger().stale;
+        if stale.is_empty() || !store.may_write() {
+            return;
+        }
+        // An operator has assigned them to this shard, or the ledger is from a backup.
+        if stale.overlaps(self.map.own_slots()) {
+            let rest = stale.without(self.map.own_slots());
+            self.write_ledger(store, now, |ledger| ledger.stale = rest);
+        }
+        if self.replicated(&store.progress()) < self.moves.term.purge.awaited {
+            return;
+        }
+        self.moves.term.has_work = true;
+        if work == Work::Decisions {
+            return;
+        }
+        let mut deleted = 0;
+        while let Some(slot) =
+            self.ledger().stale.first_from(self.moves.term.purge.next.unwrap_or(HashSlot::FIRST))
+        {
+            deleted += store.delete_keys(slot, SLICE_KEYS - deleted);
+            let next = if store.keys_in(slot) == 0 { slot.next() } else { Some(slot) };
+            self.moves.term.purge.next = next;
+            if next.is_none() {
+                break;
+            }
+            if deleted >= SLICE_KEYS {
+                self.moves.term.purge.awaited = store.progress().end;
+                return store.request_acks();
+            }
+        }
+        self.write_ledger(store, now, |ledger| ledger.stale = Default::default());
+    }
+}

@@ -1,0 +1,313 @@
+//! Connects the hand-overs of slots, which the cluster's core directs, with the data and the log of this node.
+
+use crate::clients::tracking::ChangedBy;
+use crate::log::apply::{BATCH, LIMITS};
+use crate::log::effects::encode_select;
+use crate::log::file::Stage;
+use crate::node::Node;
+use crate::output::Outputs;
+use crate::snapshot::PIECE_THRESHOLD;
+use crate::transfer::{Incoming, Outgoing};
+use tanist_cluster::{Progress, Store, Work};
+use tanist_config::choice::MaxmemoryPolicy;
+use tanist_keyspace::{Cursor, Masks};
+use tanist_resp::encode_command;
+use tanist_types::{DbIndex, HashSlot, LogPos, Now, SlotSet};
+
+/// Maximum number of bytes of changes that wait for a target, unless `client-output-buffer-limit` of replicas is higher.
+const MAX_BACKLOG: u64 = 256 << 20;
+
+impl Node {
+    /// Continues the moves of slots, if there are any.
+    #[inline]
+    pub(crate) fn advance_moves(&mut self, work: Work, now: Now, outs: &mut Outputs) {
+        let has_state = || self.transfers.outgoing.is_some() || self.transfers.incoming.is_some();
+        if self.cluster.as_ref().is_some_and(|cluster| cluster.core.has_moves() || has_state()) {
+            self.run_moves(work, now, outs);
+        }
+    }
+
+    fn run_moves(&mut self, work: Work, now: Now, outs: &mut Outputs) {
+        // These may begin a snapshot, and come first.
+        if work == Work::Slice && self.cluster.as_ref().is_some_and(|cluster| cluster.core.awaits_snapshot())
+        {
+            self.save_if_due(now, outs);
+            self.rewrite_if_due(now, outs);
+        }
+        let lacks_second_member = self.lacks_second_member();
+        let Some(mut cluster) = self.cluster.take() else { return };
+        cluster.core.advance_moves(&mut NodeStore { node: self, lacks_second_member, now, outs }, work, now);
+        self.cluster = Some(cluster);
+        self.end_transfers(outs);
+    }
+
+    /// Ends the moves of a primary that gives up its role.
+    pub(super) fn stop_moves(&mut self, now: Now, outs: &mut Outputs) {
+        if let Some(cluster) = &mut self.cluster {
+            cluster.core.stop_moves("this node is no longer the primary of its shard", now);
+            self.end_transfers(outs);
+        }
+    }
+
+    /// Frees what no hand-over needs.
+    fn end_transfers(&mut self, outs: &mut Outputs) {
+        let Some(cluster) = &self.cluster else { return };
+        self.transfers.incoming.take_if(|_| !cluster.core.is_importing());
+        if let Some(outgoing) = self.transfers.outgoing.take_if(|_| !cluster.core.is_copying()) {
+            outs.push_garbage(outgoing.end(&mut self.data, &mut self.log));
+            outs.release_paused();
+        }
+    }
+
+    /// Hides and freezes the slots that are being moved. Clients that have cached or watch their keys are notified.
+    pub(super) fn mask_slots(&mut self, outs: &mut Outputs) {
+        let core = self.cluster.as_ref().map(|cluster| &cluster.core);
+        let hidden = core.map(|core| core.hidden_slots()).unwrap_or_default();
+        let frozen = core
+            .and_then(|core| core.held_slots())
+            .map_or_else(|| hidden.clone(), |held| held.union(&hidden));
+        let before = &self.data.masks().hidden;
+        let (leaving, has_arrivals) = (hidden.without(before), !before.is_subset(&hidden));
+        self.data.set_masks(Masks { hidden, frozen });
+        if !leaving.is_empty() {
+            self.clients.mark_watchers_in(&leaving);
+            self.clients.tracking.begin_sweep(&leaving);
+            self.cluster.iter_mut().for_each(|cluster| cluster.slot_loads.reset(&leaving));
+        }
+        if has_arrivals && !self.is_loading() {
+            self.admit_used_databases(outs);
+        }
+    }
+
+    /// Applies the argument of a `PING` of the primary or of the append-only file, if it changes the ledger.
+    pub(super) fn apply_ledger_entry(&mut self, argument: &[u8], now: Now, outs: &mut Outputs) {
+        if self.cluster.as_mut().is_some_and(|cluster| cluster.core.apply_ledger_entry(argument, now)) {
+            self.stats.dirty_since_save += 1;
+            self.mask_slots(outs);
+        }
+    }
+
+    /// Replaces the ledger by that of the data which has just replaced this node's own.
+    pub(super) fn load_ledger(&mut self, text: Option<&[u8]>, now: Now, outs: &mut Outputs) {
+        self.cluster.iter_mut().for_each(|cluster| cluster.core.load_ledger(text, now));
+        self.mask_slots(outs);
+    }
+
+    /// Returns the ledger for a snapshot.
+    pub(super) fn snapshot_ledger(&self) -> Option<String> {
+        self.cluster.as_ref()?.core.encode_ledger()
+    }
+}
+
+/// The node, without the state of its cluster.
+struct NodeStore<'a> {
+    node: &'a mut Node,
+    /// [`Node::lacks_second_member`], which needs that state.
+    lacks_second_member: bool,
+    now: Now,
+    outs: &'a mut Outputs,
+}
+
+impl NodeStore<'_> {
+    /// Makes the changes of this node entries of its log, also if it has neither replicas nor an append-only file.
+    fn record_log(&mut self) {
+        if !self.node.log.backlog.active() {
+            self.node.keep_backlog();
+            self.node.log.backlog.note_replicas(false, self.now.mono);
+        }
+    }
+
+    /// Runs the complete commands at the beginning of `bytes`. Returns their length.
+    fn apply(&mut self, incoming: &mut Incoming, slots: &SlotSet, bytes: &[u8]) -> Result<usize, String> {
+        let (Incoming { applier, batch, .. }, mut at) = (incoming, 0);
+        loop {
+            let (node, rest) = (&mut *self.node, &bytes[at..]);
+            let consumed = batch.parse(rest, &LIMITS, BATCH).map_err(|_| "the copy is malformed")?.consumed;
+            if consumed == 0 {
+                return Ok(at);
+            }
+            if !Incoming::is_confined(batch, rest, &node.table, slots) {
+                return Err(
+                    "the copy has a command that this node lacks, or that is not a write to the slots"
+                        .to_owned(),
+                );
+            }
+            if node.log.selected.replace(applier.session.db) != Some(applier.session.db) {
+                let mut select = Vec::new();
+                encode_select(&mut select, applier.session.db);
+                node.log.append(&select);
+            }
+            // The commands are logged as they are, like those of a primary.
+            node.log.takes_effects = false;
+            let result = node.apply_batch(applier, batch, rest, self.now, self.outs);
+            node.log.takes_effects = true;
+            result.map_err(|error| format!("it cannot apply the copy: {error}"))?;
+            at += consumed;
+        }
+    }
+
+    /// Returns the keys of a slot that the next step deletes, and their database.
+    fn next_keys(&mut self, slot: HashSlot, limit: usize) -> Option<(DbIndex, Vec<Box<[u8]>>)> {
+        let (data, purged) = (&self.node.data, &mut self.node.transfers.purged);
+        let db = (0..data.databases()).map(DbIndex).find(|db| data.db(*db).slot_len(slot) > 0)?;
+        let from = purged.filter(|last| (last.0, last.1) == (slot, db)).map_or(Cursor(0), |last| last.2);
+        let mut keys = Vec::new();
+        *purged = Some((
+            slot,
+            db,
+            data.db(db).scan_slot(slot, from, limit, &mut |entry| keys.push(entry.key().into())),
+        ));
+        Some((db, keys))
+    }
+}
+
+impl Store for NodeStore<'_> {
+    fn is_primary(&self) -> bool {
+        !self.node.is_replica() && !self.node.is_loading()
+    }
+
+    fn may_write(&self) -> bool {
+        let node = &*self.node;
+        !node.is_paused_for_expiry()
+            && !node.scripting.is_suspended()
+            && !node.log.holds_writes()
+            && node.config_changes.drains_until().is_none()
+    }
+
+    fn has_quorum_commit(&self) -> bool {
+        self.node.log.has_members()
+    }
+
+    fn obstacle(&self) -> Option<String> {
+        let node = &*self.node;
+        let obstacles = [
+            (node.shutdown.running.is_some(), "it is shutting down"),
+            (node.saving.reloading.is_some(), "it is reloading its data"),
+            (node.log.write_failure(&node.config).is_some(), "it cannot write its append-only file"),
+            (
+                node.log.has_members() && !node.commit.quorum.is_reached(),
+                "it does not reach a majority of its members",
+            ),
+        ];
+        obstacles.into_iter().find(|(is_present, _)| *is_present).map(|(_, text)| text.to_owned())
+    }
+
+    fn obstacle_to_import(&self) -> Option<String> {
+        let node = &*self.node;
+        let cannot_evict =
+            node.config.maxmemory_policy == MaxmemoryPolicy::NoEviction || node.memory.eviction.is_stuck;
+        if self.lacks_second_member || node.copies().is_only_copy() {
+            Some("its replica is not in sync".to_owned())
+        } else if cannot_evict && node.memory_users().exceed_limit() {
+            Some("it has reached its maxmemory".to_owned())
+        } else {
+            node.obstacle(false).map(|error| format!("it refuses writes ({})", error.text()))
+        }
+    }
+
+    fn append(&mut self, entry: &str) -> LogPos {
+        self.record_log();
+        let node = &mut *self.node;
+        let mut bytes = Vec::new();
+        encode_command(&mut bytes, &[b"PING", entry.as_bytes()]);
+        node.log.append(&bytes);
+        node.stats.dirty_since_save += 1;
+        node.log.end()
+    }
+
+    fn progress(&self) -> Progress {
+        let (node, end) = (&*self.node, self.node.log.end());
+        let replicas = node
+            .repl
+            .replicas
+            .links
+            .online()
+            .filter_map(|(_, link)| Some((link.info.id.as_ref()?.node, link.acked().received)));
+        let durable =
+            if node.log.file.stage == Stage::Off { end } else { node.log.file.durable().unwrap_or_default() };
+        Progress { end, committed: node.copies().committed(), durable, replicas: replicas.collect() }
+    }
+
+    fn request_acks(&mut self) {
+        self.node.request_acks();
+    }
+
+    fn request_sync(&mut self) {
+        let node = &mut *self.node;
+        node.log.sync_file(&node.config, &node.saving, self.now, self.outs);
+    }
+
+    fn keys_in(&self, slot: HashSlot) -> usize {
+        self.node.data.slot_len(slot)
+    }
+
+    fn begin_copy(&mut self, slots: &SlotSet) -> bool {
+        if self.node.snapshot_running() || self.node.repl.replicas.links.snapshot_due().is_some() {
+            return false;
+        }
+        self.record_log();
+        let node = &mut *self.node;
+        let pieces = PIECE_THRESHOLD / node.saving.scale;
+        node.transfers.outgoing =
+            Some(Box::new(Outgoing::begin(slots, &mut node.data, &mut node.log, pieces)));
+        true
+    }
+
+    fn unread(&mut self) -> Result<Option<usize>, String> {
+        let node = &mut *self.node;
+        let outgoing = node.transfers.outgoing.as_mut().ok_or("its copy has ended")?;
+        outgoing.collect(&mut node.log, &node.table)?;
+        if outgoing.backlog() as u64 > node.config.client_output_buffer_limit.replica.hard.max(MAX_BACKLOG) {
+            return Err("the slots change faster than they can be copied".to_owned());
+        }
+        Ok(outgoing.unread())
+    }
+
+    fn read_copy(&mut self, limit: usize) -> Vec<u8> {
+        let node = &mut *self.node;
+        let (had_snapshot, limit) = (node.transfers.has_snapshot(), limit / node.saving.scale);
+        // The commands are longer than the keys and values in them.
+        let bytes =
+            node.transfers.outgoing.as_mut().map(|outgoing| outgoing.read(&mut node.data, limit, limit / 2));
+        if had_snapshot && !node.transfers.has_snapshot() {
+            self.outs.release_paused();
+        }
+        bytes.unwrap_or_default()
+    }
+
+    fn begin_import(&mut self) {
+        self.node.transfers.incoming = Some(Box::new(Incoming::new(self.now)));
+    }
+
+    fn import(&mut self, slots: &SlotSet, bytes: &[u8]) -> Result<bool, String> {
+        let mut incoming = self.node.transfers.incoming.take().ok_or("its import has ended")?;
+        let mut buffer = std::mem::take(&mut incoming.rest);
+        buffer.extend_from_slice(bytes);
+        let applied = self.apply(&mut incoming, slots, &buffer)?;
+        buffer.drain(..applied);
+        let is_whole = buffer.is_empty();
+        incoming.rest = buffer;
+        self.node.transfers.incoming = Some(incoming);
+        Ok(is_whole)
+    }
+
+    fn delete_keys(&mut self, slot: HashSlot, limit: usize) -> usize {
+        let Some((db, keys)) = self.next_keys(slot, limit).filter(|(_, keys)| !keys.is_empty()) else {
+            return 0;
+        };
+        let node = &mut *self.node;
+        for key in &keys {
+            let hash = node.data.hash(key);
+            node.data.db_mut(db).remove(key, hash);
+            node.clients.invalidate(key, ChangedBy::NoClient, self.outs);
+            node.clients.mark_watchers(db, key);
+        }
+        node.stats.dirty_since_save += keys.len() as u64;
+        node.log.add_removal(
+            db,
+            &[&b"UNLINK"[..]].into_iter().chain(keys.iter().map(|key| &**key)).collect::<Vec<_>>(),
+        );
+        node.log.commit_effects();
+        keys.len()
+    }
+}

@@ -1,0 +1,154 @@
+//! Moves slots between the shards of a cluster of real processes. The stage `moves` of the simulator adds the faults.
+
+use tanist_admin::client::flat;
+use tanist_lab::process::Signal;
+
+use super::shards::Cluster;
+use super::wait_until;
+
+/// The slot of the hash tag `{b}`, which the first shard has.
+const SLOT: u16 = 3300;
+const FILL: &str =
+    "for i = 1, 60000 do redis.call('HSET', KEYS[1], i, i) redis.call('RPUSH', KEYS[2], i) end";
+
+impl Cluster {
+    /// Moves the slot with Valkey's command. Returns the job when it has ended.
+    fn move_slot(&self, from: usize, to: usize) -> String {
+        let id = self.call(to, "CLUSTER MYID");
+        assert_eq!(
+            self.call(from, &format!("CLUSTER MIGRATESLOTS SLOTSRANGE {SLOT} {SLOT} NODE {id}")),
+            "OK"
+        );
+        let mut job = String::new();
+        wait_until("the move has ended", || {
+            job = self.call(from, "CLUSTER GETSLOTMIGRATIONS").split("moved_slots").take(1).collect();
+            !job.contains("state replicating")
+        });
+        job
+    }
+
+    fn redirect(&self, kind: &str, to: usize) -> String {
+        format!("{kind} {SLOT} 127.0.0.1:{}", self.port_of(to))
+    }
+}
+
+#[test]
+fn keys_of_all_kinds_arrive_unchanged_and_survive_a_restart_of_all_nodes() {
+    let mut cluster = Cluster::start(
+        "--quorum-commit yes --appendonly yes --appendfsync always --cluster-databases 3 --requirepass secret --masterauth secret",
+    );
+    let writes = [
+        "SET {b}text value PXAT 4000000000000",
+        "HSET {b}hash f 1 g 2",
+        "HPEXPIREAT {b}hash 4000000000001 FIELDS 1 f",
+        "SADD {b}set x",
+        "ZADD {b}sorted 1.5 a -inf b",
+        "XADD {b}stream 1-1 f v",
+        "XADD {b}stream 2-1 f w",
+        "XGROUP CREATE {b}stream group 0",
+        "XREADGROUP GROUP group reader COUNT 1 STREAMS {b}stream >",
+        "COPY {b}set {b}other DB 2",
+    ];
+    let reads = [
+        "GET {b}text",
+        "PEXPIRETIME {b}text",
+        "HPEXPIRETIME {b}hash FIELDS 2 f g",
+        "SMEMBERS {b}set",
+        "ZRANGE {b}sorted 0 -1 WITHSCORES",
+        "XINFO STREAM {b}stream FULL",
+        "HLEN {b}large",
+        "LRANGE {b}long 0 -1",
+        "SELECT 2",
+        "SMEMBERS {b}other",
+    ];
+    let mut client = cluster.connect(0);
+    writes.into_iter().for_each(|line| _ = client.0.request_line(line).unwrap());
+    client.0.request(&["EVAL", FILL, "2", "{b}large", "{b}long"]).unwrap();
+    // The times at which a consumer was last seen are those of its arrival.
+    let read_all = |cluster: &Cluster, i| {
+        let mut client = cluster.connect(i);
+        reads.map(|line| client.command(line).split("seen-time").take(1).collect::<String>())
+    };
+    let before = read_all(&cluster, 0);
+
+    assert!(cluster.move_slot(0, 1).contains("state success"));
+    assert!(read_all(&cluster, 1) == before);
+    assert!(client.command("GET {b}text").ends_with(&cluster.redirect("MOVED", 1)));
+    [0, 3].into_iter().for_each(|i| cluster.await_reply(i, &format!("CLUSTER COUNTKEYSINSLOT {SLOT}"), "0"));
+
+    (0..6).for_each(|i| _ = cluster.nodes[i].process.signal(Signal::STOP));
+    (0..6).for_each(|i| cluster.kill(i));
+    (0..6).for_each(|i| cluster.restart(i));
+    wait_until("the second shard serves the keys", || {
+        [1, 4].into_iter().any(|i| read_all(&cluster, i) == before)
+    });
+}
+
+#[test]
+fn waiting_clients_learn_that_their_slot_has_left() {
+    let cluster = Cluster::start("");
+    let [mut blocked, mut subscriber, mut caching, mut watching] = [0; 4].map(|i| cluster.connect(i));
+    blocked.send(b"BLPOP {b}queue 0\r\n");
+    cluster.await_reply(0, "INFO clients", "blocked_clients:1");
+    subscriber.command("SSUBSCRIBE {b}news");
+    ["HELLO 3", "CLIENT TRACKING ON", "GET {b}n", "GET {b}missing"]
+        .into_iter()
+        .for_each(|line| _ = caching.command(line));
+    watching.command("WATCH {b}missing");
+
+    assert!(cluster.move_slot(0, 1).contains("state success"));
+    assert!(blocked.read_text().ends_with(&cluster.redirect("MOVED", 1)));
+    assert!(subscriber.read_text().starts_with("sunsubscribe {b}news"));
+    let mut invalidated = [(); 2].map(|()| flat(&tanist_admin::client::items(&caching.read())[1]));
+    invalidated.sort();
+    assert_eq!(invalidated, ["{b}missing", "{b}n"]);
+
+    // What has changed elsewhere is neither undone nor overlooked when the slot returns.
+    assert_eq!(cluster.call_all(1, &["DEL {b}n", "SET {b}missing 1", "DEL {b}missing"]), "1");
+    assert!(cluster.move_slot(1, 0).contains("state success"));
+    assert_eq!(cluster.call(0, "KEYS *"), "{b}copied");
+    assert_eq!(["MULTI", "SET {b}missing 2", "EXEC"].map(|line| watching.command(line))[2], "");
+}
+
+#[test]
+fn first_migrate_moves_the_whole_open_slot_which_closes_without_its_tool() {
+    let cluster = Cluster::start("");
+    let [source, target] = [0, 1].map(|i| cluster.call(i, "CLUSTER MYID"));
+    assert_eq!(cluster.call(1, &format!("CLUSTER SETSLOT {SLOT} IMPORTING {source}")), "OK");
+    assert_eq!(cluster.call(0, &format!("CLUSTER SETSLOT {SLOT} MIGRATING {target}")), "OK");
+    assert!(cluster.call(0, "CLUSTER NODES").contains(&format!("[{SLOT}->-{target}]")));
+    assert_eq!(cluster.call(0, "GET {b}missing"), "");
+
+    assert_eq!(cluster.call(0, &format!("MIGRATE 127.0.0.1 {} {{b}}n 0 60000", cluster.port_of(1))), "OK");
+    assert_eq!(cluster.call(0, &format!("CLUSTER GETKEYSINSLOT {SLOT} 10")), "");
+    assert_eq!(cluster.call_all(1, &["ASKING", "GET {b}copied"]), "1");
+    cluster.await_reply(0, "GET {b}n", &cluster.redirect("MOVED", 1));
+    wait_until("the slot has closed", || (0..2).all(|i| !cluster.call(i, "CLUSTER NODES").contains('[')));
+}
+
+#[test]
+fn keys_stay_if_the_target_cannot_keep_them_safely() {
+    let cluster = Cluster::start("");
+    cluster.connect(0).0.request(&["EVAL", FILL, "2", "{b}large", "{b}long"]).unwrap();
+    let used: usize = cluster.connect(1).0.info("memory").unwrap()["used_memory"].parse().unwrap();
+    assert_eq!(cluster.call(1, &format!("CONFIG SET maxmemory {}", used + 500_000)), "OK");
+    assert!(cluster.move_slot(0, 1).contains("reached its maxmemory"));
+    [1, 4].into_iter().for_each(|i| {
+        wait_until("the partial copy is deleted", || cluster.call(i, "INFO keyspace").trim() == "# Keyspace")
+    });
+
+    assert_eq!(cluster.call(0, "CONFIG SET quorum-commit yes"), "OK");
+    cluster.await_reply(0, "INFO replication", "tanist_quorum_in_sync:2");
+    assert!(cluster.move_slot(0, 2).contains("it has no quorum commit"));
+    assert_eq!(cluster.call(0, "HLEN {b}large"), "60000");
+}
+
+#[test]
+fn target_imports_slots_on_request_and_its_successor_keeps_them() {
+    let mut cluster = Cluster::start("");
+    let task = cluster.call(2, &format!("CLUSTER MIGRATION IMPORT 3000 {SLOT}"));
+    cluster.await_reply(2, &format!("CLUSTER MIGRATION STATUS ID {task}"), "state completed");
+    cluster.kill(2);
+    cluster.await_counter(5, "1");
+    cluster.await_reply(0, "GET {b}n", &cluster.redirect("MOVED", 5));
+}
