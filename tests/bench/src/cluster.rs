@@ -10,13 +10,13 @@ use tanist_lab::Server;
 use super::load::{self, Load, Runner};
 use super::{Contender, Sample, Setting, cpu, machine, memory};
 
-const ENABLED: [&str; 2] = ["--cluster-enabled", "yes"];
+pub(super) const ENABLED: [&str; 2] = ["--cluster-enabled", "yes"];
 const VALUE_BYTES: usize = 64;
 /// Time limit for all nodes to agree.
 const AGREEMENT: Duration = Duration::from_secs(180);
 
 /// Waits until `CLUSTER INFO` of all nodes has this line.
-fn await_all(nodes: &[Server], line: &str) -> Result<()> {
+pub(super) fn await_all(nodes: &[Server], line: &str) -> Result<()> {
     let start = Instant::now();
     for node in nodes {
         while !node.request("CLUSTER INFO")?.lines().any(|other| other == line) {
@@ -28,7 +28,7 @@ fn await_all(nodes: &[Server], line: &str) -> Result<()> {
 }
 
 /// Starts a node that has all slots.
-fn whole_cluster(setting: &Setting, contender: &Contender) -> Result<Server> {
+pub(super) fn whole_cluster(setting: &Setting, contender: &Contender) -> Result<Server> {
     let server = setting.start(contender, 0, &ENABLED)?;
     server.request(&format!("CLUSTER ADDSLOTSRANGE 0 {}", SLOTS - 1))?;
     await_all(std::slice::from_ref(&server), "cluster_state:ok")?;

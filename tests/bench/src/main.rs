@@ -16,6 +16,7 @@ mod load;
 mod machine;
 mod measurements;
 mod memory;
+mod moves;
 mod page;
 mod probe;
 mod quorum;

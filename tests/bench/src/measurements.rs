@@ -17,7 +17,7 @@ pub(super) struct Measurement {
     pub(super) measure: fn(&Setting, &Contender) -> Result<Vec<Sample>>,
 }
 
-pub(super) static MEASUREMENTS: [Measurement; 30] = [
+pub(super) static MEASUREMENTS: [Measurement; 33] = [
     Measurement {
         name: "gap-crash",
         about: "Pause in writes after the primary is killed, in ms",
@@ -197,5 +197,23 @@ pub(super) static MEASUREMENTS: [Measurement; 30] = [
         about: "CPU time in ms and traffic in kB of each of 100 idle nodes, per second",
         rounds: 1,
         measure: cluster::idle,
+    },
+    Measurement {
+        name: "move-slots",
+        about: "Duration of a move of 1,000 slots with 3 million keys, and the longest waits meanwhile, in ms",
+        rounds: 3,
+        measure: super::moves::by_command,
+    },
+    Measurement {
+        name: "move-reshard",
+        about: "The same with redis-cli --cluster reshard",
+        rounds: 1,
+        measure: super::moves::by_tool,
+    },
+    Measurement {
+        name: "move-large",
+        about: "The same for one slot with a set of 10 million elements",
+        rounds: 1,
+        measure: super::moves::large_key,
     },
 ];

@@ -32,11 +32,13 @@ pub(crate) enum Event {
     DiskFault,
     /// A disk lost power, and with it a random part of what was not synced.
     PowerLoss,
+    /// The clients' slot has left the first shard, or has returned.
+    Move,
     /// This fault was injected.
     Fault(GroupFault),
 }
 
-const NAMES: [(&str, Event); 9] = [
+const NAMES: [(&str, Event); 10] = [
     ("failover", Event::Failover),
     ("failover-in-pair", Event::FailoverInPair),
     ("rewrite", Event::Rewrite),
@@ -46,6 +48,7 @@ const NAMES: [(&str, Event); 9] = [
     ("full-resync", Event::FullResync),
     ("disk-fault", Event::DiskFault),
     ("power-loss", Event::PowerLoss),
+    ("move", Event::Move),
 ];
 
 /// Events that the nodes write to their log files, which outlast their restarts. Each has Tanist's message and Redis'.
@@ -85,7 +88,11 @@ impl Event {
     pub(crate) fn needs_no_fault(self) -> bool {
         matches!(
             self,
-            Event::Rewrite | Event::Snapshot | Event::SnapshotInTransaction | Event::AppendOnlySwitch
+            Event::Rewrite
+                | Event::Snapshot
+                | Event::SnapshotInTransaction
+                | Event::AppendOnlySwitch
+                | Event::Move
         )
     }
 }

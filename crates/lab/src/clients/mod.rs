@@ -6,5 +6,5 @@ pub mod finder;
 pub(crate) mod loss;
 pub(crate) mod refusals;
 pub mod remote;
-mod slots;
+pub mod slots;
 pub mod writers;

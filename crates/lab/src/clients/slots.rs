@@ -9,7 +9,7 @@ use tanist_types::HashSlot;
 use crate::group::view::parse_addr;
 
 /// Returns a hash tag of a slot that begins with `prefix`.
-pub(super) fn hash_tag(prefix: &str, slot: u16) -> String {
+pub fn hash_tag(prefix: &str, slot: u16) -> String {
     let is_right = |tag: &String| HashSlot::of(tag.as_bytes()).index() == usize::from(slot);
     (0..u32::MAX).map(|number| format!("{{{prefix}-{number}}}")).find(is_right).unwrap_or_default()
 }

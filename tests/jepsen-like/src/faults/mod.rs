@@ -165,9 +165,11 @@ impl GroupFault {
                     | PowerOutage
                     | Resync(Sequel::PowerCut | Sequel::PromotionAndOutage)
             ),
-            Event::Rewrite | Event::Snapshot | Event::SnapshotInTransaction | Event::AppendOnlySwitch => {
-                false
-            }
+            Event::Rewrite
+            | Event::Snapshot
+            | Event::SnapshotInTransaction
+            | Event::AppendOnlySwitch
+            | Event::Move => false,
         }
     }
 

@@ -103,10 +103,10 @@ fn overflow_backlog(primary: &mut Client) -> Result<()> {
     let (start, filler) = (Instant::now(), "x".repeat(FILLER));
     while field(primary, "repl_backlog_first_byte_offset")? <= position + 1 && start.elapsed() < STEP_TIMEOUT
     {
-        primary.call(&["SET", &shard::key("filler"), &filler])?;
+        primary.call(&["SET", shard::FILLER, &filler])?;
         sleep(Duration::from_millis(1));
     }
-    primary.call(&["DEL", &shard::key("filler")])?;
+    primary.call(&["DEL", shard::FILLER])?;
     Ok(())
 }
 

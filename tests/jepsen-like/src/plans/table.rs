@@ -270,10 +270,12 @@ pub(crate) static PLANS: &[Plan] = &[
     ),
     plan(
         "cluster-witnesses",
-        "shards of two nodes with quorum commit: no write may be lost, even if all nodes fail",
+        "shards of two nodes with quorum commit: no write may be lost, even if all nodes fail while slots move",
         "crash,hang,planned,cut-off,restart,replica-crash,replica-cut-off,sentinel-crash,halves,one-way,partial,blackout",
-        "failover,crash",
+        "failover,crash,move",
         &[
+            "--operator",
+            "reshard",
             "--shards",
             "3",
             "--nodes",
@@ -299,6 +301,23 @@ pub(crate) static PLANS: &[Plan] = &[
         "cut-off",
         "failover",
         &["--control", "--server-bin", super::VALKEY, "--shards", "3", "--nodes", "2"],
+    ),
+    plan(
+        "valkey-resharding",
+        "control: and while it moves slots",
+        "cut-off,crash",
+        "failover,move",
+        &[
+            "--control",
+            "--server-bin",
+            super::VALKEY,
+            "--shards",
+            "3",
+            "--nodes",
+            "2",
+            "--operator",
+            "reshard",
+        ],
     ),
     plan(
         "redis-switchover",

@@ -6,6 +6,7 @@ mod ledgers;
 mod operator;
 mod replicas;
 mod request;
+mod reshard;
 
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -131,6 +132,10 @@ impl Workloads {
     /// broken.
     pub(crate) fn run(&self) -> Result<bool> {
         ensure!(self.keys > 0, "there must be at least one key");
+        ensure!(
+            self.setting.shards.is_some() || !self.operator.contains(&Task::Reshard),
+            "reshard needs --shards"
+        );
         let expected = self.expect.iter().map(|name| Event::parse(name)).collect::<Result<Vec<_>>>()?;
         let possible = faults::prepare(&self.faults, &self.setting)?;
         let spec = self.setting.spec("workloads", possible.network)?;
@@ -235,6 +240,9 @@ impl Workloads {
             let writers: Vec<_> = (1..).zip(ledgers).map(spawn).collect();
             let nodes = (&layout, configured);
             scope.spawn(move || operator::run(&self.operator, nodes, rig.events, rng(0), stop));
+            if self.operator.contains(&Task::Reshard) {
+                scope.spawn(move || reshard::run(nodes.0, rig.events, rng(50), stop));
+            }
             let faults = schedule.run(group, rig, start, &mut replica_check);
             stop.store(true, Ordering::Relaxed);
             (faults, writers.into_iter().filter_map(|writer| writer.join().ok()).collect())
@@ -242,6 +250,9 @@ impl Workloads {
         let histories =
             sources.into_iter().zip(clients.into_iter().map(|clients| clients.finish().concat())).collect();
         listeners.into_iter().for_each(Listeners::finish);
+        if faults.is_ok() && self.operator.contains(&Task::Reshard) {
+            reshard::bring_home(&layout)?;
+        }
         let difference = replica_check.difference;
         let states = sampler.finish();
         Ok(Recorded { start, persistence, faults: faults?, histories, ledgers, deposits, difference, states })
@@ -326,11 +337,13 @@ fn final_read(
 fn finders(group: &LocalGroup) -> Result<(Vec<Arc<Finder>>, Vec<Listeners>)> {
     let layout = &group.layout;
     let finders: Vec<Arc<Finder>> = match group.links() {
-        None => vec![Arc::new(Finder::of(layout))],
+        None => vec![Arc::new(shard::finder(layout))],
         Some(links) => {
             let nodes = shard::nodes(layout);
             let hosts = [layout.client_host()].into_iter().chain(nodes.nodes().map(|node| layout.host(node)));
-            hosts.map(|host| Ok(Arc::new(Finder::of(layout).at(links.site(host)?)))).collect::<Result<_>>()?
+            hosts
+                .map(|host| Ok(Arc::new(shard::finder(layout).at(links.site(host)?))))
+                .collect::<Result<_>>()?
         }
     };
     let listen = |finder| Listeners::of(finder, &Arc::default());

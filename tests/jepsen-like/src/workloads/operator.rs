@@ -31,9 +31,12 @@ pub(super) enum Task {
     Transaction,
     /// CONFIG SET appendonly to the other value and back; the files then promise nothing
     SwitchAppendonly,
+    /// CLUSTER MIGRATESLOTS of the clients' slot, away from the first shard and back
+    Reshard,
 }
 
-/// Does the tasks until `stop` is set. Transactions are left to [`super::ledgers`], since they contain writes.
+/// Does the tasks until `stop` is set. Transactions are left to [`super::ledgers`], since they contain writes, and
+/// moves to [`super::reshard`].
 pub(super) fn run(
     tasks: &[Task],
     (layout, persistence): (&Layout, Persistence),
@@ -41,7 +44,8 @@ pub(super) fn run(
     mut rng: Rng,
     stop: &AtomicBool,
 ) {
-    let tasks: Vec<Task> = tasks.iter().copied().filter(|task| *task != Task::Transaction).collect();
+    let tasks: Vec<Task> =
+        tasks.iter().copied().filter(|task| !matches!(task, Task::Transaction | Task::Reshard)).collect();
     let nodes: Vec<_> = layout.nodes().collect();
     while !tasks.is_empty() && !stop.load(Ordering::Relaxed) {
         sleep(rng.between(Duration::ZERO, MAX_PAUSE));
@@ -55,7 +59,7 @@ pub(super) fn run(
             Task::Rewrite => client.call(&["BGREWRITEAOF"]).map(drop),
             Task::Snapshot => client.call(&["BGSAVE"]).map(drop),
             Task::SwitchAppendonly => switch(&mut client, persistence, events, &mut rng),
-            Task::Transaction => Ok(()),
+            Task::Transaction | Task::Reshard => Ok(()),
         };
     }
 }
