@@ -29,6 +29,7 @@ complete -c tanist -n "__fish_tanist_needs_command" -s V -l version -d 'Print ve
 complete -c tanist -n "__fish_tanist_needs_command" -f -a "up" -d 'Start a group or a cluster on this host and show its state; Ctrl-C stops it'
 complete -c tanist -n "__fish_tanist_needs_command" -f -a "join" -d 'Make the node and the sentinel of this host members of a group'
 complete -c tanist -n "__fish_tanist_needs_command" -f -a "leave" -d 'Remove a host from its group for good'
+complete -c tanist -n "__fish_tanist_needs_command" -f -a "cluster" -d 'Add or remove nodes of a cluster, or even out its shards'
 complete -c tanist -n "__fish_tanist_needs_command" -f -a "status" -d 'Show the state of a group or a cluster'
 complete -c tanist -n "__fish_tanist_needs_command" -f -a "serve" -d 'Show the state of a group or a cluster in a browser'
 complete -c tanist -n "__fish_tanist_needs_command" -f -a "failover" -d 'Replace the primary in a planned switchover, without losing a write'
@@ -87,6 +88,59 @@ complete -c tanist -n "__fish_tanist_using_subcommand leave" -l key -d 'Key of t
 complete -c tanist -n "__fish_tanist_using_subcommand leave" -l tls -d 'Connect with TLS; a temporary group then uses it, too'
 complete -c tanist -n "__fish_tanist_using_subcommand leave" -l any-host -d 'Accept certificates of the authorities for any host'
 complete -c tanist -n "__fish_tanist_using_subcommand leave" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and not __fish_seen_subcommand_from add remove rebalance" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and not __fish_seen_subcommand_from add remove rebalance" -f -a "add" -d 'Add empty nodes to a cluster, and move slots to the new shards'
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and not __fish_seen_subcommand_from add remove rebalance" -f -a "remove" -d 'Remove nodes from a cluster, and empty them'
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and not __fish_seen_subcommand_from add remove rebalance" -f -a "rebalance" -d 'Move slots until the shards that have some are even'
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from add" -l replicas -d 'Number of replicas in a shard [default: as in most shards]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from add" -l cluster -d 'A node of the cluster. The password is read from REDISCLI_AUTH or TANIST_PASSWORD' -r
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from add" -l by -d 'What the shards get equal parts of' -r -f -a "memory\t'The bytes of the keys and values'
+load\t'The processor time of the commands during five seconds; needs cluster-slot-stats-enabled'
+keys\t'The number of keys'
+slots\t'The number of slots'"
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from add" -l tolerance -d 'Move nothing if all shards are within this many percent of an equal part' -r
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from add" -l timeout -d 'How long to wait for the nodes to agree and for a replica to be in sync, in seconds' -r
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from add" -l user -d 'Log in as this user, which needs all permissions [default: TANIST_USER, or default]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from add" -l cacert -d 'Certificates of the authorities that issued those of the servers [default: the authorities of this system]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from add" -l cert -d 'Certificate to show to the servers (tls-auth-clients)' -r
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from add" -l key -d 'Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted' -r
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from add" -l dry-run -d 'Only show the plan'
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from add" -l yes -d 'Carry out the plan without asking'
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from add" -l tls -d 'Connect with TLS; a temporary group then uses it, too'
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from add" -l any-host -d 'Accept certificates of the authorities for any host'
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from add" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from remove" -l cluster -d 'A node of the cluster. The password is read from REDISCLI_AUTH or TANIST_PASSWORD' -r
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from remove" -l by -d 'What the shards get equal parts of' -r -f -a "memory\t'The bytes of the keys and values'
+load\t'The processor time of the commands during five seconds; needs cluster-slot-stats-enabled'
+keys\t'The number of keys'
+slots\t'The number of slots'"
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from remove" -l tolerance -d 'Move nothing if all shards are within this many percent of an equal part' -r
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from remove" -l timeout -d 'How long to wait for the nodes to agree and for a replica to be in sync, in seconds' -r
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from remove" -l user -d 'Log in as this user, which needs all permissions [default: TANIST_USER, or default]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from remove" -l cacert -d 'Certificates of the authorities that issued those of the servers [default: the authorities of this system]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from remove" -l cert -d 'Certificate to show to the servers (tls-auth-clients)' -r
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from remove" -l key -d 'Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted' -r
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from remove" -l dry-run -d 'Only show the plan'
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from remove" -l yes -d 'Carry out the plan without asking'
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from remove" -l tls -d 'Connect with TLS; a temporary group then uses it, too'
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from remove" -l any-host -d 'Accept certificates of the authorities for any host'
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from remove" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from rebalance" -l cluster -d 'A node of the cluster. The password is read from REDISCLI_AUTH or TANIST_PASSWORD' -r
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from rebalance" -l by -d 'What the shards get equal parts of' -r -f -a "memory\t'The bytes of the keys and values'
+load\t'The processor time of the commands during five seconds; needs cluster-slot-stats-enabled'
+keys\t'The number of keys'
+slots\t'The number of slots'"
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from rebalance" -l tolerance -d 'Move nothing if all shards are within this many percent of an equal part' -r
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from rebalance" -l timeout -d 'How long to wait for the nodes to agree and for a replica to be in sync, in seconds' -r
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from rebalance" -l user -d 'Log in as this user, which needs all permissions [default: TANIST_USER, or default]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from rebalance" -l cacert -d 'Certificates of the authorities that issued those of the servers [default: the authorities of this system]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from rebalance" -l cert -d 'Certificate to show to the servers (tls-auth-clients)' -r
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from rebalance" -l key -d 'Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted' -r
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from rebalance" -l dry-run -d 'Only show the plan'
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from rebalance" -l yes -d 'Carry out the plan without asking'
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from rebalance" -l tls -d 'Connect with TLS; a temporary group then uses it, too'
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from rebalance" -l any-host -d 'Accept certificates of the authorities for any host'
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from rebalance" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c tanist -n "__fish_tanist_using_subcommand status" -l dir -d 'Directory of the group' -r -F
 complete -c tanist -n "__fish_tanist_using_subcommand status" -l sentinel -d 'A sentinel of a group that `tanist up` did not start. Passwords are read from REDISCLI_AUTH, or from TANIST_PASSWORD for the nodes and TANIST_SENTINEL_PASSWORD for the sentinels' -r
 complete -c tanist -n "__fish_tanist_using_subcommand status" -l cluster -d 'A node of a cluster that `tanist up` did not start. The password is read from REDISCLI_AUTH or TANIST_PASSWORD' -r

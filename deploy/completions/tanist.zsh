@@ -88,6 +88,90 @@ _arguments "${_arguments_options[@]}" : \
 '*:gone -- Hosts that are gone, or single members that have stopped \[default\: this host\]:_default' \
 && ret=0
 ;;
+(cluster)
+_arguments "${_arguments_options[@]}" : \
+'-h[Print help (see more with '\''--help'\'')]' \
+'--help[Print help (see more with '\''--help'\'')]' \
+":: :_tanist__subcmd__cluster_commands" \
+"*::: :->cluster" \
+&& ret=0
+
+    case $state in
+    (cluster)
+        words=($line[1] "${words[@]}")
+        (( CURRENT += 1 ))
+        curcontext="${curcontext%:*:*}:tanist-cluster-command-$line[1]:"
+        case $line[1] in
+            (add)
+_arguments "${_arguments_options[@]}" : \
+'--replicas=[Number of replicas in a shard \[default\: as in most shards\]]:COUNT:_default' \
+'--cluster=[A node of the cluster. The password is read from REDISCLI_AUTH or TANIST_PASSWORD]:HOST:PORT:_default' \
+'--by=[What the shards get equal parts of]:MEASURE:((memory\:"The bytes of the keys and values"
+load\:"The processor time of the commands during five seconds; needs cluster-slot-stats-enabled"
+keys\:"The number of keys"
+slots\:"The number of slots"))' \
+'--tolerance=[Move nothing if all shards are within this many percent of an equal part]:PERCENT:_default' \
+'--timeout=[How long to wait for the nodes to agree and for a replica to be in sync, in seconds]:TIMEOUT:_default' \
+'--user=[Log in as this user, which needs all permissions \[default\: TANIST_USER, or default\]]:USER:_default' \
+'--cacert=[Certificates of the authorities that issued those of the servers \[default\: the authorities of this system\]]:FILE:_default' \
+'--cert=[Certificate to show to the servers (tls-auth-clients)]:FILE:_default' \
+'--key=[Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted]:FILE:_default' \
+'(--yes)--dry-run[Only show the plan]' \
+'--yes[Carry out the plan without asking]' \
+'--tls[Connect with TLS; a temporary group then uses it, too]' \
+'--any-host[Accept certificates of the authorities for any host]' \
+'-h[Print help (see more with '\''--help'\'')]' \
+'--help[Print help (see more with '\''--help'\'')]' \
+'*:nodes -- Running nodes with '\''cluster-enabled yes'\'' and no keys:_default' \
+&& ret=0
+;;
+(remove)
+_arguments "${_arguments_options[@]}" : \
+'--cluster=[A node of the cluster. The password is read from REDISCLI_AUTH or TANIST_PASSWORD]:HOST:PORT:_default' \
+'--by=[What the shards get equal parts of]:MEASURE:((memory\:"The bytes of the keys and values"
+load\:"The processor time of the commands during five seconds; needs cluster-slot-stats-enabled"
+keys\:"The number of keys"
+slots\:"The number of slots"))' \
+'--tolerance=[Move nothing if all shards are within this many percent of an equal part]:PERCENT:_default' \
+'--timeout=[How long to wait for the nodes to agree and for a replica to be in sync, in seconds]:TIMEOUT:_default' \
+'--user=[Log in as this user, which needs all permissions \[default\: TANIST_USER, or default\]]:USER:_default' \
+'--cacert=[Certificates of the authorities that issued those of the servers \[default\: the authorities of this system\]]:FILE:_default' \
+'--cert=[Certificate to show to the servers (tls-auth-clients)]:FILE:_default' \
+'--key=[Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted]:FILE:_default' \
+'(--yes)--dry-run[Only show the plan]' \
+'--yes[Carry out the plan without asking]' \
+'--tls[Connect with TLS; a temporary group then uses it, too]' \
+'--any-host[Accept certificates of the authorities for any host]' \
+'-h[Print help (see more with '\''--help'\'')]' \
+'--help[Print help (see more with '\''--help'\'')]' \
+'*:nodes -- Addresses or ids of the nodes:_default' \
+&& ret=0
+;;
+(rebalance)
+_arguments "${_arguments_options[@]}" : \
+'--cluster=[A node of the cluster. The password is read from REDISCLI_AUTH or TANIST_PASSWORD]:HOST:PORT:_default' \
+'--by=[What the shards get equal parts of]:MEASURE:((memory\:"The bytes of the keys and values"
+load\:"The processor time of the commands during five seconds; needs cluster-slot-stats-enabled"
+keys\:"The number of keys"
+slots\:"The number of slots"))' \
+'--tolerance=[Move nothing if all shards are within this many percent of an equal part]:PERCENT:_default' \
+'--timeout=[How long to wait for the nodes to agree and for a replica to be in sync, in seconds]:TIMEOUT:_default' \
+'--user=[Log in as this user, which needs all permissions \[default\: TANIST_USER, or default\]]:USER:_default' \
+'--cacert=[Certificates of the authorities that issued those of the servers \[default\: the authorities of this system\]]:FILE:_default' \
+'--cert=[Certificate to show to the servers (tls-auth-clients)]:FILE:_default' \
+'--key=[Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted]:FILE:_default' \
+'(--yes)--dry-run[Only show the plan]' \
+'--yes[Carry out the plan without asking]' \
+'--tls[Connect with TLS; a temporary group then uses it, too]' \
+'--any-host[Accept certificates of the authorities for any host]' \
+'-h[Print help (see more with '\''--help'\'')]' \
+'--help[Print help (see more with '\''--help'\'')]' \
+&& ret=0
+;;
+        esac
+    ;;
+esac
+;;
 (status)
 _arguments "${_arguments_options[@]}" : \
 '(--sentinel --cluster)--dir=[Directory of the group]:DIR:_files' \
@@ -338,6 +422,7 @@ _tanist_commands() {
 'up:Start a group or a cluster on this host and show its state; Ctrl-C stops it' \
 'join:Make the node and the sentinel of this host members of a group' \
 'leave:Remove a host from its group for good' \
+'cluster:Add or remove nodes of a cluster, or even out its shards' \
 'status:Show the state of a group or a cluster' \
 'serve:Show the state of a group or a cluster in a browser' \
 'failover:Replace the primary in a planned switchover, without losing a write' \
@@ -360,6 +445,30 @@ _tanist_commands() {
 _tanist__subcmd__check_commands() {
     local commands; commands=()
     _describe -t commands 'tanist check commands' commands "$@"
+}
+(( $+functions[_tanist__subcmd__cluster_commands] )) ||
+_tanist__subcmd__cluster_commands() {
+    local commands; commands=(
+'add:Add empty nodes to a cluster, and move slots to the new shards' \
+'remove:Remove nodes from a cluster, and empty them' \
+'rebalance:Move slots until the shards that have some are even' \
+    )
+    _describe -t commands 'tanist cluster commands' commands "$@"
+}
+(( $+functions[_tanist__subcmd__cluster__subcmd__add_commands] )) ||
+_tanist__subcmd__cluster__subcmd__add_commands() {
+    local commands; commands=()
+    _describe -t commands 'tanist cluster add commands' commands "$@"
+}
+(( $+functions[_tanist__subcmd__cluster__subcmd__rebalance_commands] )) ||
+_tanist__subcmd__cluster__subcmd__rebalance_commands() {
+    local commands; commands=()
+    _describe -t commands 'tanist cluster rebalance commands' commands "$@"
+}
+(( $+functions[_tanist__subcmd__cluster__subcmd__remove_commands] )) ||
+_tanist__subcmd__cluster__subcmd__remove_commands() {
+    local commands; commands=()
+    _describe -t commands 'tanist cluster remove commands' commands "$@"
 }
 (( $+functions[_tanist__subcmd__container_commands] )) ||
 _tanist__subcmd__container_commands() {

@@ -31,6 +31,11 @@ pub struct Account {
 }
 
 impl Users {
+    /// Returns the options of a command that logs in to nodes only.
+    pub(crate) fn of_nodes(user: Option<String>) -> Users {
+        Users { user, sentinel_user: None }
+    }
+
     /// Returns the options as arguments of a command.
     pub fn arguments(&self) -> impl Iterator<Item = &str> {
         let all = [("--user", &self.user), ("--sentinel-user", &self.sentinel_user)];

@@ -21,6 +21,7 @@ pub mod local_node;
 pub mod output;
 pub mod proxy;
 pub mod remote;
+pub mod reshard;
 pub mod sentinels;
 pub mod signals;
 pub mod step_down;

@@ -293,7 +293,7 @@ impl Group {
             String::new()
         };
         let (name, primary) = (self.name.clone(), Some(named));
-        Ok(GroupStatus { name, primary, trouble, quorum, nodes, sentinels, failovers: Vec::new() })
+        Ok(GroupStatus { name, primary, trouble, quorum, nodes, sentinels, ..GroupStatus::default() })
     }
 
     fn ask(&self, address: &str) -> SentinelStatus {

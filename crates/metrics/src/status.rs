@@ -34,6 +34,29 @@ pub struct GroupStatus {
     pub sentinels: Vec<SentinelStatus>,
     /// Oldest first.
     pub failovers: Vec<PastFailover>,
+    /// For a shard, the first and the last slot of each of its ranges.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub slots: Vec<[u16; 2]>,
+    /// For a shard, its running moves to other ones.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub moves: Vec<MoveStatus>,
+}
+
+/// A running move of slots.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize)]
+pub struct MoveStatus {
+    /// Address of the primary that gets them.
+    pub to: String,
+    /// Their number.
+    pub slots: usize,
+    /// The number of those that have arrived.
+    pub moved: usize,
+}
+
+impl std::fmt::Display for MoveStatus {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "moving to {}: {} of {} slots", self.to, self.moved, self.slots)
+    }
 }
 
 /// A data node.

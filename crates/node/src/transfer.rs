@@ -188,11 +188,13 @@ pub(crate) struct Incoming {
     /// The beginning of a command.
     pub(crate) rest: Vec<u8>,
     pub(crate) batch: Batch,
+    /// The bytes of memory that it has added.
+    pub(crate) growth: u64,
 }
 
 impl Incoming {
     pub(crate) fn new(now: Now) -> Incoming {
-        Incoming { applier: Applier::new(true, now), rest: Vec::new(), batch: Batch::new() }
+        Incoming { applier: Applier::new(true, now), rest: Vec::new(), batch: Batch::new(), growth: 0 }
     }
 
     /// Whether all commands of a batch only select a database or change keys in these slots.

@@ -218,6 +218,11 @@ impl World {
         }
     }
 
+    /// A delayed command of the operator can begin another one.
+    pub(crate) fn have_moves_ended(&self) -> bool {
+        self.nodes().filter_map(|id| self.cluster_of(id)).all(|cluster| !cluster.has_moves())
+    }
+
     /// W10: every hand-over finishes or aborts by itself, and all maps name the only node that serves a slot.
     pub(crate) fn await_end_of_moves(&mut self) -> Result<(), Failure> {
         let slots = if self.plan.moves_slots { self.client_slots() } else { return Ok(()) };
@@ -231,8 +236,7 @@ impl World {
                     Route::Held | Route::Undecided | Route::Unassigned => false,
                 })
             };
-            w.nodes().filter_map(|id| w.cluster_of(id)).all(|cluster| !cluster.has_moves())
-                && slots.iter().all(has_one_owner)
+            w.have_moves_ended() && slots.iter().all(has_one_owner)
         })
     }
 

@@ -102,6 +102,7 @@ impl World {
         self.stop_clients();
         self.wait_until("nodes agree", ms(15_000), |w| {
             w.clients_are_idle()
+                && w.have_moves_ended()
                 && w.primaries().is_some_and(|all| all.iter().all(|id| w.has_equal_positions(*id)))
         })?;
         self.check_final_states()?;

@@ -12,6 +12,7 @@ use tanist_admin::join::Join;
 use tanist_admin::leave::Leave;
 use tanist_admin::output::print_stderr;
 use tanist_admin::proxy::Proxy;
+use tanist_admin::reshard::Reshard;
 use tanist_admin::step_down::StepDown;
 
 use crate::check::Check;
@@ -36,6 +37,7 @@ enum Command {
     Up(Up),
     Join(Join),
     Leave(Leave),
+    Cluster(Reshard),
     Status(Status),
     Serve(Serve),
     Failover(Failover),
@@ -122,6 +124,7 @@ fn execute(command: &Command) -> Result<bool> {
         Command::Down(down) => down.execute().map(|()| true),
         Command::Join(join) => join.execute().map(|()| true),
         Command::Leave(leave) => leave.execute().map(|()| true),
+        Command::Cluster(reshard) => reshard.execute(),
         Command::Status(status) => status.execute(),
         Command::Serve(serve) => serve.execute(),
         Command::Failover(failover) => failover.execute().map(|()| true),

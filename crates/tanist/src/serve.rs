@@ -10,7 +10,7 @@ use std::time::{Duration, SystemTime};
 use anyhow::{Context, Result};
 use clap::Args;
 use tanist_admin::account::Users;
-use tanist_admin::cluster::{Cluster, Listed, Survey};
+use tanist_admin::cluster::{Cluster, Survey};
 use tanist_admin::output::print_result;
 use tanist_admin::remote::Remote;
 use tanist_admin::suggest::DEFAULT_DIR;
@@ -112,9 +112,9 @@ impl Serve {
     }
 }
 
-/// The last primary of each shard and its changes, by the name of the shard.
+/// The changes of each shard's primary, by the address of the last one. The name of a shard changes with its slots.
 #[derive(Default)]
-struct ShardHistory(BTreeMap<String, (Option<String>, Vec<PastFailover>)>);
+struct ShardHistory(BTreeMap<String, Vec<PastFailover>>);
 
 impl ShardHistory {
     /// Returns what the page shows for a survey, or for the reason why there is none.
@@ -125,16 +125,17 @@ impl ShardHistory {
             Err(why) => return vec![trouble(why)],
         };
         let mut shards = survey.shards();
-        let owners: Vec<String> = survey.map.owners().map(Listed::shard_name).collect();
-        self.0.retain(|name, _| owners.contains(name));
-        for shard in shards.iter_mut().filter(|shard| owners.contains(&shard.name)) {
-            let (primary, failovers) =
-                self.0.entry(shard.name.clone()).or_insert_with(|| (shard.primary.clone(), Vec::new()));
-            if std::mem::replace(primary, shard.primary.clone()) != shard.primary {
-                failovers.push(done(SystemTime::now(), shard.primary.clone().unwrap_or_default()));
-                failovers.drain(..failovers.len().saturating_sub(FAILOVERS));
+        let mut before = std::mem::take(&mut self.0);
+        for shard in shards.iter_mut().filter(|shard| !shard.slots.is_empty()) {
+            let primary = shard.primary.clone().unwrap_or_default();
+            if let Some((last, failovers)) =
+                shard.nodes.iter().find_map(|node| before.remove_entry(&node.address))
+            {
+                shard.failovers = failovers;
+                shard.failovers.extend((last != primary).then(|| done(SystemTime::now(), primary.clone())));
+                shard.failovers.drain(..shard.failovers.len().saturating_sub(FAILOVERS));
             }
-            shard.failovers.clone_from(failovers);
+            self.0.insert(primary, shard.failovers.clone());
         }
         let unassigned = survey.disagreement().filter(|_| survey.map.unassigned() > 0);
         unassigned.map(trouble).into_iter().chain(shards).collect()
@@ -186,5 +187,6 @@ fn group(layout: &Layout, view: &View, switches: Vec<PastFailover>) -> GroupStat
         nodes: nodes.collect(),
         sentinels: sentinels.collect(),
         failovers: failovers.split_off(older),
+        ..GroupStatus::default()
     }
 }

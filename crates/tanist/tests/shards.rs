@@ -3,7 +3,7 @@
 mod support;
 
 use serde_json::Value;
-use tanist_lab::{Directory, ports};
+use tanist_lab::{Directory, Server, ports};
 
 use support::{call, command, text};
 
@@ -95,4 +95,65 @@ fn temporary_cluster_keeps_its_writes_when_a_primary_hangs_or_loses_its_data() {
         assert!(output.status.success() && text.contains("node-4 took over"), "{text}");
         assert!(text.contains("all nodes of the shard have the same"), "{text}");
     }
+}
+
+/// Starts an empty node in a zone.
+fn spare(zone: &str, quorum_commit: &str) -> Server {
+    let port = ports::free_block(2).unwrap();
+    let options = format!(
+        "server --port {port} --cluster-enabled yes --cluster-port {} --availability-zone {zone} --quorum-commit {quorum_commit}",
+        port + 1
+    );
+    let (mut server, dir) = (command(), Directory::new("spare").unwrap());
+    server.args(options.split(' ')).current_dir(&dir);
+    Server::start(server, port, dir).unwrap()
+}
+
+#[test]
+fn cluster_grows_is_balanced_and_shrinks_with_all_its_keys_and_functions() {
+    let cluster = Cluster::start("quorum-commit yes\n");
+    let mut first = support::connect(cluster.port);
+    first
+        .request(&[
+            "FUNCTION",
+            "LOAD",
+            "#!lua name=lib\nredis.register_function('f', function() return 7 end)",
+        ])
+        .unwrap();
+    let keys = (0..2000).filter(|i| first.request_line(&format!("SET key:{i} {i}")).is_ok()).count();
+    let count = |ports: &[u16]| {
+        ports.iter().map(|port| call(*port, "DBSIZE").parse::<usize>().unwrap()).sum::<usize>()
+    };
+
+    let (spares, odd) = (["a", "b"].map(|zone| spare(zone, "yes")), spare("a", "no"));
+    let (names, new) = (format!("{} {}", spares[0].addr, spares[1].addr), spares[0].addr.port());
+    cluster.expect(
+        &format!("cluster add {} --cluster NODE --yes", odd.addr),
+        2,
+        "the same value of quorum-commit",
+    );
+    let add = format!("cluster add {names} --cluster NODE --by slots");
+    cluster.expect(&add, 1, "nothing was changed");
+    cluster.expect(
+        &format!("{add} --dry-run"),
+        0,
+        &format!("{} (a), {} (b): 5460 slots", spares[0].addr, spares[1].addr),
+    );
+    assert!(call(new, "CLUSTER INFO").contains("cluster_known_nodes:1"));
+    cluster.expect(&format!("{add} --yes"), 0, "3 shards serve all slots");
+    cluster.expect(&format!("{add} --yes"), 0, "nothing to do");
+    assert_eq!((count(&[cluster.port, cluster.port + 1, new]), &*call(new, "FCALL f 0")), (keys, "7"));
+
+    cluster.expect("cluster rebalance --cluster NODE --by keys --yes", 0, "done after");
+    assert!([cluster.port, cluster.port + 1, new].iter().all(|port| count(&[*port]).abs_diff(keys / 3) < 10));
+    cluster.expect("cluster rebalance --cluster NODE --by load", 2, "cluster-slot-stats-enabled");
+
+    // The shard remains without its primary, and then leaves with its last node.
+    for node in &spares {
+        cluster.expect(&format!("cluster remove {0} --cluster {0} --yes", node.addr), 0, "done after");
+        assert!(node.request("CLUSTER INFO").unwrap().contains("cluster_known_nodes:1"));
+        assert_eq!(count(&[node.addr.port()]), 0);
+    }
+    cluster.expect(&format!("cluster remove {names} --cluster NODE"), 0, "is not in this cluster");
+    assert_eq!(count(&[cluster.port, cluster.port + 1]), keys);
 }

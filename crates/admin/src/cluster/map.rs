@@ -2,6 +2,8 @@
 
 use std::ops::RangeInclusive;
 
+use tanist_types::{HashSlot, SlotSet};
+
 /// Number of slots of a cluster.
 pub const SLOTS: u16 = 16_384;
 
@@ -60,6 +62,11 @@ impl Listed {
     /// The host in its address.
     pub fn host(&self) -> &str {
         self.address.rsplit_once(':').map_or("", |(host, _)| host)
+    }
+
+    /// Its slots as a set.
+    pub(crate) fn slot_set(&self) -> SlotSet {
+        self.slots.iter().cloned().flatten().filter_map(HashSlot::new).collect()
     }
 
     /// Names the shard of this primary by its slots.
@@ -129,9 +136,13 @@ impl Map {
 
     /// Whether both have the same nodes in the same roles, with the same slots.
     pub fn agrees_with(&self, other: &Map) -> bool {
-        let is_same = |own: &Listed| {
-            other.node(&own.id).is_some_and(|node| node.primary == own.primary && node.slots == own.slots)
-        };
+        let has_same_slots = |own: &Listed| other.node(&own.id).is_some_and(|node| node.slots == own.slots);
+        self.has_roles_of(other) && self.0.iter().all(has_same_slots)
+    }
+
+    /// Whether both have the same nodes in the same roles.
+    pub(crate) fn has_roles_of(&self, other: &Map) -> bool {
+        let is_same = |own: &Listed| other.node(&own.id).is_some_and(|node| node.primary == own.primary);
         self.0.len() == other.0.len() && self.0.iter().all(is_same)
     }
 }

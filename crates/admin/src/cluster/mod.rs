@@ -43,7 +43,12 @@ impl Cluster {
         Ok(Cluster { known: vec![node.to_owned()], account: users.account(Kind::Node, &variables) })
     }
 
-    fn read(&self, address: &str) -> Result<Reading> {
+    /// Asks only these nodes for the map from now on, because the others are about to leave.
+    pub(crate) fn ask_only<'a>(&mut self, nodes: impl Iterator<Item = &'a Listed>) {
+        self.known = nodes.map(|node| node.address.clone()).collect();
+    }
+
+    pub(crate) fn read(&self, address: &str) -> Result<Reading> {
         Reading::read(&mut self.account.connect(address)?, address).map_err(|error| match error.kind() {
             ErrorKind::PermissionDenied => {
                 anyhow!("{address} refuses: {error} Set REDISCLI_AUTH or TANIST_PASSWORD")

@@ -5,11 +5,12 @@ use std::fmt::Write as _;
 use std::io;
 
 use tanist_metrics::QuorumStatus;
-use tanist_metrics::status::{GroupStatus, NodeStatus};
-use tanist_protocol::MAX_WITNESSES;
+use tanist_metrics::status::{GroupStatus, MoveStatus, NodeStatus};
+use tanist_protocol::{MAX_WITNESSES, info};
+use tanist_types::SlotSet;
 
 use super::map::{Listed, Map};
-use crate::client::{Client, Fields, Lookup, text};
+use crate::client::{Client, Fields, Lookup, fields, items, text};
 use crate::diagnosis::Findings;
 
 /// What one node reports.
@@ -20,6 +21,26 @@ pub struct Reading {
     is_up: bool,
     /// `INFO replication`
     info: Fields,
+    motion: Motion,
+}
+
+/// The slots that a node is handing over, taking over or emptying.
+#[derive(Clone, Debug, Default)]
+struct Motion {
+    slots: usize,
+    /// The slots whose hand-over waits for the other shard.
+    undecided: usize,
+    /// Its running moves to other shards.
+    exports: Vec<MoveStatus>,
+}
+
+/// Returns the running move to another shard that an item of `CLUSTER GETSLOTMIGRATIONS` describes.
+fn export(job: &Fields, map: &Map) -> Option<MoveStatus> {
+    let is_running =
+        job.text("operation") == "EXPORT" && !["success", "failed", "cancelled"].contains(&job.text("state"));
+    let slots = SlotSet::parse(&job.text("slot_ranges").replace(' ', ",")).filter(|_| is_running)?;
+    let to = map.node(job.text("target_node"))?.address.clone();
+    Some(MoveStatus { to, slots: slots.len(), moved: job.number("moved_slots") })
 }
 
 /// The map of one node, and what the nodes in it report.
@@ -37,8 +58,25 @@ impl Reading {
         let mut ask = |subcommand| {
             client.request(&["CLUSTER", subcommand]).map(|reply| text(&reply).unwrap_or_default())
         };
-        let (map, is_up) = (Map::parse(&ask("NODES")?, address), ask("INFO")?.contains("cluster_state:ok"));
-        Ok(Reading { map, is_up, info: client.info("replication")? })
+        let map = Map::parse(&ask("NODES")?, address);
+        let state: Fields =
+            info::fields(&ask("INFO")?).map(|(name, value)| (name.into(), value.into())).collect();
+        let mut motion = Motion {
+            slots: state.number("cluster_slots_moving"),
+            undecided: state.number("cluster_slots_undecided"),
+            exports: Vec::new(),
+        };
+        // Valkey lists its moves without counting their slots, and Redis replies with an error.
+        if state.text("cluster_slots_moving") != "0" {
+            let jobs = client.call(&["CLUSTER", "GETSLOTMIGRATIONS"])?;
+            motion.exports = items(&jobs).iter().filter_map(|job| export(&fields(job), &map)).collect();
+        }
+        Ok(Reading {
+            map,
+            is_up: state.text("cluster_state") == "ok",
+            info: client.info("replication")?,
+            motion,
+        })
     }
 
     fn is_primary(&self) -> bool {
@@ -70,6 +108,24 @@ impl Survey {
         self.readings.get(&node.id)?.as_ref().ok()
     }
 
+    /// Whether a node has replied.
+    pub(crate) fn replies(&self, node: &Listed) -> bool {
+        self.reading(node).is_some()
+    }
+
+    /// Returns the address of a node that has this id in its map.
+    pub(crate) fn listing(&self, id: &str) -> Option<&str> {
+        let lists = |node: &&Listed| self.reading(node).is_some_and(|reading| reading.map.node(id).is_some());
+        self.map.nodes().iter().find(lists).map(|node| &*node.address)
+    }
+
+    /// Returns a sentence about a node that is moving slots.
+    pub(crate) fn motion(&self) -> Option<String> {
+        let moves = |reading: &Reading| reading.motion.slots > 0 || !reading.motion.exports.is_empty();
+        let node = self.map.nodes().iter().find(|node| self.reading(node).is_some_and(moves))?;
+        Some(format!("{} is moving slots", node.address))
+    }
+
     /// The primaries of the map whose shard has no node in that role.
     pub fn leaderless(&self) -> impl Iterator<Item = &Listed> {
         let leads = |node| self.reading(node).is_some_and(Reading::is_primary);
@@ -94,7 +150,13 @@ impl Survey {
                 "waits for an election; if that lasts, `CLUSTER FAILOVER TAKEOVER` on a replica ends it, and can lose writes"
             }
             Some(_) if reading.info.text("master_link_status") != "up" => "is not in sync with its primary",
-            _ if !reading.map.agrees_with(&self.map) => "has another map than the node that was asked",
+            _ if reading.motion.undecided > 0 => "is in a hand-over of slots, and waits for the other shard",
+            // The owners of slots that are moving may change between two readings.
+            _ if !(reading.map.agrees_with(&self.map)
+                || self.motion().is_some() && reading.map.has_roles_of(&self.map)) =>
+            {
+                "has another map than the node that was asked"
+            }
             _ if !reading.is_up => "reports that the cluster is down",
             _ => {
                 let suspect = reading.map.nodes().iter().find(|other| other.is_failing);
@@ -226,6 +288,8 @@ impl Survey {
             trouble: self.first_note(nodes()).unwrap_or_default(),
             quorum: self.reading(primary).and_then(Reading::quorum),
             nodes: nodes().map(node).collect(),
+            slots: primary.slots.iter().map(|range| [*range.start(), *range.end()]).collect(),
+            moves: self.reading(primary).map(|reading| reading.motion.exports.clone()).unwrap_or_default(),
             ..GroupStatus::default()
         }
     }
@@ -243,6 +307,7 @@ impl Survey {
         for shard in self.shards() {
             let quorum = shard.quorum.map(|quorum| format!("; quorum commit: {}", quorum.summary()));
             let _ = writeln!(out, "{}{}", shard.name, quorum.unwrap_or_default());
+            shard.moves.iter().for_each(|running| _ = writeln!(out, "  {running}"));
             for NodeStatus { address, role, lag, note, .. } in shard.nodes {
                 let lag = lag.map_or_else(|| "-".to_owned(), |lag| lag.to_string());
                 let _ = writeln!(
@@ -274,7 +339,7 @@ mod tests {
             let role = if node.primary.is_some() { "slave" } else { "master" };
             let info = [("role", role), ("master_link_status", "up"), ("tanist_role", "")];
             let info = info.map(|(name, value)| (name.to_owned(), value.to_owned())).into();
-            let reading = Reading { map: Map::parse(&own, ""), is_up: true, info };
+            let reading = Reading { map: Map::parse(&own, ""), is_up: true, info, motion: Motion::default() };
             if node.id == "b" { change(reading) } else { Ok(reading) }
         };
         Survey::new(map.clone(), map.nodes().iter().map(read)).findings().missing
@@ -301,6 +366,17 @@ mod tests {
             let found = missing(MAP, |b| Ok(Reading { map: map.clone(), ..b }));
             assert!(found[0].contains(note), "{found:?}");
         }
+    }
+
+    #[test]
+    fn moving_slots_are_a_problem_only_if_they_are_undecided() {
+        let map = Map::parse(&MAP.replace("h2:1@2 ", "h2:1@2 myself,").replace("0-99", "0-98"), "");
+        let moving = |undecided| {
+            let motion = Motion { slots: 1, undecided, exports: Vec::new() };
+            missing(MAP, |b| Ok(Reading { map: map.clone(), motion: motion.clone(), ..b }))
+        };
+        assert_eq!(moving(0), [""; 0]);
+        assert!(moving(1)[0].contains("waits for the other shard"));
     }
 
     #[test]

@@ -12,8 +12,6 @@ use crate::message::Purpose;
 use std::time::Duration;
 use tanist_types::{Id, Mono, NodeId, Now, SlotSet};
 
-/// A hand-over takes further slots until it has this many keys. Its snapshot delays saves and full resyncs.
-const BATCH_KEYS: usize = 100_000;
 /// Bytes that are sent at a time, and that may be outstanding when the hold begins.
 const CHUNK: usize = 32 << 10;
 /// The hold begins after this time even if the changes arrive faster than they can be sent.
@@ -151,9 +149,9 @@ impl Cluster {
             }
             return;
         };
-        let mut keys = 0;
+        let (mut keys, batch) = (0, store.batch_keys());
         let fits = |slot: &_| {
-            let has_room = keys < BATCH_KEYS;
+            let has_room = keys < batch;
             keys += store.keys_in(*slot);
             has_room
         };

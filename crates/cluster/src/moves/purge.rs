@@ -22,11 +22,6 @@ impl Cluster {
         if stale.is_empty() || !store.may_write() {
             return;
         }
-        // An operator has assigned them to this shard, or the ledger is from a backup.
-        if stale.overlaps(self.map.own_slots()) {
-            let rest = stale.without(self.map.own_slots());
-            self.write_ledger(store, now, |ledger| ledger.stale = rest);
-        }
         if self.replicated(&store.progress()) < self.moves.term.purge.awaited {
             return;
         }

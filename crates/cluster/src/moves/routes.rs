@@ -49,7 +49,9 @@ impl Cluster {
         {
             Some(self.map.primary_in(released.target.shard).map_or(Route::Undecided, redirect))
         } else if self.map.is_own(slot) {
-            None
+            // The data is older than the map, as after a restart from a snapshot. Its part of a copy is deleted first,
+            // because it can have a part of a collection, or a key that was deleted.
+            self.has_partial_copy(slot).then_some(Route::Held)
         } else if ledger.ready().is_some_and(|ready| ready.slots.contains(slot)) && self.leads() {
             // The source redirects as soon as it has appended the release, and some clients follow only one redirect.
             Some(if term.wait == Wait::Over { Route::Undecided } else { Route::Held })

@@ -50,11 +50,14 @@ pub trait Store {
     /// Has the replicas acknowledge the log as soon as they have it.
     fn request_acks(&mut self);
 
-    /// Has the append-only file synced.
+    /// Has the append-only file synced. A node without one saves a snapshot soon, if it saves any.
     fn request_sync(&mut self);
 
     /// Returns the number of keys in a slot.
     fn keys_in(&self, slot: HashSlot) -> usize;
+
+    /// Returns the number of keys from which on a hand-over takes no further slots; at least 1.
+    fn batch_keys(&self) -> usize;
 
     /// Begins a snapshot of some slots, and the recording of their changes. Returns `false` if another snapshot is running
     /// or due. The copy ends with [`crate::Cluster::is_copying`].

@@ -16,6 +16,9 @@ use tanist_types::{DbIndex, HashSlot, LogPos, Now, SlotSet};
 
 /// Maximum number of bytes of changes that wait for a target, unless `client-output-buffer-limit` of replicas is higher.
 const MAX_BACKLOG: u64 = 256 << 20;
+/// The size of a hand-over. Its snapshot delays saves and full resyncs, and the target cannot evict its keys.
+const BATCH_KEYS: u64 = 100_000;
+const BATCH_BYTES: u64 = 32 << 20;
 
 impl Node {
     /// Continues the moves of slots, if there are any.
@@ -194,8 +197,15 @@ impl Store for NodeStore<'_> {
 
     fn obstacle_to_import(&self) -> Option<String> {
         let node = &*self.node;
-        let cannot_evict =
-            node.config.maxmemory_policy == MaxmemoryPolicy::NoEviction || node.memory.eviction.is_stuck;
+        // A cache makes room, but does not give up most of its keys for a copy that may not fit at all.
+        let is_large = node
+            .transfers
+            .incoming
+            .as_ref()
+            .is_some_and(|incoming| incoming.growth > node.config.maxmemory / 4);
+        let cannot_evict = node.config.maxmemory_policy == MaxmemoryPolicy::NoEviction
+            || node.memory.eviction.is_stuck
+            || is_large;
         if self.lacks_second_member || node.copies().is_only_copy() {
             Some("its replica is not in sync".to_owned())
         } else if cannot_evict && node.memory_users().exceed_limit() {
@@ -235,10 +245,20 @@ impl Store for NodeStore<'_> {
     fn request_sync(&mut self) {
         let node = &mut *self.node;
         node.log.sync_file(&node.config, &node.saving, self.now, self.outs);
+        if node.log.file.stage == Stage::Off {
+            node.saving.save_soon(&node.config);
+        }
     }
 
     fn keys_in(&self, slot: HashSlot) -> usize {
         self.node.data.slot_len(slot)
+    }
+
+    fn batch_keys(&self) -> usize {
+        let (data, limit) = (&self.node.data, self.node.config.maxmemory);
+        let bytes = if limit == 0 { BATCH_BYTES } else { BATCH_BYTES.min(limit / 16) };
+        let average = data.used_memory() / data.total_keys().max(1);
+        (bytes / average.max(1) as u64).clamp(1, BATCH_KEYS) as usize
     }
 
     fn begin_copy(&mut self, slots: &SlotSet) -> bool {
@@ -283,7 +303,9 @@ impl Store for NodeStore<'_> {
         let mut incoming = self.node.transfers.incoming.take().ok_or("its import has ended")?;
         let mut buffer = std::mem::take(&mut incoming.rest);
         buffer.extend_from_slice(bytes);
+        let before = self.node.data.used_memory();
         let applied = self.apply(&mut incoming, slots, &buffer)?;
+        incoming.growth += self.node.data.used_memory().saturating_sub(before) as u64;
         buffer.drain(..applied);
         let is_whole = buffer.is_empty();
         incoming.rest = buffer;

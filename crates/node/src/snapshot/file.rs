@@ -234,8 +234,13 @@ impl Saving {
     /// save must be cancelled, as in Redis: its file would restore the deleted data after a restart.
     #[must_use]
     pub(crate) fn note_flush(&mut self, config: &ServerConfig) -> bool {
-        self.scheduled |= !config.save.is_empty();
+        self.save_soon(config);
         self.is_in_background()
+    }
+
+    /// Schedules a save, if there are save points.
+    pub(crate) fn save_soon(&mut self, config: &ServerConfig) {
+        self.scheduled |= !config.save.is_empty();
     }
 
     /// Makes `session` wait for the save that [`Saving::note_flush`] scheduled.

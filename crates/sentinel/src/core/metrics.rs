@@ -111,6 +111,7 @@ impl Sentinel {
             nodes: g.nodes.values().map(node).collect(),
             sentinels: std::iter::once(this).chain(g.peers.values().map(peer)).collect(),
             failovers: g.failovers.recent.iter().cloned().collect(),
+            ..GroupStatus::default()
         }
     }
 

@@ -152,3 +152,36 @@ fn target_imports_slots_on_request_and_its_successor_keeps_them() {
     cluster.await_counter(5, "1");
     cluster.await_reply(0, "GET {b}n", &cluster.redirect("MOVED", 5));
 }
+
+#[test]
+fn cache_does_not_evict_most_of_its_keys_for_a_copy_that_does_not_fit() {
+    let cluster = Cluster::start("--maxmemory-policy allkeys-lru --repl-backlog-size 16kb");
+    let fill = "for i = 1, ARGV[1] do redis.call('SET', KEYS[1] .. i, string.rep('x', 1000)) end";
+    cluster.connect(0).0.request(&["EVAL", fill, "1", "{b}", "20000"]).unwrap();
+    cluster.connect(1).0.request(&["EVAL", fill, "1", "{c}", "10000"]).unwrap();
+    let used = cluster.connect(1).0.info("memory").unwrap()["used_memory"].clone();
+    assert_eq!(cluster.call(1, &format!("CONFIG SET maxmemory {used}")), "OK");
+    assert!(cluster.move_slot(0, 1).contains("reached its maxmemory"));
+    assert!(cluster.call(1, "DBSIZE").parse::<usize>().unwrap() > 5000);
+}
+
+#[test]
+fn part_of_a_copy_in_an_old_file_is_never_served() {
+    let mut cluster = Cluster::start("");
+    // The slot stays with its shard. Its data is replaced by a file from the time when the slot was arriving.
+    let (id, shard) = (cluster.call(0, "CLUSTER MYID"), cluster.call(0, "CLUSTER MYSHARDID"));
+    let ledger = format!("tanist-slots {shard} copying={id}/{id}:0/{shard}:0/1/{SLOT}");
+    let commands: [&[&str]; 3] = [&["PING", &ledger], &["RPUSH", "{b}half", "1"], &["SET", "{f}kept", "1"]];
+    let mut file = Vec::new();
+    for words in commands {
+        tanist_resp::encode_command(&mut file, &words.iter().map(|word| word.as_bytes()).collect::<Vec<_>>());
+    }
+    assert_eq!(cluster.call(3, "CLUSTER REPLICATE NO ONE"), "OK");
+    cluster.await_reply(3, "ROLE", "master");
+    cluster.kill(0);
+    std::fs::write(cluster.nodes[0].dir.join("appendonly.aof"), file).unwrap();
+    cluster.options = "--appendonly yes".to_owned();
+    cluster.restart(0);
+    wait_until("the first shard serves its keys", || cluster.call(0, "GET {f}kept") == "1");
+    assert_eq!([cluster.call(0, "LLEN {b}half"), cluster.call(0, "RPUSH {b}half 2")], ["0", "1"]);
+}

@@ -13,7 +13,7 @@ const TAG: &str = "{b}";
 pub(super) struct Cluster {
     pub(super) nodes: Vec<Server>,
     port: u16,
-    options: String,
+    pub(super) options: String,
 }
 
 impl Cluster {

@@ -26,7 +26,7 @@ fn generate() -> BTreeMap<String, Vec<u8>> {
     }
     tanist.build();
     files.insert("docs/reference/command-line.md".to_owned(), reference::page(&tanist).into_bytes());
-    files.extend(tanist.get_subcommands().chain([&tanist]).map(manual_page));
+    files.extend(reference::commands(&tanist).chain([&tanist]).map(manual_page));
     files
 }
 

@@ -17,6 +17,11 @@ same text. For the output of `--json` and the exit statuses, see [Output for pro
 |---|---|
 ";
 
+/// Iterates over the commands, each followed by its own subcommands.
+pub(crate) fn commands(tanist: &Command) -> impl Iterator<Item = &Command> {
+    tanist.get_subcommands().flat_map(|command| [command].into_iter().chain(command.get_subcommands()))
+}
+
 /// Formats the page for a command that has been built.
 pub(crate) fn page(tanist: &Command) -> String {
     let mut out = INTRODUCTION.to_owned();
@@ -24,14 +29,15 @@ pub(crate) fn page(tanist: &Command) -> String {
         let name = command.get_name();
         let _ = writeln!(out, "| [`{name}`](#tanist-{name}) | {} |", prose(command.get_about(), " "));
     }
-    tanist.get_subcommands().map(section).fold(out, |page, section| page + &section)
+    commands(tanist).map(section).fold(out, |page, section| page + &section)
 }
 
 fn section(command: &Command) -> String {
     let about = prose(command.get_long_about().or(command.get_about()), "\n\n");
     let usage = command.clone().render_usage().to_string();
     let usage = usage.trim_start_matches("Usage: ");
-    let mut out = format!("\n## tanist {}\n\n{about}\n\n```\n{usage}\n```\n", command.get_name());
+    let mut out =
+        format!("\n## {}\n\n{about}\n\n```\n{usage}\n```\n", command.get_bin_name().unwrap_or_default());
     let mut arguments: Vec<&Arg> =
         command.get_arguments().filter(|a| !a.is_hide_set() && a.get_id() != "help").collect();
     arguments.sort_by_key(|argument| (argument.get_help_heading(), !argument.is_positional()));

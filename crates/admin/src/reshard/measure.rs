@@ -1,0 +1,109 @@
+//! Measures the slots of a cluster with `CLUSTER SLOT-STATS`.
+
+use std::thread::sleep;
+use std::time::Duration;
+
+use anyhow::{Context, Result, bail};
+use clap::ValueEnum;
+use tanist_types::{HashSlot, SlotSet};
+
+use super::balance::Weights;
+use super::placement::Shard;
+use crate::client::{Lookup, fields, items, text};
+use crate::cluster::Cluster;
+use crate::output::print_progress;
+
+/// Number of slots in a request. Measuring memory reads keys, and delays the node's clients meanwhile.
+const SLOTS_AT_ONCE: usize = 16;
+/// What a slot without keys weighs, in bytes.
+const EMPTY_SLOT: u64 = 1024;
+/// How long the load is observed.
+const SAMPLE: Duration = Duration::from_secs(5);
+
+/// What the shards get equal parts of.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, ValueEnum)]
+pub(super) enum Measure {
+    /// The bytes of the keys and values
+    Memory,
+    /// The processor time of the commands during five seconds; needs cluster-slot-stats-enabled
+    Load,
+    /// The number of keys
+    Keys,
+    /// The number of slots
+    Slots,
+}
+
+/// The value of each slot, by its number.
+#[derive(Debug)]
+pub(super) struct Measured {
+    measure: Measure,
+    values: Vec<u64>,
+}
+
+impl Measure {
+    pub(super) fn take(self, cluster: &Cluster, shards: &[Shard]) -> Result<Measured> {
+        let values = match self {
+            Measure::Memory => read(cluster, shards, "memory-bytes", &["MEMORY"])
+                .context("cannot measure the memory of the slots; try --by keys")?,
+            Measure::Keys => read(cluster, shards, "key-count", &[])?,
+            Measure::Slots => vec![0; HashSlot::COUNT],
+            Measure::Load => {
+                let read = || {
+                    read(cluster, shards, "cpu-usec", &[])
+                        .context("cannot measure the load; all primaries need cluster-slot-stats-enabled yes")
+                };
+                let before = read()?;
+                print_progress(format_args!("measuring the load for {} seconds", SAMPLE.as_secs()));
+                sleep(SAMPLE);
+                read()?.iter().zip(before).map(|(after, before)| after.saturating_sub(before)).collect()
+            }
+        };
+        Ok(Measured { measure: self, values })
+    }
+}
+
+fn read(cluster: &Cluster, shards: &[Shard], metric: &str, options: &[&str]) -> Result<Vec<u64>> {
+    let mut values = vec![0; HashSlot::COUNT];
+    for shard in shards.iter().filter(|shard| !shard.slots.is_empty()) {
+        let address = &shard.primary().address;
+        let mut primary = cluster.account.connect(address)?;
+        for slots in shard.slots.iter().collect::<Vec<_>>().chunks(SLOTS_AT_ONCE) {
+            let [first, last] = [slots[0], slots[slots.len() - 1]].map(|slot| slot.to_string());
+            let request = [&["CLUSTER", "SLOT-STATS", "SLOTSRANGE", &first, &last], options].concat();
+            for row in items(&primary.request(&request).with_context(|| address.clone())?) {
+                let [slot, metrics] = items(row) else { continue };
+                let value = text(slot).and_then(|slot| values.get_mut(slot.parse::<usize>().ok()?));
+                match (value, fields(metrics).text(metric).parse()) {
+                    (Some(value), Ok(number)) => *value = number,
+                    _ => bail!("{address} does not report {metric}"),
+                }
+            }
+        }
+    }
+    Ok(values)
+}
+
+impl Measured {
+    pub(super) fn weights(&self) -> Weights {
+        if self.measure == Measure::Memory {
+            return Weights::new(&self.values, EMPTY_SLOT);
+        }
+        // The slots themselves weigh a hundredth of all that was measured.
+        let scaled: Vec<u64> = self.values.iter().map(|value| value * 100 * HashSlot::COUNT as u64).collect();
+        Weights::new(&scaled, self.values.iter().sum())
+    }
+
+    /// Returns the number of some slots, and what they were measured to have.
+    pub(super) fn describe(&self, slots: &SlotSet) -> String {
+        let sum: u64 = slots.iter().map(|slot| self.values[usize::from(slot.number())]).sum();
+        let count = if slots.len() == 1 { "1 slot".to_owned() } else { format!("{} slots", slots.len()) };
+        match self.measure {
+            Measure::Memory => format!("{count} with {:.1} MB", sum as f64 / f64::from(1 << 20)),
+            Measure::Load => {
+                format!("{count} with {:.1} % of a core", sum as f64 / SAMPLE.as_secs_f64() / 1e4)
+            }
+            Measure::Keys => format!("{count} with {sum} keys"),
+            Measure::Slots => count,
+        }
+    }
+}

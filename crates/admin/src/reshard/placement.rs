@@ -1,0 +1,93 @@
+//! Decides which new nodes become primaries and which become replicas, so that a shard spans zones and hosts.
+
+use std::cmp::Reverse;
+
+use tanist_types::SlotSet;
+
+/// A node, and what it can fail together with.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(super) struct Site {
+    pub(super) id: String,
+    pub(super) address: String,
+    pub(super) host: String,
+    /// `availability-zone`; empty if it has none.
+    pub(super) zone: String,
+}
+
+/// A primary, followed by its replicas.
+#[derive(Clone, Debug)]
+pub(super) struct Shard {
+    pub(super) nodes: Vec<Site>,
+    pub(super) slots: SlotSet,
+}
+
+impl Shard {
+    pub(super) fn primary(&self) -> &Site {
+        &self.nodes[0]
+    }
+
+    /// Counts its nodes in the zone of a site, and those on its host.
+    fn overlap(&self, site: &Site) -> (usize, usize) {
+        let count = |is_near: &dyn Fn(&Site) -> bool| self.nodes.iter().filter(|node| is_near(node)).count();
+        (count(&|node| node.zone == site.zone), count(&|node| node.host == site.host))
+    }
+}
+
+/// Counts the free nodes in the zone of a site, and those on its host. The most crowded place is used up first, so that its
+/// nodes do not remain for the last shard.
+fn crowd(free: &[Site], site: &Site) -> Reverse<(usize, usize)> {
+    Reverse(Shard { nodes: free.to_vec(), slots: SlotSet::new() }.overlap(site))
+}
+
+/// Adds the `free` nodes to the shards: first to those with fewer than `size` nodes, then as new shards of that size, and
+/// the rest to the smallest ones.
+pub(super) fn place(shards: &mut Vec<Shard>, mut free: Vec<Site>, size: usize) {
+    while let Some(first) = (0..free.len()).min_by_key(|i| crowd(&free, &free[*i])) {
+        let smallest = shards.iter().map(|shard| shard.nodes.len()).min();
+        if smallest.is_none_or(|smallest| smallest >= size && free.len() >= size) {
+            shards.push(Shard { nodes: vec![free.remove(first)], slots: SlotSet::new() });
+            continue;
+        }
+        let needy = (0..shards.len()).filter(|i| Some(shards[*i].nodes.len()) == smallest);
+        let pairs = needy.flat_map(|shard| (0..free.len()).map(move |node| (shard, node)));
+        let cost =
+            |&(shard, node): &(usize, usize)| (shards[shard].overlap(&free[node]), crowd(&free, &free[node]));
+        let Some((shard, node)) = pairs.min_by_key(cost) else { return };
+        shards[shard].nodes.push(free.remove(node));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A node is named by its zone and its host.
+    fn placed(shards: &[&str], free: &str, size: usize) -> Vec<String> {
+        let site = |name: &str| Site {
+            id: name.to_owned(),
+            address: name.to_owned(),
+            host: name.to_owned(),
+            zone: name[..name.len() - 1].to_owned(),
+        };
+        let sites = |names: &str| names.split(' ').map(site).collect::<Vec<_>>();
+        let mut shards =
+            shards.iter().map(|names| Shard { nodes: sites(names), slots: SlotSet::new() }).collect();
+        place(&mut shards, sites(free), size);
+        shards
+            .iter()
+            .map(|shard| shard.nodes.iter().map(|node| &*node.id).collect::<Vec<_>>().join(" "))
+            .collect()
+    }
+
+    #[test]
+    fn new_shards_span_zones_or_else_hosts() {
+        assert_eq!(placed(&["a1 b1"], "b2 c2 a2 a3", 2), ["a1 b1", "a2 b2", "c2 a3"]);
+        assert_eq!(placed(&["1 2"], "3 3 4 4", 2), ["1 2", "3 4", "3 4"]);
+    }
+
+    #[test]
+    fn missing_replicas_come_first_and_the_rest_become_further_ones() {
+        assert_eq!(placed(&["a1", "b1 c1"], "a2 b2", 2), ["a1 b2", "b1 c1 a2"]);
+        assert_eq!(placed(&["a1 b1"], "c1", 1), ["a1 b1", "c1"]);
+    }
+}

@@ -1,0 +1,288 @@
+//! Compares a cluster with what the operator wants, and lists the steps that are missing.
+
+use std::collections::BTreeSet;
+use std::fmt::Write as _;
+use std::net::ToSocketAddrs;
+
+use anyhow::{Context, Result, bail, ensure};
+use tanist_topology::Endpoint;
+
+use super::Balancing;
+use super::balance::{Holder, Shift, balance};
+use super::measure::Measure;
+use super::placement::{Shard, Site, place};
+use super::steps::Step;
+use crate::client::{Lookup, flat};
+use crate::cluster::{Cluster, Listed, Map, Survey};
+
+/// A new node gets a warning if it differs from the cluster in one of these.
+const COMPARED: [&str; 5] =
+    ["appendonly", "appendfsync", "maxmemory", "maxmemory-policy", "cluster-databases"];
+
+/// What a command is about to do.
+#[derive(Debug, Default)]
+pub(super) struct Plan {
+    pub(super) steps: Vec<Step>,
+    pub(super) warnings: Vec<String>,
+    /// A line for each shard that remains.
+    outcome: String,
+}
+
+/// A cluster, as it was found.
+pub(super) struct Planner<'a> {
+    pub(super) cluster: &'a Cluster,
+    pub(super) survey: &'a Survey,
+    pub(super) balancing: &'a Balancing,
+}
+
+/// A node that the operator has named.
+enum Named {
+    Member(Site),
+    /// It is not in the map, and has this one of its own.
+    Outside(Site, Map),
+}
+
+/// Where the slots are to be.
+#[derive(Clone, Copy)]
+enum Aim<'a> {
+    /// Where they are, because only replicas come or go.
+    Unchanged,
+    Even,
+    /// Even, and not in the shards of these primaries.
+    EvenWithout(&'a [Site]),
+}
+
+impl Plan {
+    pub(super) fn text(&self) -> String {
+        let steps = self.steps.iter().enumerate().map(|(i, step)| format!("{:>3}. {step}\n", i + 1));
+        format!("plan:\n{}shards afterwards:\n{}", steps.collect::<String>(), self.outcome.trim_end())
+    }
+}
+
+impl Planner<'_> {
+    fn site(&self, node: &Listed) -> Site {
+        let zone = || self.cluster.account.connect(&node.address).ok()?.setting("availability-zone").ok();
+        Site {
+            id: node.id.clone(),
+            address: node.address.clone(),
+            host: node.host().trim_matches(['[', ']']).to_owned(),
+            zone: self
+                .survey
+                .map
+                .node(&node.id)
+                .is_none_or(|node| self.survey.replies(node))
+                .then(zone)
+                .flatten()
+                .unwrap_or_default(),
+        }
+    }
+
+    fn shards(&self) -> Vec<Shard> {
+        let map = &self.survey.map;
+        let shard = |primary: &Listed| Shard {
+            nodes: [primary].into_iter().chain(map.replicas(primary)).map(|node| self.site(node)).collect(),
+            slots: primary.slot_set(),
+        };
+        map.nodes().iter().filter(|node| node.primary.is_none()).map(shard).collect()
+    }
+
+    /// Finds a node by its id or its address, which need not be the one that it announces.
+    fn find(&self, name: &str) -> Result<Named> {
+        let map = &self.survey.map;
+        if let Some(node) = map.node(name) {
+            return Ok(Named::Member(self.site(node)));
+        }
+        let Endpoint { host, port } = Endpoint::parse(name, tanist_topology::Kind::Node.default_port())?;
+        let resolved = (&*host, port).to_socket_addrs().with_context(|| format!("cannot resolve {host}"))?;
+        let addresses: Vec<String> = resolved.map(|address| address.to_string()).collect();
+        let reading =
+            addresses.iter().map(|address| self.cluster.read(address).map(|reading| (address, reading.map)));
+        let reading = reading.reduce(Result::or).with_context(|| format!("{host} has no address"))?;
+        let is_silent = |node: &&Listed| addresses.contains(&node.address) && !self.survey.replies(node);
+        if let Some(node) = map.nodes().iter().find(is_silent) {
+            return Ok(Named::Member(self.site(node)));
+        }
+        let (address, theirs) = reading?;
+        let own = theirs.own().with_context(|| format!("{name} does not list itself"))?;
+        Ok(match map.node(&own.id) {
+            Some(node) => Named::Member(self.site(node)),
+            None => Named::Outside(self.site(&Listed { address: address.clone(), ..own.clone() }), theirs),
+        })
+    }
+
+    fn find_all(&self, names: &[String]) -> Result<Vec<Named>> {
+        let (mut all, mut ids) =
+            (names.iter().map(|name| self.find(name)).collect::<Result<Vec<_>>>()?, BTreeSet::new());
+        all.retain(|(Named::Member(site) | Named::Outside(site, _))| ids.insert(site.id.clone()));
+        Ok(all)
+    }
+
+    pub(super) fn rebalance(&self) -> Result<Plan> {
+        let (mut plan, mut shards) = (Plan::default(), self.shards());
+        shards.retain(|shard| !shard.slots.is_empty());
+        self.spread(&mut plan, shards, Aim::Even)?;
+        Ok(plan)
+    }
+
+    pub(super) fn add(&self, names: &[String], replicas: Option<usize>) -> Result<Plan> {
+        let (mut plan, mut shards, mut free, mut named) =
+            (Plan::default(), self.shards(), Vec::new(), BTreeSet::new());
+        for node in self.find_all(names)? {
+            match node {
+                Named::Outside(site, theirs) => {
+                    ensure!(
+                        theirs.nodes().len() == 1,
+                        "{} belongs to another cluster, or was removed without CLUSTER RESET",
+                        site.address
+                    );
+                    ensure!(theirs.owners().next().is_none(), "{} has slots of its own", site.address);
+                    plan.steps.push(Step::Meet(site.clone(), theirs.nodes()[0].bus_port));
+                    free.push(site);
+                }
+                Named::Member(site) => {
+                    let is_free = |shard: &mut Shard| shard.slots.is_empty() && shard.nodes == [site.clone()];
+                    free.extend(shards.extract_if(.., is_free).flat_map(|shard| shard.nodes));
+                    named.insert(site.id);
+                }
+            }
+        }
+        shards.retain(|shard| {
+            !shard.slots.is_empty() || shard.nodes.iter().any(|node| named.contains(&node.id))
+        });
+        let mut sizes: Vec<usize> =
+            shards.iter().filter(|shard| !shard.slots.is_empty()).map(|shard| shard.nodes.len()).collect();
+        sizes.sort_unstable();
+        let usual = *sizes.get(sizes.len() / 2).context("no node has slots; create the cluster first")?;
+        let model = self.survey.map.owners().next().context("no node has slots")?;
+        free.iter().try_for_each(|site| self.compare(site, model, &mut plan.warnings))?;
+        place(&mut shards, free.clone(), replicas.map_or(usual, |replicas| replicas + 1));
+        for shard in &shards {
+            let new = shard.nodes[1..].iter().filter(|node| free.contains(node));
+            plan.steps
+                .extend(new.map(|node| Step::Replicate { node: node.clone(), of: shard.primary().clone() }));
+        }
+        let is_new =
+            |shard: &Shard| shard.nodes.iter().all(|node| free.contains(node) || named.contains(&node.id));
+        let aim = if shards.iter().any(is_new) { Aim::Even } else { Aim::Unchanged };
+        self.spread(&mut plan, shards, aim)?;
+        Ok(plan)
+    }
+
+    /// Checks that a new node is empty, and would keep keys as the others do.
+    fn compare(&self, new: &Site, model: &Listed, warnings: &mut Vec<String>) -> Result<()> {
+        let (address, account) = (&new.address, &self.cluster.account);
+        let (mut node, mut other) = (account.connect(address)?, account.connect(&model.address)?);
+        ensure!(node.info("keyspace")?.is_empty(), "{address} has keys. A new node must be empty");
+        if other.info("replication")?.text("tanist_quorum_members").is_empty()
+            != (node.setting("quorum-commit")? != "yes")
+        {
+            bail!("{address} must have the same value of quorum-commit as {}", model.address);
+        }
+        for name in COMPARED {
+            let (own, usual) = (node.setting(name)?, other.setting(name)?);
+            warnings.extend(
+                (own != usual)
+                    .then(|| format!("{address} has {name} {own}, but {} has {usual}", model.address)),
+            );
+        }
+        if flat(&node.call(&["ACL", "LIST"])?) != flat(&other.call(&["ACL", "LIST"])?) {
+            warnings.push(format!("{address} has other ACL users or rules than {}", model.address));
+        }
+        Ok(())
+    }
+
+    pub(super) fn remove(&self, names: &[String]) -> Result<Plan> {
+        let (mut plan, mut leaving) = (Plan::default(), Vec::new());
+        for node in self.find_all(names)? {
+            match node {
+                Named::Member(site) => leaving.push(site),
+                // An earlier run was interrupted before it has reset this node.
+                Named::Outside(site, theirs)
+                    if theirs.nodes().iter().any(|node| self.survey.map.node(&node.id).is_some()) =>
+                {
+                    plan.steps.push(Step::Remove(site));
+                }
+                Named::Outside(site, _) => {
+                    plan.warnings.push(format!("{} is not in this cluster", site.address))
+                }
+            }
+        }
+        let listed = |site: &Site| self.survey.map.node(&site.id);
+        let replies = |site: &Site| listed(site).is_some_and(|node| self.survey.replies(node));
+        let (mut shards, leaves) =
+            (self.shards(), |site: &Site| leaving.iter().any(|other| other.id == site.id));
+        if let Some(silent) = shards.iter().find(|shard| !shard.slots.is_empty() && !replies(shard.primary()))
+        {
+            bail!("{} has slots and does not reply, so their keys cannot be moved", silent.primary().address);
+        }
+        // Nothing else can be done while a node does not reply.
+        let (running, silent): (Vec<&Site>, Vec<&Site>) = leaving.iter().partition(|site| replies(site));
+        plan.steps.splice(..0, silent.into_iter().cloned().map(Step::Remove));
+        for shard in shards.iter_mut().filter(|shard| !shard.nodes.iter().all(leaves)) {
+            let loses_primary = leaves(shard.primary());
+            shard.nodes.retain(|node| !leaves(node));
+            plan.steps.extend(loses_primary.then(|| Step::Promote(shard.primary().clone())));
+        }
+        shards.retain(|shard| !shard.slots.is_empty());
+        ensure!(shards.iter().any(|shard| !leaves(shard.primary())), "no shard with slots would remain");
+        let aim = if shards.iter().any(|shard| leaves(shard.primary())) {
+            Aim::EvenWithout(&leaving)
+        } else {
+            Aim::Unchanged
+        };
+        self.spread(&mut plan, shards, aim)?;
+        let (primaries, replicas): (Vec<&Site>, Vec<&Site>) =
+            running.into_iter().partition(|site| listed(site).is_some_and(|node| node.primary.is_none()));
+        plan.steps.extend(replicas.into_iter().chain(primaries).cloned().map(Step::Remove));
+        if self.survey.map.nodes().len() - leaving.len() < 3 {
+            plan.warnings.push("a cluster of fewer than three nodes cannot fail over by itself".to_owned());
+        }
+        Ok(plan)
+    }
+
+    /// Adds the moves that reach an aim, and describes the result.
+    fn spread(&self, plan: &mut Plan, mut shards: Vec<Shard>, aim: Aim<'_>) -> Result<()> {
+        let (moves, leaving) = match aim {
+            Aim::Unchanged => (false, &[][..]),
+            Aim::Even => (true, &[][..]),
+            Aim::EvenWithout(leaving) => (true, leaving),
+        };
+        let leaves = |shard: &Shard| leaving.iter().any(|node| node.id == shard.primary().id);
+        let measured =
+            if moves { self.balancing.by } else { Measure::Slots }.take(self.cluster, &self.shards())?;
+        let holders: Vec<Holder> =
+            shards.iter().map(|shard| Holder { slots: shard.slots.clone(), leaves: leaves(shard) }).collect();
+        let shifts = moves.then(|| balance(&holders, &measured.weights(), self.balancing.tolerance));
+        for Shift { from, to, slots } in shifts.unwrap_or_default() {
+            (shards[from].slots, shards[to].slots) =
+                (shards[from].slots.without(&slots), shards[to].slots.union(&slots));
+            let (from, to) = (shards[from].primary().clone(), shards[to].primary().clone());
+            plan.steps.push(Step::Move { from, to, amount: measured.describe(&slots), slots });
+        }
+        shards.retain(|shard| !leaves(shard));
+        let kinds = |nodes: &mut dyn Iterator<Item = &Site>| {
+            let (zones, hosts): (BTreeSet<&str>, BTreeSet<&str>) =
+                nodes.map(|node| (&*node.zone, &*node.host)).unzip();
+            (zones.len(), hosts.len())
+        };
+        let (zones, hosts) = kinds(&mut shards.iter().flat_map(|shard| &shard.nodes));
+        for Shard { nodes, slots } in &shards {
+            describe(&mut plan.outcome, nodes, &measured.describe(slots));
+            let weakness = match kinds(&mut nodes.iter()) {
+                _ if nodes.len() == 1 => "no replica",
+                (_, 1) if hosts > 1 => "replicas only on its own host",
+                (1, _) if zones > 1 && !nodes[0].zone.is_empty() => "replicas only in its own zone",
+                _ => continue,
+            };
+            plan.warnings.push(format!("{} will have {weakness}", nodes[0].address));
+        }
+        Ok(())
+    }
+}
+
+fn describe(out: &mut String, nodes: &[Site], amount: &str) {
+    let name = |Site { address, zone, .. }: &Site| {
+        if zone.is_empty() { address.clone() } else { format!("{address} ({zone})") }
+    };
+    let _ = writeln!(out, "  {}: {amount}", nodes.iter().map(name).collect::<Vec<_>>().join(", "));
+}

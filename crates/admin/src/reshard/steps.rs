@@ -1,0 +1,237 @@
+//! The steps of a plan. Each one reads the cluster first and does only what is missing, so a failover between two steps
+//! does no harm.
+
+use std::fmt;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::thread::sleep;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, bail, ensure};
+use tanist_types::SlotSet;
+
+use super::placement::Site;
+use crate::client::{Client, Lookup, Value, fields, items};
+use crate::cluster::{Cluster, Listed, Map, Survey};
+use crate::output::print_progress;
+
+const POLL: Duration = Duration::from_millis(50);
+/// Time between two lines of progress.
+const REPORT: Duration = Duration::from_secs(2);
+/// A move is given up after this many attempts in a row that have moved no slot.
+const ATTEMPTS: usize = 3;
+const INTERRUPTED: &str = "interrupted. All slots are served; repeat the command to continue";
+
+/// A change of the cluster.
+#[derive(Debug)]
+pub(super) enum Step {
+    /// A node joins; it listens on this port of the bus.
+    Meet(Site, u16),
+    /// An empty node becomes a replica in the shard of another one.
+    Replicate { node: Site, of: Site },
+    /// Slots pass between the shards of two nodes. `amount` describes them.
+    Move { from: Site, to: Site, slots: SlotSet, amount: String },
+    /// A replica becomes the primary of its shard.
+    Promote(Site),
+    /// A node leaves the cluster, and is reset if it replies.
+    Remove(Site),
+}
+
+impl fmt::Display for Step {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Step::Meet(node, _) => write!(f, "add {} to the cluster", node.address),
+            Step::Replicate { node, of } => write!(f, "make {} a replica of {}", node.address, of.address),
+            Step::Move { from, to, amount, .. } => {
+                write!(f, "move {amount} from {} to {}", from.address, to.address)
+            }
+            Step::Promote(node) => write!(f, "make {} the primary of its shard", node.address),
+            Step::Remove(node) => write!(f, "remove {} from the cluster, and empty it", node.address),
+        }
+    }
+}
+
+/// A cluster that is being changed.
+#[derive(Debug)]
+pub(super) struct Worker {
+    pub(super) cluster: Cluster,
+    /// Time limit of each wait.
+    pub(super) timeout: Duration,
+    pub(super) stop: Arc<AtomicBool>,
+}
+
+/// Returns the primary of a node's shard.
+fn primary_of<'a>(map: &'a Map, node: &Site) -> Result<&'a Listed> {
+    let listed =
+        map.node(&node.id).and_then(|listed| map.node(listed.primary.as_ref().unwrap_or(&listed.id)));
+    listed.with_context(|| format!("{} is no longer in a shard of the cluster", node.address))
+}
+
+impl Worker {
+    fn is_stopped(&self) -> bool {
+        self.stop.load(Ordering::Relaxed)
+    }
+
+    /// Asks all nodes until `obstacle` finds nothing to wait for.
+    pub(super) fn wait(&mut self, obstacle: impl Fn(&Survey) -> Option<String>) -> Result<Survey> {
+        let (start, mut reported) = (Instant::now(), None);
+        loop {
+            let survey = self.cluster.survey()?;
+            ensure!(!self.is_stopped(), INTERRUPTED);
+            let Some(why) = obstacle(&survey) else { return Ok(survey) };
+            if start.elapsed() >= self.timeout {
+                bail!(
+                    "after {} seconds, {why}. Repeat the command when that has changed",
+                    self.timeout.as_secs()
+                );
+            }
+            if start.elapsed() >= REPORT && reported.replace(why.clone()).is_none_or(|last| last != why) {
+                print_progress(format_args!("   waiting: {why}"));
+            }
+            sleep(POLL);
+        }
+    }
+
+    /// Waits until all nodes agree and are in sync, and no slot is on its way.
+    pub(super) fn settle(&mut self) -> Result<Survey> {
+        self.wait(|survey| survey.motion().or_else(|| survey.disagreement()))
+    }
+
+    fn connect(&self, address: &str) -> Result<Client> {
+        let client = self.cluster.account.connect(address)?;
+        client.set_timeout(Some(self.timeout))?;
+        Ok(client)
+    }
+
+    fn send(&self, address: &str, words: &[&str]) -> Result<Value> {
+        self.connect(address)?.request(words).with_context(|| format!("{address}: {} {}", words[0], words[1]))
+    }
+
+    pub(super) fn run(&mut self, step: &Step) -> Result<()> {
+        match step {
+            Step::Meet(node, bus_port) => self.meet(node, *bus_port),
+            Step::Replicate { node, of } => {
+                let primary = primary_of(&self.settle()?.map, of)?.id.clone();
+                self.send(&node.address, &["CLUSTER", "REPLICATE", &primary])?;
+                let is_replica =
+                    |survey: &Survey| survey.map.node(&node.id).is_some_and(|node| node.primary.is_some());
+                self.wait(|survey| (!is_replica(survey)).then(|| format!("{} is no replica", node.address)))
+                    .map(drop)
+            }
+            Step::Move { from, to, slots, .. } => self.move_slots((from, to), slots),
+            Step::Promote(node) => {
+                let leads = |survey: &Survey| {
+                    primary_of(&survey.map, node).is_ok_and(|primary| primary.id == node.id)
+                };
+                if !leads(&self.settle()?) {
+                    self.send(&node.address, &["CLUSTER", "FAILOVER"])?;
+                }
+                self.wait(|survey| (!leads(survey)).then(|| format!("{} is still a replica", node.address)))
+                    .map(drop)
+            }
+            Step::Remove(node) => self.remove(node),
+        }
+    }
+
+    fn meet(&mut self, node: &Site, bus_port: u16) -> Result<()> {
+        let survey = self.settle()?;
+        let member = survey.map.own().context("the node does not list itself")?;
+        let port = node.address.rsplit(':').next().unwrap_or_default();
+        self.send(&member.address, &["CLUSTER", "MEET", &node.host, port, &bus_port.to_string()])?;
+        let why = || format!("{} has not joined; the log of {} has the reason", node.address, member.address);
+        self.wait(|survey| survey.map.node(&node.id).is_none().then(why)).map(drop)
+    }
+
+    fn move_slots(&mut self, (from, to): (&Site, &Site), slots: &SlotSet) -> Result<()> {
+        let (mut failures, mut last_left) = (Vec::new(), slots.len());
+        loop {
+            let map = self.settle()?.map;
+            let (source, target) = (primary_of(&map, from)?, primary_of(&map, to)?);
+            let left = slots.intersection(&source.slot_set());
+            if left.is_empty() {
+                return Ok(());
+            }
+            if std::mem::replace(&mut last_left, left.len()) > left.len() {
+                failures.clear();
+            }
+            if let (ATTEMPTS.., Some(why)) = (failures.len(), failures.last()) {
+                bail!("{} slots remain on {}: {why}", left.len(), source.address);
+            }
+            if target.slots.is_empty() {
+                self.copy_functions(source, target)?;
+            }
+            let failure = self.export(source, target, &left, slots.len()).err().map(|why| format!("{why:#}"));
+            ensure!(!self.is_stopped(), INTERRUPTED);
+            failure.iter().for_each(|why| print_progress(format_args!("   the move has stopped: {why}")));
+            failures.push(failure.unwrap_or_else(|| "they have returned".to_owned()));
+        }
+    }
+
+    /// Gives a new shard the functions that the applications call on the others.
+    fn copy_functions(&self, source: &Listed, target: &Listed) -> Result<()> {
+        let Value::Bulk(dump) = self.send(&source.address, &["FUNCTION", "DUMP"])? else { return Ok(()) };
+        let restored =
+            self.connect(&target.address)?.request(&[&b"FUNCTION"[..], b"RESTORE", &dump, b"REPLACE"]);
+        restored.map(drop).with_context(|| format!("cannot copy the functions to {}", target.address))
+    }
+
+    /// Runs one job of the source to its end. `slots` are the last ones of `total`.
+    fn export(&self, source: &Listed, target: &Listed, slots: &SlotSet, total: usize) -> Result<()> {
+        let mut client = self.connect(&source.address)?;
+        let ranges: String = slots.ranges().map(|range| format!("{} {} ", range.first, range.last)).collect();
+        client.request_line(&format!("CLUSTER MIGRATESLOTS SLOTSRANGE {ranges}NODE {}", target.id))?;
+        let (mut name, mut reported) = (None, Instant::now());
+        loop {
+            let jobs = client.request(&["CLUSTER", "GETSLOTMIGRATIONS"])?;
+            let mut jobs = items(&jobs).iter().map(fields).filter(|job| job.text("target_node") == target.id);
+            // The newest job is the first one. A node may be set to keep no ended ones.
+            let job =
+                jobs.find(|job| name.get_or_insert_with(|| job.text("name").to_owned()) == job.text("name"));
+            let Some(job) = job.filter(|job| job.text("state") != "success") else { return Ok(()) };
+            ensure!(!matches!(job.text("state"), "failed" | "cancelled"), "{}", job.text("message"));
+            if self.is_stopped() {
+                client.call(&["CLUSTER", "CANCELSLOTMIGRATIONS"])?;
+            }
+            if reported.elapsed() >= REPORT {
+                print_progress(format_args!(
+                    "   {} of {total} slots",
+                    total - slots.len() + job.number("moved_slots")
+                ));
+                reported = Instant::now();
+            }
+            sleep(POLL);
+        }
+    }
+
+    fn remove(&mut self, node: &Site) -> Result<()> {
+        let mut survey = self.cluster.survey()?;
+        let replies = survey.map.node(&node.id).is_none_or(|listed| survey.replies(listed));
+        // Each node is a voter of other shards, which must have replaced the last one that has left.
+        if replies {
+            survey = self.settle()?;
+        }
+        if let Some(listed) = survey.map.node(&node.id) {
+            ensure!(listed.slots.is_empty(), "{} has slots again. Repeat the command", node.address);
+            if replies
+                && listed.primary.is_none()
+                && !self.connect(&node.address)?.info("keyspace")?.is_empty()
+            {
+                bail!(
+                    "{} has keys of slots that it does not serve, for example from an old backup. Save them if you need \
+                     them, delete them with FLUSHALL, and repeat the command",
+                    node.address
+                );
+            }
+            let owner =
+                survey.map.owners().find(|owner| survey.replies(owner)).context("no primary replies")?;
+            self.send(&owner.address, &["CLUSTER", "FORGET", &node.id])?;
+            self.wait(|survey| {
+                survey.listing(&node.id).map(|other| format!("{other} still lists {}", node.address))
+            })?;
+        }
+        if replies {
+            self.send(&node.address, &["CLUSTER", "RESET", "SOFT"])?;
+        }
+        Ok(())
+    }
+}
