@@ -517,6 +517,7 @@ ELSEWHERE = [
     ("tanist failover", "tests/deploy/procedures.py", '"Move the primary"'),
     ("CLUSTER DELSLOTS", "tests/manual/messages.py", "redis-cli CLUSTER DELSLOTS 5"),
     ("CLUSTER REPLICATE", "tests/manual/messages.py", "grep -o 'CLUSTER REPLICATE"),
+    ("CLUSTER MIGRATESLOTS", "crates/server/tests/server/moves.rs", "CLUSTER MIGRATESLOTS SLOTSRANGE"),
     ("ACL SETUSER", "crates/tanist/tests/maintenance.rs", "`ACL SETUSER member +psync`"),
     ("ACL DELUSER", "tests/deploy/procedures.py", "redis-cli ACL DELUSER old"),
     ("CONFIG SET min-replicas-to-write", "crates/tanist/tests/maintenance.rs", "`CONFIG SET min-replicas-to-write 0`"),

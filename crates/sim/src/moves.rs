@@ -85,6 +85,10 @@ impl Moves {
         self.released += u64::from(step.released.is_some() && step.released != before.released);
         for handover in [&step.ready, &step.released].into_iter().flatten() {
             let slots = handover.rsplit('/').next().and_then(SlotSet::parse).unwrap_or_default();
+            let serves = |slot| node.cluster().is_some_and(|cluster| cluster.route(slot) == Route::Here);
+            if Some(handover) == step.released.as_ref() && slots.iter().any(serves) {
+                return Err(format!("W33: {id} serves the slots {slots}, which it has released"));
+            }
             let digest = node.digest_of(&|key| slots.contains(HashSlot::of(key)));
             if *self.digests.entry(handover.clone()).or_insert_with(|| digest.clone()) != digest {
                 return Err(format!(

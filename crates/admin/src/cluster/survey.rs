@@ -150,7 +150,9 @@ impl Survey {
                 "waits for an election; if that lasts, `CLUSTER FAILOVER TAKEOVER` on a replica ends it, and can lose writes"
             }
             Some(_) if reading.info.text("master_link_status") != "up" => "is not in sync with its primary",
-            _ if reading.motion.undecided > 0 => "is in a hand-over of slots, and waits for the other shard",
+            _ if reading.motion.undecided > 0 => {
+                "is in a hand-over of slots, and waits for the other shard; its log names the slots"
+            }
             // The owners of slots that are moving may change between two readings.
             _ if !(reading.map.agrees_with(&self.map)
                 || self.motion().is_some() && reading.map.has_roles_of(&self.map)) =>

@@ -129,7 +129,9 @@ impl Reshard {
     fn plan(&self, worker: &mut Worker, balancing: &Balancing) -> Result<Plan> {
         // A node that is to be removed may be gone already.
         let survey = match self.change {
-            Change::Remove { .. } => worker.wait(|survey| survey.motion())?,
+            Change::Remove { .. } => worker.wait(|survey| {
+                survey.motion().filter(|_| survey.map.nodes().iter().all(|node| survey.replies(node)))
+            })?,
             Change::Add { .. } | Change::Rebalance { .. } => worker.settle()?,
         };
         let planner = Planner { cluster: &worker.cluster, survey: &survey, balancing };

@@ -221,6 +221,9 @@ impl Planner<'_> {
         for shard in shards.iter_mut().filter(|shard| !shard.nodes.iter().all(leaves)) {
             let loses_primary = leaves(shard.primary());
             shard.nodes.retain(|node| !leaves(node));
+            if let Some(silent) = shard.nodes.iter().find(|node| !running.is_empty() && !replies(node)) {
+                bail!("{} does not reply. Start it, or remove it too", silent.address);
+            }
             plan.steps.extend(loses_primary.then(|| Step::Promote(shard.primary().clone())));
         }
         shards.retain(|shard| !shard.slots.is_empty());

@@ -246,8 +246,10 @@ impl Cluster {
         if id == self.map.own.id {
             return;
         }
-        if self.map.others.is_empty() {
-            // A node that has forgotten its whole cluster must not make the next one forget its members.
+        // A node that has forgotten its whole cluster must not make the next one forget its members. But one that continues
+        // a shard by itself is that cluster, and its bans protect its data.
+        let returns = ban.is_active() && record.shard != self.map.own.shard;
+        if self.map.others.is_empty() && (returns || !self.has_slots()) {
             self.map.bans.clear();
         } else if ban.is_active() {
             self.set_ban(id, ban.toggled(), now);

@@ -174,7 +174,13 @@ impl Cluster {
             self.gain(ready.clone(), store, now);
         } else if is_gone(self, ready.source) && ready.slots.iter().all(|slot| self.map.owner(slot).is_some())
         {
-            self.abort_ready(&ready.clone(), store, now);
+            // It may be the only copy.
+            let text = format!(
+                "This node keeps its copy of {} without serving it: the source has left, and another node has the slots.",
+                name_slots(&ready.slots)
+            );
+            self.bus.log(Level::Warning, text);
+            self.write_ledger(store, now, |ledger| ledger.import = None);
         }
     }
 

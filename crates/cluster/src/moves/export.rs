@@ -220,11 +220,11 @@ impl Cluster {
 
     fn offer(&mut self, export: &mut Export, store: &dyn Store) {
         let all = self.job(export.job).map(|job| job.slots.clone()).unwrap_or_default();
-        let (handover, has_quorum_commit) = (export.handover.clone(), store.has_quorum_commit());
+        let (handover, safety) = (export.handover.clone(), self.safety(store));
         self.bus.keep(export.link);
         self.send_transfer(
             export.link,
-            Transfer::Offer(Box::new(Offer { handover, job: export.job, all, has_quorum_commit })),
+            Transfer::Offer(Box::new(Offer { handover, job: export.job, all, safety })),
         );
         export.stage = Stage::Offered;
     }

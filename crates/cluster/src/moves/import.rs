@@ -167,17 +167,15 @@ impl Cluster {
 
     /// HO2: the shard accepts only slots that it neither has nor is handing over.
     fn objection(&self, offered: &Offered, store: &dyn Store) -> Option<Objection> {
-        let (Offer { handover, job, has_quorum_commit, .. }, ledger) = (&*offered.offer, self.ledger());
+        let (Offer { handover, job, safety, .. }, ledger) = (&*offered.offer, self.ledger());
         let refuse = |why: &str| Some(Objection::Final(why.to_owned()));
         let defer = |why: &str| Some(Objection::Passing(why.to_owned()));
         if handover.target.shard != self.map.own.shard {
             refuse("it has left its shard")
         } else if self.job(*job).is_some_and(|job| job.is_requested && job.state != JobState::Running) {
             refuse("its request has ended")
-        } else if *has_quorum_commit && !store.has_quorum_commit() {
-            refuse(
-                "it has no quorum commit, so it could lose what the source has acknowledged. Send it CONFIG SET quorum-commit yes",
-            )
+        } else if let Some(lack) = self.safety(store).shortfall(*safety) {
+            refuse(&format!("{lack}, so it could lose what the source has acknowledged"))
         } else if ledger.import.is_some() || self.moves.term.unclaimed.is_some() {
             defer("its last import is not finished")
         } else if ledger.released.as_ref().is_some_and(|released| released.slots.overlaps(&handover.slots)) {

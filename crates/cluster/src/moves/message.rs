@@ -17,7 +17,27 @@ pub(crate) struct Offer {
     /// The job that it is a part of, and all slots of that job.
     pub(crate) job: JobId,
     pub(crate) all: SlotSet,
+    pub(crate) safety: Safety,
+}
+
+/// How a shard keeps its keys.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) struct Safety {
     pub(crate) has_quorum_commit: bool,
+    pub(crate) has_replica: bool,
+    pub(crate) has_file: bool,
+}
+
+impl Safety {
+    /// Returns why a target with this safety would break the promise of a source with quorum commit.
+    pub(crate) fn shortfall(self, source: Safety) -> Option<&'static str> {
+        match source.has_quorum_commit {
+            true if !self.has_quorum_commit => Some("it has no quorum commit"),
+            true if source.has_replica && !self.has_replica => Some("it has no replica"),
+            true if source.has_file && !self.has_file => Some("it has no append-only file"),
+            _ => None,
+        }
+    }
 }
 
 /// A message on the connection of one hand-over.
@@ -66,9 +86,10 @@ impl Transfer {
     pub(crate) fn encode(&self, out: &mut Vec<u8>) {
         match self {
             Transfer::Offer(offer) => {
-                let Offer { handover, job, all, has_quorum_commit } = &**offer;
-                let words =
-                    [handover.to_string(), job.to_string(), all.to_string(), has_quorum_commit.to_string()];
+                let Offer { handover, job, all, safety } = &**offer;
+                let flags = [safety.has_quorum_commit, safety.has_replica, safety.has_file]
+                    .map(|flag| flag.to_string());
+                let words = [[handover.to_string(), job.to_string(), all.to_string()], flags].concat();
                 encode(out, "OFFER", &words);
             }
             Transfer::Accept(generation) => encode(out, "ACCEPT", &[generation.0.to_string()]),
@@ -109,7 +130,11 @@ pub(crate) fn parse_message(args: Args<'_, '_>) -> Option<Message> {
             handover: handover()?,
             job: parsed(word(3))?,
             all: slots(4)?,
-            has_quorum_commit: parsed(word(5))?,
+            safety: Safety {
+                has_quorum_commit: parsed(word(5))?,
+                has_replica: parsed(word(6))?,
+                has_file: parsed(word(7))?,
+            },
         }))),
         b"ACCEPT" => Message::Transfer(Transfer::Accept(Generation(parsed(word(2))?))),
         b"ABORT" => Message::Transfer(Transfer::Abort(reason(2)?)),

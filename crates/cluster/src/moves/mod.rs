@@ -39,6 +39,7 @@ use export::Export;
 use import::{Import, Offered};
 use jobs::Jobs;
 use ledger::{Ledger, Side};
+use message::Safety;
 use open_slots::OpenSlot;
 use purge::Purge;
 use routes::Wait;
@@ -271,6 +272,11 @@ impl Cluster {
     /// Returns the time after which a hand-over without progress is aborted.
     fn silence_timeout(&self) -> Duration {
         2 * self.settings.node_timeout.max(Duration::from_secs(2))
+    }
+
+    fn safety(&self, store: &dyn Store) -> Safety {
+        let has_replica = self.map.own_shard().replicas().next().is_some();
+        Safety { has_quorum_commit: store.has_quorum_commit(), has_replica, has_file: store.has_file() }
     }
 
     fn own_side(&self) -> Side {

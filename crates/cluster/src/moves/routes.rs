@@ -1,7 +1,7 @@
 //! Where the keys of a slot are while it is being moved.
 
 use super::Moves;
-use crate::bus::Action;
+use crate::bus::{Action, Level};
 use crate::cluster::{Cluster, Route};
 use std::time::Duration;
 use tanist_types::{HashSlot, Mono, Now, SlotSet};
@@ -114,6 +114,13 @@ impl Cluster {
         if matches!(self.moves.term.wait, Wait::Until(until) if until <= now.mono) {
             self.moves.term.wait = Wait::Over;
             self.bus.actions.push(Action::Settled);
+            let slots = self.undecided_slots();
+            if !slots.is_empty() {
+                let text = format!(
+                    "The hand-over of the slots {slots} is undecided, and waits for the other shard."
+                );
+                self.bus.log(Level::Warning, text);
+            }
         }
     }
 

@@ -35,6 +35,9 @@ pub trait Store {
     /// Whether the shard has quorum commit.
     fn has_quorum_commit(&self) -> bool;
 
+    /// Whether the node has an append-only file.
+    fn has_file(&self) -> bool;
+
     /// Returns why the node cannot begin or continue a hand-over, such as "its disk has failed".
     fn obstacle(&self) -> Option<String>;
 

@@ -196,6 +196,22 @@ fn forgotten_node_stays_out_until_it_is_met_again() {
 }
 
 #[test]
+fn last_owner_keeps_the_forgotten_nodes_out_when_it_meets_a_new_one() {
+    let mut network = Network::new(4, 1);
+    network.with(0, |core, now| core.add_slots(&slots(0, 16_383), now)).unwrap();
+    [1, 2].into_iter().for_each(|i| network.meet(i, 0));
+    network.run(500);
+    for id in [1, 2].map(|i| network.id(i)) {
+        network.with(0, |core, now| core.forget(id, now)).unwrap();
+    }
+    for other in [3, 1] {
+        network.meet(0, other);
+        network.run(2 * TIMEOUT_MS);
+    }
+    network.assert_agreement(&[0, 1, 3], "");
+}
+
+#[test]
 fn reset_node_is_not_drawn_back_into_its_cluster() {
     for reset in [Reset::Soft, Reset::Hard] {
         let mut network = Network::formed(3, 1);

@@ -181,6 +181,10 @@ impl Store for NodeStore<'_> {
         self.node.log.has_members()
     }
 
+    fn has_file(&self) -> bool {
+        self.node.config.appendonly
+    }
+
     fn obstacle(&self) -> Option<String> {
         let node = &*self.node;
         let obstacles = [

@@ -140,6 +140,13 @@ fn keys_stay_if_the_target_cannot_keep_them_safely() {
     assert_eq!(cluster.call(0, "CONFIG SET quorum-commit yes"), "OK");
     cluster.await_reply(0, "INFO replication", "tanist_quorum_in_sync:2");
     assert!(cluster.move_slot(0, 2).contains("it has no quorum commit"));
+    assert_eq!(cluster.call(5, "CLUSTER REPLICATE NO ONE"), "OK");
+    cluster.await_reply(2, "INFO replication", "connected_slaves:0");
+    assert_eq!(cluster.call(2, "CONFIG SET quorum-commit yes"), "OK");
+    wait_until("the last replica has left", || {
+        cluster.call(2, &format!("CLUSTER REPLICAS {}", cluster.call(2, "CLUSTER MYID"))).is_empty()
+    });
+    assert!(cluster.move_slot(0, 2).contains("it has no replica"));
     assert_eq!(cluster.call(0, "HLEN {b}large"), "60000");
 }
 
