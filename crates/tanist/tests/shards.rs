@@ -101,7 +101,8 @@ fn temporary_cluster_keeps_its_writes_when_a_primary_hangs_or_loses_its_data() {
 fn spare(zone: &str, quorum_commit: &str) -> Server {
     let port = ports::free_block(2).unwrap();
     let options = format!(
-        "server --port {port} --cluster-enabled yes --cluster-port {} --availability-zone {zone} --quorum-commit {quorum_commit}",
+        "server --port {port} --cluster-enabled yes --cluster-port {} --availability-zone {zone} \
+         --appendonly yes --quorum-commit {quorum_commit}",
         port + 1
     );
     let (mut server, dir) = (command(), Directory::new("spare").unwrap());

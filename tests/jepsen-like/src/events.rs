@@ -33,7 +33,7 @@ pub(crate) enum Event {
     /// A disk lost power, and with it a random part of what was not synced.
     PowerLoss,
     /// The clients' slot has left the first shard, or has returned.
-    Move,
+    Handover,
     /// This fault was injected.
     Fault(GroupFault),
 }
@@ -48,7 +48,7 @@ const NAMES: [(&str, Event); 10] = [
     ("full-resync", Event::FullResync),
     ("disk-fault", Event::DiskFault),
     ("power-loss", Event::PowerLoss),
-    ("move", Event::Move),
+    ("hand-over", Event::Handover),
 ];
 
 /// Events that the nodes write to their log files, which outlast their restarts. Each has Tanist's message and Redis'.
@@ -92,7 +92,7 @@ impl Event {
                 | Event::Snapshot
                 | Event::SnapshotInTransaction
                 | Event::AppendOnlySwitch
-                | Event::Move
+                | Event::Handover
         )
     }
 }

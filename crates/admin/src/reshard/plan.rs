@@ -178,6 +178,13 @@ impl Planner<'_> {
         {
             bail!("{address} must have the same value of quorum-commit as {}", model.address);
         }
+        if node.setting("quorum-commit")? == "yes" && other.setting("appendonly")? == "yes" {
+            ensure!(
+                node.setting("appendonly")? == "yes",
+                "{address} needs appendonly yes, like {}",
+                model.address
+            );
+        }
         for name in COMPARED {
             let (own, usual) = (node.setting(name)?, other.setting(name)?);
             warnings.extend(

@@ -19,7 +19,7 @@ use tanist_types::{Mono, NodeId, Now};
 /// A longer time between two ticks means that this process did not run.
 const STALL: Duration = Duration::from_millis(500);
 const USURPER: &str = "it was forgotten, and would replace the data of its shard by its own. To add it as an empty node, \
-    send it FLUSHALL if it is a primary, and CLUSTER RESET";
+    send it FLUSHALL if it is a primary, and CLUSTER RESET. To keep its data instead, forget the other nodes of its shard";
 
 impl Cluster {
     /// Does the periodic work. Call it every 100 ms.
@@ -222,15 +222,12 @@ impl Cluster {
     }
 
     /// Whether the record of a forgotten node would replace the primary that has continued its shard without it. That one
-    /// had no election to win, so its epoch may be lower. A primary that runs without the shard's data needs the node.
+    /// had no election to win, so its epoch may be lower.
     fn would_depose(&self, record: &Record) -> bool {
         let Some(primary) = self.map.primary_in(record.shard) else { return false };
-        let is_running = primary.id == self.map.own.id || self.is_connected(primary.id);
-        let lacks_data = is_running && primary.process.is_some_and(|process| !process.has_copy);
         self.map.ban(record.id).is_active()
             && record.lead.node != primary.id
             && record.lead > self.map.shard_of(primary).lead
-            && !lacks_data
     }
 
     /// Adds the node at the other end of a meeting, even if it was forgotten, and introduces it to all others.

@@ -110,6 +110,7 @@ impl Node {
     /// refused until [`Node::load_files_end`].
     pub fn load_files_begin(&mut self, total: u64, now: Now, outs: &mut Outputs) {
         outs.push(Output::Discard(self.data.flush_all()));
+        self.cluster.iter_mut().for_each(|cluster| cluster.found.log = true);
         self.log.begin_load(total, self.saving.reloading.is_none(), now);
     }
 

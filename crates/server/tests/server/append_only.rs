@@ -329,5 +329,6 @@ fn own_directory_under_another_path_is_refused() {
     let reply = client.command(&format!("CONFIG SET dir {}", path(&moved)));
     std::fs::rename(&moved, &*server.dir).unwrap();
     assert!(reply.contains("the present directory under another path"), "{reply}");
-    assert_eq!(client.command("SET k v"), "OK");
+    // If it has missed its files meanwhile, it writes them again.
+    wait_until("the node accepts writes", || client.command("SET k v") == "OK");
 }

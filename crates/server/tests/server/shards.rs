@@ -391,6 +391,8 @@ fn primary_that_restarts_empty_waits_for_a_replica_that_is_away() {
     let mut cluster = Cluster::start("");
     cluster.nodes[3].process.signal(Signal::STOP);
     cluster.kill(0);
+    // The directive does not give it the file that it has lacked so far.
+    cluster.options = "--appendonly yes".to_owned();
     cluster.restart(0);
     wait_until("an election has failed", || {
         cluster.nodes.iter().any(|node| node.log().contains("-failover-abort-no-"))

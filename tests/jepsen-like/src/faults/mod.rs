@@ -169,7 +169,7 @@ impl GroupFault {
             | Event::Snapshot
             | Event::SnapshotInTransaction
             | Event::AppendOnlySwitch
-            | Event::Move => false,
+            | Event::Handover => false,
         }
     }
 

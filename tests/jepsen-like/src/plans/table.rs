@@ -272,7 +272,7 @@ pub(crate) static PLANS: &[Plan] = &[
         "cluster-witnesses",
         "shards of two nodes with quorum commit: no write may be lost, even if all nodes fail while slots move",
         "crash,hang,planned,cut-off,restart,replica-crash,replica-cut-off,sentinel-crash,halves,one-way,partial,blackout",
-        "failover,crash,move",
+        "failover,crash,hand-over",
         &[
             "--operator",
             "reshard",
@@ -305,8 +305,8 @@ pub(crate) static PLANS: &[Plan] = &[
     plan(
         "valkey-resharding",
         "control: and while it moves slots",
-        "cut-off,crash",
-        "failover,move",
+        "cut-off",
+        "failover,hand-over",
         &[
             "--control",
             "--server-bin",

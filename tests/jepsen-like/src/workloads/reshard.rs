@@ -43,7 +43,7 @@ pub(super) fn run(layout: &Layout, events: &Events, mut rng: Rng, stop: &AtomicB
         sleep(rng.between(Duration::ZERO, MAX_PAUSE));
         let Ok(map) = map_of(layout, nodes[rng.below(nodes.len() as u64) as usize]) else { continue };
         if std::mem::replace(&mut was_home, is_home(&map)) != is_home(&map) {
-            events.record(Event::Move);
+            events.record(Event::Handover);
         }
         // The first owner is that of the drilled slot.
         let target = if was_home { 1 + rng.below(layout.shards as u64 - 1) as usize } else { 0 };

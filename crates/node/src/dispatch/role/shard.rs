@@ -50,7 +50,7 @@ impl Node {
         let is_migrated = cluster.core.is_migrated() && !cluster.found.state && self.data.total_keys() > 0;
         let is_own = stored.group == Some(group_name(place.shard));
         // B9: it may have lost data that only a node has which is down, or is still loading it.
-        let may_lack_data = !self.config.appendonly || self.config.primary_resume_timeout == 0;
+        let may_lack_data = !cluster.found.log || self.config.primary_resume_timeout == 0;
         if is_own && may_lack_data && !self.repl.expects_members(&self.log) {
             self.repl.election.note_outdated_files();
         }
