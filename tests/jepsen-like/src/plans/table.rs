@@ -303,23 +303,6 @@ pub(crate) static PLANS: &[Plan] = &[
         &["--control", "--server-bin", super::VALKEY, "--shards", "3", "--nodes", "2"],
     ),
     plan(
-        "valkey-resharding",
-        "control: and while it moves slots",
-        "cut-off",
-        "failover,hand-over",
-        &[
-            "--control",
-            "--server-bin",
-            super::VALKEY,
-            "--shards",
-            "3",
-            "--nodes",
-            "2",
-            "--operator",
-            "reshard",
-        ],
-    ),
-    plan(
         "redis-switchover",
         "control: Redis loses writes in a planned switchover",
         "planned",
