@@ -12,11 +12,11 @@ const FILL: &str =
     "for i = 1, 60000 do redis.call('HSET', KEYS[1], i, i) redis.call('RPUSH', KEYS[2], i) end";
 
 impl Cluster {
-    /// Moves the slot with Valkey's command. Returns the job when it has ended.
+    /// Moves the slot with Valkey's command, as its `valkey-cli` sends it. Returns the job when it has ended.
     fn move_slot(&self, from: usize, to: usize) -> String {
         let id = self.call(to, "CLUSTER MYID");
         assert_eq!(
-            self.call(from, &format!("CLUSTER MIGRATESLOTS SLOTSRANGE {SLOT} {SLOT} NODE {id}")),
+            self.call(from, &format!("CLUSTER MIGRATESLOTS SLOTSRANGE\0 {SLOT} {SLOT} NODE {id}")),
             "OK"
         );
         let mut job = String::new();

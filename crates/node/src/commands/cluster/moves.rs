@@ -77,6 +77,8 @@ fn migrateslots(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let (cluster, words) = (enabled(ctx.node)?, args.iter().skip(2).collect::<Vec<_>>());
     let (mut rest, mut moves, mut all) = (&words[..], Vec::new(), SlotSet::new());
     while let [keyword, more @ ..] = rest {
+        // valkey-cli 9.1 sends it with the end of its C string.
+        let keyword = keyword.strip_suffix(b"\0").unwrap_or(keyword);
         let at = more.iter().position(|word| word.eq_ignore_ascii_case(b"NODE"));
         let at = at.filter(|_| keyword.eq_ignore_ascii_case(b"SLOTSRANGE")).ok_or(Error::SYNTAX)?;
         let slots = parse_ranges(pairs(&more[..at])?)?;
