@@ -8,9 +8,8 @@ use clap::ValueEnum;
 use tanist_types::{HashSlot, SlotSet};
 
 use super::balance::Weights;
-use super::placement::Shard;
 use crate::client::{Lookup, fields, items, text};
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, Map};
 use crate::output::print_progress;
 
 /// Number of slots in a request. Measuring memory reads keys, and delays the node's clients meanwhile.
@@ -41,15 +40,15 @@ pub(super) struct Measured {
 }
 
 impl Measure {
-    pub(super) fn take(self, cluster: &Cluster, shards: &[Shard]) -> Result<Measured> {
+    pub(super) fn take(self, cluster: &Cluster, map: &Map) -> Result<Measured> {
         let values = match self {
-            Measure::Memory => read(cluster, shards, "memory-bytes", &["MEMORY"])
+            Measure::Memory => read(cluster, map, "memory-bytes", &["MEMORY"])
                 .context("cannot measure the memory of the slots; try --by keys")?,
-            Measure::Keys => read(cluster, shards, "key-count", &[])?,
+            Measure::Keys => read(cluster, map, "key-count", &[])?,
             Measure::Slots => vec![0; HashSlot::COUNT],
             Measure::Load => {
                 let read = || {
-                    read(cluster, shards, "cpu-usec", &[])
+                    read(cluster, map, "cpu-usec", &[])
                         .context("cannot measure the load; all primaries need cluster-slot-stats-enabled yes")
                 };
                 let before = read()?;
@@ -62,12 +61,12 @@ impl Measure {
     }
 }
 
-fn read(cluster: &Cluster, shards: &[Shard], metric: &str, options: &[&str]) -> Result<Vec<u64>> {
+fn read(cluster: &Cluster, map: &Map, metric: &str, options: &[&str]) -> Result<Vec<u64>> {
     let mut values = vec![0; HashSlot::COUNT];
-    for shard in shards.iter().filter(|shard| !shard.slots.is_empty()) {
-        let address = &shard.primary().address;
+    for owner in map.owners() {
+        let address = &owner.address;
         let mut primary = cluster.account.connect(address)?;
-        for slots in shard.slots.iter().collect::<Vec<_>>().chunks(SLOTS_AT_ONCE) {
+        for slots in owner.slot_set().iter().collect::<Vec<_>>().chunks(SLOTS_AT_ONCE) {
             let [first, last] = [slots[0], slots[slots.len() - 1]].map(|slot| slot.to_string());
             let request = [&["CLUSTER", "SLOT-STATS", "SLOTSRANGE", &first, &last], options].concat();
             for row in items(&primary.request(&request).with_context(|| address.clone())?) {

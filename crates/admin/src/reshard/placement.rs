@@ -25,18 +25,18 @@ impl Shard {
     pub(super) fn primary(&self) -> &Site {
         &self.nodes[0]
     }
+}
 
-    /// Counts its nodes in the zone of a site, and those on its host.
-    fn overlap(&self, site: &Site) -> (usize, usize) {
-        let count = |is_near: &dyn Fn(&Site) -> bool| self.nodes.iter().filter(|node| is_near(node)).count();
-        (count(&|node| node.zone == site.zone), count(&|node| node.host == site.host))
-    }
+/// Counts the nodes in the zone of a site, and those on its host.
+fn overlap(nodes: &[Site], site: &Site) -> (usize, usize) {
+    let count = |is_near: &dyn Fn(&Site) -> bool| nodes.iter().filter(|node| is_near(node)).count();
+    (count(&|node| node.zone == site.zone), count(&|node| node.host == site.host))
 }
 
 /// Counts the free nodes in the zone of a site, and those on its host. The most crowded place is used up first, so that its
 /// nodes do not remain for the last shard.
 fn crowd(free: &[Site], site: &Site) -> Reverse<(usize, usize)> {
-    Reverse(Shard { nodes: free.to_vec(), slots: SlotSet::new() }.overlap(site))
+    Reverse(overlap(free, site))
 }
 
 /// Adds the `free` nodes to the shards: first to those with fewer than `size` nodes, then as new shards of that size, and
@@ -50,8 +50,9 @@ pub(super) fn place(shards: &mut Vec<Shard>, mut free: Vec<Site>, size: usize) {
         }
         let needy = (0..shards.len()).filter(|i| Some(shards[*i].nodes.len()) == smallest);
         let pairs = needy.flat_map(|shard| (0..free.len()).map(move |node| (shard, node)));
-        let cost =
-            |&(shard, node): &(usize, usize)| (shards[shard].overlap(&free[node]), crowd(&free, &free[node]));
+        let cost = |&(shard, node): &(usize, usize)| {
+            (overlap(&shards[shard].nodes, &free[node]), crowd(&free, &free[node]))
+        };
         let Some((shard, node)) = pairs.min_by_key(cost) else { return };
         shards[shard].nodes.push(free.remove(node));
     }

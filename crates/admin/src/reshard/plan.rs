@@ -173,12 +173,11 @@ impl Planner<'_> {
         let (address, account) = (&new.address, &self.cluster.account);
         let (mut node, mut other) = (account.connect(address)?, account.connect(&model.address)?);
         ensure!(node.info("keyspace")?.is_empty(), "{address} has keys. A new node must be empty");
-        if other.info("replication")?.text("tanist_quorum_members").is_empty()
-            != (node.setting("quorum-commit")? != "yes")
-        {
+        let has_quorum_commit = !other.info("replication")?.text("tanist_quorum_members").is_empty();
+        if (node.setting("quorum-commit")? == "yes") != has_quorum_commit {
             bail!("{address} must have the same value of quorum-commit as {}", model.address);
         }
-        if node.setting("quorum-commit")? == "yes" && other.setting("appendonly")? == "yes" {
+        if has_quorum_commit && other.setting("appendonly")? == "yes" {
             ensure!(
                 node.setting("appendonly")? == "yes",
                 "{address} needs appendonly yes, like {}",
@@ -259,7 +258,7 @@ impl Planner<'_> {
         };
         let leaves = |shard: &Shard| leaving.iter().any(|node| node.id == shard.primary().id);
         let measured =
-            if moves { self.balancing.by } else { Measure::Slots }.take(self.cluster, &self.shards())?;
+            if moves { self.balancing.by } else { Measure::Slots }.take(self.cluster, &self.survey.map)?;
         let holders: Vec<Holder> =
             shards.iter().map(|shard| Holder { slots: shard.slots.clone(), leaves: leaves(shard) }).collect();
         let shifts = moves.then(|| balance(&holders, &measured.weights(), self.balancing.tolerance));
