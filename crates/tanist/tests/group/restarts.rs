@@ -339,6 +339,8 @@ fn assert_waits_after_a_takeover(group: &mut Group) {
     group.await_primary(0, 2);
     assert_eq!(group.call(0, "FAILOVER"), "OK");
     group.await_primary(1, 2);
+    // A new primary sends its log only when its state file has the promotion.
+    group.set(&[1, 0], "promoted", "1");
     [0, 1].into_iter().for_each(|i| group.kill(i));
     group.configure(1, &group.directives.clone());
     group.start(1);
