@@ -64,7 +64,7 @@ pub struct NodeStatus {
     /// The replication id of its last entry.
     pub history: Option<ReplId>,
     /// The earlier replication ids of its log in the same epoch, and where each ends. A primary that resumes by itself begins
-    /// a new one.
+    /// a new one. A node that has accepted no epoch lists all of them, because it may have lost its state file (B10).
     pub earlier: Vec<(ReplId, LogPos)>,
     pub link: LinkState,
     pub primary: Option<Address>,

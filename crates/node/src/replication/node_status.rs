@@ -132,7 +132,7 @@ impl Repl {
             ex_primary: s.ex_primary,
             history: Some(s.history),
             earlier: (log.lineage.segments().windows(2))
-                .filter(|pair| pair[0].epoch == log.lineage.current().epoch)
+                .filter(|pair| pair[0].epoch == log.lineage.current().epoch || s.accepted == Epoch::ZERO)
                 .map(|pair| (pair[0].id, pair[1].start))
                 .collect(),
             link: s.link,

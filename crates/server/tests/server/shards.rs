@@ -498,3 +498,22 @@ fn takeover_continues_a_shard_whose_other_voters_were_forgotten() {
     assert_eq!(cluster.call(0, "CLUSTER FAILOVER TAKEOVER"), "OK");
     cluster.await_counter(0, "1");
 }
+
+#[test]
+fn node_that_has_lost_its_state_file_keeps_the_writes_that_only_it_has() {
+    for options in ["--appendonly yes", "--appendonly yes --appendfsync always --quorum-commit yes"] {
+        let mut cluster = Cluster::start(options);
+        cluster.nodes[0].stop();
+        cluster.await_counter(3, "1");
+        assert_eq!(cluster.call(3, &format!("INCR {TAG}n")), "2");
+        cluster.nodes[3].stop();
+        let state = format!("tanist-{}.state", cluster.port_of(3));
+        std::fs::remove_file(cluster.nodes[3].dir.join(state)).unwrap();
+        [3, 0].into_iter().for_each(|i| cluster.restart(i));
+        if options.contains("quorum-commit") {
+            cluster.await_reply(0, "PING", "PONG");
+            cluster.await_reply(3, "CLUSTER FAILOVER TAKEOVER", "OK");
+        }
+        cluster.await_counter(3, "2");
+    }
+}

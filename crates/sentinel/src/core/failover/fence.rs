@@ -2,6 +2,7 @@
 //! epoch, and reports the end of its log. The node to promote is chosen from these reports.
 
 use super::pick::{Candidate, Rules, candidates, pick, pick_any};
+use super::stateless::{self, Evidence};
 use super::witnesses::Witnesses;
 use super::{Abort, Failover, Kind, Phase};
 use crate::core::group::{DataNode, Group, NodeIx, Report};
@@ -249,7 +250,19 @@ impl Sentinel {
         let is_allowed = |c: &Candidate<'_>| {
             accepts_loss || is_last_resort && rules.admits(c) && !(c.status.is_newcomer && has_hidden_data)
         };
-        choice.or_else(|| pick_any(candidates).filter(is_allowed).map(|c| c.ix))
+        let is_safe = choice.is_some() && rules.policy == PickPolicy::Majority;
+        let choice = choice.or_else(|| pick_any(candidates).filter(is_allowed).map(|c| c.ix))?;
+        let chosen = candidates.iter().find(|c| c.ix == choice)?.status;
+        // With quorum commit, the entries that such a choice lacks were not acknowledged.
+        if is_safe && chosen.members.is_some() {
+            return Some(choice);
+        }
+        // Outside of a cluster, a newcomer with an intact state file may come from a group that began with our backup.
+        let evidence = |s: &NodeStatus| match !is_safe && (self.embedded.is_some() || s.has_outdated_files) {
+            true => Evidence::Succeeds,
+            false => Evidence::Contains,
+        };
+        Some(stateless::with_more_data(candidates, chosen, evidence).map_or(choice, |c| c.ix))
     }
 
     /// Returns the rules for a choice among these replies.

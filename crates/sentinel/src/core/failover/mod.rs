@@ -24,6 +24,7 @@ mod prepare;
 mod promote;
 mod repoint;
 mod state;
+mod stateless;
 mod survey;
 mod switch;
 mod witnesses;
