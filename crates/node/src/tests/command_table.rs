@@ -112,10 +112,7 @@ fn table_equals_valkey_9_1() {
     let table = CommandTable::new(&commands(), &[]);
     let names: std::collections::BTreeSet<String> =
         table.all().map(|(_, c)| c.full_name.replace('|', "/")).collect();
-    // These move slots.
-    let moves = ["cancelslotmigrations", "flushslot", "getslotmigrations", "migrateslots", "syncslots"];
-    let is_left_out = |name: &str| name.strip_prefix("cluster/").is_some_and(|sub| moves.contains(&sub));
-    let missing = known.keys().filter(|name| !names.contains(**name) && !is_left_out(name));
+    let missing = known.keys().filter(|name| !names.contains(**name) && **name != "cluster/flushslot");
     wrong.extend(missing.map(|name| format!("{name} is missing")));
     for (_, command) in table.all() {
         let actual = fact(command);

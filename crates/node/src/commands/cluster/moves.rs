@@ -45,7 +45,15 @@ pub(in crate::commands) const COMMANDS: &[TableEntry] = &[
         )
         .history(&[("8.0.0", "Accepts `TIMEOUT`.")])
         .args(&[Arg::integer("slot"), Arg::one_of("subcommand", ACTIONS)]),
+    TableEntry::new("cluster|syncslots", -3, Family::Cluster, syncslots, &[CHANGES])
+        .since("9.0.0")
+        .about("Is refused. It exists because the ACL rules of operators for Valkey name it.", "O(1)"),
 ];
+
+/// `CLUSTER SYNCSLOTS ...`, which nodes of Valkey send each other.
+fn syncslots(_ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
+    Err(Error::fixed("ERR Slots cannot move between Valkey and Tanist. See `tanist cluster migrate`"))
+}
 
 fn core<'a>(ctx: &'a mut Ctx<'_>) -> Result<&'a mut Cluster, Error> {
     Ok(&mut ctx.node.cluster.as_mut().ok_or(DISABLED)?.core)
