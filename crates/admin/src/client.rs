@@ -234,7 +234,11 @@ impl Client {
             if let Some(value) = self.decoder.next().map_err(|e| io::Error::other(e.to_string()))? {
                 return Ok(value);
             }
-            let n = self.stream.read(&mut self.chunk)?;
+            // A read with a timeout also ends when a stopped process continues.
+            let n = match self.stream.read(&mut self.chunk) {
+                Err(error) if error.kind() == io::ErrorKind::Interrupted => continue,
+                read => read?,
+            };
             if n == 0 {
                 return Err(io::ErrorKind::UnexpectedEof.into());
             }

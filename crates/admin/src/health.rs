@@ -9,6 +9,7 @@ use tanist_topology::Kind;
 
 use crate::account::Account;
 use crate::client::{Client, TlsOptions};
+use crate::cluster::Reading;
 use crate::diagnosis::MAX_MEMBERS;
 use crate::environment::Group;
 use crate::local_node;
@@ -48,7 +49,12 @@ impl Health {
         let group = group?;
         group.use_tls()?;
         let mut client = login(group.password.as_deref())?;
-        match reason_not_ready(&mut client, group.all_nodes().map_or(0, |nodes| nodes.len()))? {
+        let listed = group.all_nodes().ok().filter(|_| !group.is_cluster()).map_or(0, |nodes| nodes.len());
+        let reason = match reason_not_ready(&mut client, listed)? {
+            None if group.is_cluster() => reason_not_in_cluster(&mut client)?,
+            reason => reason,
+        };
+        match reason {
             None => Ok(true),
             Some(reason) => {
                 crate::output::print_stderr(reason);
@@ -76,6 +82,16 @@ fn reason_not_ready(client: &mut Client, listed: usize) -> Result<Option<String>
         // Also a sentinel, which has no role.
         _ => None,
     })
+}
+
+/// A node of a described cluster is ready when its shard has slots. The failure of another shard does not make it unready, or
+/// no rolling update could repair that.
+fn reason_not_in_cluster(client: &mut Client) -> Result<Option<String>> {
+    let map = Reading::read(client, "")?.map;
+    let primary = map.own().and_then(|own| map.primary_of(&own.id));
+    Ok(primary
+        .is_none_or(|primary| primary.slots.is_empty())
+        .then(|| "the node's shard has no slots yet".into()))
 }
 
 /// Whether a replica should count for quorum commit, and does not.

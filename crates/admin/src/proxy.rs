@@ -62,6 +62,10 @@ impl Proxy {
     pub fn execute(&self) -> Result<()> {
         self.tls.apply()?;
         let group = Group::for_client()?;
+        anyhow::ensure!(
+            !group.is_cluster(),
+            "a cluster has no single primary; its clients must support clusters"
+        );
         group.use_tls()?;
         let encryption = client::tls().filter(|_| self.encrypt);
         if self.encrypt && encryption.is_none() {

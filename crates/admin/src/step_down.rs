@@ -54,6 +54,10 @@ impl StepDown {
         let [account, sentinel_account] =
             [Kind::Node, Kind::Sentinel].map(|kind| self.users.account(kind, &group));
         let (address, mut client) = local_node::find(port, &account)?;
+        if client.info("cluster")?.text("cluster_enabled") == "1" {
+            print_progress("nothing to do: the primary of a shard hands over by itself when it is stopped");
+            return Ok(());
+        }
         let run_id = client.info("server")?.text("run_id").to_owned();
         let given = self.name.as_deref().or(group.given_name());
         let sentinels = group.sentinels_to_ask(OwnSentinel::Packaged);

@@ -16,6 +16,7 @@
 mod crc;
 mod cursor;
 mod dump;
+mod dumps;
 mod encoder;
 mod error;
 mod functions;
@@ -33,6 +34,7 @@ mod writer;
 
 pub use crc::Crc64;
 pub use dump::{Payload, dump};
+pub use dumps::{Dumped, Dumps};
 pub use encoder::Encoder;
 pub use error::RdbError;
 pub use functions::{dump_functions, restore_functions};

@@ -14,6 +14,8 @@ pub struct Listed {
     pub id: String,
     /// Where clients reach it, as `HOST:PORT`.
     pub address: String,
+    /// The name that it announces; empty if it has none.
+    pub hostname: String,
     /// Where the other nodes reach it.
     pub bus_port: u16,
     /// Whether this is its own map.
@@ -50,6 +52,7 @@ impl Listed {
             id: (*id).to_owned(),
             // A node learns its own address from the first other one.
             address: if is_own && address.starts_with(':') { asked } else { address }.to_owned(),
+            hostname: endpoint.split(',').nth(1).unwrap_or_default().to_owned(),
             bus_port: bus_port.parse().unwrap_or_default(),
             is_own,
             is_failing: has(&["fail", "fail?"]),
@@ -121,6 +124,16 @@ impl Map {
     /// The primaries that have slots.
     pub fn owners(&self) -> impl Iterator<Item = &Listed> {
         self.0.iter().filter(|node| !node.slots.is_empty())
+    }
+
+    /// Whether any node has slots.
+    pub fn has_owners(&self) -> bool {
+        self.owners().next().is_some()
+    }
+
+    /// The primary of a node's shard, which may be that node.
+    pub fn primary_of(&self, id: &str) -> Option<&Listed> {
+        self.node(id).and_then(|node| self.node(node.primary.as_ref().unwrap_or(&node.id)))
     }
 
     /// The replicas of a primary.

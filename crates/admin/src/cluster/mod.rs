@@ -40,7 +40,12 @@ impl Cluster {
         tls.apply()?;
         let variables = environment::Group::for_client()?;
         variables.use_tls()?;
-        Ok(Cluster { known: vec![node.to_owned()], account: users.account(Kind::Node, &variables) })
+        Ok(Cluster::with_account(node, users.account(Kind::Node, &variables)))
+    }
+
+    /// Like [`Cluster::at`], in a process that has set up TLS already.
+    pub(crate) fn with_account(node: &str, account: Account) -> Cluster {
+        Cluster { known: vec![node.to_owned()], account }
     }
 
     /// Asks only these nodes for the map from now on, because the others are about to leave.

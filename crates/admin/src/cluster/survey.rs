@@ -13,6 +13,8 @@ use super::map::{Listed, Map};
 use crate::client::{Client, Fields, Lookup, fields, items, text};
 use crate::diagnosis::Findings;
 
+const OTHER_ID: &str = "has another id than";
+
 /// What one node reports.
 #[derive(Clone, Debug)]
 pub struct Reading {
@@ -98,7 +100,7 @@ impl Survey {
     pub fn new(map: Map, readings: impl IntoIterator<Item = Result<Reading, String>>) -> Survey {
         let checked = |(node, reading): (&Listed, Result<Reading, String>)| {
             let is_same = |reading: &Reading| reading.map.own().is_some_and(|own| own.id == node.id);
-            let other = || format!("has another id than {}, which `CLUSTER FORGET` removes", node.id);
+            let other = || format!("{OTHER_ID} {}, which `CLUSTER FORGET` removes", node.id);
             (node.id.clone(), reading.and_then(|reading| Some(reading).filter(is_same).ok_or_else(other)))
         };
         Survey { readings: map.nodes().iter().zip(readings).map(checked).collect(), map }
@@ -111,6 +113,24 @@ impl Survey {
     /// Whether a node has replied.
     pub(crate) fn replies(&self, node: &Listed) -> bool {
         self.reading(node).is_some()
+    }
+
+    /// Whether another node has replied at the address of this one.
+    #[cfg(feature = "join")]
+    pub(crate) fn is_replaced(&self, node: &Listed) -> bool {
+        self.readings
+            .get(&node.id)
+            .is_some_and(|result| result.as_ref().is_err_and(|why| why.starts_with(OTHER_ID)))
+    }
+
+    /// Whether a node has replied as a primary that accepts writes.
+    pub(crate) fn leads(&self, node: &Listed) -> bool {
+        self.reading(node).is_some_and(Reading::is_primary)
+    }
+
+    /// Whether a primary has replied that its shard uses quorum commit.
+    pub(crate) fn has_quorum_commit(&self, primary: &Listed) -> bool {
+        self.reading(primary).is_some_and(|reading| reading.quorum().is_some())
     }
 
     /// Returns the address of a node that has this id in its map.
@@ -126,9 +146,15 @@ impl Survey {
         Some(format!("{} is moving slots", node.address))
     }
 
+    /// Returns a sentence about each node that imports or exports a slot with `CLUSTER SETSLOT`.
+    pub(crate) fn open_slots(&self) -> impl Iterator<Item = String> {
+        let own = self.readings.values().flatten().filter_map(|reading| reading.map.own());
+        own.filter(|own| own.is_moving).map(|node| format!("{} is moving a slot", node.address))
+    }
+
     /// The primaries of the map whose shard has no node in that role.
     pub fn leaderless(&self) -> impl Iterator<Item = &Listed> {
-        let leads = |node| self.reading(node).is_some_and(Reading::is_primary);
+        let leads = |node| self.leads(node);
         self.map.owners().filter(move |primary| !self.map.replicas(primary).chain([*primary]).any(leads))
     }
 
@@ -159,7 +185,7 @@ impl Survey {
             {
                 "has another map than the node that was asked"
             }
-            _ if !reading.is_up => "reports that the cluster is down",
+            _ if !reading.is_up && self.map.has_owners() => "reports that the cluster is down",
             _ => {
                 let suspect = reading.map.nodes().iter().find(|other| other.is_failing);
                 // A node that does not reply has a note of its own.
@@ -211,6 +237,20 @@ impl Survey {
         }
     }
 
+    /// Returns what a change of the cluster must wait for. A new cluster has no slots yet.
+    pub(crate) fn unrest(&self) -> Option<String> {
+        match self.map.has_owners() {
+            true => self.motion().or_else(|| self.disagreement()),
+            false => self.first_note(self.map.nodes().iter()),
+        }
+    }
+
+    /// Returns a sentence about a node that does not reply, or lists other nodes or roles than the map.
+    pub(crate) fn dissent(&self) -> Option<String> {
+        let agrees = |node: &Listed| self.reading(node).is_some_and(|own| own.map.has_roles_of(&self.map));
+        self.first_note(self.map.nodes().iter().filter(|node| !agrees(node)))
+    }
+
     /// The sentence for a cluster without a disagreement.
     pub fn verdict(&self) -> String {
         match self.map.owners().count() {
@@ -250,13 +290,7 @@ impl Survey {
                 .missing
                 .push("with two hosts, the loss of one can leave no majority. Add a third".to_owned());
         }
-        let moving = self
-            .readings
-            .values()
-            .flatten()
-            .filter_map(|reading| reading.map.own())
-            .filter(|own| own.is_moving);
-        findings.warnings.extend(moving.map(|node| format!("{} is moving a slot", node.address)));
+        findings.warnings.extend(self.open_slots());
         let commits: BTreeSet<bool> = self
             .map
             .owners()

@@ -23,8 +23,10 @@ pub struct Group {
     /// From the file `TANIST_TOPOLOGY`, or from `TANIST_NODES`, `TANIST_SENTINELS` and `TANIST_GROUP`. Without nodes there is
     /// no group, and the sentinel is the one on this host.
     pub topology: Topology,
-    /// Whether the members listen on the ports of [`Group::topology`] by default.
-    is_from_file: bool,
+    /// The file of [`Group::topology`], whose members then listen on its ports by default.
+    file: Option<PathBuf>,
+    /// `TANIST_QUORUM_COMMIT`, which overrides that file.
+    quorum_commit: Option<bool>,
     /// Whether the name of [`Group::topology`] was given, and is not just the default.
     is_named: bool,
     /// `TANIST_HOST`: the name or address at which the other members reach this container; by default its host name.
@@ -90,18 +92,15 @@ impl Group {
                 if let Some(other) = DESCRIPTION.into_iter().find(|name| variable(name).is_some()) {
                     bail!("{other} and TANIST_TOPOLOGY are both set; remove one of them");
                 }
-                let topology = read_topology(path.as_ref()).context("TANIST_TOPOLOGY")?;
-                if topology.shards > 0 {
-                    bail!("TANIST_TOPOLOGY describes a cluster, which only `tanist up --topology` can start");
-                }
-                topology
+                read_topology(path.as_ref()).context("TANIST_TOPOLOGY")?
             }
             None => from_variables(&variable)?,
         };
-        if let Some(word) = variable("TANIST_QUORUM_COMMIT") {
-            topology.quorum_commit = yes_or_no(&word)
-                .with_context(|| format!("TANIST_QUORUM_COMMIT is '{word}'; set it to yes or no"))?;
-        }
+        let choice = |word: String| {
+            yes_or_no(&word).with_context(|| format!("TANIST_QUORUM_COMMIT is '{word}'; set it to yes or no"))
+        };
+        let quorum_commit = variable("TANIST_QUORUM_COMMIT").map(choice).transpose()?;
+        topology.quorum_commit = quorum_commit.unwrap_or(topology.quorum_commit);
         let silent_after = variable("TANIST_SILENT_AFTER_DEFAULT").map(|ms| ms.parse()).transpose();
         let silent_after =
             silent_after.context("TANIST_SILENT_AFTER_DEFAULT must be a number of milliseconds")?;
@@ -115,7 +114,8 @@ impl Group {
             // A node changes its working directory.
             all_nodes_file: variable("TANIST_ALL_NODES_FILE").map(std::path::absolute).transpose()?,
             silent_after_default: silent_after.or(topology.directives.silent_after_default()),
-            is_from_file: variable("TANIST_TOPOLOGY").is_some(),
+            file: variable("TANIST_TOPOLOGY").map(std::path::absolute).transpose()?,
+            quorum_commit,
             is_named: variable("TANIST_TOPOLOGY").or_else(|| variable("TANIST_GROUP")).is_some(),
             topology,
         })
@@ -137,6 +137,18 @@ impl Group {
         Ok([listed, nodes].concat())
     }
 
+    /// Returns the topology as its file has it at this time.
+    pub fn current_topology(&self) -> Result<Topology> {
+        let Some(file) = &self.file else { return Ok(self.topology.clone()) };
+        let topology = read_topology(file)?;
+        Ok(Topology { quorum_commit: self.quorum_commit.unwrap_or(topology.quorum_commit), ..topology })
+    }
+
+    /// Whether the nodes form a cluster.
+    pub fn is_cluster(&self) -> bool {
+        self.topology.shards > 0
+    }
+
     /// Returns the name of the group, if the variables have one.
     pub(crate) fn given_name(&self) -> Option<&str> {
         self.is_named.then_some(&self.topology.name)
@@ -151,7 +163,7 @@ impl Group {
     /// Returns the port of this host's node or sentinel: that in the file, if there is exactly one.
     pub fn port(&self, kind: Kind) -> u16 {
         let is_here = |member: &&Endpoint| {
-            self.is_from_file
+            self.file.is_some()
                 && self.host.as_ref().is_some_and(|host| host.eq_ignore_ascii_case(&member.host))
         };
         let mut here = self.topology.members(kind).iter().filter(is_here);
@@ -222,7 +234,7 @@ pub fn read_topology(path: &Path) -> Result<Topology> {
 }
 
 /// Variables that describe a group without a file.
-const DESCRIPTION: [&str; 3] = ["TANIST_NODES", "TANIST_SENTINELS", "TANIST_GROUP"];
+const DESCRIPTION: [&str; 4] = ["TANIST_NODES", "TANIST_SHARDS", "TANIST_SENTINELS", "TANIST_GROUP"];
 
 /// Parses a list of members.
 fn endpoints(text: &str, kind: Kind) -> Result<Vec<Endpoint>> {
@@ -233,16 +245,20 @@ fn endpoints(text: &str, kind: Kind) -> Result<Vec<Endpoint>> {
 fn from_variables(variable: &dyn Fn(&str) -> Option<String>) -> Result<Topology> {
     let list =
         |name: &str, kind| endpoints(&variable(name).unwrap_or_default(), kind).context(name.to_owned());
+    let shards = variable("TANIST_SHARDS").map(|count| count.parse()).transpose();
     let topology = Topology {
-        shards: 0,
+        shards: shards.context("TANIST_SHARDS must be a number")?.unwrap_or_default(),
         name: variable("TANIST_GROUP").unwrap_or_else(|| DEFAULT_NAME.to_owned()),
         nodes: list("TANIST_NODES", Kind::Node)?,
         sentinels: list("TANIST_SENTINELS", Kind::Sentinel)?,
         directives: Directives::default(),
         quorum_commit: false,
     };
+    if topology.nodes.len() < topology.shards.into() {
+        bail!("TANIST_NODES lists fewer nodes than there are TANIST_SHARDS");
+    }
     let mut topology = topology.with_sentinels();
-    if topology.sentinels.is_empty() {
+    if topology.sentinels.is_empty() && topology.shards == 0 {
         topology.sentinels.push(Endpoint::new("127.0.0.1", Kind::Sentinel.default_port()));
     }
     Ok(topology)

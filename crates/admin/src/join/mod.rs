@@ -4,8 +4,9 @@
 //! checks that its data can be copied, `past` protects the data of a replica, `primary` checks that a primary can take its role,
 //! and `settings` compares the nodes. Then `service` starts the sentinel, and `node` and `sentinel` configure the two processes
 //! with commands. Those save the changes in their configuration files themselves. `quorum` starts quorum commit when all hosts
-//! have joined. Each step can be repeated.
+//! have joined. Each step can be repeated. `cluster` replaces all of this if the hosts form a cluster.
 
+mod cluster;
 mod former_node;
 mod login;
 mod node;
@@ -44,11 +45,14 @@ use crate::host;
 use crate::output::{print_result, print_stderr};
 use crate::suggest::Access;
 
-/// Make the node and the sentinel of this host members of a group
+/// Make the node and the sentinel of this host members of a group, or add the node to a cluster
 ///
 /// Run it with the same list on every host, in any order. A running group keeps its name and its primary, and the node receives
 /// its data, users and settings. In a new group, the first host of the list has the primary. Everything is checked before the
 /// first change, and the command can be repeated.
+///
+/// If a listed host is in a cluster, the node is restarted in cluster mode. When all listed hosts are ready, the new ones
+/// become replicas of shards that lack some, or form new shards and get their part of the slots.
 ///
 /// The password of the nodes is read from TANIST_PASSWORD or REDISCLI_AUTH. It also protects the sentinel, which then names the
 /// primary to any client but accepts changes only with the password. With TANIST_SENTINEL_PASSWORD, the sentinels of a new group
@@ -61,6 +65,9 @@ pub struct Join {
     /// Name of the group [default: TANIST_GROUP, that of the running group, or mymaster]
     #[arg(long)]
     name: Option<String>,
+    /// Create a cluster with this many shards, unless a listed host is in one
+    #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u16).range(1..))]
+    shards: Option<u16>,
     /// Fail instead of beginning a new group; use it on a host that was reinstalled
     #[arg(long)]
     existing: bool,
@@ -93,6 +100,10 @@ impl Join {
         self.tls.apply()?;
         let (group, mut logins) = self.group()?;
         group.use_tls()?;
+        let peers = cluster::peers(&group, &logins);
+        if self.shards.is_some() || !peers.is_empty() {
+            return self.join_cluster(&group, &logins, peers);
+        }
         let (plan, mut node, sentinel, mut settings, mut survey) =
             self.check(&group, &mut logins).context("nothing was changed")?;
         plan.founding_warning().into_iter().for_each(warn);
@@ -227,6 +238,7 @@ impl Join {
             "TANIST_NODES" => Some(hosts.clone()),
             "TANIST_GROUP" if self.name.is_some() => self.name.clone(),
             "TANIST_QUORUM_COMMIT" if self.quorum_commit => Some("yes".to_owned()),
+            "TANIST_SHARDS" => self.shards.map(|count| count.to_string()),
             "TANIST_SENTINELS" | "TANIST_TOPOLOGY" => None,
             _ => std::env::var(name).ok(),
         };

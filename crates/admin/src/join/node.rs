@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, bail};
 use rustix::fs::Access;
 use tanist_protocol::{Address, NodeStatus, Request};
-use tanist_topology::{Configuration, Endpoint, Kind};
+use tanist_topology::{Configuration, DEFAULT_NAME, Endpoint, Kind};
 
 use super::login::{self, Login, Logins};
 use super::past::Past;
@@ -167,10 +167,10 @@ impl LocalNode {
         Ok(())
     }
 
-    pub(super) fn configure(&mut self, plan: &Plan, settings: &mut Settings) -> Result<()> {
+    /// Gives the node the password of the group, for its clients and for its primary.
+    pub(super) fn protect(&mut self, settings: &Settings) -> Result<()> {
         let (node, password) = (&mut self.client, self.login.password.as_str());
-        // The password comes first, so that the node is never open to other hosts without one. A node that accepts it keeps its
-        // other passwords.
+        // A node that accepts the password keeps its other ones.
         let needs_password = match self.login.user {
             Some(_) => self.state.is_open && !settings.has_user("default"),
             None => self.state.is_open || self.login.send(node).is_err(),
@@ -181,14 +181,30 @@ impl LocalNode {
             node.request(&["CONFIG", "SET", "requirepass", password])?;
         }
         self.login.establish(node)?;
+        let mut config = Configuration::new(Kind::Node, DEFAULT_NAME);
         match &settings.replication_user {
-            Some((user, password)) => node.configure(config(plan).node_login(user, password))?,
+            Some((user, password)) => node.configure(config.node_login(user, password))?,
             None if setting(node, "masteruser")?.is_empty() => {
                 let user = self.login.user.as_deref().unwrap_or_default();
-                node.configure(config(plan).node_login(user, password))?
+                node.configure(config.node_login(user, password))?
             }
             None => {}
         }
+        Ok(())
+    }
+
+    /// Lets other hosts reach the node, and saves its configuration.
+    pub(super) fn open_and_save(&mut self) -> Result<()> {
+        if binds_only_loopback(&setting(&mut self.client, "bind")?) {
+            self.client.request(&["CONFIG", "SET", "bind", "* -::*"])?;
+        }
+        save(&mut self.client)
+    }
+
+    pub(super) fn configure(&mut self, plan: &Plan, settings: &mut Settings) -> Result<()> {
+        // The password comes first, so that the node is never open to other hosts without one.
+        self.protect(settings)?;
+        let node = &mut self.client;
         let had_users =
             plan.follows() && self.state.follows.is_none() && setting(node, "replicate-users")? == "yes";
         if had_users {
@@ -221,10 +237,7 @@ impl LocalNode {
             node.request(&["CONFIG", "SET", "replicate-users", "yes"])?;
         }
         // This comes after the role, or former replicas could copy an empty primary at this address.
-        if binds_only_loopback(&setting(node, "bind")?) {
-            node.request(&["CONFIG", "SET", "bind", "* -::*"])?;
-        }
-        save(node)
+        self.open_and_save()
     }
 
     /// On the primary: copies its users and settings to the replicas that have joined before it, and reports what others lack.
@@ -272,7 +285,7 @@ impl LocalNode {
         Ok((self.client.info("default")?, self.id()?))
     }
 
-    fn reconnect(&mut self) -> Result<()> {
+    pub(super) fn reconnect(&mut self) -> Result<()> {
         let mut client = local_node::connect(self.address)?;
         client.set_timeout(Some(REPLY_TIMEOUT))?;
         self.login.send(&mut client)?;

@@ -1,31 +1,48 @@
-//! `tanist cluster`: adds and removes nodes, and moves slots until the shards are even.
+//! `tanist cluster`: creates a cluster, adds and removes nodes, and moves slots until the shards are even.
 //!
 //! A command stores nothing. It derives its plan from the cluster as that is, so repeating it continues an interrupted run.
 //!
-//! - `plan` lists the steps, with `placement` for the roles, and `measure` and `balance` for the slots.
+//! - `plan` and `create` list the steps, with `placement` for the roles, and `measure` and `balance` for the slots.
 //! - `steps` carries them out.
+//! - `converge` plans without an operator, one change of `shape` at a time. `enrol` plans for `tanist join`.
+//! - `migrate` fills a new cluster with the data of a running one.
 
 mod balance;
+mod converge;
+mod create;
+#[cfg(feature = "join")]
+mod enrol;
 mod measure;
+mod migrate;
 mod placement;
 mod plan;
+mod shape;
 mod steps;
 
 use std::time::{Duration, Instant};
 
-use anyhow::Result;
+use anyhow::{Result, bail, ensure};
 use clap::{Args, Subcommand};
+use tanist_topology::Kind;
+use tanist_types::SlotSet;
 
 use crate::account::Users;
 use crate::client::TlsOptions;
-use crate::cluster::{Cluster, with_node_port};
+use crate::cluster::{Cluster, Survey, with_node_port};
+use crate::environment::Group;
 use crate::output::{confirm, print_progress, print_result, print_stderr};
 use crate::signals::stop_flag;
+pub use converge::Convergence;
+#[cfg(feature = "join")]
+pub(crate) use enrol::enrol;
 use measure::Measure;
+use migrate::Migrate;
+#[cfg(feature = "join")]
+pub(crate) use plan::is_empty;
 use plan::{Plan, Planner};
 use steps::{Step, Worker};
 
-/// Add or remove nodes of a cluster, or even out its shards
+/// Create a cluster, add or remove nodes, or even out its shards
 ///
 /// Each command shows its plan and asks before it changes anything. You can interrupt it at any time, and repeat it to
 /// continue.
@@ -37,6 +54,20 @@ pub struct Reshard {
 
 #[derive(Debug, Subcommand)]
 enum Change {
+    /// Make a cluster of empty nodes
+    ///
+    /// The nodes of a shard are chosen from different zones and hosts.
+    Create {
+        /// Running nodes with 'cluster-enabled yes' and no keys
+        #[arg(required = true, value_name = "HOST:PORT", value_parser = with_node_port)]
+        nodes: Vec<String>,
+        /// Number of replicas in a shard
+        #[arg(long, value_name = "COUNT", default_value_t = 1, value_parser = clap::value_parser!(u8).range(..=50))]
+        replicas: u8,
+        #[command(flatten)]
+        run: Run,
+    },
+    Migrate(Migrate),
     /// Add empty nodes to a cluster, and move slots to the new shards
     ///
     /// Shards that lack replicas get nodes first. The other nodes form new shards, and those that remain become further
@@ -67,6 +98,15 @@ enum Change {
         #[command(flatten)]
         options: Options,
     },
+    /// Wait until a cluster of containers has no nodes but those in its description
+    ///
+    /// The description is read from TANIST_TOPOLOGY or TANIST_NODES. When the command has ended, the other containers can be
+    /// stopped. It ends at once if no described host exists.
+    Wait {
+        /// Give up after this many seconds [default: never]
+        #[arg(long, value_name = "SECONDS")]
+        timeout: Option<u64>,
+    },
 }
 
 #[derive(Args, Debug)]
@@ -76,6 +116,13 @@ struct Options {
     cluster: String,
     #[command(flatten)]
     balancing: Balancing,
+    #[command(flatten)]
+    run: Run,
+}
+
+/// How a plan is carried out.
+#[derive(Args, Debug)]
+struct Run {
     /// Only show the plan
     #[arg(long, conflicts_with = "yes")]
     dry_run: bool,
@@ -102,48 +149,108 @@ struct Balancing {
     tolerance: u64,
 }
 
+/// The defaults of the options.
+const BY_MEMORY: Balancing = Balancing { by: Measure::Memory, tolerance: 2 };
+
+/// What the operator has said about a plan.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Answer {
+    Accepted,
+    /// It was only to be shown.
+    Shown,
+    Declined,
+}
+
 impl Reshard {
     /// Makes the plan and carries it out. Returns `false` if the operator has declined it.
     pub fn execute(&self) -> Result<bool> {
-        let (Change::Add { options, .. } | Change::Remove { options, .. } | Change::Rebalance { options }) =
-            &self.change;
-        let cluster = Cluster::at(&options.cluster, &options.tls, &Users::of_nodes(options.user.clone()))?;
-        let mut worker =
-            Worker { cluster, timeout: Duration::from_secs(options.timeout), stop: Default::default() };
-        let plan = self.plan(&mut worker, &options.balancing)?;
-        if !plan.steps.is_empty() {
-            print_result(plan.text())?;
-        }
-        plan.warnings.iter().for_each(|warning| print_stderr(format_args!("warning: {warning}")));
-        if plan.steps.is_empty() {
-            print_result("there is nothing to do")?;
-        } else if options.yes || !options.dry_run && confirm("Carry out this plan?") {
-            carry_out(&plan, worker)?;
-        } else if !options.dry_run {
-            print_result("nothing was changed; --yes carries out the plan without asking")?;
-            return Ok(false);
-        }
-        Ok(true)
-    }
-
-    fn plan(&self, worker: &mut Worker, balancing: &Balancing) -> Result<Plan> {
-        // A node that is to be removed may be gone already.
-        let survey = match self.change {
-            Change::Remove { .. } => worker.wait(|survey| {
-                survey.motion().filter(|_| survey.map.nodes().iter().all(|node| survey.replies(node)))
-            })?,
-            Change::Add { .. } | Change::Rebalance { .. } => worker.settle()?,
-        };
-        let planner = Planner { cluster: &worker.cluster, survey: &survey, balancing };
         match &self.change {
-            Change::Add { nodes, replicas, .. } => planner.add(nodes, replicas.map(usize::from)),
-            Change::Remove { nodes, .. } => planner.remove(nodes),
-            Change::Rebalance { .. } => planner.rebalance(),
+            Change::Create { nodes, replicas, run } => {
+                let (mut worker, size) = (run.worker(&nodes[0])?, usize::from(*replicas) + 1);
+                ensure!(nodes.len() >= size, "a shard needs {size} nodes. Name more, or lower --replicas");
+                let plan = creation(&mut worker, nodes, &create::even_layout(nodes.len() / size))?;
+                run.offer(&plan, worker)
+            }
+            Change::Migrate(migrate) => migrate.execute(),
+            Change::Add { nodes, replicas, options } => {
+                options.change(Worker::settle, |planner| planner.add(nodes, replicas.map(usize::from)))
+            }
+            Change::Remove { nodes, options } => {
+                // A node that is to be removed may be gone already.
+                let await_moves = |worker: &mut Worker| {
+                    worker.wait(|survey| {
+                        survey.motion().filter(|_| survey.map.nodes().iter().all(|node| survey.replies(node)))
+                    })
+                };
+                options.change(await_moves, |planner| planner.remove(nodes))
+            }
+            Change::Rebalance { options } => options.change(Worker::settle, |planner| planner.rebalance()),
+            Change::Wait { timeout } => await_description(timeout.map(Duration::from_secs)).map(|()| true),
         }
     }
 }
 
-fn carry_out(plan: &Plan, mut worker: Worker) -> Result<()> {
+impl Options {
+    fn change(
+        &self,
+        survey: impl FnOnce(&mut Worker) -> Result<Survey>,
+        plan: impl FnOnce(&Planner<'_>) -> Result<Plan>,
+    ) -> Result<bool> {
+        let mut worker = self.run.worker(&self.cluster)?;
+        let survey = survey(&mut worker)?;
+        let plan = plan(&Planner { cluster: &worker.cluster, survey: &survey, balancing: &self.balancing })?;
+        self.run.offer(&plan, worker)
+    }
+}
+
+impl Run {
+    fn worker(&self, node: &str) -> Result<Worker> {
+        let cluster = Cluster::at(node, &self.tls, &Users::of_nodes(self.user.clone()))?;
+        Ok(Worker { cluster, timeout: Duration::from_secs(self.timeout), stop: Default::default() })
+    }
+
+    fn ask(&self) -> Result<Answer> {
+        if self.dry_run {
+            return Ok(Answer::Shown);
+        }
+        if self.yes || confirm("Carry out this plan?") {
+            return Ok(Answer::Accepted);
+        }
+        print_result("nothing was changed; --yes carries out the plan without asking")?;
+        Ok(Answer::Declined)
+    }
+
+    /// Shows a plan, and carries it out if the operator agrees. Returns `false` if that declines it.
+    fn offer(&self, plan: &Plan, mut worker: Worker) -> Result<bool> {
+        show(plan)?;
+        if plan.steps.is_empty() {
+            print_result("there is nothing to do")?;
+            return Ok(true);
+        }
+        let answer = self.ask()?;
+        if answer == Answer::Accepted {
+            carry_out(plan, &mut worker)?;
+        }
+        Ok(answer != Answer::Declined)
+    }
+}
+
+/// Plans a cluster of these nodes, and directs the worker to it.
+fn creation(worker: &mut Worker, nodes: &[String], layout: &[SlotSet]) -> Result<Plan> {
+    worker.cluster = converge::find_cluster(nodes, &worker.cluster.account)?;
+    let survey = worker.cluster.survey()?;
+    Planner { cluster: &worker.cluster, survey: &survey, balancing: &BY_MEMORY }.create(nodes, layout)
+}
+
+fn show(plan: &Plan) -> Result<()> {
+    if !plan.steps.is_empty() {
+        print_result(plan.text())?;
+    }
+    plan.warnings.iter().for_each(|warning| print_stderr(format_args!("warning: {warning}")));
+    Ok(())
+}
+
+fn carry_out(plan: &Plan, worker: &mut Worker) -> Result<()> {
     let (start, map) = (Instant::now(), worker.cluster.survey()?.map);
     let leaves = |id: &str| plan.steps.iter().any(|step| matches!(step, Step::Remove(node) if node.id == id));
     worker.cluster.ask_only(map.nodes().iter().filter(|node| !leaves(&node.id)));
@@ -154,4 +261,21 @@ fn carry_out(plan: &Plan, mut worker: Worker) -> Result<()> {
     }
     let verdict = worker.settle()?.verdict();
     Ok(print_result(format_args!("done after {:.1} s; {verdict}", start.elapsed().as_secs_f64()))?)
+}
+
+fn await_description(limit: Option<Duration>) -> Result<()> {
+    let group = Group::for_client()?;
+    ensure!(group.is_cluster(), "set TANIST_TOPOLOGY or TANIST_SHARDS, as in the containers of the cluster");
+    group.use_tls()?;
+    let (account, start, mut reported) = (Users::default().account(Kind::Node, &group), Instant::now(), None);
+    while let Some(why) = converge::surplus(&group.topology, &account) {
+        if limit.is_some_and(|limit| start.elapsed() >= limit) {
+            bail!("{why}. The log of {} has the reason", group.topology.nodes[0].host);
+        }
+        if reported.replace(why.clone()).is_none_or(|last| last != why) {
+            print_progress(format_args!("waiting: {why}"));
+        }
+        std::thread::sleep(Duration::from_millis(500));
+    }
+    Ok(print_result("the cluster has no other nodes than the described ones")?)
 }

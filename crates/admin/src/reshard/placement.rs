@@ -39,23 +39,26 @@ fn crowd(free: &[Site], site: &Site) -> Reverse<(usize, usize)> {
     Reverse(overlap(free, site))
 }
 
-/// Adds the `free` nodes to the shards: first to those with fewer than `size` nodes, then as new shards of that size, and
-/// the rest to the smallest ones.
-pub(super) fn place(shards: &mut Vec<Shard>, mut free: Vec<Site>, size: usize) {
+/// Adds the `free` nodes to the shards: first to those with fewer than `size` nodes, then as new shards of that size until
+/// there are `limit`, and the rest to the smallest ones.
+pub(super) fn place(shards: &mut Vec<Shard>, mut free: Vec<Site>, size: usize, limit: usize) {
     while let Some(first) = (0..free.len()).min_by_key(|i| crowd(&free, &free[*i])) {
-        let smallest = shards.iter().map(|shard| shard.nodes.len()).min();
-        if smallest.is_none_or(|smallest| smallest >= size && free.len() >= size) {
+        let has_room = shards.len() < limit && free.len() >= size;
+        if shards.is_empty() || has_room && shards.iter().all(|shard| shard.nodes.len() >= size) {
             shards.push(Shard { nodes: vec![free.remove(first)], slots: SlotSet::new() });
             continue;
         }
-        let needy = (0..shards.len()).filter(|i| Some(shards[*i].nodes.len()) == smallest);
-        let pairs = needy.flat_map(|shard| (0..free.len()).map(move |node| (shard, node)));
-        let cost = |&(shard, node): &(usize, usize)| {
-            (overlap(&shards[shard].nodes, &free[node]), crowd(&free, &free[node]))
-        };
-        let Some((shard, node)) = pairs.min_by_key(cost) else { return };
+        let Some((shard, node)) = best_replica(shards, &free) else { return };
         shards[shard].nodes.push(free.remove(node));
     }
+}
+
+/// Returns the positions of one of the smallest shards, and of the free node that suits it best.
+pub(super) fn best_replica(shards: &[Shard], free: &[Site]) -> Option<(usize, usize)> {
+    let smallest = shards.iter().map(|shard| shard.nodes.len()).min()?;
+    let needy = (0..shards.len()).filter(|i| shards[*i].nodes.len() == smallest);
+    let pairs = needy.flat_map(|shard| (0..free.len()).map(move |node| (shard, node)));
+    pairs.min_by_key(|&(shard, node)| (overlap(&shards[shard].nodes, &free[node]), crowd(free, &free[node])))
 }
 
 #[cfg(test)]
@@ -73,7 +76,7 @@ mod tests {
         let sites = |names: &str| names.split(' ').map(site).collect::<Vec<_>>();
         let mut shards =
             shards.iter().map(|names| Shard { nodes: sites(names), slots: SlotSet::new() }).collect();
-        place(&mut shards, sites(free), size);
+        place(&mut shards, sites(free), size, usize::MAX);
         shards
             .iter()
             .map(|shard| shard.nodes.iter().map(|node| &*node.id).collect::<Vec<_>>().join(" "))

@@ -6,13 +6,14 @@ use std::net::ToSocketAddrs;
 
 use anyhow::{Context, Result, bail, ensure};
 use tanist_topology::Endpoint;
+use tanist_types::SlotSet;
 
 use super::Balancing;
 use super::balance::{Holder, Shift, balance};
 use super::measure::Measure;
 use super::placement::{Shard, Site, place};
 use super::steps::Step;
-use crate::client::{Lookup, flat};
+use crate::client::{Client, Lookup, flat};
 use crate::cluster::{Cluster, Listed, Map, Survey};
 
 /// A new node gets a warning if it differs from the cluster in one of these.
@@ -36,15 +37,22 @@ pub(super) struct Planner<'a> {
 }
 
 /// A node that the operator has named.
-enum Named {
+pub(super) enum Named {
     Member(Site),
     /// It is not in the map, and has this one of its own.
     Outside(Site, Map),
 }
 
+impl Named {
+    pub(super) fn site(&self) -> &Site {
+        let (Named::Member(site) | Named::Outside(site, _)) = self;
+        site
+    }
+}
+
 /// Where the slots are to be.
 #[derive(Clone, Copy)]
-enum Aim<'a> {
+pub(super) enum Aim<'a> {
     /// Where they are, because only replicas come or go.
     Unchanged,
     Even,
@@ -57,10 +65,30 @@ impl Plan {
         let steps = self.steps.iter().enumerate().map(|(i, step)| format!("{:>3}. {step}\n", i + 1));
         format!("plan:\n{}shards afterwards:\n{}", steps.collect::<String>(), self.outcome.trim_end())
     }
+
+    /// Describes the shards as they will be, and warns about those that one failure can take.
+    pub(super) fn conclude(&mut self, shards: &[Shard], amount: impl Fn(&SlotSet) -> String) {
+        let kinds = |nodes: &mut dyn Iterator<Item = &Site>| {
+            let (zones, hosts): (BTreeSet<&str>, BTreeSet<&str>) =
+                nodes.map(|node| (&*node.zone, &*node.host)).unzip();
+            (zones.len(), hosts.len())
+        };
+        let (zones, hosts) = kinds(&mut shards.iter().flat_map(|shard| &shard.nodes));
+        for Shard { nodes, slots } in shards {
+            describe(&mut self.outcome, nodes, &amount(slots));
+            let weakness = match kinds(&mut nodes.iter()) {
+                _ if nodes.len() == 1 => "no replica",
+                (_, 1) if hosts > 1 => "replicas only on its own host",
+                (1, _) if zones > 1 && !nodes[0].zone.is_empty() => "replicas only in its own zone",
+                _ => continue,
+            };
+            self.warnings.push(format!("{} will have {weakness}", nodes[0].address));
+        }
+    }
 }
 
 impl Planner<'_> {
-    fn site(&self, node: &Listed) -> Site {
+    pub(super) fn site(&self, node: &Listed) -> Site {
         let zone = || self.cluster.account.connect(&node.address).ok()?.setting("availability-zone").ok();
         Site {
             id: node.id.clone(),
@@ -77,7 +105,7 @@ impl Planner<'_> {
         }
     }
 
-    fn shards(&self) -> Vec<Shard> {
+    pub(super) fn shards(&self) -> Vec<Shard> {
         let map = &self.survey.map;
         let shard = |primary: &Listed| Shard {
             nodes: [primary].into_iter().chain(map.replicas(primary)).map(|node| self.site(node)).collect(),
@@ -86,35 +114,34 @@ impl Planner<'_> {
         map.nodes().iter().filter(|node| node.primary.is_none()).map(shard).collect()
     }
 
-    /// Finds a node by its id or its address, which need not be the one that it announces.
+    /// Finds the node that replies at an address, which need not be the one that it announces.
     fn find(&self, name: &str) -> Result<Named> {
+        let read = |address: String| self.cluster.read(&address).map(|reading| (address, reading.map));
+        let reading = addresses(name)?.into_iter().map(read).reduce(Result::or);
+        let (address, theirs) = reading.with_context(|| format!("{name} has no address"))??;
+        let own = theirs.own().with_context(|| format!("{name} does not list itself"))?;
+        Ok(match self.survey.map.node(&own.id) {
+            Some(node) => Named::Member(self.site(node)),
+            None => Named::Outside(self.site(&Listed { address, ..own.clone() }), theirs),
+        })
+    }
+
+    /// Like [`Planner::find`], but also by its id, and a member that is down comes first.
+    fn find_leaving(&self, name: &str) -> Result<Named> {
         let map = &self.survey.map;
         if let Some(node) = map.node(name) {
             return Ok(Named::Member(self.site(node)));
         }
-        let Endpoint { host, port } = Endpoint::parse(name, tanist_topology::Kind::Node.default_port())?;
-        let resolved = (&*host, port).to_socket_addrs().with_context(|| format!("cannot resolve {host}"))?;
-        let addresses: Vec<String> = resolved.map(|address| address.to_string()).collect();
-        let reading =
-            addresses.iter().map(|address| self.cluster.read(address).map(|reading| (address, reading.map)));
-        let reading = reading.reduce(Result::or).with_context(|| format!("{host} has no address"))?;
+        let addresses = addresses(name)?;
         let is_silent = |node: &&Listed| addresses.contains(&node.address) && !self.survey.replies(node);
-        if let Some(node) = map.nodes().iter().find(is_silent) {
-            return Ok(Named::Member(self.site(node)));
-        }
-        let (address, theirs) = reading?;
-        let own = theirs.own().with_context(|| format!("{name} does not list itself"))?;
-        Ok(match map.node(&own.id) {
-            Some(node) => Named::Member(self.site(node)),
-            None => Named::Outside(self.site(&Listed { address: address.clone(), ..own.clone() }), theirs),
-        })
+        map.nodes()
+            .iter()
+            .find(is_silent)
+            .map_or_else(|| self.find(name), |node| Ok(Named::Member(self.site(node))))
     }
 
-    fn find_all(&self, names: &[String]) -> Result<Vec<Named>> {
-        let (mut all, mut ids) =
-            (names.iter().map(|name| self.find(name)).collect::<Result<Vec<_>>>()?, BTreeSet::new());
-        all.retain(|(Named::Member(site) | Named::Outside(site, _))| ids.insert(site.id.clone()));
-        Ok(all)
+    pub(super) fn find_all(&self, names: &[String]) -> Result<Vec<Named>> {
+        distinct(names.iter().map(|name| self.find(name)))
     }
 
     pub(super) fn rebalance(&self) -> Result<Plan> {
@@ -130,13 +157,7 @@ impl Planner<'_> {
         for node in self.find_all(names)? {
             match node {
                 Named::Outside(site, theirs) => {
-                    ensure!(
-                        theirs.nodes().len() == 1,
-                        "{} belongs to another cluster, or was removed without CLUSTER RESET",
-                        site.address
-                    );
-                    ensure!(theirs.owners().next().is_none(), "{} has slots of its own", site.address);
-                    plan.steps.push(Step::Meet(site.clone(), theirs.nodes()[0].bus_port));
+                    plan.steps.push(meeting(&site, &theirs)?);
                     free.push(site);
                 }
                 Named::Member(site) => {
@@ -155,7 +176,7 @@ impl Planner<'_> {
         let usual = *sizes.get(sizes.len() / 2).context("no node has slots; create the cluster first")?;
         let model = self.survey.map.owners().next().context("no node has slots")?;
         free.iter().try_for_each(|site| self.compare(site, model, &mut plan.warnings))?;
-        place(&mut shards, free.clone(), replicas.map_or(usual, |replicas| replicas + 1));
+        place(&mut shards, free.clone(), replicas.map_or(usual, |replicas| replicas + 1), usize::MAX);
         for shard in &shards {
             let new = shard.nodes[1..].iter().filter(|node| free.contains(node));
             plan.steps
@@ -172,7 +193,7 @@ impl Planner<'_> {
     fn compare(&self, new: &Site, model: &Listed, warnings: &mut Vec<String>) -> Result<()> {
         let (address, account) = (&new.address, &self.cluster.account);
         let (mut node, mut other) = (account.connect(address)?, account.connect(&model.address)?);
-        ensure!(node.info("keyspace")?.is_empty(), "{address} has keys. A new node must be empty");
+        ensure!(is_empty(&mut node)?, "{address} has keys. A new node must be empty");
         let has_quorum_commit = !other.info("replication")?.text("tanist_quorum_members").is_empty();
         if (node.setting("quorum-commit")? == "yes") != has_quorum_commit {
             bail!("{address} must have the same value of quorum-commit as {}", model.address);
@@ -184,22 +205,13 @@ impl Planner<'_> {
                 model.address
             );
         }
-        for name in COMPARED {
-            let (own, usual) = (node.setting(name)?, other.setting(name)?);
-            warnings.extend(
-                (own != usual)
-                    .then(|| format!("{address} has {name} {own}, but {} has {usual}", model.address)),
-            );
-        }
-        if flat(&node.call(&["ACL", "LIST"])?) != flat(&other.call(&["ACL", "LIST"])?) {
-            warnings.push(format!("{address} has other ACL users or rules than {}", model.address));
-        }
+        warnings.extend(differences((address, &mut node), (&model.address, &mut other))?);
         Ok(())
     }
 
     pub(super) fn remove(&self, names: &[String]) -> Result<Plan> {
         let (mut plan, mut leaving) = (Plan::default(), Vec::new());
-        for node in self.find_all(names)? {
+        for node in distinct(names.iter().map(|name| self.find_leaving(name)))? {
             match node {
                 Named::Member(site) => leaving.push(site),
                 // An earlier run was interrupted before it has reset this node.
@@ -250,7 +262,7 @@ impl Planner<'_> {
     }
 
     /// Adds the moves that reach an aim, and describes the result.
-    fn spread(&self, plan: &mut Plan, mut shards: Vec<Shard>, aim: Aim<'_>) -> Result<()> {
+    pub(super) fn spread(&self, plan: &mut Plan, mut shards: Vec<Shard>, aim: Aim<'_>) -> Result<()> {
         let (moves, leaving) = match aim {
             Aim::Unchanged => (false, &[][..]),
             Aim::Even => (true, &[][..]),
@@ -269,24 +281,59 @@ impl Planner<'_> {
             plan.steps.push(Step::Move { from, to, amount: measured.describe(&slots), slots });
         }
         shards.retain(|shard| !leaves(shard));
-        let kinds = |nodes: &mut dyn Iterator<Item = &Site>| {
-            let (zones, hosts): (BTreeSet<&str>, BTreeSet<&str>) =
-                nodes.map(|node| (&*node.zone, &*node.host)).unzip();
-            (zones.len(), hosts.len())
-        };
-        let (zones, hosts) = kinds(&mut shards.iter().flat_map(|shard| &shard.nodes));
-        for Shard { nodes, slots } in &shards {
-            describe(&mut plan.outcome, nodes, &measured.describe(slots));
-            let weakness = match kinds(&mut nodes.iter()) {
-                _ if nodes.len() == 1 => "no replica",
-                (_, 1) if hosts > 1 => "replicas only on its own host",
-                (1, _) if zones > 1 && !nodes[0].zone.is_empty() => "replicas only in its own zone",
-                _ => continue,
-            };
-            plan.warnings.push(format!("{} will have {weakness}", nodes[0].address));
-        }
+        plan.conclude(&shards, |slots| measured.describe(slots));
         Ok(())
     }
+}
+
+fn addresses(name: &str) -> Result<Vec<String>> {
+    let Endpoint { host, port } = Endpoint::parse(name, tanist_topology::Kind::Node.default_port())?;
+    let resolved = (&*host, port).to_socket_addrs().with_context(|| format!("cannot resolve {host}"))?;
+    // A certificate is checked for the name.
+    let noted = resolved.inspect(|address| tanist_runtime::tls::note_host_name(address.ip(), &host));
+    Ok(noted.map(|address| address.to_string()).collect())
+}
+
+fn distinct(found: impl Iterator<Item = Result<Named>>) -> Result<Vec<Named>> {
+    let (mut all, mut ids) = (found.collect::<Result<Vec<_>>>()?, BTreeSet::new());
+    all.retain(|node| ids.insert(node.site().id.clone()));
+    Ok(all)
+}
+
+/// Returns the step that adds a node, whose map is `theirs`.
+pub(super) fn meeting(site: &Site, theirs: &Map) -> Result<Step> {
+    let [own] = theirs.nodes() else {
+        bail!("{} belongs to another cluster, or was removed without CLUSTER RESET", site.address);
+    };
+    ensure!(own.slots.is_empty(), "{} has slots of its own", site.address);
+    Ok(Step::Meet(site.clone(), own.bus_port))
+}
+
+/// Whether a node has no keys, and is not loading any.
+pub(crate) fn is_empty(node: &mut Client) -> Result<bool> {
+    Ok(node.info("persistence")?.text("loading") != "1" && node.info("keyspace")?.is_empty())
+}
+
+/// Returns a sentence for each way in which a node would keep keys or admit clients differently from a model.
+pub(super) fn differences(
+    (address, node): (&str, &mut Client),
+    (of_model, model): (&str, &mut Client),
+) -> Result<Vec<String>> {
+    let mut sentences = Vec::new();
+    for name in COMPARED {
+        let (own, usual) = (node.setting(name)?, model.setting(name)?);
+        if own != usual && !usual.is_empty() {
+            sentences.push(format!("{address} has {name} {own}, but {of_model} has {usual}"));
+        }
+    }
+    // Servers differ in whether they list this flag.
+    let users = |server: &mut Client| -> Result<String> {
+        Ok(flat(&server.call(&["ACL", "LIST"])?).replace(" sanitize-payload", "").replace(" alldbs", ""))
+    };
+    if users(node)? != users(model)? {
+        sentences.push(format!("{address} has other ACL users or rules than {of_model}"));
+    }
+    Ok(sentences)
 }
 
 fn describe(out: &mut String, nodes: &[Site], amount: &str) {

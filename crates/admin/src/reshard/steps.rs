@@ -10,17 +10,19 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, bail, ensure};
 use tanist_types::SlotSet;
 
-use super::placement::Site;
+use super::placement::{Shard, Site};
 use crate::client::{Client, Lookup, Value, fields, items};
 use crate::cluster::{Cluster, Listed, Map, Survey};
 use crate::output::print_progress;
 
-const POLL: Duration = Duration::from_millis(50);
+pub(super) const POLL: Duration = Duration::from_millis(50);
 /// Time between two lines of progress.
-const REPORT: Duration = Duration::from_secs(2);
+pub(super) const REPORT: Duration = Duration::from_secs(2);
 /// A move is given up after this many attempts in a row that have moved no slot.
 const ATTEMPTS: usize = 3;
-const INTERRUPTED: &str = "interrupted. All slots are served; repeat the command to continue";
+/// Time limit of each wait if no operator has chosen one.
+const PATIENCE: Duration = Duration::from_secs(300);
+const INTERRUPTED: &str = "interrupted. No slot is left half moved; repeat the command to continue";
 
 /// A change of the cluster.
 #[derive(Debug)]
@@ -29,6 +31,12 @@ pub(super) enum Step {
     Meet(Site, u16),
     /// An empty node becomes a replica in the shard of another one.
     Replicate { node: Site, of: Site },
+    /// A replica deletes its copy, and begins a shard without slots.
+    Detach(Site),
+    /// The shards of a new cluster take their slots.
+    Assign(Vec<Shard>),
+    /// A primary turns on quorum commit.
+    StartQuorumCommit(Site),
     /// Slots pass between the shards of two nodes. `amount` describes them.
     Move { from: Site, to: Site, slots: SlotSet, amount: String },
     /// A replica becomes the primary of its shard.
@@ -42,6 +50,9 @@ impl fmt::Display for Step {
         match self {
             Step::Meet(node, _) => write!(f, "add {} to the cluster", node.address),
             Step::Replicate { node, of } => write!(f, "make {} a replica of {}", node.address, of.address),
+            Step::Detach(node) => write!(f, "make the replica {} the primary of a new shard", node.address),
+            Step::Assign(_) => write!(f, "assign the slots"),
+            Step::StartQuorumCommit(node) => write!(f, "start quorum commit on {}", node.address),
             Step::Move { from, to, amount, .. } => {
                 write!(f, "move {amount} from {} to {}", from.address, to.address)
             }
@@ -62,13 +73,22 @@ pub(super) struct Worker {
 
 /// Returns the primary of a node's shard.
 fn primary_of<'a>(map: &'a Map, node: &Site) -> Result<&'a Listed> {
-    let listed =
-        map.node(&node.id).and_then(|listed| map.node(listed.primary.as_ref().unwrap_or(&listed.id)));
-    listed.with_context(|| format!("{} is no longer in a shard of the cluster", node.address))
+    map.primary_of(&node.id)
+        .with_context(|| format!("{} is no longer in a shard of the cluster", node.address))
+}
+
+/// Returns the slots as arguments: the first and the last one of each range.
+fn range_arguments(slots: &SlotSet) -> String {
+    slots.ranges().map(|range| format!("{} {}", range.first, range.last)).collect::<Vec<_>>().join(" ")
 }
 
 impl Worker {
-    fn is_stopped(&self) -> bool {
+    /// Returns a worker for a program that has no option for the time limit.
+    pub(super) fn unattended(cluster: Cluster) -> Worker {
+        Worker { cluster, timeout: PATIENCE, stop: Arc::default() }
+    }
+
+    pub(super) fn is_stopped(&self) -> bool {
         self.stop.load(Ordering::Relaxed)
     }
 
@@ -94,16 +114,27 @@ impl Worker {
 
     /// Waits until all nodes agree and are in sync, and no slot is on its way.
     pub(super) fn settle(&mut self) -> Result<Survey> {
-        self.wait(|survey| survey.motion().or_else(|| survey.disagreement()))
+        self.wait(Survey::unrest)
     }
 
-    fn connect(&self, address: &str) -> Result<Client> {
+    /// Like [`Worker::settle`], but the replicas of a new cluster get their copies at the same time.
+    fn prepare(&mut self) -> Result<Survey> {
+        self.wait(|survey| if survey.map.has_owners() { survey.unrest() } else { survey.dissent() })
+    }
+
+    /// Waits until the map has a node in this role.
+    fn await_role(&mut self, node: &Site, has_role: impl Fn(&Listed) -> bool) -> Result<()> {
+        let why = || format!("{} has not changed its role", node.address);
+        self.wait(|survey| (!survey.map.node(&node.id).is_some_and(&has_role)).then(why)).map(drop)
+    }
+
+    pub(super) fn connect(&self, address: &str) -> Result<Client> {
         let client = self.cluster.account.connect(address)?;
         client.set_timeout(Some(self.timeout))?;
         Ok(client)
     }
 
-    fn send(&self, address: &str, words: &[&str]) -> Result<Value> {
+    pub(super) fn send(&self, address: &str, words: &[&str]) -> Result<Value> {
         self.connect(address)?.request(words).with_context(|| format!("{address}: {} {}", words[0], words[1]))
     }
 
@@ -111,35 +142,53 @@ impl Worker {
         match step {
             Step::Meet(node, bus_port) => self.meet(node, *bus_port),
             Step::Replicate { node, of } => {
-                let primary = primary_of(&self.settle()?.map, of)?.id.clone();
+                let map = self.prepare()?.map;
+                let (primary, former) =
+                    (primary_of(&map, of)?.id.clone(), primary_of(&map, node)?.id.clone());
                 self.send(&node.address, &["CLUSTER", "REPLICATE", &primary])?;
-                let is_replica =
-                    |survey: &Survey| survey.map.node(&node.id).is_some_and(|node| node.primary.is_some());
-                self.wait(|survey| (!is_replica(survey)).then(|| format!("{} is no replica", node.address)))
-                    .map(drop)
+                self.await_role(node, |own| {
+                    own.primary.as_ref().is_some_and(|id| *id == primary || *id != former)
+                })
+            }
+            Step::Detach(node) => {
+                self.settle()?;
+                self.send(&node.address, &["CLUSTER", "REPLICATE", "NO", "ONE"])?;
+                self.await_role(node, |own| own.primary.is_none())
+            }
+            Step::Assign(shards) => self.assign(shards),
+            Step::StartQuorumCommit(node) => {
+                self.send(&node.address, &["CONFIG", "SET", "quorum-commit", "yes"]).map(drop)
             }
             Step::Move { from, to, slots, .. } => self.move_slots((from, to), slots),
             Step::Promote(node) => {
-                let leads = |survey: &Survey| {
-                    primary_of(&survey.map, node).is_ok_and(|primary| primary.id == node.id)
-                };
-                if !leads(&self.settle()?) {
+                if primary_of(&self.settle()?.map, node)?.id != node.id {
                     self.send(&node.address, &["CLUSTER", "FAILOVER"])?;
                 }
-                self.wait(|survey| (!leads(survey)).then(|| format!("{} is still a replica", node.address)))
-                    .map(drop)
+                self.await_role(node, |own| own.primary.is_none())
             }
             Step::Remove(node) => self.remove(node),
         }
     }
 
     fn meet(&mut self, node: &Site, bus_port: u16) -> Result<()> {
-        let survey = self.settle()?;
+        let survey = self.prepare()?;
         let member = survey.map.own().context("the node does not list itself")?;
         let port = node.address.rsplit(':').next().unwrap_or_default();
         self.send(&member.address, &["CLUSTER", "MEET", &node.host, port, &bus_port.to_string()])?;
         let why = || format!("{} has not joined; the log of {} has the reason", node.address, member.address);
         self.wait(|survey| survey.map.node(&node.id).is_none().then(why)).map(drop)
+    }
+
+    fn assign(&mut self, shards: &[Shard]) -> Result<()> {
+        // An earlier run may have assigned some.
+        let map =
+            self.wait(|survey| if survey.map.has_owners() { survey.dissent() } else { survey.unrest() })?.map;
+        for shard in shards {
+            let address = &primary_of(&map, shard.primary())?.address;
+            let line = format!("CLUSTER ADDSLOTSRANGE {}", range_arguments(&shard.slots));
+            self.send(address, &line.split(' ').collect::<Vec<_>>())?;
+        }
+        self.wait(Survey::disagreement).map(drop)
     }
 
     fn move_slots(&mut self, (from, to): (&Site, &Site), slots: &SlotSet) -> Result<()> {
@@ -178,8 +227,8 @@ impl Worker {
     /// Runs one job of the source to its end. `slots` are the last ones of `total`.
     fn export(&self, source: &Listed, target: &Listed, slots: &SlotSet, total: usize) -> Result<()> {
         let mut client = self.connect(&source.address)?;
-        let ranges: String = slots.ranges().map(|range| format!("{} {} ", range.first, range.last)).collect();
-        client.request_line(&format!("CLUSTER MIGRATESLOTS SLOTSRANGE {ranges}NODE {}", target.id))?;
+        let ranges = range_arguments(slots);
+        client.request_line(&format!("CLUSTER MIGRATESLOTS SLOTSRANGE {ranges} NODE {}", target.id))?;
         let (mut name, mut reported) = (None, Instant::now());
         loop {
             let jobs = client.request(&["CLUSTER", "GETSLOTMIGRATIONS"])?;
@@ -222,9 +271,10 @@ impl Worker {
                     node.address
                 );
             }
-            let owner =
-                survey.map.owners().find(|owner| survey.replies(owner)).context("no primary replies")?;
-            self.send(&owner.address, &["CLUSTER", "FORGET", &node.id])?;
+            let is_other =
+                |other: &&Listed| other.id != node.id && other.primary.is_none() && survey.replies(other);
+            let primary = survey.map.nodes().iter().find(is_other).context("no primary replies")?;
+            self.send(&primary.address, &["CLUSTER", "FORGET", &node.id])?;
             self.wait(|survey| {
                 survey.listing(&node.id).map(|other| format!("{other} still lists {}", node.address))
             })?;

@@ -2,8 +2,10 @@
 //!
 //! The arguments are those of the images of Redis and Valkey: options or a `.conf` file start a data node, everything
 //! else is a program and its arguments. If a file or environment variables describe a group (see [`Group`]), nodes and
-//! sentinels join it: `start` has their options, and `steward` does later what an operator would.
+//! sentinels join it: `start` has their options, and `steward` does later what an operator would. `cluster` does both for the
+//! nodes of a cluster.
 
+mod cluster;
 mod former_data;
 mod start;
 mod steward;
@@ -18,7 +20,7 @@ use tanist_admin::environment::Group;
 use tanist_admin::output::print_stderr;
 use tanist_text::{lossless, words};
 
-use self::steward::Steward;
+use self::start::Companion;
 use crate::roles::{self, Role};
 
 /// Variables with more arguments; the second is that of Valkey's image.
@@ -47,10 +49,10 @@ fn run(args: &[OsString]) -> Result<ExitCode> {
             let mut args = texts(args);
             let group = group()?;
             start::require_steward_access(&group, &args[1..])?;
-            let (options, steward) = start::server(&group, &args[1..]);
+            let (options, companion) = start::server(&group, &args[1..]);
             args.extend(options);
             let args = args.iter().map(|a| OsString::from_vec(lossless::bytes(a).into())).collect();
-            Ok(tanist_server::main_with(args, || steward.into_iter().for_each(Steward::spawn)))
+            Ok(tanist_server::main_with(args, || companion.into_iter().for_each(Companion::spawn)))
         }
         Some((Role::Sentinel, args)) => {
             Ok(tanist_sentinel::main(start::sentinel_arguments(&group()?, texts(args))?))

@@ -15,15 +15,37 @@ use tanist_runtime::durable;
 use tanist_text::lossless;
 use tanist_topology::{Configuration, Endpoint, Kind, SYNC_ALWAYS, majority};
 
+use super::cluster::{self, Keeper};
 use super::former_data;
-use super::steward::{Quorum, Steward};
+use super::steward::{Quorum, Steward, node_account};
 
 /// The configuration of a sentinel that was started without one, in the working directory.
 const SENTINEL_FILE: &str = "sentinel.conf";
 
-/// Returns the options for a data node with these arguments, and its steward if it needs one. What the user has set is not
+/// What runs beside a node.
+pub(super) enum Companion {
+    OfGroup(Steward),
+    OfCluster(Keeper),
+}
+
+impl Companion {
+    /// Starts its thread, which ends with its duties or with the process.
+    pub(super) fn spawn(self) {
+        let run = || match self {
+            Companion::OfGroup(steward) => steward.run(),
+            Companion::OfCluster(keeper) => keeper.run(),
+        };
+        if let Err(error) = std::thread::Builder::new().name("steward".into()).spawn(run) {
+            tracing::warn!(
+                "Can't start the thread that starts quorum commit, and adds and removes hosts: {error}"
+            );
+        }
+    }
+}
+
+/// Returns the options for a data node with these arguments, and its companion if it needs one. What the user has set is not
 /// changed.
-pub(super) fn server(group: &Group, args: &[String]) -> (Vec<String>, Option<Steward>) {
+pub(super) fn server(group: &Group, args: &[String]) -> (Vec<String>, Option<Companion>) {
     // The server reports errors in its configuration itself.
     let Ok(own) = load(args) else { return (Vec::new(), None) };
     let port = node_port(group, &own);
@@ -47,13 +69,17 @@ pub(super) fn server(group: &Group, args: &[String]) -> (Vec<String>, Option<Ste
     if let Some(password) = &group.password {
         defaults.set("requirepass", password).node_password(password);
     }
-    if !group.topology.nodes.is_empty() {
+    if !group.topology.nodes.is_empty() && !group.is_cluster() {
         // Name servers can need longer than the default timeout to find a restarted container. Without its sentinels, it
         // must not resume as a second primary.
         defaults.set("primary-resume-timeout", "0");
     }
-    let mut steward = None;
-    if let Some(host) = &group.host {
+    let mut companion = None;
+    if let Some(host) = group.host.as_ref().filter(|_| group.is_cluster()) {
+        cluster::configure(group, host, &with_group_directives(group, args, &own, port), &mut defaults);
+        let (this, account) = (Endpoint::new(host, port), node_account(group, &own.config.requirepass));
+        companion = Some(Companion::OfCluster(Keeper { this, account, group: group.clone() }));
+    } else if let Some(host) = &group.host {
         let this = Endpoint::new(host, port);
         defaults.announce(host, None);
         let primary = first_primary(group, &own, &this);
@@ -79,9 +105,9 @@ pub(super) fn server(group: &Group, args: &[String]) -> (Vec<String>, Option<Ste
                  the node syncs each write, and does not start as an empty primary if it loses its files"
             ));
         }
-        steward = Steward::new(group, this, &own.config.requirepass, quorum);
+        companion = Steward::new(group, this, &own.config.requirepass, quorum).map(Companion::OfGroup);
     }
-    ([config.options(), defaults.omit(&set).options()].concat(), steward)
+    ([config.options(), defaults.omit(&set).options()].concat(), companion)
 }
 
 /// Fails if quorum commit is requested and not on yet, but the steward could not send its command to the node with these
@@ -186,6 +212,9 @@ fn first_primary(group: &Group, own: &Loaded, this: &Endpoint) -> Option<Endpoin
 
 /// Returns the arguments for a sentinel. Its configuration file is created if it does not exist.
 pub(super) fn sentinel_arguments(group: &Group, mut args: Vec<String>) -> Result<Vec<String>> {
+    if group.is_cluster() {
+        bail!("the description has shards, and a cluster needs no sentinels");
+    }
     if args.get(1).is_none_or(|first| first.starts_with('-')) {
         args.insert(1, SENTINEL_FILE.to_owned());
     }

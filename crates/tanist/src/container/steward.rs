@@ -39,6 +39,15 @@ pub(super) struct Steward {
     quorum: Option<Quorum>,
 }
 
+/// Returns the login on the nodes. `requirepass` is that of this node's own arguments or file.
+pub(super) fn node_account(group: &Group, requirepass: &str) -> Account {
+    let mut account = Users::default().account(Kind::Node, group);
+    if account.user.is_none() && !requirepass.is_empty() {
+        account.password = Some(requirepass.to_owned());
+    }
+    account
+}
+
 impl Steward {
     /// Returns `None` if there is nothing to do. `requirepass` is that of the node's own arguments or file.
     pub(super) fn new(
@@ -47,20 +56,10 @@ impl Steward {
         requirepass: &str,
         quorum: Option<Quorum>,
     ) -> Option<Steward> {
-        let [mut node_account, sentinel_account] =
-            [Kind::Node, Kind::Sentinel].map(|kind| Users::default().account(kind, group));
-        if node_account.user.is_none() && !requirepass.is_empty() {
-            node_account.password = Some(requirepass.to_owned());
-        }
+        let node_account = node_account(group, requirepass);
+        let sentinel_account = Users::default().account(Kind::Sentinel, group);
         let steward = Steward { group: group.clone(), this, node_account, sentinel_account, quorum };
         steward.pause().map(|_| steward)
-    }
-
-    /// Starts the thread. It ends with its duties, or with the process.
-    pub(super) fn spawn(self) {
-        if let Err(error) = std::thread::Builder::new().name("steward".into()).spawn(|| self.run()) {
-            tracing::warn!("Can't start the thread that starts quorum commit and removes hosts: {error}");
-        }
     }
 
     /// Returns the time until the next attempt; `None` if no duty is left.
@@ -69,7 +68,8 @@ impl Steward {
         self.quorum.map(|_| QUORUM_INTERVAL).or(scaling)
     }
 
-    fn run(mut self) {
+    /// Returns when no duty is left.
+    pub(super) fn run(mut self) {
         let (mut of_quorum, mut of_scaling) = (Obstacle::default(), Obstacle::default());
         let mut last_search = Instant::now();
         while let Some(pause) = self.pause() {
@@ -136,7 +136,7 @@ impl Steward {
 
 /// The reason for which a duty keeps failing.
 #[derive(Default)]
-struct Obstacle {
+pub(super) struct Obstacle {
     text: String,
     /// When it began; `None` once it is logged.
     since: Option<Instant>,
@@ -144,7 +144,7 @@ struct Obstacle {
 
 impl Obstacle {
     /// Logs an error once, when it has lasted for [`PATIENCE`].
-    fn note(&mut self, result: Result<()>) {
+    pub(super) fn note(&mut self, result: Result<()>) {
         let text = result.err().map(|error| format!("{error:#}")).unwrap_or_default();
         if text != self.text {
             *self = Obstacle { since: (!text.is_empty()).then(Instant::now), text };

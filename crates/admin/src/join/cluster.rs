@@ -1,0 +1,196 @@
+//! `tanist join` for a cluster: puts the node of this host into cluster mode, which takes a restart. The host that is the last
+//! of the list to do so adds all new ones to the cluster.
+
+use std::io::Write as _;
+use std::net::IpAddr;
+use std::thread::{self, sleep};
+use std::time::Instant;
+
+use anyhow::{Context, Result, bail, ensure};
+use tanist_topology::{Configuration, DEFAULT_NAME, Endpoint, Kind};
+
+use super::login::Logins;
+use super::node::{LocalNode, REPLY_TIMEOUT};
+use super::settings::Settings;
+use super::{Join, this_host, unread};
+use crate::account::Account;
+use crate::client::{self, Client, Lookup};
+use crate::cluster::Reading;
+use crate::environment::Group;
+use crate::output::print_result;
+use crate::{host, reshard};
+
+/// The directives of a cluster that all of its nodes should have in common.
+const SHARED: [&str; 7] = [
+    "cluster-allow-pubsubshard-when-down",
+    "cluster-allow-reads-when-down",
+    "cluster-databases",
+    "cluster-node-timeout",
+    "cluster-preferred-endpoint-type",
+    "cluster-require-full-coverage",
+    "cluster-silent-after",
+];
+
+/// A listed node that runs in cluster mode.
+pub(super) struct Peer {
+    address: Endpoint,
+    client: Client,
+    has_slots: bool,
+}
+
+fn account(logins: &Logins) -> Account {
+    Account { user: logins.node.user.clone(), password: Some(logins.node.password.clone()) }
+}
+
+/// Returns the listed nodes that reply, and run in cluster mode.
+pub(super) fn peers(group: &Group, logins: &Logins) -> Vec<Peer> {
+    let ask = |address: &Endpoint| {
+        let mut client = account(logins).reach(address).ok()?;
+        let has_slots = Reading::read(&mut client, "").ok()?.map.has_owners();
+        client.set_timeout(Some(REPLY_TIMEOUT)).ok()?;
+        Some(Peer { address: address.clone(), client, has_slots })
+    };
+    thread::scope(|scope| {
+        let threads: Vec<_> = group.topology.nodes.iter().map(|node| scope.spawn(|| ask(node))).collect();
+        threads.into_iter().filter_map(|thread| thread.join().ok()?).collect()
+    })
+}
+
+fn is_in_cluster_mode(node: &mut Client) -> Result<bool> {
+    Ok(node.info("cluster")?.text("cluster_enabled") == "1")
+}
+
+impl Join {
+    pub(super) fn join_cluster(&self, group: &Group, logins: &Logins, mut found: Vec<Peer>) -> Result<()> {
+        let (nodes, this) = (&group.topology.nodes, this_host(&group.topology)?);
+        found.retain(|peer| peer.address != this && peer.has_slots);
+        let (mut node, mut settings, lines) =
+            self.check_for_cluster(group, logins, &this, found.first_mut()).context("nothing was changed")?;
+        node.protect(&settings)?;
+        settings.apply(&mut node.client)?;
+        node.open_and_save()?;
+        settings.report()?;
+        if let Some(lines) = lines {
+            restart_with(&mut node, &lines)?;
+        }
+        let ready = peers(group, logins);
+        let missing = nodes.iter().filter(|node| ready.iter().all(|peer| peer.address != **node));
+        let missing: Vec<&str> = missing.map(|node| &*node.host).collect();
+        if !missing.is_empty() {
+            let hosts = missing.join(", ");
+            print_result(format_args!("this host is ready, and joins when the command has run on {hosts}"))?;
+            return Ok(());
+        }
+        let names: Vec<String> = nodes.iter().map(ToString::to_string).collect();
+        reshard::enrol(&names, self.shards.filter(|_| !self.existing), &account(logins))
+    }
+
+    /// Returns the node of this host, what it copies from a node of the cluster, and the directives for its restart if it needs
+    /// one.
+    fn check_for_cluster(
+        &self,
+        group: &Group,
+        logins: &Logins,
+        this: &Endpoint,
+        mut model: Option<&mut Peer>,
+    ) -> Result<(LocalNode, Settings, Option<Configuration>)> {
+        tanist_runtime::tls::note_host_name([127, 0, 0, 1].into(), &this.host);
+        let mut node = LocalNode::find(this, logins)?;
+        node.read_state()?;
+        let mut settings = Settings::default();
+        if let Some(Peer { address, client, .. }) = &mut model {
+            if client.status()?.is_none() {
+                bail!(
+                    "{address} runs Redis or Valkey, whose cluster Tanist cannot join; see `tanist cluster migrate`"
+                );
+            }
+            if !self.own_settings {
+                settings = Settings::compare(client, address, &mut node.client)?;
+            }
+        }
+        unread::require_none(&mut node.client)?;
+        node.require_writable_files()?;
+        if is_in_cluster_mode(&mut node.client)? {
+            return Ok((node, settings, None));
+        }
+        if model.is_none() && (self.existing || self.shards.is_none()) {
+            bail!(
+                "no listed host is in a cluster with slots. List one that is, or create a cluster with --shards"
+            );
+        }
+        let state = &node.state;
+        ensure!(
+            state.is_newcomer
+                && state.follows.is_none()
+                && !state.has_unused_file
+                && reshard::is_empty(&mut node.client)?,
+            "the node on this host has keys or has been in a group. If you do not need its data, stop it, delete the \
+             files in its dir and any `replicaof` line, and start it again"
+        );
+        let lines = directives(group, this, model, &mut node.client)?;
+        Ok((node, settings, Some(lines)))
+    }
+}
+
+/// Returns the directives that put a node into cluster mode, like the `model` if there is one.
+fn directives(
+    group: &Group,
+    this: &Endpoint,
+    model: Option<&mut Peer>,
+    own: &mut Client,
+) -> Result<Configuration> {
+    let mut config = Configuration::new(Kind::Node, DEFAULT_NAME);
+    let kind = if this.host.parse::<IpAddr>().is_ok() { "ip" } else { "hostname" };
+    config.set("cluster-enabled", "yes").set(&format!("cluster-announce-{kind}"), &this.host);
+    if client::tls().is_some() {
+        config.set("tls-cluster", "yes");
+    }
+    let mut has_quorum_commit = group.topology.quorum_commit;
+    if let Some(Peer { client, address, .. }) = model {
+        let is_on = !client.info("replication")?.text("tanist_quorum_members").is_empty();
+        ensure!(
+            is_on || !has_quorum_commit,
+            "{address} has no quorum commit. Turn it on in the cluster first"
+        );
+        has_quorum_commit = is_on;
+        for name in SHARED {
+            let value = client.setting(name)?;
+            if value != own.setting(name)? {
+                config.set(name, value);
+            }
+        }
+    } else if let (Some(ms), "0") = (group.silent_after_default, &*own.setting("cluster-silent-after")?) {
+        config.set("cluster-silent-after", ms.to_string());
+    }
+    if has_quorum_commit {
+        config.set("quorum-commit", "yes");
+    }
+    Ok(config)
+}
+
+/// Appends directives to the node's file, and restarts its service.
+fn restart_with(node: &mut LocalNode, lines: &Configuration) -> Result<()> {
+    let info = node.client.info("server")?;
+    let path = info.text("config_file");
+    let append = || -> std::io::Result<()> {
+        let mut file = std::fs::File::options().append(true).open(path)?;
+        file.write_all(lines.file().as_bytes()).and_then(|()| file.sync_all())
+    };
+    append().with_context(|| format!("cannot add cluster mode to {path}"))?;
+    let Some(unit) = info.text("process_id").parse().ok().and_then(host::service_of) else {
+        bail!(
+            "{path} has cluster mode now. The node is no systemd service, so restart it yourself, and repeat the command"
+        );
+    };
+    host::systemctl(&["restart", &unit])?;
+    let start = Instant::now();
+    while let Err(why) = node.reconnect() {
+        ensure!(start.elapsed() < REPLY_TIMEOUT, "the node has not started again: {why:#}");
+        sleep(std::time::Duration::from_millis(50));
+    }
+    ensure!(
+        is_in_cluster_mode(&mut node.client)?,
+        "the node has not entered cluster mode; its log has the reason"
+    );
+    Ok(print_result(format_args!("restarted {unit} in cluster mode"))?)
+}

@@ -1,0 +1,168 @@
+//! Makes a cluster match its description, as the first node of a cluster of containers does.
+//!
+//! Nothing is changed while a described node does not reply, because that one may have the data of a cluster.
+
+use std::collections::BTreeSet;
+
+use anyhow::{Context, Result, bail, ensure};
+use tanist_topology::Topology;
+use tanist_types::HashSlot;
+
+use super::BY_MEMORY;
+use super::create::even_layout;
+use super::placement::{Shard, Site};
+use super::plan::{Aim, Named, Plan, Planner, is_empty, meeting};
+use super::shape::{self, Next};
+use super::steps::{Step, Worker};
+use crate::account::Account;
+use crate::cluster::{Cluster, Listed, Map, Survey};
+
+/// A shard counts as too small if it has this many percent less than an equal part of the slots.
+const SHORTFALL: usize = 10;
+
+/// The work on one cluster.
+#[derive(Debug)]
+pub struct Convergence {
+    account: Account,
+    /// Whether this process has checked that no shard is still waiting for slots. Later differences are an operator's choice.
+    is_balanced: bool,
+}
+
+/// Returns the cluster that these nodes are in. If there are several, it is the one with slots that most of them list.
+pub(super) fn find_cluster(names: &[String], account: &Account) -> Result<Cluster> {
+    let at = |name: &String| Cluster::with_account(name, account.clone());
+    let maps: Vec<Map> = names.iter().map(|name| Ok(at(name).read(name)?.map)).collect::<Result<_>>()?;
+    let rank = |map: &Map| {
+        let listings = maps.iter().filter(|other| map.own().is_some_and(|own| other.node(&own.id).is_some()));
+        (map.has_owners(), listings.count())
+    };
+    let best = names.iter().zip(&maps).rev().max_by_key(|(_, map)| rank(map));
+    Ok(at(best.context("there is no node")?.0))
+}
+
+/// Whether a node has failed, and its shard has no need for its data.
+pub(super) fn is_dispensable(survey: &Survey, node: &Listed) -> bool {
+    let map = &survey.map;
+    let is_covered = match map.primary_of(&node.id) {
+        Some(own) if own.id == node.id => {
+            node.slots.is_empty() && !map.replicas(node).any(|r| survey.replies(r))
+        }
+        Some(primary) => primary.slots.is_empty() || survey.leads(primary),
+        None => false,
+    };
+    node.is_failing && !survey.replies(node) && is_covered
+}
+
+impl Convergence {
+    /// Begins with this login on the nodes.
+    pub fn new(account: Account) -> Convergence {
+        Convergence { account, is_balanced: false }
+    }
+
+    /// Makes the next change, and passes a sentence about each of its steps to `report` first. Returns `false` if none is
+    /// needed. An error is the reason why the cluster cannot be changed now.
+    pub fn advance(&mut self, wanted: &Topology, report: impl Fn(String)) -> Result<bool> {
+        let names: Vec<String> = wanted.nodes.iter().map(ToString::to_string).collect();
+        let mut worker = Worker::unattended(find_cluster(&names, &self.account)?);
+        let survey = worker.cluster.survey()?;
+        let planner = Planner { cluster: &worker.cluster, survey: &survey, balancing: &BY_MEMORY };
+        let steps = self.plan(&planner, &names, wanted)?;
+        for step in &steps {
+            self.is_balanced = false;
+            report(step.to_string());
+            worker.run(step)?;
+        }
+        Ok(!steps.is_empty())
+    }
+
+    fn plan(&mut self, planner: &Planner<'_>, names: &[String], wanted: &Topology) -> Result<Vec<Step>> {
+        let (survey, count, nodes) = (planner.survey, usize::from(wanted.shards), planner.find_all(names)?);
+        ensure!(nodes.len() == names.len(), "two of the listed nodes are the same one");
+        let ids: BTreeSet<&str> = nodes.iter().map(|node| &*node.site().id).collect();
+        let is_gone = |node: &&Listed| !ids.contains(&*node.id) && is_dispensable(survey, node);
+        if let Some(gone) = survey.map.nodes().iter().find(is_gone) {
+            return Ok(vec![Step::Remove(planner.site(gone))]);
+        }
+        if survey.map.unassigned() > 0 {
+            let plan = planner.create(names, &even_layout(count));
+            return plan.map(|plan| plan.steps).map_err(|why| match survey.disagreement() {
+                Some(advice) if survey.map.has_owners() => why.context(advice),
+                _ => why,
+            });
+        }
+        if let Some(why) = survey.unrest() {
+            bail!(why);
+        }
+        let is_durable =
+            wanted.quorum_commit || survey.map.owners().any(|node| survey.has_quorum_commit(node));
+        let lacks_it = |node: &&Listed| node.primary.is_none() && !survey.has_quorum_commit(node);
+        // An operator who turns it off does so one shard after the other.
+        let may_convert = |node: &&Listed| wanted.quorum_commit || is_durable && node.slots.is_empty();
+        if let Some(primary) = survey.map.nodes().iter().filter(lacks_it).find(may_convert) {
+            return Ok(vec![Step::StartQuorumCommit(planner.site(primary))]);
+        }
+        let mut meetings = Vec::new();
+        for node in &nodes {
+            let Named::Outside(site, theirs) = node else { continue };
+            meetings.push(admission(planner, site, theirs)?);
+        }
+        if !meetings.is_empty() {
+            return Ok(meetings);
+        }
+        self.reshape(planner, &|site| ids.contains(&*site.id), count)
+    }
+
+    fn reshape(
+        &mut self,
+        planner: &Planner<'_>,
+        stays: &dyn Fn(&Site) -> bool,
+        count: usize,
+    ) -> Result<Vec<Step>> {
+        let (mut plan, mut shards) = (Plan::default(), planner.shards());
+        match shape::next(shards.clone(), stays, count) {
+            Next::Step(step) => plan.steps.push(step),
+            Next::Drain(primaries) => {
+                shards.retain(|shard| !shard.slots.is_empty());
+                planner.spread(&mut plan, shards, Aim::EvenWithout(&primaries))?;
+            }
+            Next::Balance => {
+                let is_small =
+                    |shard: &Shard| shard.slots.len() * count * 100 < HashSlot::COUNT * (100 - SHORTFALL);
+                if !self.is_balanced && shards.iter().any(is_small) {
+                    planner.spread(&mut plan, shards, Aim::Even)?;
+                }
+                self.is_balanced = plan.steps.is_empty();
+            }
+        }
+        Ok(plan.steps)
+    }
+}
+
+/// Returns the next step that adds a described node. One with keys is left to the operator.
+fn admission(planner: &Planner<'_>, site: &Site, theirs: &Map) -> Result<Step> {
+    ensure!(
+        is_empty(&mut planner.cluster.account.connect(&site.address)?)?,
+        "{} has keys, and is not in the cluster. If you do not need them, delete its files and restart it",
+        site.address
+    );
+    let was_forgotten = theirs.nodes().iter().any(|node| planner.survey.map.node(&node.id).is_some());
+    if was_forgotten { Ok(Step::Remove(site.clone())) } else { meeting(site, theirs) }
+}
+
+/// Returns a sentence about a node of the cluster that the description lacks. Described nodes need not exist yet.
+pub(super) fn surplus(wanted: &Topology, account: &Account) -> Option<String> {
+    let read =
+        |name: String| Cluster::with_account(&name, account.clone()).read(&name).map(|reading| reading.map);
+    let readings: Vec<Result<Map>> = wanted.nodes.iter().map(|node| read(node.to_string())).collect();
+    let ids: BTreeSet<&str> = readings.iter().flatten().filter_map(|map| Some(&*map.own()?.id)).collect();
+    let mut listed = readings.iter().flatten().flat_map(Map::nodes);
+    let is_named =
+        |node: &Listed| wanted.nodes.iter().any(|own| own.host.eq_ignore_ascii_case(&node.hostname));
+    // A node that is down must not hold up the change of the description that repairs it.
+    let other =
+        listed.find(|node| !ids.contains(&*node.id) && !is_named(node)).map(|node| node.address.clone());
+    if ids.is_empty() && wanted.nodes.iter().any(|node| !crate::host::addresses(&node.host).is_empty()) {
+        return readings.into_iter().find_map(Result::err).map(|why| format!("{why:#}"));
+    }
+    other.map(|address| format!("{address} is still in the cluster"))
+}

@@ -1,0 +1,102 @@
+//! Plans a new cluster. The slots are assigned last, so no client writes to a shard that lacks its replicas.
+
+use std::collections::BTreeSet;
+
+use anyhow::{Result, bail, ensure};
+use tanist_types::{HashSlot, SlotSet};
+
+use super::placement::{Shard, Site, place};
+use super::plan::{Named, Plan, Planner, is_empty, meeting};
+use super::steps::Step;
+
+/// Divides all slots into this many ranges.
+pub(super) fn even_layout(shards: usize) -> Vec<SlotSet> {
+    let start = |shard: usize| shard * HashSlot::COUNT / shards;
+    let range = |shard| HashSlot::all().take(start(shard + 1)).skip(start(shard)).collect();
+    (0..shards).map(range).collect()
+}
+
+impl Planner<'_> {
+    /// Makes a cluster of these nodes that has a shard for each set of slots. A part of that may be done already.
+    pub(super) fn create(&self, names: &[String], layout: &[SlotSet]) -> Result<Plan> {
+        let (mut plan, mut sites) = (Plan::default(), Vec::new());
+        for node in self.find_all(names)? {
+            sites.push(node.site().clone());
+            if let Named::Outside(site, theirs) = &node {
+                plan.steps.push(meeting(site, theirs)?);
+            }
+        }
+        ensure!(sites.len() >= layout.len(), "{} shards need at least as many nodes", layout.len());
+        let map = &self.survey.map;
+        if let Some(other) = map.nodes().iter().find(|node| sites.iter().all(|site| site.id != node.id)) {
+            bail!("{} is in a cluster with {}, which is not one of the given nodes", names[0], other.address);
+        }
+        let mut shards = self.shards();
+        shards.retain(|shard| shard.nodes.len() > 1 || !shard.slots.is_empty());
+        if shards.len() > layout.len()
+            || shards.iter().any(|s| !s.slots.is_empty() && !layout.contains(&s.slots))
+        {
+            bail!("{} is in a cluster with other shards already", names[0]);
+        }
+        let is_placed = |site: &Site| shards.iter().flat_map(|shard| &shard.nodes).any(|n| n.id == site.id);
+        let free: Vec<Site> = sites.iter().filter(|site| !is_placed(site)).cloned().collect();
+        place(&mut shards, free.clone(), sites.len() / layout.len(), layout.len());
+        ensure!(shards.len() == layout.len(), "the replicas leave too few nodes for {} shards", layout.len());
+        for shard in &shards {
+            let new = shard.nodes[1..].iter().filter(|node| free.contains(node));
+            plan.steps
+                .extend(new.map(|node| Step::Replicate { node: node.clone(), of: shard.primary().clone() }));
+        }
+        plan.steps.extend(assignment(&mut shards, layout));
+        if !plan.steps.is_empty() {
+            self.require_new(&sites)?;
+        }
+        plan.conclude(&shards, |slots| format!("{} slots", slots.len()));
+        Ok(plan)
+    }
+
+    /// Fails unless all nodes are empty, and all or none of them have quorum commit.
+    fn require_new(&self, sites: &[Site]) -> Result<()> {
+        let mut values = BTreeSet::new();
+        for Site { address, .. } in sites {
+            let mut node = self.cluster.account.connect(address)?;
+            ensure!(node.status()?.is_some(), "{address} is no node of Tanist");
+            ensure!(is_empty(&mut node)?, "{address} has keys. The nodes of a new cluster must be empty");
+            values.insert(node.setting("quorum-commit")?);
+            ensure!(
+                values.len() == 1,
+                "{address} must have the same value of quorum-commit as {}",
+                sites[0].address
+            );
+        }
+        Ok(())
+    }
+}
+
+/// Gives the sets of the layout that have no owner to the shards without slots.
+fn assignment(shards: &mut [Shard], layout: &[SlotSet]) -> Option<Step> {
+    let open: Vec<_> =
+        layout.iter().filter(|slots| shards.iter().all(|shard| shard.slots != **slots)).collect();
+    let takers = shards.iter_mut().filter(|shard| shard.slots.is_empty());
+    let give = |(shard, slots): (&mut Shard, &SlotSet)| {
+        shard.slots = slots.clone();
+        shard.clone()
+    };
+    let given: Vec<Shard> = takers.zip(open).map(give).collect();
+    (!given.is_empty()).then_some(Step::Assign(given))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn layout_has_each_slot_once() {
+        for shards in [1, 3, 7] {
+            let layout = even_layout(shards);
+            let all = layout.iter().fold(SlotSet::new(), |all, slots| all.union(slots));
+            assert_eq!([all.len(), layout.iter().map(SlotSet::len).sum()], [HashSlot::COUNT; 2]);
+            assert!(layout.iter().all(|slots| slots.len().abs_diff(HashSlot::COUNT / shards) <= 1));
+        }
+    }
+}

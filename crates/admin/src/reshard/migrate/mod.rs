@@ -1,0 +1,134 @@
+//! `tanist cluster migrate`: copies a running cluster of Redis or Valkey into a new one with the same slots.
+//!
+//! `transfer` directs it, with a `relay` for each shard. `source` is the old cluster.
+
+mod relay;
+mod source;
+mod transfer;
+
+use anyhow::{Context, Result, bail, ensure};
+use clap::Args;
+use tanist_types::SlotSet;
+
+use super::plan::{Plan, Planner, differences, is_empty};
+use super::steps::{Step, Worker};
+use super::{Answer, BY_MEMORY, Run, carry_out, converge, creation, show};
+use crate::account::Account;
+use crate::cluster::{Cluster, Listed, Survey, with_node_port};
+use crate::output::{print_progress, print_result};
+use source::Source;
+
+/// Copy a running cluster of Redis or Valkey, and end its writes
+///
+/// The new nodes form a cluster with the same slots, and receive the data and all later changes while the applications keep
+/// working. Then the old nodes are made to refuse writes, and the applications can be pointed at the new ones. If anything
+/// fails, the old cluster continues. Its password is read from TANIST_SOURCE_PASSWORD, or is that of the new nodes.
+#[derive(Args, Debug)]
+pub(super) struct Migrate {
+    /// Running nodes with 'cluster-enabled yes' and no keys, or one node of an empty cluster with as many shards
+    #[arg(required = true, value_name = "HOST:PORT", value_parser = with_node_port)]
+    nodes: Vec<String>,
+    /// A node of the old cluster
+    #[arg(long, value_name = "HOST:PORT", value_parser = with_node_port)]
+    from: String,
+    /// Log in to the old cluster as this user, which needs all permissions [default: as to the new nodes]
+    #[arg(long, value_name = "USER")]
+    source_user: Option<String>,
+    /// Delete the keys of the new cluster first, such as those of an earlier attempt
+    #[arg(long)]
+    discard_data: bool,
+    #[command(flatten)]
+    run: Run,
+}
+
+impl Migrate {
+    pub(super) fn execute(&self) -> Result<bool> {
+        let mut worker = self.run.worker(&self.nodes[0])?;
+        let account = worker.cluster.account.clone();
+        let password = std::env::var("TANIST_SOURCE_PASSWORD").ok().or(account.password);
+        let of_source = Account {
+            user: self.source_user.clone().or(account.user).filter(|user| user != "default"),
+            password: password.filter(|password| !password.is_empty()),
+        };
+        let mut source = Source::find(Cluster::with_account(&self.from, of_source))?;
+        let plan = self.plan(&source, &mut worker)?;
+        show(&plan)?;
+        print_result(format_args!(
+            "the data of {} is then copied, and its cluster refuses writes",
+            self.from
+        ))?;
+        match self.run.ask()? {
+            Answer::Accepted => {}
+            answer => return Ok(answer == Answer::Shown),
+        }
+        let map = worker.settle()?.map;
+        for Listed { address, .. } in map.owners().filter(|_| self.discard_data) {
+            worker.send(address, &["FLUSHALL", "SYNC"])?;
+            worker.send(address, &["FUNCTION", "FLUSH"])?;
+        }
+        carry_out(&plan, &mut worker)?;
+        print_progress("copying the data");
+        let map = worker.settle()?.map;
+        let is_done = transfer::run(&mut source, &mut worker, &map, !self.run.yes).context(
+            "the migration has failed, and the old cluster continues. Repeat the command with --discard-data",
+        )?;
+        print_result(match is_done {
+            true => format!(
+                "the new cluster has all data. Point the applications at {}, and stop the old nodes: they accept writes \
+                 again if they restart",
+                self.nodes[0]
+            ),
+            false => "the old cluster continues. The new one has a copy that no longer follows it".to_owned(),
+        })?;
+        Ok(is_done)
+    }
+
+    fn plan(&self, source: &Source, worker: &mut Worker) -> Result<Plan> {
+        let layout: Vec<SlotSet> = source.map.owners().map(Listed::slot_set).collect();
+        worker.cluster = converge::find_cluster(&self.nodes, &worker.cluster.account)?;
+        let survey = worker.cluster.survey()?;
+        let is_shared = survey.map.nodes().iter().any(|node| source.map.node(&node.id).is_some());
+        ensure!(!is_shared, "{} is in the old cluster; name new nodes", self.nodes[0]);
+        let mut plan = match survey.map.unassigned() {
+            0 => self.rearrange(worker, &survey, &layout)?,
+            _ => creation(worker, &self.nodes, &layout)?,
+        };
+        let (new, old) = (&self.nodes[0], &source.map.nodes()[0].address);
+        plan.warnings
+            .extend(differences((new, &mut worker.connect(new)?), (old, &mut source.connect(old)?))?);
+        Ok(plan)
+    }
+
+    /// Gives the shards of an existing cluster the slots of the layout.
+    fn rearrange(&self, worker: &Worker, survey: &Survey, layout: &[SlotSet]) -> Result<Plan> {
+        let planner = Planner { cluster: &worker.cluster, survey, balancing: &BY_MEMORY };
+        let (mut plan, mut shards) = (Plan::default(), planner.shards());
+        if shards.len() != layout.len() {
+            bail!(
+                "the old cluster has {} shards, and the new one {}; they must be equal",
+                layout.len(),
+                shards.len()
+            );
+        }
+        for address in shards.iter().map(|shard| &shard.primary().address) {
+            let mut node = worker.connect(address)?;
+            ensure!(node.status()?.is_some(), "{address} is no node of Tanist");
+            ensure!(
+                self.discard_data || is_empty(&mut node)?,
+                "{address} has keys; --discard-data deletes them"
+            );
+        }
+        for (to, wanted) in shards.iter().zip(layout) {
+            for from in
+                shards.iter().filter(|from| from.primary() != to.primary() && from.slots.overlaps(wanted))
+            {
+                let slots = from.slots.intersection(wanted);
+                let (from, to) = (from.primary().clone(), to.primary().clone());
+                plan.steps.push(Step::Move { from, to, amount: format!("{} slots", slots.len()), slots });
+            }
+        }
+        shards.iter_mut().zip(layout).for_each(|(shard, slots)| shard.slots = slots.clone());
+        plan.conclude(&shards, |slots| format!("{} slots", slots.len()));
+        Ok(plan)
+    }
+}

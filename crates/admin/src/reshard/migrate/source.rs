@@ -1,0 +1,124 @@
+//! The old cluster of a migration, and the end of its writes.
+
+use std::time::Duration;
+
+use anyhow::{Context, Result, bail, ensure};
+
+use crate::client::{Client, Fields};
+use crate::cluster::{Cluster, Listed, Map};
+use crate::output::print_stderr;
+
+/// A primary refuses all writes with this value of `min-replicas-to-write`. A pause would only delay them, and they would be
+/// acknowledged when it ends.
+const UNREACHABLE: &str = "1000000";
+const MIN_REPLICAS: &str = "min-replicas-to-write";
+/// With 0, the other directive has no effect.
+const MAX_LAG: &str = "min-replicas-max-lag";
+/// Time limit of a reply. A primary may be forking.
+const REPLY_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// A cluster that serves all slots.
+pub(super) struct Source {
+    cluster: Cluster,
+    pub(super) map: Map,
+    /// The address of each node whose writes were ended, with its former values of the two directives.
+    closed: Vec<(String, [String; 2])>,
+}
+
+/// Returns the number of keys in each database, from the fields of `INFO`.
+pub(super) fn key_counts(info: &Fields) -> Vec<String> {
+    let count = |(db, line): (&String, &String)| {
+        let keys = line.split(',').next()?.strip_prefix("keys=")?;
+        (db.starts_with("db") && keys != "0").then(|| format!("{keys} in {db}"))
+    };
+    info.iter().filter_map(count).collect()
+}
+
+impl Source {
+    pub(super) fn find(cluster: Cluster) -> Result<Source> {
+        let mut source = Source { cluster, map: Map::default(), closed: Vec::new() };
+        source.map = source.steady_map()?;
+        for node in source.map.nodes() {
+            let address = &node.address;
+            match &*source.connect(address)?.setting(MIN_REPLICAS)? {
+                "" => bail!("{address} refuses CONFIG, which is needed to end its writes"),
+                UNREACHABLE => bail!(
+                    "a migration has ended the writes of {address} already, so the new cluster may have later ones. To \
+                     return to the old cluster, send `CONFIG SET {MIN_REPLICAS} 0` to all of its nodes"
+                ),
+                _ => {}
+            }
+        }
+        Ok(source)
+    }
+
+    fn steady_map(&mut self) -> Result<Map> {
+        let survey = self.cluster.survey()?;
+        let open = survey.open_slots().next();
+        match survey.disagreement().or_else(|| survey.motion()).or(open) {
+            Some(why) => bail!("in the old cluster, {why}"),
+            None => Ok(survey.map),
+        }
+    }
+
+    /// Fails unless the same primaries still have the same slots.
+    pub(super) fn require_unchanged(&mut self) -> Result<()> {
+        let is_same = self.steady_map()?.agrees_with(&self.map);
+        ensure!(is_same, "the nodes, roles or slots of the old cluster have changed");
+        Ok(())
+    }
+
+    pub(super) fn connect(&self, address: &str) -> Result<Client> {
+        let client = self.cluster.account.connect(address)?;
+        client.set_timeout(Some(REPLY_TIMEOUT))?;
+        Ok(client)
+    }
+
+    /// Returns the `INFO` of a primary.
+    pub(super) fn info(&self, primary: &Listed) -> Result<Fields> {
+        self.connect(&primary.address)?.info("default").with_context(|| primary.address.clone())
+    }
+
+    /// Makes all nodes refuse writes, the replicas first, so that no failover resumes them.
+    pub(super) fn close(&mut self) -> Result<()> {
+        let mut nodes: Vec<&Listed> = self.map.nodes().iter().collect();
+        nodes.sort_by_key(|node| node.primary.is_none());
+        for Listed { address, .. } in nodes {
+            let mut node = self.connect(address)?;
+            let [replicas, lag] = [node.setting(MIN_REPLICAS)?, node.setting(MAX_LAG)?];
+            let values = [UNREACHABLE.to_owned(), if lag == "0" { "10".to_owned() } else { lag.clone() }];
+            self.closed.push((address.clone(), [replicas, lag]));
+            set(&mut node, &values).with_context(|| format!("cannot end the writes of {address}"))?;
+        }
+        Ok(())
+    }
+
+    /// Fails if a node accepts writes again, as after a restart.
+    pub(super) fn require_closed(&self) -> Result<()> {
+        for (address, _) in &self.closed {
+            ensure!(
+                self.connect(address)?.setting(MIN_REPLICAS)? == UNREACHABLE,
+                "{address} accepts writes again"
+            );
+        }
+        Ok(())
+    }
+
+    /// Undoes [`Source::close`].
+    pub(super) fn reopen(&mut self) {
+        for (address, values) in std::mem::take(&mut self.closed) {
+            if let Err(why) = self.connect(&address).and_then(|mut node| set(&mut node, &values)) {
+                let remedy = format!("CONFIG SET {MIN_REPLICAS} {}", values[0]);
+                print_stderr(format_args!(
+                    "warning: {address} may refuse writes until it gets `{remedy}`: {why:#}"
+                ));
+            }
+        }
+    }
+}
+
+fn set(node: &mut Client, [replicas, lag]: &[String; 2]) -> Result<()> {
+    node.request(&["CONFIG", "SET", MAX_LAG, lag])?;
+    node.request(&["CONFIG", "SET", MIN_REPLICAS, replicas])?;
+    Ok(())
+}

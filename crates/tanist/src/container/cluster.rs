@@ -1,0 +1,75 @@
+//! A container whose description has shards: the options of its node, and the thread with which the first node makes the
+//! cluster match that description.
+
+use std::net::IpAddr;
+use std::thread::sleep;
+use std::time::Duration;
+
+use anyhow::{Context, Result, ensure};
+use tanist_admin::account::Account;
+use tanist_admin::environment::Group;
+use tanist_admin::reshard::Convergence;
+use tanist_config::ServerConfig;
+use tanist_text::lossless;
+use tanist_topology::{Configuration, Endpoint, SYNC_ALWAYS};
+
+use super::steward::Obstacle;
+
+/// Pause after an attempt that has failed, and after one that has found nothing to do.
+const RETRY: Duration = Duration::from_millis(500);
+const REST: Duration = Duration::from_secs(3);
+
+/// Adds the directives of a node on this host. `own` is its configuration without them.
+pub(super) fn configure(group: &Group, host: &str, own: &ServerConfig, config: &mut Configuration) {
+    config.set("cluster-enabled", "yes");
+    // The others try the name when all addresses have changed.
+    let kind = if host.parse::<IpAddr>().is_ok() { "ip" } else { "hostname" };
+    config.set(&format!("cluster-announce-{kind}"), host);
+    if group.tls.is_some() {
+        config.set("tls-cluster", "yes");
+    }
+    if let Some(ms) = group.silent_after_default {
+        config.set("cluster-silent-after", ms.to_string());
+    }
+    if group.topology.quorum_commit {
+        config.line(SYNC_ALWAYS);
+        // Any other node has the setting in its files, or would take itself for one that has lost them.
+        if !lossless::path(&own.dir).join(lossless::path(&own.cluster_config_file)).exists() {
+            config.set("quorum-commit", "yes");
+        }
+    }
+}
+
+/// Keeps a cluster as it is described. Only the first node of the description acts, so that no two plans interfere.
+pub(super) struct Keeper {
+    pub(super) this: Endpoint,
+    pub(super) account: Account,
+    pub(super) group: Group,
+}
+
+impl Keeper {
+    pub(super) fn run(self) {
+        let (mut convergence, mut obstacle) = (Convergence::new(self.account.clone()), Obstacle::default());
+        let mut pause = RETRY;
+        loop {
+            sleep(pause);
+            let result = self.advance(&mut convergence);
+            pause = match result {
+                Ok(true) => Duration::ZERO,
+                Ok(false) => REST,
+                Err(_) => RETRY,
+            };
+            obstacle
+                .note(result.map(drop).context("The cluster cannot be made to match its description yet"));
+        }
+    }
+
+    fn advance(&self, convergence: &mut Convergence) -> Result<bool> {
+        let wanted = self.group.current_topology()?;
+        ensure!(wanted.shards > 0, "the description has no shards");
+        if !wanted.nodes.first().is_some_and(|first| first.is(&self.this)) {
+            return Ok(false);
+        }
+        convergence.advance(&wanted, |step| tracing::info!("Changing the cluster: {step}"))
+    }
+}
