@@ -69,7 +69,11 @@ CASES = [
         },
         ["requiredDuringScheduling", "emptyDir", "\n    maxmemory-policy allkeys-lru\n", "--metrics-port 9122"],
     ),
-    ({"metrics": None, "masterService": None, "pdb": None}, []),
+    ({"metrics": None, "masterService": None, "pdb": None, "cluster": None}, []),
+    (
+        {"cluster": {"enabled": True, "shards": 4, "replicas": 0}, "tls": {"enabled": True, "existingSecret": "own"}},
+        ["\n  replicas: 4\n", "\n    shards 4\n", "\n    node r-tanist-3.", "endpoint-type hostname", "kind: Job"],
+    ),
     # Values that YAML reads as numbers or booleans where Kubernetes needs text, and forms of other charts.
     (
         {
@@ -127,6 +131,7 @@ REFUSED = [
     ({"sentinel": {"downAfterMilliseconds": "5s"}}, "sentinel.downAfterMilliseconds must be a whole number"),
     ({"tls": {"enabled": "later"}}, "tls.enabled must be true or false"),
     ({"replica": {"persistence": None}}, "replica.persistence is missing"),
+    ({"cluster": {"enabled": True, "shards": 0}}, "cluster.shards must be at least 1"),
     ({"quorumCommit": "maybe"}, "quorumCommit must be true or false"),
     ({"sentinel": {"masterSet": "my master"}}, "sentinel.masterSet must be a name"),
 ]
@@ -137,6 +142,7 @@ SWITCHES = [
     "auth.sentinel",
     "tls.enabled",
     "quorumCommit",
+    "cluster.enabled",
     "replica.persistence.enabled",
     "masterService.enabled",
     "pdb.create",
@@ -161,6 +167,7 @@ class Api(http.server.BaseHTTPRequestHandler):
         sets = {"name": "statefulsets", "kind": "StatefulSet", "namespaced": True, "verbs": ["get"]}
         core = [sets | {"name": f"{kind.lower()}s", "kind": kind} for kind in ("ConfigMap", "Service")]
         running = {"apiVersion": "apps/v1", "kind": "StatefulSet", "spec": {"replicas": self.replicas}}
+        running["spec"]["template"] = {"spec": {"containers": [{"name": "redis"}, {"name": "sentinel"}]}}
         replies = {
             "/version": {"major": "1", "minor": "37", "gitVersion": "v1.37.0"},
             "/api": {"versions": ["v1"]},
@@ -180,7 +187,7 @@ class Api(http.server.BaseHTTPRequestHandler):
 
 
 def check_scaling():
-    """An upgrade must not remove the majority of quorum commit."""
+    """An upgrade must not remove the majority of quorum commit, nor turn a group into a cluster."""
     with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Api) as server, tempfile.NamedTemporaryFile() as empty:
         threading.Thread(target=server.serve_forever, daemon=True).start()
         cluster = [f"--kubeconfig={empty.name}", f"--kube-apiserver=http://127.0.0.1:{server.server_port}", "--namespace=default"]
@@ -190,6 +197,7 @@ def check_scaling():
                 values = {"quorumCommit": True, "auth": {"enabled": False}, "pdb": None, "replica": {"replicaCount": count}}
                 text = helm(*template, values=values, fails=count < minimum)
                 assert count == minimum or f"must be at least {minimum} " in text, text
+        assert "cannot change" in helm(*template, values={"cluster": {"enabled": True}, "auth": {"enabled": False}}, fails=True)
         server.shutdown()
 
 

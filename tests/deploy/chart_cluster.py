@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Installs the Helm chart in a Kubernetes cluster, and does what operators do there, while clients write.
 
-Usage: chart_cluster.py ARCHIVE    # the release archive of `cargo xtask package`
+Usage: chart_cluster.py ARCHIVE [--shards]    # the release archive of `cargo xtask package`; --shards tests cluster mode
 
 No acknowledged write may be lost. The longest time without one is printed. See hosts.py and kubernetes.py for what the test
 needs.
@@ -159,6 +159,26 @@ def operate(release, install, scale):
     release.check()
 
 
+def shard(cluster, program, install, reshard):
+    """Installs a cluster, lets it grow and shrink, and restarts its pods at new addresses."""
+    release, keys = Release(cluster, program, install), [f"key-{number}" for number in range(50)]
+
+    def check(count):
+        wait(f"{count} shards", lambda: len(watch.shards(program, "tanist:6379", release.password)) == count)
+        assert [release.redis("-c", "GET", key, host="tanist") for key in keys] == keys
+
+    watch.shards(program, "tanist:6379", release.password)
+    assert [release.redis("-c", "SET", key, key, host="tanist") for key in keys] == ["OK"] * len(keys)
+    for count in (4, 2):
+        command = reshard.replace("shards=4", f"shards={count}")
+        subprocess.run(["bash", "-eu", "-c", command], check=True, cwd=ROOT, stdout=subprocess.DEVNULL)
+        release.settle()
+        check(count)
+    cluster.kubectl("delete", "pod", *PODS[:4], "--timeout=60s", check=False)
+    release.settle()
+    check(2)
+
+
 def main():
     lacks = kubernetes.missing()
     if lacks:
@@ -177,10 +197,13 @@ def main():
         images = [image.build(archive, directory, NAME), image.pause(directory)]
         with kubernetes.Cluster(directory / "cluster") as cluster:
             cluster.load(images)
-            cluster.volumes(len(PODS))
-            release = Release(cluster, directory / "tanist", install)
-            operate(release, install, scale)
-            encrypt(release, directory, change_to_tls)
+            cluster.volumes(8)
+            if "--shards" in sys.argv:
+                shard(cluster, directory / "tanist", *Page("start/cluster.md").blocks("In Kubernetes", 2))
+            else:
+                release = Release(cluster, directory / "tanist", install)
+                operate(release, install, scale)
+                encrypt(release, directory, change_to_tls)
     print("1 passed, 0 failed")
 
 

@@ -14,10 +14,12 @@ import subprocess
 import sys
 import tempfile
 import time
+import types
 
 from chart_tools import require_tools
 from hosts import TIMEOUT, isolate
 from lab import TARGET, watch
+from lab.cluster import Client
 from lab.processes import wait
 from pods import DOMAIN, Release, System, host_name
 
@@ -173,11 +175,48 @@ def existing_group(program, system, directory):
     return release
 
 
+def sharded(program, system, directory):
+    """A cluster, which gets quorum commit in its first upgrade."""
+    release = Release(system, directory, COMMON | {"cluster.enabled": True, "cluster.shards": 2, "replica.drainSeconds": 0})
+    nodes = [types.SimpleNamespace(host=f"10.0.0.{number + 1}") for number in range(4)]
+    client, keys = Client(nodes), []
+
+    def settle(what, count, size):
+        start = time.monotonic()
+        release.settle()
+
+        def has_shape():
+            shards = watch.shards(program, f"{host_name(0)}:6379", PASSWORD)
+            slots = [sum(last - first + 1 for first, last in shard["slots"]) for shard in shards]
+            assert all(bool(shard["quorum"]) == bool(release.values.get("quorumCommit")) for shard in shards), shards
+            return [len(shard["nodes"]) for shard in shards] == [size] * count and min(slots) * count > 15000
+
+        wait(f"{count} shards", has_shape, TIMEOUT, interval=0.5)
+        client.links.clear()
+        assert [client.call("GET", key) for key in keys] == keys, what
+        keys.extend(new := [f"{what} {number}" for number in range(200)])
+        assert [client.call("SET", key, key) for key in new] == ["OK"] * len(new)
+        print(f"{what}: {time.monotonic() - start:.0f} s", flush=True)
+
+    settle("create a cluster", 2, 2)
+    release.render({"cluster.shards": 3, "quorumCommit": True})
+    settle("from two to three shards", 3, 2)
+    release.delete([0], kill=True, with_volumes=True)
+    settle("lose the first pod and its volume", 3, 2)
+    release.delete(release.pods, kill=True)
+    settle("kill all pods", 3, 2)
+    release.render({"cluster.shards": 2})
+    settle("from three to two shards", 2, 2)
+    release.render({"cluster.replicas": 2})
+    settle("a second replica in each shard, on the old volumes", 2, 3)
+    return release
+
+
 def main():
     require_tools()
     program = pathlib.Path(sys.argv[1]).resolve()
     isolate()
-    scenarios = {scenario.__name__: scenario for scenario in (new_group, small_group, grown_group, existing_group)}
+    scenarios = {scenario.__name__: scenario for scenario in (new_group, small_group, grown_group, existing_group, sharded)}
     names = sys.argv[2:] or list(scenarios)
     directory = pathlib.Path(tempfile.mkdtemp(prefix="pods-", dir=TARGET))
     print(f"after a failure, the logs and volumes stay in {directory}", flush=True)

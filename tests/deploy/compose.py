@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Runs the Compose file as documented, with a Docker engine of its own in the namespaces of the test.
+"""Runs the Compose files as documented, with a Docker engine of its own in the namespaces of the test.
 
     tests/deploy/compose.py target/dist/tanist-0.1.0-linux-x86_64.tar.gz
 
@@ -20,6 +20,7 @@ from lab import ROOT, TARGET
 from lab.processes import start, wait
 
 COMPOSE = "docker compose -f deploy/docker/compose.yaml"
+CLUSTER = "docker compose -f deploy/docker/compose-cluster.yaml"
 
 
 def run(command, check=True):
@@ -39,7 +40,8 @@ def engine(directory):
         assert daemon.poll() is None, (directory / "log").read_text()
         yield
     finally:
-        run(f"{COMPOSE} down --timeout 0", check=False)
+        for compose in (COMPOSE, CLUSTER):
+            run(f"{compose} down --timeout 0", check=False)
         daemon.terminate()
         daemon.wait()
 
@@ -57,6 +59,23 @@ def operate(up):
     wait("the data", lambda: run("redis-cli MGET first second", check=False).split() == ["1", "2"], timeout=30)
 
 
+def operate_cluster(up):
+    """Starts the cluster, kills a node, and starts all again from their volumes, at other addresses."""
+    keys = "abcdef"
+
+    def has_keys():
+        return [run(f"{CLUSTER} exec -T node-2 redis-cli -c GET {key}", check=False) for key in keys] == list(keys)
+
+    run(up)
+    run(f"{CLUSTER} exec -T node-2 tanist status --cluster node-2 --wait 60")
+    assert [run(f"redis-cli -c SET {key} {key}") for key in keys] == ["OK"] * len(keys)
+    run(f"{CLUSTER} kill node-1")
+    wait("a new primary", has_keys, timeout=30)
+    run(f"{CLUSTER} down")
+    run(up)
+    wait("the data", has_keys, timeout=30)
+
+
 def main():
     if not shutil.which("dockerd") or not run("docker compose version", check=False):
         sys.exit(print("skipped: the test needs dockerd and docker compose"))
@@ -68,7 +87,9 @@ def main():
         size = int(run("docker image inspect --format '{{.Size}}' tanist"))
         print(f"the image has {size / 1e6:.1f} MB")
         operate(up)
-    print("1 passed, 0 failed")
+        run(f"{COMPOSE} down")
+        operate_cluster(Page("start/cluster.md").blocks("With Docker Compose", 1)[0])
+    print("2 passed, 0 failed")
 
 
 main()

@@ -19,15 +19,16 @@ import subprocess
 import sys
 import tempfile
 
+from cluster_hosts import cluster_hosts
 from group import Group, Kind
 from hosts import INSIDE, Hosts, Page, isolate
 from procedures import late_hosts, maintenance, replace_valkey
 
 OLD_VERSION = "0.0.9"
 # The longest ones come first.
-COVERING = ["maintenance+quorum+tls+named", "maintenance", "valkey+quorum+named", "late+quorum", "single"]
+COVERING = ["maintenance+quorum+tls+named", "maintenance", "valkey+quorum+named", "late+quorum", "cluster", "single"]
 OTHERS = ["maintenance+quorum+named", "maintenance+tls+named", "maintenance+named", "valkey+quorum+tls+named", "valkey+tls",
-          "valkey+named", "late"]
+          "valkey+named", "late", "cluster+tls"]
 
 
 def old_package(package, program, directory):
@@ -80,7 +81,7 @@ def run_case(case, package, earlier):
     with tempfile.TemporaryDirectory() as name:
         directory = pathlib.Path(name)
         subprocess.run(["dpkg-deb", "--extract", package, directory / "new"], check=True)
-        with Hosts({"single": 2, "valkey": 3, "maintenance": 4, "late": 5}[scenario]) as hosts:
+        with Hosts({"single": 2, "valkey": 3, "maintenance": 4, "late": 5, "cluster": 6}[scenario]) as hosts:
             if scenario == "single":
                 [archive] = package.parent.glob("tanist-*.tar.gz")
                 single_nodes(hosts, package, archive)
@@ -88,6 +89,8 @@ def run_case(case, package, earlier):
             group = Group(hosts, kind, package, directory)
             if scenario == "valkey":
                 replace_valkey(group)
+            elif scenario == "cluster":
+                cluster_hosts(group)
             elif scenario == "late":
                 late_hosts(group)
             else:

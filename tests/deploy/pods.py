@@ -7,6 +7,7 @@ and its name resolves only while it exists. Unlike in Kubernetes, a pod keeps it
 import base64
 import concurrent.futures
 import json
+import os
 import shlex
 import shutil
 import subprocess
@@ -16,7 +17,7 @@ from hosts import TIMEOUT, ip, overlay
 from lab.processes import start, wait
 
 DOMAIN = "tanist-headless.default.svc.cluster.local"
-MAX_PODS = 5
+MAX_PODS = 6
 
 
 def side_by_side(function, items):
@@ -32,7 +33,7 @@ class System:
     """The image, the networks and the names that all pods share."""
 
     def __init__(self, directory, program):
-        self.root = overlay(directory, "image")
+        self.root, self.program = overlay(directory, "image"), program
         (self.root / "etc/nsswitch.conf").write_text("hosts: files\n")
         (self.root / "usr/bin/tanist").touch()
         self.names = self.root / "etc/hosts"
@@ -60,6 +61,7 @@ class Pod:
 
     def __init__(self, release, number):
         self.name, self.template = f"tanist-{number}", release.template()
+        self.host = f"host-{number % 3}"
         self.root, self.directory = release.system.root, release.directory / self.name
         self.volume = release.volume(number)
         self.volume.mkdir(exist_ok=True)
@@ -98,6 +100,7 @@ class Pod:
             lines.append(["mount", "--bind", source, target])
         values = {each["name"]: each.get("value", self.name) for each in container["env"]}
         variables = [f"{name}={value.replace('$(POD_NAME)', self.name)}" for name, value in values.items()]
+        words = [word.replace("$(NODE_NAME)", self.host) for word in words]
         directory = "/data" if any(mount["name"] == "data" for mount in container["volumeMounts"]) else "/"
         lines.append(["exec", "chroot", self.root, "env", "-i", "-C", directory, "PATH=/usr/bin", *variables, *words])
         return ["ip", "netns", "exec", self.name, "sh", "-ec", "\n".join(shlex.join(map(str, line)) for line in lines)]
@@ -180,8 +183,21 @@ class Release:
     def await_ready(self):
         wait("ready pods", lambda: all(pod.is_ready() for pod in self.pods.values()), TIMEOUT, interval=0.5)
 
+    def run_hooks(self):
+        """Does what Helm does before it changes a cluster. The job runs on this host."""
+        for pod in self.pods.values():
+            pod.project(self)
+        [job] = self.objects["Job", "tanist-reshard"]["spec"]["template"]["spec"]["containers"]
+        file = self.directory / "topology.conf"
+        file.write_text(self.objects["ConfigMap", "tanist-cluster"]["data"]["topology.conf"])
+        variables = {**os.environ, "TANIST_TOPOLOGY": str(file), "TANIST_PASSWORD": self.values["auth.password"]}
+        command = [self.system.program, *job["args"][1:]]
+        subprocess.run(command, env=variables, check=True, stdout=subprocess.DEVNULL, timeout=TIMEOUT)
+
     def settle(self):
         """Does what the controller does with `podManagementPolicy: Parallel`. Running pods receive their files last."""
+        if self.values.get("cluster.enabled"):
+            self.run_hooks()
         self.create([number for number in range(self.count) if number not in self.pods])
         self.delete(number for number in self.pods if number >= self.count)
         for number in sorted(self.pods, reverse=True):

@@ -1,7 +1,7 @@
 """Code that all Python tests share. Each directory of scripts has a link to this package, so a script needs no setup.
 
-`resp` is the client, `processes` starts servers, `group` builds a group of them, `prometheus` observes it, and `watch`
-checks for lost writes.
+`resp` is the client, `processes` starts servers, `group` and `cluster` build on them, `prometheus` observes a group, and
+`watch` checks for lost writes.
 """
 
 import os

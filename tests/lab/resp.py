@@ -11,8 +11,8 @@ class Link:
     A read fails after `timeout` seconds. With `on_timeout`, it calls that with the seconds so far instead, and continues.
     """
 
-    def __init__(self, port, timeout=20, on_timeout=None):
-        self.sock = socket.create_connection(("127.0.0.1", port), timeout=20)
+    def __init__(self, port, timeout=20, on_timeout=None, host="127.0.0.1"):
+        self.sock = socket.create_connection((host, port), timeout=20)
         self.sock.settimeout(timeout)
         self.on_timeout, self.buf, self.ended = on_timeout, bytearray(), False
 

@@ -10,11 +10,20 @@ import time
 
 def status(program, sentinel, password):
     """Waits until the group is healthy, and returns its state."""
-    command = [program, "status", "--json", "--wait", "60", "--sentinel", sentinel]
+    return groups(program, "--sentinel", sentinel, password)[0]
+
+
+def shards(program, node, password):
+    """Waits until the cluster is healthy, and returns the state of each shard."""
+    return groups(program, "--cluster", node, password)
+
+
+def groups(program, option, address, password):
+    command = [program, "status", "--json", "--wait", "60", option, address]
     environment = {**os.environ, "REDISCLI_AUTH": password}
     result = subprocess.run(command, env=environment, text=True, stdout=subprocess.PIPE)
     assert result.returncode == 0, result.stdout
-    return json.loads(result.stdout)["groups"][0]
+    return json.loads(result.stdout)["groups"]
 
 
 @contextlib.contextmanager

@@ -34,6 +34,16 @@ tls:
 # converts a running one. Setting it back does not turn quorum commit off; see docs/operate/quorum-commit.md
 quorumCommit: false
 
+# A cluster of shards instead of one group. It has no sentinels and no proxy, and replica.replicaCount has no effect
+cluster:
+  enabled: false
+  # A change of these two numbers moves slots and replicas while the cluster runs
+  shards: 3
+  # In each shard, besides its primary
+  replicas: 1
+  # Time without replies that counts as a failure. Heartbeats detect a lost pod after 300 ms, and a crash at once
+  nodeTimeoutMilliseconds: 5000
+
 # Directives for all data nodes
 commonConfiguration: |-
   appendonly yes

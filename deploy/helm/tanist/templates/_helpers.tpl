@@ -82,6 +82,52 @@ Not empty if a switch is on. Takes a list of the chart's context and the name of
 {{- end }}
 {{- end }}
 
+{{/* Not empty if the pods form a cluster. */}}
+{{- define "tanist.isCluster" -}}
+{{ include "tanist.on" (list $ "cluster.enabled") }}
+{{- end }}
+
+{{/* A number below `cluster`. Takes a list of the chart's context, its name and its default, which --reuse-values leaves unset. */}}
+{{- define "tanist.ofCluster" -}}
+{{- $name := index . 1 }}
+{{- include "tanist.number" (list (print "cluster." $name) (include "tanist.text" (get (first .).Values.cluster $name) | default (last .))) }}
+{{- end }}
+
+{{/* The number of pods. */}}
+{{- define "tanist.count" -}}
+{{- if include "tanist.isCluster" . }}
+{{- mul (include "tanist.ofCluster" (list $ "shards" 3)) (add1 (include "tanist.ofCluster" (list $ "replicas" 1))) }}
+{{- else }}
+{{- include "tanist.number" (list "replica.replicaCount" .Values.replica.replicaCount) }}
+{{- end }}
+{{- end }}
+
+{{/* The settings of a pod that are about its image, its user and its hosts. */}}
+{{- define "tanist.pod" -}}
+automountServiceAccountToken: false
+enableServiceLinks: false
+{{- with .Values.image.pullSecrets }}
+imagePullSecrets:
+  {{- range . }}
+  - name: {{ if kindIs "map" . }}{{ include "tanist.string" .name }}{{ else }}{{ include "tanist.string" . }}{{ end }}
+  {{- end }}
+{{- end }}
+securityContext:
+  runAsNonRoot: true
+  runAsUser: 999
+  runAsGroup: 999
+  fsGroup: 999
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile:
+    type: RuntimeDefault
+{{- with .Values.replica.nodeSelector }}
+nodeSelector: {{- include "tanist.strings" . | nindent 2 }}
+{{- end }}
+{{- with .Values.replica.tolerations }}
+tolerations: {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- end }}
+
 {{/* Domain of the pods' host names, by which all members know each other. */}}
 {{- define "tanist.domain" -}}
 {{ include "tanist.name" . }}-headless.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
@@ -108,10 +154,19 @@ env:
         fieldPath: metadata.name
   - name: TANIST_HOST
     value: $(POD_NAME).{{ include "tanist.domain" . }}
+  {{- if include "tanist.isCluster" . }}
+  - name: NODE_NAME
+    valueFrom:
+      fieldRef:
+        fieldPath: spec.nodeName
+  - name: TANIST_TOPOLOGY
+    value: /etc/tanist/nodes/topology.conf
+  {{- else }}
   - name: TANIST_TOPOLOGY
     value: /etc/tanist/topology.conf
   - name: TANIST_ALL_NODES_FILE
     value: /etc/tanist/nodes/all
+  {{- end }}
   - name: TANIST_SILENT_AFTER_DEFAULT
     value: "300"
   - name: TANIST_DRAIN_SECONDS
@@ -128,7 +183,15 @@ env:
     value: {{ get (dict "true" "yes" "false" "no" "no" "no" "optional" "optional") (toString .authClients) | default "yes" | quote }}
   {{- end }}
   {{- end }}
-  {{- if include "tanist.on" (list $ "auth.enabled") }}
+  {{- if and .isHook (include "tanist.on" (list $ "auth.enabled")) }}
+  {{- /* A hook can run before the secret exists. */}}
+  - name: TANIST_PASSWORD
+    valueFrom:
+      secretKeyRef:
+        name: {{ include "tanist.secret" . | quote }}
+        key: {{ include "tanist.passwordKey" . | quote }}
+        optional: true
+  {{- else if include "tanist.on" (list $ "auth.enabled") }}
   - name: TANIST_PASSWORD_FILE
     value: /etc/tanist/secret/password
   {{- if include "tanist.on" (list $ "auth.sentinel") }}
@@ -139,13 +202,15 @@ env:
 {{- end }}
 
 {{- define "tanist.mounts" -}}
+{{- if not (include "tanist.isCluster" .) -}}
 - name: config
   mountPath: /etc/tanist/topology.conf
   subPath: topology.conf
+{{ end -}}
 - name: nodes
   mountPath: /etc/tanist/nodes
   readOnly: true
-{{- if include "tanist.on" (list $ "auth.enabled") }}
+{{- if and (not .isHook) (include "tanist.on" (list $ "auth.enabled")) }}
 - name: secret
   mountPath: /etc/tanist/secret
   readOnly: true

@@ -4,6 +4,7 @@ metadata:
   name: {{ include "tanist.name" . }}
   labels: {{- include "tanist.labels" . | nindent 4 }}
 data:
+  {{- if not (include "tanist.isCluster" .) }}
   topology.conf: |
     {{- $group := include "tanist.text" .Values.sentinel.masterSet }}
     {{- if not (regexMatch `^[!$-&(-+\--\[\]-~]+$` $group) }}
@@ -28,8 +29,20 @@ data:
     node-directive tls-auto-reload-interval 60
     sentinel-directive tls-auto-reload-interval 60
     {{- end }}
+  {{- end }}
   tanist.conf: |
     dir /data
+    {{- if include "tanist.isCluster" . }}
+    cluster-node-timeout {{ include "tanist.ofCluster" (list $ "nodeTimeoutMilliseconds" 5000) }}
+    {{- if include "tanist.on" (list $ "quorumCommit") }}
+    appendfsync always
+    {{- end }}
+    {{- if include "tanist.on" (list $ "tls.enabled") }}
+    # Certificates are for the names of the pods.
+    cluster-preferred-endpoint-type hostname
+    tls-auto-reload-interval 60
+    {{- end }}
+    {{- end }}
     {{- if include "tanist.on" (list $ "metrics.enabled") }}
     metrics-port 9121
     {{- end }}

@@ -1,3 +1,4 @@
+{{- if not (include "tanist.isCluster" .) }}
 {{- $name := include "tanist.name" . }}
 {{- $count := include "tanist.number" (list "replica.replicaCount" .Values.replica.replicaCount) | int }}
 {{- if include "tanist.on" (list $ "quorumCommit") }}
@@ -19,3 +20,4 @@ data:
     {{- range $i := until $count }}
     {{ $name }}-{{ $i }}.{{ include "tanist.domain" $ }}
     {{- end }}
+{{- end }}

@@ -13,5 +13,7 @@ spec:
     matchLabels: {{- include "tanist.selector" . | nindent 6 }}
   podMetricsEndpoints:
     - port: metrics
+    {{- if not (include "tanist.isCluster" .) }}
     - port: sentinel-metric
+    {{- end }}
 {{- end }}

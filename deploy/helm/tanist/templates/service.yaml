@@ -1,5 +1,6 @@
 {{- $name := include "tanist.name" . }}
-# The sentinels, and any data node for reads.
+{{- $isCluster := include "tanist.isCluster" . }}
+# The sentinels, and any data node for reads or for the map of a cluster.
 apiVersion: v1
 kind: Service
 metadata:
@@ -15,9 +16,11 @@ spec:
     - name: tcp-redis
       port: {{ .Values.service.ports.redis }}
       targetPort: redis
+    {{- if not $isCluster }}
     - name: tcp-sentinel
       port: {{ .Values.service.ports.sentinel }}
       targetPort: sentinel
+    {{- end }}
 ---
 # Host names of the pods. They have to resolve before a pod is ready.
 apiVersion: v1
@@ -33,10 +36,16 @@ spec:
     - name: tcp-redis
       port: 6379
       targetPort: redis
+    {{- if $isCluster }}
+    - name: tcp-bus
+      port: 16379
+      targetPort: bus
+    {{- else }}
     - name: tcp-sentinel
       port: 26379
       targetPort: sentinel
-{{- if include "tanist.on" (list $ "masterService.enabled") }}
+    {{- end }}
+{{- if and (not $isCluster) (include "tanist.on" (list $ "masterService.enabled")) }}
 ---
 # The primary.
 apiVersion: v1

@@ -1,4 +1,12 @@
 {{- $name := include "tanist.name" . }}
+{{- $isCluster := include "tanist.isCluster" . }}
+{{- with dig "spec" "template" "spec" "containers" list (lookup "apps/v1" "StatefulSet" .Release.Namespace $name) }}
+{{- $hasSentinel := false }}
+{{- range . }}{{ if eq .name "sentinel" }}{{ $hasSentinel = true }}{{ end }}{{ end }}
+{{- if ne $hasSentinel (not $isCluster) }}
+{{- fail "cluster.enabled cannot change in an existing release. Keep its value, or install another release and move the data" }}
+{{- end }}
+{{- end }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -6,7 +14,7 @@ metadata:
   labels: {{- include "tanist.labels" . | nindent 4 }}
 spec:
   serviceName: {{ $name }}-headless
-  replicas: {{ include "tanist.number" (list "replica.replicaCount" .Values.replica.replicaCount) }}
+  replicas: {{ include "tanist.count" . }}
   # After a loss of all pods, the sentinels need a majority to choose the primary.
   podManagementPolicy: Parallel
   selector:
@@ -25,26 +33,11 @@ spec:
         {{- include "tanist.strings" . | nindent 8 }}
         {{- end }}
     spec:
-      automountServiceAccountToken: false
-      enableServiceLinks: false
+      {{- include "tanist.pod" . | nindent 6 }}
       terminationGracePeriodSeconds: {{ .Values.replica.terminationGracePeriodSeconds }}
       {{- with .Values.replica.priorityClassName }}
       priorityClassName: {{ include "tanist.string" . }}
       {{- end }}
-      {{- with .Values.image.pullSecrets }}
-      imagePullSecrets:
-        {{- range . }}
-        - name: {{ if kindIs "map" . }}{{ include "tanist.string" .name }}{{ else }}{{ include "tanist.string" . }}{{ end }}
-        {{- end }}
-      {{- end }}
-      securityContext:
-        runAsNonRoot: true
-        runAsUser: 999
-        runAsGroup: 999
-        fsGroup: 999
-        fsGroupChangePolicy: OnRootMismatch
-        seccompProfile:
-          type: RuntimeDefault
       {{- if .Values.replica.affinity }}
       affinity: {{- toYaml .Values.replica.affinity | nindent 8 }}
       {{- else if eq (toString .Values.replica.podAntiAffinityPreset) "hard" }}
@@ -67,19 +60,22 @@ spec:
       {{- with .Values.replica.topologySpreadConstraints }}
       topologySpreadConstraints: {{- toYaml . | nindent 8 }}
       {{- end }}
-      {{- with .Values.replica.nodeSelector }}
-      nodeSelector: {{- include "tanist.strings" . | nindent 8 }}
-      {{- end }}
-      {{- with .Values.replica.tolerations }}
-      tolerations: {{- toYaml . | nindent 8 }}
-      {{- end }}
       containers:
         - name: redis
           {{- include "tanist.container" . | nindent 10 }}
+          {{- if $isCluster }}
+          # The nodes of a shard are chosen from different zones, and so from different hosts of Kubernetes.
+          args: [tanist-server, /etc/tanist/tanist.conf, --availability-zone, $(NODE_NAME)]
+          {{- else }}
           args: [tanist-server, /etc/tanist/tanist.conf]
+          {{- end }}
           ports:
             - name: redis
               containerPort: 6379
+            {{- if $isCluster }}
+            - name: bus
+              containerPort: 16379
+            {{- end }}
             {{- if include "tanist.on" (list $ "metrics.enabled") }}
             - name: metrics
               containerPort: 9121
@@ -97,10 +93,12 @@ spec:
               command: [tanist, health, --ready]
             periodSeconds: 5
             timeoutSeconds: 5
+          {{- if not $isCluster }}
           lifecycle:
             preStop:
               exec:
                 command: [tanist, step-down]
+          {{- end }}
           resources: {{- toYaml .Values.replica.resources | nindent 12 }}
           volumeMounts:
             - name: data
@@ -109,6 +107,7 @@ spec:
               mountPath: /etc/tanist/tanist.conf
               subPath: tanist.conf
             {{- include "tanist.mounts" . | nindent 12 }}
+        {{- if not $isCluster }}
         - name: sentinel
           {{- include "tanist.container" . | nindent 10 }}
           # The file in /data stores the votes.
@@ -149,13 +148,14 @@ spec:
           volumeMounts:
             {{- include "tanist.mounts" . | nindent 12 }}
         {{- end }}
+        {{- end }}
       volumes:
         - name: config
           configMap:
             name: {{ $name }}
         - name: nodes
           configMap:
-            name: {{ $name }}-nodes
+            name: {{ $name }}-{{ if $isCluster }}cluster{{ else }}nodes{{ end }}
         {{- if include "tanist.on" (list $ "auth.enabled") }}
         - name: secret
           secret:

@@ -1,0 +1,56 @@
+{{- if include "tanist.isCluster" . }}
+{{- $name := include "tanist.name" . }}
+{{- $shards := include "tanist.ofCluster" (list $ "shards" 3) | int }}
+{{- if not $shards }}{{ fail "cluster.shards must be at least 1" }}{{ end }}
+# The first pod makes the cluster match this file. As a hook it changes before the StatefulSet, so the pods that are no longer
+# listed still run while their slots move.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ $name }}-cluster
+  labels: {{- include "tanist.labels" . | nindent 4 }}
+  annotations:
+    helm.sh/hook: pre-install,pre-upgrade,pre-rollback
+    helm.sh/hook-weight: "-1"
+data:
+  topology.conf: |
+    shards {{ $shards }}
+    {{- range $i := until (include "tanist.count" . | int) }}
+    node {{ $name }}-{{ $i }}.{{ include "tanist.domain" $ }}
+    {{- end }}
+    {{- if include "tanist.on" (list $ "quorumCommit") }}
+    quorum-commit yes
+    {{- end }}
+---
+{{- $hook := dict "Values" .Values "Release" .Release "Chart" .Chart "isHook" true }}
+# Holds an upgrade until those pods have left the cluster.
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: {{ $name }}-reshard
+  labels: {{- include "tanist.labels" . | nindent 4 }}
+  annotations:
+    helm.sh/hook: pre-upgrade,pre-rollback
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+spec:
+  template:
+    spec:
+      restartPolicy: Never
+      {{- include "tanist.pod" . | nindent 6 }}
+      containers:
+        - name: wait
+          {{- include "tanist.container" $hook | nindent 10 }}
+          args: [tanist, cluster, wait]
+          resources: {{- toYaml .Values.sentinel.resources | nindent 12 }}
+          volumeMounts:
+            {{- include "tanist.mounts" $hook | nindent 12 }}
+      volumes:
+        - name: nodes
+          configMap:
+            name: {{ $name }}-cluster
+        {{- if include "tanist.on" (list $ "tls.enabled") }}
+        - name: tls
+          secret:
+            secretName: {{ include "tanist.string" .Values.tls.existingSecret }}
+        {{- end }}
+{{- end }}
