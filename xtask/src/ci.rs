@@ -85,6 +85,9 @@ fn test_real_processes() -> Result<()> {
     maintenance.arg(&package).arg("--old").arg(released_binary()?);
     step("maintenance", &mut maintenance)?;
     step("pods of the chart", script("chart_pods.py").arg(&tanist))?;
+    for (name, file) in [("operators", "cluster_operators.py"), ("migration", "cluster_migration.py")] {
+        step(name, Command::new(root().join("tests/compat").join(file)).arg(&tanist))?;
+    }
     drills(&tanist)?;
     for (name, args) in [
         ("registers under faults", &["--seconds", "20"][..]),

@@ -1,0 +1,144 @@
+#!/usr/bin/env python3
+"""Replaces a cluster of Redis or Valkey by Tanist in both ways of the manual. The data must be equal afterwards.
+
+Usage: cluster_migration.py PROGRAM [SERVER]    # PROGRAM is `tanist`; SERVER is redis-server by default
+
+Needs root and redis-cli.
+"""
+
+import pathlib
+import signal
+import subprocess
+import sys
+import time
+
+from lab import TARGET
+from lab.cluster import TIMEOUT, Client, Node, await_agreement, connect, isolate, run, writing
+from lab.processes import Machine, wait
+
+LIBRARY = "#!lua name=lib\nredis.register_function('seven', function() return 7 end)"
+# The command that reads each type. A reply in which the order is free is sorted.
+READS = {"string": ["GET"], "list": ["LRANGE", 0, -1], "set": ["SMEMBERS"], "hash": ["HGETALL"],
+         "zset": ["ZRANGE", 0, -1, "WITHSCORES"], "stream": ["XRANGE", "-", "+"]}
+
+
+def fill(nodes, name):
+    """Writes small and large values of each type. Servers without expiring fields refuse that command."""
+    client = Client(nodes)
+    for size in (2, 2000):
+        numbers, key = list(range(size)), f"{name}:{size}"
+        client.call("SET", f"{key}:string", b"\0\xff\r\n" * size * 100, "EX", 9000)
+        for command in ("RPUSH", "SADD", "HSET", "ZADD"):
+            assert client.call(command, f"{key}:{command}", *numbers).isdigit()
+        client.call("HEXPIRE", f"{key}:HSET", 9000, "FIELDS", 1, 0)
+        client.call("SPOP", f"{key}:SADD")
+        client.call("XADD", f"{key}:stream", "*", *numbers)
+        client.call("XGROUP", "CREATE", f"{key}:stream", "group", 0)
+        client.call("XREADGROUP", "GROUP", "group", "reader", "STREAMS", f"{key}:stream", ">")
+        client.call("EVAL", "redis.call('INCR', KEYS[1]) redis.call('INCR', KEYS[1] .. 'b')", 1, f"{{{key}}}")
+
+
+def contents(nodes):
+    data = {}
+    for node in filter(Node.is_primary, nodes):
+        link = connect(node.host)
+        for key in link.call("KEYS", "*"):
+            kind = link.call("TYPE", key).decode()
+            value = link.call(READS[kind][0], key, *READS[kind][1:])
+            data[key] = [sorted(value) if kind in ("set", "hash") else value, link.call("PEXPIRETIME", key)]
+            if kind == "stream":
+                data[key].append(link.call("XPENDING", key, "group"))
+            if kind == "hash" and isinstance(expiry := link.call("HPEXPIRETIME", key, "FIELDS", 1, 0), list):
+                data[key] += [time for time in expiry if time != b"-1"]
+    return data
+
+
+def old_cluster(machine, server):
+    nodes = [Node(machine, [server]) for _ in range(6)]
+    run("redis-cli", "--cluster", "create", *nodes, "--cluster-replicas", 1, "--cluster-yes")
+    await_agreement(nodes)
+    ends = ["--cluster-from", nodes[0].id, "--cluster-to", nodes[2].id]
+    run("redis-cli", "--cluster", "reshard", nodes[0], *ends, "--cluster-slots", 5, "--cluster-yes")
+    await_agreement(nodes)
+    for node in nodes[:3]:
+        assert node.call("FUNCTION", "LOAD", LIBRARY) == "lib"
+    fill(nodes, "before")
+    return nodes
+
+
+def until_question(command):
+    """Starts the command, and accepts its plan. Returns it when it asks whether to end the writes."""
+    process = subprocess.Popen(list(map(str, command)), stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+    process.stdin.write(b"y\n")
+    process.stdin.flush()
+    output = b""
+    while b"End the writes" not in output:
+        output += (part := process.stdout.read1())
+        assert part, output.decode()
+    return process
+
+
+def require_end(process, status, text):
+    process.wait(TIMEOUT)
+    output = process.stdout.read().decode()
+    assert process.returncode == status and text in output, output
+
+
+def live(program, old, new):
+    command, client = [program, "cluster", "migrate", "--from", old[0], *new], Client(old)
+    assert "assign the slots" in run(*command, "--dry-run")
+    with writing(old, then=new):
+        interrupted = until_question(command)
+        interrupted.send_signal(signal.SIGINT)
+        require_end(interrupted, 2, "the old cluster continues")
+        assert "--discard-data deletes them" in run(*command, "--yes", status=2)
+        command.append("--discard-data")
+        failing = until_question(command)
+        next(filter(Node.is_primary, new)).stop()
+        require_end(failing, 2, "the old cluster continues")
+        next(node for node in new if node.process.poll() is not None).start()
+        assert client.call("SET", "deleted", 1) == "OK"
+        process = until_question(command)
+        fill(old, "during")
+        assert client.call("DEL", "deleted") == "1"
+        # The copy gets these changes when the key has expired by the clock.
+        process.send_signal(signal.SIGSTOP)
+        assert [client.call("SET", "kept", 1, "PX", 2000), client.call("PERSIST", "kept")] == ["OK", "1"]
+        time.sleep(2.1)
+        process.send_signal(signal.SIGCONT)
+        process.stdin.write(b"y\n")
+        process.stdin.flush()
+        require_end(process, 0, "the new cluster has all data")
+    assert client.call("SET", "late", 1).startswith("-NOREPLICAS")
+    assert contents(new) == contents(old)
+    for node in filter(Node.is_primary, new):
+        assert [node.call("FCALL", "seven", 0), node.call("CONFIG", "GET", "import-mode")[1]] == ["7", "no"]
+    assert "has ended the writes" in run(*command, "--yes", status=2)
+
+
+def on_the_same_files(program, nodes):
+    expected, names = contents(nodes), [node.id for node in nodes]
+    for node in reversed(nodes):
+        node.call("SHUTDOWN", "SAVE")
+        node.process.wait(TIMEOUT)
+    for node in nodes:
+        node.command = [program, "server"]
+        node.start()
+    await_agreement(nodes)
+    assert (contents(nodes), [node.id for node in nodes]) == (expected, names)
+    nodes[0].kill()
+    wait("a failover", lambda: sum(map(Node.is_primary, nodes[1:])) == 3, TIMEOUT)
+    assert contents(nodes[1:]) == expected
+
+
+def main():
+    program, server = pathlib.Path(sys.argv[1]).resolve(), [*sys.argv[2:], "redis-server"][0]
+    isolate()
+    with Machine(TARGET) as machine:
+        old = old_cluster(machine, server)
+        live(program, old, [Node(machine, [program, "server"], "appendonly yes", "quorum-commit yes") for _ in range(6)])
+        on_the_same_files(program, old)
+    print("2 passed, 0 failed")
+
+
+main()
