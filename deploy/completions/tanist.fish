@@ -27,9 +27,9 @@ end
 complete -c tanist -n "__fish_tanist_needs_command" -s h -l help -d 'Print help'
 complete -c tanist -n "__fish_tanist_needs_command" -s V -l version -d 'Print version'
 complete -c tanist -n "__fish_tanist_needs_command" -f -a "up" -d 'Start a group or a cluster on this host and show its state; Ctrl-C stops it'
-complete -c tanist -n "__fish_tanist_needs_command" -f -a "join" -d 'Make the node and the sentinel of this host members of a group'
+complete -c tanist -n "__fish_tanist_needs_command" -f -a "join" -d 'Make the node and the sentinel of this host members of a group, or add the node to a cluster'
 complete -c tanist -n "__fish_tanist_needs_command" -f -a "leave" -d 'Remove a host from its group for good'
-complete -c tanist -n "__fish_tanist_needs_command" -f -a "cluster" -d 'Add or remove nodes of a cluster, or even out its shards'
+complete -c tanist -n "__fish_tanist_needs_command" -f -a "cluster" -d 'Create a cluster, add or remove nodes, or even out its shards'
 complete -c tanist -n "__fish_tanist_needs_command" -f -a "status" -d 'Show the state of a group or a cluster'
 complete -c tanist -n "__fish_tanist_needs_command" -f -a "serve" -d 'Show the state of a group or a cluster in a browser'
 complete -c tanist -n "__fish_tanist_needs_command" -f -a "failover" -d 'Replace the primary in a planned switchover, without losing a write'
@@ -63,6 +63,7 @@ complete -c tanist -n "__fish_tanist_using_subcommand up" -l tls -d 'Use TLS for
 complete -c tanist -n "__fish_tanist_using_subcommand up" -l detach -d 'Return when the group is ready; stop it with `tanist down`'
 complete -c tanist -n "__fish_tanist_using_subcommand up" -s h -l help -d 'Print help'
 complete -c tanist -n "__fish_tanist_using_subcommand join" -l name -d 'Name of the group [default: TANIST_GROUP, that of the running group, or mymaster]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand join" -l shards -d 'Create a cluster with this many shards, unless a listed host is in one' -r
 complete -c tanist -n "__fish_tanist_using_subcommand join" -l sentinel-port -d 'Port of the sentinels [default: that in /etc/tanist/sentinel.conf, or that of the running group]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand join" -l user -d 'Log in to the nodes as this user, which needs all permissions [default: TANIST_USER, or default]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand join" -l sentinel-user -d 'Log in to the sentinels as this user, which needs all permissions [default: TANIST_SENTINEL_USER, or default]' -r
@@ -88,10 +89,37 @@ complete -c tanist -n "__fish_tanist_using_subcommand leave" -l key -d 'Key of t
 complete -c tanist -n "__fish_tanist_using_subcommand leave" -l tls -d 'Connect with TLS; a temporary group then uses it, too'
 complete -c tanist -n "__fish_tanist_using_subcommand leave" -l any-host -d 'Accept certificates of the authorities for any host'
 complete -c tanist -n "__fish_tanist_using_subcommand leave" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c tanist -n "__fish_tanist_using_subcommand cluster; and not __fish_seen_subcommand_from add remove rebalance" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c tanist -n "__fish_tanist_using_subcommand cluster; and not __fish_seen_subcommand_from add remove rebalance" -f -a "add" -d 'Add empty nodes to a cluster, and move slots to the new shards'
-complete -c tanist -n "__fish_tanist_using_subcommand cluster; and not __fish_seen_subcommand_from add remove rebalance" -f -a "remove" -d 'Remove nodes from a cluster, and empty them'
-complete -c tanist -n "__fish_tanist_using_subcommand cluster; and not __fish_seen_subcommand_from add remove rebalance" -f -a "rebalance" -d 'Move slots until the shards that have some are even'
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and not __fish_seen_subcommand_from create migrate add remove rebalance wait" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and not __fish_seen_subcommand_from create migrate add remove rebalance wait" -f -a "create" -d 'Make a cluster of empty nodes'
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and not __fish_seen_subcommand_from create migrate add remove rebalance wait" -f -a "migrate" -d 'Copy a running cluster of Redis or Valkey, and end its writes'
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and not __fish_seen_subcommand_from create migrate add remove rebalance wait" -f -a "add" -d 'Add empty nodes to a cluster, and move slots to the new shards'
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and not __fish_seen_subcommand_from create migrate add remove rebalance wait" -f -a "remove" -d 'Remove nodes from a cluster, and empty them'
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and not __fish_seen_subcommand_from create migrate add remove rebalance wait" -f -a "rebalance" -d 'Move slots until the shards that have some are even'
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and not __fish_seen_subcommand_from create migrate add remove rebalance wait" -f -a "wait" -d 'Wait until a cluster of containers has no nodes but those in its description'
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from create" -l replicas -d 'Number of replicas in a shard' -r
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from create" -l timeout -d 'How long to wait for the nodes to agree and for a replica to be in sync, in seconds' -r
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from create" -l user -d 'Log in as this user, which needs all permissions [default: TANIST_USER, or default]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from create" -l cacert -d 'Certificates of the authorities that issued those of the servers [default: the authorities of this system]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from create" -l cert -d 'Certificate to show to the servers (tls-auth-clients)' -r
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from create" -l key -d 'Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted' -r
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from create" -l dry-run -d 'Only show the plan'
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from create" -l yes -d 'Carry out the plan without asking'
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from create" -l tls -d 'Connect with TLS; a temporary group then uses it, too'
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from create" -l any-host -d 'Accept certificates of the authorities for any host'
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from create" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from migrate" -l from -d 'A node of the old cluster' -r
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from migrate" -l source-user -d 'Log in to the old cluster as this user, which needs all permissions [default: as to the new nodes]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from migrate" -l timeout -d 'How long to wait for the nodes to agree and for a replica to be in sync, in seconds' -r
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from migrate" -l user -d 'Log in as this user, which needs all permissions [default: TANIST_USER, or default]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from migrate" -l cacert -d 'Certificates of the authorities that issued those of the servers [default: the authorities of this system]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from migrate" -l cert -d 'Certificate to show to the servers (tls-auth-clients)' -r
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from migrate" -l key -d 'Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted' -r
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from migrate" -l discard-data -d 'Delete the keys of the new cluster first, such as those of an earlier attempt'
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from migrate" -l dry-run -d 'Only show the plan'
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from migrate" -l yes -d 'Carry out the plan without asking'
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from migrate" -l tls -d 'Connect with TLS; a temporary group then uses it, too'
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from migrate" -l any-host -d 'Accept certificates of the authorities for any host'
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from migrate" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from add" -l replicas -d 'Number of replicas in a shard [default: as in most shards]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from add" -l cluster -d 'A node of the cluster. The password is read from REDISCLI_AUTH or TANIST_PASSWORD' -r
 complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from add" -l by -d 'What the shards get equal parts of' -r -f -a "memory\t'The bytes of the keys and values'
@@ -141,6 +169,8 @@ complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_s
 complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from rebalance" -l tls -d 'Connect with TLS; a temporary group then uses it, too'
 complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from rebalance" -l any-host -d 'Accept certificates of the authorities for any host'
 complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from rebalance" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from wait" -l timeout -d 'Give up after this many seconds [default: never]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from wait" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c tanist -n "__fish_tanist_using_subcommand status" -l dir -d 'Directory of the group' -r -F
 complete -c tanist -n "__fish_tanist_using_subcommand status" -l sentinel -d 'A sentinel of a group that `tanist up` did not start. Passwords are read from REDISCLI_AUTH, or from TANIST_PASSWORD for the nodes and TANIST_SENTINEL_PASSWORD for the sentinels' -r
 complete -c tanist -n "__fish_tanist_using_subcommand status" -l cluster -d 'A node of a cluster that `tanist up` did not start. The password is read from REDISCLI_AUTH or TANIST_PASSWORD' -r

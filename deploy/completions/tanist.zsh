@@ -53,6 +53,7 @@ _arguments "${_arguments_options[@]}" : \
 (join)
 _arguments "${_arguments_options[@]}" : \
 '--name=[Name of the group \[default\: TANIST_GROUP, that of the running group, or mymaster\]]:NAME:_default' \
+'--shards=[Create a cluster with this many shards, unless a listed host is in one]:COUNT:_default' \
 '--sentinel-port=[Port of the sentinels \[default\: that in /etc/tanist/sentinel.conf, or that of the running group\]]:PORT:_default' \
 '--user=[Log in to the nodes as this user, which needs all permissions \[default\: TANIST_USER, or default\]]:USER:_default' \
 '--sentinel-user=[Log in to the sentinels as this user, which needs all permissions \[default\: TANIST_SENTINEL_USER, or default\]]:USER:_default' \
@@ -102,7 +103,43 @@ _arguments "${_arguments_options[@]}" : \
         (( CURRENT += 1 ))
         curcontext="${curcontext%:*:*}:tanist-cluster-command-$line[1]:"
         case $line[1] in
-            (add)
+            (create)
+_arguments "${_arguments_options[@]}" : \
+'--replicas=[Number of replicas in a shard]:COUNT:_default' \
+'--timeout=[How long to wait for the nodes to agree and for a replica to be in sync, in seconds]:TIMEOUT:_default' \
+'--user=[Log in as this user, which needs all permissions \[default\: TANIST_USER, or default\]]:USER:_default' \
+'--cacert=[Certificates of the authorities that issued those of the servers \[default\: the authorities of this system\]]:FILE:_default' \
+'--cert=[Certificate to show to the servers (tls-auth-clients)]:FILE:_default' \
+'--key=[Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted]:FILE:_default' \
+'(--yes)--dry-run[Only show the plan]' \
+'--yes[Carry out the plan without asking]' \
+'--tls[Connect with TLS; a temporary group then uses it, too]' \
+'--any-host[Accept certificates of the authorities for any host]' \
+'-h[Print help (see more with '\''--help'\'')]' \
+'--help[Print help (see more with '\''--help'\'')]' \
+'*:nodes -- Running nodes with '\''cluster-enabled yes'\'' and no keys:_default' \
+&& ret=0
+;;
+(migrate)
+_arguments "${_arguments_options[@]}" : \
+'--from=[A node of the old cluster]:HOST:PORT:_default' \
+'--source-user=[Log in to the old cluster as this user, which needs all permissions \[default\: as to the new nodes\]]:USER:_default' \
+'--timeout=[How long to wait for the nodes to agree and for a replica to be in sync, in seconds]:TIMEOUT:_default' \
+'--user=[Log in as this user, which needs all permissions \[default\: TANIST_USER, or default\]]:USER:_default' \
+'--cacert=[Certificates of the authorities that issued those of the servers \[default\: the authorities of this system\]]:FILE:_default' \
+'--cert=[Certificate to show to the servers (tls-auth-clients)]:FILE:_default' \
+'--key=[Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted]:FILE:_default' \
+'--discard-data[Delete the keys of the new cluster first, such as those of an earlier attempt]' \
+'(--yes)--dry-run[Only show the plan]' \
+'--yes[Carry out the plan without asking]' \
+'--tls[Connect with TLS; a temporary group then uses it, too]' \
+'--any-host[Accept certificates of the authorities for any host]' \
+'-h[Print help (see more with '\''--help'\'')]' \
+'--help[Print help (see more with '\''--help'\'')]' \
+'*:nodes -- Running nodes with '\''cluster-enabled yes'\'' and no keys, or one node of an empty cluster with as many shards:_default' \
+&& ret=0
+;;
+(add)
 _arguments "${_arguments_options[@]}" : \
 '--replicas=[Number of replicas in a shard \[default\: as in most shards\]]:COUNT:_default' \
 '--cluster=[A node of the cluster. The password is read from REDISCLI_AUTH or TANIST_PASSWORD]:HOST:PORT:_default' \
@@ -164,6 +201,13 @@ slots\:"The number of slots"))' \
 '--yes[Carry out the plan without asking]' \
 '--tls[Connect with TLS; a temporary group then uses it, too]' \
 '--any-host[Accept certificates of the authorities for any host]' \
+'-h[Print help (see more with '\''--help'\'')]' \
+'--help[Print help (see more with '\''--help'\'')]' \
+&& ret=0
+;;
+(wait)
+_arguments "${_arguments_options[@]}" : \
+'--timeout=[Give up after this many seconds \[default\: never\]]:SECONDS:_default' \
 '-h[Print help (see more with '\''--help'\'')]' \
 '--help[Print help (see more with '\''--help'\'')]' \
 && ret=0
@@ -420,9 +464,9 @@ esac
 _tanist_commands() {
     local commands; commands=(
 'up:Start a group or a cluster on this host and show its state; Ctrl-C stops it' \
-'join:Make the node and the sentinel of this host members of a group' \
+'join:Make the node and the sentinel of this host members of a group, or add the node to a cluster' \
 'leave:Remove a host from its group for good' \
-'cluster:Add or remove nodes of a cluster, or even out its shards' \
+'cluster:Create a cluster, add or remove nodes, or even out its shards' \
 'status:Show the state of a group or a cluster' \
 'serve:Show the state of a group or a cluster in a browser' \
 'failover:Replace the primary in a planned switchover, without losing a write' \
@@ -449,9 +493,12 @@ _tanist__subcmd__check_commands() {
 (( $+functions[_tanist__subcmd__cluster_commands] )) ||
 _tanist__subcmd__cluster_commands() {
     local commands; commands=(
+'create:Make a cluster of empty nodes' \
+'migrate:Copy a running cluster of Redis or Valkey, and end its writes' \
 'add:Add empty nodes to a cluster, and move slots to the new shards' \
 'remove:Remove nodes from a cluster, and empty them' \
 'rebalance:Move slots until the shards that have some are even' \
+'wait:Wait until a cluster of containers has no nodes but those in its description' \
     )
     _describe -t commands 'tanist cluster commands' commands "$@"
 }
@@ -459,6 +506,16 @@ _tanist__subcmd__cluster_commands() {
 _tanist__subcmd__cluster__subcmd__add_commands() {
     local commands; commands=()
     _describe -t commands 'tanist cluster add commands' commands "$@"
+}
+(( $+functions[_tanist__subcmd__cluster__subcmd__create_commands] )) ||
+_tanist__subcmd__cluster__subcmd__create_commands() {
+    local commands; commands=()
+    _describe -t commands 'tanist cluster create commands' commands "$@"
+}
+(( $+functions[_tanist__subcmd__cluster__subcmd__migrate_commands] )) ||
+_tanist__subcmd__cluster__subcmd__migrate_commands() {
+    local commands; commands=()
+    _describe -t commands 'tanist cluster migrate commands' commands "$@"
 }
 (( $+functions[_tanist__subcmd__cluster__subcmd__rebalance_commands] )) ||
 _tanist__subcmd__cluster__subcmd__rebalance_commands() {
@@ -469,6 +526,11 @@ _tanist__subcmd__cluster__subcmd__rebalance_commands() {
 _tanist__subcmd__cluster__subcmd__remove_commands() {
     local commands; commands=()
     _describe -t commands 'tanist cluster remove commands' commands "$@"
+}
+(( $+functions[_tanist__subcmd__cluster__subcmd__wait_commands] )) ||
+_tanist__subcmd__cluster__subcmd__wait_commands() {
+    local commands; commands=()
+    _describe -t commands 'tanist cluster wait commands' commands "$@"
 }
 (( $+functions[_tanist__subcmd__container_commands] )) ||
 _tanist__subcmd__container_commands() {
