@@ -108,6 +108,20 @@ impl Cluster {
         self.health.is_informed()
     }
 
+    /// CL7: whether the map is not just that of a file, which may be from before this node had a replica. Another node has
+    /// replied, or an operator has removed all of them.
+    #[must_use]
+    pub fn is_confirmed(&self) -> bool {
+        let has_reply = self.health.contacts.values().any(|contact| contact.last_reply.is_some());
+        self.is_informed() && (has_reply || self.map.others.is_empty() && !self.map.bans.is_empty())
+    }
+
+    /// Returns the epoch in which the primary of this node's shard was promoted.
+    #[must_use]
+    pub fn shard_epoch(&self) -> Epoch {
+        self.map.own_shard().lead.epoch
+    }
+
     /// Whether Redis or Valkey had written the file.
     #[must_use]
     pub fn is_migrated(&self) -> bool {

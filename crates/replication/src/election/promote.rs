@@ -93,6 +93,14 @@ impl ElectionState {
         epoch
     }
 
+    /// Records that the group has had this epoch, so that a promotion without an election begins a later one.
+    pub fn note_past_epoch(&mut self, epoch: Epoch) {
+        if epoch > self.durable.promised.epoch {
+            self.durable.promised = Promise { epoch, leader: None };
+            self.changed();
+        }
+    }
+
     /// T1: returns whether this node leads an epoch that its state file lacks. Only a promotion without an election
     /// takes effect that early. After a restart the node would resume in its previous epoch.
     #[must_use]

@@ -507,8 +507,7 @@ fn node_that_has_lost_its_state_file_keeps_the_writes_that_only_it_has() {
         cluster.await_counter(3, "1");
         assert_eq!(cluster.call(3, &format!("INCR {TAG}n")), "2");
         cluster.nodes[3].stop();
-        let state = format!("tanist-{}.state", cluster.port_of(3));
-        std::fs::remove_file(cluster.nodes[3].dir.join(state)).unwrap();
+        remove_state_file(&cluster, 3);
         [3, 0].into_iter().for_each(|i| cluster.restart(i));
         if options.contains("quorum-commit") {
             cluster.await_reply(0, "PING", "PONG");
@@ -516,4 +515,64 @@ fn node_that_has_lost_its_state_file_keeps_the_writes_that_only_it_has() {
         }
         cluster.await_counter(3, "2");
     }
+}
+
+fn remove_state_file(cluster: &Cluster, i: usize) {
+    std::fs::remove_file(cluster.nodes[i].dir.join(format!("tanist-{}.state", cluster.port_of(i)))).unwrap();
+}
+
+#[test]
+fn node_whose_map_is_from_before_its_replica_does_not_lead_until_another_node_replies() {
+    let mut cluster = Cluster::start("--appendonly yes --cluster-node-timeout 500");
+    let (path, replica) = (cluster.nodes[0].dir.join("nodes.conf"), cluster.call(3, "CLUSTER MYID"));
+    let old = std::fs::read_to_string(&path).unwrap();
+    cluster.nodes[0].stop();
+    cluster.await_counter(3, "1");
+    assert_eq!(cluster.call(3, &format!("INCR {TAG}n")), "2");
+    [4, 5, 1, 2, 3].into_iter().for_each(|i| drop(cluster.nodes[i].stop()));
+    let lines = old.lines().filter(|line| !line.starts_with(&replica));
+    std::fs::write(&path, lines.map(|line| format!("{line}\n")).collect::<String>()).unwrap();
+    cluster.restart(0);
+    cluster.await_reply(0, "CLUSTER NODES", "fail?");
+    // It would lead in the next tick.
+    std::thread::sleep(std::time::Duration::from_millis(300));
+    (1..6).for_each(|i| cluster.restart(i));
+    cluster.await_reply(0, "CLUSTER INFO", "cluster_state:ok");
+    wait_until("the later write on both nodes", || {
+        [0, 3].iter().all(|i| cluster.call_all(*i, &["READONLY", &format!("GET {TAG}n")]) == "2")
+    });
+}
+
+#[test]
+fn forgotten_replica_that_returns_follows_the_primary_that_has_continued_without_files() {
+    let mut cluster = Cluster::start("--appendonly yes");
+    for (primary, replica) in [(3, 0), (0, 3)] {
+        assert_eq!(cluster.call(primary, "CLUSTER FAILOVER"), "OK");
+        cluster.await_roles(primary, replica);
+    }
+    let forget = format!("CLUSTER FORGET {}", cluster.call(3, "CLUSTER MYID"));
+    cluster.nodes[3].stop();
+    cluster.kill(0);
+    remove_state_file(&cluster, 0);
+    std::fs::remove_dir_all(cluster.nodes[0].dir.join("appendonlydir")).unwrap();
+    cluster.restart(0);
+    assert_eq!(cluster.call(1, &forget), "OK");
+    cluster.await_reply(0, &format!("SET {TAG}n later"), "OK");
+    cluster.restart(3);
+    cluster.meet(3);
+    cluster.await_roles(0, 3);
+    cluster.await_counter(0, "later");
+}
+
+#[test]
+fn sole_member_of_quorum_commit_that_has_lost_its_state_file_continues() {
+    let mut cluster = Cluster::start("--appendonly yes --quorum-commit yes");
+    let forget = format!("CLUSTER FORGET {}", cluster.call(3, "CLUSTER MYID"));
+    cluster.nodes[3].stop();
+    assert_eq!(cluster.call(1, &forget), "OK");
+    cluster.await_reply(0, "INFO replication", "tanist_quorum_members:1");
+    cluster.nodes[0].stop();
+    remove_state_file(&cluster, 0);
+    cluster.restart(0);
+    cluster.await_counter(0, "1");
 }

@@ -1,4 +1,4 @@
-//! The role of a node in its shard (rules CL1 to CL6 in `docs/internals/invariants.md`).
+//! The role of a node in its shard (rules CL1 to CL7 in `docs/internals/invariants.md`).
 //!
 //! The map and the state file are written separately, and a crash can come between them. So nothing here reacts to a command:
 //! [`Node::align_with_shard`] compares the two, and corrects the node.
@@ -7,6 +7,7 @@ use super::NewRole;
 use crate::cluster::VACANCY;
 use crate::node::Node;
 use crate::output::{LogLevel, Output, Outputs};
+use crate::replication::Files;
 use std::collections::BTreeSet;
 use tanist_cluster::{Member, Place, Primary, group_name};
 use tanist_replication::{DurableRole, Origin};
@@ -40,7 +41,10 @@ impl Node {
         let Some(cluster) = &self.cluster else { return false };
         let (place, stored) = (cluster.core.place(), self.repl.election.durable().clone());
         let is_in_other_group = stored.group.is_some() && !self.has_state_of_shard();
-        let has_never_shared = place.is_alone && place.primary == Primary::Own && stored.group.is_none();
+        // A member of quorum commit that has lost its state file has another id than the one in its log.
+        let is_sole_member = self.log.members().is_none_or(|members| members.is_only(stored.node));
+        let has_never_shared =
+            place.is_alone && place.primary == Primary::Own && stored.group.is_none() && is_sole_member;
         // A new node with quorum commit begins without a role, and gets one from its map.
         let is_new = self.is_replica() && !cluster.found.state && self.data.total_keys() == 0;
         if is_in_other_group || has_never_shared && !is_new {
@@ -53,6 +57,13 @@ impl Node {
         let may_lack_data = !cluster.found.log || self.config.primary_resume_timeout == 0;
         if is_own && may_lack_data && !self.repl.expects_members(&self.log) {
             self.repl.election.note_outdated_files();
+        }
+        if self.repl.restore.files == Files::Replaced {
+            outs.log(
+                LogLevel::Warning,
+                "The snapshot is not one that this node has saved. In a cluster that is no restore, and the data of another \
+                 node may replace it. To go back to a backup, use 'tanist restore'.",
+            );
         }
         match stored.role {
             DurableRole::Replica(primary) if is_own => {
@@ -149,15 +160,21 @@ impl Node {
     /// Whether no other node can have more of this shard's data, given that the map lists none.
     fn may_lead_alone(&self) -> bool {
         let stored = self.repl.election.durable();
-        let is_map_current =
-            stored.group.is_none() || self.cluster.as_ref().is_some_and(|cluster| cluster.core.is_informed());
+        let is_map_current = stored.group.is_none()
+            || self.cluster.as_ref().is_some_and(|cluster| cluster.core.is_confirmed());
         is_map_current
             && !self.repl.copy.is_broken()
-            && self.repl.latest_members(&self.log).is_none_or(|members| members.is_only(stored.node))
+            && self.repl.latest_members(&self.log).is_none_or(|members| {
+                members.nodes().len() == 1 && (members.contains(stored.node) || stored.group.is_none())
+            })
     }
 
     fn lead_unelected(&mut self, now: Now, outs: &mut Outputs) {
         self.repl.election.enter_group();
+        // CL7: without its state file it would begin in epoch 0, which the log of any former replica outranks.
+        if let Some(cluster) = &self.cluster {
+            self.repl.election.note_past_epoch(cluster.core.shard_epoch());
+        }
         self.promote_manually(now, outs);
         self.found_again(outs);
     }
