@@ -97,6 +97,11 @@ def live(program, old, new):
         next(filter(Node.is_primary, new)).stop()
         require_end(failing, 2, "the old cluster continues")
         next(node for node in new if node.process.poll() is not None).start()
+        frozen, primary = until_question(command), next(filter(Node.is_primary, new))
+        primary.process.send_signal(signal.SIGSTOP)
+        frozen.send_signal(signal.SIGINT)
+        require_end(frozen, 2, "CONFIG SET import-mode no")
+        primary.process.send_signal(signal.SIGCONT)
         assert client.call("SET", "deleted", 1) == "OK"
         process = until_question(command)
         fill(old, "during")
@@ -112,7 +117,8 @@ def live(program, old, new):
     assert client.call("SET", "late", 1).startswith("-NOREPLICAS")
     assert contents(new) == contents(old)
     for node in filter(Node.is_primary, new):
-        assert [node.call("FCALL", "seven", 0), node.call("CONFIG", "GET", "import-mode")[1]] == ["7", "no"]
+        assert node.call("FCALL", "seven", 0) == "7"
+    assert [node.call("CONFIG", "GET", "import-mode")[1] for node in new] == ["no"] * len(new)
     assert "has ended the writes" in run(*command, "--yes", status=2)
 
 

@@ -164,6 +164,7 @@ def shard(cluster, program, install, reshard):
     release, keys = Release(cluster, program, install), [f"key-{number}" for number in range(50)]
 
     def check(count):
+        wait("the end of surplus pods", lambda: len(cluster.kubectl("get", "pods", "-o", "name").split()) == 2 * count)
         wait(f"{count} shards", lambda: len(watch.shards(program, "tanist:6379", release.password)) == count)
         assert [release.redis("-c", "GET", key, host="tanist") for key in keys] == keys
 

@@ -148,6 +148,7 @@ class Release:
         command = [HELM, "template", "tanist", CHART, "--namespace=default", "--kube-version=1.37"]
         items = yaml.safe_load_all(subprocess.run([*command, *options], check=True, stdout=subprocess.PIPE).stdout)
         self.objects = {(item["kind"], item["metadata"]["name"]): item for item in items if item}
+        self.is_changed = bool(self.pods)
         self.count = self.objects["StatefulSet", "tanist"]["spec"]["replicas"]
 
     def template(self):
@@ -185,6 +186,7 @@ class Release:
 
     def run_hooks(self):
         """Does what Helm does before it changes a cluster. The job runs on this host."""
+        self.is_changed = False
         for pod in self.pods.values():
             pod.project(self)
         [job] = self.objects["Job", "tanist-reshard"]["spec"]["template"]["spec"]["containers"]
@@ -196,7 +198,7 @@ class Release:
 
     def settle(self):
         """Does what the controller does with `podManagementPolicy: Parallel`. Running pods receive their files last."""
-        if self.values.get("cluster.enabled"):
+        if self.values.get("cluster.enabled") and self.is_changed:
             self.run_hooks()
         self.create([number for number in range(self.count) if number not in self.pods])
         self.delete(number for number in self.pods if number >= self.count)

@@ -87,11 +87,8 @@ fn reason_not_ready(client: &mut Client, listed: usize) -> Result<Option<String>
 /// A node of a described cluster is ready when its shard has slots. The failure of another shard does not make it unready, or
 /// no rolling update could repair that.
 fn reason_not_in_cluster(client: &mut Client) -> Result<Option<String>> {
-    let map = Reading::read(client, "")?.map;
-    let primary = map.own().and_then(|own| map.primary_of(&own.id));
-    Ok(primary
-        .is_none_or(|primary| primary.slots.is_empty())
-        .then(|| "the node's shard has no slots yet".into()))
+    let has_slots = Reading::read(client, "")?.map.has_own_slots();
+    Ok((!has_slots).then(|| "the node's shard has no slots yet".into()))
 }
 
 /// Whether a replica should count for quorum commit, and does not.

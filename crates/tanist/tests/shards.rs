@@ -158,3 +158,26 @@ fn cluster_grows_is_balanced_and_shrinks_with_all_its_keys_and_functions() {
     cluster.expect(&format!("cluster remove {names} --cluster NODE"), 0, "is not in this cluster");
     assert_eq!(count(&[cluster.port, cluster.port + 1]), keys);
 }
+
+#[test]
+fn cluster_is_created_and_wait_ends_only_when_it_has_no_other_nodes() {
+    let spares = ["a", "a", "b", "b"].map(|zone| spare(zone, "no"));
+    let names = spares.each_ref().map(|node| format!("localhost:{}", node.addr.port()));
+    let wait = |count: usize| {
+        let variables = [("TANIST_NODES", &*names[..count].join(" ")), ("TANIST_SHARDS", "1")];
+        command().args(["cluster", "wait", "--timeout", "0"]).envs(variables).output().unwrap()
+    };
+    support::fails(wait(4), "no described node reports a cluster");
+    let create = || command().args(["cluster", "create", "--yes"]).args(&names).output().unwrap();
+    let created = create();
+    assert_eq!(text(&created).lines().filter(|line| line.contains("(a)") && line.contains("(b)")).count(), 2);
+    support::succeeds(created, "2 shards serve all slots");
+    support::succeeds(create(), "nothing to do");
+    support::succeeds(wait(4), "no other nodes");
+    for node in &spares {
+        node.request("CONFIG SET cluster-announce-hostname localhost").unwrap();
+    }
+    let is_named = || spares[0].request("CLUSTER NODES").unwrap().matches(",localhost").count() == 4;
+    tanist_lab::wait_until("the names", is_named);
+    support::fails(wait(1), "is still in the cluster");
+}

@@ -131,6 +131,11 @@ impl Map {
         self.owners().next().is_some()
     }
 
+    /// Whether the shard of the node whose map this is has slots.
+    pub fn has_own_slots(&self) -> bool {
+        self.own().and_then(|own| self.primary_of(&own.id)).is_some_and(|primary| !primary.slots.is_empty())
+    }
+
     /// The primary of a node's shard, which may be that node.
     pub fn primary_of(&self, id: &str) -> Option<&Listed> {
         self.node(id).and_then(|node| self.node(node.primary.as_ref().unwrap_or(&node.id)))

@@ -31,7 +31,12 @@ pub struct Cluster {
 /// Adds the default port of nodes to an address that has none.
 pub(crate) fn with_node_port(address: &str) -> Result<String, Infallible> {
     let endpoint = Endpoint::parse(address, Kind::Node.default_port());
-    Ok(endpoint.map_or_else(|_| address.to_owned(), |endpoint| endpoint.to_string()))
+    Ok(endpoint.map_or_else(|_| address.to_owned(), |endpoint| address_of(&endpoint)))
+}
+
+/// Returns `HOST:PORT`, with an IPv6 address in brackets.
+pub(crate) fn address_of(node: &Endpoint) -> String {
+    if node.host.contains(':') { format!("[{}]:{}", node.host, node.port) } else { node.to_string() }
 }
 
 impl Cluster {

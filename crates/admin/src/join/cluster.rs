@@ -15,7 +15,7 @@ use super::settings::Settings;
 use super::{Join, this_host, unread};
 use crate::account::Account;
 use crate::client::{self, Client, Lookup};
-use crate::cluster::Reading;
+use crate::cluster::{Reading, address_of};
 use crate::environment::Group;
 use crate::output::print_result;
 use crate::{host, reshard};
@@ -35,7 +35,8 @@ const SHARED: [&str; 7] = [
 pub(super) struct Peer {
     address: Endpoint,
     client: Client,
-    has_slots: bool,
+    /// Whether its shard has slots.
+    is_in_use: bool,
 }
 
 fn account(logins: &Logins) -> Account {
@@ -46,9 +47,9 @@ fn account(logins: &Logins) -> Account {
 pub(super) fn peers(group: &Group, logins: &Logins) -> Vec<Peer> {
     let ask = |address: &Endpoint| {
         let mut client = account(logins).reach(address).ok()?;
-        let has_slots = Reading::read(&mut client, "").ok()?.map.has_owners();
+        let is_in_use = Reading::read(&mut client, "").ok()?.map.has_own_slots();
         client.set_timeout(Some(REPLY_TIMEOUT)).ok()?;
-        Some(Peer { address: address.clone(), client, has_slots })
+        Some(Peer { address: address.clone(), client, is_in_use })
     };
     thread::scope(|scope| {
         let threads: Vec<_> = group.topology.nodes.iter().map(|node| scope.spawn(|| ask(node))).collect();
@@ -63,15 +64,17 @@ fn is_in_cluster_mode(node: &mut Client) -> Result<bool> {
 impl Join {
     pub(super) fn join_cluster(&self, group: &Group, logins: &Logins, mut found: Vec<Peer>) -> Result<()> {
         let (nodes, this) = (&group.topology.nodes, this_host(&group.topology)?);
-        found.retain(|peer| peer.address != this && peer.has_slots);
-        let (mut node, mut settings, lines) =
-            self.check_for_cluster(group, logins, &this, found.first_mut()).context("nothing was changed")?;
-        node.protect(&settings)?;
-        settings.apply(&mut node.client)?;
-        node.open_and_save()?;
-        settings.report()?;
-        if let Some(lines) = lines {
-            restart_with(&mut node, &lines)?;
+        // A member has the settings and users of its shard, and other limits could evict its keys.
+        if !found.iter().any(|peer| peer.address == this && peer.is_in_use) {
+            found.retain(|peer| peer.is_in_use);
+            let (mut node, mut settings, lines) = self
+                .check_for_cluster(group, logins, &this, found.first_mut())
+                .context("nothing was changed")?;
+            node.protect(&settings)?;
+            settings.apply(&mut node.client)?;
+            node.open_and_save()?;
+            settings.report()?;
+            lines.iter().try_for_each(|lines| restart_with(&mut node, lines))?;
         }
         let ready = peers(group, logins);
         let missing = nodes.iter().filter(|node| ready.iter().all(|peer| peer.address != **node));
@@ -81,7 +84,7 @@ impl Join {
             print_result(format_args!("this host is ready, and joins when the command has run on {hosts}"))?;
             return Ok(());
         }
-        let names: Vec<String> = nodes.iter().map(ToString::to_string).collect();
+        let names: Vec<String> = nodes.iter().map(address_of).collect();
         reshard::enrol(&names, self.shards.filter(|_| !self.existing), &account(logins))
     }
 
@@ -108,12 +111,28 @@ impl Join {
                 settings = Settings::compare(client, address, &mut node.client)?;
             }
         }
+        let lines = match is_in_cluster_mode(&mut node.client)? {
+            true => {
+                let is_empty = reshard::is_empty(&mut node.client)?;
+                ensure!(
+                    is_empty,
+                    "the node on this host has keys, but serves no slots with this password and address"
+                );
+                None
+            }
+            false => {
+                self.require_new(&mut node, model.is_some())?;
+                Some(directives(group, this, model, &mut node.client)?)
+            }
+        };
         unread::require_none(&mut node.client)?;
         node.require_writable_files()?;
-        if is_in_cluster_mode(&mut node.client)? {
-            return Ok((node, settings, None));
-        }
-        if model.is_none() && (self.existing || self.shards.is_none()) {
+        Ok((node, settings, lines))
+    }
+
+    /// Fails unless a standalone node may enter cluster mode.
+    fn require_new(&self, node: &mut LocalNode, has_cluster: bool) -> Result<()> {
+        if !has_cluster && (self.existing || self.shards.is_none()) {
             bail!(
                 "no listed host is in a cluster with slots. List one that is, or create a cluster with --shards"
             );
@@ -127,8 +146,7 @@ impl Join {
             "the node on this host has keys or has been in a group. If you do not need its data, stop it, delete the \
              files in its dir and any `replicaof` line, and start it again"
         );
-        let lines = directives(group, this, model, &mut node.client)?;
-        Ok((node, settings, Some(lines)))
+        Ok(())
     }
 }
 

@@ -3,9 +3,10 @@
 //! Nothing is changed while a described node does not reply, because that one may have the data of a cluster.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
-use tanist_topology::Topology;
+use tanist_topology::{Endpoint, Topology};
 use tanist_types::HashSlot;
 
 use super::BY_MEMORY;
@@ -15,10 +16,13 @@ use super::plan::{Aim, Named, Plan, Planner, is_empty, meeting};
 use super::shape::{self, Next};
 use super::steps::{Step, Worker};
 use crate::account::Account;
-use crate::cluster::{Cluster, Listed, Map, Survey};
+use crate::cluster::{Cluster, Listed, Map, Survey, address_of};
 
 /// A shard counts as too small if it has this many percent less than an equal part of the slots.
 const SHORTFALL: usize = 10;
+
+/// A step that waits longer is planned again, since the node that it waits for may have been replaced.
+const PATIENCE: Duration = Duration::from_secs(10);
 
 /// The work on one cluster.
 #[derive(Debug)]
@@ -62,8 +66,8 @@ impl Convergence {
     /// Makes the next change, and passes a sentence about each of its steps to `report` first. Returns `false` if none is
     /// needed. An error is the reason why the cluster cannot be changed now.
     pub fn advance(&mut self, wanted: &Topology, report: impl Fn(String)) -> Result<bool> {
-        let names: Vec<String> = wanted.nodes.iter().map(ToString::to_string).collect();
-        let mut worker = Worker::unattended(find_cluster(&names, &self.account)?);
+        let names: Vec<String> = wanted.nodes.iter().map(address_of).collect();
+        let mut worker = Worker::new(find_cluster(&names, &self.account)?, PATIENCE);
         let survey = worker.cluster.survey()?;
         let planner = Planner { cluster: &worker.cluster, survey: &survey, balancing: &BY_MEMORY };
         let steps = self.plan(&planner, &names, wanted)?;
@@ -84,6 +88,15 @@ impl Convergence {
             return Ok(vec![Step::Remove(planner.site(gone))]);
         }
         if survey.map.unassigned() > 0 {
+            // The description may have got quorum commit after the first start of a node.
+            for site in
+                nodes.iter().map(Named::site).filter(|_| wanted.quorum_commit && !survey.map.has_owners())
+            {
+                let is_primary = survey.map.node(&site.id).is_none_or(|node| node.primary.is_none());
+                if is_primary && self.account.connect(&site.address)?.setting("quorum-commit")? == "no" {
+                    return Ok(vec![Step::StartQuorumCommit(site.clone())]);
+                }
+            }
             let plan = planner.create(names, &even_layout(count));
             return plan.map(|plan| plan.steps).map_err(|why| match survey.disagreement() {
                 Some(advice) if survey.map.has_owners() => why.context(advice),
@@ -149,20 +162,23 @@ fn admission(planner: &Planner<'_>, site: &Site, theirs: &Map) -> Result<Step> {
     if was_forgotten { Ok(Step::Remove(site.clone())) } else { meeting(site, theirs) }
 }
 
-/// Returns a sentence about a node of the cluster that the description lacks. Described nodes need not exist yet.
+/// Returns why nodes that the description lacks may still be needed. Described nodes need not exist yet.
 pub(super) fn surplus(wanted: &Topology, account: &Account) -> Option<String> {
     let read =
         |name: String| Cluster::with_account(&name, account.clone()).read(&name).map(|reading| reading.map);
-    let readings: Vec<Result<Map>> = wanted.nodes.iter().map(|node| read(node.to_string())).collect();
-    let ids: BTreeSet<&str> = readings.iter().flatten().filter_map(|map| Some(&*map.own()?.id)).collect();
-    let mut listed = readings.iter().flatten().flat_map(Map::nodes);
-    let is_named =
-        |node: &Listed| wanted.nodes.iter().any(|own| own.host.eq_ignore_ascii_case(&node.hostname));
-    // A node that is down must not hold up the change of the description that repairs it.
-    let other =
-        listed.find(|node| !ids.contains(&*node.id) && !is_named(node)).map(|node| node.address.clone());
-    if ids.is_empty() && wanted.nodes.iter().any(|node| !crate::host::addresses(&node.host).is_empty()) {
-        return readings.into_iter().find_map(Result::err).map(|why| format!("{why:#}"));
+    let readings: Vec<Result<Map>> = wanted.nodes.iter().map(|node| read(address_of(node))).collect();
+    let maps = || readings.iter().flatten();
+    if !maps().any(|map| map.unassigned() == 0) {
+        let failure = readings.iter().find_map(|reading| reading.as_ref().err());
+        let failure = failure.map(|why| format!("; {why:#}")).unwrap_or_default();
+        return Some(format!("no described node reports a cluster with all slots{failure}"));
     }
-    other.map(|address| format!("{address} is still in the cluster"))
+    let ids: BTreeSet<&str> = maps().filter_map(|map| Some(&*map.own()?.id)).collect();
+    // A node that is down must not hold up the change of the description that repairs it.
+    let is_named = |node: &Listed| {
+        let is_it = |own: &Endpoint| node.address.ends_with(&format!(":{}", own.port));
+        wanted.nodes.iter().filter(|own| own.host.eq_ignore_ascii_case(&node.hostname)).any(is_it)
+    };
+    let other = maps().flat_map(Map::nodes).find(|node| !ids.contains(&*node.id) && !is_named(node))?;
+    Some(format!("{} is still in the cluster", other.address))
 }

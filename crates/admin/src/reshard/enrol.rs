@@ -1,12 +1,14 @@
 //! The change of a cluster with which `tanist join` ends, when the nodes of all listed hosts run in cluster mode.
 
+use std::time::Duration;
+
 use anyhow::{Context, Result, bail};
 
 use super::converge::{find_cluster, is_dispensable};
 use super::create::even_layout;
 use super::plan::Planner;
 use super::steps::{Step, Worker};
-use super::{BY_MEMORY, carry_out, creation, show};
+use super::{BY_MEMORY, TIMEOUT, carry_out, creation, show};
 use crate::account::Account;
 use crate::cluster::{Listed, Survey};
 use crate::output::{print_progress, print_result};
@@ -14,7 +16,7 @@ use crate::output::{print_progress, print_result};
 /// Adds the nodes that are in no shard with slots to the cluster of the others. If there is none, creates one with this many
 /// shards.
 pub(crate) fn enrol(names: &[String], shards: Option<u16>, account: &Account) -> Result<()> {
-    let mut worker = Worker::unattended(find_cluster(names, account)?);
+    let mut worker = Worker::new(find_cluster(names, account)?, Duration::from_secs(TIMEOUT));
     let survey = worker.cluster.survey()?;
     let plan = if survey.map.unassigned() > 0 {
         let shards = shards.context("these hosts have no complete cluster yet; --shards creates one")?;

@@ -21,7 +21,7 @@ mod steps;
 
 use std::time::{Duration, Instant};
 
-use anyhow::{Result, bail, ensure};
+use anyhow::{Context, Result, bail, ensure};
 use clap::{Args, Subcommand};
 use tanist_topology::Kind;
 use tanist_types::SlotSet;
@@ -101,7 +101,7 @@ enum Change {
     /// Wait until a cluster of containers has no nodes but those in its description
     ///
     /// The description is read from TANIST_TOPOLOGY or TANIST_NODES. When the command has ended, the other containers can be
-    /// stopped. It ends at once if no described host exists.
+    /// stopped.
     Wait {
         /// Give up after this many seconds [default: never]
         #[arg(long, value_name = "SECONDS")]
@@ -130,7 +130,7 @@ struct Run {
     #[arg(long)]
     yes: bool,
     /// How long to wait for the nodes to agree and for a replica to be in sync, in seconds
-    #[arg(long, default_value_t = 300, value_parser = clap::value_parser!(u64).range(1..))]
+    #[arg(long, default_value_t = TIMEOUT, value_parser = clap::value_parser!(u64).range(1..))]
     timeout: u64,
     /// Log in as this user, which needs all permissions [default: TANIST_USER, or default]
     #[arg(long)]
@@ -150,6 +150,7 @@ struct Balancing {
 }
 
 /// The defaults of the options.
+const TIMEOUT: u64 = 300;
 const BY_MEMORY: Balancing = Balancing { by: Measure::Memory, tolerance: 2 };
 
 /// What the operator has said about a plan.
@@ -206,7 +207,7 @@ impl Options {
 impl Run {
     fn worker(&self, node: &str) -> Result<Worker> {
         let cluster = Cluster::at(node, &self.tls, &Users::of_nodes(self.user.clone()))?;
-        Ok(Worker { cluster, timeout: Duration::from_secs(self.timeout), stop: Default::default() })
+        Ok(Worker::new(cluster, Duration::from_secs(self.timeout)))
     }
 
     fn ask(&self) -> Result<Answer> {
@@ -257,7 +258,7 @@ fn carry_out(plan: &Plan, worker: &mut Worker) -> Result<()> {
     worker.stop = stop_flag()?;
     for (i, step) in plan.steps.iter().enumerate() {
         print_progress(format_args!("{} of {}: {step}", i + 1, plan.steps.len()));
-        worker.run(step)?;
+        worker.run(step).context("the plan is not complete; repeat the command to continue")?;
     }
     let verdict = worker.settle()?.verdict();
     Ok(print_result(format_args!("done after {:.1} s; {verdict}", start.elapsed().as_secs_f64()))?)

@@ -12,6 +12,8 @@ pub(super) struct Site {
     pub(super) host: String,
     /// `availability-zone`; empty if it has none.
     pub(super) zone: String,
+    /// Whether it has `replica-priority 0`, and so takes no role from a primary that runs.
+    pub(super) stays_replica: bool,
 }
 
 /// A primary, followed by its replicas.
@@ -72,6 +74,7 @@ mod tests {
             address: name.to_owned(),
             host: name.to_owned(),
             zone: name[..name.len() - 1].to_owned(),
+            stays_replica: false,
         };
         let sites = |names: &str| names.split(' ').map(site).collect::<Vec<_>>();
         let mut shards =

@@ -89,19 +89,18 @@ impl Plan {
 
 impl Planner<'_> {
     pub(super) fn site(&self, node: &Listed) -> Site {
-        let zone = || self.cluster.account.connect(&node.address).ok()?.setting("availability-zone").ok();
+        let may_reply = self.survey.map.node(&node.id).is_none_or(|node| self.survey.replies(node));
+        let mut client = may_reply.then(|| self.cluster.account.connect(&node.address).ok()).flatten();
+        let mut setting =
+            |name| client.as_mut().and_then(|client| client.setting(name).ok()).unwrap_or_default();
+        // A node that is alone has the name by which it was asked.
+        let ip = crate::remote::resolve(&node.address).map(|address| address.ip().to_string());
         Site {
             id: node.id.clone(),
             address: node.address.clone(),
-            host: node.host().trim_matches(['[', ']']).to_owned(),
-            zone: self
-                .survey
-                .map
-                .node(&node.id)
-                .is_none_or(|node| self.survey.replies(node))
-                .then(zone)
-                .flatten()
-                .unwrap_or_default(),
+            host: ip.unwrap_or_else(|_| node.host().to_owned()),
+            zone: setting("availability-zone"),
+            stays_replica: setting("replica-priority") == "0",
         }
     }
 
@@ -239,6 +238,7 @@ impl Planner<'_> {
         for shard in shards.iter_mut().filter(|shard| !shard.nodes.iter().all(leaves)) {
             let loses_primary = leaves(shard.primary());
             shard.nodes.retain(|node| !leaves(node));
+            shard.nodes.sort_by_key(|node| loses_primary && node.stays_replica);
             if let Some(silent) = shard.nodes.iter().find(|node| !running.is_empty() && !replies(node)) {
                 bail!("{} does not reply. Start it, or remove it too", silent.address);
             }

@@ -57,7 +57,7 @@ pub(super) fn next(mut shards: Vec<Shard>, stays: &dyn Fn(&Site) -> bool, count:
 /// Returns the next step with which nodes leave a shard.
 fn departure(shard: &Shard, stays: &dyn Fn(&Site) -> bool) -> Option<Step> {
     let leaving = shard.nodes.iter().rfind(|node| !stays(node))?;
-    match shard.nodes.iter().find(|node| stays(node)) {
+    match shard.nodes.iter().filter(|node| stays(node)).min_by_key(|node| node.stays_replica) {
         Some(successor) if !stays(shard.primary()) => Some(Step::Promote(successor.clone())),
         _ => Some(Step::Remove(leaving.clone())),
     }
@@ -71,7 +71,13 @@ mod tests {
 
     fn site(number: usize) -> Site {
         let name = number.to_string();
-        Site { id: name.clone(), address: name.clone(), host: name, zone: (number % 3).to_string() }
+        Site {
+            id: name.clone(),
+            address: name.clone(),
+            host: name,
+            zone: (number % 3).to_string(),
+            stays_replica: false,
+        }
     }
 
     /// Takes a node out of its shard. A primary must be alone, and without slots.

@@ -20,9 +20,7 @@ pub(super) const POLL: Duration = Duration::from_millis(50);
 pub(super) const REPORT: Duration = Duration::from_secs(2);
 /// A move is given up after this many attempts in a row that have moved no slot.
 const ATTEMPTS: usize = 3;
-/// Time limit of each wait if no operator has chosen one.
-const PATIENCE: Duration = Duration::from_secs(300);
-const INTERRUPTED: &str = "interrupted. No slot is left half moved; repeat the command to continue";
+const INTERRUPTED: &str = "interrupted; no slot is left half moved";
 
 /// A change of the cluster.
 #[derive(Debug)]
@@ -83,9 +81,8 @@ fn range_arguments(slots: &SlotSet) -> String {
 }
 
 impl Worker {
-    /// Returns a worker for a program that has no option for the time limit.
-    pub(super) fn unattended(cluster: Cluster) -> Worker {
-        Worker { cluster, timeout: PATIENCE, stop: Arc::default() }
+    pub(super) fn new(cluster: Cluster, timeout: Duration) -> Worker {
+        Worker { cluster, timeout, stop: Arc::default() }
     }
 
     pub(super) fn is_stopped(&self) -> bool {
@@ -100,10 +97,7 @@ impl Worker {
             ensure!(!self.is_stopped(), INTERRUPTED);
             let Some(why) = obstacle(&survey) else { return Ok(survey) };
             if start.elapsed() >= self.timeout {
-                bail!(
-                    "after {} seconds, {why}. Repeat the command when that has changed",
-                    self.timeout.as_secs()
-                );
+                bail!("after {} seconds, {why}", self.timeout.as_secs());
             }
             if start.elapsed() >= REPORT && reported.replace(why.clone()).is_none_or(|last| last != why) {
                 print_progress(format_args!("   waiting: {why}"));
@@ -219,8 +213,10 @@ impl Worker {
     /// Gives a new shard the functions that the applications call on the others.
     fn copy_functions(&self, source: &Listed, target: &Listed) -> Result<()> {
         let Value::Bulk(dump) = self.send(&source.address, &["FUNCTION", "DUMP"])? else { return Ok(()) };
-        let restored =
-            self.connect(&target.address)?.request(&[&b"FUNCTION"[..], b"RESTORE", &dump, b"REPLACE"]);
+        let mut client = self.connect(&target.address)?;
+        let mut restore = |policy: &[u8]| client.request(&[&b"FUNCTION"[..], b"RESTORE", &dump, policy]);
+        // A node that has been in the cluster before may have the same functions in libraries of other names.
+        let restored = restore(b"REPLACE").or_else(|_| restore(b"FLUSH"));
         restored.map(drop).with_context(|| format!("cannot copy the functions to {}", target.address))
     }
 

@@ -184,7 +184,7 @@ env:
   {{- end }}
   {{- end }}
   {{- if and .isHook (include "tanist.on" (list $ "auth.enabled")) }}
-  {{- /* A hook can run before the secret exists. */}}
+  {{- /* The hook of the upgrade that adds the password runs before its secret exists. */}}
   - name: TANIST_PASSWORD
     valueFrom:
       secretKeyRef:

@@ -21,6 +21,7 @@ data:
     {{- if include "tanist.on" (list $ "quorumCommit") }}
     quorum-commit yes
     {{- end }}
+{{- if not (include "tanist.on" (list $ "cluster.skipWait")) }}
 ---
 {{- $hook := dict "Values" .Values "Release" .Release "Chart" .Chart "isHook" true }}
 # Holds an upgrade until those pods have left the cluster.
@@ -53,4 +54,5 @@ spec:
           secret:
             secretName: {{ include "tanist.string" .Values.tls.existingSecret }}
         {{- end }}
+{{- end }}
 {{- end }}

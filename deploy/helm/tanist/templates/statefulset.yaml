@@ -93,6 +93,10 @@ spec:
               command: [tanist, health, --ready]
             periodSeconds: 5
             timeoutSeconds: 5
+            {{- if $isCluster }}
+            # A node that has left the cluster would give new clients an empty map.
+            failureThreshold: 1
+            {{- end }}
           {{- if not $isCluster }}
           lifecycle:
             preStop:

@@ -52,6 +52,12 @@ impl Migrate {
         };
         let mut source = Source::find(Cluster::with_account(&self.from, of_source))?;
         let plan = self.plan(&source, &mut worker)?;
+        if self.discard_data {
+            print_result(format_args!(
+                "all keys and functions in the cluster of {} are deleted first",
+                self.nodes[0]
+            ))?;
+        }
         show(&plan)?;
         print_result(format_args!(
             "the data of {} is then copied, and its cluster refuses writes",

@@ -13,7 +13,7 @@ use crate::client::{Client, Value};
 
 /// Time for which a read from the source blocks.
 const POLL: Duration = Duration::from_millis(100);
-/// Time between two signs of life to the source.
+/// Time between two signs of life.
 const HEARTBEAT: Duration = Duration::from_millis(500);
 const CHUNK: usize = 256 * 1024;
 /// Length of the mark that ends a snapshot of unknown size.
@@ -175,6 +175,9 @@ impl<'a> Relay<'a> {
                 // The offset stays that of the snapshot, so that `WAIT` on the source does not count this copy.
                 self.source.queue(&[b"REPLCONF", b"ACK", start.to_string().as_bytes()]);
                 self.source.flush()?;
+                // The target may close idle connections.
+                self.queue(&[b"PING"]);
+                self.complete()?;
                 greeted = Some(Instant::now());
             }
             self.receive()?;

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
 
-use crate::client::{Client, Fields};
+use crate::client::{Client, Fields, Lookup};
 use crate::cluster::{Cluster, Listed, Map};
 use crate::output::print_stderr;
 
@@ -12,6 +12,8 @@ use crate::output::print_stderr;
 /// acknowledged when it ends.
 const UNREACHABLE: &str = "1000000";
 const MIN_REPLICAS: &str = "min-replicas-to-write";
+/// Earlier versions ignore that directive in scripts, and replicate the expiry of keys as a duration.
+const OLDEST_MAJOR: u32 = 7;
 /// With 0, the other directive has no effect.
 const MAX_LAG: &str = "min-replicas-max-lag";
 /// Time limit of a reply. A primary may be forking.
@@ -40,7 +42,14 @@ impl Source {
         source.map = source.steady_map()?;
         for node in source.map.nodes() {
             let address = &node.address;
-            match &*source.connect(address)?.setting(MIN_REPLICAS)? {
+            let mut client = source.connect(address)?;
+            let version = client.info("server")?.text("redis_version").to_owned();
+            ensure!(
+                version.split('.').next().and_then(|major| major.parse().ok()) >= Some(OLDEST_MAJOR),
+                "{address} runs Redis {version}, whose scripts cannot be kept from writing. Upgrade it to \
+                 {OLDEST_MAJOR}.0, or stop the cluster and start Tanist on its files"
+            );
+            match &*client.setting(MIN_REPLICAS)? {
                 "" => bail!("{address} refuses CONFIG, which is needed to end its writes"),
                 UNREACHABLE => bail!(
                     "a migration has ended the writes of {address} already, so the new cluster may have later ones. To \

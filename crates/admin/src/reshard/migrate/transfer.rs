@@ -1,5 +1,6 @@
 //! Runs a relay for each shard until the new cluster has all data, and then ends the writes of the old one.
 
+use std::net::Shutdown;
 use std::sync::atomic::Ordering;
 use std::thread::{self, ScopedJoinHandle, sleep};
 use std::time::{Duration, Instant};
@@ -10,13 +11,15 @@ use super::relay::{Progress, Relay};
 use super::source::{Source, key_counts};
 use crate::client::{Client, Lookup};
 use crate::cluster::{Listed, Map};
-use crate::output::{confirm, print_progress};
+use crate::output::{confirm, print_progress, print_stderr};
 use crate::reshard::steps::{POLL, REPORT, Worker};
 
 /// The writes end only when each copy has reached, within this time, what its source had before.
 const MAX_LAG: Duration = Duration::from_millis(500);
 /// Time for which the old primaries expire no keys, so that both clusters can be compared.
 const PAUSE: Duration = Duration::from_secs(30);
+/// Time limit of each wait while the old cluster refuses writes.
+const LAST_WAIT: Duration = Duration::from_secs(10);
 
 /// The old and the new primary of the same slots.
 struct Pair {
@@ -46,15 +49,19 @@ pub(super) fn run(source: &mut Source, worker: &mut Worker, map: &Map, asks: boo
         .map(pair)
         .collect::<Option<_>>()
         .context("the slots of the new cluster have changed")?;
-    let set_import_mode = |worker: &Worker, pair: &Pair, value| {
-        worker.send(&pair.new.address, &["CONFIG", "SET", "import-mode", value]).map(drop)
+    let set_import_mode = |worker: &Worker, node: &Listed, value| -> Result<()> {
+        let result =
+            worker.cluster.account.connect(&node.address)?.request(&["CONFIG", "SET", "import-mode", value]);
+        result.map(drop).with_context(|| node.address.clone())
     };
     let result = thread::scope(|scope| {
         let mut transfer = Transfer { source, worker, pairs: &pairs, relays: Vec::new() };
+        let mut sockets = Vec::new();
         let mut start = |pair| {
-            set_import_mode(transfer.worker, pair, "yes")?;
-            let Pair { old, new, progress } = pair;
+            let Pair { old, new, progress }: &Pair = pair;
+            set_import_mode(transfer.worker, new, "yes")?;
             let (from, to) = (transfer.source.connect(&old.address)?, transfer.worker.connect(&new.address)?);
+            sockets.extend([from.handle()?, to.handle()?]);
             let failure = move || format!("cannot copy {} to {}", old.address, new.address);
             transfer
                 .relays
@@ -63,13 +70,18 @@ pub(super) fn run(source: &mut Source, worker: &mut Worker, map: &Map, asks: boo
         };
         let result = pairs.iter().try_for_each(&mut start).and_then(|()| transfer.complete(map, asks));
         transfer.stop();
+        // A relay may be waiting for a node that is frozen.
+        sockets.iter().for_each(|socket| _ = socket.shutdown(Shutdown::Both));
         result
     });
-    // All are tried, since one may be down.
-    let resets: Vec<Result<()>> = pairs.iter().map(|pair| set_import_mode(worker, pair, "no")).collect();
-    let result = result.and_then(|is_done| resets.into_iter().collect::<Result<()>>().map(|()| is_done));
     if !matches!(result, Ok(true)) {
         source.reopen();
+    }
+    // A replica may have been a primary in an attempt that was killed.
+    for why in map.nodes().iter().filter_map(|node| set_import_mode(worker, node, "no").err()) {
+        print_stderr(format_args!(
+            "warning: this node expires no keys until it gets `CONFIG SET import-mode no`: {why:#}"
+        ));
     }
     result
 }
@@ -82,20 +94,28 @@ impl Transfer<'_, '_> {
             return Ok(false);
         }
         self.await_short_lag()?;
-        self.source.require_unchanged()?;
+        self.require_unchanged(map)?;
         self.source.close()?;
         print_progress("the old cluster refuses writes now");
-        self.to_old_primaries(&["CLIENT", "PAUSE", &PAUSE.as_millis().to_string(), "WRITE"])
-            .context("cannot pause the old primaries, which takes Redis 6.2 or later")?;
-        let compared = self.catch_up().and_then(|()| self.compare(map));
+        let pause = ["CLIENT", "PAUSE", &PAUSE.as_millis().to_string(), "WRITE"];
+        let compared = self
+            .to_old_primaries(&pause)
+            .and_then(|()| self.catch_up(LAST_WAIT))
+            .and_then(|()| self.compare(map));
         compared.and(self.to_old_primaries(&["CLIENT", "UNPAUSE"]))?;
-        self.source.require_unchanged()?;
+        self.require_unchanged(map)?;
         self.source.require_closed()?;
-        ensure!(
-            self.worker.settle()?.map.agrees_with(map),
-            "the roles or slots of the new cluster have changed"
-        );
         Ok(true)
+    }
+
+    /// Fails unless both clusters are in order, with the primaries that are being copied.
+    fn require_unchanged(&mut self, map: &Map) -> Result<()> {
+        let survey = self.worker.cluster.survey()?;
+        if let Some(why) = survey.unrest() {
+            bail!("in the new cluster, {why}");
+        }
+        ensure!(survey.map.agrees_with(map), "the nodes, roles or slots of the new cluster have changed");
+        self.source.require_unchanged()
     }
 
     fn stop(&self) {
@@ -127,12 +147,12 @@ impl Transfer<'_, '_> {
     }
 
     /// Waits until the new primaries have what the old ones have now.
-    fn catch_up(&mut self) -> Result<()> {
+    fn catch_up(&mut self, limit: Duration) -> Result<()> {
         let end = |pair: &Pair| Ok(self.source.info(&pair.old)?.text("master_repl_offset").parse::<u64>()?);
         let (ends, start) = (self.pairs.iter().map(end).collect::<Result<Vec<_>>>()?, Instant::now());
         for (pair, end) in self.pairs.iter().zip(ends) {
             while pair.progress.offset() < Some(end) {
-                ensure!(start.elapsed() < self.worker.timeout, "{} does not catch up", pair.new.address);
+                ensure!(start.elapsed() < limit, "{} does not catch up", pair.new.address);
                 self.pause(Duration::from_millis(1))?;
             }
         }
@@ -142,7 +162,7 @@ impl Transfer<'_, '_> {
     fn await_short_lag(&mut self) -> Result<()> {
         loop {
             let start = Instant::now();
-            self.catch_up()?;
+            self.catch_up(self.worker.timeout)?;
             if start.elapsed() <= MAX_LAG {
                 return Ok(());
             }
@@ -168,9 +188,15 @@ impl Transfer<'_, '_> {
     /// Ends the relays. Fails unless all nodes of the new cluster have as many keys as the old primaries.
     fn compare(&mut self, map: &Map) -> Result<()> {
         self.stop();
+        let start = Instant::now();
+        while let Some(busy) = self.relays.iter().position(|relay| !relay.is_finished()) {
+            ensure!(start.elapsed() < LAST_WAIT, "{} does not reply", self.pairs[busy].new.address);
+            sleep(Duration::from_millis(1));
+        }
         for (Pair { old, new, .. }, relay) in self.pairs.iter().zip(self.relays.drain(..)) {
             let (mut target, replicas) = (join(relay)?, map.replicas(new).count().to_string());
-            let copies = target.request_line(&format!("WAIT {replicas} {}", PAUSE.as_millis() / 2))?;
+            target.set_timeout(Some(LAST_WAIT))?;
+            let copies = target.request_line(&format!("WAIT {replicas} {}", LAST_WAIT.as_millis() / 2))?;
             ensure!(
                 copies.parse::<usize>()? >= replicas.parse()?,
                 "a replica of {} lacks the data",
