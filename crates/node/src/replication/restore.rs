@@ -97,7 +97,9 @@ impl Repl {
         let is_older = stores_data && !is_backup && self.election.precedes_resync(&log.lineage, log.end());
         // With a majority, its floor keeps such a node from being elected.
         let has_no_floor = !stored.majority;
-        if self.may_have_other_log(config, !was_primary || is_older)
+        // In a shard, files that were put there are no restore. They may be those of another shard.
+        let is_in_shard = self.stored_shard().is_some();
+        if self.may_have_other_log(config, !was_primary || is_older || is_in_shard)
             && self.election.was_replaced(&log.lineage, log.end())
         {
             self.election.become_outsider();

@@ -576,3 +576,38 @@ fn sole_member_of_quorum_commit_that_has_lost_its_state_file_continues() {
     cluster.restart(0);
     cluster.await_counter(0, "1");
 }
+
+#[test]
+fn primary_with_the_files_of_another_shard_copies_its_replica() {
+    let mut cluster = Cluster::start("");
+    assert_eq!(cluster.call(2, &format!("SET a {}", "long".repeat(1000))), "OK");
+    for i in [3, 0, 2] {
+        cluster.call(i, "SHUTDOWN SAVE NOW");
+        cluster.nodes[i].process.wait().unwrap();
+    }
+    std::fs::copy(cluster.nodes[2].dir.join("dump.rdb"), cluster.nodes[0].dir.join("dump.rdb")).unwrap();
+    [2, 0, 3].into_iter().for_each(|i| cluster.restart(i));
+    cluster.await_counter(3, "1");
+}
+
+#[test]
+fn sole_member_counts_its_first_replica_only_when_its_state_file_has_the_shard() {
+    let options = "--quorum-commit yes".to_owned();
+    let mut cluster = Cluster { nodes: Vec::new(), port: ports::free_block(4).unwrap(), options };
+    cluster.nodes = (0..2).map(|i| cluster.spawn(i, directory("shards"))).collect();
+    assert_eq!(cluster.call(0, "CLUSTER ADDSLOTSRANGE 0 16383"), "OK");
+    cluster.await_reply(0, "SET key 1", "OK");
+    // No file can be renamed to a directory.
+    let state = cluster.nodes[0].dir.join(format!("tanist-{}.state", cluster.port));
+    wait_until("the obstacle", || {
+        std::fs::remove_file(&state).is_ok() && std::fs::create_dir(&state).is_ok()
+    });
+    cluster.meet(1);
+    cluster.await_reply(1, &format!("CLUSTER REPLICATE {}", cluster.call(0, "CLUSTER MYID")), "OK");
+    cluster.await_reply(1, "ROLE", "connected");
+    // Without the rule, it is a member after its first acknowledgement.
+    std::thread::sleep(std::time::Duration::from_millis(1500));
+    assert!(cluster.call(0, "INFO replication").contains("tanist_quorum_members:1"));
+    std::fs::remove_dir(&state).unwrap();
+    cluster.await_reply(0, "INFO replication", "tanist_quorum_members:2");
+}

@@ -33,8 +33,12 @@ impl Node {
                     .in_sync
                     .next_members(copies, now.mono)
                     .filter(|_| !self.scripting.is_suspended());
-                if let Some(members) =
-                    next.or_else(|| self.commit.quorum.next_members(copies, uses_witnesses, mates, now.mono))
+                let next =
+                    next.or_else(|| self.commit.quorum.next_members(copies, uses_witnesses, mates, now.mono));
+                // M5: with its present state file, a sole member would resume alone after a restart.
+                let is_alone = self.log.members().is_some_and(|members| members.nodes().len() == 1);
+                let is_unsaved = self.repl.state_is_pending() || self.repl.disk.state_error.is_some();
+                if let Some(members) = next.filter(|next| !(is_alone && is_unsaved && next.nodes().len() > 1))
                 {
                     self.change_members(members, outs);
                 }
