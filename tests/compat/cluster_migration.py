@@ -12,8 +12,17 @@ import subprocess
 import sys
 import time
 
-from lab import TARGET
-from lab.cluster import TIMEOUT, Client, Node, await_agreement, connect, isolate, run, writing
+from lab import ROOT, TARGET
+from lab.cluster import (
+    TIMEOUT,
+    Client,
+    Node,
+    await_agreement,
+    connect,
+    isolate,
+    run,
+    writing,
+)
 from lab.processes import Machine, wait
 
 LIBRARY = "#!lua name=lib\nredis.register_function('seven', function() return 7 end)"
@@ -33,6 +42,8 @@ def fill(nodes, name):
         client.call("HEXPIRE", f"{key}:HSET", 9000, "FIELDS", 1, 0)
         client.call("SPOP", f"{key}:SADD")
         client.call("XADD", f"{key}:stream", "*", *numbers)
+        for _ in range(3):
+            client.call("XADD", f"{key}:stream", "MAXLEN", "~", 1, "LIMIT", 100, "*", *numbers)
         client.call("XGROUP", "CREATE", f"{key}:stream", "group", 0)
         client.call("XREADGROUP", "GROUP", "group", "reader", "STREAMS", f"{key}:stream", ">")
         client.call("EVAL", "redis.call('INCR', KEYS[1]) redis.call('INCR', KEYS[1] .. 'b')", 1, f"{{{key}}}")
@@ -85,7 +96,9 @@ def require_end(process, status, text):
 
 
 def live(program, old, new):
-    command, client = [program, "cluster", "migrate", "--from", old[0], *new], Client(old)
+    page = (ROOT / "docs" / "start/cluster.md").read_text().split("## " + "Coming from Redis Cluster or Valkey")[1]
+    names = {"tanist": program, "old-1:6379": old[0]} | {f"new-{number + 1}:6379": node for number, node in enumerate(new)}
+    command, client = [names.get(word, word) for word in page.split("```")[1].removeprefix("sh").split()], Client(old)
     assert "assign the slots" in run(*command, "--dry-run")
     with writing(old, then=new):
         interrupted = until_question(command)
@@ -102,6 +115,7 @@ def live(program, old, new):
         frozen.send_signal(signal.SIGINT)
         require_end(frozen, 2, "CONFIG SET import-mode no")
         primary.process.send_signal(signal.SIGCONT)
+        primary.order("CONFIG", "SET", "import-mode", "no")
         assert client.call("SET", "deleted", 1) == "OK"
         process = until_question(command)
         fill(old, "during")
@@ -120,6 +134,9 @@ def live(program, old, new):
         assert node.call("FCALL", "seven", 0) == "7"
     assert [node.call("CONFIG", "GET", "import-mode")[1] for node in new] == ["no"] * len(new)
     assert "has ended the writes" in run(*command, "--yes", status=2)
+    for node in old:
+        node.order("CONFIG", "SET", "min-replicas-to-write", 0)
+    assert client.call("SET", "late", 1) == "OK"
 
 
 def on_the_same_files(program, nodes):

@@ -11,7 +11,16 @@ import pathlib
 import sys
 
 from lab import TARGET
-from lab.cluster import HOSTS, PORT, TIMEOUT, Node, await_agreement, isolate, run, writing
+from lab.cluster import (
+    HOSTS,
+    PORT,
+    TIMEOUT,
+    Node,
+    await_agreement,
+    isolate,
+    run,
+    writing,
+)
 from lab.processes import Machine, wait
 
 SLOTS = 16384

@@ -209,13 +209,6 @@ CASES = [
         fill={"FORGET": "FORGET $(redis-cli CLUSTER MYID)"},
         client="redis-cli -p 6380",
     ),
-    Remedy(
-        "printf '%s\\n' 'shards 3' 'node 127.0.0.1 '{7001..7006} >shards.conf",
-        "TANIST_TOPOLOGY=shards.conf tanist step-down",
-        ["tanist up --topology"],
-        HEALTHY,
-        fill={"--topology": "--topology shards.conf --detach"},
-    ),
     ConnectHelp(f"{DIR} --tls {PASSWORDS}"),
     ConnectHelp('--topology "$REPOSITORY/deploy/docker/topology.conf"'),
     Remedy(
@@ -518,6 +511,9 @@ ELSEWHERE = [
     ("CLUSTER DELSLOTS", "tests/manual/messages.py", "redis-cli CLUSTER DELSLOTS 5"),
     ("CLUSTER REPLICATE", "tests/manual/messages.py", "grep -o 'CLUSTER REPLICATE"),
     ("CLUSTER MIGRATESLOTS", "crates/server/tests/server/moves.rs", "CLUSTER MIGRATESLOTS SLOTSRANGE"),
+    ("tanist cluster migrate", "tests/compat/cluster_migration.py", '"Coming from Redis Cluster or Valkey"'),
+    ("CONFIG SET {MIN_REPLICAS} 0", "tests/compat/cluster_migration.py", '"min-replicas-to-write", 0'),
+    ("CONFIG SET import-mode no", "tests/compat/cluster_migration.py", '"SET", "import-mode", "no"'),
     ("ACL SETUSER", "crates/tanist/tests/maintenance.rs", "`ACL SETUSER member +psync`"),
     ("ACL DELUSER", "tests/deploy/procedures.py", "redis-cli ACL DELUSER old"),
     ("CONFIG SET min-replicas-to-write", "crates/tanist/tests/maintenance.rs", "`CONFIG SET min-replicas-to-write 0`"),

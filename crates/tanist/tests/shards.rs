@@ -97,6 +97,20 @@ fn temporary_cluster_keeps_its_writes_when_a_primary_hangs_or_loses_its_data() {
     }
 }
 
+#[test]
+fn shards_with_quorum_commit_keep_serving_when_all_replicas_are_removed() {
+    let nodes = ["a", "a", "a", "b", "b", "b"].map(|zone| spare(zone, "yes"));
+    let names = |nodes: &mut dyn Iterator<Item = &Server>| {
+        nodes.map(|node| node.addr.to_string()).collect::<Vec<_>>()
+    };
+    let run = |words: &[&str], names: &[String]| command().args(words).args(names).output().unwrap();
+    support::succeeds(run(&["cluster", "create", "--yes"], &names(&mut nodes.iter())), "3 shards");
+    let replicas =
+        names(&mut nodes.iter().filter(|node| node.info("replication", "role").unwrap() == "slave"));
+    let remove = ["cluster", "remove", "--yes", "--timeout", "60", "--cluster", &replicas[0]];
+    support::succeeds(run(&remove, &replicas), "3 shards serve all slots");
+}
+
 /// Starts an empty node in a zone.
 fn spare(zone: &str, quorum_commit: &str) -> Server {
     let port = ports::free_block(2).unwrap();

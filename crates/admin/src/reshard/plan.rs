@@ -232,6 +232,9 @@ impl Planner<'_> {
         {
             bail!("{} has slots and does not reply, so their keys cannot be moved", silent.primary().address);
         }
+        if let Some(waiting) = self.survey.map.owners().find(|owner| !self.survey.leads(owner)) {
+            bail!("{} waits for an election, and may need the data of a node that is down", waiting.address);
+        }
         // Nothing else can be done while a node does not reply.
         let (running, silent): (Vec<&Site>, Vec<&Site>) = leaving.iter().partition(|site| replies(site));
         plan.steps.splice(..0, silent.into_iter().cloned().map(Step::Remove));

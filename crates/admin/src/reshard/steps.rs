@@ -18,6 +18,9 @@ use crate::output::print_progress;
 pub(super) const POLL: Duration = Duration::from_millis(50);
 /// Time between two lines of progress.
 pub(super) const REPORT: Duration = Duration::from_secs(2);
+/// A shard counts a witness that has left for up to this long, and reports nothing meanwhile. If more nodes left in that time,
+/// it could lose its majority.
+const WITNESS_REPLACEMENT: Duration = Duration::from_secs(6);
 /// A move is given up after this many attempts in a row that have moved no slot.
 const ATTEMPTS: usize = 3;
 const INTERRUPTED: &str = "interrupted; no slot is left half moved";
@@ -250,6 +253,7 @@ impl Worker {
 
     fn remove(&mut self, node: &Site) -> Result<()> {
         let mut survey = self.cluster.survey()?;
+        let has_witnesses = survey.map.nodes().iter().any(|node| survey.has_quorum_commit(node));
         let replies = survey.map.node(&node.id).is_none_or(|listed| survey.replies(listed));
         // Each node is a voter of other shards, which must have replaced the last one that has left.
         if replies {
@@ -277,6 +281,9 @@ impl Worker {
         }
         if replies {
             self.send(&node.address, &["CLUSTER", "RESET", "SOFT"])?;
+        }
+        if has_witnesses {
+            sleep(WITNESS_REPLACEMENT);
         }
         Ok(())
     }

@@ -90,7 +90,13 @@ impl Caller {
     /// the server that ran them first has decided that, and sends the removals.
     #[inline]
     pub fn expiry_now(self, now: Now) -> UnixMs {
-        if self.is_primary || self.is_importing { IGNORE_EXPIRY } else { now.wall() }
+        if self.replays() { IGNORE_EXPIRY } else { now.wall() }
+    }
+
+    /// Whether another server has run the command first. Its log can have forms that clients may not send.
+    #[inline]
+    pub(crate) fn replays(self) -> bool {
+        self.is_primary || self.is_importing
     }
 }
 

@@ -137,7 +137,7 @@ fn xsetid(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     }
     let (key, hash) = (args.at(1), ctx.hash(args, 1));
     // Redis 7.0 and older allow a last id below deleted ones, so a replica must accept it.
-    let from_primary = ctx.caller.is_primary;
+    let from_primary = ctx.caller.replays();
     let edited = ctx.edit::<Stream, _>(key, hash, Missing::Leave, |stream, _| {
         if !from_primary && id < stream.meta().max_deleted {
             return Err(BELOW_DELETED);

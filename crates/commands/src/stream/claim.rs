@@ -190,7 +190,7 @@ fn xclaim(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let min_idle = min_idle(args.at(4), "XCLAIM")?;
     let now = millis(ctx);
     // Accept the primary's timestamps; do not check them against this node's clock.
-    let o = parse_options(args, now, if ctx.caller.is_primary { u64::MAX } else { now })?;
+    let o = parse_options(args, now, if ctx.caller.replays() { u64::MAX } else { now })?;
     let (key, hash) = (args.at(1), ctx.hash(args, 1));
     let changes = ctx.edit_replying::<Stream, _>(key, hash, Missing::Leave, |stream, _, reply| {
         let mut changes = Claimed::default();

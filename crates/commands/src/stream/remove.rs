@@ -47,7 +47,7 @@ impl Trimming {
     /// [`Trimming::check`] afterwards.
     pub(super) fn parse(ctx: &Ctx<'_>, args: Args<'_, '_>, add: bool) -> Result<(Trimming, usize), Error> {
         let limits = TrimLimits { whole_nodes: false, entries: 0 };
-        let from_primary = ctx.caller.is_primary;
+        let from_primary = ctx.caller.replays();
         let mut o = Trimming { strategy: None, limits, no_stream: false, limit: None, from_primary };
         let mut i = 2;
         while let Some(word) = args.get(i) {

@@ -105,6 +105,13 @@ impl Transfer<'_, '_> {
         compared.and(self.to_old_primaries(&["CLIENT", "UNPAUSE"]))?;
         self.require_unchanged(map)?;
         self.source.require_closed()?;
+        for Listed { address, .. } in map.nodes() {
+            let mut node = self.worker.cluster.account.connect(address)?;
+            if node.setting("appendonly")? == "no" && !node.setting("save")?.is_empty() {
+                // The next save point may be an hour away. A node that is saving already refuses.
+                node.call(&["BGSAVE", "SCHEDULE"])?;
+            }
+        }
         Ok(true)
     }
 
