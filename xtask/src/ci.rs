@@ -83,11 +83,17 @@ fn test_real_processes() -> Result<()> {
     step("dashboard", Command::new(root().join("tests/deploy/dashboard.py")).arg(&tanist))?;
     let mut maintenance = Command::new(root().join("tests/deploy/operations.py"));
     maintenance.arg(&package).arg("--old").arg(released_binary()?);
-    step("maintenance", &mut maintenance)?;
-    step("pods of the chart", script("chart_pods.py").arg(&tanist))?;
-    for (name, file) in [("operators", "cluster_operators.py"), ("migration", "cluster_migration.py")] {
-        step(name, Command::new(root().join("tests/compat").join(file)).arg(&tanist))?;
-    }
+    // Each has a network of its own.
+    std::thread::scope(|scope| {
+        let clusters = scope.spawn(|| {
+            step("pods of the chart", script("chart_pods.py").arg(&tanist))?;
+            let compat = |name: &str| Command::new(root().join("tests/compat").join(name));
+            step("operators", compat("cluster_operators.py").arg(&tanist))?;
+            step("migration", compat("cluster_migration.py").arg(&tanist))
+        });
+        step("maintenance", &mut maintenance)?;
+        clusters.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+    })?;
     drills(&tanist)?;
     for (name, args) in [
         ("registers under faults", &["--seconds", "20"][..]),
