@@ -261,6 +261,9 @@ impl Worker {
         }
         if let Some(listed) = survey.map.node(&node.id) {
             ensure!(listed.slots.is_empty(), "{} has slots again. Repeat the command", node.address);
+            // After a failover. Its replicas would stay behind without a primary.
+            let has_replicas = survey.map.replicas(listed).any(|replica| survey.replies(replica));
+            ensure!(!(replies && has_replicas), "{} has become a primary with replicas", node.address);
             if replies
                 && listed.primary.is_none()
                 && !self.connect(&node.address)?.info("keyspace")?.is_empty()

@@ -2,6 +2,7 @@
 //! cluster match that description.
 
 use std::net::IpAddr;
+use std::path::PathBuf;
 use std::thread::sleep;
 use std::time::Duration;
 
@@ -19,6 +20,11 @@ use super::steward::Obstacle;
 const RETRY: Duration = Duration::from_millis(500);
 const REST: Duration = Duration::from_secs(3);
 
+/// Returns the path of a node's `cluster-config-file`.
+pub(super) fn map_file(config: &ServerConfig) -> PathBuf {
+    lossless::path(&config.dir).join(lossless::path(&config.cluster_config_file))
+}
+
 /// Adds the directives of a node on this host. `own` is its configuration without them.
 pub(super) fn configure(group: &Group, host: &str, own: &ServerConfig, config: &mut Configuration) {
     config.set("cluster-enabled", "yes");
@@ -34,7 +40,7 @@ pub(super) fn configure(group: &Group, host: &str, own: &ServerConfig, config: &
     if group.topology.quorum_commit {
         config.line(SYNC_ALWAYS);
         // Any other node has the setting in its files, or would take itself for one that has lost them.
-        if !lossless::path(&own.dir).join(lossless::path(&own.cluster_config_file)).exists() {
+        if !map_file(own).exists() {
             config.set("quorum-commit", "yes");
         }
     }

@@ -48,6 +48,7 @@ fn run(args: &[OsString]) -> Result<ExitCode> {
         Some((Role::Server, args)) => {
             let mut args = texts(args);
             let group = group()?;
+            start::require_same_kind(&group, &args[1..])?;
             start::require_steward_access(&group, &args[1..])?;
             let (options, companion) = start::server(&group, &args[1..]);
             args.extend(options);

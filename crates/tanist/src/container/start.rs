@@ -110,6 +110,25 @@ pub(super) fn server(group: &Group, args: &[String]) -> (Vec<String>, Option<Com
     ([config.options(), defaults.omit(&set).options()].concat(), companion)
 }
 
+/// Fails if the node with these arguments has been in a cluster, and the description would make it a new member of a group. It
+/// would copy the first node, which has other slots.
+pub(super) fn require_same_kind(group: &Group, args: &[String]) -> Result<()> {
+    let is_group = !group.is_cluster() && !group.topology.nodes.is_empty();
+    let (Some(host), Ok(own)) = (group.host.as_ref().filter(|_| is_group), load(args)) else { return Ok(()) };
+    let port = node_port(group, &own);
+    let map = cluster::map_file(&with_group_directives(group, args, &own, port));
+    if map.metadata().is_ok_and(|file| file.len() > 0)
+        && !state_file(&own, &Endpoint::new(host, port)).exists()
+    {
+        bail!(
+            "{} shows that this node has been in a cluster, but the description has no shards. Add their number, or \
+             delete that file to replace the node's data by that of a group",
+            map.display()
+        );
+    }
+    Ok(())
+}
+
 /// Fails if quorum commit is requested and not on yet, but the steward could not send its command to the node with these
 /// arguments. The group would run without the guarantee.
 pub(super) fn require_steward_access(group: &Group, args: &[String]) -> Result<()> {
@@ -313,6 +332,17 @@ mod tests {
         let args =
             ["--protected-mode", "yes", "--slaveof", "x", "1", "--requirepass", "p", "--masterauth", "p"];
         assert_eq!(options("b", &args), ["--primary-resume-timeout 0", "--replica-announce-ip b"]);
+    }
+
+    #[test]
+    fn node_of_a_cluster_does_not_join_a_group() {
+        let dir = tanist_lab::Directory::new("container").unwrap();
+        let (mut group, args) = (group("b"), ["--dir".to_owned(), dir.display().to_string()]);
+        assert!(require_same_kind(&group, &args).is_ok());
+        std::fs::write(dir.join("nodes.conf"), "vars currentEpoch 0\n").unwrap();
+        assert!(require_same_kind(&group, &args).is_err());
+        group.topology.shards = 3;
+        assert!(require_same_kind(&group, &args).is_ok());
     }
 
     #[test]
