@@ -27,8 +27,7 @@ use tokio::sync::oneshot;
 
 /// Bytes read at a time.
 const READ_SIZE: usize = 16 * 1024;
-/// Time limit for reading what has arrived on a connection that accepts no more bytes.
-const LAST_READ: Duration = Duration::from_millis(10);
+
 /// Delay after a failed `accept`, for example when the process is out of file descriptors.
 const RETRY_DELAY: Duration = Duration::from_millis(100);
 /// File descriptors that are requested for the bus: four for each of 256 nodes, and those of handshakes.
@@ -273,9 +272,9 @@ impl Bus {
             result = write => result,
             result = &mut read => return result,
         };
-        // The other node may have sent its reason before it closed the connection.
+        // The other node may have sent its reason before it closed the connection. The reading ends after those bytes.
         if written.is_err() {
-            _ = tokio::time::timeout(LAST_READ, read).await;
+            _ = read.await;
         }
         written
     }
