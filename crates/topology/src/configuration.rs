@@ -4,7 +4,7 @@
 //! sends them to running members.
 
 use std::collections::BTreeSet;
-use std::net::Ipv4Addr;
+use std::net::{IpAddr, Ipv4Addr};
 
 use tanist_config::Directive;
 use tanist_text::words::{quote_if_needed, split};
@@ -95,6 +95,13 @@ impl Configuration {
         self.set(&format!("{prefix}announce-ip"), host);
         port.iter().for_each(|port| _ = self.set(&format!("{prefix}announce-port"), port.to_string()));
         self
+    }
+
+    /// Puts the node on this host into cluster mode. The others try its name when all addresses have changed.
+    pub fn cluster_mode(&mut self, host: &str, uses_tls: bool) -> &mut Self {
+        let kind = if host.parse::<IpAddr>().is_ok() { "ip" } else { "hostname" };
+        self.set("cluster-enabled", "yes").set(&format!("cluster-announce-{kind}"), host);
+        if uses_tls { self.set("tls-cluster", "yes") } else { self }
     }
 
     /// Lets a sentinel accept host names.

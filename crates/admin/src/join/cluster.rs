@@ -2,7 +2,6 @@
 //! of the list to do so adds all new ones to the cluster.
 
 use std::io::Write as _;
-use std::net::IpAddr;
 use std::thread::{self, sleep};
 use std::time::Instant;
 
@@ -158,11 +157,7 @@ fn directives(
     own: &mut Client,
 ) -> Result<Configuration> {
     let mut config = Configuration::new(Kind::Node, DEFAULT_NAME);
-    let kind = if this.host.parse::<IpAddr>().is_ok() { "ip" } else { "hostname" };
-    config.set("cluster-enabled", "yes").set(&format!("cluster-announce-{kind}"), &this.host);
-    if client::tls().is_some() {
-        config.set("tls-cluster", "yes");
-    }
+    config.cluster_mode(&this.host, client::tls().is_some());
     let mut has_quorum_commit = group.topology.quorum_commit;
     if let Some(Peer { client, address, .. }) = model {
         let is_on = !client.info("replication")?.text("tanist_quorum_members").is_empty();

@@ -42,11 +42,7 @@ impl Planner<'_> {
         let free: Vec<Site> = sites.iter().filter(|site| !is_placed(site)).cloned().collect();
         place(&mut shards, free.clone(), sites.len() / layout.len(), layout.len());
         ensure!(shards.len() == layout.len(), "the replicas leave too few nodes for {} shards", layout.len());
-        for shard in &shards {
-            let new = shard.nodes[1..].iter().filter(|node| free.contains(node));
-            plan.steps
-                .extend(new.map(|node| Step::Replicate { node: node.clone(), of: shard.primary().clone() }));
-        }
+        plan.add_replicas(&shards, &free);
         plan.steps.extend(assignment(&mut shards, layout));
         if !plan.steps.is_empty() {
             self.require_new(&sites)?;

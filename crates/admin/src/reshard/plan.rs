@@ -66,6 +66,15 @@ impl Plan {
         format!("plan:\n{}shards afterwards:\n{}", steps.collect::<String>(), self.outcome.trim_end())
     }
 
+    /// Adds a step for each of the `free` nodes that was placed as a replica.
+    pub(super) fn add_replicas(&mut self, shards: &[Shard], free: &[Site]) {
+        for shard in shards {
+            let new = shard.nodes[1..].iter().filter(|node| free.contains(node));
+            self.steps
+                .extend(new.map(|node| Step::Replicate { node: node.clone(), of: shard.primary().clone() }));
+        }
+    }
+
     /// Describes the shards as they will be, and warns about those that one failure can take.
     pub(super) fn conclude(&mut self, shards: &[Shard], amount: impl Fn(&SlotSet) -> String) {
         let kinds = |nodes: &mut dyn Iterator<Item = &Site>| {
@@ -176,11 +185,7 @@ impl Planner<'_> {
         let model = self.survey.map.owners().next().context("no node has slots")?;
         free.iter().try_for_each(|site| self.compare(site, model, &mut plan.warnings))?;
         place(&mut shards, free.clone(), replicas.map_or(usual, |replicas| replicas + 1), usize::MAX);
-        for shard in &shards {
-            let new = shard.nodes[1..].iter().filter(|node| free.contains(node));
-            plan.steps
-                .extend(new.map(|node| Step::Replicate { node: node.clone(), of: shard.primary().clone() }));
-        }
+        plan.add_replicas(&shards, &free);
         let is_new =
             |shard: &Shard| shard.nodes.iter().all(|node| free.contains(node) || named.contains(&node.id));
         let aim = if shards.iter().any(is_new) { Aim::Even } else { Aim::Unchanged };

@@ -1,7 +1,6 @@
 //! A container whose description has shards: the options of its node, and the thread with which the first node makes the
 //! cluster match that description.
 
-use std::net::IpAddr;
 use std::path::PathBuf;
 use std::thread::sleep;
 use std::time::Duration;
@@ -27,13 +26,7 @@ pub(super) fn map_file(config: &ServerConfig) -> PathBuf {
 
 /// Adds the directives of a node on this host. `own` is its configuration without them.
 pub(super) fn configure(group: &Group, host: &str, own: &ServerConfig, config: &mut Configuration) {
-    config.set("cluster-enabled", "yes");
-    // The others try the name when all addresses have changed.
-    let kind = if host.parse::<IpAddr>().is_ok() { "ip" } else { "hostname" };
-    config.set(&format!("cluster-announce-{kind}"), host);
-    if group.tls.is_some() {
-        config.set("tls-cluster", "yes");
-    }
+    config.cluster_mode(host, group.tls.is_some());
     if let Some(ms) = group.silent_after_default {
         config.set("cluster-silent-after", ms.to_string());
     }
