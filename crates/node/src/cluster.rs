@@ -57,8 +57,6 @@ pub(crate) struct ClusterState {
     pub(crate) logins: BTreeMap<SessionId, (ShardId, NodeId)>,
     /// Until then commands wait while the map has this node as the primary, but it is none.
     pub(crate) vacant_until: Option<Mono>,
-    /// Whether this process has been the primary of its shard, or has received the log of one.
-    pub(crate) was_current: bool,
     /// The shard that the map had for this node when the two were last compared.
     pub(crate) aligned_shard: Option<ShardId>,
 }

@@ -80,7 +80,6 @@ impl Node {
             mates: Default::default(),
             logins: Default::default(),
             vacant_until: None,
-            was_current: false,
             aligned_shard: None,
         }));
         Ok(())

@@ -13,6 +13,8 @@ pub(crate) struct LocalCopy {
     pub(crate) is_inherited: bool,
     /// No client may read it until this node is promoted or a primary has brought it up to date.
     pub(crate) is_outdated: bool,
+    /// This process has been a primary, or has followed one.
+    pub(crate) was_current: bool,
     /// The end of the log whose data was deleted for a full resync that has not ended. The files still have that data, and
     /// must not be replaced.
     pub(crate) erased: Option<(ReplId, LogPos)>,
@@ -28,6 +30,11 @@ pub(crate) struct LocalCopy {
 }
 
 impl LocalCopy {
+    /// Records that this node leads with this copy, or has begun to follow a primary from it.
+    pub(crate) fn note_current(&mut self) {
+        (self.is_outdated, self.was_current) = (false, true);
+    }
+
     /// Whether the data is that of no position of a log, so that it must not be saved or sent (E2, R5).
     pub(crate) fn is_broken(&self) -> bool {
         self.erased.is_some() || self.stalls.has_partial_entry()

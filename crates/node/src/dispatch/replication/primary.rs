@@ -215,7 +215,7 @@ impl Node {
             self.repl.replicas.close_all(outs);
         }
         up.continue_stream(self.clients.sessions.next_id(), self.log.selected_db(), now);
-        self.repl.copy.is_outdated = false;
+        self.repl.copy.note_current();
         self.adopt_users_setting();
         outs.log(LogLevel::Notice, "PRIMARY <-> REPLICA sync: partial resync accepted");
     }

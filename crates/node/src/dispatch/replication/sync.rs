@@ -136,7 +136,7 @@ impl Node {
         self.sync_users(loaded.users.as_deref(), outs);
         self.memory.local_expiries = LocalExpiries::default();
         self.repl.copy.is_inherited = true;
-        self.repl.copy.is_outdated = false;
+        self.repl.copy.note_current();
         self.repl.copy.erased = None;
         self.repl.copy.needs_full_resync = false;
         self.repl.copy.stalls.end();

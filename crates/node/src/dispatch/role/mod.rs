@@ -125,7 +125,7 @@ impl Node {
     fn lead(&mut self, epoch: Epoch, waiters: Waiters, now: Now, outs: &mut Outputs) {
         self.repl.role = Role::Primary(Primary { waiters, ..Primary::default() });
         self.log.takes_effects = true;
-        self.repl.copy.is_outdated = false;
+        self.repl.copy.note_current();
         self.repl.copy.erased = None;
         self.repl.copy.may_found = true;
         // R1: replicas accept the new epoch when they reconnect, before they acknowledge anything of it. Those of other

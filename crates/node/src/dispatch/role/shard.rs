@@ -106,8 +106,7 @@ impl Node {
                 self.after_replication(now, outs);
             }
         }
-        let is_current = !self.is_replica() || self.repl.is_fresh_replica();
-        let was_current = is_current || self.cluster.as_ref().is_some_and(|cluster| cluster.was_current);
+        let was_current = !self.is_replica() || self.repl.copy.was_current;
         // CL5: its primary may have gone on for any time without it. With quorum commit, the election finds that out.
         let is_compared = self.repl.expects_members(&self.log);
         let member = Member {
@@ -120,7 +119,6 @@ impl Node {
             offset: self.log.end(),
         };
         if let Some(cluster) = &mut self.cluster {
-            cluster.was_current = was_current;
             cluster.core.observe(member, now);
             cluster.mates = cluster.core.mates();
         }

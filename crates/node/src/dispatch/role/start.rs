@@ -86,7 +86,7 @@ impl Node {
                 self.begin_search(configured, now, outs);
             }
             _ => {
-                self.repl.copy.is_outdated = false;
+                self.repl.copy.note_current();
                 self.repl.mark_loaded_snapshot(&mut self.log);
                 self.log.backlog.note_replicas(self.repl.replicas.links.any_attached(), now.mono);
             }
