@@ -27,8 +27,11 @@ pub(crate) struct Schedule {
     pub(crate) expected: Vec<Event>,
 }
 
-/// Is called at the end of each fault.
+/// Is called before and after each fault.
 pub(crate) trait Observer {
+    /// The next fault is injected when this returns. `earlier` is the number of faults so far.
+    fn prepare(&mut self, _layout: &Layout, _earlier: usize) {}
+
     /// The fault was undone. Addresses may have changed.
     fn undone(&mut self, _layout: &Layout) {}
 
@@ -52,6 +55,7 @@ impl Schedule {
         sleep(if self.faults.is_empty() { self.duration } else { Duration::from_secs(1) });
         while let Some(preferred) = self.next(start_of_run.elapsed(), &rig.events.missing(&self.expected)) {
             let primary = primary(group).context("between two faults")?;
+            observer.prepare(&group.layout, injected.len());
             let struck = self.draw(&preferred, &group.layout, primary, &mut rng);
             let names: Vec<&str> = struck.iter().map(|(fault, _)| fault.name()).collect();
             let labels: Vec<String> =

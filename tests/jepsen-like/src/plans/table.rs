@@ -303,6 +303,23 @@ pub(crate) static PLANS: &[Plan] = &[
         &["--control", "--server-bin", super::VALKEY, "--shards", "3", "--nodes", "2"],
     ),
     plan(
+        "valkey-resharding",
+        "control: so does one of Valkey that moves slots",
+        "cut-off",
+        "failover,hand-over",
+        &[
+            "--control",
+            "--server-bin",
+            super::VALKEY,
+            "--shards",
+            "3",
+            "--nodes",
+            "2",
+            "--operator",
+            "reshard",
+        ],
+    ),
+    plan(
         "redis-switchover",
         "control: Redis loses writes in a planned switchover",
         "planned",

@@ -229,7 +229,8 @@ impl Workloads {
         let sampler = Sampler::start(&layout, start);
         let lists = (0..self.keys).map(|key| shard::key(format_args!("list:{key}")));
         let lists = lists.chain(ledgers.iter().map(|ledger| shard::key(ledger.name()))).collect();
-        let mut replica_check = ReplicaCheck { sampler: &sampler, lists, difference: None };
+        let is_slot_moving = self.operator.contains(&Task::Reshard);
+        let mut replica_check = ReplicaCheck { sampler: &sampler, lists, difference: None, is_slot_moving };
 
         let (faults, ledgers) = thread::scope(|scope| {
             let rng = |i: u64| Rng::from_seed(self.seed * 1000 + 900 + i);
@@ -240,7 +241,7 @@ impl Workloads {
             let writers: Vec<_> = (1..).zip(ledgers).map(spawn).collect();
             let nodes = (&layout, configured);
             scope.spawn(move || operator::run(&self.operator, nodes, rig.events, rng(0), stop));
-            if self.operator.contains(&Task::Reshard) {
+            if is_slot_moving {
                 scope.spawn(move || reshard::run(nodes.0, rig.events, rng(50), stop));
             }
             let faults = schedule.run(group, rig, start, &mut replica_check);
@@ -250,7 +251,7 @@ impl Workloads {
         let histories =
             sources.into_iter().zip(clients.into_iter().map(|clients| clients.finish().concat())).collect();
         listeners.into_iter().for_each(Listeners::finish);
-        if faults.is_ok() && self.operator.contains(&Task::Reshard) {
+        if faults.is_ok() && is_slot_moving {
             reshard::bring_home(&layout)?;
         }
         let difference = replica_check.difference;

@@ -23,9 +23,18 @@ pub(super) struct ReplicaCheck<'a> {
     pub(super) lists: Vec<String>,
     /// The first difference.
     pub(super) difference: Option<String>,
+    /// Whether an operator moves the slot of the lists.
+    pub(super) is_slot_moving: bool,
 }
 
 impl Observer for ReplicaCheck<'_> {
+    /// A moving slot is in another shard half of the time, where a fault does not affect its clients.
+    fn prepare(&mut self, layout: &Layout, earlier: usize) {
+        if self.is_slot_moving && earlier.is_multiple_of(2) {
+            super::reshard::await_return(layout);
+        }
+    }
+
     fn undone(&mut self, layout: &Layout) {
         self.sampler.set_addresses(layout);
     }

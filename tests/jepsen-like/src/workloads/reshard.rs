@@ -15,6 +15,8 @@ use crate::shard::SLOT;
 
 /// Maximum pause between two moves.
 const MAX_PAUSE: Duration = Duration::from_millis(300);
+/// Time limit for a move to another shard and back.
+const RETURN_TIMEOUT: Duration = Duration::from_secs(3);
 /// Time limit for a node's reply.
 const REPLY_TIMEOUT: Duration = Duration::from_millis(300);
 
@@ -48,6 +50,18 @@ pub(super) fn run(layout: &Layout, events: &Events, mut rng: Rng, stop: &AtomicB
         // The first owner is that of the drilled slot.
         let target = if was_home { 1 + rng.below(layout.shards as u64 - 1) as usize } else { 0 };
         let _ = begin_move(layout, &map, map.owners().nth(target));
+    }
+}
+
+/// Waits until the slot has just returned to the first shard, or for [`RETURN_TIMEOUT`].
+pub(super) fn await_return(layout: &Layout) {
+    let (Some(node), start) = (layout.nodes().next(), Instant::now()) else { return };
+    for expected in [false, true] {
+        while !map_of(layout, node).is_ok_and(|map| is_home(&map) == expected)
+            && start.elapsed() < RETURN_TIMEOUT
+        {
+            sleep(Duration::from_millis(10));
+        }
     }
 }
 
