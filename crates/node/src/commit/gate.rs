@@ -284,6 +284,11 @@ impl Commit {
 }
 
 impl ReplyGate {
+    /// Forgets the last request for acknowledgements. The log may have been replaced by a shorter one since.
+    pub(super) fn forget_request(&mut self) {
+        self.confirming = LogPos::ZERO;
+    }
+
     #[cold]
     fn close_waiting(&mut self, sessions: &mut Sessions, first: usize, outs: &mut Outputs) {
         let promised = self.rule.filter(|rule| rule.guarantee > Guarantee::Written);

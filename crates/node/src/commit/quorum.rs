@@ -46,6 +46,7 @@ impl Commit {
             seeks_witnesses: false,
         };
         self.in_sync = InSync::new(now);
+        self.gate.forget_request();
         self.leases.granted = Leases::default();
     }
 

@@ -98,3 +98,12 @@ fn only_member_holds_no_reply_to_a_sentinel() {
     b.clients.sessions.get_mut(b.session).expect("the session").sentinel = true;
     assert!(b.reply(at(Guarantee::OnlyMember, 20, 10), "PONG"));
 }
+
+#[test]
+fn new_primary_requests_confirmations_although_its_former_log_was_longer() {
+    let mut commit = Commit::default();
+    commit.confirm_with(LogPos(1000), true);
+    assert!(!commit.may_request_confirmation(LogPos(10)));
+    commit.begin_epoch(Mono::ZERO);
+    assert!(commit.may_request_confirmation(LogPos(10)));
+}
