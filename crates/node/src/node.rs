@@ -155,16 +155,21 @@ impl Node {
     /// the peer.
     pub fn connect(&mut self, now: Now, peer: Peer) -> Result<SessionId, &'static str> {
         self.stats.connections += 1;
-        if self.clients.sessions.len() as u64 >= u64::from(self.config.maxclients) {
+        let is_full = self.clients.sessions.len() as u64 >= u64::from(self.config.maxclients);
+        if is_full && !self.has_reserve() {
             self.stats.rejected_connections += 1;
-            return Err("-ERR max number of clients reached\r\n");
+            return Err(crate::dispatch::reserve::TOO_MANY);
         }
         if self.clients.users.default().no_password && self.config.protected_mode && !peer.local {
             self.stats.rejected_connections += 1;
             return Err(PROTECTED);
         }
         let id = self.clients.sessions.next_id();
-        self.clients.sessions.insert(Session::new(id, peer, now, self.clients.users.default().clone()));
+        let mut session = Session::new(id, peer, now, self.clients.users.default().clone());
+        if is_full {
+            self.take_from_reserve(&mut session, now.mono);
+        }
+        self.clients.sessions.insert(session);
         Ok(id)
     }
 
@@ -320,7 +325,10 @@ impl Node {
             self.clients.pubsub.remove_session(&session);
             self.clients.monitors.retain(|&m| m != id);
             self.repl.take_waiter(id);
-            self.cluster.iter_mut().for_each(|cluster| _ = cluster.logins.remove(&id));
+            if let Some(cluster) = &mut self.cluster {
+                cluster.logins.remove(&id);
+                cluster.reserve.release(id);
+            }
             self.repl.replicas.throttle.end_turn(id, 0);
             self.clients.blocking.forget(id);
             self.clients.buffers.forget(id);

@@ -47,8 +47,13 @@ impl Node {
         (index, command): (CommandIndex, &'static Command),
         hash: Option<KeyHash>,
     ) -> Verdict {
-        if !session.unrestricted && !command.flags.has(Flags::NO_AUTH) && self.must_authenticate(session) {
-            return Verdict::Refuse(Error::NO_AUTH);
+        if !session.unrestricted {
+            if let Some(error) = self.refusal_of_reserve(session, command.full_name) {
+                return Verdict::Refuse(error);
+            }
+            if !command.flags.has(Flags::NO_AUTH) && self.must_authenticate(session) {
+                return Verdict::Refuse(Error::NO_AUTH);
+            }
         }
         if !command.accepts(args.len()) {
             return Verdict::Refuse(Error::arity(command.full_name));

@@ -79,6 +79,7 @@ impl Node {
             outbox: Outbox::default(),
             mates: Default::default(),
             logins: Default::default(),
+            reserve: Default::default(),
             vacant_until: None,
             aligned_shard: None,
         }));
@@ -238,6 +239,7 @@ impl Node {
             self.reroute_blocked(now, outs);
         }
         self.align_with_shard(now, outs);
+        self.tend_reserve(now.mono, outs);
     }
 
     /// Sends the messages that may leave, and carries out the actions of the map. Called at the end of each step.

@@ -9,7 +9,7 @@
 //! [`append_only`] for the append-only file, [`shutdown`] for the end of the process. [`apply`] runs the commands of a
 //! log, [`script`] those of scripts, and [`suspended`] continues scripts after a pause. [`users`] replicates users.
 //! In a cluster, [`routing`] checks the slots of commands, [`cluster`] connects the map with the rest, and
-//! [`moves`] the hand-overs of slots.
+//! [`moves`] the hand-overs of slots. [`reserve`] admits its sentinels beyond `maxclients`.
 
 mod append_only;
 mod apply;
@@ -28,6 +28,7 @@ mod permissions;
 mod queue;
 mod replica;
 mod replication;
+pub(crate) mod reserve;
 mod role;
 mod routing;
 mod saves;
