@@ -111,6 +111,32 @@ fn shards_with_quorum_commit_keep_serving_when_all_replicas_are_removed() {
     support::succeeds(run(&remove, &replicas), "3 shards serve all slots");
 }
 
+#[test]
+fn remove_promotes_no_replica_with_priority_zero_and_keeps_a_primary_that_is_down() {
+    let mut nodes = Vec::from(["a", "b", "c"].map(|zone| spare(zone, "no")));
+    let names: Vec<String> = nodes.iter().map(|node| node.addr.to_string()).collect();
+    let created = command().args(["cluster", "create", "--yes", "--replicas", "2"]).args(&names).output();
+    support::succeeds(created.unwrap(), "all slots");
+    let is_primary = |node: &Server| node.info("replication", "role").unwrap() == "master";
+    // The plan lists the replicas in the order of their ids.
+    nodes.sort_by_cached_key(|node| (!is_primary(node), node.request("CLUSTER MYID").unwrap()));
+    nodes[0].request("SET key 1").unwrap();
+    nodes[1].request("CONFIG SET replica-priority 0").unwrap();
+    let names: Vec<String> = nodes.iter().map(|node| node.addr.to_string()).collect();
+    let remove =
+        |i: usize| command().args(["cluster", "remove", "--yes", "--cluster", &names[1], &names[i]]).output();
+    support::succeeds(remove(0).unwrap(), &format!("make {} the primary", names[2]));
+    assert_eq!(nodes[2].request("GET key").unwrap(), "1");
+    // The command can be repeated, also for a node that is down or is named by its id.
+    let id = nodes.remove(0).request("CLUSTER MYID").unwrap();
+    let again = command().args(["cluster", "remove", "--cluster", &names[1], &id, &names[0]]).output();
+    support::succeeds(again.unwrap(), "nothing to do");
+
+    drop(nodes.pop());
+    support::fails(remove(2).unwrap(), "has slots and does not reply");
+    assert!(nodes[0].request("CLUSTER INFO").unwrap().contains("cluster_known_nodes:2"));
+}
+
 /// Starts an empty node in a zone.
 fn spare(zone: &str, quorum_commit: &str) -> Server {
     let port = ports::free_block(2).unwrap();
@@ -147,6 +173,11 @@ fn cluster_grows_is_balanced_and_shrinks_with_all_its_keys_and_functions() {
         2,
         "the same value of quorum-commit",
     );
+    for spare in &spares {
+        // As on a node that has been in the cluster before.
+        let stale = "#!lua name=old\nredis.register_function('f', function() return 6 end)";
+        support::connect(spare.addr.port()).request(&["FUNCTION", "LOAD", stale]).unwrap();
+    }
     let add = format!("cluster add {names} --cluster NODE --by slots");
     cluster.expect(&add, 1, "nothing was changed");
     cluster.expect(

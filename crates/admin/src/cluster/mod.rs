@@ -39,6 +39,15 @@ pub(crate) fn address_of(node: &Endpoint) -> String {
     if node.host.contains(':') { format!("[{}]:{}", node.host, node.port) } else { node.to_string() }
 }
 
+/// Lets the certificate of each node be for the host name that it announces. The map is from a node that was verified.
+fn note_host_names(map: &Map) {
+    for node in map.nodes().iter().filter(|node| !node.hostname.is_empty()) {
+        if let Ok(ip) = node.host().trim_matches(['[', ']']).parse() {
+            tanist_runtime::tls::note_host_name(ip, &node.hostname);
+        }
+    }
+}
+
 impl Cluster {
     /// Prepares to ask the node at this address.
     pub fn at(node: &str, tls: &TlsOptions, users: &Users) -> Result<Cluster> {
@@ -59,7 +68,8 @@ impl Cluster {
     }
 
     pub(crate) fn read(&self, address: &str) -> Result<Reading> {
-        Reading::read(&mut self.account.connect(address)?, address).map_err(|error| match error.kind() {
+        let reading = Reading::read(&mut self.account.connect(address)?, address);
+        reading.inspect(|reading| note_host_names(&reading.map)).map_err(|error| match error.kind() {
             ErrorKind::PermissionDenied => {
                 anyhow!("{address} refuses: {error} Set REDISCLI_AUTH or TANIST_PASSWORD")
             }

@@ -159,7 +159,13 @@ fn admission(planner: &Planner<'_>, site: &Site, theirs: &Map) -> Result<Step> {
         site.address
     );
     let was_forgotten = theirs.nodes().iter().any(|node| planner.survey.map.node(&node.id).is_some());
-    if was_forgotten { Ok(Step::Remove(site.clone())) } else { meeting(site, theirs) }
+    // It has met only nodes that were lost before they could introduce it.
+    let is_stranded = theirs.nodes().len() > 1
+        && theirs
+            .nodes()
+            .iter()
+            .all(|node| if node.is_own { node.slots.is_empty() } else { node.is_failing });
+    if was_forgotten || is_stranded { Ok(Step::Remove(site.clone())) } else { meeting(site, theirs) }
 }
 
 /// Returns why nodes that the description lacks may still be needed. Described nodes need not exist yet.

@@ -2,11 +2,12 @@
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
-use std::net::ToSocketAddrs;
+use std::net::{TcpStream, ToSocketAddrs};
+use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
 use tanist_topology::Endpoint;
-use tanist_types::SlotSet;
+use tanist_types::{NodeId, SlotSet};
 
 use super::Balancing;
 use super::balance::{Holder, Shift, balance};
@@ -134,18 +135,24 @@ impl Planner<'_> {
         })
     }
 
-    /// Like [`Planner::find`], but also by its id, and a member that is down comes first.
-    fn find_leaving(&self, name: &str) -> Result<Named> {
+    /// Like [`Planner::find`], but also by its id, and a member that is down comes first. Returns `None` for a node that
+    /// is not listed and cannot be asked, as after an earlier run.
+    fn find_leaving(&self, name: &str) -> Result<Option<Named>> {
         let map = &self.survey.map;
-        if let Some(node) = map.node(name) {
-            return Ok(Named::Member(self.site(node)));
+        if NodeId::parse(name.as_bytes()).is_ok() {
+            return Ok(map.node(name).map(|node| Named::Member(self.site(node))));
         }
         let addresses = addresses(name)?;
-        let is_silent = |node: &&Listed| addresses.contains(&node.address) && !self.survey.replies(node);
-        map.nodes()
-            .iter()
-            .find(is_silent)
-            .map_or_else(|| self.find(name), |node| Ok(Named::Member(self.site(node))))
+        let mut silent = map.nodes().iter().filter(|node| !self.survey.replies(node));
+        if let Some(node) = silent.clone().find(|node| addresses.contains(&node.address)) {
+            return Ok(Some(Named::Member(self.site(node))));
+        }
+        let is_down = || addresses.iter().all(|address| is_unreachable(address));
+        match self.find(name) {
+            // A silent member may have this address beside the one that it announces.
+            Err(_) if silent.next().is_none() && is_down() => Ok(None),
+            found => found.map(Some),
+        }
     }
 
     pub(super) fn find_all(&self, names: &[String]) -> Result<Vec<Named>> {
@@ -215,7 +222,14 @@ impl Planner<'_> {
 
     pub(super) fn remove(&self, names: &[String]) -> Result<Plan> {
         let (mut plan, mut leaving) = (Plan::default(), Vec::new());
-        for node in distinct(names.iter().map(|name| self.find_leaving(name)))? {
+        let mut found = Vec::new();
+        for name in names {
+            match self.find_leaving(name)? {
+                Some(node) => found.push(node),
+                None => plan.warnings.push(format!("{name} is not in this cluster")),
+            }
+        }
+        for node in distinct(found.into_iter().map(Ok))? {
             match node {
                 Named::Member(site) => leaving.push(site),
                 // An earlier run was interrupted before it has reset this node.
@@ -300,6 +314,10 @@ fn addresses(name: &str) -> Result<Vec<String>> {
     // A certificate is checked for the name.
     let noted = resolved.inspect(|address| tanist_runtime::tls::note_host_name(address.ip(), &host));
     Ok(noted.map(|address| address.to_string()).collect())
+}
+
+fn is_unreachable(address: &str) -> bool {
+    address.parse().is_ok_and(|address| TcpStream::connect_timeout(&address, Duration::from_secs(1)).is_err())
 }
 
 fn distinct(found: impl Iterator<Item = Result<Named>>) -> Result<Vec<Named>> {

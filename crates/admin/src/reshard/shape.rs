@@ -44,6 +44,13 @@ pub(super) fn next(mut shards: Vec<Shard>, stays: &dyn Fn(&Site) -> bool, count:
     if let Some(step) = adopt(&idle.filter_map(|shard| shard.nodes.last().cloned()).collect::<Vec<_>>()) {
         return Next::Step(step);
     }
+    // With quorum commit, a shard without a replica takes no slots from one that has some.
+    let lender = surplus.iter().filter(|shard| shard.nodes.len() > 1).max_by_key(|shard| shard.nodes.len());
+    if let Some((bare, lender)) = kept.iter().find(|shard| shard.nodes.len() == 1).zip(lender)
+        && let Some(node) = lender.nodes[1..].iter().max_by_key(|node| stays(node))
+    {
+        return Next::Step(Step::Replicate { node: node.clone(), of: bare.primary().clone() });
+    }
     if !surplus.is_empty() {
         return Next::Drain(surplus.iter().map(|shard| shard.primary().clone()).collect());
     }
@@ -109,6 +116,21 @@ mod tests {
             }
             other => panic!("{other:?}"),
         }
+    }
+
+    #[test]
+    fn shard_that_has_lost_its_replica_gets_one_before_it_takes_slots() {
+        let nodes = [vec![4, 3], vec![0, 2], vec![1]].map(|shard| shard.into_iter().map(site).collect());
+        let mut shards: Vec<Shard> =
+            nodes.into_iter().zip(even_layout(3)).map(|(nodes, slots)| Shard { nodes, slots }).collect();
+        let stays = |node: &Site| node.id != "4";
+        let first = next(shards.clone(), &stays, 2);
+        assert!(
+            matches!(&first, Next::Step(Step::Replicate { node, of }) if [node, of] == [&site(3), &site(1)]),
+            "{first:?}"
+        );
+        apply(&mut shards, first);
+        assert!(matches!(next(shards, &stays, 2), Next::Drain(primaries) if primaries == [site(4)]));
     }
 
     #[test]

@@ -2,6 +2,7 @@
 //! does no harm.
 
 use std::fmt;
+use std::net::{IpAddr, UdpSocket};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::sleep;
@@ -76,6 +77,12 @@ pub(super) struct Worker {
 fn primary_of<'a>(map: &'a Map, node: &Site) -> Result<&'a Listed> {
     map.primary_of(&node.id)
         .with_context(|| format!("{} is no longer in a shard of the cluster", node.address))
+}
+
+/// Whether `host` is a loopback address, which would lead a member on another host to a process of its own.
+fn means_another_host(host: &str, member: &str) -> bool {
+    let ip = |text: &str| text.trim_matches(['[', ']']).parse::<IpAddr>();
+    ip(host).is_ok_and(|ip| ip.is_loopback()) && ip(member).is_ok_and(|ip| UdpSocket::bind((ip, 0)).is_err())
 }
 
 /// Returns the slots as arguments: the first and the last one of each range.
@@ -170,6 +177,12 @@ impl Worker {
     fn meet(&mut self, node: &Site, bus_port: u16) -> Result<()> {
         let survey = self.prepare()?;
         let member = survey.map.own().context("the node does not list itself")?;
+        ensure!(
+            !means_another_host(&node.host, member.host()),
+            "{} is an address of this host only. Name the node by one at which {} reaches it",
+            node.address,
+            member.address
+        );
         let port = node.address.rsplit(':').next().unwrap_or_default();
         self.send(&member.address, &["CLUSTER", "MEET", &node.host, port, &bus_port.to_string()])?;
         let why = || format!("{} has not joined; the log of {} has the reason", node.address, member.address);
@@ -289,5 +302,14 @@ impl Worker {
             sleep(WITNESS_REPLACEMENT);
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn loopback_address_is_sent_only_to_a_member_on_this_host() {
+        let cases = [("127.0.0.1", "192.0.2.77"), ("127.0.0.1", "127.0.0.1"), ("192.0.2.78", "192.0.2.77")];
+        assert_eq!(cases.map(|(host, member)| super::means_another_host(host, member)), [true, false, false]);
     }
 }

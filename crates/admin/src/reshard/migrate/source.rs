@@ -36,6 +36,10 @@ pub(super) fn key_counts(info: &Fields) -> Vec<String> {
     info.iter().filter_map(count).collect()
 }
 
+fn can_end_writes(version: &str) -> bool {
+    version.split('.').next().and_then(|major| major.parse().ok()) >= Some(OLDEST_MAJOR)
+}
+
 impl Source {
     pub(super) fn find(cluster: Cluster) -> Result<Source> {
         let mut source = Source { cluster, map: Map::default(), closed: Vec::new() };
@@ -45,7 +49,7 @@ impl Source {
             let mut client = source.connect(address)?;
             let version = client.info("server")?.text("redis_version").to_owned();
             ensure!(
-                version.split('.').next().and_then(|major| major.parse().ok()) >= Some(OLDEST_MAJOR),
+                can_end_writes(&version),
                 "{address} runs Redis {version}, whose scripts cannot be kept from writing. Upgrade it to \
                  {OLDEST_MAJOR}.0, or stop the cluster and start Tanist on its files"
             );
@@ -130,4 +134,12 @@ fn set(node: &mut Client, [replicas, lag]: &[String; 2]) -> Result<()> {
     node.request(&["CONFIG", "SET", MAX_LAG, lag])?;
     node.request(&["CONFIG", "SET", MIN_REPLICAS, replicas])?;
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn versions_before_7_and_unknown_ones_are_refused() {
+        assert_eq!(["6.2.14", "", "7.0.0", "10.1.0"].map(super::can_end_writes), [false, false, true, true]);
+    }
 }
