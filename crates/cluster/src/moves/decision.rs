@@ -2,7 +2,7 @@
 //! until the ledger no longer has the hand-over.
 
 use super::jobs::{Direction, JobState, name_slots};
-use super::ledger::{Handover, Side};
+use super::ledger::{Extent, Handover, Side};
 use super::message::Notice;
 use super::routes::Wait;
 use super::{MAX_NOTICES, REMINDER, Store};
@@ -13,6 +13,7 @@ use tanist_types::{NodeId, Now};
 
 impl Cluster {
     pub(super) fn handle_notices(&mut self, store: &mut dyn Store, now: Now) {
+        self.keep_assigned_part(store, now);
         while let Some((from, notice)) = self.moves.term.inbox.pop_front() {
             // A primary that was replaced may not have noticed that yet.
             let Some(shard) =
@@ -159,7 +160,25 @@ impl Cluster {
         self.end_jobs(|job| job.left.overlaps(&handover.slots), &JobState::Failed(why.to_owned()), now);
     }
 
-    /// Ends the hand-overs that an operator has decided, by removing the other shard or by assigning the slots.
+    /// HO7: takes the slots that an operator has assigned to this shard out of its undecided import. They are served, so
+    /// an abort must not delete their keys.
+    fn keep_assigned_part(&mut self, store: &mut dyn Store, now: Now) {
+        let (Some(ready), None) = (self.ledger().ready(), &self.moves.term.import) else { return };
+        let assigned = ready.slots.intersection(self.map.own_slots());
+        if assigned.is_empty() {
+            return;
+        }
+        let rest = Handover { slots: ready.slots.without(&assigned), ..ready.clone() };
+        if rest.slots.is_empty() {
+            return self.gain(ready.clone(), store, now);
+        }
+        let gained = Claims::of_slots(&assigned, rest.generation);
+        self.write_ledger(store, now, |ledger| {
+            (ledger.import, ledger.gained) = (Some((rest, Extent::Ready)), gained)
+        });
+    }
+
+    /// Ends the hand-overs that an operator has decided by removing the other shard.
     pub(super) fn end_orphaned_handovers(&mut self, store: &mut dyn Store, now: Now) {
         let is_gone = |cluster: &Cluster, side: Side| {
             !cluster.map.shards().contains_key(&side.shard) && cluster.is_informed()
@@ -170,10 +189,7 @@ impl Cluster {
             self.reclaim(&released, "the target has left the cluster", store, now);
         }
         let Some(ready) = self.ledger().ready().filter(|_| self.moves.term.import.is_none()) else { return };
-        if ready.slots.is_subset(self.map.own_slots()) {
-            self.gain(ready.clone(), store, now);
-        } else if is_gone(self, ready.source) && ready.slots.iter().all(|slot| self.map.owner(slot).is_some())
-        {
+        if is_gone(self, ready.source) && ready.slots.iter().all(|slot| self.map.owner(slot).is_some()) {
             // It may be the only copy.
             let text = format!(
                 "This node keeps its copy of {} without serving it: the source has left, and another node has the slots.",

@@ -198,6 +198,10 @@ impl Cluster {
         if !export.handover.slots.is_subset(self.map.own_slots()) {
             return Err(of_source("it no longer has all of the slots"));
         }
+        // HO5: that claim would outlast the release, and its keys would be deleted on both sides.
+        if self.map.own.claims.highest(&export.handover.slots) >= Some(export.handover.generation) {
+            return Err(of_source("one of the slots was assigned to it again"));
+        }
         self.moves.jobs.progressed_at = now.mono;
         if export.stage == Stage::Dialing
             && self.bus.links.get(&export.link).is_some_and(|link| link.is_open())
@@ -210,6 +214,8 @@ impl Cluster {
         }
         if export.stage == Stage::Accepted && store.may_write() && store.begin_copy(&export.handover.slots) {
             export.stage = Stage::Snapshot;
+            // An entry that changes nothing shows whether the release could be committed.
+            self.write_ledger(store, now, |_| ());
         }
         if export.stage >= Stage::Snapshot {
             self.send_copy(export, store, work, now).map_err(|why| of_source(&why))
@@ -257,9 +263,16 @@ impl Cluster {
         if export.stage == Stage::Snapshot && unread.is_some() {
             export.stage = Stage::CatchingUp(now.mono + CATCH_UP);
         }
+        if let Stage::CatchingUp(until) = export.stage
+            && until + (PATIENCE - CATCH_UP) <= now.mono
+            && !self.has_committed_ledger(store)
+        {
+            return Err("its replicas or its disk do not confirm new entries of its log".to_owned());
+        }
         if let (Stage::CatchingUp(until), Some(unread)) = (export.stage, unread)
             && (export.sent - export.applied + unread as u64 <= CHUNK as u64 || until <= now.mono)
             && store.may_write()
+            && self.has_committed_ledger(store)
         {
             (export.stage, export.held_since, export.deadline) =
                 (Stage::Draining, now.mono, now.mono + HOLD_TIMEOUT);

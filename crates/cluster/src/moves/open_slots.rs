@@ -128,6 +128,9 @@ impl Cluster {
     }
 
     pub(crate) fn close_idle_slots(&mut self, now: Now) {
+        if !self.leads() {
+            return self.moves.term.open_slots.clear();
+        }
         let super::Moves { jobs, term, .. } = &mut self.moves;
         let is_moving = |slot| jobs.running.iter().any(|job| job.slots.contains(slot));
         term.open_slots.retain(|slot, open| now.mono < open.until || is_moving(*slot));

@@ -45,5 +45,7 @@ impl Cluster {
             }
         }
         self.write_ledger(store, now, |ledger| ledger.stale = Default::default());
+        // A restart from an earlier snapshot would bring the keys back.
+        store.request_sync();
     }
 }

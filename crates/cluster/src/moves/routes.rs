@@ -40,7 +40,14 @@ impl Cluster {
         let (ledger, term) = (self.ledger(), &self.moves.term);
         let redirect =
             |owner| if self.is_open_for_export(slot) { Route::Asked(owner) } else { Route::Moved(owner) };
-        if term.unclaimed.as_ref().is_some_and(|(slots, _)| slots.contains(slot)) {
+        // An operator may have given the slot to a third shard while the source was down.
+        let is_taken = |generation| {
+            let rival = self.map.owner(slot).filter(|owner| owner.shard != self.map.own.shard);
+            rival.is_some_and(|owner| owner.claims.get(slot) >= generation)
+        };
+        if term.unclaimed.as_ref().is_some_and(|(slots, _)| slots.contains(slot))
+            && !is_taken(ledger.gained.get(slot))
+        {
             Some(Route::Here)
         } else if self.held_slots().is_some_and(|held| held.contains(slot)) {
             Some(Route::Held)
@@ -52,7 +59,11 @@ impl Cluster {
             // The data is older than the map, as after a restart from a snapshot. Its part of a copy is deleted first,
             // because it can have a part of a collection, or a key that was deleted.
             self.has_partial_copy(slot).then_some(Route::Held)
-        } else if ledger.ready().is_some_and(|ready| ready.slots.contains(slot)) && self.leads() {
+        } else if ledger
+            .ready()
+            .is_some_and(|ready| ready.slots.contains(slot) && !is_taken(Some(ready.generation)))
+            && self.leads()
+        {
             // The source redirects as soon as it has appended the release, and some clients follow only one redirect.
             Some(if term.wait == Wait::Over { Route::Undecided } else { Route::Held })
         } else {

@@ -85,6 +85,28 @@ fn keys_of_all_kinds_arrive_unchanged_and_survive_a_restart_of_all_nodes() {
 }
 
 #[test]
+fn source_whose_replica_is_stuck_keeps_serving_the_slot() {
+    let cluster = Cluster::start("--busy-reply-threshold 100");
+    let mut busy = cluster.connect(3);
+    busy.send(b"EVAL_RO \"while true do end\" 0\r\n");
+    cluster.await_reply(3, "DBSIZE", "BUSY");
+    let job = cluster.move_slot(0, 1);
+    assert!(job.contains("do not confirm new entries"), "{job}");
+    assert_eq!(cluster.call(0, "INCR {b}n"), "2");
+}
+
+#[test]
+fn source_saves_a_snapshot_without_the_keys_that_have_left() {
+    let cluster = Cluster::start("");
+    assert_eq!(cluster.call(0, "SAVE"), "OK");
+    cluster.connect(0).0.request(&["CONFIG", "SET", "save", "3600 1"]).unwrap();
+    let has_key =
+        || std::fs::read(cluster.nodes[0].dir.join("dump.rdb")).unwrap().windows(4).any(|key| key == b"{b}n");
+    assert!(has_key() && cluster.move_slot(0, 1).contains("state success"));
+    wait_until("the snapshot lacks the key", || !has_key());
+}
+
+#[test]
 fn waiting_clients_learn_that_their_slot_has_left() {
     let cluster = Cluster::start("");
     let [mut blocked, mut subscriber, mut caching, mut watching] = [0; 4].map(|i| cluster.connect(i));
