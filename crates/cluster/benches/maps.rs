@@ -9,7 +9,7 @@ use bytes::Bytes;
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr};
 use std::time::{Duration, Instant};
-use tanist_cluster::{Action, Address, Cluster, LinkId, Route, Settings};
+use tanist_cluster::{Action, Address, Cluster, Ends, LinkId, Route, Settings};
 use tanist_types::{HashSlot, Mono, NodeId, Now, Rng, ShardId};
 
 const NETWORK_DELAY: Duration = Duration::from_millis(1);
@@ -94,7 +94,7 @@ impl World {
     fn connect(&mut self, from: End, to: usize) {
         let accepted = (to, self.nodes[to].accept(ip(to), None, now()));
         self.wires.extend([(from, accepted), (accepted, from)]);
-        self.call(from.0, |core| core.connected(from.1, ip(from.0)));
+        self.call(from.0, |core| core.connected(from.1, Ends { local: ip(from.0), remote: ip(to) }));
         self.call(to, |_| ());
         self.finish();
     }

@@ -30,6 +30,8 @@ pub(crate) struct Contact {
     pub(crate) offset: LogPos,
     /// Its last reply was that of a version without hand-overs of slots.
     pub(crate) cannot_move: bool,
+    /// When its host has last refused a connection, which shows that the process is down and not cut off.
+    pub(crate) refused_at: Option<Mono>,
 }
 
 /// The contacts with all other nodes.
@@ -50,10 +52,19 @@ impl Health {
         }
     }
 
+    pub(crate) fn refused(&mut self, id: NodeId, now: Mono) {
+        self.contacts.entry(id).and_modify(|contact| contact.refused_at = Some(now));
+    }
+
+    /// Forgets old refusals. The host may have been cut off afterwards.
+    pub(crate) fn forget_refusals(&mut self, is_old: impl Fn(Mono) -> bool) {
+        self.contacts.values_mut().for_each(|contact| _ = contact.refused_at.take_if(|at| is_old(*at)));
+    }
+
     /// Records a reply. Returns the condition before it.
     pub(crate) fn replied(&mut self, id: NodeId, now: Now) -> Condition {
         let Some(contact) = self.contacts.get_mut(&id) else { return Condition::Replying };
-        (contact.waiting_since, contact.last_reply) = (None, Some(now.wall()));
+        (contact.waiting_since, contact.refused_at, contact.last_reply) = (None, None, Some(now.wall()));
         std::mem::replace(&mut contact.condition, Condition::Replying)
     }
 
@@ -112,9 +123,23 @@ impl Health {
         let served: usize =
             owners.iter().filter(|(id, _)| self.condition(**id) != Condition::Failed).map(|(_, n)| n).sum();
         // The voters that a primary does not reach may have replaced it. If other owners report their failure, a successor
-        // among them lacks the majority to serve clients.
+        // among them serves clients only if that side can have the primaries of most shards.
+        let is_silent = |id| {
+            let contact = self.contacts.get(&id);
+            contact.is_some_and(|contact| {
+                contact.condition >= Condition::Suspected && contact.refused_at.is_none()
+            })
+        };
+        let may_be_led_beyond = |owner: &&NodeId| {
+            let shard = map.record(**owner).map(|record| map.shard_of(record));
+            is_silent(**owner)
+                || shard.is_some_and(|shard| shard.replicas().any(is_silent) && shard.most_voters(is_silent))
+        };
         let may_be_beyond = |id| match self.condition(id) {
-            Condition::Failed => owners.len() < 2,
+            Condition::Failed => {
+                owners.len() < 2
+                    || is_silent(id) && owners.keys().filter(may_be_led_beyond).count() >= majority
+            }
             condition => condition == Condition::Suspected,
         };
         let is_cut_off = map.leads(&map.own)

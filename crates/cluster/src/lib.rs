@@ -32,7 +32,7 @@ mod votes_file;
 mod witnesses;
 
 pub use admin::{Refusal, Reset};
-pub use bus::{Action, Level, LinkId, Service};
+pub use bus::{Action, Ends, Level, LinkId, Service};
 pub use cluster::{Cluster, Mates, Member, Place, Primary, Route, SaveId};
 pub use describe::{EndpointKind, Viewer};
 pub use moves::{Direction, Job, JobId, JobState, Progress, Store, Work};

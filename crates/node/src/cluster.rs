@@ -140,7 +140,9 @@ pub(crate) fn settings(config: &ServerConfig, bus_port: Option<u16>) -> Settings
     let passwords =
         [&config.masterauth, &config.requirepass].into_iter().filter(|password| !password.is_empty());
     let bound: Vec<IpAddr> = bound.unwrap_or_default();
-    let own_ip = bound.first().map_or_else(|| loopback(config).to_owned(), IpAddr::to_string);
+    let required = config.bind.iter().position(|address| !address.starts_with('-'));
+    let own_ip =
+        bound.get(required.unwrap_or(0)).map_or_else(|| loopback(config).to_owned(), IpAddr::to_string);
     let renames =
         config.lists.renames.iter().map(|rename| (rename.old.to_ascii_uppercase(), rename.new.clone()));
     Settings {

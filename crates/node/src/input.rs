@@ -38,8 +38,8 @@ pub struct Identity {
 /// The result of a [`crate::BusTask`], or of a connection to another node of the cluster.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum BusEvent {
-    /// A connection was dialed, from this local address.
-    Connected(tanist_cluster::LinkId, std::net::IpAddr),
+    /// A connection was dialed.
+    Connected(tanist_cluster::LinkId, tanist_cluster::Ends),
     /// These bytes have arrived.
     Received(tanist_cluster::LinkId, Vec<u8>),
     /// A connection has ended or could not be opened, for this reason.

@@ -71,7 +71,7 @@ pub use snapshot::{
     Census, DatabaseCensus, Distribution, LoadError, SnapshotPoint, Statistics, TypeStatistics,
 };
 pub use tanist_aof::{BaseFormat, FileEntry, Manifest};
-pub use tanist_cluster::{LinkId, MAX_FILE_SIZE as MAX_CLUSTER_FILE_SIZE};
+pub use tanist_cluster::{Ends, LinkId, MAX_FILE_SIZE as MAX_CLUSTER_FILE_SIZE};
 pub use tanist_keyspace::Garbage;
 pub use tanist_replication::{
     Address, DurableRole, PersistentState, StateFileError, decode_state, encode_state,

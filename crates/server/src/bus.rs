@@ -14,8 +14,10 @@ use std::rc::Rc;
 use std::sync::{Arc, mpsc};
 use std::time::Duration;
 use tanist_config::ServerConfig;
-use tanist_node::{BusEvent, BusTask, Input, LinkId, MAX_CLUSTER_FILE_SIZE, Node, Outputs, VOTES_SUFFIX};
-use tanist_runtime::durable::{self, Lock};
+use tanist_node::{
+    BusEvent, BusTask, Ends, Input, LinkId, MAX_CLUSTER_FILE_SIZE, Node, Outputs, VOTES_SUFFIX,
+};
+use tanist_runtime::durable::{self, FileSystem, Lock, Os};
 use tanist_runtime::stream::Stream;
 use tanist_runtime::{KernelTimer, limits, listen, tcp};
 use tanist_text::lossless;
@@ -62,8 +64,15 @@ pub(crate) fn start(shared: &Arc<SharedNode>, tasks: UnboundedReceiver<BusTask>)
         format!("{error}\nThat is the port of the cluster bus; 'cluster-port' chooses another one.")
     })?;
     limits::add_files(config.maxclients, FILES);
-    let files = start_writer("nodes-file", shared, lock, BusEvent::Saved)?;
-    let (votes, bus) = (start_writer("votes-file", shared, None, BusEvent::VotesSaved)?, shared.clone());
+    let files = start_writer("nodes-file", shared, BusEvent::Saved, move |path, text| {
+        let _kept = &lock;
+        durable::write(path, text)
+    })?;
+    let mut last = path_of(&config, VOTES_SUFFIX);
+    let votes = start_writer("votes-file", shared, BusEvent::VotesSaved, move |path, text| {
+        write_votes(path, text, &mut last)
+    })?;
+    let bus = shared.clone();
     spawn("bus", move || {
         let bus = Rc::new(Bus { shared: bus, links: RefCell::default(), files, votes });
         if let Err(error) =
@@ -77,24 +86,32 @@ pub(crate) fn start(shared: &Arc<SharedNode>, tasks: UnboundedReceiver<BusTask>)
     Ok(())
 }
 
-/// Starts a thread that replaces files, and reports each result as an `event`. It keeps the `lock`.
+/// Starts a thread that replaces files with `write`, and reports each result as an `event`.
 fn start_writer(
     name: &str,
     shared: &Arc<SharedNode>,
-    lock: Option<Lock>,
     event: fn(Result<(), String>) -> BusEvent,
+    mut write: impl FnMut(&Path, &[u8]) -> io::Result<()> + Send + 'static,
 ) -> Result<Writer, String> {
     let ((writer, texts), shared): ((Writer, _), _) = (mpsc::channel(), shared.clone());
     spawn(name, move || {
-        let _lock = lock;
         for (path, text) in texts {
-            report(
-                &shared,
-                event(durable::write(&path, text.as_bytes()).map_err(|error| listen::describe(&error))),
-            );
+            report(&shared, event(write(&path, text.as_bytes()).map_err(|error| listen::describe(&error))));
         }
     })?;
     Ok(writer)
+}
+
+/// WI4: replaces the file with the votes. After a change of `dir` it first deletes the `last` one, which a start in the
+/// former directory would take for the current record.
+fn write_votes(path: &Path, text: &[u8], last: &mut PathBuf) -> io::Result<()> {
+    if path != last {
+        if durable::if_found(durable::run_blocking(Os.remove(last)))?.is_some() {
+            durable::run_blocking(Os.sync_directory_of(last))?;
+        }
+        path.clone_into(last);
+    }
+    durable::write(path, text)
 }
 
 /// Keeps a second node from using the same file, and with it the same id. The file itself is replaced by each write.
@@ -175,15 +192,18 @@ impl Bus {
 
     fn accept(self: &Rc<Bus>, socket: TcpStream, is_local: bool) -> io::Result<()> {
         let local = socket.local_addr()?.ip();
-        let (uses_tls, keepalive) =
-            self.shared.with_node(|node, _, _| (node.config().tls_cluster, node.config().tcp_keepalive));
+        let (uses_tls, has_password, keepalive) = self.shared.with_node(|node, _, _| {
+            let config = node.config();
+            let has_password = !config.masterauth.is_empty() || !config.requirepass.is_empty();
+            (config.tls_cluster, has_password, config.tcp_keepalive)
+        });
         tcp::configure(&socket, Duration::from_secs(keepalive.into()))?;
-        let mut stream = match uses_tls {
-            true => Stream::accept_tls(
-                socket,
-                &*self.shared.settings().tls.get().ok_or(io::ErrorKind::NotConnected)?,
-            ),
-            false => Stream::Tcp(socket),
+        let tls = || self.shared.settings().tls.get().ok_or(io::ErrorKind::NotConnected);
+        let mut stream = match (uses_tls, has_password) {
+            (true, true) => Stream::accept_tls(socket, &*tls()?),
+            // Only its certificate shows that the other side is a node.
+            (true, false) => Stream::accept_mutual_tls(socket, &*tls()?),
+            (false, _) => Stream::Tcp(socket),
         };
         if let Some(link) =
             self.shared.with_node(|node, now, outs| node.accept_bus(local, is_local, now, outs))
@@ -288,8 +308,8 @@ async fn dial(
 ) -> io::Result<Stream> {
     let connector = shared.with_node(|node, _, _| connector(&shared, node.config(), tls))?;
     let stream = connector.connect(&host, port).await?;
-    if let Some((_, local)) = stream.addresses() {
-        report(&shared, BusEvent::Connected(link, local.ip()));
+    if let Some((remote, local)) = stream.addresses() {
+        report(&shared, BusEvent::Connected(link, Ends { local: local.ip(), remote: remote.ip() }));
     }
     Ok(stream)
 }

@@ -116,6 +116,25 @@ fn node_on_localhost(name: &str, options: &[&str]) -> (Server, String) {
     (server, file)
 }
 
+#[test]
+fn bus_without_a_password_requires_a_certificate_although_clients_need_none() {
+    let (dir, bus) = (directory("tls-bus"), ports::free_block(1).unwrap());
+    let authority =
+        tanist_lab::certificates::create(&dir, "bus", vec!["localhost".to_owned()]).unwrap().authority;
+    let options = ["--cluster-enabled", "yes", "--tls-cluster", "yes", "--cluster-port", &bus.to_string()];
+    let (server, file) =
+        node_on_localhost("tls-bus", &[&options[..], &["--tls-ca-cert-file", &authority]].concat());
+    let client = tls::client(&ClientFiles { authorities: Some(file), ..ClientFiles::default() }).unwrap();
+    let ping = |port: u16| {
+        tanist_runtime::tls::note_host_name([127, 0, 0, 1].into(), "localhost");
+        let socket = TcpStream::connect(ports::local(port))?;
+        anyhow::Ok(Client::with_tls(socket, TIMEOUT, Some(&client))?.request_line("PING")?)
+    };
+    wait_until("the node serves clients", || ping(server.addr.port()).is_ok());
+    let refusal = format!("{:#}", ping(bus).unwrap_err());
+    assert!(refusal.contains("certificate"), "{refusal}");
+}
+
 /// A restarted primary must be able to tell a full replica from a dead one.
 #[test]
 fn client_beyond_maxclients_gets_the_error() {

@@ -6,6 +6,7 @@ use crate::message::Purpose;
 use crate::record::{Address, Record};
 use crate::settings::Settings;
 use bytes::Bytes;
+use std::net::IpAddr;
 use std::time::Duration;
 use tanist_resp::encode_command;
 use tanist_types::{Mono, NodeId, Now};
@@ -40,13 +41,22 @@ pub(crate) struct Peer {
     messages: Option<LinkId>,
     pub(crate) attempts: Attempts,
     pub(crate) next_ping: Mono,
+    /// The address at which the last control connection has found the node.
+    pub(crate) reached_at: Option<IpAddr>,
 }
 
 impl Peer {
-    /// Returns the host to dial. After a failure it is the other one of address and name, since either may be outdated.
+    /// Returns the host for the next control connection. After a failure it is the other one of address and name, since either may be outdated.
     fn host<'a>(&self, address: &'a Address) -> &'a str {
         let tries_name = self.attempts.count % 2 == 1 || address.ip.is_empty();
         if tries_name && !address.hostname.is_empty() { &address.hostname } else { &address.ip }
+    }
+
+    /// Returns the host for all other connections. A failover must not wait for a name server, or take a refusal at
+    /// another address of the name for a crash. So only the control connection searches for a node that has moved.
+    fn known_host(&self, address: &Address) -> String {
+        let announced = if address.ip.is_empty() { &address.hostname } else { &address.ip };
+        self.reached_at.map_or_else(|| announced.clone(), |ip| ip.to_canonical().to_string())
     }
 }
 
@@ -75,8 +85,10 @@ impl Bus {
     }
 
     /// Returns the host at which a node is reached at present.
-    pub(crate) fn host_of<'a>(&self, record: &'a Record) -> &'a str {
-        self.peers.get(&record.id).map_or(&record.address.ip, |peer| peer.host(&record.address))
+    pub(crate) fn host_of(&self, record: &Record) -> String {
+        self.peers
+            .get(&record.id)
+            .map_or_else(|| record.address.ip.clone(), |peer| peer.known_host(&record.address))
     }
 
     /// Opens a connection to another node that the caller keeps track of.
@@ -88,7 +100,7 @@ impl Bus {
         settings: &Settings,
         now: Now,
     ) -> LinkId {
-        let address = (self.host_of(to).to_owned(), to.address.bus_port);
+        let address = (self.host_of(to), to.address.bus_port);
         self.dial(Stage::Challenge(purpose, Some(to.id)), address, own, settings, now)
     }
 
@@ -129,7 +141,7 @@ impl Bus {
     /// Ends the pause before the next attempt, because the node has shown that it runs.
     pub(crate) fn dial_soon(&mut self, node: NodeId) {
         if let Some(peer) = self.peers.get_mut(&node).filter(|peer| peer.control.is_none()) {
-            peer.attempts = Attempts::default();
+            (peer.attempts, peer.reached_at) = (Attempts::default(), None);
         }
     }
 
@@ -174,7 +186,7 @@ impl Bus {
         let mut peers = std::mem::take(&mut self.peers);
         for (id, peer) in peers.iter_mut().filter(|(_, peer)| peer.control.is_some()) {
             if let (None, Some(record)) = (peer.messages, map.others.get(id)) {
-                let to = (peer.host(&record.address).to_owned(), record.address.bus_port);
+                let to = (peer.known_host(&record.address), record.address.bus_port);
                 peer.messages = Some(self.dial(
                     Stage::Challenge(Purpose::Messages, Some(*id)),
                     to,

@@ -32,6 +32,15 @@ pub(crate) enum Direction {
     Accepted,
 }
 
+/// The two addresses of a connection.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Ends {
+    /// The address of this node.
+    pub local: std::net::IpAddr,
+    /// The address of the other one.
+    pub remote: std::net::IpAddr,
+}
+
 #[derive(Debug)]
 pub(crate) struct Link {
     pub(crate) direction: Direction,
@@ -40,6 +49,8 @@ pub(crate) struct Link {
     pub(crate) own: Party,
     /// The local address, once the connection exists.
     pub(crate) local: Option<std::net::IpAddr>,
+    /// The address that a dialed connection has reached.
+    pub(crate) remote: Option<std::net::IpAddr>,
     pub(crate) created: UnixMs,
     /// When it is closed, unless the awaited message arrives before.
     pub(crate) deadline: Mono,
@@ -60,7 +71,19 @@ impl Link {
         deadline: Mono,
     ) -> Link {
         let (input, batch, queued) = (Vec::new(), Batch::new(), (Vec::new(), 0));
-        Link { direction, stage, own, local: None, created, deadline, queued, input, consumed: 0, batch }
+        Link {
+            direction,
+            stage,
+            own,
+            local: None,
+            remote: None,
+            created,
+            deadline,
+            queued,
+            input,
+            consumed: 0,
+            batch,
+        }
     }
 
     /// Returns the node at the other end and the purpose, as far as they are known.

@@ -16,6 +16,7 @@ use std::time::Duration;
 use tanist_types::{Id, Mono, NodeId, Now, Rng, RunId};
 
 pub(crate) use dial::{Meeting, Peer};
+pub use link::Ends;
 pub(crate) use link::{Direction, Link, Stage};
 
 /// Why a connection from Redis or Valkey is closed.

@@ -5,7 +5,7 @@
 //! lost change arrives within one ping, and a node that has got a pong has the records of its sender.
 
 use super::{Cluster, IpSource};
-use crate::bus::{Action, Direction, FOREIGN, Level, Link, LinkId, Stage};
+use crate::bus::{Action, Direction, Ends, FOREIGN, Level, Link, LinkId, Stage};
 use crate::health::Condition;
 use crate::map::{Ban, MAX_NODES};
 use crate::message::{Message, Purpose, Repair};
@@ -18,6 +18,8 @@ use tanist_types::{Mono, NodeId, Now};
 
 /// A longer time between two ticks means that this process did not run.
 const STALL: Duration = Duration::from_millis(500);
+/// More than the pauses between the attempts to reach a node.
+const REFUSAL_GRACE: Duration = Duration::from_secs(3);
 const USURPER: &str = "it was forgotten, and would replace the data of its shard by its own. To add it as an empty node, \
     send it FLUSHALL if it is a primary, and CLUSTER RESET. To keep its data instead, forget the other nodes of its shard";
 
@@ -32,6 +34,8 @@ impl Cluster {
         }
         self.repeat_failed_save(now.mono);
         self.bus.close_late(now.mono);
+        // Between two attempts at the address, one at the host name may time out.
+        self.health.forget_refusals(|at| now.mono.since(at) > self.settings.link_timeout() + REFUSAL_GRACE);
         for id in self.health.suspect_silent(self.settings.node_timeout, now.mono) {
             let why = self
                 .bus
@@ -71,8 +75,11 @@ impl Cluster {
     }
 
     /// Handles the success of [`Action::Dial`].
-    pub fn connected(&mut self, link: LinkId, local: IpAddr) {
-        self.bus.links.entry(link).and_modify(|link| link.local = Some(local));
+    pub fn connected(&mut self, link: LinkId, ends: Ends) {
+        self.bus
+            .links
+            .entry(link)
+            .and_modify(|link| (link.local, link.remote) = (Some(ends.local), Some(ends.remote)));
     }
 
     /// Handles the end of a connection, or the failure to open it.
@@ -90,6 +97,9 @@ impl Cluster {
     /// Handles a host that has refused a connection: no process listens on that port.
     pub fn refused(&mut self, link: LinkId, now: Now) {
         self.sentinels.ended(link, LinkLoss::Refused);
+        if let Some((node, _)) = self.bus.links.get(&link).and_then(Link::peer) {
+            self.health.refused(node, now.mono);
+        }
         self.closed(link, "Connection refused", now);
     }
 
@@ -197,6 +207,7 @@ impl Cluster {
     fn opened(&mut self, id: LinkId, now: Now) {
         let Some(link) = self.bus.links.get(&id) else { return };
         let (Stage::Open(purpose, other), direction) = (link.stage, link.direction) else { return };
+        let remote = link.remote;
         if let Some(local) = link.local {
             self.learn_ip(
                 local,
@@ -208,7 +219,10 @@ impl Cluster {
             (Purpose::Meet, Direction::Dialed) => {
                 self.bus.send(id, [Message::Record(Box::new(self.published.clone()))])
             }
-            (Purpose::Control, Direction::Dialed) => self.ping(other.node, now),
+            (Purpose::Control, Direction::Dialed) => {
+                self.bus.peers.entry(other.node).and_modify(|peer| peer.reached_at = remote);
+                self.ping(other.node, now);
+            }
             (Purpose::Votes, Direction::Dialed) => {
                 self.bus.keep(id);
                 self.sentinels.opened(id);

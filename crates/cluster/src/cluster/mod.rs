@@ -52,6 +52,8 @@ enum IpSource {
     Dialed,
     /// The address at which another node has reached it.
     Accepted,
+    /// A connection has the address in the file. A host name may lead other nodes to a second address of the host.
+    Confirmed,
 }
 
 /// See the crate's documentation.
@@ -63,6 +65,8 @@ pub struct Cluster {
     published: Record,
     /// This node's address, if it announces none.
     own_ip: (String, IpSource),
+    /// The address that the file had at the start.
+    stored_ip: Option<IpAddr>,
     pub(crate) health: Health,
     pub(crate) bus: Bus,
     saving: Saving,
@@ -70,8 +74,8 @@ pub struct Cluster {
     pub(crate) member: Member,
     sentinels: Sentinels,
     pub(crate) moves: Moves,
-    /// The witnesses are not changed before this time.
-    witnesses_until: Mono,
+    /// When this node has last changed the witnesses.
+    witnesses_changed: Option<Mono>,
     /// The primaries whose connections have just ended, and until when clients wait for their successors.
     lost_primaries: Vec<(NodeId, Mono)>,
     is_up: bool,
@@ -95,7 +99,9 @@ impl Cluster {
             has_copy: false,
             has_keys: true,
             may_succeed: true,
+            has_shared: true,
             relies_on_witnesses: false,
+            has_majority: false,
             offset: LogPos::ZERO,
         };
         map.own.process = Some(Process {
@@ -108,6 +114,7 @@ impl Cluster {
             settings: Settings::default(),
             published: map.own.clone(),
             own_ip: (map.own.address.ip.clone(), IpSource::File),
+            stored_ip: map.own.address.ip.parse().ok(),
             map,
             health: Health::default(),
             bus: Bus::new(rng),
@@ -116,7 +123,7 @@ impl Cluster {
             member,
             sentinels: Sentinels::default(),
             moves: Moves::default(),
-            witnesses_until: Mono::ZERO,
+            witnesses_changed: None,
             lost_primaries: Vec::new(),
             is_up: false,
             last_tick: None,
@@ -308,6 +315,8 @@ impl Cluster {
     /// Takes this node's address from a connection whose handshake has ended.
     fn learn_ip(&mut self, local: IpAddr, source: IpSource, now: Now) {
         let ip = self.settings.own_ip(local.to_canonical());
+        let source =
+            if Some(ip) == self.stored_ip && !ip.is_loopback() { IpSource::Confirmed } else { source };
         // An address of the loopback interface is useless for the nodes on other hosts, and any other one is not.
         let known = self.own_ip.0.parse::<IpAddr>().map(|known| known.is_loopback()).ok();
         let is_better = match (known, ip.is_loopback()) {

@@ -15,6 +15,8 @@ use tanist_types::{Epoch, LogPos, Mono, NodeId, Now, ShardId};
 
 /// Minimum time between two changes of the witnesses. Quorum commit replaces an absent one in half of it.
 const WITNESS_CHANGES: Duration = Duration::from_secs(5);
+/// The same if the shard needs none. One that is left makes the number of voters even, and its host decisive.
+const WITNESS_REMOVALS: Duration = Duration::from_millis(100);
 /// How long clients wait for the successor of a primary whose connection has ended.
 const SUCCESSION: Duration = Duration::from_millis(100);
 
@@ -31,8 +33,12 @@ pub struct Member {
     pub has_keys: bool,
     /// Whether its data is recent enough to replace a primary that does not reply.
     pub may_succeed: bool,
+    /// Whether its state file shows that it has had a primary or a replica.
+    pub has_shared: bool,
     /// Whether its members of quorum commit include witnesses, which must therefore stay.
     pub relies_on_witnesses: bool,
+    /// Whether those members can be changed now: a majority of them replies, and has the last change.
+    pub has_majority: bool,
     /// The end of its log.
     pub offset: LogPos,
 }
@@ -177,7 +183,8 @@ impl Cluster {
 
     /// Records the state of the data node.
     pub fn observe(&mut self, member: Member, now: Now) {
-        self.sentinels.are_outdated |= member.is_primary != self.member.is_primary;
+        self.sentinels.are_outdated |=
+            (member.is_primary, member.has_shared) != (self.member.is_primary, self.member.has_shared);
         self.member = member;
         self.update_process(now);
     }
@@ -245,17 +252,19 @@ impl Cluster {
         let shard = self.map.own_shard();
         // The other data node must learn of the change, and quorum commit needs it to follow.
         let has_second = shard.nodes.len() == 1 || shard.replicas().any(|id| self.is_connected(id));
-        if !self.member.is_primary
-            || !self.leads()
-            || !has_second
-            || !self.is_informed()
-            || now.mono < self.witnesses_until
-        {
+        let pause = self.witnesses_changed.map_or(Duration::MAX, |at| now.mono.since(at));
+        let may_need_none = shard.nodes.len() > 2 && !shard.witnesses.is_empty();
+        let is_early = pause < if may_need_none { WITNESS_REMOVALS } else { WITNESS_CHANGES };
+        // A witness that leaves the map deletes its record, which quorum commit may still need for its majority.
+        let is_needed = self.member.relies_on_witnesses && !self.member.has_majority;
+        if !self.member.is_primary || !self.leads() || !has_second || !self.is_informed() || is_early {
             return;
         }
         let next = next_witnesses(&self.map, |id| self.health.condition(id) < Condition::Suspected);
         let has_no_use = shard.nodes.len() != 2 && next.len() < shard.witnesses.len();
-        if next == shard.lead.witnesses || has_no_use && self.member.relies_on_witnesses {
+        let loses_one = shard.witnesses.iter().any(|id| !next.contains(id));
+        let must_wait = pause < WITNESS_CHANGES && !has_no_use || is_needed && loses_one;
+        if next == shard.lead.witnesses || must_wait || has_no_use && self.member.relies_on_witnesses {
             return;
         }
         let labels: Vec<String> =
@@ -264,7 +273,7 @@ impl Cluster {
         self.bus.log(Level::Notice, format!("Witnesses of this shard: {labels}."));
         let lead = &mut self.map.own.lead;
         (lead.changes, lead.witnesses) = (lead.changes.saturating_add(1), next);
-        self.witnesses_until = now.mono + WITNESS_CHANGES;
+        self.witnesses_changed = Some(now.mono);
         self.changed(now);
     }
 

@@ -96,6 +96,11 @@ fn all_nodes_restart_at_new_addresses_and_find_each_other_by_name() {
         "{:?}",
         network.map(0)
     );
+    // Other connections, such as those of a failover, need no name server.
+    network.hosts[0].dialed.clear();
+    network.with(0, |core, now| core.publish(b"channel", b"text", now));
+    network.hosts[0].dialed.sort();
+    assert_eq!(network.hosts[0].dialed, ["10.0.0.1", "10.0.0.77"]);
 }
 
 #[test]

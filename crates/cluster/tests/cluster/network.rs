@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::IpAddr;
 use std::time::Duration;
-use tanist_cluster::{Action, Address, Cluster, LinkId, Route, Settings, SlotRange, Viewer};
+use tanist_cluster::{Action, Address, Cluster, Ends, LinkId, Route, Settings, SlotRange, Viewer};
 use tanist_types::{HashSlot, Mono, NodeId, Now, Rng};
 
 pub(crate) const BUS_PORT: u16 = 16379;
@@ -20,6 +20,8 @@ pub(crate) struct Host {
     pub(crate) is_cut_off: bool,
     pub(crate) log: String,
     pub(crate) messages: Vec<String>,
+    /// The names and addresses that it has dialed.
+    pub(crate) dialed: Vec<String>,
     writing: Option<String>,
 }
 
@@ -65,6 +67,7 @@ impl Network {
             is_cut_off: false,
             log: String::new(),
             messages: Vec::new(),
+            dialed: Vec::new(),
             writing: None,
         };
         let now = Now { mono: Mono::from_millis(1), wall_us: 1_700_000_000_000_000 };
@@ -145,7 +148,10 @@ impl Network {
         let result = call(core, self.now);
         for action in core.take_actions(self.now) {
             match action {
-                Action::Dial { link, host, .. } => self.dials.push(((i, link), host)),
+                Action::Dial { link, host, .. } => {
+                    self.hosts[i].dialed.push(host.clone());
+                    self.dials.push(((i, link), host));
+                }
                 Action::Send { link, bytes } => {
                     if let Some(other) =
                         self.wires.get(&(i, link)).filter(|other| self.wires.get(other) == Some(&(i, link)))
@@ -250,7 +256,7 @@ impl Network {
                 let other = (to, core.accept(to_ip, None, self.now));
                 self.wires.extend([(end, other), (other, end)]);
                 self.with(to, |_, _| ());
-                self.with(end.0, |core, _| core.connected(end.1, from_ip));
+                self.with(end.0, |core, _| core.connected(end.1, Ends { local: from_ip, remote: to_ip }));
             }
         }
     }

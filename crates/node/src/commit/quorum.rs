@@ -77,6 +77,11 @@ impl Quorum {
         self.is_reached && self.is_settled
     }
 
+    /// Like [`Quorum::is_settled`], but not for a primary that only continues alone or still waits for connections.
+    pub(crate) fn has_settled_majority(&self) -> bool {
+        self.found_at.is_some() && self.is_settled
+    }
+
     /// Whether the group has witnesses, or should have some.
     pub(crate) fn seeks_witnesses(&self) -> bool {
         self.seeks_witnesses

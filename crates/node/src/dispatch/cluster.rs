@@ -32,6 +32,10 @@ impl Node {
             log_standalone("it has 'replicaof'", "Remove one of the two directives", outs);
             return Ok(());
         }
+        if config.port == 0 && !config.tls_replication {
+            let text = "This node has 'port 0', so replicas and elections cannot reach it. Set 'tls-replication yes' on all nodes.";
+            outs.log(LogLevel::Warning, text);
+        }
         let bus_port = cluster::bus_port(config);
         let rng = Rng::from_seed(self.rng.next_u64());
         let core =
@@ -189,7 +193,7 @@ impl Node {
     pub(crate) fn bus_event(&mut self, event: BusEvent, now: Now, outs: &mut Outputs) {
         let Some(cluster) = &mut self.cluster else { return };
         match event {
-            BusEvent::Connected(link, local) => cluster.core.connected(link, local),
+            BusEvent::Connected(link, ends) => cluster.core.connected(link, ends),
             BusEvent::Received(link, bytes) => cluster.core.received(link, &bytes, now),
             BusEvent::Closed(link, why) => cluster.core.closed(link, &why, now),
             BusEvent::Refused(link) => cluster.core.refused(link, now),
@@ -223,6 +227,11 @@ impl Node {
     /// Applies a new configuration. The file follows a change of `dir`.
     pub(crate) fn configure_cluster(&mut self, has_moved: bool, now: Now) {
         if let Some(cluster) = &mut self.cluster {
+            // After `CONFIG REWRITE` the next start would derive another port, at which no node searches for this one.
+            if let Some(port) = cluster.bus_port.filter(|port| cluster::bus_port(&self.config) != Some(*port))
+            {
+                self.config.cluster_port = port;
+            }
             cluster.core.configure(cluster::settings(&self.config, cluster.bus_port), now);
             if has_moved {
                 cluster.core.save_elsewhere();

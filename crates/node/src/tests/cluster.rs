@@ -109,6 +109,16 @@ fn command_runs_only_with_keys_of_one_own_slot() {
 }
 
 #[test]
+fn bus_keeps_its_port_when_the_port_for_clients_changes() {
+    let (mut w, _) = alone(&[]);
+    for (port, expected) in [(6379, 0), (6380, 16379)] {
+        let config = ServerConfig { port, ..w.node.config().clone() };
+        w.node.configure(Box::new(config), w.now, &mut w.outs);
+        assert_eq!(w.node.config().cluster_port, expected);
+    }
+}
+
+#[test]
 fn what_could_leave_the_slot_or_the_role_is_refused() {
     let (mut w, c) = alone(&[("cluster-databases", "2")]);
     w.run_all(c, &["RPUSH b 1", "SET {b}1 x"]);

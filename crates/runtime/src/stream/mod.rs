@@ -44,7 +44,17 @@ impl Stream {
     /// Uses TLS on an accepted connection.
     #[must_use]
     pub fn accept_tls(stream: TcpStream, tls: &Tls) -> Stream {
-        let accept = TlsAcceptor::from(tls.server.clone()).accept(stream).into_fallible();
+        Stream::accept_with(stream, tls.server.clone())
+    }
+
+    /// Like [`Stream::accept_tls`], but with `tls-cluster yes` it requires a certificate whatever `tls-auth-clients` is.
+    #[must_use]
+    pub fn accept_mutual_tls(stream: TcpStream, tls: &Tls) -> Stream {
+        Stream::accept_with(stream, tls.bus.as_ref().unwrap_or(&tls.server).clone())
+    }
+
+    fn accept_with(stream: TcpStream, config: Arc<rustls::ServerConfig>) -> Stream {
+        let accept = TlsAcceptor::from(config).accept(stream).into_fallible();
         Stream::Accepting(Box::new(Handshake::new(Side::Accepted, accept)))
     }
 

@@ -57,6 +57,8 @@ impl TlsError {
 #[derive(Clone, Debug)]
 pub struct Tls {
     pub(crate) server: Arc<rustls::ServerConfig>,
+    /// For the bus of a cluster, if `server` does not require a certificate.
+    pub(crate) bus: Option<Arc<rustls::ServerConfig>>,
     /// Only with an authority that can confirm the certificates of servers.
     client: Option<Arc<ClientConfig>>,
     /// The certificates in use.
@@ -177,12 +179,15 @@ impl Tls {
         let builder = rustls::ServerConfig::builder_with_provider(provider.clone())
             .with_protocol_versions(&versions)
             .map_err(bad_versions)?;
+        let verifying = |is_mandatory| {
+            let clients = verify::Clients { authorities: authorities.clone(), is_mandatory };
+            builder.clone().with_client_cert_verifier(Arc::new(clients))
+        };
+        let bus = (config.tls_cluster && config.tls_auth_clients != TlsAuthClients::Yes)
+            .then(|| Arc::new(verifying(true).with_cert_resolver(identity.resolver.clone())));
         let builder = match config.tls_auth_clients {
             TlsAuthClients::No => builder.with_no_client_auth(),
-            level => builder.with_client_cert_verifier(Arc::new(verify::Clients {
-                authorities: authorities.clone(),
-                is_mandatory: level == TlsAuthClients::Yes,
-            })),
+            level => verifying(level == TlsAuthClients::Yes),
         };
         let mut server = builder.with_cert_resolver(identity.resolver.clone());
         server.ignore_client_order = config.tls_prefer_server_ciphers;
@@ -210,7 +215,7 @@ impl Tls {
                 .with_client_cert_resolver(client_identity.unwrap_or(identity).resolver);
             Some(Arc::new(client))
         };
-        Ok(Tls { server: Arc::new(server), client, certificates, warnings, links })
+        Ok(Tls { server: Arc::new(server), bus, client, certificates, warnings, links })
     }
 
     /// Returns why new links between this member and others fail. Open ones continue, so only the next failover shows it.

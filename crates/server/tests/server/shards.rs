@@ -217,6 +217,34 @@ fn primary_that_restarts_empty_does_not_wipe_its_replica() {
 }
 
 #[test]
+fn voters_reach_a_restarted_node_although_clients_have_all_its_connections() {
+    let mut cluster = Cluster::start("");
+    (1..2 * SHARDS).for_each(|i| _ = cluster.nodes[i].process.signal(Signal::STOP));
+    cluster.kill(0);
+    cluster.restart(0);
+    // The other voters are frozen, so they connect only after this.
+    let mut client = cluster.connect(0);
+    wait_until("the limit is set", || client.command("CONFIG SET maxclients 1") == "OK");
+    assert!(cluster.nodes[0].connect().command("PING").contains("max number of clients"));
+    assert!(cluster.nodes[0].connect().read_text().contains("max number of clients"));
+    (1..2 * SHARDS).for_each(|i| _ = cluster.nodes[i].process.signal(Signal::CONT));
+    wait_until("the other voters are connected", || {
+        client.command("PUBSUB NUMSUB __tanist__:state").contains("state 5")
+    });
+}
+
+#[test]
+fn no_votes_stay_behind_in_a_former_directory() {
+    let (cluster, new) = (Cluster::start("--enable-protected-configs yes"), directory("shards"));
+    let has_votes = |dir: &tanist_lab::Directory| dir.join("nodes.conf.votes").exists();
+    assert_eq!(cluster.call(3, "CLUSTER FAILOVER"), "OK");
+    cluster.await_roles(3, 0);
+    assert!(has_votes(&cluster.nodes[3].dir));
+    assert_eq!(cluster.call(3, &format!("CONFIG SET dir {}", new.join("").display())), "OK");
+    wait_until("the votes have moved", || has_votes(&new) && !has_votes(&cluster.nodes[3].dir));
+}
+
+#[test]
 fn cluster_recovers_when_all_nodes_restart() {
     for options in
         ["--appendonly yes --appendfsync always", "--appendonly yes --appendfsync always --quorum-commit yes"]

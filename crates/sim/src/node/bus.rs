@@ -4,7 +4,7 @@ use crate::host::{Action, Ctx, Loss, ProcessEvent};
 use crate::net::{ConnId, HostId, Side};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
-use tanist_node::{BusEvent, BusTask, LinkId};
+use tanist_node::{BusEvent, BusTask, Ends, LinkId};
 
 pub(crate) const MAP_FILE: &str = "/data/nodes.conf";
 pub(crate) const VOTES_FILE: &str = "/data/nodes.conf.votes";
@@ -15,6 +15,8 @@ struct Link {
     id: LinkId,
     conn: ConnId,
     side: Side,
+    /// The host that was dialed.
+    to: Option<HostId>,
     /// What was sent before the connection was established.
     unsent: Option<Vec<u8>>,
 }
@@ -29,7 +31,7 @@ pub(super) fn ip_of(host: HostId) -> IpAddr {
 
 impl Bus {
     pub(super) fn accepted(&mut self, id: LinkId, conn: ConnId) {
-        self.0.insert(conn, Link { id, conn, side: Side::Accepter, unsent: None });
+        self.0.insert(conn, Link { id, conn, side: Side::Accepter, to: None, unsent: None });
     }
 
     /// Returns what an input means for the node, or the input itself if it does not concern the bus.
@@ -47,7 +49,10 @@ impl Bus {
         Ok(match (input, link) {
             (ProcessEvent::Connected { .. }, Some(link)) => {
                 ctx.send(link.conn, link.side, link.unsent.take().unwrap_or_default());
-                BusEvent::Connected(link.id, ip_of(ctx.me))
+                BusEvent::Connected(
+                    link.id,
+                    Ends { local: ip_of(ctx.me), remote: ip_of(link.to.unwrap_or(ctx.me)) },
+                )
             }
             (ProcessEvent::Data { bytes, .. }, Some(link)) => BusEvent::Received(link.id, bytes),
             (ProcessEvent::Lost { conn, why }, Some(&mut Link { id, .. })) => {
@@ -74,7 +79,16 @@ impl Bus {
             BusTask::Dial { link, host, port, .. } => {
                 let conn = ctx.dial(&host, port);
                 let key = if HostId::at(&host) == ctx.me { conn.mirrored() } else { conn };
-                self.0.insert(key, Link { id: link, conn, side: Side::Opener, unsent: Some(Vec::new()) });
+                self.0.insert(
+                    key,
+                    Link {
+                        id: link,
+                        conn,
+                        side: Side::Opener,
+                        to: Some(HostId::at(&host)),
+                        unsent: Some(Vec::new()),
+                    },
+                );
             }
             BusTask::Send { link, bytes, .. } => match self.0.values_mut().find(|other| other.id == link) {
                 Some(Link { unsent: Some(unsent), .. }) => unsent.extend_from_slice(&bytes),

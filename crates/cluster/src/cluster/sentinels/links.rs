@@ -127,9 +127,13 @@ impl Cluster {
         let record = self.map.record(node)?;
         let ticket = record.process?.ticket;
         let (host, port) = match node == self.map.own.id {
+            // An optional address of `bind` may not exist, but one that a connection has had does.
+            true if self.settings.bound.iter().any(|ip| ip.to_string() == self.own_ip.0) => {
+                (self.own_ip.0.clone(), self.settings.own_endpoint.1)
+            }
             true => self.settings.own_endpoint.clone(),
             false => (
-                self.bus.host_of(record).to_owned(),
+                self.bus.host_of(record),
                 record.replication_address(self.settings.replicates_with_tls)?.port,
             ),
         };

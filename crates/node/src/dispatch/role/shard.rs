@@ -109,13 +109,18 @@ impl Node {
         let was_current = !self.is_replica() || self.repl.copy.was_current;
         // CL5: its primary may have gone on for any time without it. With quorum commit, the election finds that out.
         let is_compared = self.repl.expects_members(&self.log);
+        let stored = self.repl.election.durable();
         let member = Member {
+            has_shared: matches!(stored.role, DurableRole::Replica(_))
+                || stored.followed.is_some()
+                || !stored.peers.replicas().is_empty(),
             may_succeed: was_current || is_compared || self.config.cluster_replica_validity_factor == 0,
-            id: self.repl.election.durable().node,
+            id: stored.node,
             is_primary: !self.is_replica(),
             has_copy: self.has_copy_of_shard(),
             has_keys: self.is_loading() || self.data.total_keys() > 0,
             relies_on_witnesses: self.log.members().is_some_and(|members| members.has_witnesses()),
+            has_majority: self.commit.quorum.has_settled_majority(),
             offset: self.log.end(),
         };
         if let Some(cluster) = &mut self.cluster {
