@@ -17,7 +17,7 @@ const SEEDS: &str = "400";
 /// The same for the short schedules of quorum commit.
 const QUORUM_SEEDS: &str = "300";
 
-/// The same for the stages that load files again and again, and for that of the witnesses.
+/// The same for the stages that load files again and again, and for those of the witnesses and the mishaps.
 const FILE_SEEDS: &str = "100";
 
 /// Seconds per fuzz target. The targets run in parallel on all cores.
@@ -54,6 +54,7 @@ pub(crate) fn ci() -> Result<()> {
         IdleStep::new("sim of disk faults", &simulator, &["--seeds", FILE_SEEDS, "--stage", "append-only"]),
         IdleStep::new("sim of one node", &simulator, &["--seeds", FILE_SEEDS, "--stage", "lone-node"]),
         IdleStep::new("sim of witnesses", &simulator, &["--seeds", FILE_SEEDS, "--stage", "witnesses"]),
+        IdleStep::new("sim of mishaps", &simulator, &["--seeds", FILE_SEEDS, "--stage", "mishaps"]),
         IdleStep::new("sabotage", &xtask, &["sabotage"]),
         IdleStep::new("fuzz targets", &xtask, &["fuzz", "--seconds", FUZZ_SECONDS, "--seed", FUZZ_SEED]),
     ];

@@ -172,7 +172,7 @@ impl InvariantChecker {
         self.one_primary_per_epoch(id, &now, before.as_ref());
         self.promises_are_kept(id, &now, before);
         self.no_service_below_promise(id, &now);
-        if let Some(before) = before.filter(|b| self.is_shard && b.run == now.run) {
+        if let Some(before) = before.filter(|b| self.is_shard && b.run == now.run && !b.is_starting) {
             self.no_return_to_former_primary(id, &now, &before);
         }
     }

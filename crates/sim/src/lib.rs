@@ -28,6 +28,7 @@ mod forged_orders;
 mod host;
 mod invariants;
 mod leaders;
+mod mishaps;
 mod moves;
 mod net;
 mod node;
@@ -47,6 +48,7 @@ mod witnesses;
 mod world;
 
 pub use batch::{Batch, Outcome};
+pub use mishaps::Mishap;
 pub use oracle::Tally;
 pub use plan::{ClockPlan, DiskPlan, FaultKind, FaultPlan, NetPlan, Plan, Settings, WorkPlan};
 pub use run::{Report, run, run_plan};

@@ -66,6 +66,8 @@ pub(crate) struct Moves {
     digests: BTreeMap<String, String>,
     /// Number of hand-overs that a source has released.
     pub(crate) released: u64,
+    /// The last source that has taken released slots back.
+    reclaimer: Option<HostId>,
     /// The node that has just made a step; cleared by the reader.
     pub(crate) stepped: Option<HostId>,
 }
@@ -83,9 +85,15 @@ impl Moves {
         }
         self.stepped = Some(id);
         self.released += u64::from(step.released.is_some() && step.released != before.released);
+        let slots_of =
+            |handover: &str| handover.rsplit('/').next().and_then(SlotSet::parse).unwrap_or_default();
+        let serves = |slot| node.cluster().is_some_and(|cluster| cluster.route(slot) == Route::Here);
+        if before.released.is_some_and(|ended| step.released.is_none() && slots_of(&ended).iter().any(serves))
+        {
+            self.reclaimer = Some(id);
+        }
         for handover in [&step.ready, &step.released].into_iter().flatten() {
-            let slots = handover.rsplit('/').next().and_then(SlotSet::parse).unwrap_or_default();
-            let serves = |slot| node.cluster().is_some_and(|cluster| cluster.route(slot) == Route::Here);
+            let slots = slots_of(handover);
             if Some(handover) == step.released.as_ref() && slots.iter().any(serves) {
                 return Err(format!("W33: {id} serves the slots {slots}, which it has released"));
             }
@@ -130,6 +138,9 @@ impl World {
 
     /// Moves slots and injects faults for the time of the plan, and then repairs everything.
     pub(crate) fn reshard_with_faults(&mut self) -> Result<(), Failure> {
+        if self.plan.faults.is_harmless() {
+            self.assign_moving_slot_again()?;
+        }
         self.faults_enabled = true;
         self.schedule_first_fault();
         let (until, slots) = (self.now + self.plan.trouble, self.client_slots());
@@ -213,6 +224,27 @@ impl World {
         fault.into_iter().for_each(|fault| self.start_fault(fault));
     }
 
+    /// HO5: an operator assigns a slot once more to a source that is copying it. The slot has no owner for a moment, so no
+    /// fault and no other tool may come in between.
+    fn assign_moving_slot_again(&mut self) -> Result<(), Failure> {
+        let (source, target, slot) = (HostId::node(0), HostId::node(1), self.client_slots()[0].1);
+        let to = self.cluster_id(target);
+        self.order_line(source, &format!("CLUSTER MIGRATESLOTS SLOTSRANGE {slot} {slot} NODE {to}"));
+        // The hand-over waits for them.
+        let replicas: Vec<HostId> = self.mates(source).skip(1).collect();
+        replicas.iter().for_each(|id| _ = self.pause(*id));
+        let limit = self.now + ms(120);
+        while !self.cluster_of(source).is_some_and(Cluster::is_copying) && self.now < limit {
+            self.run_for(ms(1))?;
+        }
+        let (delete, add) = (format!("CLUSTER DELSLOTS {slot}"), format!("CLUSTER ADDSLOTS {slot}"));
+        let lines = ["MULTI", &delete, &add, &delete, &add, "EXEC"];
+        self.order_all(source, &lines.map(|line| line.split(' ').map(str::to_owned).collect()));
+        self.run_for(ms(30))?;
+        replicas.into_iter().for_each(|id| self.resume(id));
+        self.run_for(ms(3_000))
+    }
+
     /// Kills a process, unless the faults have ended.
     pub(crate) fn crash(&mut self, node: HostId) {
         if self.faults_enabled
@@ -246,6 +278,12 @@ impl World {
 
     /// W34: the owners have the keys that were kept or created, and none that was deleted. No other shard has a copy.
     pub(crate) fn check_moved_keys(&mut self) -> Result<(), Failure> {
+        if let Some(source) = self.moves.reclaimer.filter(|_| self.plan.faults.is_harmless()) {
+            let what = format!(
+                "W33: without a fault, the target lacked its copy of slots that {source} had released"
+            );
+            return Err(Failure { what });
+        }
         let kept: Vec<String> =
             self.client_slots().into_iter().map(|(tag, _)| format!("{tag}kept")).collect();
         let is_lossless = self.plan.keeps_acknowledged() || self.plan.faults.is_harmless();

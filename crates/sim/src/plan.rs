@@ -4,6 +4,7 @@
 //! hide it in every run. The seed is the only source of randomness.
 
 use crate::clock::ms;
+use crate::mishaps::Mishap;
 use std::time::Duration;
 use tanist_types::Rng;
 
@@ -48,6 +49,8 @@ pub struct Plan {
     pub tests_witnesses: bool,
     /// An operator moves slots between the shards while the faults are injected.
     pub moves_slots: bool,
+    /// What happens to a cluster in place of random faults.
+    pub mishap: Option<Mishap>,
     /// Whether data nodes have a planted bug that the simulator must find. Never set by a seed.
     pub canary: bool,
 }
@@ -366,6 +369,7 @@ impl Plan {
             copies_snapshot: false,
             tests_witnesses: false,
             moves_slots: false,
+            mishap: None,
             canary: false,
         };
         // A single lost packet must not count as a failure of the node.

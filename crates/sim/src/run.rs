@@ -174,7 +174,7 @@ impl World {
     pub(crate) fn finish(&mut self) -> Result<(), Failure> {
         let done = self.oracle.tally.done;
         self.wait_until("clients can write again", ms(10_000), move |w| w.oracle.tally.done >= done + 3)?;
-        self.stop_clients();
+        self.set_clients_stopped(true);
         self.wait_until("nodes agree", ms(15_000) + self.back_off(), |w| {
             w.clients_are_idle() && w.is_settled() && w.has_equal_positions(HostId::node(0))
         })?;
@@ -392,10 +392,10 @@ impl World {
         self.nodes().find(is_primary)
     }
 
-    pub(crate) fn stop_clients(&mut self) {
+    pub(crate) fn set_clients_stopped(&mut self, are_stopped: bool) {
         for host in self.hosts.all_mut() {
             if let Some(Process::Client(c)) = &mut host.process {
-                c.stopped = true;
+                c.stopped = are_stopped;
             }
         }
     }

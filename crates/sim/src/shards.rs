@@ -68,18 +68,10 @@ pub(crate) fn hash_tag(client: usize, plan: &Plan) -> String {
 
 impl World {
     pub(crate) fn run_cluster(&mut self) -> Result<(), Failure> {
-        self.create_cluster()?;
-        if self.plan.moves_slots {
-            self.fill_slots()?;
-        }
-        (0..self.plan.clients).for_each(|client| self.start(HostId::client(client)));
-        if self.plan.faults.kinds == [FaultKind::Shutdown] {
-            self.stop_primaries_in_turn()?;
-        }
-        if self.plan.moves_slots {
-            self.reshard_with_faults()?
-        } else {
-            self.run_with_faults()?
+        self.introduce_nodes()?;
+        match self.plan.mishap {
+            Some(mishap) => self.suffer(mishap)?,
+            None => self.suffer_random_faults()?,
         }
         let recovered = self
             .wait_until("all shards have recovered", self.recovery_timeout(), |w| w.primaries().is_some());
@@ -99,14 +91,34 @@ impl World {
             return Ok(());
         }
         written?;
-        self.stop_clients();
+        self.set_clients_stopped(true);
         self.wait_until("nodes agree", ms(15_000), |w| {
             w.clients_are_idle()
                 && w.have_moves_ended()
                 && w.primaries().is_some_and(|all| all.iter().all(|id| w.has_equal_positions(*id)))
         })?;
         self.check_final_states()?;
-        if self.plan.moves_slots { self.check_moved_keys() } else { self.move_replica_and_back() }
+        match self.plan.mishap {
+            Some(_) => Ok(()),
+            None if self.plan.moves_slots => self.check_moved_keys(),
+            None => self.move_replica_and_back(),
+        }
+    }
+
+    fn suffer_random_faults(&mut self) -> Result<(), Failure> {
+        self.add_replicas()?;
+        if self.plan.moves_slots {
+            self.fill_slots()?;
+        }
+        self.start_clients();
+        if self.plan.faults.kinds == [FaultKind::Shutdown] {
+            self.stop_primaries_in_turn()?;
+        }
+        if self.plan.moves_slots { self.reshard_with_faults() } else { self.run_with_faults() }
+    }
+
+    pub(crate) fn start_clients(&mut self) {
+        (0..self.plan.clients).for_each(|client| self.start(HostId::client(client)));
     }
 
     /// CL5: a primary is shut down, and later its successor. The first one returns first, without the writes in between.
@@ -130,7 +142,7 @@ impl World {
         self.run_for(ms(2_000))
     }
 
-    fn cut_off(&mut self, node: HostId, is_cut: bool) {
+    pub(crate) fn cut_off(&mut self, node: HostId, is_cut: bool) {
         for other in self.hosts.ids().filter(|other| *other != node).collect::<Vec<_>>() {
             self.net.set_cut(self.now, node, other, is_cut, &mut self.queue);
             self.net.set_cut(self.now, other, node, is_cut, &mut self.queue);
@@ -147,7 +159,7 @@ impl World {
         let Some(replica) = self.mates(home).find(|id| *id != home) else { return Ok(()) };
         self.shards.is_forming = true;
         for primary in [other, home] {
-            let order = format!("CLUSTER REPLICATE {}", first_word(&self.own_line(primary)));
+            let order = format!("CLUSTER REPLICATE {}", self.cluster_id(primary));
             self.order_line(replica, &order);
             // The map and the state file are written one after the other.
             let delay = self.fault_rng.between(ms(0), ms(40));
@@ -178,7 +190,7 @@ impl World {
     /// CL4: logs in as a sentinel of the node's shard, with the ticket of another process.
     pub(crate) fn send_forged_login(&mut self, node: HostId) {
         let Some(shard) = self.shards.ids.get(node.0 % self.plan.shards).cloned() else { return };
-        let (id, ticket) = (first_word(&self.own_line(node)), RunId::random(&mut self.fault_rng).to_string());
+        let (id, ticket) = (self.cluster_id(node), RunId::random(&mut self.fault_rng).to_string());
         let conn = self.order(node, &["TANIST", "LOGIN", &shard, &id, &ticket].map(str::as_bytes));
         self.impostors.insert(conn);
     }
@@ -188,9 +200,13 @@ impl World {
         self.map_of(node).lines().find(|line| line.contains("myself")).unwrap_or_default().to_owned()
     }
 
-    /// Sends the commands of `redis-cli --cluster create`.
-    fn create_cluster(&mut self) -> Result<(), Failure> {
-        let (shards, first) = (self.plan.shards, HostId::node(0).address());
+    pub(crate) fn cluster_id(&self, node: HostId) -> String {
+        first_word(&self.own_line(node))
+    }
+
+    /// Sends the first commands of `redis-cli --cluster create`: the primaries get their slots, and all nodes meet.
+    fn introduce_nodes(&mut self) -> Result<(), Failure> {
+        let first = HostId::node(0).address();
         // A node that changes its shard breaks the rules of a group.
         self.shards.is_forming = true;
         self.nodes().for_each(|id| self.start(id));
@@ -209,15 +225,23 @@ impl World {
         self.wait_until("the nodes know each other", ms(20_000), |w| {
             w.nodes().all(|id| w.map_of(id).lines().count() > w.plan.nodes)
         })?;
-        self.run_for(ms(500))?;
+        self.run_for(ms(500))
+    }
 
-        for primary in self.nodes().take(shards) {
+    pub(crate) fn order_replicas(&mut self) {
+        for primary in self.nodes().take(self.plan.shards) {
             let own = self.own_line(primary);
             self.shards.ids.push(own.split("shard-id=").nth(1).map(first_word).unwrap_or_default());
             for replica in self.mates(primary).skip(1) {
                 self.order_line(replica, &format!("CLUSTER REPLICATE {}", first_word(&own)));
             }
         }
+    }
+
+    /// Completes the cluster, and begins to check the invariants of its shards.
+    pub(crate) fn add_replicas(&mut self) -> Result<(), Failure> {
+        let shards = self.plan.shards;
+        self.order_replicas();
         self.write_to_new_shard()?;
         self.wait_until("the new cluster is ready", ms(30_000), |w| {
             let has_members =
@@ -234,7 +258,7 @@ impl World {
     /// CL6: tries to write to the first shard in the time between the arrival of its replica and its first sync.
     fn write_to_new_shard(&mut self) -> Result<(), Failure> {
         let primary = HostId::node(0);
-        let (id, key) = (first_word(&self.own_line(primary)), hash_tag(0, &self.plan));
+        let (id, key) = (self.cluster_id(primary), hash_tag(0, &self.plan));
         for _ in 0..if self.plan.settings.commits { 200 } else { 0 } {
             self.run_for(ms(1))?;
             let replicas = self.observe(primary, &[b"CLUSTER", b"REPLICAS", id.as_bytes()]);
@@ -300,7 +324,7 @@ impl World {
             .is_none_or(|cluster| cluster.is_in_own_shard(HashSlot::of(key.as_bytes())))
     }
 
-    fn map_of(&self, id: HostId) -> String {
+    pub(crate) fn map_of(&self, id: HostId) -> String {
         let file = self.hosts.get(id).and_then(|host| host.disk.read(MAP_FILE));
         String::from_utf8_lossy(&file.unwrap_or_default()).into_owned()
     }
@@ -333,7 +357,7 @@ impl World {
         self.plan.settings.commits && !self.plan.keeps_votes() && self.nodes().any(has_lost)
     }
 
-    fn writes_of_clients(&self) -> Vec<u64> {
+    pub(crate) fn writes_of_clients(&self) -> Vec<u64> {
         let written = |process: &Process| {
             if let Process::Client(client) = process { Some(client.written) } else { None }
         };

@@ -57,7 +57,8 @@ impl World {
         self.plan.nodes > 1 && self.nodes().all(|other| other == id || self.outdated.contains(&other))
     }
 
-    fn delete_state(&mut self, id: HostId) {
+    pub(crate) fn delete_state(&mut self, id: HostId) {
+        self.watch_shard_of(id);
         self.trace.line(self.now, format_args!("OPERATOR deletes the state file of {id}"));
         if let Some(host) = self.hosts.get_mut(id) {
             host.disk.delete(|path| path == STATE);

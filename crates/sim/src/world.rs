@@ -92,6 +92,8 @@ pub(crate) struct World {
     pub(crate) copied_at: BTreeMap<HostId, tanist_replication::LogEnd>,
     /// The data nodes whose state file was replaced by an older one since the group last had recovered.
     pub(crate) outdated: std::collections::BTreeSet<HostId>,
+    /// The hosts whose process an operator has stopped, so that no supervisor starts it.
+    pub(crate) kept_down: BTreeSet<HostId>,
     pub(crate) events: u64,
     /// Number of completed short schedules.
     pub(crate) completed: u64,
@@ -144,6 +146,7 @@ impl World {
             leaders: Leaders::default(),
             copied_at: BTreeMap::new(),
             outdated: std::collections::BTreeSet::new(),
+            kept_down: BTreeSet::new(),
             events: 0,
             completed: 0,
             loss_accepted: false,
@@ -437,7 +440,7 @@ impl World {
     pub(crate) fn start(&mut self, id: HostId) {
         let plan = &self.plan;
         let Some(host) = self.hosts.get_mut(id) else { return };
-        if host.is_up() {
+        if host.is_up() || self.kept_down.contains(&id) {
             return;
         }
         host.run += 1;

@@ -32,9 +32,14 @@ fn seeds_pass_on_every_stage() {
         Stage::Witnesses,
         Stage::Shards,
         Stage::Moves,
+        Stage::Mishaps,
     ] {
         // Runs end early when too many nodes have lost their files.
-        let seeds = if matches!(stage, Stage::Starts | Stage::Files) { 16 } else { 4 };
+        let seeds = match stage {
+            Stage::Starts | Stage::Files => 16,
+            Stage::Mishaps => 9,
+            _ => 4,
+        };
         let batch =
             Batch { stage: Some(stage), start: 1, seeds, threads: 2, twice_every: 4, max_failures: 1 };
         let outcome = batch.run();
