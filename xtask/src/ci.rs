@@ -115,7 +115,7 @@ fn test_real_processes() -> Result<()> {
     step("commands of the manual", Command::new(root().join("tests/manual/run.py")).arg(&tanist))?;
     crate::robustness(ROBUSTNESS.0, ROBUSTNESS.1)?;
     crate::interop()?;
-    crate::tcl_suite(&["--jobs".into(), "2".into(), "--retry".into()])
+    crate::tcl_suite(&["--jobs".into(), "4".into(), "--retry".into()])
 }
 
 /// Fails unless the clone has the commit from which the upgrade is tested.
