@@ -55,7 +55,8 @@ pub(crate) struct ClusterState {
     pub(crate) mates: Mates,
     /// The sessions of the sentinels, each with the shard and the node that it has named in its login.
     pub(crate) logins: BTreeMap<SessionId, (ShardId, NodeId)>,
-    pub(crate) reserve: crate::dispatch::reserve::Reserve,
+    /// The connections beyond `maxclients` that have not logged in yet, each with the time at which it is closed.
+    pub(crate) reserve: BTreeMap<SessionId, Mono>,
     /// Until then commands wait while the map has this node as the primary, but it is none.
     pub(crate) vacant_until: Option<Mono>,
     /// The shard that the map had for this node when the two were last compared.

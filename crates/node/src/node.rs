@@ -158,7 +158,7 @@ impl Node {
         let is_full = self.clients.sessions.len() as u64 >= u64::from(self.config.maxclients);
         if is_full && !self.has_reserve() {
             self.stats.rejected_connections += 1;
-            return Err(crate::dispatch::reserve::TOO_MANY);
+            return Err(TOO_MANY);
         }
         if self.clients.users.default().no_password && self.config.protected_mode && !peer.local {
             self.stats.rejected_connections += 1;
@@ -327,7 +327,7 @@ impl Node {
             self.repl.take_waiter(id);
             if let Some(cluster) = &mut self.cluster {
                 cluster.logins.remove(&id);
-                cluster.reserve.release(id);
+                cluster.reserve.remove(&id);
             }
             self.repl.replicas.throttle.end_turn(id, 0);
             self.clients.blocking.forget(id);
@@ -421,6 +421,8 @@ impl Node {
     }
 }
 
+/// The reply before a connection is closed because of `maxclients`.
+pub(crate) const TOO_MANY: &str = "-ERR max number of clients reached\r\n";
 const PROTECTED: &str = "-DENIED Running in protected mode because protected mode is enabled and no password is set \
 for the default user. In this mode connections are only accepted from the loopback interface. If you want to \
 connect from external computers, you may adopt one of the following solutions: 1) Disable protected mode by \

@@ -28,7 +28,7 @@ mod permissions;
 mod queue;
 mod replica;
 mod replication;
-pub(crate) mod reserve;
+mod reserve;
 mod role;
 mod routing;
 mod saves;

@@ -61,7 +61,7 @@ pub(super) fn login(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let user = User::from_line(&rules, surroundings(&ctx.node.table, &ctx.node.config))
         .map_err(|why| Error::new(format!("ERR {why}")))?;
     cluster.logins.insert(ctx.session.id, (shard, node));
-    cluster.reserve.release(ctx.session.id);
+    cluster.reserve.remove(&ctx.session.id);
     ctx.session.set_user(Arc::new(user), true);
     ctx.reply().ok();
     Ok(())
