@@ -120,6 +120,7 @@ def live(program, old, new):
         without_file = next(node for node in new if not node.is_primary())
         without_file.order("CONFIG", "SET", "appendonly", "no", "save", "3600 1")
         process = until_question(command)
+        saves = without_file.info()["rdb_saves"]
         fill(old, "during")
         assert client.call("DEL", "deleted") == "1"
         # The copy gets these changes when the key has expired by the clock.
@@ -132,7 +133,7 @@ def live(program, old, new):
         require_end(process, 0, "the new cluster has all data")
     assert client.call("SET", "late", 1).startswith("-NOREPLICAS")
     assert contents(new) == contents(old)
-    wait("a snapshot of the copied data", lambda: "rdb_saves:1" in without_file.call("INFO", "persistence"), TIMEOUT)
+    wait("a snapshot of the copied data", lambda: without_file.info()["rdb_saves"] != saves, TIMEOUT)
     for node in filter(Node.is_primary, new):
         assert node.call("FCALL", "seven", 0) == "7"
     assert [node.call("CONFIG", "GET", "import-mode")[1] for node in new] == ["no"] * len(new)

@@ -116,7 +116,6 @@ impl Survey {
     }
 
     /// Whether another node has replied at the address of this one.
-    #[cfg(feature = "join")]
     pub(crate) fn is_replaced(&self, node: &Listed) -> bool {
         self.readings
             .get(&node.id)
@@ -126,6 +125,20 @@ impl Survey {
     /// Whether a node has replied as a primary that accepts writes.
     pub(crate) fn leads(&self, node: &Listed) -> bool {
         self.reading(node).is_some_and(Reading::is_primary)
+    }
+
+    /// Whether a primary serves its slots, and is not on the smaller side of a partition. A node there may have been
+    /// replaced without noticing.
+    pub(crate) fn is_undisputed(&self, primary: &Listed) -> bool {
+        let nodes = self.map.nodes();
+        let silent = nodes.iter().filter(|node| !self.replies(node) && !self.is_replaced(node)).count();
+        let serves = self.reading(primary).is_some_and(|reading| reading.is_primary() && reading.is_up);
+        self.leads(primary) && silent == 0 || serves && 2 * silent <= nodes.len()
+    }
+
+    /// Returns the rest of a sentence about why a node has not replied.
+    pub(crate) fn failure(&self, node: &str) -> Option<&str> {
+        self.readings.get(node)?.as_ref().err().map(String::as_str)
     }
 
     /// Whether a primary has replied that its shard uses quorum commit.
@@ -366,6 +379,10 @@ mod tests {
 
     /// Returns what is missing in a cluster with this map, whose node `b` is changed.
     fn missing(text: &str, change: impl Fn(Reading) -> Result<Reading, String>) -> Vec<String> {
+        survey(text, |id, reading| if id == "b" { change(reading) } else { Ok(reading) }).findings().missing
+    }
+
+    fn survey(text: &str, change: impl Fn(&str, Reading) -> Result<Reading, String>) -> Survey {
         let map = Map::parse(text, "");
         let read = |node: &Listed| {
             let own = text.replace(
@@ -376,9 +393,20 @@ mod tests {
             let info = [("role", role), ("master_link_status", "up"), ("tanist_role", "")];
             let info = info.map(|(name, value)| (name.to_owned(), value.to_owned())).into();
             let reading = Reading { map: Map::parse(&own, ""), is_up: true, info, motion: Motion::default() };
-            if node.id == "b" { change(reading) } else { Ok(reading) }
+            change(&node.id, reading)
         };
-        Survey::new(map.clone(), map.nodes().iter().map(read)).findings().missing
+        Survey::new(map.clone(), map.nodes().iter().map(read))
+    }
+
+    #[test]
+    fn primary_is_disputed_if_it_serves_no_keys_or_most_nodes_are_silent() {
+        for (silent, is_up, expected) in [("b", true, true), ("b", false, false), ("bcd", true, false)] {
+            let survey = survey(MAP, |id, reading| match silent.contains(id) {
+                true => Err("does not reply".to_owned()),
+                false => Ok(Reading { is_up, ..reading }),
+            });
+            assert_eq!(survey.is_undisputed(&survey.map.nodes()[0]), expected, "{silent} {is_up}");
+        }
     }
 
     #[test]

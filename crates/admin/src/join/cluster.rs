@@ -9,7 +9,7 @@ use anyhow::{Context, Result, bail, ensure};
 use tanist_topology::{Configuration, DEFAULT_NAME, Endpoint, Kind};
 
 use super::login::Logins;
-use super::node::{LocalNode, REPLY_TIMEOUT};
+use super::node::{LocalNode, REPLY_TIMEOUT, binds_only_loopback};
 use super::settings::Settings;
 use super::{Join, this_host, unread};
 use crate::account::Account;
@@ -63,6 +63,9 @@ fn is_in_cluster_mode(node: &mut Client) -> Result<bool> {
 impl Join {
     pub(super) fn join_cluster(&self, group: &Group, logins: &Logins, mut found: Vec<Peer>) -> Result<()> {
         let (nodes, this) = (&group.topology.nodes, this_host(&group.topology)?);
+        if let Some(member) = found.iter_mut().find(|peer| peer.is_in_use) {
+            check_quorum_commit(group, member).context("nothing was changed")?;
+        }
         // A member has the settings and users of its shard, and other limits could evict its keys.
         if !found.iter().any(|peer| peer.address == this && peer.is_in_use) {
             found.retain(|peer| peer.is_in_use);
@@ -117,7 +120,7 @@ impl Join {
                     is_empty,
                     "the node on this host has keys, but serves no slots with this password and address"
                 );
-                None
+                missing_directives(&directives(group, this, model, &mut node.client)?, &mut node.client)?
             }
             false => {
                 self.require_new(&mut node, model.is_some())?;
@@ -159,15 +162,10 @@ fn directives(
     let mut config = Configuration::new(Kind::Node, DEFAULT_NAME);
     config.cluster_mode(&this.host, client::tls().is_some());
     let mut has_quorum_commit = group.topology.quorum_commit;
-    if let Some(Peer { client, address, .. }) = model {
-        let is_on = !client.info("replication")?.text("tanist_quorum_members").is_empty();
-        ensure!(
-            is_on || !has_quorum_commit,
-            "{address} has no quorum commit. Turn it on in the cluster first"
-        );
-        has_quorum_commit = is_on;
+    if let Some(model) = model {
+        has_quorum_commit = check_quorum_commit(group, model)?;
         for name in SHARED {
-            let value = client.setting(name)?;
+            let value = model.client.setting(name)?;
             if value != own.setting(name)? {
                 config.set(name, value);
             }
@@ -179,6 +177,28 @@ fn directives(
         config.set("quorum-commit", "yes");
     }
     Ok(config)
+}
+
+/// Returns the directives for the restart of a node that is in cluster mode already, if it needs one: for quorum commit,
+/// or because its bus listens only on the loopback interface, which `CONFIG SET bind` does not change.
+fn missing_directives(wanted: &Configuration, own: &mut Client) -> Result<Option<Configuration>> {
+    let mut config = Configuration::new(Kind::Node, DEFAULT_NAME);
+    let lacks_quorum_commit =
+        wanted.names().any(|name| name == "quorum-commit") && own.setting("quorum-commit")? == "no";
+    if lacks_quorum_commit {
+        config.set("quorum-commit", "yes");
+    }
+    Ok((lacks_quorum_commit || binds_only_loopback(&own.setting("bind")?)).then_some(config))
+}
+
+/// Fails if quorum commit is requested for a cluster that runs without it. Returns whether that has it.
+fn check_quorum_commit(group: &Group, Peer { client, address, .. }: &mut Peer) -> Result<bool> {
+    let is_on = !client.info("replication")?.text("tanist_quorum_members").is_empty();
+    ensure!(
+        is_on || !group.topology.quorum_commit,
+        "{address} has no quorum commit. Turn it on in the cluster first"
+    );
+    Ok(is_on)
 }
 
 /// Appends directives to the node's file, and restarts its service.

@@ -51,7 +51,7 @@ pub(super) fn is_dispensable(survey: &Survey, node: &Listed) -> bool {
         Some(own) if own.id == node.id => {
             node.slots.is_empty() && !map.replicas(node).any(|r| survey.replies(r))
         }
-        Some(primary) => primary.slots.is_empty() || survey.leads(primary),
+        Some(primary) => primary.slots.is_empty() || survey.is_undisputed(primary),
         None => false,
     };
     node.is_failing && !survey.replies(node) && is_covered

@@ -249,7 +249,11 @@ impl Planner<'_> {
             (self.shards(), |site: &Site| leaving.iter().any(|other| other.id == site.id));
         if let Some(silent) = shards.iter().find(|shard| !shard.slots.is_empty() && !replies(shard.primary()))
         {
-            bail!("{} has slots and does not reply, so their keys cannot be moved", silent.primary().address);
+            let (address, why) = (&silent.primary().address, self.survey.failure(&silent.primary().id));
+            bail!(
+                "{address} has slots and does not reply, so their keys cannot be moved. It {}",
+                why.unwrap_or("is silent")
+            );
         }
         if let Some(waiting) = self.survey.map.owners().find(|owner| !self.survey.leads(owner)) {
             bail!("{} waits for an election, and may need the data of a node that is down", waiting.address);
