@@ -150,6 +150,9 @@ impl Cluster {
             self.bus.log(Level::Notice, text);
             self.map.claim(&unassigned);
         }
+        if self.is_migrated() {
+            self.void_ledger();
+        }
         self.last_tick = Some(now.mono);
         self.health.excuse_stall(now);
         self.changed(now);

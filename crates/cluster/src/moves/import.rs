@@ -119,7 +119,16 @@ impl Cluster {
             }
             self.consider_offer(store, now);
         }
-        let Some(mut import) = self.moves.term.import.take() else { return };
+        let Some(mut import) = self.moves.term.import.take() else {
+            // The replies to its keepalives would let the source wait without end.
+            let is_late = |offered: &Offered| !store.may_write() && now.mono.since(offered.since) >= PATIENCE;
+            if self.moves.term.offers.front().is_some_and(is_late)
+                && let Some(offered) = self.moves.term.offers.pop_front()
+            {
+                self.abort_transfer(offered.link, "its writes are paused, or wait for its disk", now);
+            }
+            return;
+        };
         self.moves.term.offers.iter_mut().for_each(|offered| offered.since = now.mono);
         self.moves
             .jobs

@@ -64,6 +64,8 @@ const MAX_NOTICES: usize = 256;
 #[derive(Debug, Default)]
 pub(crate) struct Moves {
     ledger: Ledger,
+    /// The files have a ledger from before Redis or Valkey ran on them, which the next entry of the log must end.
+    has_void_ledger: bool,
     jobs: Jobs,
     term: Term,
 }
@@ -120,6 +122,12 @@ impl Cluster {
         self.apply(text.and_then(Ledger::parse).unwrap_or_default(), now);
     }
 
+    /// Gives up the loaded ledger. The map is that of Redis or Valkey, which may have moved slots since.
+    pub(crate) fn void_ledger(&mut self) {
+        self.moves.has_void_ledger = std::mem::take(&mut self.moves.ledger).shard.is_some();
+        self.bus.actions.push(Action::Masked);
+    }
+
     /// Applies the argument of a `PING` in another node's log or in a file. Returns whether it was a change of the ledger.
     pub fn apply_ledger_entry(&mut self, entry: &[u8], now: Now) -> bool {
         Ledger::parse(entry).map(|entry| self.apply(entry, now)).is_some()
@@ -128,6 +136,7 @@ impl Cluster {
     fn apply(&mut self, entry: Ledger, now: Now) {
         let changes_owners = !entry.gained.is_empty() || !entry.gone.is_empty();
         self.moves.ledger.apply(entry);
+        self.moves.has_void_ledger = false;
         self.bus.actions.push(Action::Masked);
         if changes_owners && self.adopt_ledger() {
             self.bus.actions.push(Action::SlotsLost);
@@ -172,8 +181,8 @@ impl Cluster {
     #[inline]
     #[must_use]
     pub fn has_moves(&self) -> bool {
-        let Moves { ledger, jobs, term } = &self.moves;
-        !ledger.is_at_rest() && self.member.is_primary
+        let Moves { ledger, jobs, term, has_void_ledger } = &self.moves;
+        (!ledger.is_at_rest() || *has_void_ledger) && self.member.is_primary
             || !jobs.running.is_empty()
             || term.import.is_some()
             || term.unclaimed.is_some()
@@ -190,6 +199,11 @@ impl Cluster {
         }
         self.moves.term.has_work = false;
         if store.may_write() {
+            if std::mem::take(&mut self.moves.has_void_ledger) {
+                // The entry of another shard replaces the whole ledger wherever the log is applied.
+                let empty = Ledger::EMPTY.next_entry(tanist_types::Id::random(&mut self.bus.rng));
+                empty.encode().inspect(|entry| _ = store.append(entry));
+            }
             // A new primary commits the entries of its predecessors together with one of its own.
             let is_inherited = self.moves.term.written.is_none() && !self.ledger().is_at_rest();
             if is_inherited || !self.moves.term.unlogged.is_empty() {
