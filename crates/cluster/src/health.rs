@@ -46,6 +46,12 @@ impl Health {
         self.contacts.get(&id).map_or(Condition::Replying, |contact| contact.condition)
     }
 
+    /// Whether a reply of a node has been awaited for longer than `limit`.
+    pub(crate) fn is_late(&self, id: NodeId, limit: Duration, now: Mono) -> bool {
+        let since = self.contacts.get(&id).and_then(|contact| contact.waiting_since);
+        since.is_some_and(|since| now.since(since.mono) > limit)
+    }
+
     pub(crate) fn await_reply(&mut self, id: NodeId, now: Now) {
         if let Some(contact) = self.contacts.get_mut(&id) {
             contact.waiting_since.get_or_insert(now);
@@ -130,10 +136,12 @@ impl Health {
                 contact.condition >= Condition::Suspected && contact.refused_at.is_none()
             })
         };
+        // A primary that this side has replaced still counts as an owner over there.
+        let has_led = |id| map.record(id).is_some_and(|record| record.lead.node == id);
         let may_be_led_beyond = |owner: &&NodeId| {
-            let shard = map.record(**owner).map(|record| map.shard_of(record));
-            is_silent(**owner)
-                || shard.is_some_and(|shard| shard.replicas().any(is_silent) && shard.most_voters(is_silent))
+            let Some(shard) = map.record(**owner).map(|record| map.shard_of(record)) else { return false };
+            let mut silent = shard.nodes.iter().copied().filter(|id| is_silent(*id));
+            silent.any(|id| id == **owner || has_led(id) || shard.most_voters(is_silent))
         };
         let may_be_beyond = |id| match self.condition(id) {
             Condition::Failed => {

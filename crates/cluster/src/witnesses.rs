@@ -28,8 +28,11 @@ pub(crate) fn next_witnesses(map: &Map, is_alive: impl Fn(NodeId) -> bool) -> Ve
 
 fn best_witnesses(map: &Map, shard: &Shard, is_alive: impl Fn(NodeId) -> bool) -> Vec<NodeId> {
     let alive = shard.nodes.iter().filter(|id| is_alive(**id)).count();
-    // Its own nodes would still be a majority after the next failure.
-    if shard.nodes.len() < 2 || alive > shard.nodes.len() / 2 + 1 {
+    let mut voters: Vec<&Record> = shard.nodes.iter().filter_map(|id| map.record(*id)).collect();
+    // Its own nodes would still be a majority after the next failure of one of them.
+    let has_enough = alive > shard.nodes.len() / 2 + 1;
+    let weak_places = [zone, host].map(|place| (!survives_loss(&voters, place)).then_some(place));
+    if shard.nodes.len() < 2 {
         return Vec::new();
     }
     let is_listed = |record: &Record| shard.witnesses.contains(&record.id);
@@ -38,13 +41,11 @@ fn best_witnesses(map: &Map, shard: &Shard, is_alive: impl Fn(NodeId) -> bool) -
         map.others.values().filter(|record| record.shard != map.own.shard).filter(is_able).collect();
     // An even number of voters tolerates no more failures than one less.
     let count = if candidates.len() >= MAX_WITNESSES { MAX_WITNESSES } else { 1 };
-    let mut voters: Vec<&Record> = shard.nodes.iter().filter_map(|id| map.record(*id)).collect();
     for _ in 0..count {
         let rank = |record: &Record| {
             let with_same =
                 |text: fn(&Record) -> &str| voters.iter().filter(|voter| text(voter) == text(record)).count();
-            let (in_zone, on_host) =
-                (with_same(|record| &record.address.zone), with_same(|record| &record.address.ip));
+            let (in_zone, on_host) = (with_same(zone), with_same(host));
             // The last part divides the work among the nodes.
             let lot = Rng::from_seed(number(&record.id) ^ number(&map.own.shard)).next_u64();
             (!is_alive(record.id), in_zone, on_host, !is_listed(record), lot)
@@ -52,7 +53,24 @@ fn best_witnesses(map: &Map, shard: &Shard, is_alive: impl Fn(NodeId) -> bool) -
         let best = (0..candidates.len()).min_by_key(|at| rank(candidates[*at]));
         voters.extend(best.map(|at| candidates.swap_remove(at)));
     }
+    if has_enough && !weak_places.into_iter().flatten().any(|place| survives_loss(&voters, place)) {
+        return Vec::new();
+    }
     voters.iter().skip(shard.nodes.len()).map(|record| record.id).collect()
+}
+
+fn zone(record: &Record) -> &str {
+    &record.address.zone
+}
+
+fn host(record: &Record) -> &str {
+    &record.address.ip
+}
+
+/// Whether a majority of the voters remains after the loss of any one zone or host, whichever `place` returns.
+fn survives_loss(voters: &[&Record], place: fn(&Record) -> &str) -> bool {
+    let elsewhere = |lost: &Record| voters.iter().filter(|voter| place(voter) != place(lost)).count();
+    voters.iter().all(|lost| elsewhere(lost) > voters.len() / 2)
 }
 
 /// Returns the first bytes of an id.
@@ -105,6 +123,13 @@ mod tests {
         assert!(next(&[(0, "a"), (1, "b")], &[], &[]).is_empty());
         let three = [(0, "a"), (0, "b"), (0, "c"), (3, "d")];
         assert_eq!([next(&three, &[], &[]), next(&three, &[], &[2])], [vec![], vec![3]]);
+    }
+
+    #[test]
+    fn shard_with_most_nodes_on_one_host_gets_witnesses_if_it_then_survives_that_host() {
+        let nodes = [(0, "a"), (0, "a"), (0, "b"), (3, "b"), (4, "c"), (5, "c"), (6, "a")];
+        assert_eq!(next(&nodes, &[], &[]), [3, 4, 5]);
+        assert!(next(&nodes[..4], &[], &[]).is_empty());
     }
 
     #[test]

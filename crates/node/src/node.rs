@@ -326,7 +326,9 @@ impl Node {
             self.clients.monitors.retain(|&m| m != id);
             self.repl.take_waiter(id);
             if let Some(cluster) = &mut self.cluster {
-                cluster.logins.remove(&id);
+                if let Some((_, members)) = cluster.logins.remove(&id).zip(self.log.members()) {
+                    self.repl.witnesses.forget_candidate(id, members);
+                }
                 cluster.reserve.remove(&id);
             }
             self.repl.replicas.throttle.end_turn(id, 0);

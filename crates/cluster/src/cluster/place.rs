@@ -15,8 +15,8 @@ use tanist_types::{Epoch, LogPos, Mono, NodeId, Now, ShardId};
 
 /// Minimum time between two changes of the witnesses. Quorum commit replaces an absent one in half of it.
 const WITNESS_CHANGES: Duration = Duration::from_secs(5);
-/// The same if the shard needs none. One that is left makes the number of voters even, and its host decisive.
-const WITNESS_REMOVALS: Duration = Duration::from_millis(100);
+/// The same if the shard has none, or needs none. One that is left makes the number of voters even, and its host decisive.
+const QUICK_WITNESS_CHANGES: Duration = Duration::from_millis(100);
 /// How long clients wait for the successor of a primary whose connection has ended.
 const SUCCESSION: Duration = Duration::from_millis(100);
 
@@ -252,18 +252,29 @@ impl Cluster {
         let shard = self.map.own_shard();
         // The other data node must learn of the change, and quorum commit needs it to follow.
         let has_second = shard.nodes.len() == 1 || shard.replicas().any(|id| self.is_connected(id));
+        // CL9: nodes beyond a cut may elect by the present list, and new witnesses would hide that from this node.
+        let is_near =
+            |id| self.is_connected(id) && !self.health.is_late(id, self.settings.node_timeout / 4, now.mono);
+        let has_voters = shard.most_voters(is_near) || shard.nodes.iter().copied().all(is_near);
         let pause = self.witnesses_changed.map_or(Duration::MAX, |at| now.mono.since(at));
-        let may_need_none = shard.nodes.len() > 2 && !shard.witnesses.is_empty();
-        let is_early = pause < if may_need_none { WITNESS_REMOVALS } else { WITNESS_CHANGES };
+        let may_hurry = shard.nodes.len() > 2 || shard.witnesses.is_empty();
+        let is_early = pause < if may_hurry { QUICK_WITNESS_CHANGES } else { WITNESS_CHANGES };
         // A witness that leaves the map deletes its record, which quorum commit may still need for its majority.
         let is_needed = self.member.relies_on_witnesses && !self.member.has_majority;
-        if !self.member.is_primary || !self.leads() || !has_second || !self.is_informed() || is_early {
+        if !self.member.is_primary
+            || !self.leads()
+            || !has_second
+            || !has_voters
+            || !self.is_informed()
+            || is_early
+        {
             return;
         }
         let next = next_witnesses(&self.map, |id| self.health.condition(id) < Condition::Suspected);
         let has_no_use = shard.nodes.len() != 2 && next.len() < shard.witnesses.len();
         let loses_one = shard.witnesses.iter().any(|id| !next.contains(id));
-        let must_wait = pause < WITNESS_CHANGES && !has_no_use || is_needed && loses_one;
+        let must_wait =
+            pause < WITNESS_CHANGES && !has_no_use && !shard.witnesses.is_empty() || is_needed && loses_one;
         if next == shard.lead.witnesses || must_wait || has_no_use && self.member.relies_on_witnesses {
             return;
         }

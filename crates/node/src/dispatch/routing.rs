@@ -27,8 +27,9 @@ const UNDECIDED: Error =
     Error::fixed("CLUSTERDOWN This slot is being handed over, and the other shard does not reply");
 const NO_MAJORITY: Error =
     Error::fixed("CLUSTERDOWN The primary of this shard does not reach a majority of its members");
-pub(super) const FORMING: Error =
-    Error::fixed("CLUSTERDOWN The first replica of this shard is not in sync yet");
+pub(super) const FORMING: Error = Error::fixed(
+    "CLUSTERDOWN The first replica of this shard is not in sync yet. If it is gone, remove it with CLUSTER FORGET",
+);
 const READS_ONLY: Error = Error::fixed("CLUSTERDOWN The cluster is down and only accepts read commands");
 
 /// Whether an error sends the client elsewhere. `EXEC` passes it on unchanged.

@@ -245,6 +245,31 @@ fn no_votes_stay_behind_in_a_former_directory() {
 }
 
 #[test]
+fn primary_that_is_cut_off_from_most_of_its_shard_takes_no_witness() {
+    let mut cluster =
+        Cluster { nodes: Vec::new(), port: ports::free_block(12).unwrap(), options: String::new() };
+    cluster.nodes = (0..6).map(|i| cluster.spawn(i, directory("shards"))).collect();
+    assert_eq!(cluster.call(0, "CLUSTER ADDSLOTSRANGE 0 16383"), "OK");
+    (1..6).for_each(|i| cluster.meet(i));
+    let replicate = format!("CLUSTER REPLICATE {}", cluster.call(0, "CLUSTER MYID"));
+    (1..5).for_each(|i| cluster.await_reply(i, &replicate, "OK"));
+    cluster.await_reply(0, "INFO replication", "connected_slaves:4");
+    // The spare node is a witness until the shard has enough nodes of its own.
+    wait_until("the shard has no witnesses", || {
+        cluster.nodes[0]
+            .log()
+            .rsplit_once("Witnesses of this shard: ")
+            .is_none_or(|(_, last)| last.starts_with("none"))
+    });
+    (2..5).for_each(|i| _ = cluster.nodes[i].process.signal(Signal::STOP));
+    assert_eq!(cluster.call(0, "CONFIG SET cluster-node-timeout 1000 cluster-ping-interval 100"), "OK");
+    cluster.await_reply(0, "CLUSTER INFO", "cluster_nodes_fail:3");
+    // It would take one in the next tick.
+    std::thread::sleep(std::time::Duration::from_millis(500));
+    assert!(cluster.call(0, "SET key 1").contains("CLUSTERDOWN"));
+}
+
+#[test]
 fn cluster_recovers_when_all_nodes_restart() {
     for options in
         ["--appendonly yes --appendfsync always", "--appendonly yes --appendfsync always --quorum-commit yes"]
@@ -341,6 +366,64 @@ fn replica_from_redis_keeps_its_data_when_its_primary_is_reset() {
     });
     assert_ne!(cluster.call(1, "CLUSTER MYSHARDID"), shard);
     assert_eq!(cluster.call(1, "DBSIZE"), "1");
+}
+
+#[test]
+fn file_of_redis_overrides_the_moves_in_an_older_log_also_after_a_restart() {
+    let mut cluster = Cluster::start("--appendonly yes --appendfsync always");
+    let ids: Vec<String> = (0..2 * SHARDS).map(|i| cluster.call(i, "CLUSTER MYID")).collect();
+    assert_eq!(cluster.call(0, &format!("CLUSTER MIGRATESLOTS SLOTSRANGE 0 0 NODE {}", ids[1])), "OK");
+    cluster.await_reply(0, "CLUSTER GETSLOTMIGRATIONS", "state success");
+    let shards: Vec<String> = (0..SHARDS).map(|i| cluster.call(i, "CLUSTER MYSHARDID")).collect();
+    (0..2 * SHARDS).for_each(|i| _ = cluster.nodes[i].process.signal(Signal::STOP));
+    (0..2 * SHARDS).for_each(|i| cluster.kill(i));
+    // Redis has run on these files, and has moved the slot on to the third shard.
+    for own in 0..2 * SHARDS {
+        let line = |i: usize| {
+            let (port, myself) = (cluster.port_of(i), if i == own { "myself," } else { "" });
+            let role = if i < SHARDS { "master -".to_owned() } else { format!("slave {}", ids[i % SHARDS]) };
+            let slots = ["1-5460", "5461-10922", "0 10923-16383"].get(i).unwrap_or(&"");
+            let (id, shard, epoch) = (&ids[i], &shards[i % SHARDS], 10 + i % SHARDS);
+            format!(
+                "{id} 127.0.0.1:{port}@{},,shard-id={shard} {myself}{role} 0 0 {epoch} connected {slots}\n",
+                port + 1
+            )
+        };
+        let dir = &cluster.nodes[own].dir;
+        std::fs::write(dir.join("nodes.conf"), (0..2 * SHARDS).map(line).collect::<String>()).unwrap();
+        let _ = std::fs::remove_file(dir.join("nodes.conf.votes"));
+        remove_state_file(&cluster, own);
+    }
+    for _ in 0..2 {
+        (0..2 * SHARDS).for_each(|i| cluster.restart(i));
+        // The hash tag `{06S}` has slot 0, and `c` belongs to the second shard.
+        wait_until("the second shard accepts writes", || {
+            [1, 4].into_iter().any(|i| cluster.call_all(i, &["SET c 1", "WAIT 1 1000"]) == "1")
+        });
+        let owners = [2, 5].map(|i| format!("MOVED 0 127.0.0.1:{}", cluster.port_of(i)));
+        for i in [1, 4] {
+            let reply = cluster.call(i, "GET {06S}key");
+            assert!(
+                reply.contains("CLUSTERDOWN") || owners.iter().any(|moved| reply.ends_with(moved)),
+                "{reply}"
+            );
+        }
+        (0..2 * SHARDS).for_each(|i| _ = cluster.nodes[i].process.signal(Signal::STOP));
+        (0..2 * SHARDS).for_each(|i| cluster.kill(i));
+    }
+}
+
+#[test]
+fn replica_that_is_not_to_fail_over_stays_one_when_its_primary_restarts() {
+    let mut cluster = Cluster::start("--appendonly yes --appendfsync always --quorum-commit yes");
+    assert_eq!(cluster.call(3, "CONFIG SET cluster-replica-no-failover yes"), "OK");
+    (0..2 * SHARDS).for_each(|i| cluster.await_reply(i, "CLUSTER NODES", "nofailover"));
+    // Each start has another id, which would decide a tie.
+    for _ in 0..4 {
+        cluster.nodes[0].stop();
+        cluster.restart(0);
+        cluster.await_roles(0, 3);
+    }
 }
 
 #[test]

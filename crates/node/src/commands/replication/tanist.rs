@@ -153,7 +153,7 @@ fn witness(ctx: &mut Ctx<'_>, group: &str, record: WitnessRecord) {
     let members =
         node.log.members().filter(|_| is_ours && node.repl.seeks_witnesses(&node.log, &node.commit));
     let Some(members) = members else { return ctx.reply().null() };
-    node.repl.witnesses.note_report(record, members, ctx.now.mono);
+    node.repl.witnesses.note_report(record, ctx.session.id, members, ctx.now.mono);
     node.repl.unsettle();
     let is_listed = members.witnesses().contains(&record.id);
     let entry = node.copies().entry_for_witnesses().filter(|_| is_listed);

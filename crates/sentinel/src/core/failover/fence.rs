@@ -168,6 +168,8 @@ impl Sentinel {
         }
         let prefer = match f.kind {
             Kind::Repair => Some(g.primary),
+            // A restarted primary keeps its role rather than lose a tie to a replica that is not meant to take it.
+            Kind::Crash if g.replicas().any(|n| !n.may_take_over) => f.target.or(Some(g.primary)),
             _ => f.target,
         };
         let mut choice = self.choose(g, &candidates, prefer);
