@@ -3,6 +3,7 @@
 //! A node is *suspected* when it has not replied for the node timeout. It has *failed* when most owners of slots suspect it.
 
 use crate::map::Map;
+use crate::shard::{Lead, Shard};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tanist_types::{HashSlot, LogPos, Mono, NodeId, Now, UnixMs};
@@ -141,7 +142,7 @@ impl Health {
         let may_be_led_beyond = |owner: &&NodeId| {
             let Some(shard) = map.record(**owner).map(|record| map.shard_of(record)) else { return false };
             let mut silent = shard.nodes.iter().copied().filter(|id| is_silent(*id));
-            silent.any(|id| id == **owner || has_led(id) || shard.most_voters(is_silent))
+            silent.any(|id| id == **owner || has_led(id) || may_elect(map, shard, is_silent))
         };
         let may_be_beyond = |id| match self.condition(id) {
             Condition::Failed => {
@@ -152,7 +153,86 @@ impl Health {
         };
         let is_cut_off = map.leads(&map.own)
             && map.own_shard().replicas().next().is_some()
-            && map.own_shard().most_voters(may_be_beyond);
+            && may_elect(map, map.own_shard(), may_be_beyond);
         replying >= majority && !is_cut_off && (served == HashSlot::COUNT || !requires_full_coverage)
+    }
+}
+
+/// Whether the nodes beyond a cut are most voters of a shard: by its present witnesses, or by earlier ones that were the
+/// last to reach them.
+fn may_elect(map: &Map, shard: &Shard, is_beyond: impl Fn(NodeId) -> bool) -> bool {
+    let lead_of =
+        |id: &NodeId| map.record(*id).filter(|_| shard.nodes.contains(id)).map(|record| &record.lead);
+    let has_majority = |earlier: &Lead| {
+        let voters = || shard.nodes.iter().chain(&earlier.witnesses);
+        // A node with a later list does not vote by this one.
+        let votes = |id: &&NodeId| is_beyond(**id) && lead_of(id).is_none_or(|lead| lead <= earlier);
+        voters().filter(votes).count() > voters().count() / 2
+    };
+    let leads = shard.nodes.iter().filter(|id| is_beyond(**id)).filter_map(lead_of);
+    shard.most_voters(&is_beyond) || leads.filter(|lead| **lead < shard.lead).any(has_majority)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::claims::{Claims, Generation};
+    use crate::record::{Address, Record};
+    use tanist_types::{Epoch, Id};
+
+    fn id<K>(number: u8) -> Id<K> {
+        Id::from_bytes([number; 20])
+    }
+
+    /// Whether node 0 serves its shard although its replica 3 and its witnesses 1 and 2 have failed. These two have the
+    /// mates 4 and 5, which lead their shards.
+    fn serves(were_primaries: bool, refused_at: Option<Mono>) -> bool {
+        let record = |number: u8| {
+            let (shard, mut record) =
+                (number % 3, Record::new(id(number), id(number % 3), Address::default()));
+            record.lead = match number {
+                0 | 3 => Lead { witnesses: [1, 2, 4].map(id).into(), ..Lead::first(id(0)) },
+                1 | 2 if were_primaries => Lead::first(id(number)),
+                _ => Lead { epoch: Epoch(1), ..Lead::first(id(shard + 3)) },
+            };
+            let slots = HashSlot::all().filter(|slot| slot.index() / 5462 == usize::from(shard)).collect();
+            Record { claims: Claims::of_slots(&slots, Generation(1)), ..record }
+        };
+        let mut map = Map::new(record(0));
+        map.others = (1..6).map(|number| (id(number), record(number))).collect();
+        map.assign_slots();
+        let contact = |number| match number {
+            1..=3 => Contact { condition: Condition::Failed, refused_at, ..Contact::default() },
+            _ => Contact { condition: Condition::Replying, ..Contact::default() },
+        };
+        Health { contacts: (1..6).map(|number| (id(number), contact(number))).collect() }.evaluate(&map, true)
+    }
+
+    #[test]
+    fn replicas_that_have_missed_the_new_witnesses_may_elect_without_them() {
+        let (first, later) = (
+            Lead::first(id(0)),
+            Lead { changes: 1, witnesses: [3, 4, 5].map(id).into(), ..Lead::first(id(0)) },
+        );
+        for (second_replica, expected) in [(&first, true), (&later, false)] {
+            let record = |number: u8| {
+                let lead =
+                    [&later, &first, second_replica].get(usize::from(number)).map(|lead| (*lead).clone());
+                let shard = id(if lead.is_some() { 0 } else { number });
+                let record = Record::new(id(number), shard, Address::default());
+                Record { lead: lead.unwrap_or(Lead::first(id(number))), ..record }
+            };
+            let mut map = Map::new(record(0));
+            map.others = (1..6).map(|number| (id(number), record(number))).collect();
+            map.assign_slots();
+            assert_eq!(may_elect(&map, map.own_shard(), |node| [id(1), id(2)].contains(&node)), expected);
+        }
+    }
+
+    #[test]
+    fn primary_stops_if_the_silent_side_may_count_most_primaries() {
+        assert!(!serves(true, None));
+        assert!(serves(false, None), "that side has one primary of three at most");
+        assert!(serves(true, Some(Mono::ZERO)), "the nodes have crashed");
     }
 }

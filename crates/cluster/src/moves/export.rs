@@ -4,7 +4,7 @@ use super::jobs::{Direction, JobId, JobState};
 use super::ledger::{Handover, Side};
 use super::message::{Offer, Transfer};
 use super::routes::Wait;
-use super::{PATIENCE, Store, WINDOW, Work};
+use super::{HELD_WRITES, PATIENCE, Store, WINDOW, Work};
 use crate::bus::{Action, LinkId};
 use crate::claims::Generation;
 use crate::cluster::Cluster;
@@ -52,6 +52,8 @@ pub(super) struct Export {
     deadline: Mono,
     next_keepalive: Mono,
     held_since: Mono,
+    /// When this node could last write.
+    writable_at: Mono,
     failure: Option<String>,
 }
 
@@ -175,6 +177,7 @@ impl Cluster {
             deadline: now.mono + self.silence_timeout(),
             next_keepalive: now.mono + KEEPALIVE,
             held_since: Mono::NEVER,
+            writable_at: now.mono,
             failure: None,
         }));
     }
@@ -192,6 +195,11 @@ impl Cluster {
         let failure =
             export.failure.clone().or_else(broken).or_else(|| self.obstacle(store).as_deref().map(of_source));
         failure.map_or(Ok(()), Err)?;
+        if store.may_write() {
+            export.writable_at = now.mono;
+        } else if now.mono.since(export.writable_at) >= PATIENCE {
+            return Err(of_source(HELD_WRITES));
+        }
         if export.deadline <= now.mono {
             return Err("the target has made no progress in time".to_owned());
         }

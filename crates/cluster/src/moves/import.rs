@@ -125,7 +125,7 @@ impl Cluster {
             if self.moves.term.offers.front().is_some_and(is_late)
                 && let Some(offered) = self.moves.term.offers.pop_front()
             {
-                self.abort_transfer(offered.link, "its writes are paused, or wait for its disk", now);
+                self.abort_transfer(offered.link, super::HELD_WRITES, now);
             }
             return;
         };

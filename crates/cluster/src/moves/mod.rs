@@ -55,6 +55,8 @@ pub use store::{Progress, Store, Work};
 const REMINDER: Duration = Duration::from_millis(100);
 /// How long a job waits for an obstacle to disappear, such as a replica that is not in sync.
 const PATIENCE: Duration = Duration::from_secs(10);
+/// The reason for an abort if a node has not been able to write for that long.
+const HELD_WRITES: &str = "its writes are paused, or wait for its disk";
 /// Maximum number of bytes that the source has sent and the target's replicas have not applied.
 const WINDOW: u64 = 256 << 10;
 /// Maximum number of notices that wait. Further ones are dropped, and their senders repeat them.

@@ -96,6 +96,25 @@ fn source_whose_replica_is_stuck_keeps_serving_the_slot() {
 }
 
 #[test]
+fn move_ends_if_the_source_or_the_target_cannot_write() {
+    let cluster = Cluster::start("");
+    for (from, slot, to) in [(0, 0, 1), (1, 5461, 2)] {
+        let id = cluster.call(to, "CLUSTER MYID");
+        let line = format!("CLUSTER MIGRATESLOTS SLOTSRANGE {slot} {slot} NODE {id}");
+        // The second node is the target of one move, and the source of the other.
+        assert_eq!(cluster.call(1, "CLIENT PAUSE 600000 WRITE"), "OK");
+        assert_eq!(cluster.call(from, &line), "OK");
+    }
+    for (i, side) in ["target", "source"].into_iter().enumerate() {
+        cluster.await_reply(
+            i,
+            "CLUSTER GETSLOTMIGRATIONS",
+            &format!("the {side} has stopped it: its writes are paused"),
+        );
+    }
+}
+
+#[test]
 fn source_saves_a_snapshot_without_the_keys_that_have_left() {
     let cluster = Cluster::start("");
     assert_eq!(cluster.call(0, "SAVE"), "OK");
