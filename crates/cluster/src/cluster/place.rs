@@ -268,10 +268,16 @@ impl Cluster {
             || !self.is_informed()
             || is_early
         {
+            self.witnesses_surplus.take_if(|_| !is_early);
             return;
         }
         let next = next_witnesses(&self.map, |id| self.health.condition(id) < Condition::Suspected);
         let has_no_use = shard.nodes.len() != 2 && next.len() < shard.witnesses.len();
+        // A replica that has just returned may still take this node for down, and would be a majority without them.
+        self.witnesses_surplus = has_no_use.then(|| self.witnesses_surplus.unwrap_or(now.mono));
+        if self.witnesses_surplus.is_some_and(|since| now.mono.since(since) < WITNESS_CHANGES) {
+            return;
+        }
         let loses_one = shard.witnesses.iter().any(|id| !next.contains(id));
         let must_wait =
             pause < WITNESS_CHANGES && !has_no_use && !shard.witnesses.is_empty() || is_needed && loses_one;

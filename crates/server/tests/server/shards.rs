@@ -270,6 +270,15 @@ fn primary_that_is_cut_off_from_most_of_its_shard_takes_no_witness() {
 }
 
 #[test]
+fn witnesses_stay_for_some_seconds_after_the_shard_has_enough_nodes() {
+    let cluster = Cluster::start("");
+    let start = std::time::Instant::now();
+    assert_eq!(cluster.call(4, &format!("CLUSTER REPLICATE {}", cluster.call(0, "CLUSTER MYID"))), "OK");
+    cluster.nodes[0].wait_for_log("Witnesses of this shard: none");
+    assert!(start.elapsed().as_secs() >= 4);
+}
+
+#[test]
 fn cluster_recovers_when_all_nodes_restart() {
     for options in
         ["--appendonly yes --appendfsync always", "--appendonly yes --appendfsync always --quorum-commit yes"]
