@@ -19,9 +19,9 @@ use crate::output::print_progress;
 pub(super) const POLL: Duration = Duration::from_millis(50);
 /// Time between two lines of progress.
 pub(super) const REPORT: Duration = Duration::from_secs(2);
-/// A shard counts a witness that has left for up to this long, and reports nothing meanwhile. If more nodes left in that time,
-/// it could lose its majority.
-const WITNESS_REPLACEMENT: Duration = Duration::from_secs(6);
+/// After a witness has left, a shard changes its list within 5 s, and quorum commit follows within another 2.5 s. It reports
+/// nothing in that time, and could lose its majority if more nodes left.
+const WITNESS_REPLACEMENT: Duration = Duration::from_secs(9);
 /// A move is given up after this many attempts in a row that have moved no slot.
 const ATTEMPTS: usize = 3;
 const INTERRUPTED: &str = "interrupted; no slot is left half moved";
