@@ -254,7 +254,9 @@ fn primary_that_is_cut_off_from_most_of_its_shard_takes_no_witness() {
     let replicate = format!("CLUSTER REPLICATE {}", cluster.call(0, "CLUSTER MYID"));
     (1..5).for_each(|i| cluster.await_reply(i, &replicate, "OK"));
     cluster.await_reply(0, "INFO replication", "connected_slaves:4");
-    // The spare node is a witness until the shard has enough nodes of its own.
+    wait_until("the map has all replicas", || cluster.call(0, "CLUSTER NODES").matches("slave").count() == 4);
+    // The spare node is a witness until the shard has enough nodes of its own. The log is written with a delay.
+    std::thread::sleep(std::time::Duration::from_millis(300));
     wait_until("the shard has no witnesses", || {
         cluster.nodes[0]
             .log()
