@@ -5,7 +5,6 @@
 use super::positions::{Copies, node_of};
 use super::quorum::SILENCE;
 use crate::clients::session::SessionId;
-use std::collections::BTreeMap;
 use tanist_protocol::{MAX_WITNESSES, WitnessRecord};
 use tanist_replication::{Members, ReplicaLink};
 use tanist_types::{LogPos, Mono, WitnessId};
@@ -15,10 +14,14 @@ const MAX_CANDIDATES: usize = 8;
 
 /// The last report of each witness, and of the sentinels that could become one.
 #[derive(Debug, Default)]
-pub(crate) struct Witnesses {
-    reports: Vec<(WitnessRecord, Mono)>,
-    /// The connection on which each report has arrived.
-    sources: BTreeMap<WitnessId, SessionId>,
+pub(crate) struct Witnesses(Vec<Report>);
+
+#[derive(Debug)]
+struct Report {
+    record: WitnessRecord,
+    at: Mono,
+    /// The connection on which it has arrived.
+    source: SessionId,
 }
 
 impl Witnesses {
@@ -30,19 +33,17 @@ impl Witnesses {
         now: Mono,
     ) {
         let is_listed = |id| members.witnesses().contains(&id);
-        self.reports
-            .retain(|(other, at)| other.id != record.id && (is_listed(other.id) || now.since(*at) < SILENCE));
-        if is_listed(record.id) || self.reports.len() < members.witnesses().len() + MAX_CANDIDATES {
-            self.reports.push((record, now));
+        self.0.retain(|Report { record: other, at, .. }| {
+            other.id != record.id && (is_listed(other.id) || now.since(*at) < SILENCE)
+        });
+        if is_listed(record.id) || self.0.len() < members.witnesses().len() + MAX_CANDIDATES {
+            self.0.push(Report { record, at: now, source });
         }
-        self.sources.insert(record.id, source);
-        self.sources.retain(|id, _| self.reports.iter().any(|(record, _)| record.id == *id));
     }
 
     /// Forgets a sentinel whose connection has ended, unless it is a witness. One in a cluster may have deleted its record.
     pub(crate) fn forget_candidate(&mut self, source: SessionId, members: &Members) {
-        let stays = |id| members.witnesses().contains(&id) || self.sources.get(&id) != Some(&source);
-        self.reports.retain(|(record, _)| stays(record.id));
+        self.0.retain(|report| report.source != source || members.witnesses().contains(&report.record.id));
     }
 }
 
@@ -51,8 +52,9 @@ impl Copies<'_> {
     #[inline]
     pub(super) fn witnessed(&self) -> LogPos {
         let entry = self.lineage.log_end(self.configured_at);
-        let has_entry =
-            |id| self.witnesses.reports.iter().any(|(record, _)| record.id == id && record.floor == entry);
+        let has_entry = |id| {
+            self.witnesses.0.iter().any(|Report { record, .. }| record.id == id && record.floor == entry)
+        };
         let is_witnessed = self.members().is_some_and(|members| members.most_witnesses(has_entry));
         if is_witnessed { self.configured_at } else { LogPos::ZERO }
     }
@@ -69,8 +71,10 @@ impl Copies<'_> {
     /// The sentinels that have reported recently, and would acknowledge an entry.
     fn present_witnesses(&self, now: Mono) -> impl Iterator<Item = WitnessId> {
         let log_end = self.lineage.log_end(self.end);
-        let recent = self.witnesses.reports.iter().filter(move |(_, at)| now.since(*at) < SILENCE);
-        recent.filter(move |(record, _)| !record.is_ahead_of(log_end)).map(|(record, _)| record.id)
+        let recent = self.witnesses.0.iter().filter(move |Report { at, .. }| now.since(*at) < SILENCE);
+        recent
+            .filter(move |Report { record, .. }| !record.is_ahead_of(log_end))
+            .map(|Report { record, .. }| record.id)
     }
 
     pub(crate) fn is_witness_present(&self, id: WitnessId, now: Mono) -> bool {
@@ -94,8 +98,9 @@ impl Copies<'_> {
     /// failed, and a list of two needs both.
     pub(super) fn without_a_witness(&self, now: Mono) -> Option<Members> {
         let members = self.members()?;
-        let reported_at =
-            |id| self.witnesses.reports.iter().find(|(record, _)| record.id == id).map(|(_, at)| *at);
+        let reported_at = |id| {
+            self.witnesses.0.iter().find(|Report { record, .. }| record.id == id).map(|Report { at, .. }| *at)
+        };
         let rank = |id: &&WitnessId| (self.is_witness_present(**id, now), reported_at(**id));
         let witness = members.witnesses().iter().min_by_key(rank)?;
         Some(members.without_witness(*witness))
