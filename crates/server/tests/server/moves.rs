@@ -1,7 +1,6 @@
 //! Moves slots between the shards of a cluster of real processes. The stage `moves` of the simulator adds the faults.
 
 use tanist_admin::client::flat;
-use tanist_lab::process::Signal;
 
 use super::shards::Cluster;
 use super::wait_until;
@@ -76,8 +75,7 @@ fn keys_of_all_kinds_arrive_unchanged_and_survive_a_restart_of_all_nodes() {
     assert!(client.command("GET {b}text").ends_with(&cluster.redirect("MOVED", 1)));
     [0, 3].into_iter().for_each(|i| cluster.await_reply(i, &format!("CLUSTER COUNTKEYSINSLOT {SLOT}"), "0"));
 
-    (0..6).for_each(|i| _ = cluster.nodes[i].process.signal(Signal::STOP));
-    (0..6).for_each(|i| cluster.kill(i));
+    cluster.kill_together(0..6);
     (0..6).for_each(|i| cluster.restart(i));
     wait_until("the second shard serves the keys", || {
         [1, 4].into_iter().any(|i| read_all(&cluster, i) == before)

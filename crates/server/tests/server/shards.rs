@@ -1,5 +1,7 @@
 //! Failover in a cluster of real processes: three shards of two nodes.
 
+use std::ops::Range;
+
 use tanist_lab::process::Signal;
 
 use super::foreign::start_empty_redis;
@@ -137,6 +139,19 @@ impl Cluster {
         self.nodes[i].process.wait().unwrap();
     }
 
+    /// Freezes these nodes first, so that none of them replaces another.
+    pub(super) fn kill_together(&mut self, nodes: Range<usize>) {
+        nodes.clone().for_each(|i| _ = self.nodes[i].process.signal(Signal::STOP));
+        nodes.for_each(|i| self.kill(i));
+    }
+
+    /// Kills and restarts the first node. The others stay frozen, so they do not detect the crash.
+    fn restart_first_unnoticed(&mut self) {
+        (1..2 * SHARDS).for_each(|i| _ = self.nodes[i].process.signal(Signal::STOP));
+        self.kill(0);
+        self.restart(0);
+    }
+
     pub(super) fn restart(&mut self, i: usize) {
         self.nodes[i] = self.spawn(i, self.nodes[i].dir.clone());
     }
@@ -206,10 +221,7 @@ fn only_takeover_replaces_a_primary_without_a_majority() {
 #[test]
 fn primary_that_restarts_empty_does_not_wipe_its_replica() {
     let mut cluster = Cluster::start("");
-    // The other nodes are frozen, so they do not detect the crash.
-    (1..2 * SHARDS).for_each(|i| _ = cluster.nodes[i].process.signal(Signal::STOP));
-    cluster.kill(0);
-    cluster.restart(0);
+    cluster.restart_first_unnoticed();
     (1..2 * SHARDS).for_each(|i| _ = cluster.nodes[i].process.signal(Signal::CONT));
     cluster.await_roles(3, 0);
     cluster.await_counter(3, "1");
@@ -219,9 +231,7 @@ fn primary_that_restarts_empty_does_not_wipe_its_replica() {
 #[test]
 fn voters_reach_a_restarted_node_although_clients_have_all_its_connections() {
     let mut cluster = Cluster::start("");
-    (1..2 * SHARDS).for_each(|i| _ = cluster.nodes[i].process.signal(Signal::STOP));
-    cluster.kill(0);
-    cluster.restart(0);
+    cluster.restart_first_unnoticed();
     // The other voters are frozen, so they connect only after this.
     let mut client = cluster.connect(0);
     wait_until("the limit is set", || client.command("CONFIG SET maxclients 1") == "OK");
@@ -286,8 +296,7 @@ fn cluster_recovers_when_all_nodes_restart() {
         ["--appendonly yes --appendfsync always", "--appendonly yes --appendfsync always --quorum-commit yes"]
     {
         let mut cluster = Cluster::start(options);
-        (0..2 * SHARDS).for_each(|i| _ = cluster.nodes[i].process.signal(Signal::STOP));
-        (0..2 * SHARDS).for_each(|i| cluster.kill(i));
+        cluster.kill_together(0..2 * SHARDS);
         (0..2 * SHARDS).for_each(|i| cluster.restart(i));
         let mut primary = None;
         wait_until("the first shard has a primary", || {
@@ -386,8 +395,7 @@ fn file_of_redis_overrides_the_moves_in_an_older_log_also_after_a_restart() {
     assert_eq!(cluster.call(0, &format!("CLUSTER MIGRATESLOTS SLOTSRANGE 0 0 NODE {}", ids[1])), "OK");
     cluster.await_reply(0, "CLUSTER GETSLOTMIGRATIONS", "state success");
     let shards: Vec<String> = (0..SHARDS).map(|i| cluster.call(i, "CLUSTER MYSHARDID")).collect();
-    (0..2 * SHARDS).for_each(|i| _ = cluster.nodes[i].process.signal(Signal::STOP));
-    (0..2 * SHARDS).for_each(|i| cluster.kill(i));
+    cluster.kill_together(0..2 * SHARDS);
     // Redis has run on these files, and has moved the slot on to the third shard.
     for own in 0..2 * SHARDS {
         let line = |i: usize| {
@@ -419,8 +427,7 @@ fn file_of_redis_overrides_the_moves_in_an_older_log_also_after_a_restart() {
                 "{reply}"
             );
         }
-        (0..2 * SHARDS).for_each(|i| _ = cluster.nodes[i].process.signal(Signal::STOP));
-        (0..2 * SHARDS).for_each(|i| cluster.kill(i));
+        cluster.kill_together(0..2 * SHARDS);
     }
 }
 
@@ -527,8 +534,7 @@ fn primary_that_restarts_empty_waits_for_a_replica_that_is_away() {
 #[test]
 fn primary_that_has_lost_its_majority_for_good_continues_after_takeover() {
     let mut cluster = Cluster::start("--quorum-commit yes");
-    (1..2 * SHARDS).for_each(|i| _ = cluster.nodes[i].process.signal(Signal::STOP));
-    (1..2 * SHARDS).for_each(|i| cluster.kill(i));
+    cluster.kill_together(1..2 * SHARDS);
     cluster.await_reply(0, "CLUSTER FAILOVER TAKEOVER", "OK");
     cluster.await_reply(0, "DBSIZE", "2");
 }
@@ -610,8 +616,7 @@ fn forgotten_successor_is_not_admitted_to_the_shard_that_has_continued_without_i
 fn takeover_continues_a_shard_whose_other_voters_were_forgotten() {
     let mut cluster = Cluster::start("--quorum-commit yes --cluster-require-full-coverage no");
     let ids: Vec<String> = (1..2 * SHARDS).map(|i| cluster.call(i, "CLUSTER MYID")).collect();
-    (1..2 * SHARDS).for_each(|i| _ = cluster.nodes[i].process.signal(Signal::STOP));
-    (1..2 * SHARDS).for_each(|i| cluster.kill(i));
+    cluster.kill_together(1..2 * SHARDS);
     cluster.await_reply(0, "TANIST STATUS", "isolated 1");
     // Their replies wait for the majority.
     let mut clients = ids.iter().map(|id| (cluster.connect(0), id)).collect::<Vec<_>>();
