@@ -313,10 +313,13 @@ fn quorum_commit_goes_on_without_the_replica_which_then_cannot_take_over() {
     cluster.kill(3);
     assert_eq!(cluster.call(0, &format!("INCR {TAG}n")), "2");
     cluster.kill(0);
+    // A new node with quorum commit can log such a failure before it has its first role.
+    let failures = |nodes: &[Server]| -> usize {
+        nodes.iter().map(|node| node.log().matches("-failover-abort-no-").count()).sum()
+    };
+    let before = failures(&cluster.nodes[1..3]) + failures(&cluster.nodes[4..]);
     cluster.restart(3);
-    wait_until("an election has failed", || {
-        cluster.nodes.iter().any(|node| node.log().contains("-failover-abort-no-"))
-    });
+    wait_until("an election has failed", || failures(&cluster.nodes[1..]) > before);
     assert!(cluster.call(3, "ROLE").starts_with("slave"));
     cluster.restart(0);
     cluster.await_counter(0, "2");
