@@ -35,6 +35,11 @@ impl LocalCopy {
         (self.is_outdated, self.was_current) = (false, true);
     }
 
+    /// Records that the copy was deleted. The next one, too, counts only when it is synced.
+    pub(crate) fn forget(&mut self) {
+        *self = LocalCopy { counts_synced: self.counts_synced, ..LocalCopy::default() };
+    }
+
     /// Whether the data is that of no position of a log, so that it must not be saved or sent (E2, R5).
     pub(crate) fn is_broken(&self) -> bool {
         self.erased.is_some() || self.stalls.has_partial_entry()

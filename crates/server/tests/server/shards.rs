@@ -161,7 +161,8 @@ impl Cluster {
         let mut reply = String::new();
         wait_until(&format!("node {i} serves the first shard"), || {
             reply = self.call(i, &format!("GET {TAG}n"));
-            !["MOVED", "CLUSTERDOWN", "LOADING"].iter().any(|error| reply.contains(error))
+            // An election closes the connections whose replies are held.
+            !["MOVED", "CLUSTERDOWN", "LOADING", "closed", "reset"].iter().any(|error| reply.contains(error))
         });
         assert_eq!(reply, value);
     }
@@ -740,4 +741,17 @@ fn sole_member_counts_its_first_replica_only_when_its_state_file_has_the_shard()
     assert!(cluster.call(0, "INFO replication").contains("tanist_quorum_members:1"));
     std::fs::remove_dir(&state).unwrap();
     cluster.await_reply(0, "INFO replication", "tanist_quorum_members:2");
+}
+
+#[test]
+fn new_replica_is_no_member_before_its_append_only_file_is_complete() {
+    let cluster = Cluster::start("--appendonly yes --appendfsync always --quorum-commit yes");
+    assert_eq!(cluster.call(4, "CONFIG SET rdb-key-save-delay 600000000"), "OK");
+    assert_eq!(cluster.call(4, &format!("CLUSTER REPLICATE {}", cluster.call(0, "CLUSTER MYID"))), "OK");
+    for _ in 0..3 {
+        let write = format!("INCR {TAG}n");
+        wait_until("both replicas have a write", || cluster.call_all(0, &[&write, "WAIT 2 100"]) == "2");
+    }
+    assert!(cluster.call(4, "INFO persistence").contains("aof_rewrite_in_progress:1"));
+    assert!(cluster.call(0, "INFO replication").contains("tanist_quorum_members:2"));
 }
