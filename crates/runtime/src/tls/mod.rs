@@ -21,8 +21,8 @@ mod x509;
 use adapted::HostName;
 use authorities::Authorities;
 use files::Identity;
-use rustls::server::NoServerSessionStorage;
-use rustls::{ClientConfig, CommonState};
+use rustls::server::{NoServerSessionStorage, WantsServerCert};
+use rustls::{ClientConfig, CommonState, ConfigBuilder};
 use sessions::Sessions;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
@@ -183,23 +183,13 @@ impl Tls {
             let clients = verify::Clients { authorities: authorities.clone(), is_mandatory };
             builder.clone().with_client_cert_verifier(Arc::new(clients))
         };
+        let server_of = |builder| Arc::new(server_config(builder, &identity, config));
         let bus = (config.tls_cluster && config.tls_auth_clients != TlsAuthClients::Yes)
-            .then(|| Arc::new(verifying(true).with_cert_resolver(identity.resolver.clone())));
-        let builder = match config.tls_auth_clients {
+            .then(|| server_of(verifying(true)));
+        let server = server_of(match config.tls_auth_clients {
             TlsAuthClients::No => builder.with_no_client_auth(),
             level => verifying(level == TlsAuthClients::Yes),
-        };
-        let mut server = builder.with_cert_resolver(identity.resolver.clone());
-        server.ignore_client_order = config.tls_prefer_server_ciphers;
-        if config.tls_session_caching {
-            let timeout = Duration::from_secs(config.tls_session_cache_timeout.into());
-            server.session_storage = Arc::new(Sessions::new(config.tls_session_cache_size as usize, timeout));
-            // One is enough for a client that opens connections one after the other, and costs half of two.
-            server.send_tls13_tickets = 1;
-        } else {
-            server.session_storage = Arc::new(NoServerSessionStorage {});
-            server.send_tls13_tickets = 0;
-        }
+        });
 
         let client = if certificates.authority.is_none() {
             None
@@ -215,7 +205,7 @@ impl Tls {
                 .with_client_cert_resolver(client_identity.unwrap_or(identity).resolver);
             Some(Arc::new(client))
         };
-        Ok(Tls { server: Arc::new(server), bus, client, certificates, warnings, links })
+        Ok(Tls { server, bus, client, certificates, warnings, links })
     }
 
     /// Returns why new links between this member and others fail. Open ones continue, so only the next failover shows it.
@@ -236,6 +226,27 @@ impl Tls {
     pub fn client(&self) -> Option<Arc<ClientConfig>> {
         self.client.clone()
     }
+}
+
+/// Completes the configuration of a listener. Each has its own sessions, because one that began without a certificate must
+/// not be resumed where that is required.
+fn server_config(
+    builder: ConfigBuilder<rustls::ServerConfig, WantsServerCert>,
+    identity: &Identity,
+    config: &ServerConfig,
+) -> rustls::ServerConfig {
+    let mut server = builder.with_cert_resolver(identity.resolver.clone());
+    server.ignore_client_order = config.tls_prefer_server_ciphers;
+    if config.tls_session_caching {
+        let timeout = Duration::from_secs(config.tls_session_cache_timeout.into());
+        server.session_storage = Arc::new(Sessions::new(config.tls_session_cache_size as usize, timeout));
+        // One is enough for a client that opens connections one after the other, and costs half of two.
+        server.send_tls13_tickets = 1;
+    } else {
+        server.session_storage = Arc::new(NoServerSessionStorage {});
+        server.send_tls13_tickets = 0;
+    }
+    server
 }
 
 /// Files of a program that only opens connections, such as the `tanist` command.
