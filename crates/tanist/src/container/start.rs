@@ -110,16 +110,29 @@ pub(super) fn server(group: &Group, args: &[String]) -> (Vec<String>, Option<Com
     ([config.options(), defaults.omit(&set).options()].concat(), companion)
 }
 
-/// Fails if the node with these arguments has been in a cluster, and the description would make it a new member of a group. It
-/// would copy the first node, which has other slots.
+/// Fails if the node with these arguments has been in a cluster, and would now run without it. As a new member of a group it
+/// would copy the first node, which has other slots, and alone it would reply that the keys of other shards do not exist.
 pub(super) fn require_same_kind(group: &Group, args: &[String]) -> Result<()> {
-    let is_group = !group.is_cluster() && !group.topology.nodes.is_empty();
-    let (Some(host), Ok(own)) = (group.host.as_ref().filter(|_| is_group), load(args)) else { return Ok(()) };
+    let (false, Ok(own)) = (group.is_cluster(), load(args)) else { return Ok(()) };
     let port = node_port(group, &own);
-    let map = cluster::map_file(&with_group_directives(group, args, &own, port));
-    if map.metadata().is_ok_and(|file| file.len() > 0)
-        && !state_file(&own, &Endpoint::new(host, port)).exists()
+    let config = with_group_directives(group, args, &own, port);
+    let map = cluster::map_file(&config);
+    if !map.metadata().is_ok_and(|file| file.len() > 0) {
+        return Ok(());
+    }
+    // Redis writes no votes. Its users may have left a map behind when they gave up cluster mode.
+    if group.topology.nodes.is_empty()
+        && !config.cluster_enabled
+        && map.with_added_extension("votes").exists()
     {
+        bail!(
+            "{} shows that this node has been in a cluster, but it has no description. Set TANIST_TOPOLOGY or \
+             TANIST_SHARDS, or delete that file to run the node alone",
+            map.display()
+        );
+    }
+    let host = group.host.as_ref().filter(|_| !group.topology.nodes.is_empty());
+    if host.is_some_and(|host| !state_file(&own, &Endpoint::new(host, port)).exists()) {
         bail!(
             "{} shows that this node has been in a cluster, but the description has no shards. Add their number, or \
              delete that file to replace the node's data by that of a group",
@@ -343,6 +356,12 @@ mod tests {
         assert!(require_same_kind(&group, &args).is_err());
         group.topology.shards = 3;
         assert!(require_same_kind(&group, &args).is_ok());
+        (group.topology.shards, group.topology.nodes) = (0, Vec::new());
+        assert!(require_same_kind(&group, &args).is_ok(), "the map may be a leftover of Redis");
+        std::fs::write(dir.join("nodes.conf.votes"), "").unwrap();
+        assert!(require_same_kind(&group, &args).is_err());
+        let in_cluster_mode = [&args[..], &["--cluster-enabled".into(), "yes".into()]].concat();
+        assert!(require_same_kind(&group, &in_cluster_mode).is_ok());
     }
 
     #[test]
