@@ -78,7 +78,11 @@ impl Join {
             settings.report()?;
             lines.iter().try_for_each(|lines| restart_with(&mut node, lines))?;
         }
-        let ready = peers(group, logins);
+        let mut ready = peers(group, logins);
+        // A node that was put into cluster mode manually gets the password for its primary only from this command.
+        ready.retain_mut(|peer| {
+            peer.is_in_use || peer.client.setting("masterauth").is_ok_and(|own| !own.is_empty())
+        });
         let missing = nodes.iter().filter(|node| ready.iter().all(|peer| peer.address != **node));
         let missing: Vec<&str> = missing.map(|node| &*node.host).collect();
         if !missing.is_empty() {

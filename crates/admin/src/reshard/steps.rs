@@ -196,7 +196,11 @@ impl Worker {
         for shard in shards {
             let address = &primary_of(&map, shard.primary())?.address;
             let line = format!("CLUSTER ADDSLOTSRANGE {}", range_arguments(&shard.slots));
-            self.send(address, &line.split(' ').collect::<Vec<_>>())?;
+            // The same command may run on another host, and have been faster.
+            if let Err(why) = self.send(address, &line.split(' ').collect::<Vec<_>>()) {
+                let map = self.wait(Survey::dissent)?.map;
+                ensure!(shard.slots.is_subset(&primary_of(&map, shard.primary())?.slot_set()), why);
+            }
         }
         self.wait(Survey::disagreement).map(drop)
     }
