@@ -186,10 +186,7 @@ impl Map {
         self.generations.raise(gone);
         let claim = |slot| {
             let is_open = |generation: &Generation| {
-                let is_rival = |owner: &Record| {
-                    owner.shard != self.own.shard && owner.claims.get(slot) >= Some(*generation)
-                };
-                self.generations.get(slot) <= Some(*generation) && !self.owner(slot).is_some_and(is_rival)
+                self.generations.get(slot) <= Some(*generation) && !self.is_taken(slot, Some(*generation))
             };
             let claim = self.own.claims.get(slot).max(gained.get(slot).filter(is_open));
             claim.filter(|claim| Some(*claim) > gone.get(slot))
@@ -202,6 +199,12 @@ impl Map {
             self.own.revise();
         }
         has_changed
+    }
+
+    /// Whether another shard owns a slot in this generation or a later one.
+    pub(crate) fn is_taken(&self, slot: HashSlot, generation: Option<Generation>) -> bool {
+        self.owner(slot)
+            .is_some_and(|owner| owner.shard != self.own.shard && owner.claims.get(slot) >= generation)
     }
 
     pub(crate) fn was_never_owned(&self, slot: HashSlot) -> bool {

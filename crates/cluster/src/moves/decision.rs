@@ -154,9 +154,18 @@ impl Cluster {
 
     /// Takes released slots back, because this shard has the only copy of their keys.
     fn reclaim(&mut self, handover: &Handover, why: &str, store: &mut dyn Store, now: Now) {
-        let claims = Claims::of_slots(&handover.slots, Generation::after(Some(handover.generation)));
+        let generation = Generation::after(Some(handover.generation));
+        let claims = Claims::of_slots(&handover.slots, generation);
         self.write_ledger(store, now, |ledger| (ledger.released, ledger.gained) = (None, claims));
-        self.bus.log(Level::Warning, format!("This node takes back {}: {why}.", name_slots(&handover.slots)));
+        let taken = handover.slots.iter().filter(|slot| self.map.is_taken(*slot, Some(generation))).collect();
+        for (slots, action) in [
+            (handover.slots.without(&taken), "takes back"),
+            (taken, "keeps, but does not serve, the keys of"),
+        ] {
+            if !slots.is_empty() {
+                self.bus.log(Level::Warning, format!("This node {action} {}: {why}.", name_slots(&slots)));
+            }
+        }
         self.end_jobs(|job| job.left.overlaps(&handover.slots), &JobState::Failed(why.to_owned()), now);
     }
 

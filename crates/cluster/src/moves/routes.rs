@@ -41,10 +41,7 @@ impl Cluster {
         let redirect =
             |owner| if self.is_open_for_export(slot) { Route::Asked(owner) } else { Route::Moved(owner) };
         // An operator may have given the slot to a third shard while the source was down.
-        let is_taken = |generation| {
-            let rival = self.map.owner(slot).filter(|owner| owner.shard != self.map.own.shard);
-            rival.is_some_and(|owner| owner.claims.get(slot) >= generation)
-        };
+        let is_taken = |generation| self.map.is_taken(slot, generation);
         if term.unclaimed.as_ref().is_some_and(|(slots, _)| slots.contains(slot))
             && !is_taken(ledger.gained.get(slot))
         {
