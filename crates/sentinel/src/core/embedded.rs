@@ -174,6 +174,11 @@ impl Sentinel {
         }
     }
 
+    /// Whether a node is no longer assigned to an embedded sentinel. Its entry is about to be removed.
+    pub(crate) fn is_leaving(&self, ix: NodeIx) -> bool {
+        self.embedded.as_ref().is_some_and(|own| !own.ids.contains_key(&ix))
+    }
+
     /// Makes the group that of the assignment.
     pub(crate) fn assigned(&mut self, shard: &Assignment) {
         let Some(mut own) = self.embedded.take() else { return };

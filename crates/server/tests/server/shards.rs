@@ -755,3 +755,37 @@ fn new_replica_is_no_member_before_its_append_only_file_is_complete() {
     assert!(cluster.call(4, "INFO persistence").contains("aof_rewrite_in_progress:1"));
     assert!(cluster.call(0, "INFO replication").contains("tanist_quorum_members:2"));
 }
+
+#[test]
+fn witness_that_has_never_seen_the_replica_outlives_the_removal_of_the_primary() {
+    let mut cluster = Cluster::start("--cluster-node-timeout 2000");
+    cluster.kill(3);
+    // At least one of them is a witness of the first shard.
+    for i in [4, 5] {
+        cluster.kill(i);
+        cluster.restart(i);
+    }
+    [4, 5].into_iter().for_each(|i| cluster.await_reply(i, "CLUSTER NODES", "fail"));
+    cluster.await_reply(0, "PUBSUB NUMSUB __tanist__:state", "state 4");
+    let id = cluster.call(0, "CLUSTER MYID");
+    assert_eq!(cluster.call(1, &format!("CLUSTER FORGET {id}")), "OK");
+    for i in [4, 5] {
+        wait_until("the primary is forgotten", || cluster.call(i, "CLUSTER INFO").contains("known_nodes:5"));
+    }
+    cluster.await_reply(0, "PUBSUB NUMSUB __tanist__:state", "state 1");
+    assert!(cluster.nodes.iter().all(|node| !node.log().contains("panicked")));
+}
+
+#[test]
+fn last_shard_of_a_cluster_gives_up_its_witnesses_and_then_its_replica() {
+    let mut cluster = Cluster::start("--quorum-commit yes --cluster-require-full-coverage no");
+    for i in [4, 5, 1, 2] {
+        let id = cluster.call(i, "CLUSTER MYID");
+        assert_eq!(cluster.call(0, &format!("CLUSTER FORGET {id}")), "OK");
+    }
+    [4, 5, 1, 2].into_iter().for_each(|i| cluster.kill(i));
+    cluster.await_reply(0, "INFO replication", "tanist_quorum_witnesses:0");
+    assert_eq!(cluster.call(0, &format!("CLUSTER FORGET {}", cluster.call(3, "CLUSTER MYID"))), "OK");
+    cluster.await_reply(0, "INFO replication", "tanist_quorum_members:1");
+    cluster.await_reply(0, &format!("INCR {TAG}n"), "2");
+}

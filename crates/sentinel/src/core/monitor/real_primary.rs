@@ -153,7 +153,7 @@ impl Sentinel {
         if is_established(g) || g.failover.is_some() || self.in_tilt() {
             return false;
         }
-        let connected = || g.replicas().filter(|n| n.connected_run().is_some());
+        let connected = || g.replicas().filter(|n| n.connected_run().is_some() && !self.is_leaving(n.ix));
         let follows = |n: &DataNode, p: &DataNode| n.info.link_up && is_replica(n) && n.follows(p);
         let is_primary =
             |n: &&DataNode| n.info.role == Some(Role::Primary) && !n.is_idle() && is_current(g, n.ix);
