@@ -15,6 +15,9 @@ use tanist_keyspace::{Cursor, Garbage, Keyspace};
 use tanist_resp::{Args, Batch};
 use tanist_types::{DbIndex, HashSlot, Now, SlotSet};
 
+/// Longer strings move in pieces. As one command, they could exceed the output limit of the target's replicas.
+const STRING_PIECE: usize = 256 << 10;
+
 /// What the hand-overs of a primary need besides its data.
 #[derive(Debug, Default)]
 pub(crate) struct Transfers {
@@ -100,7 +103,7 @@ impl Outgoing {
         log.tap = Some(Vec::new());
         Outgoing {
             slots: slots.clone(),
-            encoder: Some(CommandEncoder::default()),
+            encoder: Some(CommandEncoder::dividing_strings(STRING_PIECE)),
             snapshot: VecDeque::new(),
             changes: VecDeque::new(),
             logged_db: log.selected_db(),

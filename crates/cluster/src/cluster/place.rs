@@ -78,6 +78,8 @@ pub struct Mates {
     pub ids: Vec<NodeId>,
     /// Whether all are known, so that any other member has left the shard.
     pub is_complete: bool,
+    /// Whether the cluster has no other nodes, so that no witness can remain.
+    pub are_all: bool,
 }
 
 impl Cluster {
@@ -140,7 +142,8 @@ impl Cluster {
         let nodes = &self.map.own_shard().nodes;
         let ids: Vec<NodeId> =
             nodes.iter().filter_map(|id| Some(self.map.record(*id)?.process?.member)).collect();
-        Mates { is_complete: ids.len() == nodes.len() && self.is_informed(), ids }
+        let is_complete = ids.len() == nodes.len() && self.is_informed();
+        Mates { is_complete, are_all: is_complete && nodes.len() > self.map.others.len(), ids }
     }
 
     /// Whether this primary has a replica that the sentinels could promote now.

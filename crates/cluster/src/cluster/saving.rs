@@ -30,6 +30,8 @@ pub(super) struct Saving {
     stage: Stage,
     /// The last error that was logged, until a write succeeds.
     error: Option<String>,
+    /// When a write has last succeeded.
+    stored_at: Option<Mono>,
     /// The shard of this node in the file.
     pub(super) stored_shard: Option<ShardId>,
 }
@@ -62,6 +64,20 @@ impl Cluster {
         self.saving.latest
     }
 
+    /// Returns whether the file was written just now. If not, it is written, which shows whether the disk works.
+    pub(crate) fn test_disk(&mut self, now: Mono) -> bool {
+        let is_recent = self.saving.stored_at.is_some_and(|at| now.since(at) < RETRY);
+        if !is_recent && matches!(self.saving.stage, Stage::Idle) {
+            self.save();
+        }
+        is_recent
+    }
+
+    /// Whether the last write of the file has failed.
+    pub(crate) fn cannot_save(&self) -> bool {
+        self.saving.error.is_some()
+    }
+
     fn write(&mut self) {
         let id = self.saving.latest;
         self.saving.stage = Stage::Writing(id, Box::new(self.map.own.clone()));
@@ -79,7 +95,7 @@ impl Cluster {
         let Stage::Writing(id, stored) = std::mem::take(&mut self.saving.stage) else { return };
         match result {
             Ok(()) => {
-                self.saving.error = None;
+                (self.saving.error, self.saving.stored_at) = (None, Some(now.mono));
                 if self.saving.stored_shard.replace(stored.shard) != Some(stored.shard) {
                     self.bus.actions.push(Action::Reshaped);
                 }

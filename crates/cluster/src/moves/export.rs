@@ -16,7 +16,7 @@ use tanist_types::{Id, Mono, NodeId, Now, SlotSet};
 const CHUNK: usize = 32 << 10;
 /// The hold begins after this time even if the changes arrive faster than they can be sent.
 const CATCH_UP: Duration = Duration::from_secs(5);
-/// The hand-over is aborted if the target makes no progress for this long while commands are held.
+/// The hand-over is aborted if the last changes take this long to send, or the target then makes no progress for this long.
 const HOLD_TIMEOUT: Duration = Duration::from_secs(2);
 const KEEPALIVE: Duration = Duration::from_secs(1);
 
@@ -81,7 +81,9 @@ impl Export {
             (Transfer::Applied(bytes), _) if (self.applied..=self.sent).contains(&bytes) => {
                 let has_advanced = std::mem::replace(&mut self.applied, bytes) < bytes;
                 match self.held() {
-                    Some(_) if has_advanced => self.deadline = now.mono + HOLD_TIMEOUT,
+                    Some(_) if has_advanced && self.stage > Stage::Draining => {
+                        self.deadline = now.mono + HOLD_TIMEOUT
+                    }
                     None if has_advanced || bytes == self.sent => self.deadline = now.mono + silence,
                     _ => {}
                 }
@@ -200,6 +202,9 @@ impl Cluster {
         } else if now.mono.since(export.writable_at) >= PATIENCE {
             return Err(of_source(HELD_WRITES));
         }
+        if export.deadline <= now.mono && export.stage == Stage::Draining {
+            return Err(of_source("the slots change faster than they can be copied"));
+        }
         if export.deadline <= now.mono {
             return Err("the target has made no progress in time".to_owned());
         }
@@ -287,7 +292,7 @@ impl Cluster {
             self.bus.actions.push(Action::Masked);
         }
         if export.stage == Stage::Draining && unread == Some(0) {
-            export.stage = Stage::Ended;
+            (export.stage, export.deadline) = (Stage::Ended, now.mono + HOLD_TIMEOUT);
             self.send_transfer(export.link, Transfer::End);
         }
         self.moves.term.has_work |= can_send(export, unread);

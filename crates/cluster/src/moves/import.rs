@@ -203,7 +203,9 @@ impl Cluster {
                 "none of its replicas replies. Restart one, or remove them with CLUSTER FORGET".to_owned()
             })
         };
-        self.obstacle(store).or_else(alone).or_else(|| store.obstacle_to_import())
+        // It would serve the slots, but could not claim them.
+        let unsaved = || self.cannot_save().then(|| "it cannot write its cluster-config-file".to_owned());
+        self.obstacle(store).or_else(unsaved).or_else(alone).or_else(|| store.obstacle_to_import())
     }
 
     fn begin_import(&mut self, offered: Offered, store: &mut dyn Store, now: Now) {
@@ -266,7 +268,8 @@ impl Cluster {
         if import.handover.slots.overlaps(self.map.own_slots()) {
             return Err("an operator has assigned the slots to it".to_owned());
         }
-        if import.stage == Stage::Clearing && !self.ledger().stale.overlaps(&import.handover.slots) {
+        let is_clear = |cluster: &Cluster| !cluster.ledger().stale.overlaps(&import.handover.slots);
+        if import.stage == Stage::Clearing && is_clear(self) && self.test_disk(now.mono) {
             import.stage = Stage::Copying;
             self.send_transfer(import.link, Transfer::Accept(import.handover.generation));
         }

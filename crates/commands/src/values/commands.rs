@@ -20,6 +20,8 @@ const MAX_COMMAND: usize = 64 << 10;
 /// Encodes the parts of a snapshot. Only the elements of one command are buffered.
 #[derive(Debug, Default)]
 pub struct CommandEncoder {
+    /// Longer strings are divided among several commands.
+    max_string: Option<usize>,
     /// The selected database.
     db: Option<DbIndex>,
     /// Key of the collection being encoded.
@@ -47,6 +49,12 @@ pub fn put_library(code: &[u8], out: &mut Vec<u8>) {
 }
 
 impl CommandEncoder {
+    /// Returns an encoder that sends strings in pieces of this length. Their keys must not exist where the commands run.
+    #[must_use]
+    pub fn dividing_strings(length: usize) -> CommandEncoder {
+        CommandEncoder { max_string: Some(length), ..CommandEncoder::default() }
+    }
+
     /// Appends commands for a part of a snapshot. The last elements of a piece can follow with the next one.
     pub fn put(&mut self, db: DbIndex, part: SnapshotPart<'_>, out: &mut Vec<u8>) {
         if self.db != Some(db) {
@@ -72,12 +80,14 @@ impl CommandEncoder {
     }
 
     fn put_entry(&mut self, entry: Entry<'_>, out: &mut Vec<u8>) {
-        if let ValueRef::Str(text) = entry.value() {
+        if let ValueRef::Str(text) = entry.value()
+            && self.max_string.is_none_or(|max| text.as_bytes(&mut itoa::Buffer::new()).len() <= max)
+        {
             return put_string(entry.key(), text, entry.expiry(), out);
         }
         self.begin(entry.key(), entry.expiry());
         match entry.value() {
-            ValueRef::Str(_) => {}
+            ValueRef::Str(text) => self.put_ranges(text.as_bytes(&mut itoa::Buffer::new()), out),
             ValueRef::List(list) => list.iter().for_each(|element| self.add("RPUSH", &[element], out)),
             ValueRef::Set(set) => set.for_each(&mut |member| self.add("SADD", &[member], out)),
             ValueRef::Hash(hash) => hash.for_each(&mut |pair| self.add_field(pair, out)),
@@ -95,6 +105,17 @@ impl CommandEncoder {
             }
         }
         self.end(out);
+    }
+
+    /// The last piece comes first, so that the string gets its memory only once.
+    fn put_ranges(&self, text: &[u8], out: &mut Vec<u8>) {
+        let length = self.max_string.unwrap_or(text.len());
+        for (index, piece) in text.chunks(length).enumerate().rev() {
+            encode_command(
+                out,
+                &[b"SETRANGE", &self.key, itoa::Buffer::new().format(index * length).as_bytes(), piece],
+            );
+        }
     }
 
     fn put_piece(&mut self, piece: Piece<'_>, out: &mut Vec<u8>) {

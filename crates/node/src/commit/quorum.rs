@@ -118,6 +118,7 @@ impl Quorum {
         if members.has_witnesses() && !copies.admits_witnesses() {
             return copies.without_a_witness(now).filter(is_possible);
         }
+        let uses_witnesses = uses_witnesses && !mates.is_some_and(|mates| mates.are_all);
         let of_witnesses = || match copies.wants_witnesses(uses_witnesses) {
             true => copies.with_better_witnesses(now >= self.connecting_until, now),
             false => copies.without_a_witness(now).filter(|_| members.dropped().is_none()),

@@ -212,6 +212,8 @@ impl Store for NodeStore<'_> {
             || is_large;
         if self.lacks_second_member || node.copies().is_only_copy() {
             Some("its replica is not in sync".to_owned())
+        } else if node.log.file.stage != Stage::Off && node.log.file.durable().is_none() {
+            Some("its append-only file is not complete yet".to_owned())
         } else if cannot_evict && node.memory_users().exceed_limit() {
             Some("it has reached its maxmemory".to_owned())
         } else {
@@ -250,7 +252,7 @@ impl Store for NodeStore<'_> {
         let node = &mut *self.node;
         node.log.sync_file(&node.config, &node.saving, self.now, self.outs);
         if node.log.file.stage == Stage::Off {
-            node.saving.save_soon(&node.config);
+            node.saving.request(&node.config, self.now.mono);
         }
     }
 

@@ -25,6 +25,8 @@ const SLICE: usize = 32 << 10;
 const PAUSE: u32 = 7;
 /// Pause of automatic saves after a failed one.
 const RETRY: Duration = Duration::from_secs(5);
+/// A move of slots counts as finished when it has requested no save for this long.
+const QUIET: Duration = Duration::from_secs(1);
 
 /// What started a save.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -76,6 +78,8 @@ pub(crate) struct Saving {
     pub(crate) saves: u64,
     /// Start a save as soon as no snapshot is running (`BGSAVE SCHEDULE`, `FLUSHALL`).
     pub(crate) scheduled: bool,
+    /// When a move of slots has last requested a save that has not begun.
+    requested_at: Option<Mono>,
     /// The client of a `FLUSHALL` that waits for that save.
     emptied_by: Option<SessionId>,
     /// The running `DEBUG RELOAD`. The data must not change meanwhile.
@@ -137,6 +141,7 @@ impl Saving {
             last_try: Mono::ZERO,
             saves: 0,
             scheduled: false,
+            requested_at: None,
             emptied_by: None,
             reloading: None,
             stale_write_results: 0,
@@ -225,7 +230,7 @@ impl Saving {
         });
         outs.push(Output::SaveBegin { base });
         if kind != SaveKind::Rewrite {
-            self.last_try = now.mono;
+            (self.last_try, self.requested_at) = (now.mono, None);
             outs.log(LogLevel::Notice, "Writing a snapshot in the background.");
         }
     }
@@ -234,13 +239,21 @@ impl Saving {
     /// save must be cancelled, as in Redis: its file would restore the deleted data after a restart.
     #[must_use]
     pub(crate) fn note_flush(&mut self, config: &ServerConfig) -> bool {
-        self.save_soon(config);
+        self.scheduled |= !config.save.is_empty();
         self.is_in_background()
     }
 
-    /// Schedules a save, if there are save points.
-    pub(crate) fn save_soon(&mut self, config: &ServerConfig) {
-        self.scheduled |= !config.save.is_empty();
+    /// Requests a save after keys have moved, if there are save points.
+    pub(crate) fn request(&mut self, config: &ServerConfig, now: Mono) {
+        self.requested_at = (!config.save.is_empty()).then_some(now);
+    }
+
+    /// Whether the requested save is due. A move waits for each save of its source, so while more requests follow, saves
+    /// take only a fifth of the time.
+    fn is_request_due(&self, now: Mono) -> bool {
+        let duration = self.last_duration.unwrap_or_default();
+        let has_rested = now.since(self.last_save_mono.max(self.last_try)) >= duration * 4;
+        self.requested_at.is_some_and(|at| has_rested || now.since(at) >= duration.max(QUIET))
     }
 
     /// Makes `session` wait for the save that [`Saving::note_flush`] scheduled.
@@ -270,7 +283,7 @@ impl Saving {
         let since = now.mono.since(self.last_save_mono).as_secs();
         let dirty = stats.dirty_since_save;
         let is_due = config.save.iter().any(|p| dirty >= p.changes && since > p.seconds);
-        is_due.then_some(SaveKind::Background)
+        (is_due || self.is_request_due(now.mono)).then_some(SaveKind::Background)
     }
 
     /// Produces one slice of the running save. Returns whether [`Saving::write_chunk`] can follow.

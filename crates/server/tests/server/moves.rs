@@ -231,3 +231,51 @@ fn part_of_a_copy_in_an_old_file_is_never_served() {
     wait_until("the first shard serves its keys", || cluster.call(0, "GET {f}kept") == "1");
     assert_eq!([cluster.call(0, "LLEN {b}half"), cluster.call(0, "RPUSH {b}half 2")], ["0", "1"]);
 }
+
+#[test]
+fn string_above_the_output_limit_of_replicas_moves_without_a_resync() {
+    let cluster = Cluster::start("");
+    let limit = ["CONFIG", "SET", "client-output-buffer-limit", "replica 12mb 0 0"];
+    cluster.connect(1).0.request(&limit).unwrap();
+    let lines =
+        ["SETRANGE {b}s 40000000 end", "SETRANGE {b}s 262143 ab", "EXPIRE {b}s 9999", "PEXPIRETIME {b}s"];
+    let expiry = cluster.call_all(0, &lines);
+    let job = cluster.move_slot(0, 1);
+    assert!(job.contains("state success"), "{job}");
+    let reads =
+        ["GETRANGE {b}s 262143 262144", "GETRANGE {b}s 40000000 -1", "BITCOUNT {b}s", "PEXPIRETIME {b}s"];
+    assert_eq!(reads.map(|line| cluster.call(1, line)), ["ab", "end", "18", &expiry]);
+    assert!(cluster.call(1, "INFO stats").contains("sync_full:1\r"));
+}
+
+#[test]
+fn moves_in_a_row_do_not_each_wait_for_a_snapshot() {
+    let cluster = Cluster::start("");
+    let mut source = cluster.connect(0);
+    source.0.request(&["CONFIG", "SET", "save", "3600 1", "rdb-key-save-delay", "500000"]).unwrap();
+    assert_eq!(cluster.call(0, "SAVE"), "OK");
+    let id = cluster.call(1, "CLUSTER MYID");
+    for slot in 0..20 {
+        assert_eq!(
+            cluster.call(0, &format!("CLUSTER MIGRATESLOTS SLOTSRANGE {slot} {slot} NODE {id}")),
+            "OK"
+        );
+        wait_until("the slot has moved", || {
+            !cluster.call(0, "CLUSTER GETSLOTMIGRATIONS").contains("state replicating")
+        });
+    }
+    let saves: usize = source.0.info("persistence").unwrap()["rdb_saves"].parse().unwrap();
+    assert!(saves < 10, "{saves}");
+}
+
+#[test]
+fn target_that_could_not_claim_the_slot_does_not_import_it() {
+    let cluster = Cluster::start("");
+    let file = cluster.nodes[1].dir.join("nodes.conf");
+    std::fs::remove_file(&file).and_then(|()| std::fs::create_dir(&file)).unwrap();
+    // The file counts as writable for a second after its last write.
+    std::thread::sleep(std::time::Duration::from_millis(1100));
+    let job = cluster.move_slot(0, 1);
+    assert!(job.contains("cannot write its cluster-config-file"), "{job}");
+    assert_eq!(cluster.call(0, "INCR {b}n"), "2");
+}
