@@ -14,6 +14,7 @@ use crate::account::{Account, Users};
 use crate::client::TlsOptions;
 use crate::environment;
 pub use map::{Listed, Map, SLOTS};
+pub(crate) use survey::crowded_place;
 pub use survey::{Reading, Survey};
 
 /// Number of nodes that are asked at the same time, so that silent ones do not add up.

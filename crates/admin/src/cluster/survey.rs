@@ -95,6 +95,13 @@ impl Reading {
     }
 }
 
+/// Returns a host or zone without which the nodes of a shard, which are in these places, have no majority. Two nodes have
+/// witnesses instead.
+pub(crate) fn crowded_place<'a>(places: &[&'a str]) -> Option<&'a str> {
+    let is_crowded = |place: &&str| 2 * places.iter().filter(|other| *other == place).count() >= places.len();
+    places.iter().copied().find(is_crowded).filter(|_| places.len() > 2)
+}
+
 impl Survey {
     /// Creates a survey with the reading of each node of the map, in its order.
     pub fn new(map: Map, readings: impl IntoIterator<Item = Result<Reading, String>>) -> Survey {
@@ -157,6 +164,15 @@ impl Survey {
         let moves = |reading: &Reading| reading.motion.slots > 0 || !reading.motion.exports.is_empty();
         let node = self.map.nodes().iter().find(|node| self.reading(node).is_some_and(moves))?;
         Some(format!("{} is moving slots", node.address))
+    }
+
+    /// Returns a node whose hand-over waits for another shard. That one may have served the slots without having them in
+    /// any map.
+    pub(crate) fn undecided(&self) -> Option<&Listed> {
+        self.map
+            .nodes()
+            .iter()
+            .find(|node| self.reading(node).is_some_and(|reading| reading.motion.undecided > 0))
     }
 
     /// Returns a sentence about each node that imports or exports a slot with `CLUSTER SETSLOT`.
@@ -286,6 +302,12 @@ impl Survey {
                 findings
                     .missing
                     .push(format!("{address} has replicas only on its own host. Add one on another host"));
+            } else if hosts.len() > 1 && self.has_quorum_commit(primary) {
+                let nodes = [primary].into_iter().chain(self.map.replicas(primary));
+                let crowded = crowded_place(&nodes.map(Listed::host).collect::<Vec<_>>());
+                findings.missing.extend(crowded.map(|host| {
+                    format!("the shard of {address} has no majority for quorum commit without the host {host}. Remove a node there")
+                }));
             }
         }
         let is_tanist =
@@ -376,6 +398,12 @@ mod tests {
 
     const MAP: &str = "a h1:1@2 master - 0 0 1 connected 0-99\nb h2:1@2 slave a 0 0 1 connected\n\
                        c h2:3@4 master - 0 0 2 connected 100-16383\nd h3:1@2 slave c 0 0 2 connected";
+
+    #[test]
+    fn shard_of_three_or_more_needs_a_majority_outside_each_place() {
+        let cases: [&[&str]; 4] = [&["a", "b"], &["a", "b", "c"], &["b", "a", "a"], &["a", "b", "c", "c"]];
+        assert_eq!(cases.map(crowded_place), [None, None, Some("a"), Some("c")]);
+    }
 
     /// Returns what is missing in a cluster with this map, whose node `b` is changed.
     fn missing(text: &str, change: impl Fn(Reading) -> Result<Reading, String>) -> Vec<String> {

@@ -20,7 +20,7 @@ use crate::output::print_result;
 use crate::{host, reshard};
 
 /// The directives of a cluster that all of its nodes should have in common.
-const SHARED: [&str; 7] = [
+const SHARED: [&str; 8] = [
     "cluster-allow-pubsubshard-when-down",
     "cluster-allow-reads-when-down",
     "cluster-databases",
@@ -28,6 +28,7 @@ const SHARED: [&str; 7] = [
     "cluster-preferred-endpoint-type",
     "cluster-require-full-coverage",
     "cluster-silent-after",
+    "cluster-slot-stats-enabled",
 ];
 
 /// A listed node that runs in cluster mode.

@@ -3,7 +3,7 @@
 //! Nothing is changed while a described node does not reply, because that one may have the data of a cluster.
 
 use std::collections::BTreeSet;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
 use tanist_topology::{Endpoint, Topology};
@@ -12,7 +12,7 @@ use tanist_types::HashSlot;
 use super::BY_MEMORY;
 use super::create::even_layout;
 use super::placement::{Shard, Site};
-use super::plan::{Aim, Named, Plan, Planner, is_empty, meeting};
+use super::plan::{Aim, Named, Plan, Planner, is_empty, meeting, require_files};
 use super::shape::{self, Next};
 use super::steps::{Step, Worker};
 use crate::account::Account;
@@ -24,12 +24,27 @@ const SHORTFALL: usize = 10;
 /// A step that waits longer is planned again, since the node that it waits for may have been replaced.
 const PATIENCE: Duration = Duration::from_secs(10);
 
+/// The pause after the first move that has failed, and the longest one. Each attempt costs both shards memory and time.
+const MIN_PAUSE: Duration = Duration::from_secs(1);
+const MAX_PAUSE: Duration = Duration::from_secs(300);
+
+/// The last of some moves in a row that have failed.
+#[derive(Debug)]
+struct FailedMove {
+    /// The description at that time. Another one ends the pause.
+    wanted: Topology,
+    why: String,
+    at: Instant,
+    pause: Duration,
+}
+
 /// The work on one cluster.
 #[derive(Debug)]
 pub struct Convergence {
     account: Account,
     /// Whether this process has checked that no shard is still waiting for slots. Later differences are an operator's choice.
     is_balanced: bool,
+    failed_move: Option<FailedMove>,
 }
 
 /// Returns the cluster that these nodes are in. If there are several, it is the one with slots that most of them list.
@@ -48,6 +63,7 @@ pub(super) fn find_cluster(names: &[String], account: &Account) -> Result<Cluste
 pub(super) fn is_dispensable(survey: &Survey, node: &Listed) -> bool {
     let map = &survey.map;
     let is_covered = match map.primary_of(&node.id) {
+        Some(primary) if survey.undecided().is_some() && !survey.leads(primary) => false,
         Some(own) if own.id == node.id => {
             node.slots.is_empty() && !map.replicas(node).any(|r| survey.replies(r))
         }
@@ -60,7 +76,7 @@ pub(super) fn is_dispensable(survey: &Survey, node: &Listed) -> bool {
 impl Convergence {
     /// Begins with this login on the nodes.
     pub fn new(account: Account) -> Convergence {
-        Convergence { account, is_balanced: false }
+        Convergence { account, is_balanced: false, failed_move: None }
     }
 
     /// Makes the next change, and passes a sentence about each of its steps to `report` first. Returns `false` if none is
@@ -71,10 +87,29 @@ impl Convergence {
         let survey = worker.cluster.survey()?;
         let planner = Planner { cluster: &worker.cluster, survey: &survey, balancing: &BY_MEMORY };
         let steps = self.plan(&planner, &names, wanted)?;
+        self.failed_move.take_if(|failed| failed.wanted != *wanted || steps.is_empty());
         for step in &steps {
+            let is_move = matches!(step, Step::Move { .. });
+            if let Some(failed) =
+                self.failed_move.as_ref().filter(|failed| is_move && failed.at.elapsed() < failed.pause)
+            {
+                bail!("{}", failed.why);
+            }
             self.is_balanced = false;
             report(step.to_string());
-            worker.run(step)?;
+            let result = worker.run(step);
+            if is_move {
+                let pause =
+                    self.failed_move.as_ref().map_or(MIN_PAUSE, |failed| MAX_PAUSE.min(failed.pause * 2));
+                let failed = |why| FailedMove {
+                    wanted: wanted.clone(),
+                    why: format!("{why:#}"),
+                    at: Instant::now(),
+                    pause,
+                };
+                self.failed_move = result.as_ref().err().map(failed);
+            }
+            result?;
         }
         Ok(!steps.is_empty())
     }
@@ -153,8 +188,15 @@ impl Convergence {
 
 /// Returns the next step that adds a described node. One with keys is left to the operator.
 fn admission(planner: &Planner<'_>, site: &Site, theirs: &Map) -> Result<Step> {
+    let mut node = planner.cluster.account.connect(&site.address)?;
+    if let Some(model) = planner.survey.map.owners().next() {
+        require_files(
+            (&site.address, &mut node),
+            (&model.address, &mut planner.cluster.account.connect(&model.address)?),
+        )?;
+    }
     ensure!(
-        is_empty(&mut planner.cluster.account.connect(&site.address)?)?,
+        is_empty(&mut node)?,
         "{} has keys, and is not in the cluster. If you do not need them, delete its files and restart it",
         site.address
     );

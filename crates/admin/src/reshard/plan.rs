@@ -14,12 +14,12 @@ use super::balance::{Holder, Shift, balance};
 use super::measure::Measure;
 use super::placement::{Shard, Site, place};
 use super::steps::Step;
-use crate::client::{Client, Lookup, flat};
-use crate::cluster::{Cluster, Listed, Map, Survey};
+use crate::client::{Client, Lookup, fields, flat};
+use crate::cluster::{Cluster, Listed, Map, Survey, crowded_place};
 
 /// A new node gets a warning if it differs from the cluster in one of these.
-const COMPARED: [&str; 5] =
-    ["appendonly", "appendfsync", "maxmemory", "maxmemory-policy", "cluster-databases"];
+const COMPARED: [&str; 6] =
+    ["appendonly", "appendfsync", "save", "maxmemory", "maxmemory-policy", "cluster-databases"];
 
 /// What a command is about to do.
 #[derive(Debug, Default)]
@@ -86,10 +86,19 @@ impl Plan {
         let (zones, hosts) = kinds(&mut shards.iter().flat_map(|shard| &shard.nodes));
         for Shard { nodes, slots } in shards {
             describe(&mut self.outcome, nodes, &amount(slots));
+            let is_crowded = |place: fn(&Site) -> &str| {
+                crowded_place(&nodes.iter().map(place).collect::<Vec<_>>())
+                    .is_some_and(|place| !place.is_empty())
+            };
             let weakness = match kinds(&mut nodes.iter()) {
                 _ if nodes.len() == 1 => "no replica",
                 (_, 1) if hosts > 1 => "replicas only on its own host",
                 (1, _) if zones > 1 && !nodes[0].zone.is_empty() => "replicas only in its own zone",
+                _ if hosts > 1 && is_crowded(|node| &node.host)
+                    || zones > 1 && is_crowded(|node| &node.zone) =>
+                {
+                    "at least half of its shard on one host or in one zone, whose loss stops it if it uses quorum commit"
+                }
                 _ => continue,
             };
             self.warnings.push(format!("{} will have {weakness}", nodes[0].address));
@@ -216,6 +225,7 @@ impl Planner<'_> {
                 model.address
             );
         }
+        require_files((address, &mut node), (&model.address, &mut other))?;
         warnings.extend(differences((address, &mut node), (&model.address, &mut other))?);
         Ok(())
     }
@@ -258,6 +268,13 @@ impl Planner<'_> {
         if let Some(waiting) = self.survey.map.owners().find(|owner| !self.survey.leads(owner)) {
             bail!("{} waits for an election, and may need the data of a node that is down", waiting.address);
         }
+        if let Some(waiting) = self.survey.undecided() {
+            bail!(
+                "{} is in a hand-over of slots, and the other shard may have acknowledged writes to them. Start that shard \
+                 again, or give up its writes with `CLUSTER FORGET`",
+                waiting.address
+            );
+        }
         // Nothing else can be done while a node does not reply.
         let (running, silent): (Vec<&Site>, Vec<&Site>) = leaving.iter().partition(|site| replies(site));
         plan.steps.splice(..0, silent.into_iter().cloned().map(Step::Remove));
@@ -268,6 +285,11 @@ impl Planner<'_> {
             if let Some(silent) = shard.nodes.iter().find(|node| !running.is_empty() && !replies(node)) {
                 bail!("{} does not reply. Start it, or remove it too", silent.address);
             }
+            ensure!(
+                !(loses_primary && shard.primary().stays_replica),
+                "{} cannot become the primary of its shard, because it has replica-priority 0",
+                shard.primary().address
+            );
             plan.steps.extend(loses_primary.then(|| Step::Promote(shard.primary().clone())));
         }
         shards.retain(|shard| !shard.slots.is_empty());
@@ -287,6 +309,27 @@ impl Planner<'_> {
         Ok(plan)
     }
 
+    /// Fails if the shards that remain cannot have all keys. Each attempt would fill them until they refuse writes.
+    fn require_room(&self, shards: &[Shard], leaves: impl Fn(&Shard) -> bool) -> Result<()> {
+        let (mut needed, mut free) = (0, 0);
+        for shard in shards {
+            let info = self.cluster.account.connect(&shard.primary().address)?.info("memory")?;
+            match info.number("maxmemory") {
+                _ if leaves(shard) => needed += info.number("used_memory_dataset"),
+                limit if limit > 0 && info.text("maxmemory_policy") == "noeviction" => {
+                    free += limit.saturating_sub(info.number("used_memory"))
+                }
+                _ => return Ok(()),
+            }
+        }
+        let [needed_mb, free_mb] = [needed, free].map(|bytes| bytes >> 20);
+        ensure!(
+            needed_mb <= free_mb,
+            "the keys that must move have {needed_mb} MB, but maxmemory leaves the other shards {free_mb} MB"
+        );
+        Ok(())
+    }
+
     /// Adds the moves that reach an aim, and describes the result.
     pub(super) fn spread(&self, plan: &mut Plan, mut shards: Vec<Shard>, aim: Aim<'_>) -> Result<()> {
         let (moves, leaving) = match aim {
@@ -295,6 +338,9 @@ impl Planner<'_> {
             Aim::EvenWithout(leaving) => (true, leaving),
         };
         let leaves = |shard: &Shard| leaving.iter().any(|node| node.id == shard.primary().id);
+        if !leaving.is_empty() {
+            self.require_room(&shards, leaves)?;
+        }
         let measured =
             if moves { self.balancing.by } else { Measure::Slots }.take(self.cluster, &self.survey.map)?;
         let holders: Vec<Holder> =
@@ -344,15 +390,44 @@ pub(crate) fn is_empty(node: &mut Client) -> Result<bool> {
     Ok(node.info("persistence")?.text("loading") != "1" && node.info("keyspace")?.is_empty())
 }
 
+/// Fails if a node would store none of the keys that it gets from a model which stores them.
+pub(super) fn require_files(
+    (address, node): (&str, &mut Client),
+    (of_model, model): (&str, &mut Client),
+) -> Result<()> {
+    // A node may refuse `CONFIG`, and then does not show its save points.
+    let stores = |node: &mut Client| -> Result<Option<bool>> {
+        let appends = node.info("persistence")?.text("aof_enabled") == "1";
+        let save = fields(&node.call(&["CONFIG", "GET", "save"])?).remove("save");
+        Ok(if appends { Some(true) } else { save.map(|points| !points.is_empty()) })
+    };
+    let (own, usual) = (stores(node)?, stores(model)?);
+    ensure!(
+        own.is_some() || usual != Some(true),
+        "{address} has no append-only file, unlike {of_model}, and does not show its save points"
+    );
+    ensure!(
+        own != Some(false) || usual == Some(false),
+        "{address} has neither save points nor an append-only file, so a restart would lose keys that {of_model} has stored"
+    );
+    Ok(())
+}
+
 /// Returns a sentence for each way in which a node would keep keys or admit clients differently from a model.
 pub(super) fn differences(
     (address, node): (&str, &mut Client),
     (of_model, model): (&str, &mut Client),
 ) -> Result<Vec<String>> {
     let mut sentences = Vec::new();
+    if node.setting("appendonly")?.is_empty() || model.setting("appendonly")?.is_empty() {
+        sentences.push(format!(
+            "the directives of {address} and {of_model} cannot be compared, because CONFIG is refused"
+        ));
+    }
     for name in COMPARED {
         let (own, usual) = (node.setting(name)?, model.setting(name)?);
-        if own != usual && !usual.is_empty() {
+        if own != usual && !usual.is_empty() && (!own.is_empty() || name == "save") {
+            let own = if own.is_empty() { "\"\"" } else { &own };
             sentences.push(format!("{address} has {name} {own}, but {of_model} has {usual}"));
         }
     }
