@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
 use tanist_admin::client::Lookup;
+use tanist_admin::cluster::Survey;
 use tanist_admin::diagnosis::MAX_MEMBERS;
 
 use super::{Layout, LocalGroup, Member, View};
@@ -17,8 +18,15 @@ const PAUSE: Duration = Duration::from_millis(10);
 impl LocalGroup {
     /// Turns quorum commit on or off in the running group or in all shards, and saves that in the files of the nodes.
     pub fn set_quorum_commit(&self, view: &View, is_on: bool, limit: Duration) -> Result<()> {
-        for primary in view.nodes.iter().filter(|node| node.role == "primary") {
-            set(&self.layout.only(&view.shard_of(primary.addr)), primary.addr, is_on, limit)?;
+        let Some(Survey { map, .. }) = &view.cluster else {
+            return set(&self.layout, view.agreement().map_err(anyhow::Error::msg)?, is_on, limit);
+        };
+        // Only the map is known to be agreed on. A node may have been without a role when it was asked for that.
+        for primary in map.nodes().iter().filter(|node| node.primary.is_none()) {
+            let shard = [primary].into_iter().chain(map.replicas(primary));
+            let addresses: Vec<SocketAddr> =
+                shard.map(|node| node.address.parse()).collect::<Result<_, _>>()?;
+            set(&self.layout.only(&addresses), addresses[0], is_on, limit)?;
         }
         Ok(())
     }
