@@ -4,11 +4,10 @@
 //! [`links`] can be cut. [`clients`] write to a group and check which writes it has kept; a [`drill`] adds a fault.
 //! The programs under test are only started: this crate does not depend on them.
 
-#![forbid(unsafe_code)]
-
 pub mod certificates;
 pub mod clients;
 mod directory;
+pub mod disk;
 pub mod drill;
 pub mod group;
 pub mod links;

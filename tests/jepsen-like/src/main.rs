@@ -10,11 +10,9 @@
 //! - `... -- disk-faults` makes the disk fail under such a server.
 
 mod checker;
-mod disk;
 mod disk_faults;
 mod events;
 mod faults;
-mod intercept;
 mod many;
 mod plans;
 mod registers;

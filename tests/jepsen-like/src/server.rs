@@ -7,11 +7,10 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use anyhow::{Context, Result};
+use tanist_lab::disk::Disk;
 use tanist_lab::ports;
 use tanist_lab::process::{Process, Program, log_to};
 use tanist_topology::Kind;
-
-use crate::disk::Disk;
 
 /// How to start a server.
 #[derive(Clone, Debug)]

@@ -17,22 +17,22 @@ use libc::{c_int, c_long, c_ulong, sock_filter, sock_fprog};
 
 /// The filtered system calls of a process and its children.
 #[derive(Debug)]
-pub(crate) struct Calls(OwnedFd);
+pub(super) struct Calls(OwnedFd);
 
 /// A system call that waits for its answer.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Call {
+pub(super) struct Call {
     id: u64,
     /// The calling thread.
-    pub(crate) thread: u32,
+    pub(super) thread: u32,
     /// Such as [`libc::SYS_fsync`].
-    pub(crate) number: c_long,
-    pub(crate) args: [u64; 6],
+    pub(super) number: c_long,
+    pub(super) args: [u64; 6],
 }
 
 /// What happens to a system call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Answer {
+pub(super) enum Answer {
     /// The kernel executes it.
     Execute,
     /// It returns 0 and does nothing.
@@ -42,7 +42,7 @@ pub(crate) enum Answer {
 }
 
 /// Starts a program whose calls of `numbers` are reported. They wait until they are answered.
-pub(crate) fn spawn(mut command: Command, numbers: &[c_long]) -> io::Result<(Child, Calls)> {
+pub(super) fn spawn(mut command: Command, numbers: &[c_long]) -> io::Result<(Child, Calls)> {
     let filter = filter(numbers);
     // The filter remains for the rest of the thread's life, and its child inherits it.
     let spawned = thread::spawn(move || {
@@ -91,7 +91,7 @@ fn install(filter: &[sock_filter]) -> io::Result<Calls> {
 
 impl Calls {
     /// Waits for the next call. Returns `None` when the process and all its children have ended.
-    pub(crate) fn next(&self) -> io::Result<Option<Call>> {
+    pub(super) fn next(&self) -> io::Result<Option<Call>> {
         loop {
             let mut poll = libc::pollfd { fd: self.0.as_raw_fd(), events: libc::POLLIN, revents: 0 };
             // SAFETY: one valid `pollfd`.
@@ -115,7 +115,7 @@ impl Calls {
     }
 
     /// Answers a call. Does nothing if its process has ended.
-    pub(crate) fn answer(&self, call: &Call, answer: Answer) {
+    pub(super) fn answer(&self, call: &Call, answer: Answer) {
         let (error, flags) = match answer {
             Answer::Execute => (0, libc::SECCOMP_USER_NOTIF_FLAG_CONTINUE as u32),
             Answer::Succeed => (0, 0),

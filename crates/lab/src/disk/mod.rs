@@ -8,6 +8,8 @@
 //!   not write the data again (LWN, "PostgreSQL's fsync() surprise", 2018). It must be written again by the program.
 //! - A directory is as it was at some time since its last `fsync`: later renames, removals and new files are undone.
 
+mod intercept;
+
 use std::collections::{BTreeMap, HashMap};
 use std::ffi::OsString;
 use std::fs::{self, File};
@@ -23,7 +25,8 @@ use std::time::Duration;
 use libc::{c_int, c_long};
 use tanist_types::Rng;
 
-use crate::intercept::{self, Answer, Call, Calls};
+use crate::group::{Layout, Member};
+use intercept::{Answer, Call, Calls};
 
 /// The size of the parts that a file system writes or does not write.
 const BLOCK: u64 = 4096;
@@ -47,7 +50,8 @@ const REMOVALS: [c_long; 1] = [libc::SYS_unlinkat];
 
 /// What is wrong with the disk. Only files in the watched directories are concerned.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) enum Fault {
+pub enum Fault {
+    /// Nothing.
     #[default]
     None,
     /// Writes fail with this `errno`.
@@ -67,7 +71,7 @@ type View = BTreeMap<OsString, u64>;
 
 /// The disk under a server's directories.
 #[derive(Debug)]
-pub(crate) struct Disk {
+pub struct Disk {
     dirs: Vec<PathBuf>,
     /// Links to all files that can come back.
     links: PathBuf,
@@ -105,7 +109,7 @@ struct State {
 
 impl Disk {
     /// Watches `dirs`, without their subdirectories. `links` is a directory for our own use on the same file system.
-    pub(crate) fn new(
+    pub fn new(
         dirs: Vec<PathBuf>,
         links: PathBuf,
         can_fail_writes: bool,
@@ -117,8 +121,14 @@ impl Disk {
         Ok(Arc::new(disk))
     }
 
+    /// Returns a disk for the files of a member that has not started yet.
+    pub fn of_member(layout: &Layout, member: &Member, can_fail_writes: bool) -> io::Result<Arc<Disk>> {
+        let (dir, links) = (layout.member_dir(member), layout.dir.join("disks").join(member.label()));
+        Disk::new(vec![dir.clone(), dir.join("appendonlydir")], links, can_fail_writes, Duration::ZERO)
+    }
+
     /// Starts a program that uses this disk.
-    pub(crate) fn spawn(self: &Arc<Disk>, command: Command) -> io::Result<Child> {
+    pub fn spawn(self: &Arc<Disk>, command: Command) -> io::Result<Child> {
         let mut numbers = [&SYNCS[..], &RENAMES, &REMOVALS, &[libc::SYS_ftruncate, AGAIN]].concat();
         if self.can_fail_writes {
             numbers.extend(WRITES.into_iter().filter(|number| *number != AGAIN));
@@ -134,7 +144,7 @@ impl Disk {
     }
 
     /// Changes what is wrong with the disk.
-    pub(crate) fn set_fault(&self, fault: Fault) {
+    pub fn set_fault(&self, fault: Fault) {
         let mut state = self.state();
         state.fault = fault;
         state.hits = 0;
@@ -142,7 +152,7 @@ impl Disk {
     }
 
     /// Returns how many calls the current fault has concerned.
-    pub(crate) fn hits(&self) -> u64 {
+    pub fn hits(&self) -> u64 {
         self.state().hits
     }
 
@@ -169,7 +179,7 @@ impl Disk {
     }
 
     /// Undoes a random part of what was not synced. The server must have ended.
-    pub(crate) fn lose_power(&self, rng: &mut Rng) -> io::Result<()> {
+    pub fn lose_power(&self, rng: &mut Rng) -> io::Result<()> {
         // A process that the server has forked may still be writing.
         let thread = self.state().thread.take();
         if let Some(thread) = thread {
@@ -397,9 +407,8 @@ fn extreme(rng: &mut Rng, most: u64) -> u64 {
 mod tests {
     use std::process::Stdio;
 
-    use tanist_lab::Directory;
-
     use super::*;
+    use crate::Directory;
 
     /// Creates a directory that contains an empty `data`.
     fn test_dir(name: &str) -> Directory {

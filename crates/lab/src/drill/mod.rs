@@ -13,6 +13,7 @@ pub mod settings;
 mod sides;
 mod text;
 pub mod timeline;
+pub mod trial;
 
 use std::net::SocketAddr;
 use std::sync::Arc;

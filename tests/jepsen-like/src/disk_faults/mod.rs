@@ -15,11 +15,11 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result};
 use clap::Args;
 use tanist_admin::client::{Client, Value, text};
+use tanist_lab::disk::Fault;
 use tanist_lab::ports;
 
 use self::session::Session;
 use self::small_disk::SmallDisk;
-use crate::disk::Fault;
 use crate::restarts::Policy;
 
 /// How long a sync takes on the slow disk.

@@ -10,12 +10,12 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, bail};
 use tanist_admin::client::Client;
 use tanist_lab::TIMEOUT;
+use tanist_lab::disk::Disk;
 use tanist_lab::process::Process;
 use tanist_types::Rng;
 
 use super::small_disk::SmallDisk;
 use super::{DiskFaults, Outcome, PROBE};
-use crate::disk::Disk;
 use crate::restarts::{History, Load, Policy, check, directives, read, start_load};
 use crate::server::{Setup, copy_dir};
 

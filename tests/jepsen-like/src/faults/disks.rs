@@ -6,12 +6,12 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
+use tanist_lab::disk::{Disk, Fault};
 use tanist_lab::group::{Layout, LocalGroup};
 use tanist_lab::process::Launcher;
 use tanist_types::Rng;
 
 use super::Rig;
-use crate::disk::{Disk, Fault};
 use crate::events::Event;
 
 /// Time that a fault waits for a call that it can fail.
@@ -27,11 +27,7 @@ impl Disks {
     /// Puts a disk under each node of a group that has not started yet.
     pub(super) fn attach(group: &mut LocalGroup) -> Result<Disks> {
         let layout = &group.layout;
-        let disk = |node| {
-            let dir = layout.member_dir(node);
-            let links = layout.dir.join("disks").join(node.label());
-            Disk::new(vec![dir.clone(), dir.join("appendonlydir")], links, true, Duration::ZERO)
-        };
+        let disk = |node| Disk::of_member(layout, node, true);
         let disks = Disks(layout.nodes().map(disk).collect::<Result<_, _>>()?);
         group.launch_with(Box::new(disks.clone()));
         Ok(disks)

@@ -15,6 +15,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use tanist_admin::client::Client;
 use tanist_admin::sentinels;
+use tanist_lab::disk::Fault as DiskFault;
 use tanist_lab::drill::Fault;
 use tanist_lab::group::temporary::Throwaway;
 use tanist_lab::group::{GroupSpec, Layout, LocalGroup};
@@ -28,7 +29,6 @@ use self::partition::Partition;
 use self::resync::Sequel;
 pub(crate) use self::schedule::{Observer, Schedule};
 use self::strike::{Action, Target};
-use crate::disk::Fault as DiskFault;
 use crate::events::{Event, Events};
 use crate::setting::Setting;
 

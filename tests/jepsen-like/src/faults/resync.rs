@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
 use tanist_admin::client::Client;
+use tanist_lab::disk;
 use tanist_lab::drill::Fault;
 use tanist_lab::group::{Layout, LocalGroup};
 use tanist_lab::process::Signal;
@@ -12,7 +13,6 @@ use tanist_types::Rng;
 
 use super::strike::power_outage;
 use super::{RECOVERY_TIMEOUT, Rig, login, primary};
-use crate::disk;
 use crate::events::Event;
 use crate::shard;
 

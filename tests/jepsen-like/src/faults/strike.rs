@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, bail};
 use tanist_lab::clients::events::EventLog;
+use tanist_lab::disk;
 use tanist_lab::drill::Fault;
 use tanist_lab::group::{Layout, LocalGroup, Member, config};
 use tanist_lab::process::Signal;
@@ -17,7 +18,6 @@ use tanist_types::Rng;
 
 use super::foreign::Deployment;
 use super::{GroupFault, PAIR_TIME, RECOVERY_TIMEOUT, Rig, name_server, resync, surroundings};
-use crate::disk;
 use crate::events::Event;
 use crate::server::copy_dir;
 use crate::shard;

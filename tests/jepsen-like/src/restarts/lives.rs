@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 use tanist_admin::client::{Client, Value};
 use tanist_lab::TIMEOUT;
+use tanist_lab::disk::Disk;
 use tanist_lab::process::Process;
 use tanist_types::Rng;
 
@@ -16,7 +17,6 @@ use super::checker::{Findings, check};
 use super::load::{Sent, start_load, write_once};
 use super::writes::History;
 use super::{Policy, Restarts, data};
-use crate::disk::Disk;
 use crate::server::{Setup, copy_dir};
 
 /// Restarts on one directory before the next one begins without data.
