@@ -1,4 +1,4 @@
-//! Reads the file that describes a group. Quotes, comments, encodings and line ends are those of configuration files.
+//! Reads and writes the file that describes a group. Quotes, comments, encodings and line ends are those of configuration files.
 
 use anyhow::Result;
 use tanist_config::file::{ConfigFile, Statement};
@@ -49,6 +49,24 @@ impl Topology {
             anyhow::bail!("{path} has fewer nodes than shards; add a line 'node HOST PORT'");
         }
         Ok(topology.with_sentinels())
+    }
+
+    /// Returns the text of its file.
+    #[must_use]
+    pub fn file(&self) -> String {
+        let address =
+            |member: &Endpoint| format!("{} {}", quote_if_needed(member.host.as_bytes()), member.port);
+        let mut lines = vec![format!("group {}", self.name)];
+        lines.extend((self.shards > 0).then(|| format!("shards {}", self.shards)));
+        lines.extend(self.quorum_commit.then(|| "quorum-commit yes".to_owned()));
+        for (kind, word) in [(Kind::Node, "node"), (Kind::Sentinel, "sentinel")] {
+            lines.extend(self.members(kind).iter().map(|member| format!("{word} {}", address(member))));
+            lines.extend(self.directives.lines(kind).iter().map(|line| format!("{word}-directive {line}")));
+        }
+        for (kind, number, line) in &self.directives.member {
+            lines.push(format!("member-directive {} {line}", address(&self.members(*kind)[number - 1])));
+        }
+        lines.join("\n") + "\n"
     }
 
     fn apply(&mut self, statement: &Statement, place: &str) -> Result<(), String> {
@@ -235,9 +253,11 @@ mod tests {
                         (_, None) => group.directives.sentinel.push(line),
                     }
                 }
-                let mut read = Topology::parse(text.as_bytes(), "f").unwrap();
-                read.directives.places.clear();
-                prop_assert_eq!(read, group);
+                for text in [text, group.file()] {
+                    let mut read = Topology::parse(text.as_bytes(), "f").unwrap();
+                    read.directives.places.clear();
+                    prop_assert_eq!(&read, &group);
+                }
             }
 
             #[test]

@@ -1,0 +1,96 @@
+//! A deployment together with its requirements, in the form in which predictions and rules read it.
+
+use std::cell::OnceCell;
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use crate::capacity::{self, Capacity};
+use crate::deployment::{Deployment, Node, NodeState, Sentinel};
+use crate::faults::{self, Prediction};
+use crate::requirements::{Input, Requirements};
+use crate::units::Bytes;
+
+pub(crate) struct Case<'a> {
+    pub(crate) deployment: &'a Deployment,
+    pub(crate) needs: &'a Requirements,
+    pub(crate) capacity: &'a Capacity,
+    /// The nodes of each shard, the primary first. A group is one shard.
+    pub(crate) shards: Vec<Vec<&'a Node>>,
+    predictions: OnceCell<Vec<Prediction>>,
+}
+
+impl<'a> Case<'a> {
+    pub(crate) fn new(
+        deployment: &'a Deployment,
+        needs: &'a Requirements,
+        capacity: &'a Capacity,
+    ) -> Case<'a> {
+        let mut nodes: Vec<&Node> = deployment.nodes.iter().collect();
+        nodes.sort_by_key(|node| (node.shard, !node.is_primary));
+        let shards = nodes.chunk_by(|a, b| a.shard == b.shard).map(<[_]>::to_vec).collect();
+        Case { deployment, needs, capacity, shards, predictions: OnceCell::new() }
+    }
+
+    pub(crate) fn predictions(&self) -> &[Prediction] {
+        self.predictions.get_or_init(|| faults::predict(self))
+    }
+
+    /// Returns the nodes whose directives are known.
+    pub(crate) fn configured(&self) -> impl Iterator<Item = &'a Node> + use<'a> {
+        self.deployment.nodes.iter().filter(|node| node.member.is_up() && !node.is_config_hidden)
+    }
+
+    /// Returns the nodes whose directives are known, and that have other nodes in their group or shard.
+    pub(crate) fn replicated(&self) -> impl Iterator<Item = &'a Node> {
+        let nodes = self.shards.iter().filter(|shard| shard.len() > 1).flatten().copied();
+        nodes.filter(|node| node.member.is_up() && !node.is_config_hidden)
+    }
+
+    /// Returns the nodes that have reported their state.
+    pub(crate) fn running(&self) -> impl Iterator<Item = (&'a Node, &'a NodeState)> + use<'a> {
+        self.deployment.nodes.iter().filter_map(|node| Some((node, node.state.as_ref()?)))
+    }
+
+    /// Returns each replica with its primary, if both reply.
+    pub(crate) fn pairs(&self) -> impl Iterator<Item = (&'a Node, &'a Node)> {
+        let pairs =
+            self.shards.iter().flat_map(|shard| shard[1..].iter().map(|replica| (shard[0], *replica)));
+        pairs.filter(|(primary, replica)| primary.member.is_up() && replica.member.is_up())
+    }
+
+    /// Returns the sentinels whose settings are known.
+    pub(crate) fn sentinels(&self) -> impl Iterator<Item = &'a Sentinel> + use<'a> {
+        self.deployment.sentinels.iter().filter(|sentinel| sentinel.member.is_up())
+    }
+
+    /// Returns the number of sentinels that a failover needs. Any of them can lead it.
+    pub(crate) fn needed_votes(&self) -> usize {
+        let quorum = self.sentinels().map(|sentinel| sentinel.watch.quorum).min().unwrap_or(1);
+        quorum.max(tanist_topology::majority(self.deployment.sentinels.len()))
+    }
+
+    /// Whether it is a group with replicas, which sentinels should fail over.
+    pub(crate) fn is_replicated_group(&self) -> bool {
+        !self.deployment.is_cluster && self.deployment.nodes.len() > 1
+    }
+
+    /// Whether the members have more than one host.
+    pub(crate) fn spans_hosts(&self) -> bool {
+        self.deployment.members().map(|member| &member.host).collect::<BTreeSet<_>>().len() > 1
+    }
+
+    /// Returns the time in which a node loads its files, or copies its primary.
+    pub(crate) fn load_time(&self, node: &Node) -> Duration {
+        let required = self.capacity.load_time(self.needs, self.shards.len());
+        let Some(NodeState { info, .. }) = &node.state else { return required };
+        let present = capacity::load_time_of(info.total("keys"), Bytes(info.number("used_memory")));
+        if self.needs.checks(Input::Data) { present.max(required) } else { present }
+    }
+
+    /// Returns how much the log of a primary grows in a second: as observed, or as required if that is more.
+    pub(crate) fn log_rate(&self, primary: &Node) -> Bytes {
+        let required =
+            self.needs.checks(Input::Ops).then(|| capacity::log_rate(self.needs, self.shards.len()));
+        required.max(primary.state.as_ref().map(|state| state.log_rate)).unwrap_or_default()
+    }
+}

@@ -1,0 +1,330 @@
+//! Reads a deployment from a topology file, or from the configuration files of its members.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tanist_config::file::{ConfigFile, Statement};
+use tanist_config::{Directive, IncludeReader, LoadError, Loaded, MAX_INCLUDE_DEPTH, ServerConfig};
+use tanist_topology::hosts::canonical;
+use tanist_topology::{DEFAULT_NAME, Endpoint, Kind, Topology, majority};
+
+use super::{Deployment, Member, Node, Program, Sentinel, is_loopback, lacks_password, listens_widely};
+
+/// Maximum number of files that one configuration includes.
+const MAX_INCLUDES: usize = 256;
+
+/// The configuration file of a member.
+#[derive(Clone, Debug, Default)]
+pub struct MemberFile {
+    /// Its name for messages.
+    pub path: String,
+    /// Empty if the user has not named it.
+    pub host: String,
+    /// Empty if the user has not named it.
+    pub zone: String,
+    statements: Vec<Statement>,
+}
+
+impl MemberFile {
+    /// Parses a file, and those that it includes.
+    ///
+    /// # Errors
+    /// The number of the line that cannot be parsed. It is not quoted, because it may have a password.
+    pub fn parse(path: &str, text: &[u8], includes: &mut IncludeReader<'_>) -> Result<MemberFile, String> {
+        let mut file = MemberFile { path: path.to_owned(), ..MemberFile::default() };
+        file.add(path, text, includes, 0, &mut 0)?;
+        Ok(file)
+    }
+
+    fn add(
+        &mut self,
+        path: &str,
+        text: &[u8],
+        includes: &mut IncludeReader<'_>,
+        depth: usize,
+        count: &mut usize,
+    ) -> Result<(), String> {
+        let file = ConfigFile::parse(text)
+            .map_err(|error| format!("{path}, line {}: {}", error.line, error.reason))?;
+        for statement in file.statements() {
+            let Some(pattern) = statement.text_args().pop().filter(|_| statement.name == "include") else {
+                self.statements.push(statement.clone());
+                continue;
+            };
+            for included in includes(&pattern).map_err(|why| format!("{path} includes {pattern}: {why}"))? {
+                *count += 1;
+                if depth >= MAX_INCLUDE_DEPTH || *count > MAX_INCLUDES {
+                    return Err(format!("{path} includes itself, or more than {MAX_INCLUDES} files"));
+                }
+                self.add(&included.path, &included.bytes, includes, depth + 1, count)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Whether it has lines of a topology file.
+    #[must_use]
+    pub fn is_topology(&self) -> bool {
+        self.statements.iter().any(|line| line.name == "node")
+    }
+
+    /// Whether it has a line that Redis and Valkey would refuse.
+    #[must_use]
+    pub fn is_only_for_tanist(&self) -> bool {
+        const OWN: [&str; 8] = [
+            "quorum-commit",
+            "replicate-users",
+            "config-relative-paths",
+            "primary-resume-timeout",
+            "cluster-silent-after",
+            "silent-after-milliseconds",
+            "fast-crash-detection",
+            "pick-policy",
+        ];
+        self.statements.iter().any(|line| OWN.contains(&line.name.as_str()))
+            || self.sentinel_lines().any(|words| OWN.contains(&words[0].as_str()))
+    }
+
+    /// Returns the words after `sentinel` of each such line, with the first one in lower case.
+    fn sentinel_lines(&self) -> impl Iterator<Item = Vec<String>> {
+        let lines = self.statements.iter().filter(|line| line.name == "sentinel" && !line.args.is_empty());
+        lines.map(Statement::text_args).map(|mut words| {
+            words[0].make_ascii_lowercase();
+            words
+        })
+    }
+
+    /// Returns the directives of a server, and the names of those that Tanist does not have.
+    fn load(&self) -> Result<(Loaded, Vec<&str>), String> {
+        let (mut loaded, mut unknown) = (Loaded::default(), Vec::new());
+        for line in self.statements.iter().filter(|line| line.name != "sentinel") {
+            match loaded.apply_line(line) {
+                Ok(()) => {}
+                Err(_) if Directive::find(&line.name).is_none() => unknown.push(line.name.as_str()),
+                Err(LoadError::Line(error)) => {
+                    return Err(format!(
+                        "{}, line {}: {}: {}",
+                        self.path, line.line, line.name, error.reason
+                    ));
+                }
+                Err(error) => return Err(format!("{}: {error}", self.path)),
+            }
+        }
+        Ok((loaded, unknown))
+    }
+
+    /// Returns the sentinel with this file; `None` if it does not monitor the group.
+    fn sentinel(&self, member: Member, group: &str, loaded: &Loaded) -> Option<Sentinel> {
+        // A sentinel is protected only if its file says so.
+        let is_protected = loaded.config.protected_mode && loaded.seen.contains_key("protected-mode");
+        let is_open = !is_protected && listens_widely(&loaded.config) && lacks_password(&loaded.config);
+        let mut sentinel =
+            Sentinel { member, is_open, has_node_password: Some(false), ..Sentinel::default() };
+        for words in self.sentinel_lines() {
+            match words.iter().map(String::as_str).collect::<Vec<_>>()[..] {
+                ["myid", id] => id.clone_into(&mut sentinel.id),
+                ["monitor", name, host, port, quorum] if name == group => {
+                    sentinel.watch.primary = format!("{host}:{port}");
+                    sentinel.watch.set("quorum", quorum);
+                }
+                ["auth-pass", name, _] if name == group => sentinel.has_node_password = Some(true),
+                [setting, name, value] if name == group => sentinel.watch.set(setting, value),
+                _ => {}
+            }
+        }
+        (!sentinel.watch.primary.is_empty()).then_some(sentinel)
+    }
+
+    /// Returns the host that the user has named, or else the only address that the file shows.
+    fn known_host(&self, config: &ServerConfig) -> Option<String> {
+        let announced =
+            self.sentinel_lines().find(|words| words[0] == "announce-ip").and_then(|mut words| words.pop());
+        let bound = config
+            .bind
+            .iter()
+            .find(|ip| !is_loopback(ip) && !ip.contains('*') && *ip != "0.0.0.0" && *ip != "::");
+        let local = (!listens_widely(config)).then(|| "127.0.0.1".to_owned());
+        let own = [
+            &self.host,
+            &config.replica_announce_ip,
+            &config.cluster_announce_ip,
+            &config.cluster_announce_hostname,
+        ];
+        let all = own.into_iter().chain(&announced).chain(bound).chain(&local);
+        all.map(|host| canonical(host)).find(|host| !host.is_empty())
+    }
+}
+
+/// Reads the configuration file of a node, and ignores the directives that Tanist does not have.
+///
+/// # Errors
+/// The place of the first invalid line.
+pub fn read_node_file(path: &str, text: &[u8], includes: &mut IncludeReader<'_>) -> Result<Loaded, String> {
+    Ok(MemberFile::parse(path, text, includes)?.load()?.0)
+}
+
+impl Deployment {
+    /// Returns the deployment that containers make of a topology.
+    ///
+    /// # Errors
+    /// The first invalid directive.
+    pub fn of_topology(topology: &Topology) -> Result<Deployment, String> {
+        let shards = usize::from(topology.shards);
+        let mut all =
+            Deployment { name: topology.name.clone(), is_cluster: shards > 0, ..Deployment::default() };
+        let mut own: BTreeMap<(Kind, usize), Vec<&str>> = BTreeMap::new();
+        for (kind, number, line) in &topology.directives.member {
+            own.entry((*kind, number - 1)).or_default().push(line);
+        }
+        let text = |kind, index| {
+            let lines = topology.directives.lines(kind).iter().map(String::as_str);
+            lines.chain(own.get(&(kind, index)).into_iter().flatten().copied()).collect::<Vec<_>>()
+        };
+        let parse = |lines: &[&str]| {
+            MemberFile::parse("the directives", lines.join("\n").as_bytes(), &mut |_| Ok(Vec::new()))
+        };
+        let member = |at: &Endpoint, config: &ServerConfig| Member {
+            name: at.to_string(),
+            host: canonical(&at.host),
+            zone: config.availability_zone.clone(),
+            ..Member::default()
+        };
+        let heartbeat = topology.directives.silent_after_default().unwrap_or(0);
+        let mut configs: BTreeMap<Vec<&str>, Arc<ServerConfig>> = BTreeMap::new();
+        for (index, at) in topology.nodes.iter().enumerate() {
+            let lines = text(Kind::Node, index);
+            if !configs.contains_key(&lines) {
+                configs.insert(
+                    lines.clone(),
+                    Arc::new(as_in_container(parse(&lines)?.load()?.0, topology, heartbeat)),
+                );
+            }
+            let (config, shard) = (configs[&lines].clone(), index % shards.max(1));
+            all.nodes.push(Node {
+                member: member(at, &config),
+                shard,
+                is_primary: index == shard,
+                config,
+                ..Node::default()
+            });
+        }
+        for (index, at) in topology.sentinels.iter().enumerate() {
+            let (name, first) = (&topology.name, &topology.nodes[0]);
+            let monitor = format!(
+                "sentinel monitor {name} {} {} {}",
+                first.host,
+                first.port,
+                majority(topology.sentinels.len())
+            );
+            let lines = text(Kind::Sentinel, index)
+                .into_iter()
+                .map(|line| tanist_topology::directives::sentinel_line(line, name));
+            let lines: Vec<String> = [monitor].into_iter().chain(lines).collect();
+            let file = parse(&lines.iter().map(String::as_str).collect::<Vec<_>>())?;
+            let loaded = file.load()?.0;
+            let mut sentinel = file
+                .sentinel(member(at, &loaded.config), name, &loaded)
+                .ok_or("the group has an invalid name")?;
+            sentinel.watch.silent_after = sentinel.watch.silent_after.max(Duration::from_millis(heartbeat));
+            // Passwords may come from the environment.
+            all.sentinels.push(Sentinel { is_open: false, has_node_password: None, ..sentinel });
+        }
+        all.gaps.push("Passwords and TLS, which containers can get from their environment.".to_owned());
+        all.share_zones();
+        Ok(all)
+    }
+
+    /// Returns the deployment whose members have these files. The first `shards` nodes of a cluster are its primaries, and
+    /// the others follow them in turn.
+    ///
+    /// # Errors
+    /// An invalid line, or why the files are no deployment.
+    pub fn of_files(
+        files: &[MemberFile],
+        program: Program,
+        shards: Option<usize>,
+    ) -> Result<Deployment, String> {
+        let mut groups =
+            files.iter().flat_map(MemberFile::sentinel_lines).filter(|words| words[0] == "monitor");
+        let name = groups.find_map(|words| words.get(1).cloned()).unwrap_or_else(|| DEFAULT_NAME.to_owned());
+        let (mut all, mut unplaced) = (Deployment { name, ..Deployment::default() }, Vec::new());
+        for (index, file) in files.iter().enumerate() {
+            let (loaded, unknown) = file.load()?;
+            if !unknown.is_empty() {
+                all.gaps.push(format!("The unknown directives of {}: {}.", file.path, unknown.join(", ")));
+            }
+            let host = file.known_host(&loaded.config);
+            let is_repeated = files.iter().filter(|other| other.path == file.path).count() > 1;
+            let name = match &host {
+                Some(host) => format!("{} on {host}", file.path),
+                None if is_repeated => format!("{} ({})", file.path, index + 1),
+                None => file.path.clone(),
+            };
+            unplaced.extend(host.is_none().then(|| name.clone()));
+            let zone =
+                if file.zone.is_empty() { &loaded.config.availability_zone } else { &file.zone }.clone();
+            let member = Member {
+                host: host.unwrap_or_else(|| format!("of {name}")),
+                name,
+                zone,
+                program,
+                failure: None,
+            };
+            if file.sentinel_lines().next().is_none() {
+                all.nodes.push(Node { member, config: Arc::new(loaded.config), ..Node::default() });
+            } else {
+                let lacks_group = || format!("{} has no line 'sentinel monitor {}'", file.path, all.name);
+                all.sentinels.push(file.sentinel(member, &all.name, &loaded).ok_or_else(lacks_group)?);
+            }
+        }
+        if !unplaced.is_empty() && files.len() > 1 {
+            all.gaps.push(format!(
+                "The hosts of {}. Each counts as one of its own; write HOST=FILE to name it.",
+                unplaced.join(", ")
+            ));
+        }
+        all.assign_roles(shards)?;
+        all.share_zones();
+        Ok(all)
+    }
+
+    fn assign_roles(&mut self, shards: Option<usize>) -> Result<(), String> {
+        self.is_cluster = self.nodes.iter().any(|node| node.config.cluster_enabled);
+        let count = match (shards, self.is_cluster) {
+            _ if self.nodes.is_empty() => return Err("none of the files is that of a data node".to_owned()),
+            (None, true) => {
+                return Err("the files of a cluster do not show its shards; add --shards".to_owned());
+            }
+            (Some(_), false) => return Err("--shards needs files with 'cluster-enabled yes'".to_owned()),
+            (Some(count), true) if count > self.nodes.len() => {
+                return Err("there are more shards than nodes".to_owned());
+            }
+            (count, _) => count.unwrap_or(1).max(1),
+        };
+        if !self.is_cluster {
+            self.nodes.sort_by_key(|node| node.config.replicaof.is_some());
+        }
+        for (index, node) in self.nodes.iter_mut().enumerate() {
+            (node.shard, node.is_primary) = (index % count, index < count);
+        }
+        Ok(())
+    }
+}
+
+/// Adds the directives that the entry point of a container gives a node.
+fn as_in_container(
+    Loaded { mut config, seen, .. }: Loaded,
+    topology: &Topology,
+    heartbeat_ms: u64,
+) -> ServerConfig {
+    config.quorum_commit |= topology.quorum_commit;
+    if topology.quorum_commit && !seen.contains_key("appendfsync") {
+        config.appendfsync = tanist_config::choice::AppendFsync::Always;
+    }
+    if config.masterauth.is_empty() {
+        config.masterauth = config.requirepass.clone();
+    }
+    config.cluster_silent_after = config.cluster_silent_after.max(heartbeat_ms as u32);
+    config
+}

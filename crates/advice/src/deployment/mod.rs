@@ -1,0 +1,240 @@
+//! The members of a group or a cluster, where they run, and their settings.
+
+mod files;
+mod observed;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use serde::Serialize;
+use tanist_config::ServerConfig;
+use tanist_config::choice::{AppendFsync, MaxmemoryPolicy};
+
+pub use files::{MemberFile, read_node_file};
+pub use observed::{Fields, Listed, NodeHost, NodeState, SentinelState};
+
+/// The server that a member runs.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "lowercase")]
+#[allow(missing_docs)]
+pub enum Program {
+    #[default]
+    Tanist,
+    Redis,
+    Valkey,
+}
+
+/// What nodes and sentinels have in common.
+#[derive(Clone, Debug, Default)]
+pub struct Member {
+    /// Its address, or else the name of its file.
+    pub name: String,
+    /// The name or address of its host.
+    pub host: String,
+    /// Empty if it is not known.
+    pub zone: String,
+    /// Its server.
+    pub program: Program,
+    /// Why it did not reply. Its settings are not known then.
+    pub failure: Option<String>,
+}
+
+/// A data node.
+#[derive(Clone, Debug, Default)]
+pub struct Node {
+    #[allow(missing_docs)]
+    pub member: Member,
+    /// The number of its shard, from 0.
+    pub shard: usize,
+    /// Whether it is the primary now, or the first one of a new deployment.
+    pub is_primary: bool,
+    /// Its directives. Nodes with the same ones share them.
+    pub config: Arc<ServerConfig>,
+    /// Whether it has refused `CONFIG GET`, so that `config` has the defaults where `INFO` shows no value.
+    pub is_config_hidden: bool,
+    /// What it reports, if it runs.
+    pub state: Option<NodeState>,
+}
+
+/// A sentinel.
+#[derive(Clone, Debug, Default)]
+pub struct Sentinel {
+    #[allow(missing_docs)]
+    pub member: Member,
+    /// Its settings for the group.
+    pub watch: Watch,
+    /// Empty if it has none yet.
+    pub id: String,
+    /// Whether other hosts can direct it without a password.
+    pub is_open: bool,
+    /// Whether it has a password for the nodes. Only its file shows that.
+    pub has_node_password: Option<bool>,
+    /// What it reports, if it runs.
+    pub state: Option<SentinelState>,
+}
+
+/// How a sentinel monitors the group.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Watch {
+    /// The address of the primary.
+    pub primary: String,
+    /// The number of sentinels that must agree that it is down.
+    pub quorum: usize,
+    /// `down-after-milliseconds`.
+    pub down_after: Duration,
+    /// `silent-after-milliseconds`; zero without heartbeats.
+    pub silent_after: Duration,
+    /// `fast-crash-detection`.
+    pub detects_crashes: bool,
+    /// `pick-policy majority`.
+    pub picks_by_majority: bool,
+}
+
+/// A group, a cluster or a single node.
+#[derive(Clone, Debug, Default)]
+pub struct Deployment {
+    /// The name of the group on its sentinels.
+    pub name: String,
+    /// Whether its nodes are in cluster mode.
+    pub is_cluster: bool,
+    /// Whether it was observed while it ran, and not read from files.
+    pub is_running: bool,
+    /// The nodes of a group, or of the shards that have slots.
+    pub nodes: Vec<Node>,
+    /// The nodes of a cluster whose shards have no slots. They can be witnesses.
+    pub spare_nodes: Vec<Member>,
+    #[allow(missing_docs)]
+    pub sentinels: Vec<Sentinel>,
+    /// What could not be found out, each as a sentence with the reason.
+    pub gaps: Vec<String>,
+}
+
+impl Default for Watch {
+    fn default() -> Watch {
+        Watch {
+            primary: String::new(),
+            quorum: 1,
+            down_after: Duration::from_secs(30),
+            silent_after: Duration::ZERO,
+            detects_crashes: true,
+            picks_by_majority: false,
+        }
+    }
+}
+
+impl Watch {
+    /// Applies a setting by its name in a sentinel's file and in `SENTINEL MASTER`. Ignores other names, and invalid values.
+    pub fn set(&mut self, name: &str, value: &str) {
+        let time = value.parse().ok().map(Duration::from_millis);
+        match name {
+            "quorum" => self.quorum = value.parse().unwrap_or(self.quorum),
+            "down-after-milliseconds" => self.down_after = time.unwrap_or(self.down_after),
+            "silent-after-milliseconds" => self.silent_after = time.unwrap_or(self.silent_after),
+            "fast-crash-detection" => self.detects_crashes = !value.eq_ignore_ascii_case("no"),
+            "pick-policy" => self.picks_by_majority = value.eq_ignore_ascii_case("majority"),
+            _ => {}
+        }
+    }
+}
+
+impl Member {
+    pub(crate) fn is_up(&self) -> bool {
+        self.failure.is_none()
+    }
+
+    pub(crate) fn is_tanist(&self) -> bool {
+        self.program == Program::Tanist
+    }
+}
+
+impl Node {
+    /// Whether it runs, and is the primary or receives the primary's log.
+    pub(crate) fn is_in_sync(&self) -> bool {
+        let is_linked = |state: &NodeState| state.info.text("master_link_status") == "up";
+        self.member.is_up() && (self.is_primary || self.state.as_ref().is_none_or(is_linked))
+    }
+
+    /// Returns why a failover would pass over this replica.
+    pub(crate) fn why_not_promoted(&self, is_cluster: bool) -> Option<&'static str> {
+        if !self.member.is_up() {
+            Some("does not reply")
+        } else if !self.is_in_sync() {
+            Some("has no link to its primary")
+        } else if is_cluster && self.config.cluster_replica_no_failover {
+            Some("has cluster-replica-no-failover yes")
+        } else if !is_cluster && self.config.replica_priority == 0 && !self.member.is_tanist() {
+            Some("has replica-priority 0")
+        } else {
+            None
+        }
+    }
+
+    /// Returns the number of replicas without which it refuses writes.
+    pub(crate) fn min_replicas(&self) -> usize {
+        if self.config.min_replicas_max_lag == 0 { 0 } else { self.config.min_replicas_to_write as usize }
+    }
+
+    /// Whether each write is on its disk before the reply.
+    pub(crate) fn syncs_each_write(&self) -> bool {
+        let config = &self.config;
+        config.appendonly && config.appendfsync == AppendFsync::Always && !config.no_appendfsync_on_rewrite
+    }
+
+    /// Whether it removes keys at its memory limit.
+    #[must_use]
+    pub fn evicts(&self) -> bool {
+        self.config.maxmemory > 0 && self.config.maxmemory_policy != MaxmemoryPolicy::NoEviction
+    }
+
+    /// Returns the value of a directive as `CONFIG GET` shows it.
+    pub(crate) fn setting(&self, name: &str) -> String {
+        self.config.get(name).unwrap_or_default()
+    }
+}
+
+impl Deployment {
+    /// Returns its nodes and sentinels.
+    pub fn members(&self) -> impl Iterator<Item = &Member> {
+        self.nodes
+            .iter()
+            .map(|node| &node.member)
+            .chain(self.sentinels.iter().map(|sentinel| &sentinel.member))
+    }
+
+    /// Gives each member without a zone that of another member on its host.
+    pub fn share_zones(&mut self) {
+        let known = self.members().filter(|member| !member.zone.is_empty());
+        let zones: std::collections::BTreeMap<String, String> =
+            known.map(|member| (member.host.clone(), member.zone.clone())).collect();
+        let nodes = self.nodes.iter_mut().map(|node| &mut node.member);
+        for member in nodes.chain(self.sentinels.iter_mut().map(|sentinel| &mut sentinel.member)) {
+            member.zone = zones.get(&member.host).cloned().unwrap_or_default();
+        }
+    }
+}
+
+/// Whether a host is an address or a name of the loopback interface.
+#[must_use]
+pub fn is_loopback(host: &str) -> bool {
+    let host = host.trim_matches(['-', '[', ']']);
+    host.eq_ignore_ascii_case("localhost") || host.parse().is_ok_and(|ip: std::net::IpAddr| ip.is_loopback())
+}
+
+/// Whether other hosts can connect to a server with these directives.
+pub(crate) fn listens_widely(config: &ServerConfig) -> bool {
+    !config.bind.iter().all(|address| is_loopback(address))
+}
+
+/// Whether the directives let the user `default` in without a password.
+pub(crate) fn lacks_password(config: &ServerConfig) -> bool {
+    let mut users = config.lists.users.iter().rev();
+    match users.find(|user| user.args.first().is_some_and(|name| name == b"default")) {
+        Some(user) => [&b"on"[..], b"nopass"].iter().all(|rule| user.args.iter().any(|arg| arg == rule)),
+        None => config.requirepass.is_empty() && config.aclfile.is_empty(),
+    }
+}
+
+/// Returns a host as the subject of a sentence.
+pub(crate) fn host_name(host: &str) -> String {
+    if host.starts_with("host") { host.to_owned() } else { format!("host {host}") }
+}

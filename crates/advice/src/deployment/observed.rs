@@ -1,0 +1,103 @@
+//! What running members report about themselves, and what their hosts show.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use tanist_config::Loaded;
+use tanist_protocol::info;
+
+use crate::units::Bytes;
+
+/// The fields of `INFO`.
+#[derive(Clone, Debug, Default)]
+pub struct Fields(pub BTreeMap<String, String>);
+
+/// The state of a running node. A field is `None` or empty if the node has refused the command for it.
+#[derive(Clone, Debug, Default)]
+pub struct NodeState {
+    /// All sections of `INFO`.
+    pub info: Fields,
+    /// The lines of `ACL LIST`. They have hashes of passwords, so they are only compared.
+    pub users: Option<Vec<String>>,
+    /// The duration of the slowest command in `SLOWLOG`.
+    pub slowest_command: Duration,
+    /// The earliest and the latest value by which its clock is ahead of the observer's, in milliseconds.
+    pub clock_offset: Option<(i64, i64)>,
+    /// The largest output buffer of a client that is no replica.
+    pub largest_output: Bytes,
+    /// Whether a client runs `MONITOR`.
+    pub is_monitored: bool,
+    /// The commands for replication and failovers that it lacks, or that the user of the sentinels may not run.
+    pub unavailable_commands: Vec<String>,
+    /// The job queue whose keys it has.
+    pub queue: Option<&'static str>,
+    /// How much its log has grown in a second, if it is a primary.
+    pub log_rate: Bytes,
+    /// The nodes of its cluster to which its link on the bus is down.
+    pub broken_links: Vec<String>,
+    /// Only if it runs on the observer's host.
+    pub host: Option<NodeHost>,
+}
+
+/// What only the host of a node shows.
+#[derive(Clone, Debug, Default)]
+pub struct NodeHost {
+    /// Its configuration file, if it has one that could be read.
+    pub file: Option<Loaded>,
+    /// Whether `vm.overcommit_memory` is other than 1.
+    pub limits_commit: bool,
+    /// Whether transparent huge pages are always on.
+    pub has_huge_pages: bool,
+    /// The memory limit of its control group.
+    pub memory_limit: Option<Bytes>,
+}
+
+/// The state of a running sentinel.
+#[derive(Clone, Debug, Default)]
+pub struct SentinelState {
+    /// The primary, the replicas and the other sentinels in its lists.
+    pub listed: Vec<Listed>,
+    /// Why it cannot replace its file. Only its host shows that.
+    pub file_problem: Option<String>,
+}
+
+/// A member in the lists of a sentinel.
+#[derive(Clone, Debug, Default)]
+pub struct Listed {
+    /// Its address.
+    pub name: String,
+    /// Whether it is another sentinel.
+    pub is_sentinel: bool,
+    /// Whether it has one of the flags `s_down` and `disconnected`.
+    pub is_unusable: bool,
+}
+
+impl Fields {
+    /// Returns the value of a field; empty if there is none.
+    #[must_use]
+    pub fn text(&self, name: &str) -> &str {
+        self.0.get(name).map_or("", String::as_str)
+    }
+
+    /// Returns the value of a field as a count; 0 if it is none.
+    #[must_use]
+    pub fn number(&self, name: &str) -> u64 {
+        self.text(name).parse().unwrap_or(0)
+    }
+
+    /// Returns the sum of a part, such as `keys`, over all databases.
+    pub(crate) fn total(&self, part: &str) -> u64 {
+        let is_database =
+            |name: &str| name.strip_prefix("db").is_some_and(|rest| rest.parse::<u32>().is_ok());
+        let lines = self.0.iter().filter(|(name, _)| is_database(name));
+        lines.filter_map(|(_, line)| info::part(line, part)?.parse().ok()).fold(0, u64::saturating_add)
+    }
+
+    /// Returns the addresses of the connected replicas, as they announce them.
+    pub fn replicas(&self) -> impl Iterator<Item = String> {
+        let lines = self.0.iter().filter(|(name, _)| info::is_replica(name));
+        lines.filter_map(|(_, line)| {
+            Some(format!("{}:{}", info::part(line, "ip")?, info::part(line, "port")?))
+        })
+    }
+}

@@ -1,0 +1,173 @@
+//! Writes a design as the files that run it: for containers and `tanist up`, for plain hosts, and for the chart.
+
+use std::fmt::Write as _;
+use std::net::IpAddr;
+
+use tanist_text::words::quote_if_needed;
+use tanist_topology::{Configuration, Endpoint, Kind, RELATIVE_PATHS, Topology, majority};
+
+use super::choices::BUSY_TIMEOUT;
+use super::{Design, Persistence, Replication};
+use crate::requirements::Input;
+use crate::rules::MAX_HOST_SHARE;
+use crate::units::Bytes;
+
+impl Design {
+    /// Returns the path and the text of each file. All members get this password; the chart makes its own.
+    #[must_use]
+    pub fn files(&self, password: &str) -> Vec<(String, String)> {
+        let mut topology = self.topology();
+        let line = format!("requirepass {}", quote_if_needed(password.as_bytes()));
+        topology.directives.node.push(line.clone());
+        topology.directives.sentinel.extend((topology.shards == 0).then_some(line));
+        let mut files = vec![
+            ("topology.conf".to_owned(), self.header() + &topology.file()),
+            ("values.yaml".to_owned(), self.header() + &self.values()),
+            ("README.md".to_owned(), self.instructions(&topology)),
+        ];
+        for kind in [Kind::Node, Kind::Sentinel] {
+            for (index, at) in topology.members(kind).iter().enumerate() {
+                files.push((
+                    path(kind, at),
+                    self.header() + &configuration(&topology, kind, index, password).file(),
+                ));
+            }
+        }
+        files
+    }
+
+    /// Returns a comment with the requirements.
+    fn header(&self) -> String {
+        let option = |input: Input| {
+            let words: Vec<&str> = self.needs.text(input).split_whitespace().collect();
+            format!(" --{} {}", input.name(), quote_if_needed(words.join(" ").as_bytes()))
+        };
+        let given = Input::all().filter(|input| {
+            self.needs.is_given(*input) && (*input != Input::Hosts || self.needs.hosts.names.is_empty())
+        });
+        format!("# Written by: tanist design{}\n", given.map(option).collect::<String>())
+    }
+
+    fn values(&self) -> String {
+        let choices = &self.choices;
+        let memory = Bytes(choices.maxmemory).times(1.0 / MAX_HOST_SHARE).0 / Bytes::MB.0;
+        // A rewrite needs room for the old file, which can be twice the size of the data, and for the new one.
+        let disk = choices
+            .maxmemory
+            .saturating_mul(if choices.persistence == Persistence::None { 1 } else { 3 })
+            .div_ceil(1 << 30)
+            + 1;
+        let mut text = format!(
+            "quorumCommit: {}\ncommonConfiguration: |-\n",
+            choices.replication == Replication::QuorumCommit
+        );
+        choices.node_directives().iter().for_each(|line| _ = writeln!(text, "  {line}"));
+        let pods = match choices.shards {
+            1 => {
+                let (timeout, silence) = (BUSY_TIMEOUT.as_millis(), choices.silent_after_ms);
+                _ = writeln!(
+                    text,
+                    "sentinel:\n  downAfterMilliseconds: {timeout}\n  silentAfterMilliseconds: \"{silence}\"\nreplica:"
+                );
+                let pods = choices.nodes().max(choices.sentinels) | 1;
+                if pods > choices.nodes() {
+                    text +=
+                        "  # One more node than in the design, because each pod has a node and a sentinel.\n";
+                }
+                _ = writeln!(text, "  replicaCount: {pods}");
+                pods
+            }
+            shards => {
+                let (replicas, has_zones) = (choices.replicas, choices.zones > 1);
+                _ = writeln!(
+                    text,
+                    "cluster:\n  enabled: true\n  shards: {shards}\n  replicas: {replicas}\n  zoneFromLabel: {has_zones}\nreplica:"
+                );
+                choices.nodes()
+            }
+        };
+        _ = writeln!(
+            text,
+            "  resources:\n    requests:\n      memory: {memory}Mi\n    limits:\n      memory: {memory}Mi"
+        );
+        _ = writeln!(text, "  persistence:\n    size: {disk}Gi");
+        _ = writeln!(
+            text,
+            "  podAntiAffinityPreset: {}",
+            if pods <= choices.hosts { "hard" } else { "soft" }
+        );
+        let keys =
+            [("kubernetes.io/hostname", choices.hosts), ("topology.kubernetes.io/zone", choices.zones)];
+        for (index, (key, count)) in keys.into_iter().filter(|(_, count)| *count > 1).enumerate() {
+            text += if index == 0 { "  topologySpreadConstraints:\n" } else { "" };
+            _ = writeln!(
+                text,
+                "    - topologyKey: {key}\n      maxSkew: 1\n      minDomains: {count}\n      whenUnsatisfiable: DoNotSchedule\n      \
+                 matchLabelKeys: [app.kubernetes.io/instance]\n      labelSelector:\n        matchLabels:\n          \
+                 app.kubernetes.io/name: tanist"
+            );
+        }
+        text
+    }
+
+    fn instructions(&self, topology: &Topology) -> String {
+        let first = &topology.nodes[0];
+        let last_step = if topology.shards > 0 {
+            let nodes: Vec<String> = topology.nodes.iter().map(address).collect();
+            format!("tanist cluster create --replicas {} --yes {}", self.choices.replicas, nodes.join(" "))
+        } else {
+            let founding =
+                format!("redis-cli -h {} -p {} CONFIG SET quorum-commit yes\n", first.host, first.port);
+            let founding = if topology.quorum_commit { founding.as_str() } else { "" };
+            format!("{founding}tanist status --wait 60 --sentinel {}", address(&topology.sentinels[0]))
+        };
+        format!(
+            "# How to run this design\n\n\
+             It is {}. All members have the password in the `requirepass` line of `topology.conf`.\n\n\
+             ## On this machine, or in containers\n\n\
+             Run `tanist up --topology topology.conf`, or give that file to each container as `TANIST_TOPOLOGY`.\n\n\
+             ## In Kubernetes\n\n\
+             Pass `--values values.yaml` to `helm install`. The chart makes a password of its own.\n\n\
+             ## On hosts\n\n\
+             Copy each directory in `hosts` to its host. Let a supervisor run `tanist-server` with each `tanist.conf`, and \
+             `tanist-sentinel` with each `sentinel.conf`. A member keeps its data beside its file. When all of them run for the \
+             first time, set `REDISCLI_AUTH` to the password, and run this once:\n\n```sh\n{last_step}\n```\n",
+            self.report.summary
+        )
+    }
+}
+
+fn address(member: &Endpoint) -> String {
+    if member.host.contains(':') { format!("[{}]:{}", member.host, member.port) } else { member.to_string() }
+}
+
+fn path(kind: Kind, Endpoint { host, port }: &Endpoint) -> String {
+    match kind {
+        Kind::Node => format!("hosts/{host}/node-{port}/tanist.conf"),
+        Kind::Sentinel => format!("hosts/{host}/sentinel-{port}/sentinel.conf"),
+    }
+}
+
+fn configuration(topology: &Topology, kind: Kind, index: usize, password: &str) -> Configuration {
+    let (at, first) = (&topology.members(kind)[index], &topology.nodes[0]);
+    let mut config = Configuration::new(kind, &topology.name);
+    config.line(RELATIVE_PATHS).line("dir .").port(at.port);
+    if at.host.parse::<IpAddr>().is_ok() {
+        config.set("bind", &at.host);
+    }
+    match kind {
+        Kind::Node if topology.shards > 0 => config.cluster_mode(&at.host, false),
+        Kind::Node if index > 0 => config.announce(&at.host, None).follow(first),
+        Kind::Node => config.announce(&at.host, None).set("replicate-users", "yes"),
+        Kind::Sentinel => config
+            .resolve_names()
+            .announce_names()
+            .announce(&at.host, None)
+            .monitor(first, majority(topology.sentinels.len())),
+    };
+    if kind == Kind::Node && topology.quorum_commit {
+        config.set("quorum-commit", "yes");
+    }
+    config.node_password(password).directives(&topology.directives, index + 1);
+    config
+}

@@ -1,0 +1,181 @@
+//! Finds the deployment with the fewest hosts that meets the requirements.
+
+mod choices;
+mod files;
+mod reasons;
+mod search;
+
+use serde::Serialize;
+use tanist_topology::Topology;
+
+use crate::capacity::Capacity;
+use crate::deployment::Deployment;
+use crate::report::{Report, examine};
+use crate::requirements::{Input, Requirements};
+use crate::units::{Bytes, count, time};
+pub use choices::{Choices, Persistence, Replication};
+pub use reasons::Decision;
+pub use search::Pins;
+
+/// A test has at most this many shards.
+const MAX_TESTED_SHARDS: usize = 3;
+
+/// A deployment, with its reasons and what it achieves.
+#[derive(Clone, Debug, Serialize)]
+pub struct Design {
+    #[allow(missing_docs)]
+    pub choices: Choices,
+    /// The reason for each choice.
+    pub decisions: Vec<Decision>,
+    /// The members on each host.
+    pub hosts: Vec<Host>,
+    /// The figures from which its size follows.
+    pub capacity: Figures,
+    /// The result of the rules.
+    #[serde(flatten)]
+    pub report: Report,
+    #[serde(skip)]
+    needs: Requirements,
+}
+
+/// A host of a design.
+#[derive(Clone, Debug, Serialize)]
+pub struct Host {
+    #[allow(missing_docs)]
+    pub name: String,
+    /// Empty if the design has one zone.
+    pub zone: String,
+    #[allow(missing_docs)]
+    pub members: Vec<Placed>,
+}
+
+/// A node or a sentinel on a host.
+#[derive(Clone, Debug, Serialize)]
+pub struct Placed {
+    /// `primary`, `replica` or `sentinel`.
+    pub role: &'static str,
+    /// The number of its shard, from 1; `None` outside a cluster.
+    pub shard: Option<usize>,
+    #[allow(missing_docs)]
+    pub port: u16,
+}
+
+/// The load of one node.
+#[derive(Clone, Debug, Serialize)]
+pub struct Figures {
+    /// Whether they were measured on this machine, and not estimated from the benchmarks.
+    pub is_measured: bool,
+    /// The memory for its keys, in bytes.
+    pub memory: u64,
+    /// The operations per second that it gets as a primary, and those that it should get at most.
+    pub ops: u64,
+    #[allow(missing_docs)]
+    pub max_ops: u64,
+    /// The time to load or copy its keys.
+    pub load_ms: u64,
+    /// All of this as a sentence.
+    pub text: String,
+}
+
+/// Why requirements cannot be met.
+#[derive(Clone, Debug, Serialize)]
+pub struct Conflict {
+    /// Those that exclude each other, as options of the command line.
+    pub requirements: Vec<String>,
+    #[allow(missing_docs)]
+    pub reason: String,
+}
+
+/// What a design is made for.
+#[derive(Clone, Copy)]
+struct Brief<'a> {
+    needs: &'a Requirements,
+    capacity: &'a Capacity,
+    pins: &'a Pins,
+}
+
+/// Returns the design with the fewest hosts that meets all requirements. With `pins`, it may miss some.
+///
+/// # Errors
+/// The requirements cannot be met.
+pub fn design(needs: &Requirements, capacity: &Capacity, pins: &Pins) -> Result<Design, Conflict> {
+    let needs = needs.clone().checking(Input::all());
+    let brief = Brief { needs: &needs, capacity, pins };
+    let choices = brief.search()?;
+    let deployment = Deployment { gaps: Vec::new(), ..brief.deployment(&choices) };
+    Ok(Design {
+        decisions: brief.decisions(&choices),
+        hosts: hosts(&choices.topology(&needs), &deployment),
+        capacity: figures(&choices, &needs, capacity),
+        report: Report { unchecked: Vec::new(), ..examine(&deployment, &needs, capacity) },
+        choices,
+        needs,
+    })
+}
+
+impl Design {
+    /// Returns its members and their directives, without passwords.
+    #[must_use]
+    pub fn topology(&self) -> Topology {
+        self.choices.topology(&self.needs)
+    }
+
+    /// Returns the same design with few shards, which one machine can run.
+    #[must_use]
+    pub fn miniature(&self) -> Topology {
+        let small = Choices { shards: self.choices.shards.min(MAX_TESTED_SHARDS), ..self.choices.clone() };
+        // Whole zones keep the nodes of a shard as far apart as they were.
+        let hosts = if small == self.choices {
+            small.hosts
+        } else {
+            small.hosts.min(small.nodes()).min(2 * MAX_TESTED_SHARDS)
+        };
+        Choices { hosts, ..small }.topology(&self.needs)
+    }
+}
+
+fn hosts(topology: &Topology, deployment: &Deployment) -> Vec<Host> {
+    let nodes = deployment.nodes.iter().zip(&topology.nodes).map(|(node, at)| {
+        let role = if node.is_primary { "primary" } else { "replica" };
+        (
+            &node.member,
+            at,
+            Placed { role, shard: deployment.is_cluster.then_some(node.shard + 1), port: at.port },
+        )
+    });
+    let sentinels = deployment.sentinels.iter().zip(&topology.sentinels);
+    let sentinels = sentinels.map(|(sentinel, at)| {
+        (&sentinel.member, at, Placed { role: "sentinel", shard: None, port: at.port })
+    });
+    let mut all: Vec<_> = nodes.chain(sentinels).collect();
+    all.sort_by_key(|(member, at, _)| (&member.zone, at.host.len(), &at.host, at.port));
+    let host = |members: &[(&crate::deployment::Member, &tanist_topology::Endpoint, Placed)]| Host {
+        name: members[0].1.host.clone(),
+        zone: members[0].0.zone.clone(),
+        members: members.iter().map(|(.., placed)| placed.clone()).collect(),
+    };
+    all.chunk_by(|a, b| a.1.host == b.1.host).map(host).collect()
+}
+
+fn figures(choices: &Choices, needs: &Requirements, capacity: &Capacity) -> Figures {
+    let (memory, load) = (capacity.memory(needs, choices.shards), capacity.load_time(needs, choices.shards));
+    let ops = needs.ops.div_ceil(choices.shards as u64);
+    let max_ops = capacity.max_ops(needs, choices.replication == Replication::QuorumCommit);
+    let source =
+        if capacity.is_measured { "Measured on this machine" } else { "Estimated from the benchmarks" };
+    let text = format!(
+        "{source}: a node needs {} for its keys, and loads them in {}. A primary gets {} of at most {} operations per second.",
+        Bytes(memory.0),
+        time(load),
+        count(ops),
+        count(max_ops)
+    );
+    Figures {
+        is_measured: capacity.is_measured,
+        memory: memory.0,
+        ops,
+        max_ops,
+        load_ms: load.as_millis() as u64,
+        text,
+    }
+}

@@ -1,0 +1,194 @@
+//! Whether the members that a fault has left can elect a new primary, and how soon.
+
+use std::cell::OnceCell;
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use tanist_topology::majority;
+
+use super::FAILOVER;
+use super::scene::Scene;
+use crate::case::Case;
+use crate::deployment::{Member, Node, Sentinel};
+use crate::outcome::Fault;
+
+/// Time from the detection of a failure to the first write, with the sentinels or the cluster bus of Redis and Valkey.
+const CLASSIC_FAILOVER: Duration = Duration::from_secs(3);
+/// Number of witnesses of two data nodes.
+const WITNESSES: usize = 3;
+/// Witnesses are sought in this many zones, and on this many hosts of each. More would not change the choice.
+const MAX_PLACES: usize = 8;
+
+/// The nodes of other shards that vote in the elections of each shard.
+pub(super) struct Voters<'a> {
+    /// The nodes that can be witnesses, each with its shard.
+    pool: Vec<(Option<usize>, &'a Member)>,
+    witnesses: Vec<OnceCell<Vec<&'a Member>>>,
+}
+
+impl<'a> Voters<'a> {
+    pub(super) fn of(case: &Case<'a>) -> Voters<'a> {
+        let nodes = case.deployment.nodes.iter().map(|node| (Some(node.shard), &node.member));
+        let nodes = nodes.chain(case.deployment.spare_nodes.iter().map(|member| (None, member)));
+        let mut zones: BTreeMap<&str, BTreeMap<&str, Vec<_>>> = BTreeMap::new();
+        for (shard, member) in nodes.filter(|(_, member)| member.is_up()) {
+            zones.entry(&member.zone).or_default().entry(&member.host).or_default().push((shard, member));
+        }
+        let hosts =
+            zones.into_values().take(MAX_PLACES).flat_map(|hosts| hosts.into_values().take(MAX_PLACES));
+        let pool = hosts.flat_map(|nodes| nodes.into_iter().take(MAX_PLACES)).collect();
+        Voters { pool, witnesses: vec![OnceCell::new(); case.shards.len()] }
+    }
+
+    /// Returns the witnesses that the primary of a shard would choose: in other zones, and on other hosts, where it can.
+    fn witnesses(&self, shard: usize, nodes: &[&'a Node]) -> &[&'a Member] {
+        self.witnesses[shard].get_or_init(|| {
+            let others = self.pool.iter().filter(|(other, _)| *other != Some(nodes[0].shard));
+            let mut candidates: Vec<&Member> = others.map(|(_, member)| *member).collect();
+            let mut voters: Vec<&Member> = nodes.iter().map(|node| &node.member).collect();
+            for _ in 0..if candidates.len() >= WITNESSES { WITNESSES } else { 1 } {
+                let beside = |fault: Fault, at: usize| {
+                    voters.iter().filter(|voter| fault.hits(voter, candidates[at])).count()
+                };
+                let best = (0..candidates.len())
+                    .min_by_key(|at| (beside(Fault::Zone, *at), beside(Fault::Host, *at)));
+                voters.extend(best.map(|at| candidates.swap_remove(at)));
+            }
+            voters.split_off(nodes.len())
+        })
+    }
+}
+
+impl<'a> Scene<'_, 'a> {
+    /// Returns the time from the fault to the first write on a new primary. The error has the steps to no failover.
+    pub(super) fn failover(&self) -> Result<Duration, String> {
+        let is_cluster = self.case.deployment.is_cluster;
+        let mut replicas =
+            self.nodes.iter().filter(|node| !self.is_primary(node) && !self.hits(&node.member));
+        match replicas.clone().next() {
+            _ if self.nodes.len() == 1 => return Err("it has no replica".to_owned()),
+            None => return Err("all copies of the data are there".to_owned()),
+            Some(first) if replicas.all(|node| node.why_not_promoted(is_cluster).is_some()) => {
+                let why = first.why_not_promoted(is_cluster).unwrap_or_default();
+                return Err(format!("the replica {} {why}; no failover", first.member.name));
+            }
+            Some(_) => {}
+        }
+        let time = match (is_cluster, self.primary.member.is_tanist()) {
+            (false, _) => self.by_sentinels(),
+            (true, true) => self.by_shard(),
+            (true, false) => self.by_primaries(),
+        };
+        let time = time.and_then(|time| self.keeps_majority().map(|()| time));
+        let lease = if self.has_quorum_commit() { self.primary.config.quorum_commit_lease } else { 0 };
+        time.map(|time| time.saturating_add(Duration::from_millis(lease.into())))
+            .map_err(|why| why + "; no failover")
+    }
+
+    /// Fails if the group needs a majority of its data nodes, and the fault has left none.
+    pub(super) fn keeps_majority(&self) -> Result<(), String> {
+        let (all, left) = (self.nodes.len(), self.survivors().count());
+        if !self.needs_majority() || left >= majority(all) || left == 1 && self.has_witnesses() {
+            return Ok(());
+        }
+        let witnesses = if all == 2 { ", and too few witnesses are left" } else { "" };
+        Err(format!("{left} of {all} data nodes remain{witnesses}; no majority"))
+    }
+
+    /// Whether only a node with all that a majority has can be promoted.
+    pub(super) fn needs_majority(&self) -> bool {
+        self.has_quorum_commit() || self.case.sentinels().any(|sentinel| sentinel.watch.picks_by_majority)
+    }
+
+    /// Whether two data nodes with quorum commit have most of their witnesses after the fault.
+    fn has_witnesses(&self) -> bool {
+        if self.nodes.len() != 2 || !self.has_quorum_commit() || !self.primary.config.quorum_commit_witnesses
+        {
+            return false;
+        }
+        if self.case.deployment.is_cluster {
+            let all = self.voters.witnesses(self.shard, self.nodes);
+            return all.iter().filter(|witness| !self.hits(witness)).count() >= majority(all.len());
+        }
+        // The primary may have chosen any three.
+        let able =
+            || self.case.sentinels().map(|sentinel| &sentinel.member).filter(|member| member.is_tanist());
+        able().count() >= WITNESSES && able().filter(|member| self.hits(member)).count() < majority(WITNESSES)
+    }
+
+    /// Fails unless `needed` of these voters remain.
+    fn count_votes(&self, voters: &[&Member], needed: usize, noun: &str) -> Result<(), String> {
+        let (all, hit) = (voters.len(), voters.iter().filter(|voter| self.hits(voter)).count());
+        let down = voters.iter().filter(|voter| !voter.is_up() && !self.hits(voter)).count();
+        let left = all - hit - down;
+        if left >= needed {
+            return Ok(());
+        }
+        let steps = [
+            (hit > 0).then(|| format!("{hit} of {all} {noun} {} there", if hit == 1 { "is" } else { "are" })),
+            (down > 0).then(|| {
+                format!("{down} of {all} {noun} {} down already", if down == 1 { "is" } else { "are" })
+            }),
+            Some(if left < majority(all) {
+                "no majority".to_owned()
+            } else {
+                format!("the quorum is {needed}")
+            }),
+        ];
+        Err(steps.into_iter().flatten().collect::<Vec<_>>().join("; "))
+    }
+
+    fn by_sentinels(&self) -> Result<Duration, String> {
+        let voters: Vec<&Member> =
+            self.case.deployment.sentinels.iter().map(|sentinel| &sentinel.member).collect();
+        if voters.is_empty() {
+            return Err("there are no sentinels".to_owned());
+        }
+        self.count_votes(&voters, self.case.needed_votes(), "sentinels")?;
+        let left = || self.case.sentinels().filter(|sentinel| !self.hits(&sentinel.member));
+        if self.has_quorum_commit() && !left().any(|sentinel| sentinel.member.is_tanist()) {
+            return Err(
+                "the sentinels of Redis and Valkey cannot fail over a group with quorum commit".to_owned()
+            );
+        }
+        let time = |Sentinel { member, watch, .. }: &Sentinel| match self.fault {
+            _ if !member.is_tanist() => watch.down_after.saturating_add(CLASSIC_FAILOVER),
+            Fault::Process if watch.detects_crashes => FAILOVER,
+            _ if self.primary.member.is_tanist() => detection(watch.silent_after, watch.down_after),
+            _ => detection(Duration::ZERO, watch.down_after),
+        };
+        Ok(left().map(time).max().unwrap_or_default())
+    }
+
+    fn by_shard(&self) -> Result<Duration, String> {
+        let mut voters: Vec<&Member> = self.nodes.iter().map(|node| &node.member).collect();
+        if self.count_votes(&voters, majority(voters.len()), "").is_err() {
+            voters.extend(self.voters.witnesses(self.shard, self.nodes));
+            self.count_votes(&voters, majority(voters.len()), "voters of its shard")?;
+        }
+        let config = &self.primary.config;
+        let [silent_after, timeout] =
+            [config.cluster_silent_after.into(), config.cluster_node_timeout].map(Duration::from_millis);
+        Ok(if self.fault == Fault::Process { FAILOVER } else { detection(silent_after, timeout) })
+    }
+
+    fn by_primaries(&self) -> Result<Duration, String> {
+        let others = self.case.shards.iter().enumerate().filter(|(shard, _)| *shard != self.shard);
+        let voters: Vec<&Member> =
+            others.map(|(_, nodes)| &nodes[0].member).chain([&self.primary.member]).collect();
+        self.count_votes(&voters, majority(voters.len()), "primaries")?;
+        Ok(self.cluster_suspicion().saturating_add(CLASSIC_FAILOVER))
+    }
+
+    /// Returns the time after which the nodes of a cluster suspect a silent one. A ping is due after half the timeout.
+    pub(super) fn cluster_suspicion(&self) -> Duration {
+        Duration::from_millis(self.primary.config.cluster_node_timeout).mul_f64(1.5)
+    }
+}
+
+/// Returns the time until a silent Tanist primary is replaced. `silent_after` is zero without heartbeats.
+fn detection(silent_after: Duration, down_after: Duration) -> Duration {
+    // Without heartbeats, the silence counts from the next `PING`.
+    let by_ping = down_after.saturating_add(down_after.min(Duration::from_secs(1)));
+    if silent_after.is_zero() { by_ping } else { silent_after.min(by_ping) }.saturating_add(FAILOVER)
+}

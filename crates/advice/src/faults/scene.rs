@@ -1,0 +1,212 @@
+//! Plays through what one fault does to one group or shard.
+
+use std::time::Duration;
+
+use super::election::Voters;
+use super::{Effect, FAILOVER, files};
+use crate::case::Case;
+use crate::deployment::{Member, Node};
+use crate::outcome::{Downtime, Fault, Loss};
+use crate::units::time;
+
+/// The assumed lag of a replica. It is usually milliseconds, but no setting limits it.
+const LAG: Duration = Duration::from_secs(1);
+/// Time until a supervisor has started a process again, and its replicas have connected.
+const RESTART: Duration = Duration::from_secs(3);
+/// Time in which a restarted group waits for its nodes, and elects one.
+const FIRST_ELECTION: Duration = Duration::from_secs(4);
+/// Time after which a primary of two data nodes continues without a silent replica.
+const DROP: Duration = Duration::from_millis(2750);
+
+/// One fault at one place, with one node as the primary.
+pub(super) struct Scene<'s, 'a> {
+    pub(super) case: &'s Case<'a>,
+    pub(super) voters: &'s Voters<'a>,
+    pub(super) fault: Fault,
+    /// The fault hits this member's process, host or zone.
+    pub(super) victim: &'a Member,
+    /// The index of the shard in the case.
+    pub(super) shard: usize,
+    pub(super) nodes: &'s [&'a Node],
+    pub(super) primary: &'a Node,
+}
+
+impl<'a> Scene<'_, 'a> {
+    pub(super) fn play(&self) -> Effect {
+        if self.fault == Fault::Power {
+            self.power_failure()
+        } else if !self.hits(&self.primary.member) {
+            let downtime = self.obstacle().map_or_else(|| self.pause(), |why| self.until_return(why));
+            Effect { downtime, ..Effect::harmless("the primary continues") }
+        } else {
+            self.failover().map_or_else(|why| self.without_failover(why), |time| self.with_failover(time))
+        }
+    }
+
+    pub(super) fn hits(&self, member: &Member) -> bool {
+        self.fault.hits(self.victim, member)
+    }
+
+    pub(super) fn is_primary(&self, node: &Node) -> bool {
+        std::ptr::eq(node, self.primary)
+    }
+
+    pub(super) fn has_quorum_commit(&self) -> bool {
+        self.primary.config.quorum_commit && self.primary.member.is_tanist()
+    }
+
+    /// Returns the nodes that the fault leaves, and that have the data.
+    pub(super) fn survivors(&self) -> impl Iterator<Item = &'a Node> {
+        self.nodes.iter().copied().filter(|node| node.is_in_sync() && !self.hits(&node.member))
+    }
+
+    /// Returns why the primary among the survivors refuses writes.
+    fn obstacle(&self) -> Option<String> {
+        let replicas = self.survivors().count().saturating_sub(1);
+        let leaders =
+            self.survivors().filter(|node| self.hits(&self.primary.member) || self.is_primary(node));
+        let needed = leaders.map(Node::min_replicas).max().unwrap_or(0);
+        let too_few =
+            || format!("too few replicas remain for min-replicas-to-write {needed}; writes are refused");
+        let no_majority = self.keeps_majority().err().filter(|_| self.has_quorum_commit());
+        no_majority.or_else(|| (needed > replicas).then(too_few))
+    }
+
+    /// Returns how long a primary holds its replies when it loses replicas.
+    fn pause(&self) -> (Downtime, String) {
+        match self.fault {
+            _ if !self.has_quorum_commit() || self.nodes.len() != 2 => {
+                (Downtime::NONE, "the primary continues".to_owned())
+            }
+            Fault::Process => {
+                (Downtime::Time(FAILOVER), "the primary continues without its replica".to_owned())
+            }
+            _ => (
+                Downtime::Time(DROP),
+                "the primary waits for its silent replica before it continues alone".to_owned(),
+            ),
+        }
+    }
+
+    /// Returns the downtime if writes stop until the victims are back.
+    fn until_return(&self, why: String) -> (Downtime, String) {
+        match self.fault {
+            Fault::Process => {
+                let wait = RESTART.saturating_add(self.case.load_time(self.primary));
+                (Downtime::Time(wait), format!("{why}; it restarts and loads its data"))
+            }
+            _ => (Downtime::UntilRepair, why),
+        }
+    }
+
+    fn with_failover(&self, pause: Duration) -> Effect {
+        let promoted = || (Downtime::Time(pause), format!("a replica takes over after {}", time(pause)));
+        let downtime = self
+            .obstacle()
+            .map_or_else(promoted, |why| self.until_return(format!("a replica takes over; {why}")));
+        let loss = match self.fault {
+            _ if self.has_quorum_commit() => {
+                (Loss::None, "the new primary has every acknowledged write".to_owned())
+            }
+            Fault::HostCutOff | Fault::ZoneCutOff => self.isolated_writes(),
+            Fault::Process if !self.primary.member.is_tanist() => {
+                worse(lag(), self.restart_before_failover())
+            }
+            _ => lag(),
+        };
+        Effect { loss, downtime }
+    }
+
+    /// Returns what a primary accepts while it is cut off. It discards that when it returns.
+    fn isolated_writes(&self) -> (Loss, String) {
+        let (config, needed) = (&self.primary.config, self.primary.min_replicas());
+        let beside = self.nodes.iter().filter(|node| self.hits(&node.member)).count() - 1;
+        let by_replicas =
+            (needed > beside).then(|| Duration::from_secs(config.min_replicas_max_lag.into()) + LAG);
+        let by_cluster = self.case.deployment.is_cluster.then(|| self.cluster_suspicion());
+        match by_replicas.into_iter().chain(by_cluster).min().map(|limit| limit.saturating_add(LAG)) {
+            Some(limit) => (
+                Loss::Writes(limit),
+                format!("the primary there accepts writes for {}; its successor lacks them", time(limit)),
+            ),
+            None => (
+                Loss::Unlimited,
+                "the primary there keeps accepting writes; its successor lacks them".to_owned(),
+            ),
+        }
+    }
+
+    /// A primary of Redis or Valkey continues with its files, and its replicas copy that.
+    fn restart_before_failover(&self) -> (Loss, String) {
+        let (loss, why) = files::loss(self.case, self.primary, false);
+        (loss, format!("it restarts before a failover; {why}; its replicas copy that"))
+    }
+
+    fn without_failover(&self, why: String) -> Effect {
+        let has_copy = self.survivors().next().is_some();
+        let (loss, rest) = match self.fault {
+            Fault::HostCutOff | Fault::ZoneCutOff => (Loss::None, "the primary keeps its role".to_owned()),
+            _ if has_copy
+                && self.has_quorum_commit()
+                && self.nodes.len() - self.survivors().count() <= self.nodes.len() / 2 =>
+            {
+                (Loss::None, "a remaining node has every acknowledged write".to_owned())
+            }
+            Fault::Process if has_copy && self.primary.member.is_tanist() => lag(),
+            Fault::Process if has_copy => self.restart_before_failover(),
+            Fault::Process => {
+                let (loss, why) = files::loss(self.case, self.primary, false);
+                (loss, why.to_owned())
+            }
+            _ if has_copy => lag(),
+            _ => (Loss::All, "its disk is gone".to_owned()),
+        };
+        let lacks_vote = self.needs_majority()
+            && self.keeps_majority().is_err()
+            && self.nodes.len() > 1
+            && !self.primary.syncs_each_write();
+        let downtime = match lacks_vote && self.fault == Fault::Process {
+            true => (
+                Downtime::UntilRepair,
+                format!("{why}; it restarts without a vote; the group waits for an operator"),
+            ),
+            false => self.until_return(why.clone()),
+        };
+        Effect { loss: (loss, format!("{why}; {rest}")), downtime }
+    }
+
+    fn power_failure(&self) -> Effect {
+        let is_replicated = self.nodes.len() > 1;
+        let running = || self.nodes.iter().filter(|node| node.member.is_up());
+        let of_files = |node: &&Node| {
+            let (loss, why) = files::loss(self.case, node, true);
+            (loss, format!("{} restarts; {why}", node.member.name))
+        };
+        let mut loss = running().map(of_files).reduce(worse).unwrap_or_else(lag);
+        if is_replicated && !self.has_quorum_commit() {
+            loss = worse(
+                loss,
+                (Loss::Writes(LAG), "a replica returns first, and lacks the last writes".to_owned()),
+            );
+        }
+        let has_votes = self.has_quorum_commit()
+            && running().filter(|node| node.syncs_each_write()).count() > self.nodes.len() / 2;
+        let downtime = if is_replicated && self.needs_majority() && !has_votes {
+            let why = "without quorum commit and appendfsync always, no node can prove that it has all writes; the group waits for an operator";
+            (Downtime::UntilRepair, why.to_owned())
+        } else {
+            let load = running().map(|node| self.case.load_time(node)).max().unwrap_or_default();
+            let wait = (RESTART + FIRST_ELECTION).saturating_add(load);
+            (Downtime::Time(wait), "the nodes restart and load their files".to_owned())
+        };
+        Effect { loss, downtime }
+    }
+}
+
+fn lag() -> (Loss, String) {
+    (Loss::Writes(LAG), "the replica lacks the writes that it had not received".to_owned())
+}
+
+fn worse(first: (Loss, String), second: (Loss, String)) -> (Loss, String) {
+    if second.0 > first.0 { second } else { first }
+}

@@ -1,0 +1,113 @@
+//! Applies all rules to a deployment, and collects the results.
+
+use std::cmp::Reverse;
+
+use serde::Serialize;
+
+use crate::capacity::Capacity;
+use crate::case::Case;
+use crate::deployment::{Deployment, Program};
+use crate::faults::Prediction;
+use crate::requirements::Requirements;
+use crate::rules::{Finding, Rule, Severity, Source};
+
+/// What is known about a deployment.
+#[derive(Clone, Debug, Serialize)]
+pub struct Report {
+    /// Its kind and size in words.
+    pub summary: String,
+    /// Whether it meets the requirements that were checked.
+    pub meets_requirements: bool,
+    /// The worst loss and downtime of each fault.
+    pub faults: Vec<Prediction>,
+    /// Whether each replica would work as the primary.
+    pub replicas: Vec<Successor>,
+    /// The mistakes, the most severe first.
+    pub findings: Vec<Finding>,
+    /// What could not be checked, each as a sentence with the reason.
+    pub unchecked: Vec<String>,
+}
+
+/// A replica as the next primary.
+#[derive(Clone, Debug, Serialize)]
+pub struct Successor {
+    /// Its address.
+    pub name: String,
+    /// Why it would not be promoted, and the names of the rules by which it would not work then. Empty if it would.
+    pub obstacles: Vec<String>,
+}
+
+impl Report {
+    /// Returns the severity of the worst finding.
+    #[must_use]
+    pub fn severity(&self) -> Option<Severity> {
+        self.findings.first().map(|finding| finding.severity)
+    }
+}
+
+/// Predicts the faults of a deployment, and applies all rules to it.
+#[must_use]
+pub fn examine(deployment: &Deployment, needs: &Requirements, capacity: &Capacity) -> Report {
+    let case = Case::new(deployment, needs, capacity);
+    let mut findings: Vec<(&Rule, Finding)> = Rule::all()
+        .flat_map(|rule| rule.apply(&case).into_iter().map(move |finding| (rule, finding)))
+        .collect();
+    findings.sort_by_key(|(_, finding)| Reverse(finding.severity));
+    let successor = |node: &crate::deployment::Node| {
+        let is_spoilt = |(rule, finding): &&(&Rule, Finding)| {
+            rule.spoils_replica
+                && finding.severity > Severity::Note
+                && finding.members.contains(&node.member.name)
+        };
+        let passed_over = node.why_not_promoted(deployment.is_cluster).map(|why| format!("it {why}"));
+        let mut obstacles: Vec<String> = passed_over
+            .into_iter()
+            .chain(findings.iter().filter(is_spoilt).map(|(rule, _)| rule.name.to_owned()))
+            .collect();
+        obstacles.dedup();
+        Successor { name: node.member.name.clone(), obstacles }
+    };
+    Report {
+        summary: summary(&case),
+        meets_requirements: findings.iter().all(|(_, finding)| finding.requirement.is_none()),
+        faults: case.predictions().to_vec(),
+        replicas: deployment.nodes.iter().filter(|node| !node.is_primary).map(successor).collect(),
+        unchecked: deployment.gaps.iter().cloned().chain(unseen(&case)).collect(),
+        findings: findings.into_iter().map(|(_, finding)| finding).collect(),
+    }
+}
+
+fn summary(case: &Case<'_>) -> String {
+    use crate::units::counted;
+    let deployment = case.deployment;
+    let has = |program| deployment.members().any(|member| member.is_up() && member.program == program);
+    let programs = [(Program::Tanist, "Tanist"), (Program::Redis, "Redis"), (Program::Valkey, "Valkey")];
+    let programs: Vec<&str> =
+        programs.into_iter().filter(|(program, _)| has(*program)).map(|(_, name)| name).collect();
+    let hosts =
+        deployment.members().map(|member| &member.host).collect::<std::collections::BTreeSet<_>>().len();
+    let nodes = counted(deployment.nodes.len(), "node");
+    let members = match deployment.is_cluster {
+        true => format!("a cluster of {} with {nodes}", counted(case.shards.len(), "shard")),
+        false => format!("a group of {nodes} and {}", counted(deployment.sentinels.len(), "sentinel")),
+    };
+    format!("{members} on {} ({})", counted(hosts, "host"), programs.join(" and "))
+}
+
+/// Returns a sentence about the rules that lack their source.
+fn unseen(case: &Case<'_>) -> Option<String> {
+    let names = |is_unseen: fn(Source) -> bool| {
+        Rule::all().filter(|rule| is_unseen(rule.source)).map(|rule| rule.name).collect::<Vec<_>>().join(", ")
+    };
+    if !case.deployment.is_running {
+        return Some(format!(
+            "The rules that need `tanist doctor` and running members: {}.",
+            names(|source| source != Source::Files)
+        ));
+    }
+    let elsewhere = case.running().filter(|(_, state)| state.host.is_none()).count();
+    (elsewhere > 0).then(|| {
+        let (nodes, rules) = (crate::units::counted(elsewhere, "node"), names(|source| source == Source::Host));
+        format!("The files and the hosts of {nodes}. Run the command there, as their user, for these rules: {rules}.")
+    })
+}

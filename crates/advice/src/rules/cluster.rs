@@ -1,0 +1,127 @@
+//! The rules about clusters.
+
+use std::time::Duration;
+
+use super::Severity::{Critical, Note, Warning};
+use super::{Fix, Found, Rule, Source};
+use crate::case::Case;
+use crate::deployment::{Node, listens_widely};
+use crate::outcome::Fault;
+use crate::requirements::Input;
+use crate::units::{counted, time};
+
+pub(super) const RULES: &[Rule] = &[
+    Rule::new(
+        "unprotected-shard",
+        unprotected,
+        [
+            "Sharding alone is not high availability. By default, one shard that is down stops all others.",
+            "Give each shard a replica on another host, with `tanist cluster add` or `redis-cli --cluster add-node`.",
+            "operate/cluster.md#when-a-whole-shard-is-down",
+        ],
+    ),
+    Rule::new(
+        "stale-replica",
+        stale,
+        [
+            "A replica of Redis or Valkey that has lost its primary for too long does not run for election.",
+            "Restore its link to the primary; its log has the reason.",
+            "operate/cluster.md#failover",
+        ],
+    )
+    .seen_in(Source::Members)
+    .spoiling_replicas(),
+    Rule::new(
+        "bus-port",
+        bus,
+        [
+            "Nodes elect each other over the bus, so it must be open to all of them and to no other program.",
+            "Let the nodes, and only them, reach each other on their `cluster-port`.",
+            "operate/cluster.md#the-bus",
+        ],
+    ),
+];
+
+fn unprotected(case: &Case<'_>, found: &mut Found) {
+    if !case.deployment.is_cluster {
+        return;
+    }
+    // With requirements, the rules for loss and downtime decide whether it matters.
+    let matters = !case.needs.checks(Input::Survive) || case.needs.faults.contains(&Fault::Host);
+    for shard in &case.shards {
+        let Node { member, config, .. } = shard[0];
+        let effect = if config.cluster_require_full_coverage { "the whole cluster" } else { "its slots" };
+        if shard.len() == 1 {
+            found.at(
+                member,
+                Warning.only_if(matters),
+                format!("it has no replica, and its failure stops {effect}"),
+                Fix::Remedy,
+            );
+        } else if shard.iter().all(|node| node.member.host == member.host) {
+            let evidence = format!("its replicas are on its own host, whose failure stops {effect}");
+            found.at(member, Warning.only_if(matters && case.spans_hosts()), evidence, Fix::Remedy);
+        }
+    }
+    if case.shards.len() < 3
+        && case.deployment.nodes.iter().any(|node| node.member.is_up() && !node.member.is_tanist())
+    {
+        let evidence = format!(
+            "the cluster has {}, and a failover needs a majority of their primaries",
+            counted(case.shards.len(), "shard")
+        );
+        found.add(Warning, evidence, Fix::text("Use at least three shards."));
+    }
+}
+
+fn stale(case: &Case<'_>, found: &mut Found) {
+    let classic = case.running().filter(|(node, _)| case.deployment.is_cluster && !node.member.is_tanist());
+    for (Node { member, config, .. }, state) in
+        classic.filter(|(node, _)| node.config.cluster_replica_validity_factor > 0)
+    {
+        let limit = Duration::from_millis(
+            config.cluster_node_timeout.saturating_mul(config.cluster_replica_validity_factor.into()),
+        );
+        let limit = limit.saturating_add(Duration::from_secs(config.repl_ping_replica_period.into()));
+        let evidence =
+            match state.info.text("master_link_down_since_seconds").parse::<i64>().map(u64::try_from) {
+                Ok(Err(_)) => "it has never reached its primary".to_owned(),
+                Ok(Ok(seconds)) if Duration::from_secs(seconds) > limit => {
+                    format!(
+                        "its link has been down for {seconds} s, and it takes over only within {}",
+                        time(limit)
+                    )
+                }
+                _ => continue,
+            };
+        found.at(member, Critical, evidence, Fix::Remedy);
+    }
+}
+
+fn bus(case: &Case<'_>, found: &mut Found) {
+    let replies = |name: &&String| case.running().any(|(node, _)| node.member.name == **name);
+    for (node, state) in case.running() {
+        if let Some(other) = state.broken_links.iter().find(replies) {
+            found.at(
+                &node.member,
+                Critical,
+                format!("its bus link to {other} is down, although that node replies to clients"),
+                Fix::Remedy,
+            );
+        }
+    }
+    for Node { member, config, .. } in case.configured().filter(|_| case.deployment.is_cluster) {
+        let has_password = !config.requirepass.is_empty() || !config.masterauth.is_empty();
+        let is_guarded = config.tls_cluster || member.is_tanist() && (has_password || config.protected_mode);
+        if !config.tls_cluster && config.tls_port != 0 {
+            found.at(
+                member,
+                Warning,
+                "tls-port is set, but tls-cluster is no",
+                Fix::set("tls-cluster", "yes"),
+            );
+        } else if !is_guarded && listens_widely(config) {
+            found.at(member, Note, "its bus accepts any program that reaches the port", Fix::Remedy);
+        }
+    }
+}

@@ -1,0 +1,301 @@
+//! The rules about settings and states that lose data.
+
+use tanist_config::choice::AppendFsync;
+
+use super::Severity::{Critical, Note, Warning};
+use super::{Fix, Found, Rule, Source};
+use crate::case::Case;
+use crate::deployment::{Node, NodeState};
+use crate::faults::snapshot_loss;
+use crate::outcome::{Fault, Loss};
+use crate::requirements::Input;
+
+/// The directives whose loss at a restart is a surprise. None of them is secret.
+const SAVED: [&str; 13] = [
+    "appendonly",
+    "appendfsync",
+    "save",
+    "maxmemory",
+    "maxmemory-policy",
+    "maxmemory-clients",
+    "min-replicas-to-write",
+    "min-replicas-max-lag",
+    "notify-keyspace-events",
+    "repl-backlog-size",
+    "repl-timeout",
+    "replica-priority",
+    "cluster-node-timeout",
+];
+
+pub(super) const RULES: &[Rule] = &[
+    Rule::new(
+        "no-persistence",
+        no_persistence,
+        [
+            "A node without files restarts empty. The replicas of a Redis or Valkey primary then copy that.",
+            "Turn on the append-only file.",
+            "operate/guarantees.md#all-nodes-fail-at-the-same-time",
+        ],
+    ),
+    Rule::new(
+        "isolated-primary-writes",
+        isolated_primary,
+        [
+            "A primary that is cut off keeps acknowledging writes, and discards them when it returns.",
+            "Turn on quorum commit, or limit the loss with `min-replicas-to-write`.",
+            "operate/guarantees.md#the-primary-is-cut-off-together-with-some-clients",
+        ],
+    ),
+    Rule::new(
+        "snapshots-only",
+        snapshots_only,
+        [
+            "When all nodes stop, the writes since the last snapshot are lost.",
+            "Turn on the append-only file.",
+            "operate/persistence.md#the-append-only-file",
+        ],
+    ),
+    Rule::new(
+        "append-only-not-active",
+        append_only_not_active,
+        [
+            "The next start loads a missing or outdated append-only file instead of the data.",
+            "Turn the file on in the running node before it restarts.",
+            "operate/persistence.md#a-snapshot-beside-the-file",
+        ],
+    )
+    .seen_in(Source::Host),
+    Rule::new(
+        "saving-fails",
+        saving_fails,
+        [
+            "The node refuses writes, or accepts writes that a restart loses.",
+            "Free or repair the disk, and send `BGSAVE`. The log of the node has the error.",
+            "operate/persistence.md#when-the-disk-is-full-or-fails",
+        ],
+    )
+    .seen_in(Source::Members)
+    .spoiling_replicas(),
+    Rule::new(
+        "weak-sync",
+        weak_sync,
+        [
+            "A power failure loses more than `appendfsync` suggests.",
+            "Keep syncing during rewrites, and use a disk that keeps up.",
+            "operate/persistence.md#the-append-only-file",
+        ],
+    ),
+    Rule::new(
+        "store-evicts",
+        store_evicts,
+        [
+            "Eviction silently removes jobs, locks and other keys that exist nowhere else.",
+            "Use `noeviction`, and give caches a deployment of their own.",
+            "operate/memory.md",
+        ],
+    ),
+    Rule::new(
+        "writable-replica",
+        writable_replica,
+        [
+            "A replica acknowledges the writes of misdirected clients, and loses them in its next resync.",
+            "Make replicas read-only.",
+            "operate/guarantees.md#faults-that-lose-nothing",
+        ],
+    ),
+    Rule::new(
+        "unsaved-settings",
+        unsaved_settings,
+        [
+            "The next restart undoes directives that were changed with `CONFIG SET`.",
+            "Send `CONFIG REWRITE`, or change the file and the options that start the node.",
+            "operate/maintenance.md#other-procedures",
+        ],
+    )
+    .seen_in(Source::Host),
+    Rule::new(
+        "replica-rejects-commands",
+        rejects_commands,
+        [
+            "A replica that cannot run a command of its primary lacks that write.",
+            "Give the replica the version and the commands of its primary, and let it copy the data again.",
+            "operate/replication.md#entries-that-a-node-cannot-apply",
+        ],
+    )
+    .seen_in(Source::Members)
+    .spoiling_replicas(),
+];
+
+fn no_persistence(case: &Case<'_>, found: &mut Found) {
+    for node in case.configured().filter(|node| !node.config.appendonly && node.config.save.is_empty()) {
+        let empties_replicas =
+            !node.member.is_tanist() && case.replicated().any(|other| std::ptr::eq(other, node));
+        let may_lose_all = case.needs.checks(Input::Use) && case.needs.max_loss == Loss::All;
+        let severity =
+            if empties_replicas && !may_lose_all { Critical } else { Warning.only_if(case.needs.is_store()) };
+        found.at(
+            &node.member,
+            severity,
+            "appendonly is no, and there are no save points",
+            Fix::set("appendonly", "yes"),
+        );
+    }
+}
+
+fn isolated_primary(case: &Case<'_>, found: &mut Found) {
+    let is_exposed = |node: &&Node| !node.config.quorum_commit && node.min_replicas() == 0;
+    let severity = Warning.only_if(case.needs.forbids_loss(Fault::HostCutOff, Loss::Unlimited));
+    for node in
+        case.replicated().filter(|node| case.is_replicated_group() && node.is_primary).filter(is_exposed)
+    {
+        let fix = match node.member.is_tanist() {
+            true if case.deployment.is_running => Fix::text(
+                "Send the primary `CONFIG SET quorum-commit yes`, and then every node `CONFIG REWRITE`.",
+            ),
+            true => Fix::set("quorum-commit", "yes"),
+            false => Fix::text(
+                "With two replicas or more, give every node `CONFIG SET min-replicas-to-write 1 min-replicas-max-lag 1`.",
+            ),
+        };
+        found.at(&node.member, severity, "it has neither quorum commit nor min-replicas-to-write", fix);
+    }
+}
+
+fn snapshots_only(case: &Case<'_>, found: &mut Found) {
+    for node in case.configured().filter(|node| !node.config.appendonly && !node.config.save.is_empty()) {
+        let (loss, needs) = (snapshot_loss(case, node), case.needs);
+        let is_too_much = needs.checks(Input::MaxLoss) && needs.is_store() && loss > needs.max_loss;
+        let evidence =
+            format!("appendonly is no, and with 'save {}' a snapshot can lack {loss}", node.setting("save"));
+        let severity = Warning.only_if(is_too_much || needs.forbids_loss(Fault::Power, loss));
+        found.at(&node.member, severity, evidence, Fix::set("appendonly", "yes"));
+    }
+}
+
+fn append_only_not_active(case: &Case<'_>, found: &mut Found) {
+    for (node, state) in case.running().filter(|(_, state)| state.info.text("aof_enabled") == "0") {
+        if state.host.as_ref().and_then(|host| host.file.as_ref()).is_some_and(|file| file.config.appendonly)
+        {
+            let severity = if node.member.is_tanist() { Warning } else { Critical };
+            found.at(
+                &node.member,
+                severity,
+                "its file has appendonly yes, but aof_enabled is 0",
+                Fix::set("appendonly", "yes"),
+            );
+        }
+    }
+}
+
+fn saving_fails(case: &Case<'_>, found: &mut Found) {
+    for (node, NodeState { info, .. }) in case.running() {
+        let fields = ["rdb_last_bgsave_status", "aof_last_write_status", "aof_last_bgrewrite_status"];
+        let is_used = |field: &&str| field.starts_with("rdb") || info.text("aof_enabled") == "1";
+        for field in fields.into_iter().filter(is_used).filter(|field| info.text(field) == "err") {
+            found.at(&node.member, Critical, format!("{field} is err"), Fix::Remedy);
+        }
+    }
+}
+
+fn weak_sync(case: &Case<'_>, found: &mut Found) {
+    for node in
+        case.configured().filter(|node| node.config.appendonly && node.config.appendfsync != AppendFsync::No)
+    {
+        if node.config.no_appendfsync_on_rewrite {
+            found.at(
+                &node.member,
+                Warning,
+                "no-appendfsync-on-rewrite is yes",
+                Fix::set("no-appendfsync-on-rewrite", "no"),
+            );
+        }
+        if let Some(delays @ 1..) = node.state.as_ref().map(|state| state.info.number("aof_delayed_fsync")) {
+            let evidence = format!("aof_delayed_fsync is {delays}: syncs have taken more than two seconds");
+            found.at(
+                &node.member,
+                Warning.only_if(delays >= 10),
+                evidence,
+                Fix::text("Use a faster disk, or one that the node does not share."),
+            );
+        }
+    }
+}
+
+fn store_evicts(case: &Case<'_>, found: &mut Found) {
+    for node in case.configured().filter(|node| node.evicts()) {
+        let content = match node.state.as_ref().and_then(|state| state.queue) {
+            Some(queue) => format!("it has the keys of {queue}"),
+            None if case.needs.is_store() => "it is a store".to_owned(),
+            None => continue,
+        };
+        let evidence = format!("maxmemory-policy is {}, and {content}", node.setting("maxmemory-policy"));
+        found.at(&node.member, Warning, evidence, Fix::set("maxmemory-policy", "noeviction"));
+    }
+}
+
+fn writable_replica(case: &Case<'_>, found: &mut Found) {
+    for node in case.replicated().filter(|node| !node.config.replica_read_only && !node.config.quorum_commit)
+    {
+        found.at(&node.member, Warning, "replica-read-only is no", Fix::set("replica-read-only", "yes"));
+    }
+}
+
+fn unsaved_settings(case: &Case<'_>, found: &mut Found) {
+    for (node, state) in case.running().filter(|(node, _)| !node.is_config_hidden) {
+        if state.info.text("config_file").is_empty() {
+            found.at(
+                &node.member,
+                Note,
+                "it has no configuration file",
+                Fix::text("Start it with a configuration file."),
+            );
+        }
+        let Some(file) = state.host.as_ref().and_then(|host| host.file.as_ref()) else { continue };
+        for name in SAVED {
+            let (saved, value) = (file.config.get(name).unwrap_or_default(), node.setting(name));
+            // Redis has another default.
+            let is_old_default =
+                name == "repl-backlog-size" && value == "1048576" && !file.seen.contains_key(name);
+            if saved == value || is_old_default || name == "appendonly" && saved == "yes" {
+                continue;
+            }
+            let (severity, evidence) = match file.seen.contains_key(name) {
+                true => (Warning, format!("{name} is '{value}', but '{saved}' in its file")),
+                false => (
+                    Note,
+                    format!(
+                        "{name} is '{value}', which is not in its file; it may be an option of its command line"
+                    ),
+                ),
+            };
+            found.at(&node.member, severity, evidence, Fix::Remedy);
+        }
+    }
+}
+
+/// Returns the major and the minor version of a running node.
+fn version(node: &Node) -> Option<Vec<u32>> {
+    let fields = ["tanist_version", "valkey_version", "redis_version"];
+    let text = fields.iter().find_map(|field| node.state.as_ref()?.info.0.get(*field))?;
+    text.split('.').take(2).map(|part| part.parse().ok()).collect()
+}
+
+fn rejects_commands(case: &Case<'_>, found: &mut Found) {
+    for (primary, replica) in case.pairs() {
+        let Some(NodeState { info, .. }) = &replica.state else { continue };
+        for field in ["unexpected_error_replies", "tanist_apply_failures"]
+            .into_iter()
+            .filter(|field| info.number(field) > 0)
+        {
+            found.at(&replica.member, Critical, format!("{field} is {}", info.number(field)), Fix::Remedy);
+        }
+        if primary.member.program == replica.member.program && version(replica) < version(primary) {
+            found.at(
+                &replica.member,
+                Warning,
+                "it runs an older version than its primary",
+                Fix::text("Upgrade it."),
+            );
+        }
+    }
+}

@@ -1,0 +1,169 @@
+//! The rules about memory, the kernel, and the habits of clients.
+
+use tanist_config::PercentOrBytes;
+
+use super::Severity::{Note, Warning};
+use super::{Fix, Found, Rule, Source};
+use crate::case::Case;
+use crate::deployment::{Node, NodeState};
+use crate::units::{Bytes, count};
+
+/// The share of a host's memory that the limits of its Tanist nodes may add up to.
+pub(crate) const MAX_HOST_SHARE: f64 = 0.75;
+/// The same for Redis and Valkey, whose fork can double their memory.
+const MAX_FORKING_SHARE: f64 = 0.5;
+/// An output buffer of this size shows a client that does not read its replies.
+const LARGE_OUTPUT: Bytes = Bytes(16 << 20);
+/// Calls of `KEYS` that are more than those of an operator.
+const MANY_KEYS_CALLS: u64 = 100;
+/// Cached scripts that are more than those of an application with fixed ones.
+const MANY_SCRIPTS: u64 = 400;
+
+pub(super) const RULES: &[Rule] = &[
+    Rule::new("memory-limit", memory_limit, [
+        "A node that outgrows its host or its container is killed. Redis and Valkey need room for a fork, too.",
+        "Set `maxmemory` to three quarters of the memory, or to half of it for Redis and Valkey.",
+        "operate/memory.md",
+    ]),
+    Rule::new("nothing-to-evict", nothing_to_evict, [
+        "A volatile policy evicts only keys that expire. Without those, a full node refuses writes.",
+        "Use an `allkeys` policy, or let the keys expire.",
+        "operate/memory.md",
+    ]).seen_in(Source::Members),
+    Rule::new("kernel-settings", kernel, [
+        "The fork of Redis and Valkey can fail without overcommit, and copies more with huge pages. Tanist does not fork.",
+        "Run `sysctl vm.overcommit_memory=1`, and set transparent huge pages to `madvise`.",
+        "operate/persistence.md#snapshots",
+    ]).seen_in(Source::Host),
+    Rule::new("clients-unlimited", clients, [
+        "Clients that use up the memory or the connections lock out all others, and cause evictions.",
+        "Limit the memory of clients, and close idle connections or raise `maxclients`.",
+        "operate/memory.md#what-the-limit-covers",
+    ]).seen_in(Source::Members),
+    Rule::new("blocking-habits", habits, [
+        "`KEYS` blocks the node, `MONITOR` slows it down, and generated scripts fill its memory.",
+        "Use `SCAN`, end `MONITOR`, and pass values to scripts as arguments.",
+        "operate/security.md#limit-what-clients-can-do",
+    ]).seen_in(Source::Members),
+];
+
+/// Returns the memory of a running node's host, or of its container if that is less.
+fn available(state: &NodeState) -> Option<Bytes> {
+    let of_host = Some(Bytes(state.info.number("total_system_memory"))).filter(|total| total.0 > 0);
+    of_host.into_iter().chain(state.host.as_ref().and_then(|host| host.memory_limit)).min()
+}
+
+fn memory_limit(case: &Case<'_>, found: &mut Found) {
+    for node in case.configured() {
+        let share = if node.member.is_tanist() { MAX_HOST_SHARE } else { MAX_FORKING_SHARE };
+        let (limit, memory) = (Bytes(node.config.maxmemory), node.state.as_ref().and_then(available));
+        let fix = memory.map_or(Fix::Remedy, |memory| {
+            Fix::set("maxmemory", Bytes((memory.0 as f64 * share) as u64 >> 20 << 20).directive())
+        });
+        let used = node.state.as_ref().map_or(0, |state| state.info.number("used_memory"));
+        // The kernel keeps some of a host's memory, so that a limit by its nominal size is slightly higher.
+        let exceeds = |amount: u64| memory.filter(|memory| amount as f64 > memory.0 as f64 * (share + 0.05));
+        if limit.0 == 0 {
+            found.at(&node.member, Warning.only_if(exceeds(used).is_some()), "maxmemory is not set", fix);
+        } else if let Some(memory) = exceeds(limit.0) {
+            // Tests and drills run a design for larger hosts with little data.
+            let severity = Warning
+                .only_if(case.spans_hosts() || limit <= memory || exceeds(used.saturating_mul(4)).is_some());
+            found.at(
+                &node.member,
+                severity,
+                format!("maxmemory is {limit}, and the node may use {memory}"),
+                fix,
+            );
+        }
+    }
+}
+
+fn nothing_to_evict(case: &Case<'_>, found: &mut Found) {
+    for (node, NodeState { info, .. }) in case.running().filter(|(node, _)| node.evicts() && node.is_primary)
+    {
+        let (policy, keys, expiring) =
+            (node.setting("maxmemory-policy"), info.total("keys"), info.total("expires"));
+        if policy.starts_with("volatile") && keys >= 100 && expiring < keys / 100 {
+            let evidence = format!(
+                "maxmemory-policy is {policy}, and {} of {} keys expire",
+                count(expiring),
+                count(keys)
+            );
+            found.at(&node.member, Warning, evidence, Fix::set("maxmemory-policy", "allkeys-lru"));
+        }
+    }
+}
+
+fn kernel(case: &Case<'_>, found: &mut Found) {
+    let forking = case.running().filter(|(node, _)| !node.member.is_tanist());
+    for (node, host) in forking.filter_map(|(node, state)| Some((node, state.host.as_ref()?))) {
+        if host.limits_commit {
+            found.at(
+                &node.member,
+                Warning,
+                "vm.overcommit_memory is not 1",
+                Fix::text("Run `sysctl vm.overcommit_memory=1`."),
+            );
+        }
+        if host.has_huge_pages && !node.config.disable_thp {
+            let fix = Fix::text("Run `echo madvise >/sys/kernel/mm/transparent_hugepage/enabled`.");
+            found.at(
+                &node.member,
+                Warning,
+                "transparent huge pages are always on, and disable-thp is no",
+                fix,
+            );
+        }
+    }
+}
+
+fn clients(case: &Case<'_>, found: &mut Found) {
+    for (Node { member, config, .. }, state) in case.running() {
+        let kinds = ["connected_clients", "connected_slaves", "cluster_connections"];
+        let connected = kinds.map(|field| state.info.number(field)).into_iter().fold(0, u64::saturating_add);
+        let limit = u64::from(config.maxclients);
+        let more = || Fix::set("maxclients", limit * 2);
+        if state.largest_output >= LARGE_OUTPUT && config.maxmemory_clients == PercentOrBytes::Bytes(0) {
+            let evidence = format!(
+                "a client has {} of unread replies, and maxmemory-clients is 0",
+                state.largest_output
+            );
+            found.at(
+                member,
+                Warning,
+                evidence,
+                Fix::set("maxmemory-clients", if config.maxmemory > 0 { "10%" } else { "1gb" }),
+            );
+        }
+        if connected >= limit - limit / 10 {
+            found.at(member, Warning, format!("{connected} of {limit} connections are in use"), more());
+        }
+        if let rejected @ 1.. = state.info.number("rejected_connections") {
+            found.at(member, Warning, format!("rejected_connections is {rejected}"), more());
+        }
+    }
+}
+
+fn habits(case: &Case<'_>, found: &mut Found) {
+    for (Node { member, .. }, state) in case.running() {
+        let calls = tanist_protocol::info::part(state.info.text("cmdstat_keys"), "calls")
+            .and_then(|calls| calls.parse().ok());
+        if let Some(calls @ MANY_KEYS_CALLS..) = calls {
+            found.at(
+                member,
+                Note,
+                format!("KEYS was called {} times", count(calls)),
+                Fix::text("Use `SCAN` in the application."),
+            );
+        }
+        if state.is_monitored {
+            let fix = Fix::text("Find its flag `O` in `CLIENT LIST`, and send `CLIENT KILL ID <id>`.");
+            found.at(member, Warning, "a client runs MONITOR", fix);
+        }
+        if let scripts @ MANY_SCRIPTS.. = state.info.number("number_of_cached_scripts") {
+            let fix = Fix::text("Pass values to scripts as arguments, and send `SCRIPT FLUSH`.");
+            found.at(member, Note, format!("{} scripts are cached", count(scripts)), fix);
+        }
+    }
+}

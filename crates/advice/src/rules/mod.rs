@@ -1,0 +1,225 @@
+//! The rules. Each finds one kind of mistake, and has the texts that explain it.
+
+mod cluster;
+mod loss;
+mod memory;
+mod replication;
+mod requirements;
+mod security;
+mod sentinels;
+mod successors;
+
+use serde::Serialize;
+
+use crate::case::Case;
+use crate::deployment::Member;
+use crate::requirements::Input;
+pub(crate) use memory::MAX_HOST_SHARE;
+
+/// The rules by topic, in the order of the manual.
+pub const TOPICS: [(&str, &[Rule]); 8] = [
+    ("Requirements", requirements::RULES),
+    ("Loss of data", loss::RULES),
+    ("Sentinels", sentinels::RULES),
+    ("The next primary", successors::RULES),
+    ("Replication", replication::RULES),
+    ("Memory and hosts", memory::RULES),
+    ("Security", security::RULES),
+    ("Clusters", cluster::RULES),
+];
+
+/// One kind of mistake.
+#[derive(Clone, Copy, Debug)]
+pub struct Rule {
+    /// Words with hyphens.
+    pub name: &'static str,
+    /// Why it matters.
+    pub reason: &'static str,
+    /// What helps in general. A finding has the command.
+    pub remedy: &'static str,
+    /// The section that explains it, relative to the directory of the manual.
+    pub manual: &'static str,
+    /// Where it can be seen.
+    pub source: Source,
+    /// The requirement that it checks.
+    pub(crate) input: Option<Input>,
+    /// Whether a replica with this mistake would not work as the primary.
+    pub(crate) spoils_replica: bool,
+    check: fn(&Case<'_>, &mut Found),
+}
+
+/// What a rule needs to see.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Source {
+    /// The directives, or the running members.
+    Files,
+    /// The running members.
+    Members,
+    /// The running members, from their own host.
+    Host,
+}
+
+/// How urgent a finding is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Severity {
+    /// A choice with a price, which may be intended.
+    Note,
+    /// A likely mistake.
+    Warning,
+    /// It misses a requirement, or loses data or the service in the next fault.
+    Critical,
+}
+
+/// A mistake that a rule has found.
+#[derive(Clone, Debug, Serialize)]
+pub struct Finding {
+    /// The name of the rule.
+    pub rule: &'static str,
+    #[allow(missing_docs)]
+    pub severity: Severity,
+    /// The members that have it; empty if it concerns the whole deployment.
+    pub members: Vec<String>,
+    /// What was seen.
+    pub evidence: String,
+    /// The command or the change that ends it.
+    pub fix: String,
+    /// See [`Rule::reason`].
+    pub reason: &'static str,
+    /// See [`Rule::manual`].
+    pub manual: &'static str,
+    /// The requirement that is missed, as options of the command line.
+    pub requirement: Option<String>,
+}
+
+/// What ends a finding.
+pub(crate) enum Fix {
+    /// A directive of the nodes, with its value.
+    Set(&'static str, String),
+    /// A setting of the sentinels for the group, with its value.
+    Watch(&'static str, String),
+    /// A sentence of its own.
+    Text(String),
+    /// The remedy of the rule.
+    Remedy,
+}
+
+/// The findings of one rule.
+pub(crate) struct Found {
+    rule: &'static Rule,
+    /// The name of the group if it runs, so that fixes are commands.
+    running: Option<String>,
+    all: Vec<Finding>,
+}
+
+impl Rule {
+    const fn new(
+        name: &'static str,
+        check: fn(&Case<'_>, &mut Found),
+        [reason, remedy, manual]: [&'static str; 3],
+    ) -> Rule {
+        Rule {
+            name,
+            reason,
+            remedy,
+            manual,
+            source: Source::Files,
+            input: None,
+            spoils_replica: false,
+            check,
+        }
+    }
+
+    const fn seen_in(self, source: Source) -> Rule {
+        Rule { source, ..self }
+    }
+
+    const fn of(self, input: Input) -> Rule {
+        Rule { input: Some(input), ..self }
+    }
+
+    const fn spoiling_replicas(self) -> Rule {
+        Rule { spoils_replica: true, ..self }
+    }
+
+    /// Returns all rules.
+    pub fn all() -> impl Iterator<Item = &'static Rule> {
+        TOPICS.iter().flat_map(|(_, rules)| *rules)
+    }
+
+    pub(crate) fn apply(&'static self, case: &Case<'_>) -> Vec<Finding> {
+        let running = case.deployment.is_running.then(|| case.deployment.name.clone());
+        let mut found = Found { rule: self, running, all: Vec::new() };
+        (self.check)(case, &mut found);
+        for finding in found.all.iter_mut().filter(|finding| finding.requirement.is_none()) {
+            finding.requirement = self.input.map(|input| case.needs.option(input));
+        }
+        found.all
+    }
+}
+
+impl Severity {
+    /// Returns this severity if the condition holds, and otherwise a note.
+    fn only_if(self, condition: bool) -> Severity {
+        if condition { self } else { Severity::Note }
+    }
+}
+
+impl Fix {
+    fn set(name: &'static str, value: impl ToString) -> Fix {
+        Fix::Set(name, value.to_string())
+    }
+
+    fn text(text: impl ToString) -> Fix {
+        Fix::Text(text.to_string())
+    }
+}
+
+impl Found {
+    /// Adds a finding about the whole deployment.
+    fn add(&mut self, severity: Severity, evidence: impl ToString, fix: Fix) -> &mut Finding {
+        let fix = match (fix, &self.running) {
+            (Fix::Set(name, value), Some(_)) => {
+                format!("Send `CONFIG SET {name} {}` and `CONFIG REWRITE`.", quoted(&value))
+            }
+            (Fix::Set(name, value), None) => {
+                format!("Set `{name} {}`.", if value.is_empty() { "\"\"" } else { &value })
+            }
+            (Fix::Watch(name, value), Some(group)) => {
+                format!("Send every sentinel `SENTINEL SET {} {name} {value}`.", quoted(group))
+            }
+            (Fix::Watch(name, value), None) => format!("Give every sentinel `{name} {value}` for the group."),
+            (Fix::Text(text), _) => text,
+            (Fix::Remedy, _) => self.rule.remedy.to_owned(),
+        };
+        let (Rule { name, reason, manual, .. }, evidence) = (*self.rule, evidence.to_string());
+        let is_same =
+            |other: &Finding| (other.severity, &other.evidence, &other.fix) == (severity, &evidence, &fix);
+        let at = self.all.iter().position(is_same).unwrap_or(self.all.len());
+        if at == self.all.len() {
+            self.all.push(Finding {
+                rule: name,
+                severity,
+                members: Vec::new(),
+                evidence,
+                fix,
+                reason,
+                manual,
+                requirement: None,
+            });
+        }
+        &mut self.all[at]
+    }
+
+    /// Adds a finding about a member. Members with the same evidence share one.
+    fn at(&mut self, member: &Member, severity: Severity, evidence: impl ToString, fix: Fix) {
+        let members = &mut self.add(severity, evidence, fix).members;
+        if members.last() != Some(&member.name) {
+            members.push(member.name.clone());
+        }
+    }
+}
+
+fn quoted(word: &str) -> String {
+    tanist_text::words::quote_if_needed(word.as_bytes())
+}

@@ -1,0 +1,136 @@
+//! The rules about the links between a primary and its replicas.
+
+use std::time::Duration;
+
+use super::Severity::Warning;
+use super::{Fix, Found, Rule, Source};
+use crate::case::Case;
+use crate::units::{Bytes, time};
+
+/// A backlog should bridge an interruption of this length.
+const MIN_BACKLOG_TIME: Duration = Duration::from_secs(10);
+/// Maximum difference between the clocks of a group's nodes, in milliseconds.
+const MAX_SKEW: i64 = 1000;
+
+pub(super) const RULES: &[Rule] = &[
+    Rule::new(
+        "short-backlog",
+        short_backlog,
+        [
+            "A replica that was away for longer than the backlog lasts copies all data again.",
+            "Give the backlog the writes of a minute.",
+            "operate/replication.md#size-the-backlog",
+        ],
+    ),
+    Rule::new(
+        "endless-resync",
+        endless_resync,
+        [
+            "If the writes during a full resync exceed the output limit of a replica, the resync fails and begins again.",
+            "Raise the limit of replicas above the writes of one resync.",
+            "operate/replication.md#slow-replicas",
+        ],
+    ),
+    Rule::new(
+        "idle-link-timeout",
+        idle_link,
+        [
+            "Without writes, only the pings of the primary keep a replica from timing out.",
+            "Keep `repl-timeout` well above `repl-ping-replica-period`.",
+            "operate/replication.md",
+        ],
+    ),
+    Rule::new(
+        "clocks-differ",
+        clocks,
+        [
+            "Keys expire by the clock of the primary, so a failover moves their expiry.",
+            "Synchronise the clocks of the hosts, for example with `timedatectl set-ntp true`.",
+            "operate/guarantees.md#what-a-read-can-return",
+        ],
+    )
+    .seen_in(Source::Members)
+    .spoiling_replicas(),
+];
+
+fn short_backlog(case: &Case<'_>, found: &mut Found) {
+    for node in case.replicated().filter(|node| node.is_primary) {
+        let (rate, size) = (case.log_rate(node), Bytes(node.config.repl_backlog_size));
+        if size.0 < rate.0.saturating_mul(MIN_BACKLOG_TIME.as_secs()) {
+            let lasts = Duration::from_secs_f64(size.0 as f64 / rate.0 as f64);
+            let evidence =
+                format!("the backlog of {size} has the writes of {}, at {rate} per second", time(lasts));
+            found.at(
+                &node.member,
+                Warning,
+                evidence,
+                Fix::set("repl-backlog-size", rate.times(60.0).directive()),
+            );
+        }
+    }
+}
+
+fn endless_resync(case: &Case<'_>, found: &mut Found) {
+    for node in case.replicated().filter(|node| node.is_primary) {
+        let (config, duration) = (&node.config, case.load_time(node));
+        let (writes, limits) = (
+            Bytes((case.log_rate(node).0 as f64 * duration.as_secs_f64()) as u64),
+            config.client_output_buffer_limit.replica,
+        );
+        let soft = if duration.as_secs() > limits.soft_seconds { limits.soft } else { 0 };
+        // A limit below the backlog has no effect.
+        let limit = [limits.hard, soft]
+            .into_iter()
+            .filter(|limit| *limit > 0)
+            .min()
+            .map(|limit| Bytes(limit.max(config.repl_backlog_size)));
+        if let Some(limit) = limit.filter(|limit| writes > *limit) {
+            let evidence = format!(
+                "a resync takes about {}, in which {writes} are written; the limit is {limit}",
+                time(duration)
+            );
+            let fix = Fix::set(
+                "client-output-buffer-limit",
+                format!("replica {} 0 0", writes.times(2.0).directive()),
+            );
+            found.at(&node.member, Warning, evidence, fix);
+        }
+    }
+}
+
+fn idle_link(case: &Case<'_>, found: &mut Found) {
+    for shard in case.shards.iter().filter(|shard| shard.len() > 1) {
+        let known = || shard.iter().filter(|node| node.member.is_up() && !node.is_config_hidden);
+        let period = known().map(|node| node.config.repl_ping_replica_period).max().unwrap_or(0);
+        for node in known().filter(|node| node.config.repl_timeout <= period) {
+            let evidence = format!(
+                "repl-timeout is {}, and repl-ping-replica-period is {period}",
+                node.config.repl_timeout
+            );
+            found.at(
+                &node.member,
+                Warning,
+                evidence,
+                Fix::set("repl-timeout", (u64::from(period) * 3).max(60)),
+            );
+        }
+    }
+}
+
+fn clocks(case: &Case<'_>, found: &mut Found) {
+    for (primary, replica) in case.pairs() {
+        let [Some(there), Some(here)] = [primary, replica].map(|node| node.state.as_ref()?.clock_offset)
+        else {
+            continue;
+        };
+        let (skew, direction) =
+            (here.0.saturating_sub(there.1), "ahead of").max((there.0.saturating_sub(here.1), "behind"));
+        if skew > MAX_SKEW {
+            let evidence = format!(
+                "its clock is {} {direction} that of its primary",
+                time(Duration::from_millis(skew.unsigned_abs()))
+            );
+            found.at(&replica.member, Warning, evidence, Fix::Remedy);
+        }
+    }
+}

@@ -1,0 +1,105 @@
+//! The rules about passwords and encryption.
+
+use std::time::Duration;
+
+use super::Severity::{Critical, Warning};
+use super::{Fix, Found, Rule};
+use crate::case::Case;
+use crate::deployment::{Node, lacks_password, listens_widely};
+use crate::units::time;
+
+/// A certificate should be renewed this long before it expires.
+const RENEWAL: Duration = Duration::from_secs(14 * 86_400);
+
+pub(super) const RULES: &[Rule] = &[
+    Rule::new(
+        "open-to-the-network",
+        open,
+        [
+            "Any program that reaches the port can read and delete all data, or replace the primary.",
+            "Set a password on the nodes and the sentinels.",
+            "operate/security.md#passwords-and-users",
+        ],
+    ),
+    Rule::new(
+        "partial-tls",
+        partial_tls,
+        [
+            "Data and passwords still cross the network unencrypted, or will stop crossing it when a certificate expires.",
+            "Close the plain port, encrypt replication, and renew certificates in time.",
+            "operate/security.md#encrypt-a-running-group",
+        ],
+    ),
+];
+
+/// Whether the user `default` of a node needs no password.
+fn admits_anybody(node: &Node) -> bool {
+    let is_open =
+        |line: &String| line.starts_with("user default on ") && line.split(' ').any(|rule| rule == "nopass");
+    let users = node.state.as_ref().and_then(|state| state.users.as_ref());
+    users.map_or_else(|| lacks_password(&node.config), |users| users.iter().any(is_open))
+}
+
+fn open(case: &Case<'_>, found: &mut Found) {
+    let needs_certificate = |node: &Node| node.config.port == 0 && node.setting("tls-auth-clients") == "yes";
+    for node in case.configured().filter(|node| !node.config.protected_mode && listens_widely(&node.config)) {
+        if admits_anybody(node) && !needs_certificate(node) {
+            let evidence = format!(
+                "protected-mode is no, bind is '{}', and the user default has no password",
+                node.setting("bind")
+            );
+            let fix = Fix::text(
+                "Send every node `CONFIG SET masterauth PASSWORD requirepass PASSWORD`, and give the password to the sentinels and clients.",
+            );
+            found.at(&node.member, Critical, evidence, fix);
+        }
+    }
+    for sentinel in case.sentinels().filter(|sentinel| sentinel.is_open) {
+        let fix = Fix::text("Give all sentinels the same `requirepass`.");
+        found.at(
+            &sentinel.member,
+            Warning,
+            "it listens to other hosts, and the user default has no password",
+            fix,
+        );
+    }
+}
+
+fn partial_tls(case: &Case<'_>, found: &mut Found) {
+    let has_replicas = case.shards.iter().any(|shard| shard.len() > 1);
+    for node in case.configured().filter(|node| node.config.tls_port != 0) {
+        if node.config.port != 0 {
+            found.at(
+                &node.member,
+                Warning,
+                "tls-port is set, but the plain port is open too",
+                Fix::set("port", 0),
+            );
+        }
+        if has_replicas && !node.config.tls_replication {
+            found.at(
+                &node.member,
+                Warning,
+                "tls-port is set, but tls-replication is no",
+                Fix::set("tls-replication", "yes"),
+            );
+        }
+        let left = node
+            .state
+            .as_ref()
+            .and_then(|state| state.info.text("tls_server_cert_expires_in_seconds").parse::<i64>().ok());
+        let (severity, evidence) = match left
+            .map(|seconds| Duration::from_secs(seconds.max(0).unsigned_abs()))
+        {
+            Some(Duration::ZERO) => (Critical, "its certificate has expired".to_owned()),
+            Some(left) if left < RENEWAL => (Warning, format!("its certificate expires in {}", time(left))),
+            _ => continue,
+        };
+        found.at(
+            &node.member,
+            severity,
+            evidence,
+            Fix::text("Renew the certificate, and set `tls-cert-file` again with `CONFIG SET`."),
+        );
+    }
+}

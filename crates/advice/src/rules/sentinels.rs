@@ -1,0 +1,325 @@
+//! The rules about the sentinels of a group, and about the detection of failures.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use tanist_topology::majority;
+
+use super::Severity::{Critical, Note, Warning};
+use super::{Fix, Found, Rule, Source, quoted};
+use crate::case::Case;
+use crate::deployment::{Listed, Member, Node, Sentinel, Watch, host_name, is_loopback};
+use crate::faults::FAILOVER;
+use crate::outcome::Fault;
+use crate::requirements::Input;
+use crate::units::{counted, time};
+
+/// A detection that takes this long is worth a note, even without a requirement.
+const SLOW_DETECTION: Duration = Duration::from_secs(15);
+
+pub(super) const RULES: &[Rule] = &[
+    Rule::new("too-few-sentinels", too_few, [
+        "A failover needs a majority of the sentinels, and of one or two none remains when a host fails.",
+        "Run three sentinels on three hosts; `tanist join` adds a host.",
+        "operate/maintenance.md#add-a-host",
+    ]),
+    Rule::new("quorum-out-of-reach", quorum, [
+        "A failover needs both the quorum and a majority of all known sentinels. A low quorum does not lower the majority.",
+        "Start the sentinels that are down, and set the quorum to their majority.",
+        "operate/failover.md#automatic-failover",
+    ]),
+    Rule::new("single-point-of-failure", single_point, [
+        "The loss of one host or zone takes all copies of the data, or the majority that would replace the primary.",
+        "Spread the nodes and the sentinels over three hosts or zones.",
+        "start/three-hosts.md",
+    ]),
+    Rule::new("departed-sentinel", departed, [
+        "A sentinel that is gone still counts for the majority.",
+        "Start it, or remove it.",
+        "operate/maintenance.md#remove-a-host",
+    ]).seen_in(Source::Members),
+    Rule::new("copied-sentinel", copied, [
+        "Sentinels with the same id count as one, and keep replacing each other.",
+        "Stop all but one of them, delete the line `sentinel myid` from their files, and start them again.",
+        "reference/sentinel.md#the-configuration-file",
+    ]),
+    Rule::new("sentinels-disagree", disagree, [
+        "`SENTINEL SET` changes only one sentinel, so the next failover depends on which of them leads it.",
+        "Give all sentinels the same settings.",
+        "reference/sentinel.md#settings",
+    ]),
+    Rule::new("sentinel-cannot-save", cannot_save, [
+        "A sentinel stores its votes and the current primary by replacing its file.",
+        "Put the file into a directory that the sentinel may write. In a container, mount the directory and not the file.",
+        "reference/sentinel.md#a-file-that-cannot-be-written",
+    ]).seen_in(Source::Host),
+    Rule::new("sentinel-cannot-log-in", cannot_log_in, [
+        "A sentinel takes a member that refuses it for down, and cannot promote it or get its vote.",
+        "Give the sentinels the passwords of the nodes and of each other, and check the network between them.",
+        "operate/security.md#passwords-and-users",
+    ]).spoiling_replicas(),
+    Rule::new("unreachable-address", unreachable, [
+        "Clients and sentinels connect to the address that a member announces, which is wrong behind NAT or a port mapping.",
+        "Set `replica-announce-ip` and `replica-announce-port`, or `sentinel announce-ip`, to an address that all hosts reach.",
+        "operate/security.md#ports",
+    ]).seen_in(Source::Members).spoiling_replicas(),
+    Rule::new("detection-time", detection, [
+        "A long timeout is downtime in every failure, and a short one takes a slow command for a failure.",
+        "Choose a timeout above the slowest command, and let heartbeats detect lost hosts.",
+        "operate/failover.md#detection",
+    ]),
+];
+
+fn too_few(case: &Case<'_>, found: &mut Found) {
+    let count = case.deployment.sentinels.len();
+    if case.is_replicated_group() && count < 3 {
+        found.add(Warning, format!("the group has {}", counted(count, "sentinel")), Fix::Remedy);
+    }
+}
+
+fn quorum(case: &Case<'_>, found: &mut Found) {
+    let (all, running) = (case.deployment.sentinels.len(), case.sentinels().count());
+    if case.is_replicated_group() && all > 0 && running < majority(all) {
+        found.add(Critical, format!("{running} of {all} sentinels reply, which is no majority"), Fix::Remedy);
+    }
+    for Sentinel { member, watch, .. } in
+        case.sentinels().filter(|sentinel| sentinel.watch.quorum > majority(all))
+    {
+        if watch.quorum >= running {
+            let evidence = format!("the quorum is {}, and {running} sentinels are there", watch.quorum);
+            let severity = if watch.quorum > running { Critical } else { Warning };
+            found.at(member, severity, evidence, Fix::Watch("quorum", majority(all).to_string()));
+        }
+    }
+}
+
+fn single_point(case: &Case<'_>, found: &mut Found) {
+    let zones: BTreeSet<&str> = case.deployment.members().map(|member| member.zone.as_str()).collect();
+    let is_required = |fault| case.needs.checks(Input::Survive) && case.needs.faults.contains(&fault);
+    let is_intended = case.needs.checks(Input::Survive) && !is_required(Fault::Host);
+    if !case.is_replicated_group() {
+        return;
+    } else if !case.spans_hosts() {
+        found.add(Warning.only_if(is_required(Fault::Host)), "all members are on one host", Fix::Remedy);
+        return;
+    }
+    let sentinels = &case.deployment.sentinels;
+    let places = [
+        (Fault::Host, Warning.only_if(!is_intended)),
+        (Fault::Zone, Warning.only_if(is_required(Fault::Zone))),
+    ];
+    for (fault, severity) in places.into_iter().filter(|(fault, _)| *fault == Fault::Host || zones.len() > 1)
+    {
+        for victim in case.deployment.members() {
+            let place = if fault == Fault::Host {
+                host_name(&victim.host)
+            } else {
+                format!("zone '{}'", victim.zone)
+            };
+            let there = sentinels.iter().filter(|sentinel| fault.hits(victim, &sentinel.member)).count();
+            if case.deployment.nodes.iter().all(|node| fault.hits(victim, &node.member)) {
+                found.add(severity, format!("{place} has all nodes"), Fix::Remedy);
+            } else if sentinels.len() >= 3 && sentinels.len() - there < majority(sentinels.len()) {
+                found.add(
+                    severity,
+                    format!("{place} has {there} of {} sentinels", sentinels.len()),
+                    Fix::Remedy,
+                );
+            }
+        }
+    }
+}
+
+/// Returns the sentinels that list a member, and whether each of them cannot use it.
+fn views<'a>(case: &Case<'a>, member: &'a Member) -> impl Iterator<Item = (&'a Sentinel, bool)> {
+    case.sentinels().filter_map(|sentinel| {
+        let listed: &Listed =
+            sentinel.state.as_ref()?.listed.iter().find(|listed| listed.name == member.name)?;
+        Some((sentinel, listed.is_unusable))
+    })
+}
+
+fn departed(case: &Case<'_>, found: &mut Found) {
+    for member in
+        case.deployment.sentinels.iter().map(|sentinel| &sentinel.member).filter(|member| !member.is_up())
+    {
+        if views(case, member).any(|(_, is_unusable)| is_unusable) {
+            let fix = match case.sentinels().all(|sentinel| sentinel.member.is_tanist()) {
+                true => format!("Start it, or run `tanist leave {}`.", member.name),
+                false => format!(
+                    "Start it, or send one sentinel after the other `SENTINEL RESET {}`.",
+                    quoted(&case.deployment.name)
+                ),
+            };
+            found.at(
+                member,
+                Warning,
+                "it does not reply, and the other sentinels still list it",
+                Fix::Text(fix),
+            );
+        }
+    }
+}
+
+fn copied(case: &Case<'_>, found: &mut Found) {
+    for sentinel in case.sentinels().filter(|sentinel| !sentinel.id.is_empty()) {
+        if case.sentinels().filter(|other| other.id == sentinel.id).count() > 1 {
+            found.at(
+                &sentinel.member,
+                Critical,
+                format!("they have the same id, {}", sentinel.id),
+                Fix::Remedy,
+            );
+        }
+    }
+}
+
+fn disagree(case: &Case<'_>, found: &mut Found) {
+    type Setting = (&'static str, fn(&Watch) -> String);
+    let settings: [Setting; 4] = [
+        ("the primary", |watch| watch.primary.clone()),
+        ("quorum", |watch| watch.quorum.to_string()),
+        ("down-after-milliseconds", |watch| watch.down_after.as_millis().to_string()),
+        ("silent-after-milliseconds", |watch| watch.silent_after.as_millis().to_string()),
+    ];
+    // Files may name the same primary differently, or any node.
+    for (name, value) in settings.into_iter().skip(usize::from(!case.deployment.is_running)) {
+        let compared =
+            || case.sentinels().filter(|sentinel| sentinel.member.is_tanist() || !name.starts_with("silent"));
+        let values: Vec<String> = compared().map(|sentinel| value(&sentinel.watch)).collect();
+        let Some(usual) = values.iter().max_by_key(|one| values.iter().filter(|other| other == one).count())
+        else {
+            continue;
+        };
+        for (sentinel, own) in compared().zip(&values).filter(|(_, own)| *own != usual) {
+            let (severity, fix) = match name {
+                "the primary" => (
+                    Critical,
+                    Fix::text("If no failover is running, restore the network between the sentinels."),
+                ),
+                _ => (Warning, Fix::Watch(name, usual.clone())),
+            };
+            found.at(&sentinel.member, severity, format!("{name} is {own} here, but {usual} on others"), fix);
+        }
+    }
+}
+
+fn cannot_save(case: &Case<'_>, found: &mut Found) {
+    for sentinel in case.sentinels() {
+        if let Some(problem) = sentinel.state.as_ref().and_then(|state| state.file_problem.as_ref()) {
+            found.at(&sentinel.member, Warning, problem, Fix::Remedy);
+        }
+    }
+}
+
+fn cannot_log_in(case: &Case<'_>, found: &mut Found) {
+    let password = || Fix::Watch("auth-pass", "PASSWORD".to_owned());
+    for sentinel in case.sentinels().filter(|sentinel| sentinel.has_node_password == Some(false)) {
+        if case.configured().any(|node| !node.config.requirepass.is_empty()) {
+            found.at(
+                &sentinel.member,
+                Critical,
+                "the nodes have a password, but it has no auth-pass",
+                password(),
+            );
+        }
+    }
+    let nodes = case.deployment.nodes.iter().map(|node| (&node.member, false));
+    let all = nodes.chain(case.sentinels().map(|sentinel| (&sentinel.member, true)));
+    for (member, is_sentinel) in all.filter(|(member, _)| member.is_up()) {
+        let refused = views(case, member).filter(|(_, is_unusable)| *is_unusable);
+        let names: Vec<&str> = refused.map(|(sentinel, _)| sentinel.member.name.as_str()).collect();
+        if !names.is_empty() {
+            let evidence = format!("it replies, but is down or disconnected for {}", names.join(", "));
+            let fix = match is_sentinel {
+                true => Fix::text("Send those sentinels `SENTINEL CONFIG SET sentinel-pass PASSWORD`."),
+                false => password(),
+            };
+            found.at(member, Critical, evidence, fix);
+        }
+    }
+}
+
+/// Whether a node does not reply at its address, although its primary has it as a connected replica.
+pub(super) fn is_hidden(case: &Case<'_>, node: &Node) -> bool {
+    let is_connected =
+        || case.running().any(|(_, state)| state.info.replicas().any(|name| name == node.member.name));
+    !node.member.is_up() && is_connected()
+}
+
+fn unreachable(case: &Case<'_>, found: &mut Found) {
+    let has_other_hosts =
+        case.deployment.members().any(|member| member.is_up() && !is_loopback(&member.host));
+    for node in case.deployment.nodes.iter().filter(|_| case.deployment.is_running) {
+        if is_hidden(case, node) {
+            let why = node.member.failure.as_deref().unwrap_or_default();
+            found.at(
+                &node.member,
+                Critical,
+                format!("it is connected to its primary, but this address fails: {why}"),
+                Fix::Remedy,
+            );
+        } else if has_other_hosts
+            && is_loopback(&node.member.host)
+            && views(case, &node.member).next().is_some()
+        {
+            found.at(
+                &node.member,
+                Critical,
+                "the sentinels send clients on other hosts to this loopback address",
+                Fix::Remedy,
+            );
+        }
+    }
+}
+
+fn detection(case: &Case<'_>, found: &mut Found) {
+    let slowest = case.running().map(|(_, state)| state.slowest_command).max().unwrap_or_default();
+    let of_sentinels = case
+        .sentinels()
+        .map(|sentinel| (&sentinel.member, sentinel.watch.down_after, sentinel.watch.silent_after));
+    let of_nodes = case.replicated().filter(|_| case.deployment.is_cluster).map(|node| {
+        let times = [node.config.cluster_node_timeout, node.config.cluster_silent_after.into()]
+            .map(Duration::from_millis);
+        (&node.member, times[0], times[1])
+    });
+    let [timeout_name, heartbeat_name] = match case.deployment.is_cluster {
+        true => ["cluster-node-timeout", "cluster-silent-after"],
+        false => ["down-after-milliseconds", "silent-after-milliseconds"],
+    };
+    let fix = |name, time: Duration| match case.deployment.is_cluster {
+        true => Fix::set(name, time.as_millis()),
+        false => Fix::Watch(name, time.as_millis().to_string()),
+    };
+    let budget = case.needs.checks(Input::MaxDowntime).then_some(case.needs.max_downtime);
+    let budget = budget.filter(|_| case.needs.faults.contains(&Fault::Host));
+    for (member, timeout, silence) in of_sentinels.filter(|_| case.is_replicated_group()).chain(of_nodes) {
+        let (name, needed) =
+            if silence.is_zero() { (timeout_name, timeout) } else { (heartbeat_name, silence) };
+        let is_too_long = budget.is_some_and(|budget| needed.saturating_add(FAILOVER) > budget);
+        if is_too_long || needed >= SLOW_DETECTION {
+            let fix = match member.is_tanist() {
+                true => fix(heartbeat_name, Duration::from_millis(300)),
+                false => fix(
+                    name,
+                    budget.map_or(Duration::from_secs(5), |budget| (budget / 2).max(Duration::from_secs(1))),
+                ),
+            };
+            let evidence = format!("a lost host is noticed only after {name}, {}", time(needed));
+            found.at(member, if is_too_long { Warning } else { Note }, evidence, fix);
+        }
+        if slowest > timeout / 2 {
+            let evidence = format!(
+                "{timeout_name} is {}, and SLOWLOG has a command of {}",
+                time(timeout),
+                time(slowest)
+            );
+            found.at(
+                member,
+                Warning,
+                evidence,
+                fix(timeout_name, Duration::from_secs(slowest.as_secs().saturating_add(1).saturating_mul(3))),
+            );
+        }
+    }
+}

@@ -1,0 +1,201 @@
+//! Writes designs and reports for a terminal.
+
+use std::fmt::Write as _;
+
+use crate::design::{Conflict, Decision, Design, Host};
+use crate::faults::Prediction;
+use crate::report::Report;
+use crate::requirements::{Input, Requirements};
+use crate::rules::{Finding, Severity};
+use crate::units::counted;
+
+/// Maximum length of a line of prose.
+const WIDTH: usize = 100;
+/// Number of members that a finding names.
+const NAMED_MEMBERS: usize = 6;
+
+/// Returns rows as aligned columns.
+#[must_use]
+pub fn table<const N: usize>(rows: &[[String; N]]) -> String {
+    let width = |column: usize| rows.iter().map(|row| row[column].chars().count()).max().unwrap_or(0);
+    let widths: [usize; N] = std::array::from_fn(width);
+    let line = |row: &[String; N]| {
+        let cells: String =
+            row.iter().zip(widths).map(|(cell, width)| format!("  {:width$}", printable(cell))).collect();
+        cells.trim_end().to_owned() + "\n"
+    };
+    rows.iter().map(line).collect()
+}
+
+/// Returns a paragraph after a label. Its other lines are indented as far as the label reaches.
+#[must_use]
+pub fn paragraph(label: &str, text: &str) -> String {
+    let indent = label.chars().count();
+    let (mut all, mut length, mut is_code) = (label.to_owned(), indent, false);
+    for word in printable(text).split(' ') {
+        // A command stays on one line, so that it can be copied.
+        if length > indent && length + word.chars().count() >= WIDTH && !is_code {
+            _ = write!(all, "\n{:indent$}", "");
+            length = indent;
+        } else if length > indent {
+            all.push(' ');
+            length += 1;
+        }
+        all += word;
+        length += word.chars().count();
+        is_code ^= word.matches('`').count() % 2 == 1;
+    }
+    all + "\n"
+}
+
+/// Names and errors come from servers and files, and must not control the terminal.
+fn printable(text: &str) -> String {
+    text.replace(char::is_control, "\u{fffd}")
+}
+
+/// Returns the requirements that are checked, with a mark on the defaults.
+#[must_use]
+pub fn requirements(needs: &Requirements) -> String {
+    let list = |is_given: bool| {
+        let inputs = Input::all().filter(|input| needs.checks(*input) && needs.is_given(*input) == is_given);
+        inputs
+            .map(|input| format!("{} {}", input.name(), needs.text(input)).replace(' ', "\u{a0}"))
+            .collect::<Vec<_>>()
+            .join(", ")
+    };
+    let lines = [("Required:   ", list(true)), ("By default: ", list(false))];
+    let text: String = lines
+        .iter()
+        .filter(|(_, list)| !list.is_empty())
+        .map(|(label, list)| paragraph(label, list))
+        .collect();
+    text.replace('\u{a0}', " ")
+}
+
+impl Conflict {
+    /// Returns the refusal.
+    #[must_use]
+    pub fn text(&self) -> String {
+        paragraph("", &format!("These requirements conflict: {}", self.requirements.join(", ")))
+            + &paragraph("", &self.reason)
+    }
+}
+
+impl Design {
+    /// Returns the hosts, the choices with their reasons, and what each fault does.
+    #[must_use]
+    pub fn text(&self) -> String {
+        let host = |Host { name, zone, members }: &Host| {
+            let member = |placed: &crate::design::Placed| match placed.shard {
+                Some(shard) => format!("{} {shard}", placed.role),
+                None => placed.role.to_owned(),
+            };
+            let zone = if zone.is_empty() { String::new() } else { format!(" in zone {zone}") };
+            [format!("{name}{zone}"), members.iter().map(member).collect::<Vec<_>>().join(", ")]
+        };
+        let mut text = format!(
+            "Design: {}\n{}",
+            self.report.summary,
+            table(&self.hosts.iter().map(host).collect::<Vec<_>>())
+        );
+        text += "\nChoices\n";
+        for Decision { topic, choice, forced_by, alternative, gives_up } in &self.decisions {
+            text += &paragraph(&format!("  {topic:13}"), choice);
+            let detail = |label: &str, text: &str| paragraph(&format!("{:15}{label}", ""), text);
+            text.extend(forced_by.iter().map(|requirement| detail("forced by: ", requirement)));
+            text.extend(
+                alternative
+                    .iter()
+                    .zip(gives_up)
+                    .map(|(cheaper, price)| detail("cheaper:   ", &format!("{cheaper}. Then: {price}."))),
+            );
+        }
+        text + "\n"
+            + &faults(&self.report.faults)
+            + "\n"
+            + &paragraph("", &self.capacity.text)
+            + &findings(&self.report.findings, Severity::Warning)
+    }
+}
+
+impl Report {
+    /// Returns what each fault does, whether the replicas would work, the findings, and what was not checked.
+    #[must_use]
+    pub fn text(&self) -> String {
+        let mut text = format!("This is {}.\n\n{}", self.summary, faults(&self.faults));
+        let (able, unable): (Vec<_>, Vec<_>) =
+            self.replicas.iter().partition(|replica| replica.obstacles.is_empty());
+        if !self.replicas.is_empty() {
+            _ = writeln!(
+                text,
+                "\n{} of {} would work as the primary.",
+                able.len(),
+                counted(self.replicas.len(), "replica")
+            );
+            text += &table(
+                &unable
+                    .iter()
+                    .map(|replica| {
+                        [replica.name.clone(), format!("would not: {}", replica.obstacles.join(", "))]
+                    })
+                    .collect::<Vec<_>>(),
+            );
+        }
+        text += &findings(&self.findings, Severity::Note);
+        if !self.unchecked.is_empty() {
+            text += "\nNot checked\n";
+            text.extend(self.unchecked.iter().map(|gap| paragraph("  - ", gap)));
+        }
+        text
+    }
+}
+
+fn faults(predictions: &[Prediction]) -> String {
+    let has_requirements = predictions.iter().any(|seen| seen.is_required);
+    let row = |seen: &Prediction| {
+        let verdict = match (seen.is_missed, seen.is_required) {
+            (true, _) => "MISSED",
+            (_, true) => "met",
+            _ if has_requirements => "not required",
+            _ => "",
+        };
+        [seen.description.clone(), seen.loss.to_string(), seen.downtime.to_string(), verdict.to_owned()]
+    };
+    let head = ["fault", "worst loss", "worst downtime", ""].map(str::to_owned);
+    "Faults\n".to_owned() + &table(&[head].into_iter().chain(predictions.iter().map(row)).collect::<Vec<_>>())
+}
+
+fn findings(all: &[Finding], least: Severity) -> String {
+    let one = |finding: &Finding| {
+        let severity = format!("{:?}", finding.severity).to_lowercase();
+        let mut members = finding.members.iter().take(NAMED_MEMBERS).cloned().collect::<Vec<_>>().join(", ");
+        if let more @ 1.. = finding.members.len().saturating_sub(NAMED_MEMBERS) {
+            _ = write!(members, " and {more} more");
+        }
+        let parts = [
+            ("missed:   ", finding.requirement.clone().unwrap_or_default()),
+            ("on:       ", members),
+            ("evidence: ", format!("{}.", finding.evidence.trim_end_matches('.'))),
+            ("why:      ", finding.reason.to_owned()),
+            ("fix:      ", finding.fix.clone()),
+            ("manual:   ", format!("docs/{}", finding.manual)),
+        ];
+        let lines = parts
+            .iter()
+            .filter(|(_, text)| !text.is_empty())
+            .map(|(label, text)| paragraph(&format!("  {label}"), text));
+        format!("\n{severity}: {}\n{}", finding.rule, lines.collect::<String>())
+    };
+    all.iter().filter(|finding| finding.severity >= least).map(one).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn paragraph_keeps_commands_whole_and_drops_control_characters() {
+        let text = paragraph("- ", &format!("{} `a b c d e f` \u{1b}[2J", "x".repeat(92)));
+        assert_eq!(text, format!("- {} `a b c d e f`\n  \u{fffd}[2J\n", "x".repeat(92)));
+    }
+}

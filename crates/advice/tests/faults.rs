@@ -1,0 +1,135 @@
+//! The predictions agree with the guarantees in the manual, and files are read as their servers read them.
+
+use proptest::prelude::*;
+use tanist_advice::deployment::{MemberFile, Program};
+use tanist_advice::{Capacity, Deployment, Fault, Input, Report, Requirements, examine};
+use tanist_topology::Topology;
+
+/// Returns the deployment of a topology file whose lines are separated by `; `. `abc` stands for three nodes.
+fn topology(lines: &str) -> Deployment {
+    let text =
+        lines.replace("abc", "node a; node b; node c").replace("; ", "\n").replace('+', "node-directive ");
+    Deployment::of_topology(&Topology::parse(text.as_bytes(), "t").unwrap()).unwrap()
+}
+
+fn files(texts: &[&str]) -> Result<Deployment, String> {
+    let parse = |(number, text): (usize, &&str)| {
+        MemberFile::parse(&format!("f{number}"), text.replace("; ", "\n").as_bytes(), &mut |_| Ok(Vec::new()))
+    };
+    Deployment::of_files(
+        &texts.iter().enumerate().map(parse).collect::<Result<Vec<_>, _>>()?,
+        Program::Redis,
+        None,
+    )
+}
+
+fn report(deployment: &Deployment) -> Report {
+    let mut needs = Requirements::default();
+    needs.set(Input::Survive, "zone,power").unwrap();
+    examine(deployment, &needs.without_load(), &Capacity::estimate(&needs))
+}
+
+fn outcome(deployment: &Deployment, fault: Fault) -> String {
+    let seen = report(deployment).faults.into_iter().find(|seen| seen.fault == fault).unwrap();
+    format!("{}, {}", seen.loss, seen.downtime)
+}
+
+#[test]
+fn worst_case_follows_from_the_settings_and_the_placement() {
+    const TWO: &str = "node a; node b; sentinel a; sentinel b; sentinel c; quorum-commit yes";
+    const SIX: &str = "shards 3; abc; node b 1; node c 1; node a 1";
+    for (lines, fault, expected) in [
+        ("abc", Fault::Process, "1 s of writes, 250 ms"),
+        ("abc", Fault::HostCutOff, "writes without limit, 550 ms"),
+        (
+            "abc; +min-replicas-to-write 1; +min-replicas-max-lag 1",
+            Fault::HostCutOff,
+            "3 s of writes, 550 ms",
+        ),
+        ("abc; +min-replicas-to-write 2", Fault::Host, "1 s of writes, until repaired"),
+        ("abc; sentinel-directive down-after-milliseconds 5000", Fault::Host, "1 s of writes, 6.25 s"),
+        ("abc; +appendonly yes; +appendfsync always", Fault::Power, "1 s of writes, 7.01 s"),
+        ("abc; +save \"\"", Fault::Power, "all data, 7.01 s"),
+        ("abc; quorum-commit yes", Fault::HostCutOff, "nothing, 550 ms"),
+        ("abc; quorum-commit yes; +quorum-commit-lease 400", Fault::Process, "nothing, 650 ms"),
+        ("abc; quorum-commit yes; +appendonly yes", Fault::Power, "nothing, 7.01 s"),
+        (
+            "abc; quorum-commit yes; +appendonly yes; +appendfsync everysec",
+            Fault::Power,
+            "4 s of writes, until repaired",
+        ),
+        ("abc; quorum-commit yes", Fault::Zone, "all data, until repaired"),
+        (TWO, Fault::Host, "nothing, 2.75 s"),
+        ("node a; node b; quorum-commit yes", Fault::Host, "nothing, until repaired"),
+        (
+            "node a 1; node a 2; node b; sentinel a; sentinel b; sentinel c; quorum-commit yes",
+            Fault::Host,
+            "1 s of writes, until repaired",
+        ),
+        ("node a; +appendonly yes; +appendfsync always", Fault::Process, "nothing, 3.01 s"),
+        (SIX, Fault::HostCutOff, "23.5 s of writes, 550 ms"),
+        ("shards 2; node a; node b; node b 1; node a 1", Fault::Host, "1 s of writes, until repaired"),
+    ] {
+        assert_eq!(outcome(&topology(lines), fault), expected, "{lines}: {fault}");
+    }
+}
+
+#[test]
+fn missed_requirement_has_the_story_of_the_failure() {
+    let zones = [("a", 6379, "a"), ("b", 6379, "b"), ("c", 26379, "a")]
+        .map(|(host, port, zone)| format!("member-directive {host} {port} availability-zone {zone}"));
+    let report = report(&topology(&format!(
+        "node a; node b; sentinel a; sentinel b; sentinel c; {}",
+        zones.join("; ")
+    )));
+    let story = "zone a fails; 2 of 3 sentinels are there; no majority; no failover";
+    assert!(
+        !report.meets_requirements
+            && report.findings.iter().any(|finding| finding.evidence.starts_with(story)),
+        "{}",
+        report.text()
+    );
+}
+
+#[test]
+fn primary_of_redis_without_files_empties_its_replicas() {
+    let sentinel = "sentinel monitor g 10.0.0.1 6379 2; SENTINEL Down-After-Milliseconds g 5000";
+    let group = files(&[
+        "save \"\"; replicaof 10.0.0.1 6379",
+        "save \"\"; from-a-later-version 1",
+        sentinel,
+        sentinel,
+        sentinel,
+    ])
+    .unwrap();
+    assert_eq!(outcome(&group, Fault::Process), "all data, 8 s");
+    assert!(group.nodes[0].member.name == "f1" && group.gaps[0].contains("from-a-later-version"));
+}
+
+#[test]
+fn error_in_a_file_names_the_line_but_no_password() {
+    for text in ["port 1; requirepass \"secret", "port 1; masterauth secret two"] {
+        let error = files(&[text]).unwrap_err();
+        assert!(error.starts_with("f0, line 2: ") && !error.contains("secret"), "{error}");
+    }
+}
+
+proptest! {
+    #[test]
+    fn any_directives_are_examined_without_a_panic(
+        lines in proptest::collection::vec(
+            (
+                "(sentinel (monitor|myid|auth-pass|down-after-milliseconds|silent-after-milliseconds) g)|save|maxmemory|user|bind|\
+                 cluster-node-timeout|min-replicas-to-write|repl-backlog-size|rename-command|repl-timeout|sentinel",
+                "( (0|1|2147483647|9223372036854775807|18446744073709551615|-1|a|\"\")){0,3}",
+            ),
+            0..3,
+        ),
+    ) {
+        let extra: String = lines.iter().map(|(name, values)| format!("; {name}{values}")).collect();
+        let sentinel = format!("sentinel monitor g a 1 1{extra}");
+        for texts in [[&*extra, &*extra, "sentinel monitor g a 1 1"], ["", "", &*sentinel]] {
+            files(&texts).iter().for_each(|group| drop(report(group).text()));
+        }
+    }
+}
