@@ -37,6 +37,8 @@ complete -c tanist -n "__fish_tanist_needs_command" -f -a "watch" -d 'Write to a
 complete -c tanist -n "__fish_tanist_needs_command" -f -a "down" -d 'Stop a group and keep its data'
 complete -c tanist -n "__fish_tanist_needs_command" -f -a "drill" -d 'Make the primary fail and report which writes were lost'
 complete -c tanist -n "__fish_tanist_needs_command" -f -a "durability" -d 'Show how many acknowledged writes a group with these settings can lose'
+complete -c tanist -n "__fish_tanist_needs_command" -f -a "design" -d 'Design a deployment from requirements, or check one against them'
+complete -c tanist -n "__fish_tanist_needs_command" -f -a "doctor" -d 'Find the mistakes in a running group or cluster'
 complete -c tanist -n "__fish_tanist_needs_command" -f -a "check" -d 'Check files or a whole group before a start'
 complete -c tanist -n "__fish_tanist_needs_command" -f -a "restore" -d 'Replace the data of a group by a backup'
 complete -c tanist -n "__fish_tanist_needs_command" -f -a "health" -d 'Check whether the node or sentinel on this host answers'
@@ -282,6 +284,60 @@ complete -c tanist -n "__fish_tanist_using_subcommand durability" -l json -d 'Pr
 complete -c tanist -n "__fish_tanist_using_subcommand durability" -l proxies -d 'For cut-off: connect the hosts through local proxies, also as root'
 complete -c tanist -n "__fish_tanist_using_subcommand durability" -l keep -d 'Keep the directory of the temporary group'
 complete -c tanist -n "__fish_tanist_using_subcommand durability" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c tanist -n "__fish_tanist_using_subcommand design" -l choose -d 'Make a choice yourself: shards, replicas, replication, persistence or silent-after' -r
+complete -c tanist -n "__fish_tanist_using_subcommand design" -l out -d 'Write the topology file, the configuration files and the values for the chart into this new directory' -r -F
+complete -c tanist -n "__fish_tanist_using_subcommand design" -l verify -d 'Check a topology file, or the configuration files of all nodes and sentinels, instead of designing. Write HOST=FILE or ZONE/HOST=FILE to say where a member runs' -r
+complete -c tanist -n "__fish_tanist_using_subcommand design" -l server -d 'The server that runs those configuration files [default: tanist if only it accepts them, or else redis]' -r -f -a "tanist\t''
+redis\t''
+valkey\t''"
+complete -c tanist -n "__fish_tanist_using_subcommand design" -l shards -d 'Number of shards, if they are those of a cluster. The first files are the primaries, and the others follow them in turn' -r
+complete -c tanist -n "__fish_tanist_using_subcommand design" -l serve -d 'Show the designer in a browser, at this address [default: 127.0.0.1:8080]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand design" -l data -d 'Size of all keys and values [default: 1gb]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand design" -l value-size -d 'Average size of a value [default: 256]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand design" -l ops -d 'Operations per second at the peak [default: 10k]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand design" -l writes -d 'Share of the operations that write [default: 20%]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand design" -l pipeline -d 'Commands that a client sends at a time [default: 1]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand design" -l use -d 'A store keeps every key, and a cache may evict them: store or cache [default: store]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand design" -l max-loss -d 'Acknowledged writes that a fault may lose: 0, a time, or all, as a cache may by default [default: 0]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand design" -l max-downtime -d 'How long writes may stop in a fault other than a power failure [default: 5s]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand design" -l survive -d 'The faults to survive: process, host or zone, and power [default: host,power]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand design" -l hosts -d 'Number of available hosts, or their names [default: any]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand design" -l zones -d 'Number of available zones, or their names [default: 3]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand design" -l host-memory -d 'Memory of a host [default: 16gb]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand design" -l host-cores -d 'Processor cores of a host [default: 8]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand design" -l measure -d 'Measure the capacity of a node on this machine, instead of estimating it from the benchmarks'
+complete -c tanist -n "__fish_tanist_using_subcommand design" -l prove -d 'Start the deployment on this machine with at most three shards, cause each fault, and measure what it does'
+complete -c tanist -n "__fish_tanist_using_subcommand design" -l json -d 'Print the result as JSON'
+complete -c tanist -n "__fish_tanist_using_subcommand design" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c tanist -n "__fish_tanist_using_subcommand doctor" -l sentinel -d 'A sentinel of the group' -r
+complete -c tanist -n "__fish_tanist_using_subcommand doctor" -l node -d 'Any node of the group or cluster' -r
+complete -c tanist -n "__fish_tanist_using_subcommand doctor" -l dir -d 'Directory of a group or cluster that `tanist up` has started' -r -F
+complete -c tanist -n "__fish_tanist_using_subcommand doctor" -l name -d 'Name of the group, if its sentinels have several' -r
+complete -c tanist -n "__fish_tanist_using_subcommand doctor" -l cacert -d 'Certificates of the authorities that issued those of the servers [default: the authorities of this system]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand doctor" -l cert -d 'Certificate to show to the servers (tls-auth-clients)' -r
+complete -c tanist -n "__fish_tanist_using_subcommand doctor" -l key -d 'Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted' -r
+complete -c tanist -n "__fish_tanist_using_subcommand doctor" -l user -d 'Log in to the nodes as this user, which needs all permissions [default: TANIST_USER, or default]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand doctor" -l sentinel-user -d 'Log in to the sentinels as this user, which needs all permissions [default: TANIST_SENTINEL_USER, or default]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand doctor" -l fail-on -d 'The lowest severity that makes the exit status 1' -r -f -a "note\t''
+warning\t''
+critical\t''"
+complete -c tanist -n "__fish_tanist_using_subcommand doctor" -l data -d 'Size of all keys and values [default: 1gb]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand doctor" -l value-size -d 'Average size of a value [default: 256]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand doctor" -l ops -d 'Operations per second at the peak [default: 10k]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand doctor" -l writes -d 'Share of the operations that write [default: 20%]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand doctor" -l pipeline -d 'Commands that a client sends at a time [default: 1]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand doctor" -l use -d 'A store keeps every key, and a cache may evict them: store or cache [default: store]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand doctor" -l max-loss -d 'Acknowledged writes that a fault may lose: 0, a time, or all, as a cache may by default [default: 0]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand doctor" -l max-downtime -d 'How long writes may stop in a fault other than a power failure [default: 5s]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand doctor" -l survive -d 'The faults to survive: process, host or zone, and power [default: host,power]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand doctor" -l hosts -d 'Number of available hosts, or their names [default: any]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand doctor" -l zones -d 'Number of available zones, or their names [default: 3]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand doctor" -l host-memory -d 'Memory of a host [default: 16gb]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand doctor" -l host-cores -d 'Processor cores of a host [default: 8]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand doctor" -l tls -d 'Connect with TLS; a temporary group then uses it, too'
+complete -c tanist -n "__fish_tanist_using_subcommand doctor" -l any-host -d 'Accept certificates of the authorities for any host'
+complete -c tanist -n "__fish_tanist_using_subcommand doctor" -l json -d 'Print the report as JSON'
+complete -c tanist -n "__fish_tanist_using_subcommand doctor" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c tanist -n "__fish_tanist_using_subcommand check" -l fix -d 'Remove the incomplete or damaged end of an append-only file, or accept an edit that is found in it. Asks first; without a terminal, only removes an incomplete end'
 complete -c tanist -n "__fish_tanist_using_subcommand check" -s y -l yes -d 'With --fix: do not ask'
 complete -c tanist -n "__fish_tanist_using_subcommand check" -l accept-edit -d 'Accept the commands of an append-only file as they are, after you have edited it by hand'

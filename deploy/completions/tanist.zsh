@@ -369,6 +369,66 @@ full-disk\:"Let all writes to the primary'\''s files fail until the failover; no
 '--help[Print help (see more with '\''--help'\'')]' \
 && ret=0
 ;;
+(design)
+_arguments "${_arguments_options[@]}" : \
+'(--verify)*--choose=[Make a choice yourself\: shards, replicas, replication, persistence or silent-after]:NAME=VALUE:_default' \
+'(--verify)--out=[Write the topology file, the configuration files and the values for the chart into this new directory]:DIR:_files' \
+'*--verify=[Check a topology file, or the configuration files of all nodes and sentinels, instead of designing. Write HOST=FILE or ZONE/HOST=FILE to say where a member runs]:FILE:_default' \
+'--server=[The server that runs those configuration files \[default\: tanist if only it accepts them, or else redis\]]:SERVER:(tanist redis valkey)' \
+'--shards=[Number of shards, if they are those of a cluster. The first files are the primaries, and the others follow them in turn]:NUMBER:_default' \
+'(--verify --prove --out --json --measure --choose)--serve=[Show the designer in a browser, at this address \[default\: 127.0.0.1\:8080\]]::HOST:PORT:_default' \
+'--data=[Size of all keys and values \[default\: 1gb\]]:SIZE:_default' \
+'--value-size=[Average size of a value \[default\: 256\]]:SIZE:_default' \
+'--ops=[Operations per second at the peak \[default\: 10k\]]:NUMBER:_default' \
+'--writes=[Share of the operations that write \[default\: 20%\]]:PERCENT:_default' \
+'--pipeline=[Commands that a client sends at a time \[default\: 1\]]:NUMBER:_default' \
+'--use=[A store keeps every key, and a cache may evict them\: store or cache \[default\: store\]]:KIND:_default' \
+'--max-loss=[Acknowledged writes that a fault may lose\: 0, a time, or all, as a cache may by default \[default\: 0\]]:TIME:_default' \
+'--max-downtime=[How long writes may stop in a fault other than a power failure \[default\: 5s\]]:TIME:_default' \
+'*--survive=[The faults to survive\: process, host or zone, and power \[default\: host,power\]]:FAULTS:_default' \
+'*--hosts=[Number of available hosts, or their names \[default\: any\]]:NUMBER|NAMES:_default' \
+'*--zones=[Number of available zones, or their names \[default\: 3\]]:NUMBER|NAMES:_default' \
+'--host-memory=[Memory of a host \[default\: 16gb\]]:SIZE:_default' \
+'--host-cores=[Processor cores of a host \[default\: 8\]]:NUMBER:_default' \
+'--measure[Measure the capacity of a node on this machine, instead of estimating it from the benchmarks]' \
+'--prove[Start the deployment on this machine with at most three shards, cause each fault, and measure what it does]' \
+'--json[Print the result as JSON]' \
+'-h[Print help (see more with '\''--help'\'')]' \
+'--help[Print help (see more with '\''--help'\'')]' \
+&& ret=0
+;;
+(doctor)
+_arguments "${_arguments_options[@]}" : \
+'--sentinel=[A sentinel of the group]:HOST:PORT:_default' \
+'--node=[Any node of the group or cluster]:HOST:PORT:_default' \
+'--dir=[Directory of a group or cluster that \`tanist up\` has started]:DIR:_files' \
+'(--dir)--name=[Name of the group, if its sentinels have several]:NAME:_default' \
+'--cacert=[Certificates of the authorities that issued those of the servers \[default\: the authorities of this system\]]:FILE:_default' \
+'--cert=[Certificate to show to the servers (tls-auth-clients)]:FILE:_default' \
+'--key=[Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted]:FILE:_default' \
+'--user=[Log in to the nodes as this user, which needs all permissions \[default\: TANIST_USER, or default\]]:USER:_default' \
+'--sentinel-user=[Log in to the sentinels as this user, which needs all permissions \[default\: TANIST_SENTINEL_USER, or default\]]:USER:_default' \
+'--fail-on=[The lowest severity that makes the exit status 1]:SEVERITY:(note warning critical)' \
+'--data=[Size of all keys and values \[default\: 1gb\]]:SIZE:_default' \
+'--value-size=[Average size of a value \[default\: 256\]]:SIZE:_default' \
+'--ops=[Operations per second at the peak \[default\: 10k\]]:NUMBER:_default' \
+'--writes=[Share of the operations that write \[default\: 20%\]]:PERCENT:_default' \
+'--pipeline=[Commands that a client sends at a time \[default\: 1\]]:NUMBER:_default' \
+'--use=[A store keeps every key, and a cache may evict them\: store or cache \[default\: store\]]:KIND:_default' \
+'--max-loss=[Acknowledged writes that a fault may lose\: 0, a time, or all, as a cache may by default \[default\: 0\]]:TIME:_default' \
+'--max-downtime=[How long writes may stop in a fault other than a power failure \[default\: 5s\]]:TIME:_default' \
+'*--survive=[The faults to survive\: process, host or zone, and power \[default\: host,power\]]:FAULTS:_default' \
+'*--hosts=[Number of available hosts, or their names \[default\: any\]]:NUMBER|NAMES:_default' \
+'*--zones=[Number of available zones, or their names \[default\: 3\]]:NUMBER|NAMES:_default' \
+'--host-memory=[Memory of a host \[default\: 16gb\]]:SIZE:_default' \
+'--host-cores=[Processor cores of a host \[default\: 8\]]:NUMBER:_default' \
+'--tls[Connect with TLS; a temporary group then uses it, too]' \
+'--any-host[Accept certificates of the authorities for any host]' \
+'--json[Print the report as JSON]' \
+'-h[Print help (see more with '\''--help'\'')]' \
+'--help[Print help (see more with '\''--help'\'')]' \
+&& ret=0
+;;
 (check)
 _arguments "${_arguments_options[@]}" : \
 '--fix[Remove the incomplete or damaged end of an append-only file, or accept an edit that is found in it. Asks first; without a terminal, only removes an incomplete end]' \
@@ -474,6 +534,8 @@ _tanist_commands() {
 'down:Stop a group and keep its data' \
 'drill:Make the primary fail and report which writes were lost' \
 'durability:Show how many acknowledged writes a group with these settings can lose' \
+'design:Design a deployment from requirements, or check one against them' \
+'doctor:Find the mistakes in a running group or cluster' \
 'check:Check files or a whole group before a start' \
 'restore:Replace the data of a group by a backup' \
 'health:Check whether the node or sentinel on this host answers' \
@@ -536,6 +598,16 @@ _tanist__subcmd__cluster__subcmd__wait_commands() {
 _tanist__subcmd__container_commands() {
     local commands; commands=()
     _describe -t commands 'tanist container commands' commands "$@"
+}
+(( $+functions[_tanist__subcmd__design_commands] )) ||
+_tanist__subcmd__design_commands() {
+    local commands; commands=()
+    _describe -t commands 'tanist design commands' commands "$@"
+}
+(( $+functions[_tanist__subcmd__doctor_commands] )) ||
+_tanist__subcmd__doctor_commands() {
+    local commands; commands=()
+    _describe -t commands 'tanist doctor commands' commands "$@"
 }
 (( $+functions[_tanist__subcmd__down_commands] )) ||
 _tanist__subcmd__down_commands() {

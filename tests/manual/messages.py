@@ -519,6 +519,8 @@ ELSEWHERE = [
     ("CONFIG SET min-replicas-to-write", "crates/tanist/tests/maintenance.rs", "`CONFIG SET min-replicas-to-write 0`"),
     ("SENTINEL FLUSHCONFIG", "crates/tanist/tests/maintenance.rs", "SENTINEL FLUSHCONFIG"),
     ("SENTINEL RENEW", "crates/tanist/tests/maintenance.rs", "SENTINEL RENEW shop"),
+    ("tanist design", "tests/advice/designs.py", '"design", *requirements'),
+    ("tanist doctor", "tests/advice/doctor.py", '"doctor", *self.entry'),
     ("TANIST FORGET", "crates/node/src/tests/quorum/mod.rs", "TANIST FORGET"),
     ("TANIST RESTORE FROM", "crates/tanist/tests/group/restore.rs", "TANIST RESTORE FROM"),
 ]

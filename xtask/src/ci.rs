@@ -20,6 +20,9 @@ const QUORUM_SEEDS: &str = "300";
 /// The same for the stages that load files again and again, and for those of the witnesses and the mishaps.
 const FILE_SEEDS: &str = "100";
 
+/// Number of designs for random requirements that are started and tested with faults.
+const PROOFS: &str = "2";
+
 /// Seconds per fuzz target. The targets run in parallel on all cores.
 const FUZZ_SECONDS: &str = "10";
 
@@ -95,6 +98,11 @@ fn test_real_processes() -> Result<()> {
         step("maintenance", &mut maintenance)?;
         clusters.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
     })?;
+    let advice = |name: &str| Command::new(root().join("tests/advice").join(name));
+    step("rules of the doctor", advice("doctor.py").arg(&tanist))?;
+    step("written designs", advice("designs.py").arg(&tanist))?;
+    step("proofs", advice("designs.py").arg(&tanist).args(["--proofs", PROOFS]))?;
+    step("page of the designer", advice("page.py").arg(&tanist))?;
     drills(&tanist)?;
     for (name, args) in [
         ("registers under faults", &["--seconds", "20"][..]),

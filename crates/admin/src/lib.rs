@@ -18,6 +18,7 @@ pub mod host;
 pub mod join;
 pub mod leave;
 pub mod local_node;
+pub mod observe;
 pub mod output;
 pub mod proxy;
 pub mod remote;

@@ -16,6 +16,8 @@ use tanist_admin::reshard::Reshard;
 use tanist_admin::step_down::StepDown;
 
 use crate::check::Check;
+use crate::design::Designer;
+use crate::doctor::Doctor;
 use crate::drill::Drill;
 use crate::durability::Durability;
 use crate::restore::Restore;
@@ -45,6 +47,8 @@ enum Command {
     Down(Down),
     Drill(Drill),
     Durability(Durability),
+    Design(Designer),
+    Doctor(Doctor),
     Check(Check),
     Restore(Restore),
     Health(Health),
@@ -131,6 +135,8 @@ fn execute(command: &Command) -> Result<bool> {
         Command::Watch(watch) => watch.execute(),
         Command::Drill(drill) => drill.execute(),
         Command::Durability(durability) => durability.execute(),
+        Command::Design(designer) => designer.execute(),
+        Command::Doctor(doctor) => doctor.execute(),
         Command::Check(check) => check.execute(),
         Command::Restore(restore) => restore.execute().map(|()| true),
         Command::Health(health) => health.execute(),

@@ -43,6 +43,9 @@ cluster:
   replicas: 1
   # Time without replies that counts as a failure. Heartbeats detect a lost pod after 300 ms, and a crash at once
   nodeTimeoutMilliseconds: 5000
+  # Puts the nodes of a shard into different zones instead of only on different hosts. The pods need the label
+  # topology.kubernetes.io/zone, which Kubernetes 1.35 and later copies from their hosts
+  zoneFromLabel: false
   # Leaves out the hook that holds an upgrade until the surplus pods have no data. It waits for ever if no pod runs, so turn
   # this on for the first run of tools that take an installation for an upgrade
   skipWait: false

@@ -1,9 +1,10 @@
-//! Generates the command-line reference, the manual pages and the shell completions from the program, and checks that
+//! Generates the references of the command line and the rules, the manual pages and the shell completions from the program, and checks that
 //! the files in the repository are current. With `UPDATE_MANUAL=1`, it writes them instead.
 //!
 //! The files are committed so that neither the program nor the build of a package needs the generators.
 
 mod reference;
+mod rules;
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -26,6 +27,7 @@ fn generate() -> BTreeMap<String, Vec<u8>> {
     }
     tanist.build();
     files.insert("docs/reference/command-line.md".to_owned(), reference::page(&tanist).into_bytes());
+    files.insert("docs/reference/rules.md".to_owned(), rules::page().into_bytes());
     files.extend(reference::commands(&tanist).chain([&tanist]).map(manual_page));
     files
 }

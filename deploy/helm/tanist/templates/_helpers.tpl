@@ -158,7 +158,11 @@ env:
   - name: NODE_NAME
     valueFrom:
       fieldRef:
+        {{- if eq (toString (get .Values.cluster "zoneFromLabel")) "true" }}
+        fieldPath: metadata.labels['topology.kubernetes.io/zone']
+        {{- else }}
         fieldPath: spec.nodeName
+        {{- end }}
   - name: TANIST_TOPOLOGY
     value: /etc/tanist/nodes/topology.conf
   {{- else }}

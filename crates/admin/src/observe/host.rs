@@ -1,0 +1,101 @@
+//! Reads what only the host of a member shows: its files, its limits, and the settings of the kernel.
+
+use std::fs;
+use std::net::{IpAddr, UdpSocket};
+use std::os::unix::fs::MetadataExt as _;
+use std::path::{Path, PathBuf};
+
+use rustix::fs::{StatVfsMountFlags, statvfs};
+use tanist_advice::deployment::{Fields, Member, NodeHost, read_node_file};
+use tanist_advice::units::Bytes;
+use tanist_runtime::config_dir::ConfigDir;
+use tanist_runtime::durable;
+
+/// The unit of the times in `/proc/<pid>/stat`, per second.
+const TICKS: f64 = 100.0;
+/// Maximum difference between the age of a process and the uptime that it has reported, in seconds.
+const MAX_AGE_ERROR: f64 = 10.0;
+
+/// The directory of a member's process in `/proc`.
+struct Process(PathBuf);
+
+impl Process {
+    /// Returns the process of a member if it runs on this host, and this user may see its files. A member in a container
+    /// reports an id that another process has here, so the age must match too.
+    fn of(member: &Member, info: &Fields) -> Option<Process> {
+        UdpSocket::bind((member.host.parse::<IpAddr>().ok()?, 0)).ok()?;
+        let dir = PathBuf::from(format!("/proc/{}", info.number("process_id")));
+        let stat = fs::read_to_string(dir.join("stat")).ok()?;
+        let started: f64 = stat.rsplit_once(") ")?.1.split(' ').nth(19)?.parse().ok()?;
+        let now: f64 = fs::read_to_string("/proc/uptime").ok()?.split(' ').next()?.parse().ok()?;
+        let is_same = (now - started / TICKS - info.number("uptime_in_seconds") as f64).abs() < MAX_AGE_ERROR;
+        (is_same && dir.join("root/.").exists()).then_some(Process(dir))
+    }
+
+    /// Returns the path here of what the process calls `path`.
+    fn path(&self, path: &str) -> PathBuf {
+        path.strip_prefix('/')
+            .map_or_else(|| self.0.join("cwd").join(path), |rest| self.0.join("root").join(rest))
+    }
+
+    /// Returns the lowest memory limit of its control group and of those above it.
+    fn memory_limit(&self) -> Option<Bytes> {
+        let groups = fs::read_to_string(self.0.join("cgroup")).ok()?;
+        let group = Path::new(groups.lines().find_map(|line| line.strip_prefix("0::/"))?);
+        let limit = |group: &Path| {
+            fs::read_to_string(Path::new("/sys/fs/cgroup").join(group).join("memory.max"))
+                .ok()?
+                .trim()
+                .parse()
+                .ok()
+        };
+        group.ancestors().filter_map(limit).min().map(Bytes)
+    }
+}
+
+/// Returns `None` for a node on another host.
+pub(super) fn of_node(member: &Member, info: &Fields) -> Option<NodeHost> {
+    let (process, name) = (Process::of(member, info)?, info.text("config_file"));
+    let read = |path: PathBuf| {
+        let text = durable::read_text(&path).ok()?;
+        let dir = ConfigDir::of(Some(Path::new(name)), &text);
+        let mut include = |pattern: &str| {
+            ConfigDir::default().include(&process.path(&dir.resolve(pattern)).to_string_lossy())
+        };
+        read_node_file(name, &text, &mut include).ok()
+    };
+    let setting = |path| fs::read_to_string(path).unwrap_or_default();
+    Some(NodeHost {
+        file: Some(process.path(name)).filter(|path| path.is_file()).and_then(read),
+        limits_commit: matches!(setting("/proc/sys/vm/overcommit_memory").trim(), "0" | "2"),
+        has_huge_pages: setting("/sys/kernel/mm/transparent_hugepage/enabled").contains("[always]"),
+        memory_limit: process.memory_limit(),
+    })
+}
+
+/// Returns why a sentinel on this host cannot replace its configuration file.
+pub(super) fn file_problem(member: &Member, info: &Fields) -> Option<String> {
+    let (process, name) = (Process::of(member, info)?, info.text("config_file"));
+    let (user, dir) = (fs::metadata(&process.0).ok()?, process.path(name).parent()?.to_owned());
+    let mounts = fs::read_to_string(process.0.join("mountinfo")).unwrap_or_default();
+    let may_write = |dir: fs::Metadata| {
+        let bit = if dir.uid() == user.uid() {
+            0o200
+        } else if dir.gid() == user.gid() {
+            0o020
+        } else {
+            0o002
+        };
+        user.uid() == 0 || dir.mode() & bit != 0
+    };
+    let problem = if statvfs(&dir).is_ok_and(|disk| disk.f_flag.contains(StatVfsMountFlags::RDONLY)) {
+        "is on a read-only file system"
+    } else if mounts.lines().any(|line| line.split(' ').nth(4) == Some(&name.replace(' ', "\\040"))) {
+        "is mounted by itself, so it cannot be replaced"
+    } else if !fs::metadata(&dir).is_ok_and(may_write) {
+        "is in a directory that is missing, or that its user may not write"
+    } else {
+        return None;
+    };
+    Some(format!("{name} {problem}"))
+}

@@ -1,0 +1,78 @@
+//! Reads the state of one sentinel, and finds sentinels by their announcements.
+
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+use anyhow::{Result, anyhow};
+use tanist_advice::deployment::{Fields, Listed, Member, Sentinel, SentinelState, Watch, is_loopback};
+use tanist_protocol::info;
+
+use super::host;
+use crate::client::{self, Client, Lookup, items, text};
+use crate::sentinels;
+
+/// Every sentinel announces itself within this time.
+const HELLO_PERIOD: Duration = Duration::from_millis(2300);
+
+/// Returns a sentinel, and the name of the group: the given one, or its only one.
+pub(super) fn read(
+    client: &mut Client,
+    member: Member,
+    info: &Fields,
+    name: Option<&str>,
+) -> Result<(Sentinel, String)> {
+    let groups = sentinels::groups(client)?;
+    let name = sentinels::choose(&groups, name, |_| false).map_err(|why| anyhow!("the sentinel {why}"))?;
+    let primary = groups.into_iter().find(|group| group.text("name") == name).unwrap_or_default();
+    let mut watch = Watch { primary: address(&primary), ..Watch::default() };
+    primary.iter().for_each(|(name, value)| watch.set(name, value));
+    let nodes =
+        [primary].into_iter().chain(sentinels::members(client, "REPLICAS", &name)?).map(|node| (node, false));
+    let all =
+        nodes.chain(sentinels::members(client, "SENTINELS", &name)?.into_iter().map(|other| (other, true)));
+    let listed = all.map(|(it, is_sentinel)| Listed {
+        name: address(&it),
+        is_sentinel,
+        is_unusable: !sentinels::is_usable(&it),
+    });
+    let state = SentinelState { listed: listed.collect(), file_problem: host::file_problem(&member, info) };
+    let (id, is_open) = (sentinels::id(client).unwrap_or_default(), is_open(client, &member, info));
+    Ok((Sentinel { member, watch, id, is_open, has_node_password: None, state: Some(state) }, name))
+}
+
+fn address(member: &client::Fields) -> String {
+    format!("{}:{}", member.text("ip"), member.text("port"))
+}
+
+/// Whether other hosts can direct a sentinel without a password. With TLS they may need a certificate.
+fn is_open(client: &mut Client, member: &Member, info: &Fields) -> bool {
+    let mut bound = info::parts(info.text("listener0")).filter(|(name, _)| *name == "bind");
+    let listens_widely = !is_loopback(&member.host) || bound.any(|(_, address)| !is_loopback(address));
+    let admits_anybody = |line: String| {
+        line.starts_with("user default on ")
+            && line.split(' ').any(|rule| rule == "nopass")
+            && line.ends_with("+@all")
+    };
+    let users = client.request(&["ACL", "LIST"]).ok();
+    listens_widely
+        && client::tls().is_none()
+        && users.iter().flat_map(items).filter_map(text).any(admits_anybody)
+}
+
+/// Listens on a node until this many sentinels have announced themselves. Returns the group of each, by its address.
+pub(super) fn hellos(mut node: Client, count: usize) -> BTreeMap<String, String> {
+    let (deadline, mut found) = (Instant::now() + HELLO_PERIOD, BTreeMap::new());
+    let mut reply = node.request(&["SUBSCRIBE", "__sentinel__:hello"]);
+    while let Ok(message) = reply {
+        let payload = items(&message).get(2).and_then(text).unwrap_or_default();
+        if let [host, port, _id, _epoch, group, ..] = payload.split(',').collect::<Vec<_>>()[..] {
+            found.insert(format!("{host}:{port}"), group.to_owned());
+        }
+        let left = deadline.saturating_duration_since(Instant::now());
+        if found.len() >= count || left.is_zero() {
+            break;
+        }
+        reply = node.set_timeout(Some(left)).and_then(|()| node.read());
+    }
+    found
+}

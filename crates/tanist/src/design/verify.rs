@@ -1,0 +1,89 @@
+//! Reads the files of `tanist design --verify`.
+
+use std::path::Path;
+
+use anyhow::{Context, Error, Result, ensure};
+use clap::{Args, ValueEnum};
+use tanist_admin::environment::read_topology;
+use tanist_advice::Deployment;
+use tanist_advice::deployment::{MemberFile, Program};
+use tanist_runtime::config_dir::ConfigDir;
+use tanist_runtime::durable;
+
+/// Maximum number of files: the nodes of the largest cluster.
+const MAX_FILES: usize = 1024;
+
+/// A design that the user has made.
+#[derive(Args, Debug)]
+pub(super) struct Files {
+    /// Check a topology file, or the configuration files of all nodes and sentinels, instead of designing. Write
+    /// HOST=FILE or ZONE/HOST=FILE to say where a member runs
+    #[arg(long, value_name = "FILE", num_args = 1..)]
+    verify: Vec<String>,
+    /// The server that runs those configuration files [default: tanist if only it accepts them, or else redis]
+    #[arg(long, requires = "verify", ignore_case = true)]
+    server: Option<Server>,
+    /// Number of shards, if they are those of a cluster. The first files are the primaries, and the others follow them in turn
+    #[arg(long, value_name = "NUMBER", requires = "verify", value_parser = crate::cli::at_least_one)]
+    shards: Option<usize>,
+}
+
+#[derive(Clone, Copy, Debug, ValueEnum)]
+enum Server {
+    Tanist,
+    Redis,
+    Valkey,
+}
+
+impl Files {
+    /// Returns `None` if no file was named.
+    pub(super) fn deployment(&self) -> Result<Option<Deployment>> {
+        ensure!(self.verify.len() <= MAX_FILES, "--verify takes at most {MAX_FILES} files");
+        let files: Vec<MemberFile> =
+            self.verify.iter().map(|argument| read(argument)).collect::<Result<_>>()?;
+        let deployment = match (files.iter().find(|file| file.is_topology()), self.server) {
+            _ if files.is_empty() => return Ok(None),
+            (Some(file), server) => {
+                let is_alone = files.len() == 1
+                    && self.shards.is_none()
+                    && matches!(server, None | Some(Server::Tanist));
+                ensure!(
+                    is_alone,
+                    "{} is a topology file, which describes a whole deployment of Tanist by itself",
+                    file.path
+                );
+                let topology = read_topology(Path::new(&file.path))?;
+                ensure!(
+                    topology.nodes.len() + topology.sentinels.len() <= 2 * MAX_FILES,
+                    "{} has too many members",
+                    file.path
+                );
+                Deployment::of_topology(&topology)
+            }
+            (None, server) => {
+                let is_tanist =
+                    |file: &MemberFile| file.is_only_for_tanist() || file.path.ends_with("tanist.conf");
+                let program = match server {
+                    Some(Server::Tanist) => Program::Tanist,
+                    None if files.iter().any(is_tanist) => Program::Tanist,
+                    Some(Server::Redis) | None => Program::Redis,
+                    Some(Server::Valkey) => Program::Valkey,
+                };
+                Deployment::of_files(&files, program, self.shards)
+            }
+        };
+        deployment.map(Some).map_err(Error::msg)
+    }
+}
+
+fn read(argument: &str) -> Result<MemberFile> {
+    let (place, path) =
+        argument.split_once('=').filter(|_| !Path::new(argument).exists()).unwrap_or(("", argument));
+    let (zone, host) = place.split_once('/').unwrap_or(("", place));
+    let text = durable::read_text(Path::new(path)).with_context(|| format!("cannot read {path}"))?;
+    // The working directory of its server is not known, so relative paths start beside the file.
+    let dir = ConfigDir::at(Path::new(path).parent().unwrap_or(Path::new("")).to_owned());
+    let mut file = MemberFile::parse(path, &text, &mut |pattern| dir.include(pattern)).map_err(Error::msg)?;
+    (file.zone, file.host) = (zone.to_owned(), host.to_owned());
+    Ok(file)
+}

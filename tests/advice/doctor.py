@@ -1,0 +1,404 @@
+#!/usr/bin/env python3
+"""Makes each mistake that `tanist doctor` has a rule for, in a real deployment. The rule must be silent before and find it
+afterwards, and a fix that is a command must end it.
+
+Usage: doctor.py PROGRAM [--server PATH] [RULE]...    # PROGRAM is `tanist`; the server is redis-server by default
+
+Needs root, faketime, nft and openssl. The test has a network and mounts of its own.
+"""
+
+import argparse
+import concurrent.futures
+import json
+import os
+import pathlib
+import re
+import shlex
+import shutil
+import subprocess
+import threading
+import time
+
+from lab.cluster import PASSWORD, isolate, run
+from lab.processes import Machine, wait
+from lab.resp import Link, info_fields, readable
+
+TIMEOUT = 40
+JOBS = 4
+LOGIN = [f"requirepass {PASSWORD}", f"masterauth {PASSWORD}"]
+CASES = []
+
+
+class Process:
+    """A node or a sentinel with a loopback address."""
+
+    def __init__(self, site, host, port, lines, command, prefix=()):
+        self.host, self.port, self.command, self.site = host, port, command, site
+        self.directory = site.machine.directory / f"{host}-{port}"
+        self.directory.mkdir()
+        self.file = self.directory / "member.conf"
+        self.file.write_text("".join(f"{line}\n" for line in [f"bind {host}", f"port {port}", *lines]))
+        self.start(*prefix)
+
+    def __str__(self):
+        return f"{self.host}:{self.port}"
+
+    def start(self, *prefix):
+        self.process = self.site.machine.start(self.directory, [*prefix, *self.command, self.file, *self.options])
+        wait(f"the start of {self}", lambda: self.process.poll() is not None or self.call("PING") == "PONG", TIMEOUT, 0.02)
+        assert self.process.poll() is None, (self.directory / "log").read_text()
+
+    @property
+    def options(self):
+        return ["--sentinel"] if self.port >= 26379 and len(self.command) == 1 else []
+
+    def stop(self):
+        self.process.kill()
+        self.process.wait()
+
+    def restart(self, *lines, prefix=()):
+        self.stop()
+        with self.file.open("a") as file:
+            file.writelines(f"{line}\n" for line in lines)
+        self.start(*prefix)
+
+    def connect(self):
+        link = Link(self.port, host=self.host)
+        link.ask("AUTH", PASSWORD)
+        return link
+
+    def call(self, *words):
+        try:
+            link = self.connect()
+            with link.sock:
+                return readable(link.call(*words))
+        except (ConnectionError, EOFError):
+            return ""
+
+    def order(self, line):
+        reply = self.call(*shlex.split(line))
+        assert not str(reply).startswith("-"), f"{line} on {self}: {reply}"
+
+    def info(self, field):
+        return info_fields(self.call("INFO")).get(field)
+
+
+class Site:
+    """A deployment without mistakes, on the hosts 127.0.N.1 and following."""
+
+    def __init__(self, machine, number, options, is_tanist):
+        self.machine, self.number, self.tanist, self.is_tanist = machine, number, options.program, is_tanist
+        self.server, self.arguments, self.prefix, self.kept = options.server, [], [], []
+        self.nodes, self.sentinels = [], []
+
+    def host(self, index):
+        return f"127.0.{self.number}.{index + 1}"
+
+    def node(self, index, *lines):
+        own = ["appendonly yes", "maxmemory 200mb", "repl-diskless-sync-delay 0", "enable-debug-command yes"]
+        own += ["enable-protected-configs yes", f"bind-source-addr {self.host(index)}", *LOGIN, *lines]
+        self.nodes.append(Process(self, self.host(index), 6379, own, [self.tanist, "server"] if self.is_tanist else [self.server]))
+
+    def sentinel(self, index, *lines, port=26379):
+        own = [f"requirepass {PASSWORD}", f"sentinel announce-ip {self.host(index)}", f"sentinel monitor g {self.host(0)} 6379 2"]
+        own += [f"sentinel auth-pass g {PASSWORD}", "sentinel down-after-milliseconds g 2000", *lines]
+        command = [self.tanist, "sentinel"] if self.is_tanist else [self.server]
+        self.sentinels.append(Process(self, self.host(index), port, own, command))
+
+    def start_group(self):
+        for index in range(3):
+            self.node(index, "min-replicas-to-write 1", *([f"replicaof {self.host(0)} 6379"] if index else []))
+        wait("the replicas", lambda: self.nodes[0].info("min_slaves_good_slaves") == "2", TIMEOUT)
+        for index in range(3):
+            self.sentinel(index)
+        wait("the sentinels", lambda: all("slaves=2,sentinels=3" in one.info("master0") for one in self.sentinels), TIMEOUT)
+        self.entry = ["--sentinel", self.sentinels[0]]
+
+    def start_cluster(self):
+        for index in range(6):
+            self.node(index, "cluster-enabled yes", "cluster-node-timeout 2000", f"cluster-announce-ip {self.host(index)}")
+        run("redis-cli", "--cluster", "create", *self.nodes, "--cluster-replicas", 1, "--cluster-yes")
+        wait("the replicas", lambda: [node.info("master_link_status") for node in self.nodes[3:]] == ["up"] * 3, TIMEOUT)
+        self.entry = ["--node", self.nodes[0]]
+
+    def everywhere(self, line):
+        for node in self.nodes:
+            node.order(line)
+
+    def pretend(self, path, text):
+        """Shows the doctor, and only the doctor, another setting of the kernel."""
+        (file := self.nodes[0].directory / "kernel-setting").write_text(text)
+        self.prefix = in_own_mounts(f"mount --bind {file} {path}")
+
+    def report(self):
+        command = [*self.prefix, self.tanist, "doctor", *self.entry, "--json", *self.arguments]
+        result = subprocess.run(list(map(str, command)), capture_output=True, text=True)
+        assert result.stdout and PASSWORD not in result.stdout + result.stderr, result
+        report = json.loads(result.stdout)
+        assert result.returncode == any(finding["severity"] != "note" for finding in report["findings"]), result
+        return report
+
+    def is_flawless(self):
+        report = self.report()
+        return not report["findings"] and not any(replica["obstacles"] for replica in report["replicas"])
+
+    def findings(self, rule):
+        return [finding for finding in self.report()["findings"] if finding["rule"] == rule]
+
+    def apply(self, finding):
+        """Sends the commands of a fix. Returns whether it has any."""
+        commands = re.findall(r"`((?:CONFIG SET|CONFIG REWRITE|SENTINEL (?:CONFIG )?SET|SENTINEL RESET)[^`]*)`", finding["fix"])
+        for command in commands:
+            is_for_all = command.startswith("SENTINEL") or "every node" in finding["fix"]
+            for member in self.sentinels if command.startswith("SENTINEL") else self.nodes:
+                if member.process.poll() is None and (is_for_all or str(member) in finding["members"]):
+                    member.order(command.replace("PASSWORD", PASSWORD))
+        return bool(commands)
+
+    def stop(self):
+        for member in self.nodes + self.sentinels:
+            member.stop()
+
+
+def in_own_mounts(script):
+    return ["unshare", "--mount", "sh", "-c", f'{script} && exec "$@"', "sh"]
+
+
+def case(rule, cluster=False, tanist=False, classic=True, before=None, is_fixed=True):
+    """Registers a mistake. `classic` tests it with Redis or Valkey, `tanist` with Tanist, and `before` prepares the deployment without it."""
+
+    def register(mistake):
+        CASES.extend((rule, cluster, is_tanist, before, mistake, is_fixed) for is_tanist in [False] * classic + [True] * tanist)
+        return mistake
+
+    return register
+
+
+def setting(rule, line, where=slice(None), **options):
+    case(rule, **options)(lambda site: [node.order(f"CONFIG SET {line}") for node in site.nodes[where]])
+
+
+setting("no-persistence", 'appendonly no save ""')
+setting("isolated-primary-writes", "min-replicas-to-write 0")
+setting("snapshots-only", "appendonly no", tanist=True)
+setting("append-only-not-active", "appendonly no", slice(1), tanist=True)
+setting("weak-sync", "no-appendfsync-on-rewrite yes")
+setting("writable-replica", "replica-read-only no")
+setting("unsaved-settings", "maxmemory 300mb", tanist=True)
+setting("no-successor", "replica-priority 0")
+setting("cannot-rejoin", 'masterauth ""', slice(1), tanist=True)
+setting("settings-differ", "maxmemory-policy allkeys-lru", slice(2, 3), tanist=True)
+setting("min-replicas-outage", "min-replicas-to-write 2")
+setting("idle-link-timeout", "repl-timeout 10")
+setting("memory-limit", "maxmemory 0", tanist=True)
+setting("clients-unlimited", "maxclients 9", slice(1))
+case("users-differ", tanist=True)(lambda site: site.nodes[0].order("ACL SETUSER app on >other +@read ~*"))
+case("quorum-out-of-reach", tanist=True)(lambda site: site.sentinels[1].order("SENTINEL SET g quorum 3"))
+case("sentinels-disagree", tanist=True)(lambda site: site.sentinels[2].order("SENTINEL SET g down-after-milliseconds 9000"))
+case("departed-sentinel", tanist=True)(lambda site: site.sentinels[2].stop())
+case("node-down")(lambda site: site.nodes[2].stop())
+case("failover-command-missing")(lambda site: site.nodes[1].restart('rename-command CONFIG ""'))
+case("unreachable-address", tanist=True)(lambda site: site.nodes[2].restart("replica-announce-port 7"))
+case("blocking-habits")(lambda site: [site.nodes[0].call("KEYS", "*") for _ in range(100)])
+
+OVERCOMMIT = "/proc/sys/vm/overcommit_memory"
+case("kernel-settings", before=lambda site: site.pretend(OVERCOMMIT, "1"))(lambda site: site.pretend(OVERCOMMIT, "0"))
+
+
+@case("detection-time", tanist=True, before=lambda site: site.arguments.extend(["--max-downtime", "8s"]))
+def long_timeout(site):
+    for sentinel in site.sentinels:
+        sentinel.order("SENTINEL SET g down-after-milliseconds 30000")
+
+
+@case("sentinel-cannot-log-in", tanist=True)
+def wrong_password(site):
+    site.sentinels[1].order("SENTINEL SET g auth-pass wrong")
+    site.everywhere("CLIENT KILL TYPE normal")
+
+
+@case("detection-time")
+def slow_command(site):
+    site.nodes[0].order("DEBUG SLEEP 1.1")
+
+
+@case("saving-fails", tanist=True)
+def snapshot_cannot_be_renamed(site):
+    (site.nodes[1].directory / "taken").mkdir()
+    site.nodes[1].order("CONFIG SET dbfilename taken")
+    wait("a save", lambda: "started" in site.nodes[1].call("BGSAVE"), TIMEOUT)
+
+
+@case("store-evicts", tanist=True, before=lambda site: site.everywhere("CONFIG SET maxmemory-policy allkeys-lru"))
+def queue_in_a_cache(site):
+    site.nodes[0].order("INCR bull:mail:id")
+
+
+@case("nothing-to-evict", before=lambda site: site.everywhere("CONFIG SET maxmemory-policy volatile-lru"))
+def keys_without_expiry(site):
+    site.nodes[0].order("MSET " + " ".join(f"k{number} v" for number in range(200)))
+
+
+@case("replica-rejects-commands")
+def replica_lacks_a_command(site):
+    site.nodes[2].restart('rename-command SADD ""')
+    wait("the link", lambda: site.nodes[2].info("master_link_status") == "up", TIMEOUT)
+    site.nodes[0].order("SADD set member")
+
+
+@case("too-few-sentinels")
+def two_sentinels(site):
+    site.sentinels.pop().stop()
+    for sentinel in site.sentinels:
+        sentinel.order("SENTINEL RESET g")
+
+
+@case("single-point-of-failure")
+def most_sentinels_on_one_host(site):
+    two_sentinels(site)
+    site.sentinel(0, port=26380)
+
+
+@case("copied-sentinel", tanist=True)
+def file_with_an_id(site):
+    site.sentinel(3, f"sentinel myid {site.sentinels[1].call('SENTINEL', 'MYID')}")
+
+
+@case("sentinel-cannot-save", tanist=True)
+def single_mounted_file(site):
+    sentinel = site.sentinels[1]
+    sentinel.stop()
+    # Redis starts only if it can replace its file.
+    sentinel.start("unshare", "--mount")
+    run("nsenter", "--target", sentinel.process.pid, "--mount", "mount", "--bind", sentinel.file, sentinel.file)
+
+
+@case("failover-command-missing")
+def user_of_the_sentinels_lacks_a_permission(site):
+    site.everywhere(f"ACL SETUSER sentinel on >{PASSWORD} allchannels +@all -slaveof")
+    for sentinel in site.sentinels:
+        sentinel.order("SENTINEL SET g auth-user sentinel")
+
+
+# Redis does not start with faketime.
+@case("clocks-differ", tanist=True, classic=False)
+def clock_is_ahead(site):
+    [library] = pathlib.Path("/usr/lib").glob("*/faketime/libfaketimeMT.so.1")
+    site.nodes[1].restart(prefix=["env", f"LD_PRELOAD={library}", "FAKETIME=+90", "DONT_FAKE_MONOTONIC=1"])
+
+
+def write_steadily(site):
+    """Writes about 2 MB per second until the primary stops."""
+
+    def write():
+        while site.nodes[0].call("SET", "load", "x" * 100_000):
+            time.sleep(0.05)
+
+    threading.Thread(target=write, daemon=True).start()
+
+
+@case("short-backlog", tanist=True)
+def backlog_of_a_second(site):
+    site.everywhere("CONFIG SET repl-backlog-size 1mb")
+    write_steadily(site)
+
+
+@case("endless-resync")
+def limit_below_the_writes_of_a_resync(site):
+    site.nodes[0].order("DEBUG POPULATE 500000")
+    site.everywhere("CONFIG SET repl-backlog-size 100kb client-output-buffer-limit 'replica 500kb 0 0'")
+    write_steadily(site)
+
+
+@case("clients-unlimited", tanist=True)
+def client_does_not_read(site):
+    site.nodes[0].order("SETRANGE large 10000000 x")
+    site.kept.append(link := site.nodes[0].connect())
+    link.sock.sendall(b"GET large\r\n" * 5)
+
+
+@case("blocking-habits", tanist=True)
+def forgotten_monitor(site):
+    site.kept.append(link := site.nodes[0].connect())
+    link.ask("MONITOR")
+
+
+@case("open-to-the-network", tanist=True)
+def no_password(site):
+    site.nodes[2].order(f"CONFIG SET protected-mode no requirepass '' bind '{site.host(2)} -192.0.2.1'")
+
+
+@case("partial-tls", tanist=True, is_fixed=False)
+def plain_port_beside_tls(site):
+    key, certificate = (site.nodes[0].directory / name for name in ("key.pem", "certificate.pem"))
+    run("openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", "/CN=test", "-keyout", key, "-out", certificate)
+    files = f"tls-key-file {key} tls-cert-file {certificate} tls-ca-cert-file {certificate}"
+    site.nodes[0].order(f"CONFIG SET {files} tls-port 6443")
+
+
+@case("unprotected-shard", cluster=True, tanist=True)
+def shard_without_a_replica(site):
+    run("redis-cli", "--cluster", "del-node", site.nodes[0], site.nodes[5].call("CLUSTER", "MYID"))
+
+
+@case("stale-replica", cluster=True)
+def replica_cannot_reconnect(site):
+    site.nodes[4].order("CONFIG SET masterauth wrong cluster-replica-validity-factor 1 repl-ping-replica-period 1")
+    site.nodes[4].order("CLIENT KILL TYPE master")
+
+
+@case("bus-port", cluster=True, tanist=True)
+def firewall_before_the_bus(site):
+    rule = f"ip daddr {site.host(5)} tcp dport 16379 reject with tcp reset"
+    table = f"table ip site{site.number} {{\n chain input {{\n type filter hook input priority 0\n {rule}\n }}\n}}\n"
+    run("nft", "-f", "-", input=table)
+
+
+def test(site, rule, is_cluster, before, mistake, is_fixed):
+    site.start_cluster() if is_cluster else site.start_group()
+    site.pretend(OVERCOMMIT, "1")
+    wait("a deployment without findings", site.is_flawless, TIMEOUT)
+    if before:
+        before(site)
+        assert not site.findings(rule)
+    mistake(site)
+    found = []
+    wait("the finding", lambda: found.extend(site.findings(rule)) or found, TIMEOUT)
+    if is_fixed and all([site.apply(finding) for finding in found]):
+
+        def is_gone():
+            # The members notice a mistake one after the other.
+            left = site.findings(rule)
+            found.extend(finding for finding in left if finding not in found and site.apply(finding))
+            return not left
+
+        wait("the effect of the fix", is_gone, TIMEOUT)
+
+
+def main():
+    parser = argparse.ArgumentParser()
+    parser.add_argument("program", type=os.path.abspath)
+    parser.add_argument("--server", default=shutil.which("redis-server"))
+    parser.add_argument("rules", nargs="*")
+    options = parser.parse_intermixed_args()
+    isolate()
+    with Machine() as machine, concurrent.futures.ThreadPoolExecutor(JOBS) as pool:
+
+        def attempt(number, rule, is_cluster, is_tanist, *rest):
+            site = Site(machine, number, options, is_tanist)
+            try:
+                test(site, rule, is_cluster, *rest)
+                return True
+            except Exception as error:
+                print(f"FAILED: {rule} on {'Tanist' if is_tanist else options.server}: {error!r}", flush=True)
+                print(run(*site.prefix, site.tanist, "doctor", *getattr(site, "entry", []), *site.arguments, status=None))
+            finally:
+                site.stop()
+
+        chosen = [(number, *one) for number, one in enumerate(CASES, 2) if not options.rules or one[0] in options.rules]
+        results = list(pool.map(lambda one: attempt(*one), chosen))
+    print(f"{results.count(True)} of {len(results)} mistakes were found, by {len({one[1] for one in chosen})} rules")
+    raise SystemExit(not all(results))
+
+
+main()
