@@ -224,6 +224,10 @@ impl Cluster {
                 ),
             );
         }
+        // Its predecessor may have just changed a witness, and quorum commit may not have followed yet.
+        if self.member.relies_on_witnesses {
+            self.witnesses_changed = Some(now.mono);
+        }
         self.map.own.lead = next;
         self.changed(now);
     }
