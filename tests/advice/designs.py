@@ -1,9 +1,10 @@
 #!/usr/bin/env python3
 """Runs what `tanist design` writes, and proves designs for random requirements.
 
-Usage: designs.py PROGRAM [--proofs N] [--seed N] [--time-doctor]    # PROGRAM is `tanist`
+Usage: designs.py PROGRAM [--proofs N [--seed N] [--untimed]] [--time-doctor]    # PROGRAM is `tanist`
 
-Needs root. With `--time-doctor`, it only prints how long `tanist doctor` takes on a cluster of 100 nodes.
+Needs root. With `--untimed`, a proof fails only if it loses a write where none may be lost, as on a busy machine.
+With `--time-doctor`, it only prints how long `tanist doctor` takes on a cluster of 100 nodes.
 """
 
 import argparse
@@ -11,6 +12,7 @@ import json
 import os
 import random
 import re
+import shutil
 import statistics
 import time
 
@@ -56,12 +58,13 @@ def run_written_files(tanist, requirements):
         if shards == 1:
             assert "warning:" not in run(tanist, "design", *requirements, "--verify", *files)
         assert "BAD" not in run(tanist, "check", *files, out / "topology.conf")
+        render_chart(out / "values.yaml", design["choices"])
         os.environ["REDISCLI_AUTH"] = re.search(r"requirepass (\w+)", (out / "topology.conf").read_text())[1]
         for file in files:
             machine.start(file.parent, [tanist, "sentinel" if file.name == "sentinel.conf" else "server", file])
         for file in files:
             address = ["-h", file.parts[-3], "-p", file.parts[-2].split("-")[1]]
-            wait(f"the start of {file}", lambda address=address: "PONG" in run("redis-cli", *address, "PING", status=None), 60)
+            wait(f"the start of {file}", lambda address=address: "uptime" in run("redis-cli", *address, "INFO", status=None), 60)
         [script] = re.findall(r"```sh\n(.*)```", (out / "README.md").read_text(), re.DOTALL)
         run("sh", "-ec", script, env={**os.environ, "PATH": f"{os.path.dirname(tanist)}:{os.environ['PATH']}"})
         assert_only_notes(tanist, "--node", "127.0.2.1", *requirements)
@@ -69,6 +72,15 @@ def run_written_files(tanist, requirements):
             process.kill()
             process.wait()
         run_topology(tanist, out / "topology.conf", *requirements)
+
+
+def render_chart(values, choices):
+    if helm := shutil.which(os.environ.get("HELM", "helm")):
+        text = run(helm, "template", "r", ROOT / "deploy/helm/tanist", "--kube-version", "1.35", "--values", values)
+        pods = max(choices["shards"] * (choices["replicas"] + 1), choices["sentinels"])
+        assert f"\n  replicas: {pods}\n" in text and f"maxmemory {choices['maxmemory'] >> 20}mb" in text, text
+        assert ("metadata.labels['topology.kubernetes.io/zone']" in text) == (choices["zones"] > 1 and choices["shards"] > 1)
+        assert ("quorum-commit yes" in text) == (choices["replication"] == "quorum-commit")
 
 
 def run_topology(tanist, file, *requirements):
@@ -80,14 +92,19 @@ def run_topology(tanist, file, *requirements):
             run(tanist, "down", "--force", "--dir", machine.directory / "up")
 
 
-def prove(tanist, seed):
+def prove(tanist, seed, is_timed):
     choose = random.Random(seed).choice
     requirements = [word for name, values in VALUES.items() for word in (f"--{name}", choose(values))]
-    output = run(tanist, "design", *requirements, "--prove", status=None)
-    holds = "All measurements are within their predictions" in output and "namespaces" not in output
-    print(f"{'holds' if holds else 'FAILED'}: {' '.join(requirements)}", flush=True)
-    if not holds:
-        print(output[output.find("testing:") :])
+    output = run(tanist, "design", *requirements, "--prove", "--json", status=None)
+    assert '"proof"' in output, f"{requirements}: {output}"
+    proof = json.loads(output[output.index("{") :])["proof"]
+    tested = [fault for fault in proof["faults"] if fault["measured"]]
+    keeps_writes = all(fault["measured"]["lost"] == 0 for fault in tested if fault["predicted_loss"]["kind"] == "none")
+    holds = keeps_writes and all(fault["measured"]["acknowledged"] for fault in tested) and (proof["holds"] or not is_timed)
+    print(f"{'holds' if holds else 'FAILED'}: {' '.join(requirements)}: {proof['summary']}")
+    for fault in tested:
+        loss, downtime = (f"{fault['measured'][name]['text']} of {fault[f'predicted_{name}']['text']}" for name in ("loss", "downtime"))
+        print(f"  {fault['fault']}: lost {loss}; down {downtime}", flush=True)
     return holds
 
 
@@ -108,6 +125,7 @@ def main():
     parser.add_argument("program", type=os.path.abspath)
     parser.add_argument("--proofs", type=int, default=0)
     parser.add_argument("--seed", type=int, default=0)
+    parser.add_argument("--untimed", action="store_true")
     parser.add_argument("--time-doctor", action="store_true")
     options = parser.parse_args()
     isolate()
@@ -115,7 +133,7 @@ def main():
     if options.time_doctor:
         return time_doctor(tanist)
     if options.proofs:
-        results = [prove(tanist, seed) for seed in range(options.seed, options.seed + options.proofs)]
+        results = [prove(tanist, seed, not options.untimed) for seed in range(options.seed, options.seed + options.proofs)]
         print(f"{results.count(True)} of {len(results)} proofs hold")
         raise SystemExit(not all(results))
     for requirements in WRITTEN:

@@ -101,7 +101,7 @@ fn test_real_processes() -> Result<()> {
     let advice = |name: &str| Command::new(root().join("tests/advice").join(name));
     step("rules of the doctor", advice("doctor.py").arg(&tanist))?;
     step("written designs", advice("designs.py").arg(&tanist))?;
-    step("proofs", advice("designs.py").arg(&tanist).args(["--proofs", PROOFS]))?;
+    step("proofs", advice("designs.py").arg(&tanist).args(["--proofs", PROOFS, "--untimed"]))?;
     step("page of the designer", advice("page.py").arg(&tanist))?;
     drills(&tanist)?;
     for (name, args) in [

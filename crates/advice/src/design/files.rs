@@ -119,7 +119,8 @@ impl Design {
             let founding =
                 format!("redis-cli -h {} -p {} CONFIG SET quorum-commit yes\n", first.host, first.port);
             let founding = if topology.quorum_commit { founding.as_str() } else { "" };
-            format!("{founding}tanist status --wait 60 --sentinel {}", address(&topology.sentinels[0]))
+            let goal = if self.choices.replicas == 0 { " --agree" } else { "" };
+            format!("{founding}tanist status --wait 60{goal} --sentinel {}", address(&topology.sentinels[0]))
         };
         format!(
             "# How to run this design\n\n\

@@ -120,11 +120,10 @@ pub(super) fn require_same_kind(group: &Group, args: &[String]) -> Result<()> {
     if !map.metadata().is_ok_and(|file| file.len() > 0) {
         return Ok(());
     }
+    let mut votes = map.clone().into_os_string();
+    votes.push(".votes");
     // Redis writes no votes. Its users may have left a map behind when they gave up cluster mode.
-    if group.topology.nodes.is_empty()
-        && !config.cluster_enabled
-        && map.with_added_extension("votes").exists()
-    {
+    if group.topology.nodes.is_empty() && !config.cluster_enabled && Path::new(&votes).exists() {
         bail!(
             "{} shows that this node has been in a cluster, but it has no description. Set TANIST_TOPOLOGY or \
              TANIST_SHARDS, or delete that file to run the node alone",
