@@ -44,13 +44,15 @@ pub enum Mishap {
     AbsentWitnesses,
     /// HO7: a source fails before its release, and an operator assigns one of the slots to the target.
     AssignedPart,
+    /// HO9: a source is cut off together with its target, just before its release.
+    SourceCutOff,
 }
 
 /// Turns a plan into that of the stage.
 pub(crate) fn plan(plan: &mut Plan) {
     use Mishap::{
         AbsentWitnesses, AssignedPart, EarlyCrash, ForeignSnapshot, ForgottenReplica, FullDisk, LostState,
-        OldMap, PrimariesCutOff,
+        OldMap, PrimariesCutOff, SourceCutOff,
     };
     // Each with the number of shards and of nodes, whether they have quorum commit, and their `appendfsync`.
     let all = [
@@ -63,6 +65,7 @@ pub(crate) fn plan(plan: &mut Plan) {
         (PrimariesCutOff, 3, 9, false, ""),
         (AbsentWitnesses, 4, 8, true, "always"),
         (AssignedPart, 3, 6, true, "always"),
+        (SourceCutOff, 5, 10, false, ""),
     ];
     crate::shards::plan(plan);
     let (mishap, shards, nodes, commits, fsync) = all[plan.seed as usize % all.len()];
@@ -87,6 +90,7 @@ impl World {
             Mishap::PrimariesCutOff => self.cut_off_primaries()?,
             Mishap::AbsentWitnesses => self.replace_replica_without_witnesses()?,
             Mishap::AssignedPart => self.assign_part_of_import()?,
+            Mishap::SourceCutOff => self.cut_off_source()?,
         }
         self.start_in_any_order(self.nodes().collect())?;
         self.start_clients();
@@ -196,24 +200,67 @@ impl World {
 
     fn cut_off_primaries(&mut self) -> Result<(), Failure> {
         self.add_replicas()?;
-        let (primaries, replicas): (Vec<_>, Vec<_>) = self.nodes().partition(|id| id.0 < self.plan.shards);
-        let pairs = primaries.iter().flat_map(|a| replicas.iter().flat_map(move |b| [(*a, *b), (*b, *a)]));
-        pairs.for_each(|(from, to)| self.net.set_cut(self.now, from, to, true, &mut self.queue));
-        // The writes until the node timeout may be lost.
-        self.run_for(ms(5_000))?;
-        self.start_clients();
+        let shards = self.plan.shards;
+        self.begin_partition(|id| id.0 < shards)?;
         self.await_writes_in_shard()?;
-        self.run_for(ms(1_000))?;
-        self.set_clients_stopped(true);
-        self.net.heal(self.now, &mut self.queue);
-        self.run_for(ms(3_000))?;
-        self.set_clients_stopped(false);
+        self.end_partition()?;
+
         // Replicas that are down elect no successor, so their primaries continue.
         self.wait_until("all shards have recovered", ms(20_000), |w| w.primaries().is_some())?;
         let primaries = self.primaries().unwrap_or_default();
         self.nodes().filter(|id| !primaries.contains(id)).for_each(|id| self.keep_down(id));
         self.run_for(ms(5_000))?;
         self.await_writes_in_shard()
+    }
+
+    /// Cuts these nodes off from the others, and then starts the clients.
+    fn begin_partition(&mut self, is_cut_off: impl Fn(&HostId) -> bool) -> Result<(), Failure> {
+        let (these, others): (Vec<_>, Vec<_>) = self.nodes().partition(is_cut_off);
+        let pairs = these.iter().flat_map(|a| others.iter().flat_map(move |b| [(*a, *b), (*b, *a)]));
+        pairs.for_each(|(from, to)| self.net.set_cut(self.now, from, to, true, &mut self.queue));
+        // The writes until the node timeout may be lost.
+        self.run_for(ms(5_000))?;
+        self.start_clients();
+        Ok(())
+    }
+
+    fn end_partition(&mut self) -> Result<(), Failure> {
+        self.run_for(ms(1_000))?;
+        self.set_clients_stopped(true);
+        self.net.heal(self.now, &mut self.queue);
+        self.run_for(ms(3_000))?;
+        self.set_clients_stopped(false);
+        Ok(())
+    }
+
+    fn cut_off_source(&mut self) -> Result<(), Failure> {
+        self.add_replicas()?;
+        // The pings to the replica get another rhythm than those to the witnesses.
+        let (replica, targets_replica) = (HostId::node(self.plan.shards), HostId::node(self.plan.shards + 1));
+        self.pause_up_to(1_000)?;
+        self.keep_down(replica);
+        self.start_in_any_order(vec![replica])?;
+        self.wait_until("the replica follows again", ms(20_000), |w| w.leads_shard(FIRST))?;
+        self.run_for(ms(3_000))?;
+        self.pause_up_to(1_000)?;
+        let (target, _) = self.move_until_release()?;
+        self.begin_partition(|id| [FIRST, target, targets_replica].contains(id))?;
+        // If the source has most of its voters on its side, the move ends, and the target may lack its own.
+        self.run_for(ms(3_000))?;
+        self.end_partition()
+    }
+
+    /// Begins to move the first client's slot and the next one, until the target has their keys. Returns it, and that slot.
+    fn move_until_release(&mut self) -> Result<(HostId, usize), Failure> {
+        let (target, slot) = (HostId::node(1), HashSlot::of(hash_tag(0, &self.plan).as_bytes()).index());
+        let (to, limit) = (self.cluster_id(target), self.now + ms(5_000));
+        self.order_line(FIRST, &format!("CLUSTER MIGRATESLOTS SLOTSRANGE {slot} {} NODE {to}", slot + 1));
+        while !self.node(target).and_then(Node::cluster).is_some_and(Cluster::awaits_release)
+            && self.now < limit
+        {
+            self.run_for(Duration::from_micros(50))?;
+        }
+        Ok((target, slot))
     }
 
     fn replace_replica_without_witnesses(&mut self) -> Result<(), Failure> {
@@ -233,14 +280,8 @@ impl World {
 
     fn assign_part_of_import(&mut self) -> Result<(), Failure> {
         self.add_replicas()?;
-        let (target, slot) = (HostId::node(1), HashSlot::of(hash_tag(0, &self.plan).as_bytes()).index());
-        let (to, limit) = (self.cluster_id(target), self.now + ms(5_000));
-        self.order_line(FIRST, &format!("CLUSTER MIGRATESLOTS SLOTSRANGE {slot} {} NODE {to}", slot + 1));
-        while !self.node(target).and_then(Node::cluster).is_some_and(Cluster::awaits_release)
-            && self.now < limit
-        {
-            self.run_for(Duration::from_micros(50))?;
-        }
+        let (target, slot) = self.move_until_release()?;
+        let to = self.cluster_id(target);
         [FIRST, SECOND].into_iter().for_each(|id| self.keep_down(id));
         self.run_for(ms(5_000))?;
         self.order_line(target, &format!("CLUSTER SETSLOT {slot} NODE {to}"));

@@ -269,7 +269,7 @@ impl Cluster {
         self.merge_record(record, now);
     }
 
-    fn ping(&mut self, node: NodeId, now: Now) {
+    pub(crate) fn ping(&mut self, node: NodeId, now: Now) {
         self.health.await_reply(node, now);
         let Some(id) = self.bus.control_link(node) else { return };
         let suspects = self.health.suspects().collect();

@@ -19,6 +19,7 @@ const CATCH_UP: Duration = Duration::from_secs(5);
 /// The hand-over is aborted if the last changes take this long to send, or the target then makes no progress for this long.
 const HOLD_TIMEOUT: Duration = Duration::from_secs(2);
 const KEEPALIVE: Duration = Duration::from_secs(1);
+const UNCONFIRMED: &str = "its replicas or its disk do not confirm new entries of its log";
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 enum Stage {
@@ -118,7 +119,11 @@ impl Cluster {
     pub(super) fn advance_export(&mut self, store: &mut dyn Store, work: Work, now: Now) {
         let Some(mut export) = self.moves.term.export.take() else { return self.begin_export(store, now) };
         match self.continue_export(&mut export, store, work, now) {
-            Ok(()) if export.stage == Stage::Ready && store.may_write() => self.release(*export, store, now),
+            Ok(())
+                if export.stage == Stage::Ready && store.may_write() && self.has_committed_ledger(store) =>
+            {
+                self.release(*export, store, now)
+            }
             Ok(()) => self.moves.term.export = Some(export),
             Err(why) => self.abort_export(&export, &JobState::Failed(why), now),
         }
@@ -205,6 +210,9 @@ impl Cluster {
         if export.deadline <= now.mono && export.stage == Stage::Draining {
             return Err(of_source("the slots change faster than they can be copied"));
         }
+        if export.deadline <= now.mono && export.stage == Stage::Ready && store.may_write() {
+            return Err(of_source(UNCONFIRMED));
+        }
         if export.deadline <= now.mono {
             return Err("the target has made no progress in time".to_owned());
         }
@@ -280,7 +288,7 @@ impl Cluster {
             && until + (PATIENCE - CATCH_UP) <= now.mono
             && !self.has_committed_ledger(store)
         {
-            return Err("its replicas or its disk do not confirm new entries of its log".to_owned());
+            return Err(UNCONFIRMED.to_owned());
         }
         if let (Stage::CatchingUp(until), Some(unread)) = (export.stage, unread)
             && (export.sent - export.applied + unread as u64 <= CHUNK as u64 || until <= now.mono)
@@ -289,6 +297,8 @@ impl Cluster {
         {
             (export.stage, export.held_since, export.deadline) =
                 (Stage::Draining, now.mono, now.mono + HOLD_TIMEOUT);
+            // A replica may have failed during the copy. Neither shard serves the slots until the release is committed.
+            self.write_ledger(store, now, |_| ());
             self.bus.actions.push(Action::Masked);
         }
         if export.stage == Stage::Draining && unread == Some(0) {

@@ -43,7 +43,7 @@ use message::Safety;
 use open_slots::OpenSlot;
 use purge::Purge;
 use routes::Wait;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 use tanist_types::{HashSlot, LogPos, Mono, NodeId, Now, SlotSet};
 
@@ -83,6 +83,8 @@ struct Term {
     unclaimed: Option<(SlotSet, LogPos)>,
     /// The end of the last entry of the ledger that this node has appended.
     written: Option<LogPos>,
+    /// The voters that were pinged after that entry, in place of a replica that is not connected.
+    asked: BTreeSet<NodeId>,
     /// The slots that `CLUSTER DELSLOTS` has given up, until the log has that.
     unlogged: Claims,
     inbox: VecDeque<(NodeId, Notice)>,
@@ -174,6 +176,7 @@ impl Cluster {
         let term = &mut self.moves.term;
         entry.gone.raise(&std::mem::take(&mut term.unlogged));
         term.written = entry.encode().map(|text| store.append(&text));
+        term.asked.clear();
         (term.next_reminder, term.purge) = (Mono::ZERO, Purge::default());
         store.request_acks();
         self.apply(entry, now);
@@ -221,7 +224,31 @@ impl Cluster {
         self.claim_gained(store, now);
         self.end_finished_jobs(now);
         self.send_decisions(store, now);
+        self.ask_voters(store, now);
         self.limit_wait(now);
+    }
+
+    /// Pings the voters after an entry of the ledger, if a replica cannot confirm it.
+    fn ask_voters(&mut self, store: &dyn Store, now: Now) {
+        let (shard, term) = (self.map.own_shard(), &self.moves.term);
+        if term.written.is_none()
+            || store.has_quorum_commit()
+            || shard.replicas().all(|id| self.is_connected(id))
+        {
+            return;
+        }
+        let is_due =
+            |id: &NodeId| *id != self.map.own.id && !term.asked.contains(id) && self.has_replied(*id);
+        for voter in shard.voters().filter(is_due).collect::<Vec<_>>() {
+            self.moves.term.asked.insert(voter);
+            self.ping(voter, now);
+        }
+    }
+
+    /// Whether a node has replied to the last ping. A connection alone shows nothing, because it outlives a partition.
+    fn has_replied(&self, id: NodeId) -> bool {
+        self.is_connected(id)
+            && self.health.contacts.get(&id).is_some_and(|contact| contact.waiting_since.is_none())
     }
 
     /// Ends all that this node does as the primary. Its successor completes the hand-overs that are in the ledger.
@@ -332,10 +359,12 @@ impl Cluster {
     }
 
     /// Returns the end of the log that a successor has too. Without quorum commit, that is what all running replicas have.
-    /// A replica that is not connected may be a successor already, unless most voters are connected.
+    /// A replica that is not connected may be a successor already, unless most voters have replied after the last
+    /// entry of the ledger (HO9).
     fn committed(&self, store: &dyn Store, progress: &Progress) -> LogPos {
         let shard = self.map.own_shard();
-        let has_majority = shard.most_voters(|id| self.is_connected(id));
+        let has_confirmed = |id| self.moves.term.asked.contains(&id) && self.has_replied(id);
+        let has_majority = shard.most_voters(|id| id == self.map.own.id || has_confirmed(id));
         let is_awaited =
             |id: &NodeId| !store.has_quorum_commit() && (self.is_connected(*id) || !has_majority);
         let acks =

@@ -94,6 +94,30 @@ fn source_whose_replica_is_stuck_keeps_serving_the_slot() {
 }
 
 #[test]
+fn source_whose_replica_gets_stuck_during_the_copy_keeps_serving_the_slot() {
+    let cluster = Cluster::start("--busy-reply-threshold 100");
+    assert_eq!(cluster.call_all(0, &["SETRANGE {b}s 40000000 end", "WAIT 1 60000"]), "1");
+    let occupy = |i| {
+        let mut client = cluster.connect(i);
+        client.send(b"EVAL_RO \"while true do end\" 0\r\n");
+        cluster.await_reply(i, "DBSIZE", "BUSY");
+        client
+    };
+    // The target's replica sets the pace, so the copy stops halfway.
+    let _first = occupy(4);
+    let id = cluster.call(1, "CLUSTER MYID");
+    assert_eq!(cluster.call(0, &format!("CLUSTER MIGRATESLOTS SLOTSRANGE {SLOT} {SLOT} NODE {id}")), "OK");
+    let offset =
+        || cluster.connect(1).0.info("replication").unwrap()["master_repl_offset"].parse::<u64>().unwrap();
+    wait_until("the copy has begun", || offset() > 100_000);
+    assert_eq!(cluster.call_all(0, &["INCR {b}n", "WAIT 1 60000"]), "1");
+    let _second = occupy(3);
+    assert_eq!(cluster.call(4, "SCRIPT KILL"), "OK");
+    cluster.await_reply(0, "CLUSTER GETSLOTMIGRATIONS", "state failed");
+    assert_eq!(cluster.call(0, "INCR {b}n"), "3");
+}
+
+#[test]
 fn move_ends_if_the_source_or_the_target_cannot_write() {
     let cluster = Cluster::start("");
     for (from, slot, to) in [(0, 0, 1), (1, 5461, 2)] {
