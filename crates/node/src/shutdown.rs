@@ -109,6 +109,13 @@ impl Shutdown {
         }
     }
 
+    /// Begins the time for a switchover again, because none was possible yet. `shutdown-timeout` still applies.
+    pub(crate) fn postpone_switchover(&mut self, now: Mono) {
+        if let Awaits::Switchover { until } = &mut self.awaits {
+            *until = now + SWITCHOVER_TIMEOUT;
+        }
+    }
+
     /// Returns whether the wait for a switchover ends now: none can follow, or the deadline has passed.
     pub(crate) fn end_wait_for_switchover(&mut self, now: Mono, can_follow: bool) -> bool {
         let ends =

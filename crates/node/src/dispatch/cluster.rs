@@ -38,20 +38,26 @@ impl Node {
         }
         let bus_port = cluster::bus_port(config);
         let rng = Rng::from_seed(self.rng.next_u64());
-        let core =
-            match Cluster::open(file.unwrap_or_default(), cluster::settings(config, bus_port), rng, now) {
-                Ok(core) => core,
-                Err(why @ FileError::Unsupported(_)) => {
-                    let remedy = "The file stays unchanged, so Redis or Valkey can continue with it";
-                    log_standalone(&format!("of {name}: {why}"), remedy, outs);
-                    return Ok(());
-                }
-                Err(why) => {
-                    return Err(format!(
-                        "Can't use the cluster-config-file {name}: {why}. Repair it, or restore a copy"
-                    ));
-                }
-            };
+        let core = match Cluster::open(
+            file.unwrap_or_default(),
+            cluster::settings(config, bus_port),
+            rng,
+            now,
+        ) {
+            Ok(core) => core,
+            // As a standalone node, it would accept writes that the owners of their slots never get.
+            Err(why @ FileError::Unsupported(_)) => {
+                return Err(format!(
+                    "Can't use the cluster-config-file {name}: {why}. Start Redis or Valkey again, and finish the move \
+                         there. To run this node by itself instead, remove 'cluster-enabled yes'"
+                ));
+            }
+            Err(why) => {
+                return Err(format!(
+                    "Can't use the cluster-config-file {name}: {why}. Repair it, or restore a copy"
+                ));
+            }
+        };
         // It would serve the slots of its keys beside the primary of its shard.
         if self.has_state_of_shard() && !core.has_stored_shard() {
             return Err(format!(

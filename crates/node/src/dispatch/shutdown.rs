@@ -67,12 +67,20 @@ impl Node {
     fn expects_switchover(&self) -> bool {
         match self.repl.disk.has_failed() {
             true => self.repl.can_leave_failed_disk(&self.log, &self.commit, &self.clients),
+            false if self.awaits_second_copy() => true,
             false if self.cluster.is_some() => self.can_hand_over_shard(),
             false => self.repl.can_hand_over(&self.log, &self.commit, &self.clients),
         }
     }
 
-    /// The same for a node of a cluster, with or without quorum commit.
+    /// Whether this primary has the only copy of committed writes, and a running replica may still get them.
+    pub(crate) fn awaits_second_copy(&self) -> bool {
+        let is_running = self.cluster.as_ref().is_some_and(|cluster| cluster.core.running_replicas() > 0)
+            || self.repl.replicas.links.attached().any(|(_, link)| link.info.keeps_data());
+        !self.is_replica() && !self.repl.disk.has_failed() && self.copies().is_only_copy() && is_running
+    }
+
+    /// Whether a switchover from this node of a cluster can begin or is not complete yet, with or without quorum commit.
     fn can_hand_over_shard(&self) -> bool {
         let has_successor = self.cluster.as_ref().is_some_and(|cluster| cluster.core.has_successor());
         let has_begun = self.repl.role.hold().is_some() || self.is_replica();
@@ -207,7 +215,11 @@ impl Node {
     /// Continues the shutdown as far as possible. Called after acknowledgements, deadlines and saves.
     pub(crate) fn shutdown_step(&mut self, now: Now, outs: &mut Outputs) {
         let can_follow = self.shutdown.awaits_switchover() && self.expects_switchover();
+        let awaits_copy = can_follow && self.awaits_second_copy();
         let Some(ending) = &mut self.shutdown.running else { return };
+        if awaits_copy {
+            ending.postpone_switchover(now.mono);
+        }
         if ending.end_wait_for_switchover(now.mono, can_follow) {
             let request = ending.request;
             if self.must_hand_over(request) && self.repl.role.upstream().is_none() {

@@ -461,11 +461,11 @@ impl Downstream {
         self.links.acks().all(|a| a.received >= end)
     }
 
-    /// Returns whether a failover after this node's exit would lose nothing. Without quorum commit, a replica whose full
-    /// resync is not complete could be promoted with its old data.
+    /// Returns whether a failover after this node's exit would lose nothing. A replica whose full resync is not complete
+    /// could be promoted with its old data; with quorum commit, an operator does that if no other copy is left.
     pub(crate) fn allow_exit(&self, log: &Log) -> bool {
         let is_copying = self.links.attached().any(|(_, link)| !link.is_online() && link.info.keeps_data());
-        self.have_all(log) && (!is_copying || log.has_members() || log.end().0 == 0)
+        self.have_all(log) && (!is_copying || log.end().0 == 0)
     }
 }
 

@@ -330,6 +330,14 @@ fn message_reaches_other_nodes_only_when_the_write_before_it_is_durable() {
 }
 
 #[test]
+fn node_with_the_open_slot_of_another_server_does_not_start() {
+    let mut w = configured(&[]);
+    let file = format!("{} :6379@16379 myself,master - 0 0 1 connected 0-9 [9->-{OTHER}]", "a".repeat(40));
+    let error = w.node.open_cluster(Some(file.as_bytes()), w.now, &mut w.outs).unwrap_err();
+    assert!(error.contains("finish the move"), "{error}");
+}
+
+#[test]
 fn data_of_a_standalone_node_stays_usable_and_an_empty_file_makes_it_a_cluster() {
     for (file, directives, stays) in
         [(None, &[][..], false), (Some(""), &[], true), (Some(""), &[("replicaof", "h 1")], false)]

@@ -206,6 +206,23 @@ fn primary_moves_on_request_and_at_shutdown() {
 }
 
 #[test]
+fn primary_with_the_only_copy_hands_over_when_its_replica_has_the_data() {
+    let mut cluster = Cluster::start("--quorum-commit yes --shutdown-timeout 600");
+    cluster.await_reply(0, "INFO replication", "tanist_quorum_in_sync:2");
+    cluster.await_reply(0, "INFO replication", "tanist_quorum_witnesses_connected:3");
+    assert_eq!(cluster.call(0, "CONFIG SET repl-diskless-sync-delay 600"), "OK");
+    cluster.kill(3);
+    assert_eq!(cluster.call(0, &format!("INCR {TAG}n")), "2");
+    cluster.restart(3);
+    cluster.await_reply(0, "INFO replication", "state=wait_bgsave");
+    cluster.nodes[0].process.signal(Signal::TERM);
+    cluster.await_reply(0, "INFO server", "shutdown_in_milliseconds");
+    assert_eq!(cluster.call(0, "CONFIG SET repl-diskless-sync-delay 0"), "OK");
+    cluster.nodes[0].process.wait().unwrap();
+    cluster.await_counter(3, "2");
+}
+
+#[test]
 fn only_takeover_replaces_a_primary_without_a_majority() {
     let mut cluster = Cluster::start("");
     for i in [1, 2, 4, 5, 0] {
