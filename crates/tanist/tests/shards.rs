@@ -205,6 +205,21 @@ fn cluster_grows_is_balanced_and_shrinks_with_all_its_keys_and_functions() {
 }
 
 #[test]
+fn replica_that_cannot_connect_is_removed_and_the_cluster_starts_again_without_it() {
+    let cluster = Cluster::start("");
+    let replica = cluster.port + 2;
+    assert_eq!(call(replica, "CONFIG SET masteruser absent masterauth wrong"), "OK");
+    assert_eq!(call(replica, "CLIENT KILL TYPE master"), "1");
+    cluster.expect(
+        &format!("cluster remove {} --cluster NODE --yes", ports::local(replica)),
+        0,
+        "done after",
+    );
+    cluster.expect("down", 0, "stopped");
+    cluster.expect("up --detach", 0, "ready after");
+}
+
+#[test]
 fn cluster_is_created_and_wait_ends_only_when_it_has_no_other_nodes() {
     let spares = ["a", "a", "b", "b"].map(|zone| spare(zone, "no"));
     let names = spares.each_ref().map(|node| format!("localhost:{}", node.addr.port()));

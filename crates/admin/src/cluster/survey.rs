@@ -98,7 +98,9 @@ impl Reading {
 /// Returns a host or zone without which the nodes of a shard, which are in these places, have no majority. Two nodes have
 /// witnesses instead.
 pub(crate) fn crowded_place<'a>(places: &[&'a str]) -> Option<&'a str> {
-    let is_crowded = |place: &&str| 2 * places.iter().filter(|other| *other == place).count() >= places.len();
+    // Of more nodes, any five may be the members.
+    let members = places.len().min(crate::diagnosis::MAX_MEMBERS);
+    let is_crowded = |place: &&str| 2 * places.iter().filter(|other| *other == place).count() >= members;
     places.iter().copied().find(is_crowded).filter(|_| places.len() > 2)
 }
 
@@ -141,6 +143,14 @@ impl Survey {
         let silent = nodes.iter().filter(|node| !self.replies(node) && !self.is_replaced(node)).count();
         let serves = self.reading(primary).is_some_and(|reading| reading.is_primary() && reading.is_up);
         self.leads(primary) && silent == 0 || serves && 2 * silent <= nodes.len()
+    }
+
+    /// Whether a replica replies, but has no link to a primary that serves its shard. It may never get in sync.
+    pub(crate) fn is_stranded(&self, node: &Listed) -> bool {
+        let primary = node.primary.as_deref().and_then(|id| self.map.node(id));
+        self.reading(node)
+            .is_some_and(|own| !own.is_primary() && own.info.text("master_link_status") == "down")
+            && primary.is_some_and(|primary| self.leads(primary) && self.is_undisputed(primary))
     }
 
     /// Returns the rest of a sentence about why a node has not replied.

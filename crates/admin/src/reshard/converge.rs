@@ -118,7 +118,9 @@ impl Convergence {
         let (survey, count, nodes) = (planner.survey, usize::from(wanted.shards), planner.find_all(names)?);
         ensure!(nodes.len() == names.len(), "two of the listed nodes are the same one");
         let ids: BTreeSet<&str> = nodes.iter().map(|node| &*node.site().id).collect();
-        let is_gone = |node: &&Listed| !ids.contains(&*node.id) && is_dispensable(survey, node);
+        let is_gone = |node: &&Listed| {
+            !ids.contains(&*node.id) && (is_dispensable(survey, node) || survey.is_stranded(node))
+        };
         if let Some(gone) = survey.map.nodes().iter().find(is_gone) {
             return Ok(vec![Step::Remove(planner.site(gone))]);
         }

@@ -274,7 +274,10 @@ impl Worker {
         let replies = survey.map.node(&node.id).is_none_or(|listed| survey.replies(listed));
         // Each node is a voter of other shards, which must have replaced the last one that has left.
         if replies {
-            survey = self.settle()?;
+            let is_stranded =
+                |survey: &Survey| survey.map.node(&node.id).is_some_and(|own| survey.is_stranded(own));
+            survey =
+                self.wait(|survey| if is_stranded(survey) { survey.dissent() } else { survey.unrest() })?;
         }
         if let Some(listed) = survey.map.node(&node.id) {
             ensure!(listed.slots.is_empty(), "{} has slots again. Repeat the command", node.address);

@@ -214,8 +214,9 @@ impl View {
                 self.nodes.iter().find(|n| !n.answers).map(|n| format!("{} does not answer", n.label));
             let is_unlisted =
                 |n: &&NodeView| cluster.map.nodes().iter().all(|node| node.address != n.addr.to_string());
-            let unlisted =
-                || self.nodes.iter().find(is_unlisted).map(|n| format!("{} is not in the cluster", n.label));
+            // Once all slots are served, such a node has been removed on purpose.
+            let unlisted = self.nodes.iter().find(is_unlisted).filter(|_| cluster.map.unassigned() > 0);
+            let unlisted = || unlisted.map(|n| format!("{} is not in the cluster", n.label));
             return silent
                 .or_else(unlisted)
                 .or_else(|| cluster.disagreement())
@@ -372,7 +373,7 @@ impl Watcher {
         let map = readings
             .values()
             .map(|reading| &reading.map)
-            .max_by_key(|map| map.nodes().len())
+            .max_by_key(|map| (map.nodes().len(), map.unassigned() == 0))
             .cloned()
             .unwrap_or_default();
         let mut read = |node: &Listed| match readings.remove(&node.address) {
