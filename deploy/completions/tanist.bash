@@ -400,7 +400,7 @@ _tanist() {
             return 0
             ;;
         tanist__subcmd__design)
-            opts="-h --choose --out --measure --verify --server --shards --prove --serve --json --data --value-size --ops --writes --pipeline --use --max-loss --max-downtime --survive --hosts --zones --host-memory --host-cores --help"
+            opts="-h --choose --out --measure --verify --server --shards --name --prove --serve --json --data --value-size --ops --writes --pipeline --use --max-loss --max-downtime --survive --hosts --zones --host-memory --host-cores --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -423,6 +423,10 @@ _tanist() {
                     return 0
                     ;;
                 --shards)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --name)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;

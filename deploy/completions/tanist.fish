@@ -291,6 +291,7 @@ complete -c tanist -n "__fish_tanist_using_subcommand design" -l server -d 'The 
 redis\t''
 valkey\t''"
 complete -c tanist -n "__fish_tanist_using_subcommand design" -l shards -d 'Number of shards, if they are those of a cluster. The first files are the primaries, and the others follow them in turn' -r
+complete -c tanist -n "__fish_tanist_using_subcommand design" -l name -d 'Name of the group, if the sentinels\' files have several' -r
 complete -c tanist -n "__fish_tanist_using_subcommand design" -l serve -d 'Show the designer in a browser, at this address [default: 127.0.0.1:8080]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand design" -l data -d 'Size of all keys and values [default: 1gb]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand design" -l value-size -d 'Average size of a value [default: 256]' -r

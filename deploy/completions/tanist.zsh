@@ -376,6 +376,7 @@ _arguments "${_arguments_options[@]}" : \
 '*--verify=[Check a topology file, or the configuration files of all nodes and sentinels, instead of designing. Write HOST=FILE or ZONE/HOST=FILE to say where a member runs]:FILE:_default' \
 '--server=[The server that runs those configuration files \[default\: tanist if only it accepts them, or else redis\]]:SERVER:(tanist redis valkey)' \
 '--shards=[Number of shards, if they are those of a cluster. The first files are the primaries, and the others follow them in turn]:NUMBER:_default' \
+'--name=[Name of the group, if the sentinels'\'' files have several]:NAME:_default' \
 '(--verify --prove --out --json --measure --choose)--serve=[Show the designer in a browser, at this address \[default\: 127.0.0.1\:8080\]]::HOST:PORT:_default' \
 '--data=[Size of all keys and values \[default\: 1gb\]]:SIZE:_default' \
 '--value-size=[Average size of a value \[default\: 256\]]:SIZE:_default' \

@@ -145,8 +145,13 @@ class Site:
     def findings(self, rule):
         return [finding for finding in self.report()["findings"] if finding["rule"] == rule]
 
-    def apply(self, finding):
+        def apply(self, finding):
+
         """Sends the commands of a fix. Returns whether it has any."""
+        if "`CLIENT KILL ID <id>`" in finding["fix"]:
+            for client in re.findall(r"^id=(\d+) .* flags=\w*O", self.nodes[0].call("CLIENT", "LIST"), re.MULTILINE):
+                self.nodes[0].order(f"CLIENT KILL ID {client}")
+            return True
         commands = re.findall(r"`((?:CONFIG SET|CONFIG REWRITE|SENTINEL (?:CONFIG )?SET|SENTINEL RESET)[^`]*)`", finding["fix"])
         for command in commands:
             is_for_all = command.startswith("SENTINEL") or "every node" in finding["fix"]
@@ -215,6 +220,33 @@ def long_timeout(site):
 def wrong_password(site):
     site.sentinels[1].order("SENTINEL SET g auth-pass wrong")
     site.everywhere("CLIENT KILL TYPE normal")
+
+
+@case("not-one-primary", tanist=True)
+def promoted_by_hand(site):
+    for sentinel in site.sentinels[1:]:
+        sentinel.stop()
+    site.sentinels[0].restart("sentinel down-after-milliseconds g 600000")
+    site.nodes[2].order("REPLICAOF NO ONE")
+
+
+@case("too-much-loss", tanist=True, classic=False)
+def quorum_commit_with_one_copy(site):
+    site.everywhere("CONFIG SET min-replicas-to-write 0")
+    site.nodes[0].order("CONFIG SET quorum-commit yes")
+    site.arguments += ["--max-loss", "0", "--survive", "host"]
+    wait("all members", lambda: site.nodes[0].info("tanist_quorum_members") == "3", TIMEOUT)
+    wait("a group that loses nothing", lambda: not site.findings("too-much-loss"), TIMEOUT)
+    for node in site.nodes[1:]:
+        node.stop()
+
+
+@case("unsaved-settings", tanist=True)
+def other_directory(site):
+    node = site.nodes[2]
+    node.restart(f"dir {node.directory}")
+    (node.directory / "other").mkdir()
+    node.order(f"CONFIG SET appendonly no dir {node.directory}/other")
 
 
 @case("detection-time")
@@ -339,6 +371,11 @@ def plain_port_beside_tls(site):
 @case("unprotected-shard", cluster=True, tanist=True)
 def shard_without_a_replica(site):
     run("redis-cli", "--cluster", "del-node", site.nodes[0], site.nodes[5].call("CLUSTER", "MYID"))
+
+
+@case("cluster-down", cluster=True, tanist=True, is_fixed=False)
+def slot_without_an_owner(site):
+    site.nodes[0].order("CLUSTER DELSLOTS 0")
 
 
 @case("stale-replica", cluster=True)

@@ -66,7 +66,13 @@ impl<'a> Case<'a> {
     /// Returns the number of sentinels that a failover needs. Any of them can lead it.
     pub(crate) fn needed_votes(&self) -> usize {
         let quorum = self.sentinels().map(|sentinel| sentinel.watch.quorum).min().unwrap_or(1);
-        quorum.max(tanist_topology::majority(self.deployment.sentinels.len()))
+        let listed = self.sentinels().map(|sentinel| 1 + sentinel.saved_peers).max().unwrap_or(0);
+        quorum.max(tanist_topology::majority(self.deployment.sentinels.len().max(listed)))
+    }
+
+    /// Whether all members that reply are Tanist. A mixed deployment has only the guarantees of Redis.
+    pub(crate) fn is_only_tanist(&self) -> bool {
+        self.deployment.members().all(|member| member.is_tanist() || !member.is_up())
     }
 
     /// Whether it is a group with replicas, which sentinels should fail over.

@@ -59,7 +59,7 @@ pub fn examine(deployment: &Deployment, needs: &Requirements, capacity: &Capacit
                 && finding.severity > Severity::Note
                 && finding.members.contains(&node.member.name)
         };
-        let passed_over = node.why_not_promoted(deployment.is_cluster).map(|why| format!("it {why}"));
+        let passed_over = node.why_not_promoted(deployment).map(|why| format!("it {why}"));
         let mut obstacles: Vec<String> = passed_over
             .into_iter()
             .chain(findings.iter().filter(is_spoilt).map(|(rule, _)| rule.name.to_owned()))

@@ -5,6 +5,8 @@ use std::net::IpAddr;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
+use tanist_topology::hosts::canonical;
+
 use crate::outcome::{Downtime, Fault, Loss};
 use crate::units::{self, Bytes, parse_count, parse_share, parse_time};
 
@@ -205,9 +207,10 @@ impl Requirements {
         format!("--{} {}", input.name(), self.text(input))
     }
 
-    /// Whether a fault must be survived, and loses more than it may.
+    /// Whether a fault must be survived, and loses more than it may. Without a limit, to lose all data is not to survive.
     pub(crate) fn forbids_loss(&self, fault: Fault, loss: Loss) -> bool {
-        self.checks(Input::MaxLoss) && self.faults.contains(&fault) && loss > self.max_loss
+        let is_limited = self.checks(Input::MaxLoss) || self.checks(Input::Survive) && loss == Loss::All;
+        is_limited && self.faults.contains(&fault) && loss > self.max_loss
     }
 
     /// Whether a fault must be survived, and stops the writes for too long. Power can be out for any time, so only the need
@@ -292,7 +295,10 @@ fn faults(text: &str) -> Result<BTreeSet<Fault>, String> {
 
 /// Parses a number, or a list of names. These become words in configuration files, and names of directories.
 fn supply(text: &str) -> Result<Supply, String> {
-    if text.parse::<IpAddr>().is_err() && text.chars().all(|c| c.is_ascii_digit() || c == ',') {
+    // Zones can have the names 1, 2 and 3.
+    if text.chars().all(|c| c.is_ascii_digit() || c == ',')
+        && text.split(',').skip(1).all(|group| group.len() == 3)
+    {
         return Ok(Supply { count: number(text, 1..=MAX_NODES as u64)? as usize, names: Vec::new() });
     }
     let names: Vec<String> = list(text).take(MAX_NODES + 1).map(str::to_owned).collect();
@@ -302,7 +308,7 @@ fn supply(text: &str) -> Result<Supply, String> {
                 && name.starts_with(|c: char| c.is_ascii_alphanumeric())
                 && name.chars().all(|c| c.is_ascii_alphanumeric() || ['-', '.', '_'].contains(&c))
     };
-    let distinct: BTreeSet<String> = names.iter().map(|name| name.to_ascii_lowercase()).collect();
+    let distinct: BTreeSet<String> = names.iter().map(|name| canonical(name)).collect();
     if !(1..=MAX_NODES).contains(&names.len()) || !names.iter().all(is_name) || distinct.len() < names.len() {
         return Err(
             "expected a number, or up to 1,024 different names of letters, digits, '-' and '.'".to_owned()
@@ -333,7 +339,8 @@ mod tests {
     #[test]
     fn names_that_could_leave_a_directory_or_a_line_are_refused() {
         assert_eq!(supply("a, b.example 10.0.0.1").map(|hosts| hosts.count), Ok(3));
-        for text in ["../a", "a/b", "a,A", "a\"", "0", "", "-a", "a#"] {
+        assert_eq!(["1,2,3", "1,000"].map(|text| supply(text).unwrap().count), [3, 1000]);
+        for text in ["localhost,127.0.0.1", "../a", "a/b", "a,A", "a\"", "0", "", "-a", "a#"] {
             assert!(supply(text).is_err(), "{text}");
         }
     }

@@ -141,6 +141,19 @@ fn impossible_requirements_are_refused_with_the_conflict() {
 }
 
 #[test]
+fn named_hosts_stay_in_their_zones() {
+    let mut needs = Requirements::default();
+    let hosts = (Input::Hosts, "a1,b1,c1,d1,a2,b2,c2,d2");
+    for (input, text) in [(Input::Survive, "zone"), (Input::Zones, "a,b,c,d"), hosts, (Input::Data, "20gb")] {
+        needs.set(input, text).unwrap();
+    }
+    let design = design(&needs, &Capacity::estimate(&needs), &Pins::default()).unwrap();
+    let deployment =
+        read(&design.files("secret").iter().find(|(name, _)| name == "topology.conf").unwrap().1);
+    assert!(design.choices.hosts > 3 && deployment.members().all(|member| member.host[..1] == member.zone));
+}
+
+#[test]
 fn own_choice_that_misses_a_requirement_is_shown_with_its_objection() {
     let (needs, mut pins) = (Requirements::default(), Pins::default());
     pins.set("replication", "asynchronous").unwrap();

@@ -20,6 +20,7 @@ fn files(texts: &[&str]) -> Result<Deployment, String> {
         &texts.iter().enumerate().map(parse).collect::<Result<Vec<_>, _>>()?,
         Program::Redis,
         None,
+        None,
     )
 }
 
@@ -103,12 +104,74 @@ fn primary_of_redis_without_files_empties_its_replicas() {
     ])
     .unwrap();
     assert_eq!(outcome(&group, Fault::Process), "all data, 8 s");
-    assert!(group.nodes[0].member.name == "f1" && group.gaps[0].contains("from-a-later-version"));
+    assert!(group.nodes[0].member.name == "f1" && group.gaps[0].ends_with("f1: 2."));
+}
+
+#[test]
+fn files_that_form_no_working_group_have_no_failover() {
+    let (primary, replica) = ("requirepass a; masterauth a", "requirepass a; masterauth a; replicaof h 1");
+    let downtime = |second, password: &str| {
+        let sentinel = format!("sentinel monitor g h 1 2; sentinel auth-pass g {password}");
+        outcome(&files(&[primary, second, &sentinel, &sentinel, &sentinel]).unwrap(), Fault::Host)
+    };
+    let expected = ["1 s of writes, 33 s", "1 s of writes, until repaired", "all data, until repaired"];
+    assert_eq!([downtime(replica, "a"), downtime(replica, "b"), downtime(primary, "a")], expected);
+}
+
+#[test]
+fn sentinels_that_cannot_form_a_majority_promote_no_replica() {
+    let downtime = |extra: [&str; 3]| {
+        let [a, b, c] = extra.map(|lines| format!("sentinel monitor g h 1 2; {lines}"));
+        outcome(&files(&["port 1", "replicaof h 1", &a, &b, &c]).unwrap(), Fault::Host)
+    };
+    let departed = ["sentinel known-sentinel g h 1 a"; 5].join("; ");
+    assert_eq!(downtime(["requirepass a"; 3]), "1 s of writes, 33 s");
+    for extra in [["requirepass a", "requirepass b", "requirepass c"], [&departed; 3].map(String::as_str)] {
+        assert_eq!(downtime(extra), "1 s of writes, until repaired");
+    }
+}
+
+#[test]
+fn save_point_that_a_quiet_time_does_not_reach_limits_no_loss() {
+    assert_eq!(outcome(&files(&["save 2 1000"]).unwrap(), Fault::Process), "writes without limit, 3.01 s");
+}
+
+#[test]
+fn member_of_another_server_or_a_primary_that_is_down_lowers_the_prediction() {
+    let mut group = topology("abc; +save \"\"");
+    group.nodes[2].member.program = Program::Valkey;
+    assert!(outcome(&group, Fault::Process).starts_with("all data"));
+    (group.is_running, group.nodes[0].member.failure) = (true, Some("refused".to_owned()));
+    assert_eq!(outcome(&group, Fault::Host), "writes without limit, until repaired");
+}
+
+#[test]
+fn sentinels_of_several_groups_need_a_name() {
+    let error = files(&["port 1", "sentinel monitor a h 1 2; sentinel monitor b h 2 2"]).unwrap_err();
+    assert!(error.contains("a and b"), "{error}");
+}
+
+#[test]
+fn any_five_of_more_nodes_may_be_the_members_of_quorum_commit() {
+    let hosts = "node a 1; node a 2; node a 3; node b 1; node b 2; node c 1; node c 2; quorum-commit yes";
+    assert_eq!(outcome(&topology(hosts), Fault::Host), "1 s of writes, until repaired");
+}
+
+#[test]
+fn fix_of_a_difference_keeps_the_safer_value() {
+    let findings = report(&topology("node a; node b; member-directive b 6379 appendonly yes")).findings;
+    let finding = findings.iter().find(|finding| finding.rule == "settings-differ").unwrap();
+    assert!(finding.members == ["a:6379"] && finding.fix.starts_with("Set `appendonly yes`"), "{finding:?}");
 }
 
 #[test]
 fn error_in_a_file_names_the_line_but_no_password() {
-    for text in ["port 1; requirepass \"secret", "port 1; masterauth secret two"] {
+    for text in [
+        "port 1; requirepass \"secret",
+        "port 1; masterauth secret two",
+        "port 1; requirepass=secret",
+        "port 1; secret",
+    ] {
         let error = files(&[text]).unwrap_err();
         assert!(error.starts_with("f0, line 2: ") && !error.contains("secret"), "{error}");
     }

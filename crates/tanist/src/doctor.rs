@@ -87,10 +87,12 @@ impl Doctor {
             return Observer { node_account, sentinel_account, name: Some(layout.name) }.observe(&members);
         }
         let kind = if self.sentinel.is_some() { Kind::Sentinel } else { Kind::Node };
-        let address = Endpoint::parse(
-            self.sentinel.iter().chain(&self.node).next().map_or("", String::as_str),
-            kind.default_port(),
-        )?;
+        let given = self.sentinel.iter().chain(&self.node).next().map_or("", String::as_str);
+        ensure!(
+            !given.contains(['@', '/']),
+            "expected HOST:PORT instead of a URL; the password is read from REDISCLI_AUTH"
+        );
+        let address = Endpoint::parse(given, kind.default_port())?;
         Observer::new(&self.tls, &self.users, self.name.clone())?.observe(&[(kind, address.to_string())])
     }
 }

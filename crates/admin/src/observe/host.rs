@@ -5,7 +5,7 @@ use std::net::{IpAddr, UdpSocket};
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
-use rustix::fs::{StatVfsMountFlags, statvfs};
+use rustix::fs::{FsWord, StatVfsMountFlags, statfs, statvfs};
 use tanist_advice::deployment::{Fields, Member, NodeHost, read_node_file};
 use tanist_advice::units::Bytes;
 use tanist_runtime::config_dir::ConfigDir;
@@ -15,6 +15,9 @@ use tanist_runtime::durable;
 const TICKS: f64 = 100.0;
 /// Maximum difference between the age of a process and the uptime that it has reported, in seconds.
 const MAX_AGE_ERROR: f64 = 10.0;
+
+/// The type of a file system in memory.
+const TMPFS: FsWord = 0x0102_1994;
 
 /// The directory of a member's process in `/proc`.
 struct Process(PathBuf);
@@ -56,17 +59,22 @@ impl Process {
 /// Returns `None` for a node on another host.
 pub(super) fn of_node(member: &Member, info: &Fields) -> Option<NodeHost> {
     let (process, name) = (Process::of(member, info)?, info.text("config_file"));
-    let read = |path: PathBuf| {
-        let text = durable::read_text(&path).ok()?;
-        let dir = ConfigDir::of(Some(Path::new(name)), &text);
-        let mut include = |pattern: &str| {
-            ConfigDir::default().include(&process.path(&dir.resolve(pattern)).to_string_lossy())
-        };
-        read_node_file(name, &text, &mut include).ok()
-    };
+    let text = Some(process.path(name))
+        .filter(|path| path.is_file())
+        .and_then(|path| durable::read_text(&path).ok());
+    let base = ConfigDir::of(Some(Path::new(name)), text.as_deref().unwrap_or_default());
+    let mut include =
+        |pattern: &str| ConfigDir::default().include(&process.path(&base.resolve(pattern)).to_string_lossy());
+    let file = text.as_ref().and_then(|text| read_node_file(name, text, &mut include).ok());
+    // Where a relative path has started is not known.
+    let named_dir =
+        file.as_ref().filter(|file| file.seen.contains_key("dir")).map(|file| base.resolve(&file.config.dir));
+    let identity = |path: &str| fs::metadata(process.path(path)).ok().map(|dir| (dir.dev(), dir.ino()));
     let setting = |path| fs::read_to_string(path).unwrap_or_default();
     Some(NodeHost {
-        file: Some(process.path(name)).filter(|path| path.is_file()).and_then(read),
+        file,
+        has_left_dir: named_dir.is_some_and(|dir| dir.starts_with('/') && identity(&dir) != identity(".")),
+        has_volatile_dir: statfs(process.path(".")).is_ok_and(|disk| disk.f_type == TMPFS),
         limits_commit: matches!(setting("/proc/sys/vm/overcommit_memory").trim(), "0" | "2"),
         has_huge_pages: setting("/sys/kernel/mm/transparent_hugepage/enabled").contains("[always]"),
         memory_limit: process.memory_limit(),

@@ -303,5 +303,6 @@ fn assemble(
         }
     }
     all.share_zones();
+    all.compare_members();
     all
 }

@@ -8,6 +8,7 @@ use std::time::{Duration, Instant, SystemTime};
 use tanist_advice::deployment::{Fields, Member, Node, NodeState, Program};
 use tanist_advice::units::Bytes;
 use tanist_config::ServerConfig;
+use tanist_protocol::NodeStatus;
 
 use super::host;
 use crate::client::{Client, Value, fields, items, text};
@@ -63,9 +64,14 @@ impl NodeVisit {
         visit.read_config();
         visit.read_neighbours();
         visit.read_clock();
+        if visit.state.info.number("tanist_quorum_members") > 0 {
+            let status = visit.ask("TANIST STATUS").as_ref().and_then(NodeStatus::parse);
+            visit.state.member_id = status.map(|status| status.node_id.to_string()).unwrap_or_default();
+        }
         visit.state.users =
             visit.ask("ACL LIST").map(|users| items(&users).iter().filter_map(text).collect());
-        let sentinel_user = visit.read_clients();
+        // The nodes of a cluster are each other's sentinels, and log in without a user.
+        let sentinel_user = visit.read_clients().filter(|_| visit.map.is_none());
         visit.read_commands(sentinel_user.as_deref());
         visit.state.host = host::of_node(&visit.node.member, &visit.state.info);
         // These come last, because they wait while the node has no majority.
@@ -117,6 +123,10 @@ impl NodeVisit {
             self.subscribed_sentinels =
                 reply.and_then(|reply| fields(&reply).into_values().next()?.parse().ok()).unwrap_or(0);
         } else if let Some(lines) = self.ask("CLUSTER NODES").as_ref().and_then(text) {
+            let summary = self.ask("CLUSTER INFO").as_ref().and_then(text).unwrap_or_default();
+            self.state.info.0.extend(
+                tanist_protocol::info::fields(&summary).map(|(name, value)| (name.into(), value.into())),
+            );
             let broken = lines.lines().filter(|line| line.split(' ').nth(7) == Some("disconnected"));
             self.state.broken_links =
                 broken.filter_map(|line| Some(line.split([' ', '@']).nth(1)?.to_owned())).collect();

@@ -37,7 +37,7 @@ pub(super) fn read(
     });
     let state = SentinelState { listed: listed.collect(), file_problem: host::file_problem(&member, info) };
     let (id, is_open) = (sentinels::id(client).unwrap_or_default(), is_open(client, &member, info));
-    Ok((Sentinel { member, watch, id, is_open, has_node_password: None, state: Some(state) }, name))
+    Ok((Sentinel { member, watch, id, is_open, state: Some(state), ..Sentinel::default() }, name))
 }
 
 fn address(member: &client::Fields) -> String {

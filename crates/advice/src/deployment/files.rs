@@ -1,6 +1,6 @@
 //! Reads a deployment from a topology file, or from the configuration files of its members.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -9,7 +9,9 @@ use tanist_config::{Directive, IncludeReader, LoadError, Loaded, MAX_INCLUDE_DEP
 use tanist_topology::hosts::canonical;
 use tanist_topology::{DEFAULT_NAME, Endpoint, Kind, Topology, majority};
 
-use super::{Deployment, Member, Node, Program, Sentinel, is_loopback, lacks_password, listens_widely};
+use super::{
+    Deployment, Lapse, Member, Node, Program, Sentinel, is_loopback, lacks_password, listens_widely,
+};
 
 /// Maximum number of files that one configuration includes.
 const MAX_INCLUDES: usize = 256;
@@ -95,13 +97,23 @@ impl MemberFile {
         })
     }
 
-    /// Returns the directives of a server, and the names of those that Tanist does not have.
-    fn load(&self) -> Result<(Loaded, Vec<&str>), String> {
+    /// Returns the directives of a server, and the lines of those that Tanist does not have. Their text may be a password.
+    fn load(&self) -> Result<(Loaded, Vec<String>), String> {
         let (mut loaded, mut unknown) = (Loaded::default(), Vec::new());
         for line in self.statements.iter().filter(|line| line.name != "sentinel") {
             match loaded.apply_line(line) {
                 Ok(()) => {}
-                Err(_) if Directive::find(&line.name).is_none() => unknown.push(line.name.as_str()),
+                Err(_) if Directive::find(&line.name).is_none() => {
+                    if line.args.is_empty()
+                        || !line.name.chars().all(|c| c.is_ascii_alphanumeric() || "-_.".contains(c))
+                    {
+                        return Err(format!(
+                            "{}, line {}: expected the name of a directive, a blank, and its value",
+                            self.path, line.line
+                        ));
+                    }
+                    unknown.push(line.line.to_string());
+                }
                 Err(LoadError::Line(error)) => {
                     return Err(format!(
                         "{}, line {}: {}: {}",
@@ -120,19 +132,30 @@ impl MemberFile {
         let is_protected = loaded.config.protected_mode && loaded.seen.contains_key("protected-mode");
         let is_open = !is_protected && listens_widely(&loaded.config) && lacks_password(&loaded.config);
         let mut sentinel =
-            Sentinel { member, is_open, has_node_password: Some(false), ..Sentinel::default() };
+            Sentinel { member, is_open, node_password: Some(String::new()), ..Sentinel::default() };
+        let ServerConfig { requirepass, aclfile, lists, .. } = &loaded.config;
+        let has_only_one = !requirepass.is_empty() && aclfile.is_empty() && lists.users.is_empty();
+        sentinel.own_password = has_only_one.then(|| requirepass.clone());
+        sentinel.peer_password = Some(requirepass.clone());
+        let mut has_other_user = false;
         for words in self.sentinel_lines() {
             match words.iter().map(String::as_str).collect::<Vec<_>>()[..] {
+                ["sentinel-pass", password] => sentinel.peer_password = Some(password.to_owned()),
+                ["known-sentinel", name, ..] if name == group => sentinel.saved_peers += 1,
                 ["myid", id] => id.clone_into(&mut sentinel.id),
                 ["monitor", name, host, port, quorum] if name == group => {
                     sentinel.watch.primary = format!("{host}:{port}");
                     sentinel.watch.set("quorum", quorum);
                 }
-                ["auth-pass", name, _] if name == group => sentinel.has_node_password = Some(true),
+                ["auth-pass", name, password] if name == group => {
+                    sentinel.node_password = Some(password.to_owned())
+                }
+                ["auth-user", name, user] if name == group => has_other_user = user != "default",
                 [setting, name, value] if name == group => sentinel.watch.set(setting, value),
                 _ => {}
             }
         }
+        sentinel.node_password.take_if(|_| has_other_user);
         (!sentinel.watch.primary.is_empty()).then_some(sentinel)
     }
 
@@ -228,7 +251,7 @@ impl Deployment {
                 .ok_or("the group has an invalid name")?;
             sentinel.watch.silent_after = sentinel.watch.silent_after.max(Duration::from_millis(heartbeat));
             // Passwords may come from the environment.
-            all.sentinels.push(Sentinel { is_open: false, has_node_password: None, ..sentinel });
+            all.sentinels.push(Sentinel { is_open: false, node_password: None, ..sentinel });
         }
         all.gaps.push("Passwords and TLS, which containers can get from their environment.".to_owned());
         all.share_zones();
@@ -244,15 +267,29 @@ impl Deployment {
         files: &[MemberFile],
         program: Program,
         shards: Option<usize>,
+        group: Option<&str>,
     ) -> Result<Deployment, String> {
-        let mut groups =
+        let monitors =
             files.iter().flat_map(MemberFile::sentinel_lines).filter(|words| words[0] == "monitor");
-        let name = groups.find_map(|words| words.get(1).cloned()).unwrap_or_else(|| DEFAULT_NAME.to_owned());
+        let groups: BTreeSet<String> = monitors.filter_map(|words| words.get(1).cloned()).collect();
+        if group.is_none() && groups.len() > 1 {
+            return Err(format!(
+                "the sentinels monitor {}; choose one with --name",
+                Vec::from_iter(groups).join(" and ")
+            ));
+        }
+        let name = group.or(groups.first().map(String::as_str)).unwrap_or(DEFAULT_NAME).to_owned();
         let (mut all, mut unplaced) = (Deployment { name, ..Deployment::default() }, Vec::new());
         for (index, file) in files.iter().enumerate() {
             let (loaded, unknown) = file.load()?;
-            if !unknown.is_empty() {
-                all.gaps.push(format!("The unknown directives of {}: {}.", file.path, unknown.join(", ")));
+            if let Some(line) = unknown.first().filter(|_| program == Program::Tanist) {
+                return Err(format!("{}, line {line}: Tanist has no such directive", file.path));
+            } else if !unknown.is_empty() {
+                all.gaps.push(format!(
+                    "The unknown directives in these lines of {}: {}.",
+                    file.path,
+                    unknown.join(", ")
+                ));
             }
             let host = file.known_host(&loaded.config);
             let is_repeated = files.iter().filter(|other| other.path == file.path).count() > 1;
@@ -302,11 +339,16 @@ impl Deployment {
             }
             (count, _) => count.unwrap_or(1).max(1),
         };
-        if !self.is_cluster {
+        if self.is_cluster {
+            let assumed = "Which node follows which. The first files count as the primaries, and the others follow them in turn.";
+            self.gaps.push(assumed.to_owned());
+        } else {
             self.nodes.sort_by_key(|node| node.config.replicaof.is_some());
         }
         for (index, node) in self.nodes.iter_mut().enumerate() {
             (node.shard, node.is_primary) = (index % count, index < count);
+            node.lapse =
+                (!self.is_cluster && index > 0 && node.config.replicaof.is_none()).then_some(Lapse::Primary);
         }
         Ok(())
     }

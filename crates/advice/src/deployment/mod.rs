@@ -2,6 +2,7 @@
 
 mod files;
 mod observed;
+mod standing;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,6 +13,8 @@ use tanist_config::choice::{AppendFsync, MaxmemoryPolicy};
 
 pub use files::{MemberFile, read_node_file};
 pub use observed::{Fields, Listed, NodeHost, NodeState, SentinelState};
+pub(crate) use standing::LAG;
+pub use standing::Lapse;
 
 /// The server that a member runs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
@@ -52,6 +55,10 @@ pub struct Node {
     pub config: Arc<ServerConfig>,
     /// Whether it has refused `CONFIG GET`, so that `config` has the defaults where `INFO` shows no value.
     pub is_config_hidden: bool,
+    /// Why it does not count as a copy of its primary.
+    pub lapse: Option<Lapse>,
+    /// Whether most sentinels lack it, or take it for down.
+    pub is_unseen: bool,
     /// What it reports, if it runs.
     pub state: Option<NodeState>,
 }
@@ -67,8 +74,14 @@ pub struct Sentinel {
     pub id: String,
     /// Whether other hosts can direct it without a password.
     pub is_open: bool,
-    /// Whether it has a password for the nodes. Only its file shows that.
-    pub has_node_password: Option<bool>,
+    /// Its password for the user `default` on the nodes, which is empty if it has none. Only its file shows that.
+    pub node_password: Option<String>,
+    /// The only password that it accepts, if its file shows one.
+    pub own_password: Option<String>,
+    /// Its password for the user `default` on the other sentinels, if its file shows that.
+    pub peer_password: Option<String>,
+    /// The number of other sentinels in its file. It counts them for a majority, whether or not they still exist.
+    pub saved_peers: usize,
     /// What it reports, if it runs.
     pub state: Option<SentinelState>,
 }
@@ -137,6 +150,21 @@ impl Watch {
     }
 }
 
+impl Sentinel {
+    /// Whether it is known that another sentinel would refuse its login.
+    pub(crate) fn is_stranger_to(&self, other: &Sentinel) -> bool {
+        self.peer_password
+            .as_ref()
+            .zip(other.own_password.as_ref())
+            .is_some_and(|(sent, expected)| sent != expected)
+    }
+
+    /// Whether it is known that a node would refuse its login.
+    pub(crate) fn is_refused_by(&self, node: &Node) -> bool {
+        self.node_password.as_deref().is_some_and(|password| node.refuses(password))
+    }
+}
+
 impl Member {
     pub(crate) fn is_up(&self) -> bool {
         self.failure.is_none()
@@ -150,19 +178,24 @@ impl Member {
 impl Node {
     /// Whether it runs, and is the primary or receives the primary's log.
     pub(crate) fn is_in_sync(&self) -> bool {
-        let is_linked = |state: &NodeState| state.info.text("master_link_status") == "up";
-        self.member.is_up() && (self.is_primary || self.state.as_ref().is_none_or(is_linked))
+        self.member.is_up() && self.lapse.is_none()
     }
 
     /// Returns why a failover would pass over this replica.
-    pub(crate) fn why_not_promoted(&self, is_cluster: bool) -> Option<&'static str> {
+    pub(crate) fn why_not_promoted(&self, deployment: &Deployment) -> Option<&'static str> {
+        let is_cluster = deployment.is_cluster;
+        // Only sentinels and nodes of Tanist together promote a replica without a priority, if no other is left.
+        let has_last_resort = self.member.is_tanist()
+            && deployment.sentinels.iter().all(|sentinel| sentinel.member.is_tanist());
         if !self.member.is_up() {
             Some("does not reply")
-        } else if !self.is_in_sync() {
-            Some("has no link to its primary")
+        } else if let Some(lapse) = self.lapse {
+            Some(lapse.text())
+        } else if self.is_unseen {
+            Some("is down or unknown for most sentinels")
         } else if is_cluster && self.config.cluster_replica_no_failover {
             Some("has cluster-replica-no-failover yes")
-        } else if !is_cluster && self.config.replica_priority == 0 && !self.member.is_tanist() {
+        } else if !is_cluster && self.config.replica_priority == 0 && !has_last_resort {
             Some("has replica-priority 0")
         } else {
             None
@@ -178,6 +211,32 @@ impl Node {
     pub(crate) fn syncs_each_write(&self) -> bool {
         let config = &self.config;
         config.appendonly && config.appendfsync == AppendFsync::Always && !config.no_appendfsync_on_rewrite
+    }
+
+    /// Whether its user `default` needs no password.
+    pub(crate) fn admits_anybody(&self) -> bool {
+        let is_open = |line: &String| {
+            line.starts_with("user default on ") && line.split(' ').any(|rule| rule == "nopass")
+        };
+        let users = self.state.as_ref().and_then(|state| state.users.as_ref());
+        users.map_or_else(|| lacks_password(&self.config), |users| users.iter().any(is_open))
+    }
+
+    /// Whether it is known to refuse the user `default` with this password, which is empty for none.
+    pub(crate) fn refuses(&self, password: &str) -> bool {
+        let config = &self.config;
+        let is_default = |line: &&String| line.starts_with("user default ");
+        let of_state = self.state.as_ref().and_then(|state| state.users.as_ref());
+        // With ACL rules, it can have other passwords than `requirepass`.
+        let has_only_one = of_state
+            .map_or(config.lists.users.is_empty() && config.aclfile.is_empty(), |users| {
+                users.iter().find(is_default).is_some_and(|line| line.matches(" #").count() == 1)
+            });
+        match password {
+            _ if self.admits_anybody() || self.setting("tls-auth-clients-user") != "off" => false,
+            "" => of_state.is_some() || config.aclfile.is_empty(),
+            _ => has_only_one && !config.requirepass.is_empty() && config.requirepass != password,
+        }
     }
 
     /// Whether it removes keys at its memory limit.

@@ -17,6 +17,8 @@ pub struct Fields(pub BTreeMap<String, String>);
 pub struct NodeState {
     /// All sections of `INFO`.
     pub info: Fields,
+    /// Its id among the members of quorum commit; empty for Redis and Valkey.
+    pub member_id: String,
     /// The lines of `ACL LIST`. They have hashes of passwords, so they are only compared.
     pub users: Option<Vec<String>>,
     /// The duration of the slowest command in `SLOWLOG`.
@@ -44,6 +46,10 @@ pub struct NodeState {
 pub struct NodeHost {
     /// Its configuration file, if it has one that could be read.
     pub file: Option<Loaded>,
+    /// Whether that file names another `dir` than the one that it uses.
+    pub has_left_dir: bool,
+    /// Whether its `dir` is in memory, as on tmpfs.
+    pub has_volatile_dir: bool,
     /// Whether `vm.overcommit_memory` is other than 1.
     pub limits_commit: bool,
     /// Whether transparent huge pages are always on.

@@ -167,12 +167,14 @@ impl Choices {
             needs.hosts.names.get(index).cloned().unwrap_or_else(|| format!("host-{}", index + 1))
         };
         let zone = |index: usize| {
+            let letter = || ('a'..='z').nth(index).map(String::from);
             needs
                 .zones
                 .names
                 .get(index)
                 .cloned()
-                .unwrap_or_else(|| char::from(b'a' + index as u8).to_string())
+                .or_else(letter)
+                .unwrap_or_else(|| format!("zone-{}", index + 1))
         };
         let mut directives = Directives { node: self.node_directives(), ..Directives::default() };
         let mut members = |kind: Kind, hosts: Vec<usize>| {

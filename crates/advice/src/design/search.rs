@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::choices::{Choices, Persistence, Replication};
+use super::choices::{BUSY_TIMEOUT, Choices, Persistence, Replication};
 use super::{Brief, Conflict};
 use crate::case::Case;
 use crate::deployment::Deployment;
@@ -73,7 +73,11 @@ impl Pins {
             "replicas" => self.replicas = Some(number(value, 0..=4)? as usize),
             "replication" => self.replication = word(&REPLICATIONS, value)?,
             "persistence" => self.persistence = word(&PERSISTENCES, value)?,
-            "silent-after" => self.silent_after = Some(parse_time(value)?.min(super::choices::BUSY_TIMEOUT)),
+            "silent-after" => {
+                let is_valid = |it: &Duration| it.is_zero() || (MIN_SILENCE..=BUSY_TIMEOUT).contains(it);
+                let expected = || format!("expected 0, or {} to {}", time(MIN_SILENCE), time(BUSY_TIMEOUT));
+                self.silent_after = Some(Some(parse_time(value)?).filter(is_valid).ok_or_else(expected)?);
+            }
             _ => return Err(format!("the choices are {}", Pins::names().map(|(name, _)| name).join(", "))),
         }
         Ok(())
@@ -119,7 +123,11 @@ impl Brief<'_> {
         if *self.pins == Pins::default() {
             return Err(self.conflict(&candidates));
         }
-        let least_bad = candidates.iter().min_by_key(|choices| self.shortfall(choices));
+        // A smaller miss is no reason for hosts that do not exist, or for a cluster.
+        let least_bad = candidates.iter().min_by_key(|choices| {
+            let shortfall = self.shortfall(choices);
+            (!is_within(choices), shortfall.0 == Some(Loss::All), choices.shards > 1, shortfall)
+        });
         least_bad.cloned().ok_or_else(|| self.conflict(&candidates))
     }
 
@@ -181,8 +189,10 @@ impl Brief<'_> {
             let (_, size) = sized
                 .iter()
                 .find(|(filled, size)| *filled <= hosts && hosts <= size.nodes().max(size.sentinels))?;
+            // Named hosts belong to all zones in turn.
             let zones =
-                if needs.faults.contains(&Fault::Zone) { ZONES.min(needs.zones.count).min(hosts) } else { 1 };
+                if needs.hosts.names.is_empty() { ZONES.min(needs.zones.count) } else { needs.zones.count };
+            let zones = if needs.faults.contains(&Fault::Zone) { zones.min(hosts) } else { 1 };
             Some(Choices { hosts, zones, ..size.clone() })
         };
         (fewest..=fewest + EXTRA_HOSTS).filter_map(on).collect()
@@ -235,6 +245,6 @@ impl Brief<'_> {
         }
         let reason =
             format!("Hosts of this size would need more than the {MAX_NODES} nodes that a cluster can have.");
-        conflict(&[Input::Data, Input::Ops, Input::HostMemory], reason)
+        conflict(&[Input::Data, Input::ValueSize, Input::Ops, Input::HostMemory], reason)
     }
 }

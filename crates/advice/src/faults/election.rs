@@ -68,8 +68,8 @@ impl<'a> Scene<'_, 'a> {
         match replicas.clone().next() {
             _ if self.nodes.len() == 1 => return Err("it has no replica".to_owned()),
             None => return Err("all copies of the data are there".to_owned()),
-            Some(first) if replicas.all(|node| node.why_not_promoted(is_cluster).is_some()) => {
-                let why = first.why_not_promoted(is_cluster).unwrap_or_default();
+            Some(first) if replicas.all(|node| node.why_not_promoted(self.case.deployment).is_some()) => {
+                let why = first.why_not_promoted(self.case.deployment).unwrap_or_default();
                 return Err(format!("the replica {} {why}; no failover", first.member.name));
             }
             Some(_) => {}
@@ -87,7 +87,7 @@ impl<'a> Scene<'_, 'a> {
 
     /// Fails if the group needs a majority of its data nodes, and the fault has left none.
     pub(super) fn keeps_majority(&self) -> Result<(), String> {
-        let (all, left) = (self.nodes.len(), self.survivors().count());
+        let (all, left) = self.members();
         if !self.needs_majority() || left >= majority(all) || left == 1 && self.has_witnesses() {
             return Ok(());
         }
@@ -102,18 +102,25 @@ impl<'a> Scene<'_, 'a> {
 
     /// Whether two data nodes with quorum commit have most of their witnesses after the fault.
     fn has_witnesses(&self) -> bool {
-        if self.nodes.len() != 2 || !self.has_quorum_commit() || !self.primary.config.quorum_commit_witnesses
+        if self.members().0 != 2 || !self.has_quorum_commit() || !self.primary.config.quorum_commit_witnesses
         {
             return false;
         }
+        let connected = self
+            .primary
+            .state
+            .as_ref()
+            .map(|state| state.info.number("tanist_quorum_witnesses_connected") as usize);
+        let absent = connected.map_or(0, |connected| WITNESSES.saturating_sub(connected));
         if self.case.deployment.is_cluster {
             let all = self.voters.witnesses(self.shard, self.nodes);
-            return all.iter().filter(|witness| !self.hits(witness)).count() >= majority(all.len());
+            return all.iter().filter(|witness| !self.hits(witness)).count() >= majority(all.len()) + absent;
         }
         // The primary may have chosen any three.
         let able =
             || self.case.sentinels().map(|sentinel| &sentinel.member).filter(|member| member.is_tanist());
-        able().count() >= WITNESSES && able().filter(|member| self.hits(member)).count() < majority(WITNESSES)
+        (connected.is_some() || able().count() >= WITNESSES)
+            && absent + able().filter(|member| self.hits(member)).count() < majority(WITNESSES)
     }
 
     /// Fails unless `needed` of these voters remain.
@@ -146,6 +153,15 @@ impl<'a> Scene<'_, 'a> {
         }
         self.count_votes(&voters, self.case.needed_votes(), "sentinels")?;
         let left = || self.case.sentinels().filter(|sentinel| !self.hits(&sentinel.member));
+        if left().any(|sentinel| self.survivors().any(|node| sentinel.is_refused_by(node))) {
+            return Err("the sentinels cannot log in to the nodes".to_owned());
+        }
+        let is_accepted = |one: &Sentinel| {
+            left().filter(|other| std::ptr::eq(one, *other) || !one.is_stranger_to(other)).count()
+        };
+        if left().all(|sentinel| is_accepted(sentinel) < self.case.needed_votes()) {
+            return Err("the sentinels cannot log in to each other".to_owned());
+        }
         if self.has_quorum_commit() && !left().any(|sentinel| sentinel.member.is_tanist()) {
             return Err(
                 "the sentinels of Redis and Valkey cannot fail over a group with quorum commit".to_owned()

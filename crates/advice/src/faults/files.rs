@@ -5,9 +5,8 @@ use std::time::Duration;
 use tanist_config::choice::AppendFsync;
 
 use crate::case::Case;
-use crate::deployment::Node;
+use crate::deployment::{Node, NodeState};
 use crate::outcome::Loss;
-use crate::requirements::Input;
 
 /// The writes that `appendfsync everysec` has not synced, while syncs are slow.
 const UNSYNCED: Duration = Duration::from_secs(4);
@@ -18,7 +17,24 @@ const UNFLUSHED: Duration = Duration::from_secs(35);
 pub(super) fn loss(case: &Case<'_>, node: &Node, is_power_lost: bool) -> (Loss, &'static str) {
     let config = &node.config;
     let has_failed = |field| node.state.as_ref().is_some_and(|state| state.info.text(field) == "err");
+    let host = node.state.as_ref().and_then(|state| state.host.as_ref());
+    let is_first_rewrite = node.state.as_ref().is_some_and(|NodeState { info, .. }| {
+        info.number("aof_rewrite_in_progress") + info.number("aof_rewrite_scheduled") > 0
+            && info.text("aof_last_rewrite_time_sec") == "-1"
+    });
+    let is_off_in_file = host
+        .and_then(|host| host.file.as_ref())
+        .is_some_and(|file| file.seen.contains_key("appendonly") && !file.config.appendonly);
     match (config.appendonly, config.appendfsync) {
+        _ if is_power_lost && host.is_some_and(|host| host.has_volatile_dir) => {
+            (Loss::All, "its dir is in memory")
+        }
+        _ if host.is_some_and(|host| host.has_left_dir) => {
+            (Loss::Unlimited, "its configuration file names another dir")
+        }
+        (false, _) if node.is_config_hidden => (Loss::All, "it does not show whether it has save points"),
+        (true, _) if is_off_in_file => (Loss::Unlimited, "its configuration file has appendonly no"),
+        (true, _) if is_first_rewrite => (Loss::Unlimited, "its append-only file may not be complete yet"),
         (false, _) if config.save.is_empty() => (Loss::All, "it stores nothing on disk"),
         (false, _) if has_failed("rdb_last_bgsave_status") => (Loss::Unlimited, "its snapshots fail"),
         (false, _) => (snapshot_loss(case, node), "it loads its last snapshot"),
@@ -29,24 +45,16 @@ pub(super) fn loss(case: &Case<'_>, node: &Node, is_power_lost: bool) -> (Loss, 
         _ if config.no_appendfsync_on_rewrite => {
             (Loss::Writes(UNFLUSHED), "it does not sync during a rewrite")
         }
+        _ if node.is_config_hidden => (Loss::Writes(UNFLUSHED), "it does not show when it syncs"),
         (true, AppendFsync::No) => (Loss::Writes(UNFLUSHED), "it leaves syncing to the kernel"),
         _ => (Loss::Writes(UNSYNCED), "it syncs its append-only file once a second"),
     }
 }
 
-/// Returns the writes that the last snapshot of a node can lack. A save point counts if the expected writes reach it.
+/// Returns the writes that the last snapshot of a node can lack. A save point that needs several changes does not count,
+/// because a quiet time may not reach it.
 pub(crate) fn snapshot_loss(case: &Case<'_>, node: &Node) -> Loss {
-    let needs = case.needs;
-    let rate = if needs.checks(Input::Ops) {
-        needs.ops as f64 * needs.writes / case.shards.len() as f64
-    } else {
-        0.0
-    };
-    let reached = node
-        .config
-        .save
-        .iter()
-        .filter(|point| point.changes as f64 <= (rate * point.seconds as f64).max(1.0));
+    let reached = node.config.save.iter().filter(|point| point.changes <= 1);
     let pause = reached.map(|point| Duration::from_secs(point.seconds)).min();
     // The pause begins when a snapshot is complete, and the next one counts only when that is, too.
     pause.map_or(Loss::Unlimited, |pause| {

@@ -96,10 +96,9 @@ fn worst<'a>(case: &Case<'a>, voters: &Voters<'a>, fault: Fault) -> Prediction {
     for (index, nodes) in case.shards.iter().enumerate() {
         // In files, any node can have become the primary by the time of the fault.
         let may_lead = |node: &&&Node| {
-            node.is_primary
-                || !case.deployment.is_running && node.why_not_promoted(case.deployment.is_cluster).is_none()
+            node.is_primary || !case.deployment.is_running && node.why_not_promoted(case.deployment).is_none()
         };
-        let victims = nodes.iter().filter(|node| node.member.is_up());
+        let victims = nodes.iter().filter(|node| node.member.is_up() || node.is_primary);
         for victim in
             victims.take(if fault == Fault::Power { 1 } else { usize::MAX }).map(|node| &node.member)
         {

@@ -5,12 +5,12 @@ use std::time::Duration;
 use super::election::Voters;
 use super::{Effect, FAILOVER, files};
 use crate::case::Case;
-use crate::deployment::{Member, Node};
+use crate::deployment::{LAG, Lapse, Member, Node};
 use crate::outcome::{Downtime, Fault, Loss};
 use crate::units::time;
 
-/// The assumed lag of a replica. It is usually milliseconds, but no setting limits it.
-const LAG: Duration = Duration::from_secs(1);
+/// Maximum number of members of quorum commit.
+const MAX_MEMBERS: usize = 5;
 /// Time until a supervisor has started a process again, and its replicas have connected.
 const RESTART: Duration = Duration::from_secs(3);
 /// Time in which a restarted group waits for its nodes, and elects one.
@@ -33,7 +33,10 @@ pub(super) struct Scene<'s, 'a> {
 
 impl<'a> Scene<'_, 'a> {
     pub(super) fn play(&self) -> Effect {
-        if self.fault == Fault::Power {
+        if !self.primary.member.is_up() {
+            let why = || format!("the primary {} is down already", self.primary.member.name);
+            Effect { loss: (Loss::Unlimited, why()), downtime: (Downtime::UntilRepair, why()) }
+        } else if self.fault == Fault::Power {
             self.power_failure()
         } else if !self.hits(&self.primary.member) {
             let downtime = self.obstacle().map_or_else(|| self.pause(), |why| self.until_return(why));
@@ -60,6 +63,22 @@ impl<'a> Scene<'_, 'a> {
         self.nodes.iter().copied().filter(|node| node.is_in_sync() && !self.hits(&node.member))
     }
 
+    fn lag(&self) -> (Loss, String) {
+        let lag = self.primary.state.as_ref().map_or(Loss::Writes(LAG), |state| state.lag());
+        (lag, "the replica lacks the writes that it had not received".to_owned())
+    }
+
+    /// Returns the number of nodes that count for a majority, and how many of those the fault leaves at least. Files do not
+    /// show which five of more nodes become the members of quorum commit.
+    pub(super) fn members(&self) -> (usize, usize) {
+        let (all, left) = (self.nodes.len(), self.survivors().count());
+        match &self.primary.state {
+            _ if !self.has_quorum_commit() => (all, left),
+            Some(state) => (state.info.number("tanist_quorum_members").max(1) as usize, left),
+            None => (all.min(MAX_MEMBERS), left.saturating_sub(all.saturating_sub(MAX_MEMBERS))),
+        }
+    }
+
     /// Returns why the primary among the survivors refuses writes.
     fn obstacle(&self) -> Option<String> {
         let replicas = self.survivors().count().saturating_sub(1);
@@ -75,7 +94,7 @@ impl<'a> Scene<'_, 'a> {
     /// Returns how long a primary holds its replies when it loses replicas.
     fn pause(&self) -> (Downtime, String) {
         match self.fault {
-            _ if !self.has_quorum_commit() || self.nodes.len() != 2 => {
+            _ if !self.has_quorum_commit() || self.members() != (2, 1) => {
                 (Downtime::NONE, "the primary continues".to_owned())
             }
             Fault::Process => {
@@ -109,10 +128,10 @@ impl<'a> Scene<'_, 'a> {
                 (Loss::None, "the new primary has every acknowledged write".to_owned())
             }
             Fault::HostCutOff | Fault::ZoneCutOff => self.isolated_writes(),
-            Fault::Process if !self.primary.member.is_tanist() => {
-                worse(lag(), self.restart_before_failover())
+            Fault::Process if !self.case.is_only_tanist() => {
+                worse(self.lag(), self.restart_before_failover())
             }
-            _ => lag(),
+            _ => self.lag(),
         };
         Effect { loss, downtime }
     }
@@ -136,34 +155,31 @@ impl<'a> Scene<'_, 'a> {
         }
     }
 
-    /// A primary of Redis or Valkey continues with its files, and its replicas copy that.
+    /// Among members of Redis or Valkey, a primary continues with its files, and its replicas copy that.
     fn restart_before_failover(&self) -> (Loss, String) {
         let (loss, why) = files::loss(self.case, self.primary, false);
         (loss, format!("it restarts before a failover; {why}; its replicas copy that"))
     }
 
     fn without_failover(&self, why: String) -> Effect {
-        let has_copy = self.survivors().next().is_some();
+        let (has_copy, (members, left)) = (self.survivors().next().is_some(), self.members());
         let (loss, rest) = match self.fault {
             Fault::HostCutOff | Fault::ZoneCutOff => (Loss::None, "the primary keeps its role".to_owned()),
-            _ if has_copy
-                && self.has_quorum_commit()
-                && self.nodes.len() - self.survivors().count() <= self.nodes.len() / 2 =>
-            {
+            _ if has_copy && self.has_quorum_commit() && members.saturating_sub(left) <= members / 2 => {
                 (Loss::None, "a remaining node has every acknowledged write".to_owned())
             }
-            Fault::Process if has_copy && self.primary.member.is_tanist() => lag(),
+            Fault::Process if has_copy && self.case.is_only_tanist() => self.lag(),
             Fault::Process if has_copy => self.restart_before_failover(),
             Fault::Process => {
                 let (loss, why) = files::loss(self.case, self.primary, false);
                 (loss, why.to_owned())
             }
-            _ if has_copy => lag(),
+            _ if has_copy => self.lag(),
             _ => (Loss::All, "its disk is gone".to_owned()),
         };
         let lacks_vote = self.needs_majority()
             && self.keeps_majority().is_err()
-            && self.nodes.len() > 1
+            && members > 1
             && !self.primary.syncs_each_write();
         let downtime = match lacks_vote && self.fault == Fault::Process {
             true => (
@@ -176,21 +192,23 @@ impl<'a> Scene<'_, 'a> {
     }
 
     fn power_failure(&self) -> Effect {
-        let is_replicated = self.nodes.len() > 1;
+        let (members, _) = self.members();
+        let is_replicated = members > 1;
         let running = || self.nodes.iter().filter(|node| node.member.is_up());
         let of_files = |node: &&Node| {
             let (loss, why) = files::loss(self.case, node, true);
             (loss, format!("{} restarts; {why}", node.member.name))
         };
-        let mut loss = running().map(of_files).reduce(worse).unwrap_or_else(lag);
+        let mut loss = running().map(of_files).reduce(worse).unwrap_or_else(|| self.lag());
         if is_replicated && !self.has_quorum_commit() {
-            loss = worse(
-                loss,
-                (Loss::Writes(LAG), "a replica returns first, and lacks the last writes".to_owned()),
-            );
+            loss =
+                worse(loss, (self.lag().0, "a replica returns first, and lacks the last writes".to_owned()));
         }
         let has_votes = self.has_quorum_commit()
-            && running().filter(|node| node.syncs_each_write()).count() > self.nodes.len() / 2;
+            && running()
+                .filter(|node| node.syncs_each_write() && node.lapse != Some(Lapse::Outsider))
+                .count()
+                > members / 2;
         let downtime = if is_replicated && self.needs_majority() && !has_votes {
             let why = "without quorum commit and appendfsync always, no node can prove that it has all writes; the group waits for an operator";
             (Downtime::UntilRepair, why.to_owned())
@@ -201,10 +219,6 @@ impl<'a> Scene<'_, 'a> {
         };
         Effect { loss, downtime }
     }
-}
-
-fn lag() -> (Loss, String) {
-    (Loss::Writes(LAG), "the replica lacks the writes that it had not received".to_owned())
 }
 
 fn worse(first: (Loss, String), second: (Loss, String)) -> (Loss, String) {

@@ -10,6 +10,8 @@ use crate::outcome::Fault;
 use crate::requirements::Input;
 use crate::units::{counted, time};
 
+const SLOTS: u64 = 16384;
+
 pub(super) const RULES: &[Rule] = &[
     Rule::new(
         "unprotected-shard",
@@ -20,6 +22,16 @@ pub(super) const RULES: &[Rule] = &[
             "operate/cluster.md#when-a-whole-shard-is-down",
         ],
     ),
+    Rule::new(
+        "cluster-down",
+        down,
+        [
+            "The cluster refuses commands now, without any further fault.",
+            "Run `tanist status` for the cluster; it names the slots or the shard that are missing.",
+            "operate/cluster.md#when-a-whole-shard-is-down",
+        ],
+    )
+    .seen_in(Source::Members),
     Rule::new(
         "stale-replica",
         stale,
@@ -74,6 +86,17 @@ fn unprotected(case: &Case<'_>, found: &mut Found) {
     }
 }
 
+fn down(case: &Case<'_>, found: &mut Found) {
+    for (node, state) in case.running().filter(|(_, state)| !state.info.text("cluster_state").is_empty()) {
+        let evidence = match SLOTS.saturating_sub(state.info.number("cluster_slots_assigned")) {
+            0 if state.info.text("cluster_state") == "ok" => continue,
+            0 => "it reports that the cluster is down".to_owned(),
+            count => format!("its map has no owner for {}", counted(count as usize, "slot")),
+        };
+        found.at(&node.member, Critical, evidence, Fix::Remedy);
+    }
+}
+
 fn stale(case: &Case<'_>, found: &mut Found) {
     let classic = case.running().filter(|(node, _)| case.deployment.is_cluster && !node.member.is_tanist());
     for (Node { member, config, .. }, state) in
@@ -118,7 +141,7 @@ fn bus(case: &Case<'_>, found: &mut Found) {
                 member,
                 Warning,
                 "tls-port is set, but tls-cluster is no",
-                Fix::set("tls-cluster", "yes"),
+                Fix::text("Set `tls-cluster yes` on all nodes at the same time; nodes that differ cannot reach each other."),
             );
         } else if !is_guarded && listens_widely(config) {
             found.at(member, Note, "its bus accepts any program that reaches the port", Fix::Remedy);

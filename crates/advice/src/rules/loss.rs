@@ -11,7 +11,9 @@ use crate::outcome::{Fault, Loss};
 use crate::requirements::Input;
 
 /// The directives whose loss at a restart is a surprise. None of them is secret.
-const SAVED: [&str; 13] = [
+const SAVED: [&str; 15] = [
+    "dbfilename",
+    "quorum-commit",
     "appendonly",
     "appendfsync",
     "save",
@@ -129,7 +131,7 @@ pub(super) const RULES: &[Rule] = &[
 fn no_persistence(case: &Case<'_>, found: &mut Found) {
     for node in case.configured().filter(|node| !node.config.appendonly && node.config.save.is_empty()) {
         let empties_replicas =
-            !node.member.is_tanist() && case.replicated().any(|other| std::ptr::eq(other, node));
+            !case.is_only_tanist() && case.replicated().any(|other| std::ptr::eq(other, node));
         let may_lose_all = case.needs.checks(Input::Use) && case.needs.max_loss == Loss::All;
         let severity =
             if empties_replicas && !may_lose_all { Critical } else { Warning.only_if(case.needs.is_store()) };
@@ -148,7 +150,8 @@ fn isolated_primary(case: &Case<'_>, found: &mut Found) {
     for node in
         case.replicated().filter(|node| case.is_replicated_group() && node.is_primary).filter(is_exposed)
     {
-        let fix = match node.member.is_tanist() {
+        // Redis and Valkey can neither count for quorum commit nor fail it over.
+        let fix = match case.deployment.members().all(|member| member.is_tanist()) {
             true if case.deployment.is_running => Fix::text(
                 "Send the primary `CONFIG SET quorum-commit yes`, and then every node `CONFIG REWRITE`.",
             ),
@@ -180,8 +183,10 @@ fn append_only_not_active(case: &Case<'_>, found: &mut Found) {
             found.at(
                 &node.member,
                 severity,
-                "its file has appendonly yes, but aof_enabled is 0",
-                Fix::set("appendonly", "yes"),
+                "its file has appendonly yes, but aof_enabled is 0", Fix::text(
+                "If the node has the current data, send `CONFIG SET appendonly yes`, which replaces any append-only file. If \
+                 that file has the data instead, back it up and restart the node.",
+            ),
             );
         }
     }
@@ -229,7 +234,8 @@ fn store_evicts(case: &Case<'_>, found: &mut Found) {
             None => continue,
         };
         let evidence = format!("maxmemory-policy is {}, and {content}", node.setting("maxmemory-policy"));
-        found.at(&node.member, Warning, evidence, Fix::set("maxmemory-policy", "noeviction"));
+        let finding = found.at(&node.member, Warning, evidence, Fix::set("maxmemory-policy", "noeviction"));
+        finding.requirement = case.needs.is_store().then(|| case.needs.option(Input::Use));
     }
 }
 
@@ -251,6 +257,19 @@ fn unsaved_settings(case: &Case<'_>, found: &mut Found) {
             );
         }
         let Some(file) = state.host.as_ref().and_then(|host| host.file.as_ref()) else { continue };
+        if state.host.as_ref().is_some_and(|host| host.has_left_dir) {
+            found.at(
+                &node.member,
+                Critical,
+                "its file names another dir than the one that has its data",
+                Fix::Remedy,
+            );
+        }
+        for name in ["requirepass", "masterauth"].into_iter().filter(|name| file.seen.contains_key(name)) {
+            if file.config.get(name) != node.config.get(name) {
+                found.at(&node.member, Warning, format!("{name} is not the one in its file"), Fix::Remedy);
+            }
+        }
         for name in SAVED {
             let (saved, value) = (file.config.get(name).unwrap_or_default(), node.setting(name));
             // Redis has another default.

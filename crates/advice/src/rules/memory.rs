@@ -80,17 +80,23 @@ fn memory_limit(case: &Case<'_>, found: &mut Found) {
 }
 
 fn nothing_to_evict(case: &Case<'_>, found: &mut Found) {
-    for (node, NodeState { info, .. }) in case.running().filter(|(node, _)| node.evicts() && node.is_primary)
+    for (node, NodeState { info, queue, .. }) in
+        case.running().filter(|(node, _)| node.evicts() && node.is_primary)
     {
         let (policy, keys, expiring) =
             (node.setting("maxmemory-policy"), info.total("keys"), info.total("expires"));
-        if policy.starts_with("volatile") && keys >= 100 && expiring < keys / 100 {
+        if !case.needs.is_store()
+            && queue.is_none()
+            && policy.starts_with("volatile")
+            && keys >= 100
+            && expiring < keys / 100
+        {
             let evidence = format!(
                 "maxmemory-policy is {policy}, and {} of {} keys expire",
                 count(expiring),
                 count(keys)
             );
-            found.at(&node.member, Warning, evidence, Fix::set("maxmemory-policy", "allkeys-lru"));
+            found.at(&node.member, Warning, evidence, Fix::text("If every key may be lost, send `CONFIG SET maxmemory-policy allkeys-lru` and `CONFIG REWRITE`. Otherwise make it noeviction."));
         }
     }
 }

@@ -182,6 +182,11 @@ impl Found {
             (Fix::Set(name, value), Some(_)) => {
                 format!("Send `CONFIG SET {name} {}` and `CONFIG REWRITE`.", quoted(&value))
             }
+            (Fix::Set("appendonly", _), None) => {
+                "Set `appendonly yes`. A node that has data needs `CONFIG SET appendonly yes` \
+                before it restarts, or Redis and Valkey begin empty."
+                    .to_owned()
+            }
             (Fix::Set(name, value), None) => {
                 format!("Set `{name} {}`.", if value.is_empty() { "\"\"" } else { &value })
             }
@@ -212,11 +217,12 @@ impl Found {
     }
 
     /// Adds a finding about a member. Members with the same evidence share one.
-    fn at(&mut self, member: &Member, severity: Severity, evidence: impl ToString, fix: Fix) {
-        let members = &mut self.add(severity, evidence, fix).members;
-        if members.last() != Some(&member.name) {
-            members.push(member.name.clone());
+    fn at(&mut self, member: &Member, severity: Severity, evidence: impl ToString, fix: Fix) -> &mut Finding {
+        let finding = self.add(severity, evidence, fix);
+        if finding.members.last() != Some(&member.name) {
+            finding.members.push(member.name.clone());
         }
+        finding
     }
 }
 

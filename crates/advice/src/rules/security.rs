@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::Severity::{Critical, Warning};
 use super::{Fix, Found, Rule};
 use crate::case::Case;
-use crate::deployment::{Node, lacks_password, listens_widely};
+use crate::deployment::{Node, listens_widely};
 use crate::units::time;
 
 /// A certificate should be renewed this long before it expires.
@@ -26,24 +26,16 @@ pub(super) const RULES: &[Rule] = &[
         partial_tls,
         [
             "Data and passwords still cross the network unencrypted, or will stop crossing it when a certificate expires.",
-            "Close the plain port, encrypt replication, and renew certificates in time.",
+            "Follow the steps of the manual in their order. If you only close the plain port, the replicas lose their primary.",
             "operate/security.md#encrypt-a-running-group",
         ],
     ),
 ];
 
-/// Whether the user `default` of a node needs no password.
-fn admits_anybody(node: &Node) -> bool {
-    let is_open =
-        |line: &String| line.starts_with("user default on ") && line.split(' ').any(|rule| rule == "nopass");
-    let users = node.state.as_ref().and_then(|state| state.users.as_ref());
-    users.map_or_else(|| lacks_password(&node.config), |users| users.iter().any(is_open))
-}
-
 fn open(case: &Case<'_>, found: &mut Found) {
     let needs_certificate = |node: &Node| node.config.port == 0 && node.setting("tls-auth-clients") == "yes";
     for node in case.configured().filter(|node| !node.config.protected_mode && listens_widely(&node.config)) {
-        if admits_anybody(node) && !needs_certificate(node) {
+        if node.admits_anybody() && !needs_certificate(node) {
             let evidence = format!(
                 "protected-mode is no, bind is '{}', and the user default has no password",
                 node.setting("bind")
@@ -69,20 +61,10 @@ fn partial_tls(case: &Case<'_>, found: &mut Found) {
     let has_replicas = case.shards.iter().any(|shard| shard.len() > 1);
     for node in case.configured().filter(|node| node.config.tls_port != 0) {
         if node.config.port != 0 {
-            found.at(
-                &node.member,
-                Warning,
-                "tls-port is set, but the plain port is open too",
-                Fix::set("port", 0),
-            );
+            found.at(&node.member, Warning, "tls-port is set, but the plain port is open too", Fix::Remedy);
         }
         if has_replicas && !node.config.tls_replication {
-            found.at(
-                &node.member,
-                Warning,
-                "tls-port is set, but tls-replication is no",
-                Fix::set("tls-replication", "yes"),
-            );
+            found.at(&node.member, Warning, "tls-port is set, but tls-replication is no", Fix::Remedy);
         }
         let left = node
             .state

@@ -213,16 +213,11 @@ fn cannot_save(case: &Case<'_>, found: &mut Found) {
 }
 
 fn cannot_log_in(case: &Case<'_>, found: &mut Found) {
-    let password = || Fix::Watch("auth-pass", "PASSWORD".to_owned());
-    for sentinel in case.sentinels().filter(|sentinel| sentinel.has_node_password == Some(false)) {
-        if case.configured().any(|node| !node.config.requirepass.is_empty()) {
-            found.at(
-                &sentinel.member,
-                Critical,
-                "the nodes have a password, but it has no auth-pass",
-                password(),
-            );
-        }
+    for sentinel in
+        case.sentinels().filter(|sentinel| case.configured().any(|node| sentinel.is_refused_by(node)))
+    {
+        let fix = Fix::Watch("auth-pass", "PASSWORD".to_owned());
+        found.at(&sentinel.member, Critical, "its auth-pass is not the password of the nodes", fix);
     }
     let nodes = case.deployment.nodes.iter().map(|node| (&node.member, false));
     let all = nodes.chain(case.sentinels().map(|sentinel| (&sentinel.member, true)));
@@ -231,10 +226,14 @@ fn cannot_log_in(case: &Case<'_>, found: &mut Found) {
         let names: Vec<&str> = refused.map(|(sentinel, _)| sentinel.member.name.as_str()).collect();
         if !names.is_empty() {
             let evidence = format!("it replies, but is down or disconnected for {}", names.join(", "));
-            let fix = match is_sentinel {
-                true => Fix::text("Send those sentinels `SENTINEL CONFIG SET sentinel-pass PASSWORD`."),
-                false => password(),
+            let command = match is_sentinel {
+                true => "SENTINEL CONFIG SET sentinel-pass PASSWORD".to_owned(),
+                false => format!("SENTINEL SET {} auth-pass PASSWORD", quoted(&case.deployment.name)),
             };
+            let fix = Fix::Text(format!(
+                "If their log reports a wrong password, send them `{command}`. Otherwise the network between them has \
+                 failed, or the member is paused or has no role."
+            ));
             found.at(member, Critical, evidence, fix);
         }
     }

@@ -6,7 +6,7 @@ use super::Severity::{Critical, Warning};
 use super::sentinels::is_hidden;
 use super::{Fix, Found, Rule, Source};
 use crate::case::Case;
-use crate::deployment::Node;
+use crate::deployment::{Lapse, Node, NodeState};
 use crate::units::counted;
 
 /// The directives whose change in a failover applications would notice. None of them is secret.
@@ -29,6 +29,11 @@ pub(super) const RULES: &[Rule] = &[
         "Start the node or restore its link, or remove it if it is gone for good.",
         "operate/troubleshooting.md#other-faults",
     ]).seen_in(Source::Members).spoiling_replicas(),
+    Rule::new("not-one-primary", not_one_primary, [
+        "Without a working primary no write is accepted, and of two primaries one loses its writes.",
+        "Run `tanist status`, which names the step that is missing.",
+        "operate/troubleshooting.md#the-group-does-not-recover",
+    ]),
     Rule::new("no-successor", no_successor, [
         "When the primary fails, no replica can take over.",
         "Add a replica, restore the link of one, or allow its promotion.",
@@ -62,17 +67,51 @@ pub(super) const RULES: &[Rule] = &[
 ];
 
 fn node_down(case: &Case<'_>, found: &mut Found) {
-    for node in case.deployment.nodes.iter().filter(|node| !node.is_in_sync() && !is_hidden(case, node)) {
-        let evidence = node.member.failure.as_deref().unwrap_or("its link to the primary is down");
-        found.at(&node.member, if node.is_primary { Critical } else { Warning }, evidence, Fix::Remedy);
+    for node in case
+        .deployment
+        .nodes
+        .iter()
+        .filter(|node| node.lapse != Some(Lapse::Primary) && !is_hidden(case, node))
+    {
+        let lapse = node.lapse.map(|lapse| format!("it {}", lapse.text()));
+        // A replica that serves only reads may be meant not to count.
+        let is_intended =
+            matches!(node.lapse, Some(Lapse::Chained | Lapse::Outsider)) && node.config.replica_priority == 0;
+        if let Some(evidence) = node.member.failure.clone().or(lapse) {
+            found.at(
+                &node.member,
+                if node.is_primary { Critical } else { Warning.only_if(!is_intended) },
+                evidence,
+                Fix::Remedy,
+            );
+        }
+    }
+}
+
+fn not_one_primary(case: &Case<'_>, found: &mut Found) {
+    for node in case.deployment.nodes.iter().filter(|node| node.lapse == Some(Lapse::Primary)) {
+        let fix = "Save any writes that only this node has, because it discards them as a replica. Then give it `replicaof`.";
+        found.at(&node.member, Critical, format!("it {}", Lapse::Primary.text()), Fix::text(fix));
+    }
+    for (node, NodeState { info, .. }) in case.running().filter(|(node, _)| node.is_primary) {
+        if info.text("tanist_quorum_reached") == "0" {
+            found.at(
+                &node.member,
+                Critical,
+                "it has no majority for quorum commit, and refuses commands",
+                Fix::Remedy,
+            );
+        } else if info.text("tanist_role") == "idle" {
+            let evidence = "it has no role, and refuses commands: it waits for an election, or for the start of quorum commit";
+            found.at(&node.member, Critical, evidence, Fix::Remedy);
+        }
     }
 }
 
 fn no_successor(case: &Case<'_>, found: &mut Found) {
-    let is_cluster = case.deployment.is_cluster;
     for shard in case.shards.iter().filter(|shard| shard.len() > 1) {
         let obstacle =
-            |node: &&Node| Some(format!("{} {}", node.member.name, node.why_not_promoted(is_cluster)?));
+            |node: &&Node| Some(format!("{} {}", node.member.name, node.why_not_promoted(case.deployment)?));
         if let Some(obstacles) = shard[1..].iter().map(obstacle).collect::<Option<Vec<_>>>() {
             found.at(&shard[0].member, Critical, obstacles.join("; "), Fix::Remedy);
         }
@@ -82,21 +121,8 @@ fn no_successor(case: &Case<'_>, found: &mut Found) {
 fn cannot_rejoin(case: &Case<'_>, found: &mut Found) {
     for node in case.replicated().filter(|node| node.config.masteruser.is_empty()) {
         let own = &node.config.masterauth;
-        // With ACL rules, the user `default` can have several passwords.
-        let has_one = |other: &Node| {
-            users(other)
-                .and_then(|all| all.get("default").cloned())
-                .is_none_or(|rules| rules.iter().filter(|rule| rule.starts_with('#')).count() == 1)
-        };
-        let refuses = |other: &&&Node| {
-            let password = &other.config.requirepass;
-            !std::ptr::eq(**other, node)
-                && !password.is_empty()
-                && password != own
-                && (own.is_empty() || has_one(other))
-        };
         let mut others = case.shards.iter().filter(|shard| shard[0].shard == node.shard).flatten();
-        if others.any(|other| refuses(&other)) {
+        if others.any(|other| !std::ptr::eq(*other, node) && other.member.is_up() && other.refuses(own)) {
             let evidence =
                 if own.is_empty() { "it has no masterauth" } else { "its masterauth is another one" };
             found.at(
@@ -156,16 +182,33 @@ fn settings_differ(case: &Case<'_>, found: &mut Found) {
     };
     for (primary, replica) in case.pairs().filter(is_compared) {
         for name in SHARED.into_iter().filter(|name| *name != "appendfsync" || primary.config.appendonly) {
-            let (there, here) = (primary.setting(name), replica.setting(name));
+            // The node with the safer value is the model, so that no fix gives up data.
+            let (node, model, role) = match safety(replica, name) > safety(primary, name) {
+                true => (primary, replica, "a replica"),
+                false => (replica, primary, "its primary"),
+            };
+            let (here, there) = (node.setting(name), model.setting(name));
             if there != here {
-                let evidence = format!("{name} is '{here}', but '{there}' on its primary");
+                let evidence = format!("{name} is '{here}', but '{there}' on {role}");
                 let fix = match name {
                     "databases" => Fix::Text(format!("Set `databases {there}` in its file, and restart it.")),
                     _ => Fix::Set(name, there),
                 };
-                found.at(&replica.member, Warning, evidence, fix);
+                found.at(&node.member, Warning, evidence, fix);
             }
         }
+    }
+}
+
+/// Returns a number that is higher if a node's value of a directive keeps more data.
+fn safety(node: &Node, name: &str) -> u64 {
+    let value = node.setting(name);
+    match (name, value.as_str()) {
+        (_, "no" | "") => 0,
+        ("appendfsync" | "maxmemory-policy", "always" | "noeviction") | ("maxmemory", "0") => u64::MAX,
+        ("maxmemory-policy", policy) => u64::from(policy.starts_with("volatile")),
+        ("min-replicas-max-lag", _) => 0,
+        _ => value.parse().unwrap_or(1),
     }
 }
 
@@ -204,12 +247,14 @@ fn min_replicas_outage(case: &Case<'_>, found: &mut Found) {
                 counted(replicas, "replica")
             );
             let severity = if node.min_replicas() > replicas { Critical } else { Warning };
-            found.at(
-                &node.member,
-                severity,
-                evidence,
-                Fix::set("min-replicas-to-write", replicas.saturating_sub(1)),
-            );
+            let fix = match replicas {
+                0 => Fix::set("min-replicas-to-write", 0),
+                1 => Fix::text(
+                    "Add a replica. Without the setting, a primary that is cut off would lose writes without limit.",
+                ),
+                _ => Fix::set("min-replicas-to-write", replicas - 1),
+            };
+            found.at(&node.member, severity, evidence, fix);
         }
     }
 }

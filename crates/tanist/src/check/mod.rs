@@ -13,7 +13,7 @@ mod report;
 mod rest;
 mod scan;
 mod statistics;
-mod topology;
+pub(crate) mod topology;
 
 use std::fs::File;
 use std::io::Read;

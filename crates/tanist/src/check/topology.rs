@@ -24,7 +24,7 @@ pub(super) fn is_topology(file: &ConfigFile) -> bool {
 }
 
 /// Returns the findings, the most important first.
-pub(super) fn check(path: &Path) -> Result<Vec<String>> {
+pub(crate) fn check(path: &Path) -> Result<Vec<String>> {
     let topology = read_topology(path)?;
     let (nodes, sentinels) = (topology.nodes.len(), topology.sentinels.len());
     let counted = |n: usize, noun: &str| format!("{n} {noun}{}", if n == 1 { "" } else { "s" });

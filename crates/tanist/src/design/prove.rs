@@ -89,7 +89,7 @@ impl Proof {
     ) -> Result<Proof> {
         ensure!(
             deployment.members().all(|member| member.program == Program::Tanist),
-            "--prove starts Tanist; add --server tanist, or use `tanist durability --server-bin`"
+            "--prove starts Tanist; add --server tanist"
         );
         ensure!(deployment.members().count() <= MAX_MEMBERS, "--prove starts at most {MAX_MEMBERS} members");
         let quorum = majority(deployment.sentinels.len());

@@ -26,6 +26,9 @@ pub(super) struct Files {
     /// Number of shards, if they are those of a cluster. The first files are the primaries, and the others follow them in turn
     #[arg(long, value_name = "NUMBER", requires = "verify", value_parser = crate::cli::at_least_one)]
     shards: Option<usize>,
+    /// Name of the group, if the sentinels' files have several
+    #[arg(long, requires = "verify")]
+    name: Option<String>,
 }
 
 #[derive(Clone, Copy, Debug, ValueEnum)]
@@ -52,12 +55,14 @@ impl Files {
                     "{} is a topology file, which describes a whole deployment of Tanist by itself",
                     file.path
                 );
-                let topology = read_topology(Path::new(&file.path))?;
+                let path = Path::new(&file.path);
+                let topology = read_topology(path).map_err(|error| without_line(&error))?;
                 ensure!(
                     topology.nodes.len() + topology.sentinels.len() <= 2 * MAX_FILES,
                     "{} has too many members",
                     file.path
                 );
+                crate::check::topology::check(path).map_err(|error| without_line(&error))?;
                 Deployment::of_topology(&topology)
             }
             (None, server) => {
@@ -69,7 +74,7 @@ impl Files {
                     Some(Server::Redis) | None => Program::Redis,
                     Some(Server::Valkey) => Program::Valkey,
                 };
-                Deployment::of_files(&files, program, self.shards)
+                Deployment::of_files(&files, program, self.shards, self.name.as_deref())
             }
         };
         deployment.map(Some).map_err(Error::msg)
@@ -86,4 +91,20 @@ fn read(argument: &str) -> Result<MemberFile> {
     let mut file = MemberFile::parse(path, &text, &mut |pattern| dir.include(pattern)).map_err(Error::msg)?;
     (file.zone, file.host) = (zone.to_owned(), host.to_owned());
     Ok(file)
+}
+
+/// Removes the quoted line from an error in a file. It may have a password, and this command often runs in a pipeline.
+fn without_line(error: &Error) -> Error {
+    let text = format!("{error:#}");
+    let parts = text.split_once(": '").and_then(|(place, rest)| Some((place, rest.rsplit_once("': ")?.1)));
+    Error::msg(parts.map_or(text.clone(), |(place, reason)| format!("{place}: {reason}")))
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn error_keeps_its_place_and_its_reason() {
+        let error = anyhow::anyhow!("f, line 2: 'requirepass a': b': expected 'group NAME'");
+        assert_eq!(super::without_line(&error).to_string(), "f, line 2: expected 'group NAME'");
+    }
 }

@@ -1,0 +1,114 @@
+//! Compares each replica with its primary and its sentinels: whether it has the data, and could take over.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use tanist_protocol::info;
+
+use super::{Deployment, Node, NodeState};
+use crate::outcome::Loss;
+
+/// The assumed lag of a replica. It is usually milliseconds, but no setting limits it.
+pub(crate) const LAG: Duration = Duration::from_secs(1);
+/// A replica acknowledges once a second, so a reported lag up to this is the ordinary one.
+const REPORTED_LAG: Duration = Duration::from_secs(2);
+/// Bytes of pings and announcements that a replica of an idle primary may not have acknowledged yet.
+const IDLE_BYTES: u64 = 4096;
+
+/// Why a node that should be a replica does not count as a copy of its primary.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Lapse {
+    /// It is a primary itself.
+    Primary,
+    /// Its link is down.
+    Disconnected,
+    /// It follows another replica.
+    Chained,
+    /// It follows a server that has other data.
+    Foreign,
+    /// It is no member of its primary's quorum commit.
+    Outsider,
+    /// It is one, but the primary acknowledges writes without it.
+    Dropped,
+}
+
+impl Lapse {
+    /// Returns the rest of a sentence about the node.
+    pub(crate) fn text(self) -> &'static str {
+        match self {
+            Lapse::Primary => "is a primary too, and follows no other node",
+            Lapse::Disconnected => "has no link to its primary",
+            Lapse::Chained => "follows another replica",
+            Lapse::Foreign => "follows a server with other data",
+            Lapse::Outsider => "is no member of quorum commit",
+            Lapse::Dropped => "is not in sync for quorum commit",
+        }
+    }
+}
+
+impl Deployment {
+    /// Sets [`Node::lapse`] and [`Node::is_unseen`] from what the running members report.
+    pub fn compare_members(&mut self) {
+        let primaries: BTreeMap<usize, &Node> =
+            self.nodes.iter().filter(|node| node.is_primary).map(|node| (node.shard, node)).collect();
+        let replicas: BTreeSet<&str> =
+            self.nodes.iter().filter(|node| !node.is_primary).map(|node| node.member.name.as_str()).collect();
+        let standing = |node: &Node| {
+            let lapse = primaries
+                .get(&node.shard)
+                .filter(|_| !node.is_primary)
+                .and_then(|primary| lapse(node, primary, &replicas));
+            let views = self.sentinels.iter().filter_map(|sentinel| sentinel.state.as_ref());
+            let usable = |state: &&super::SentinelState| {
+                state.listed.iter().any(|listed| listed.name == node.member.name && !listed.is_unusable)
+            };
+            (lapse, 2 * views.clone().filter(usable).count() < views.count())
+        };
+        let all: Vec<_> = self.nodes.iter().map(standing).collect();
+        self.nodes.iter_mut().zip(all).for_each(|(node, standing)| (node.lapse, node.is_unseen) = standing);
+    }
+}
+
+fn lapse(node: &Node, primary: &Node, replicas: &BTreeSet<&str>) -> Option<Lapse> {
+    let own = &node.state.as_ref()?.info;
+    if own.text("role") == "master" && own.text("tanist_role") != "idle" {
+        return Some(Lapse::Primary);
+    } else if own.text("master_link_status") != "up" {
+        return Some(Lapse::Disconnected);
+    } else if replicas.contains(format!("{}:{}", own.text("master_host"), own.text("master_port")).as_str()) {
+        return Some(Lapse::Chained);
+    }
+    let theirs = &primary.state.as_ref()?.info;
+    if ![theirs.text("master_replid"), theirs.text("master_replid2")].contains(&own.text("master_replid")) {
+        return Some(Lapse::Foreign);
+    }
+    let members: Vec<_> = info::Member::all(|name| theirs.0.get(name).map(String::as_str)).collect();
+    let is_it =
+        |member: &&info::Member<'_>| member.id == node.state.as_ref().map_or("", |state| &state.member_id);
+    match members.iter().find(is_it) {
+        _ if members.is_empty() => None,
+        None => Some(Lapse::Outsider),
+        Some(member) if member.state == Some(info::MemberState::Lost) => Some(Lapse::Dropped),
+        Some(_) => {
+            (members.len() == 2 && theirs.text("tanist_quorum_in_sync") == "1").then_some(Lapse::Dropped)
+        }
+    }
+}
+
+impl NodeState {
+    /// Returns the writes of this primary that its slowest replica lacks.
+    pub(crate) fn lag(&self) -> Loss {
+        let of_replica = |line: &String| {
+            let part = |name| info::part(line, name).and_then(|value| value.parse::<u64>().ok()).unwrap_or(0);
+            let bytes = self.info.number("master_repl_offset").saturating_sub(part("offset"));
+            match bytes.checked_div(self.log_rate.0).map(Duration::from_secs) {
+                _ if bytes <= IDLE_BYTES || info::part(line, "state") != Some("online") => Loss::None,
+                Some(time) if time > REPORTED_LAG => Loss::Writes(time),
+                None if part("lag") > REPORTED_LAG.as_secs() => Loss::Unlimited,
+                _ => Loss::None,
+            }
+        };
+        let lines = self.info.0.iter().filter(|(name, _)| info::is_replica(name));
+        lines.map(|(_, line)| of_replica(line)).fold(Loss::Writes(LAG), Loss::max)
+    }
+}
