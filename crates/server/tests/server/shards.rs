@@ -223,6 +223,45 @@ fn primary_with_the_only_copy_hands_over_when_its_replica_has_the_data() {
 }
 
 #[test]
+fn moved_replica_deletes_the_data_of_its_former_shard_also_after_a_crash() {
+    let mut cluster = Cluster::start("");
+    assert_eq!(cluster.call(3, "SAVE"), "OK");
+    let file = cluster.nodes[3].dir.join("dump.rdb");
+    let old = std::fs::read(&file).unwrap();
+    assert_eq!(cluster.call(1, "CONFIG SET repl-diskless-sync-delay 600"), "OK");
+    assert_eq!(cluster.call(3, &format!("CLUSTER REPLICATE {}", cluster.call(1, "CLUSTER MYID"))), "OK");
+    let state = cluster.nodes[3].dir.join(format!("tanist-{}.state", cluster.port_of(3)));
+    let shard = cluster.call(1, "CLUSTER MYSHARDID");
+    wait_until("it has stored its new shard", || std::fs::read_to_string(&state).unwrap().contains(&shard));
+    cluster.kill(3);
+    cluster.kill_together(4..5);
+    cluster.kill(1);
+    std::fs::write(&file, old).unwrap();
+    cluster.restart(3);
+    assert!(!cluster.call(3, "INFO keyspace").contains("keys="));
+}
+
+#[test]
+fn replica_that_has_never_connected_loses_to_the_snapshot_of_its_primary() {
+    let port = ports::free_block(4).unwrap();
+    let mut cluster =
+        Cluster { nodes: Vec::new(), port, options: "--masteruser absent --masterauth wrong".to_owned() };
+    cluster.nodes = (0..2).map(|i| cluster.spawn(i, directory("shards"))).collect();
+    assert_eq!(cluster.call(0, "CLUSTER ADDSLOTSRANGE 0 16383"), "OK");
+    cluster.meet(1);
+    cluster.await_reply(1, &format!("CLUSTER REPLICATE {}", cluster.call(0, "CLUSTER MYID")), "OK");
+    cluster.await_reply(0, "CLUSTER NODES", "slave");
+    cluster.await_reply(0, &format!("SET {TAG}n 1"), "OK");
+    assert_eq!(cluster.call(0, "SAVE"), "OK");
+    cluster.kill_together(0..2);
+    // The ids that decide a tie are random.
+    cluster.restart(0);
+    assert!(!cluster.call(0, "INFO replication").contains("master_repl_offset:0\r"));
+    cluster.restart(1);
+    cluster.await_counter(0, "1");
+}
+
+#[test]
 fn only_takeover_replaces_a_primary_without_a_majority() {
     let mut cluster = Cluster::start("");
     for i in [1, 2, 4, 5, 0] {

@@ -11,7 +11,7 @@ use crate::replication::Files;
 use std::collections::BTreeSet;
 use tanist_cluster::{Member, Place, Primary, group_name};
 use tanist_replication::{DurableRole, Origin};
-use tanist_types::{Epoch, Now};
+use tanist_types::{Epoch, HashSlot, LogPos, Now};
 
 /// What a node does with the data of the shard that it leaves.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -58,6 +58,10 @@ impl Node {
         if is_own && may_lack_data && !self.repl.expects_members(&self.log) {
             self.repl.election.note_outdated_files();
         }
+        if is_own && place.primary != Primary::Own && self.has_files_of_former_shard() {
+            self.quit_shard(Belongings::Deleted, now, outs);
+            return true;
+        }
         if self.repl.restore.files == Files::Replaced {
             outs.log(
                 LogLevel::Warning,
@@ -71,6 +75,13 @@ impl Node {
             }
             _ if is_migrated && place.primary == Primary::Own => self.lead_unelected(now, outs),
             role => {
+                // B7: a primary that has never had a replica keeps no log. Its keys must still outrank an empty node.
+                let is_unshared =
+                    self.repl.election.origin() != Origin::Group && place.primary == Primary::Own;
+                if is_unshared && self.log.end() == LogPos::ZERO && self.data.total_keys() > 0 {
+                    self.log.backlog.activate();
+                    self.log.append_marker(stored.group.as_deref());
+                }
                 self.repl.election.forget_primary();
                 self.repl.election.await_assignment();
                 self.change_role(NewRole::Fenced, None, now, outs);
@@ -87,6 +98,17 @@ impl Node {
             self.quit_shard(Belongings::Kept, now, outs);
         }
         true
+    }
+
+    /// CL2: whether a crash has come between the state file of this replica's new shard and the new data files. The old
+    /// log is unrelated to the shard's, and has none of its keys, but it could win an election.
+    fn has_files_of_former_shard(&self) -> bool {
+        let stored = self.repl.election.durable();
+        let is_own = |slot| self.cluster.as_ref().is_some_and(|cluster| cluster.core.is_in_own_shard(slot));
+        stored.is_outsider
+            && stored.role != DurableRole::Primary
+            && self.log.end() > LogPos::ZERO
+            && !HashSlot::all().any(|slot| self.data.slot_len(slot) > 0 && is_own(slot))
     }
 
     /// Gives this node the group and the role that the map has for it, and reports its state to the map.
