@@ -270,8 +270,8 @@ impl Planner<'_> {
         }
         if let Some(waiting) = self.survey.undecided() {
             bail!(
-                "{} is in a hand-over of slots, and the other shard may have acknowledged writes to them. Start that shard \
-                 again, or give up its writes with `CLUSTER FORGET`",
+                "{} is in a hand-over of slots, and the other shard may have acknowledged writes to them. Start the nodes \
+                 that are down, and restore the links. If that whole shard is gone, give up its writes with `CLUSTER FORGET`",
                 waiting.address
             );
         }
