@@ -145,8 +145,7 @@ class Site:
     def findings(self, rule):
         return [finding for finding in self.report()["findings"] if finding["rule"] == rule]
 
-        def apply(self, finding):
-
+    def apply(self, finding):
         """Sends the commands of a fix. Returns whether it has any."""
         if "`CLIENT KILL ID <id>`" in finding["fix"]:
             for client in re.findall(r"^id=(\d+) .* flags=\w*O", self.nodes[0].call("CLIENT", "LIST"), re.MULTILINE):
