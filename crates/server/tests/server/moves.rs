@@ -118,6 +118,18 @@ fn source_whose_replica_gets_stuck_during_the_copy_keeps_serving_the_slot() {
 }
 
 #[test]
+fn target_without_quorum_commit_imports_only_with_all_its_replicas() {
+    let mut cluster = Cluster::start("");
+    assert_eq!(cluster.call(5, &format!("CLUSTER REPLICATE {}", cluster.call(1, "CLUSTER MYID"))), "OK");
+    cluster.await_roles(1, 5);
+    cluster.kill(4);
+    cluster.await_reply(1, "CLUSTER NODES", "disconnected");
+    let job = cluster.move_slot(0, 1);
+    assert!(job.contains("does not reply. Restart it"), "{job}");
+    assert_eq!(cluster.call(0, "INCR {b}n"), "2");
+}
+
+#[test]
 fn move_ends_if_the_source_or_the_target_cannot_write() {
     let cluster = Cluster::start("");
     for (from, slot, to) in [(0, 0, 1), (1, 5461, 2)] {
