@@ -252,11 +252,13 @@ fn replica_that_has_never_connected_loses_to_the_snapshot_of_its_primary() {
     cluster.await_reply(1, &format!("CLUSTER REPLICATE {}", cluster.call(0, "CLUSTER MYID")), "OK");
     cluster.await_reply(0, "CLUSTER NODES", "slave");
     cluster.await_reply(0, &format!("SET {TAG}n 1"), "OK");
+    // The ids that decide a tie are random, so the election alone would show little.
+    let has_log = |cluster: &Cluster| !cluster.call(0, "INFO replication").contains("master_repl_offset:0\r");
+    wait_until("the primary has a log", || has_log(&cluster));
     assert_eq!(cluster.call(0, "SAVE"), "OK");
     cluster.kill_together(0..2);
-    // The ids that decide a tie are random.
     cluster.restart(0);
-    assert!(!cluster.call(0, "INFO replication").contains("master_repl_offset:0\r"));
+    assert!(has_log(&cluster));
     cluster.restart(1);
     cluster.await_counter(0, "1");
 }

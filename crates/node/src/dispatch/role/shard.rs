@@ -75,12 +75,8 @@ impl Node {
             }
             _ if is_migrated && place.primary == Primary::Own => self.lead_unelected(now, outs),
             role => {
-                // B7: a primary that has never had a replica keeps no log. Its keys must still outrank an empty node.
-                let is_unshared =
-                    self.repl.election.origin() != Origin::Group && place.primary == Primary::Own;
-                if is_unshared && self.log.end() == LogPos::ZERO && self.data.total_keys() > 0 {
-                    self.log.backlog.activate();
-                    self.log.append_marker(stored.group.as_deref());
+                if self.repl.election.origin() != Origin::Group && place.primary == Primary::Own {
+                    self.begin_log_of_keys();
                 }
                 self.repl.election.forget_primary();
                 self.repl.election.await_assignment();
@@ -98,6 +94,17 @@ impl Node {
             self.quit_shard(Belongings::Kept, now, outs);
         }
         true
+    }
+
+    /// B7: a primary that has never had a replica keeps no log. Its keys must still outrank an empty node in an election.
+    fn begin_log_of_keys(&mut self) {
+        if self.log.end() == LogPos::ZERO
+            && !self.repl.replicas.links.any_attached()
+            && self.data.total_keys() > 0
+        {
+            self.keep_backlog();
+            self.log.append_marker(self.repl.election.durable().group.as_deref());
+        }
     }
 
     /// CL2: whether a crash has come between the state file of this replica's new shard and the new data files. The old
@@ -164,6 +171,9 @@ impl Node {
         }
         if is_replica || !place.is_alone {
             self.repl.election.join_group(&group);
+        }
+        if !is_replica && !place.is_alone && !self.is_replica() {
+            self.begin_log_of_keys();
         }
         match &place.primary {
             // CL3: a later promise means that an election has replaced that primary, or is about to.
