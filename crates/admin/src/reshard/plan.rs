@@ -268,6 +268,16 @@ impl Planner<'_> {
         if let Some(waiting) = self.survey.map.owners().find(|owner| !self.survey.leads(owner)) {
             bail!("{} waits for an election, and may need the data of a node that is down", waiting.address);
         }
+        let may_be_replaced = |owner: &&crate::cluster::Listed| {
+            !self.survey.is_undisputed(owner)
+                && self.survey.map.replicas(owner).any(|node| !self.survey.replies(node))
+        };
+        if let Some(owner) = self.survey.map.owners().find(may_be_replaced) {
+            bail!(
+                "{} may be cut off, and a replica that does not reply may have replaced it. Restore the network first",
+                owner.address
+            );
+        }
         if let Some(waiting) = self.survey.undecided() {
             bail!(
                 "{} is in a hand-over of slots, and the other shard may have acknowledged writes to them. Start the nodes \
@@ -275,8 +285,10 @@ impl Planner<'_> {
                 waiting.address
             );
         }
-        // Nothing else can be done while a node does not reply.
-        let (running, silent): (Vec<&Site>, Vec<&Site>) = leaving.iter().partition(|site| replies(site));
+        // Nothing else can be done while a node does not reply, or cannot get in sync.
+        let works =
+            |site: &Site| replies(site) && !listed(site).is_some_and(|node| self.survey.is_stranded(node));
+        let (running, silent): (Vec<&Site>, Vec<&Site>) = leaving.iter().partition(|site| works(site));
         plan.steps.splice(..0, silent.into_iter().cloned().map(Step::Remove));
         for shard in shards.iter_mut().filter(|shard| !shard.nodes.iter().all(leaves)) {
             let loses_primary = leaves(shard.primary());
@@ -311,22 +323,25 @@ impl Planner<'_> {
 
     /// Fails if the shards that remain cannot have all keys. Each attempt would fill them until they refuse writes.
     fn require_room(&self, shards: &[Shard], leaves: impl Fn(&Shard) -> bool) -> Result<()> {
-        let (mut needed, mut free) = (0, 0);
-        for shard in shards {
-            let info = self.cluster.account.connect(&shard.primary().address)?.info("memory")?;
-            match info.number("maxmemory") {
-                _ if leaves(shard) => needed += info.number("used_memory_dataset"),
-                limit if limit > 0 && info.text("maxmemory_policy") == "noeviction" => {
-                    free += limit.saturating_sub(info.number("used_memory"))
-                }
-                _ => return Ok(()),
-            }
+        let read = |shard: &Shard| {
+            anyhow::Ok(self.cluster.account.connect(&shard.primary().address)?.info("memory")?)
+        };
+        let all = shards.iter().map(|shard| Ok((shard, read(shard)?))).collect::<Result<Vec<_>>>()?;
+        let (leaving, staying): (Vec<_>, Vec<_>) = all.iter().partition(|(shard, _)| leaves(shard));
+        let [moving, kept] = [&leaving, &staying]
+            .map(|part| part.iter().map(|(_, info)| info.number("used_memory_dataset")).sum::<usize>());
+        for (shard, info) in &staying {
+            // The plan makes the shards even, whatever their limits are.
+            let part = ((moving + kept) / staying.len()).saturating_sub(info.number("used_memory_dataset"));
+            let limit = info.number("maxmemory");
+            let [needed_mb, free_mb] =
+                [part.min(moving), limit.saturating_sub(info.number("used_memory"))].map(|bytes| bytes >> 20);
+            ensure!(
+                limit == 0 || info.text("maxmemory_policy").starts_with("allkeys") || needed_mb <= free_mb,
+                "{} would get about {needed_mb} MB of keys, but its maxmemory leaves {free_mb} MB",
+                shard.primary().address
+            );
         }
-        let [needed_mb, free_mb] = [needed, free].map(|bytes| bytes >> 20);
-        ensure!(
-            needed_mb <= free_mb,
-            "the keys that must move have {needed_mb} MB, but maxmemory leaves the other shards {free_mb} MB"
-        );
         Ok(())
     }
 
