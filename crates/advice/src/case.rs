@@ -75,6 +75,17 @@ impl<'a> Case<'a> {
         self.deployment.members().all(|member| member.is_tanist() || !member.is_up())
     }
 
+    /// Whether a restart would make this primary copy the server that its file still names. Tanist's sentinels prevent that.
+    pub(crate) fn would_follow_again(&self, node: &Node) -> bool {
+        let file = node.state.as_ref().and_then(|state| state.host.as_ref()?.file.as_ref());
+        let is_assigned =
+            node.member.is_tanist() && self.sentinels().any(|sentinel| sentinel.member.is_tanist());
+        node.is_primary
+            && !self.deployment.is_cluster
+            && !is_assigned
+            && file.is_some_and(|file| file.config.replicaof.is_some())
+    }
+
     /// Whether it is a group with replicas, which sentinels should fail over.
     pub(crate) fn is_replicated_group(&self) -> bool {
         !self.deployment.is_cluster && self.deployment.nodes.len() > 1

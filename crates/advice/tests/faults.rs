@@ -97,7 +97,7 @@ fn primary_of_redis_without_files_empties_its_replicas() {
     let sentinel = "sentinel monitor g 10.0.0.1 6379 2; SENTINEL Down-After-Milliseconds g 5000";
     let group = files(&[
         "save \"\"; replicaof 10.0.0.1 6379",
-        "save \"\"; from-a-later-version 1",
+        "save \"\"; from-a-later-version 1; protected-mode no",
         sentinel,
         sentinel,
         sentinel,
@@ -109,7 +109,8 @@ fn primary_of_redis_without_files_empties_its_replicas() {
 
 #[test]
 fn files_that_form_no_working_group_have_no_failover() {
-    let (primary, replica) = ("requirepass a; masterauth a", "requirepass a; masterauth a; replicaof h 1");
+    let (primary, replica) =
+        ("port 1; requirepass a; masterauth a", "requirepass a; masterauth a; replicaof h 1");
     let downtime = |second, password: &str| {
         let sentinel = format!("sentinel monitor g h 1 2; sentinel auth-pass g {password}");
         outcome(&files(&[primary, second, &sentinel, &sentinel, &sentinel]).unwrap(), Fault::Host)
@@ -122,7 +123,7 @@ fn files_that_form_no_working_group_have_no_failover() {
 fn sentinels_that_cannot_form_a_majority_promote_no_replica() {
     let downtime = |extra: [&str; 3]| {
         let [a, b, c] = extra.map(|lines| format!("sentinel monitor g h 1 2; {lines}"));
-        outcome(&files(&["port 1", "replicaof h 1", &a, &b, &c]).unwrap(), Fault::Host)
+        outcome(&files(&["port 1; protected-mode no", "replicaof h 1", &a, &b, &c]).unwrap(), Fault::Host)
     };
     let departed = ["sentinel known-sentinel g h 1 a"; 5].join("; ");
     assert_eq!(downtime(["requirepass a"; 3]), "1 s of writes, 33 s");
@@ -143,6 +144,25 @@ fn member_of_another_server_or_a_primary_that_is_down_lowers_the_prediction() {
     assert!(outcome(&group, Fault::Process).starts_with("all data"));
     (group.is_running, group.nodes[0].member.failure) = (true, Some("refused".to_owned()));
     assert_eq!(outcome(&group, Fault::Host), "writes without limit, until repaired");
+}
+
+#[test]
+fn replica_that_its_files_keep_from_connecting_is_no_copy() {
+    let loss = |primary: &str, replica: &str| {
+        let texts =
+            [format!("requirepass a; {primary}"), format!("masterauth a; replicaof h 6379; {replica}")];
+        outcome(&files(&texts.each_ref().map(String::as_str)).unwrap(), Fault::Host)
+    };
+    assert!(loss("", "").starts_with("1 s of writes"));
+    for (primary, replica) in [
+        ("requirepass b", ""),
+        ("bind 127.0.0.1", ""),
+        ("requirepass \"\"", ""),
+        ("port 1", ""),
+        ("", "tls-replication yes"),
+    ] {
+        assert!(loss(primary, replica).starts_with("all data"), "{primary} {replica}");
+    }
 }
 
 #[test]

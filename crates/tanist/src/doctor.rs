@@ -89,7 +89,7 @@ impl Doctor {
         let kind = if self.sentinel.is_some() { Kind::Sentinel } else { Kind::Node };
         let given = self.sentinel.iter().chain(&self.node).next().map_or("", String::as_str);
         ensure!(
-            !given.contains(['@', '/']),
+            !given.contains(['@', '/', ',', '=']),
             "expected HOST:PORT instead of a URL; the password is read from REDISCLI_AUTH"
         );
         let address = Endpoint::parse(given, kind.default_port())?;

@@ -171,13 +171,15 @@ impl Visit {
 }
 
 fn explained(error: &anyhow::Error) -> anyhow::Error {
+    // A server that lacks `AUTH` repeats its arguments.
+    let cause = error.root_cause().to_string();
+    let cause = cause.split(", with args").next().unwrap_or_default();
     match error.downcast_ref::<std::io::Error>().map(std::io::Error::kind) {
         Some(std::io::ErrorKind::PermissionDenied) => anyhow!(
-            "{} Set REDISCLI_AUTH, or TANIST_PASSWORD and TANIST_SENTINEL_PASSWORD; for a named user, add --user",
-            error.root_cause()
+            "{cause} Set REDISCLI_AUTH, or TANIST_PASSWORD and TANIST_SENTINEL_PASSWORD; for a named user, add --user"
         ),
         Some(std::io::ErrorKind::WouldBlock | std::io::ErrorKind::TimedOut) => anyhow!("it does not reply"),
-        _ => anyhow!("{}", error.root_cause()),
+        _ => anyhow!("{cause}"),
     }
 }
 

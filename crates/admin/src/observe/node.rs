@@ -259,6 +259,16 @@ impl NodeVisit {
                 .filter(|host| has_file && host.file.is_none())
                 .map(|_| "its configuration file".to_owned()),
         );
+        let has_fixed_dir = |file: &tanist_config::Loaded| file.config.dir.starts_with('/');
+        let may_have_moved = self
+            .state
+            .host
+            .as_ref()
+            .and_then(|host| host.file.as_ref())
+            .is_some_and(|file| !has_fixed_dir(file));
+        parts.extend((may_have_moved && self.state.was_reconfigured()).then(|| {
+            "whether a restart would find its files, because its file has no absolute dir".to_owned()
+        }));
         let defaults =
             if self.node.is_config_hidden { " The table of faults assumes its defaults." } else { "" };
         (!parts.is_empty())

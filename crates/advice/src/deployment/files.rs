@@ -350,7 +350,30 @@ impl Deployment {
             node.lapse =
                 (!self.is_cluster && index > 0 && node.config.replicaof.is_none()).then_some(Lapse::Primary);
         }
+        for index in 1..self.nodes.len() {
+            let node = &self.nodes[index];
+            let can_follow = |other: &Node| !std::ptr::eq(node, other) && other.admits_replica(node);
+            if !self.is_cluster && node.lapse.is_none() && !self.nodes.iter().any(can_follow) {
+                self.nodes[index].lapse = Some(Lapse::Barred);
+            }
+        }
         Ok(())
+    }
+}
+
+impl Node {
+    /// Whether the files let a replica connect to this node. The name of the host in `replicaof` is not compared.
+    fn admits_replica(&self, replica: &Node) -> bool {
+        let (own, theirs) = (&self.config, &replica.config);
+        let port = if theirs.tls_replication { own.tls_port } else { own.port };
+        let is_local = !listens_widely(own) || own.protected_mode && lacks_password(own);
+        theirs
+            .replicaof
+            .as_ref()
+            .is_some_and(|primary| primary.port == port || primary.port == own.replica_announce_port)
+            && port != 0
+            && (!is_local || self.member.host == replica.member.host)
+            && !(theirs.masteruser.is_empty() && self.refuses(&theirs.masterauth))
     }
 }
 

@@ -151,12 +151,15 @@ impl Watch {
 }
 
 impl Sentinel {
-    /// Whether it is known that another sentinel would refuse its login.
+    /// Whether it is known that it does not reach another sentinel, or cannot log in there.
     pub(crate) fn is_stranger_to(&self, other: &Sentinel) -> bool {
-        self.peer_password
-            .as_ref()
-            .zip(other.own_password.as_ref())
-            .is_some_and(|(sent, expected)| sent != expected)
+        let mut listed = self.state.iter().flat_map(|state| &state.listed);
+        listed.any(|listed| listed.name == other.member.name && listed.is_unusable)
+            || self
+                .peer_password
+                .as_ref()
+                .zip(other.own_password.as_ref())
+                .is_some_and(|(sent, expected)| sent != expected)
     }
 
     /// Whether it is known that a node would refuse its login.

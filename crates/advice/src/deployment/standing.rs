@@ -22,6 +22,8 @@ pub enum Lapse {
     Primary,
     /// Its link is down.
     Disconnected,
+    /// Its file shows that it cannot connect to its primary.
+    Barred,
     /// It follows another replica.
     Chained,
     /// It follows a server that has other data.
@@ -38,6 +40,9 @@ impl Lapse {
         match self {
             Lapse::Primary => "is a primary too, and follows no other node",
             Lapse::Disconnected => "has no link to its primary",
+            Lapse::Barred => {
+                "cannot connect to its primary with the address, password and TLS settings of these files"
+            }
             Lapse::Chained => "follows another replica",
             Lapse::Foreign => "follows a server with other data",
             Lapse::Outsider => "is no member of quorum commit",
@@ -96,15 +101,21 @@ fn lapse(node: &Node, primary: &Node, replicas: &BTreeSet<&str>) -> Option<Lapse
 }
 
 impl NodeState {
+    /// Whether this process has received `CONFIG SET`, so that it may start with other settings.
+    #[must_use]
+    pub fn was_reconfigured(&self) -> bool {
+        !self.info.text("cmdstat_config|set").is_empty()
+    }
+
     /// Returns the writes of this primary that its slowest replica lacks.
     pub(crate) fn lag(&self) -> Loss {
         let of_replica = |line: &String| {
             let part = |name| info::part(line, name).and_then(|value| value.parse::<u64>().ok()).unwrap_or(0);
             let bytes = self.info.number("master_repl_offset").saturating_sub(part("offset"));
             match bytes.checked_div(self.log_rate.0).map(Duration::from_secs) {
-                _ if bytes <= IDLE_BYTES || info::part(line, "state") != Some("online") => Loss::None,
-                Some(time) if time > REPORTED_LAG => Loss::Writes(time),
-                None if part("lag") > REPORTED_LAG.as_secs() => Loss::Unlimited,
+                _ if info::part(line, "state") != Some("online") => Loss::None,
+                _ if part("lag") > REPORTED_LAG.as_secs() => Loss::Unlimited,
+                Some(time) if bytes > IDLE_BYTES && time > REPORTED_LAG => Loss::Writes(time),
                 _ => Loss::None,
             }
         };

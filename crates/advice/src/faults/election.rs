@@ -160,7 +160,7 @@ impl<'a> Scene<'_, 'a> {
             left().filter(|other| std::ptr::eq(one, *other) || !one.is_stranger_to(other)).count()
         };
         if left().all(|sentinel| is_accepted(sentinel) < self.case.needed_votes()) {
-            return Err("the sentinels cannot log in to each other".to_owned());
+            return Err("the sentinels cannot reach each other, or log in".to_owned());
         }
         if self.has_quorum_commit() && !left().any(|sentinel| sentinel.member.is_tanist()) {
             return Err(

@@ -18,22 +18,30 @@ pub(super) fn loss(case: &Case<'_>, node: &Node, is_power_lost: bool) -> (Loss, 
     let config = &node.config;
     let has_failed = |field| node.state.as_ref().is_some_and(|state| state.info.text(field) == "err");
     let host = node.state.as_ref().and_then(|state| state.host.as_ref());
-    let is_first_rewrite = node.state.as_ref().is_some_and(|NodeState { info, .. }| {
-        info.number("aof_rewrite_in_progress") + info.number("aof_rewrite_scheduled") > 0
-            && info.text("aof_last_rewrite_time_sec") == "-1"
-    });
+    let was_changed = node.state.as_ref().is_some_and(NodeState::was_reconfigured);
+    // Redis and Valkey do not show whether a rewrite is the first one after `CONFIG SET appendonly yes`.
+    let is_first_rewrite =
+        node.state.as_ref().is_some_and(|NodeState { info, .. }| match node.member.is_tanist() {
+            true => info.number("tanist_aof_incomplete") > 0,
+            false => {
+                was_changed
+                    && info.number("aof_rewrite_in_progress") + info.number("aof_rewrite_scheduled") > 0
+            }
+        });
+    // Without `CONFIG SET`, the setting has come from the command line.
     let is_off_in_file = host
         .and_then(|host| host.file.as_ref())
-        .is_some_and(|file| file.seen.contains_key("appendonly") && !file.config.appendonly);
+        .is_some_and(|file| !file.config.appendonly && (was_changed || file.seen.contains_key("appendonly")));
     match (config.appendonly, config.appendfsync) {
         _ if is_power_lost && host.is_some_and(|host| host.has_volatile_dir) => {
             (Loss::All, "its dir is in memory")
         }
+        _ if case.would_follow_again(node) => (Loss::Unlimited, "its configuration file has replicaof"),
         _ if host.is_some_and(|host| host.has_left_dir) => {
             (Loss::Unlimited, "its configuration file names another dir")
         }
         (false, _) if node.is_config_hidden => (Loss::All, "it does not show whether it has save points"),
-        (true, _) if is_off_in_file => (Loss::Unlimited, "its configuration file has appendonly no"),
+        (true, _) if is_off_in_file => (Loss::Unlimited, "its configuration file lacks appendonly yes"),
         (true, _) if is_first_rewrite => (Loss::Unlimited, "its append-only file may not be complete yet"),
         (false, _) if config.save.is_empty() => (Loss::All, "it stores nothing on disk"),
         (false, _) if has_failed("rdb_last_bgsave_status") => (Loss::Unlimited, "its snapshots fail"),

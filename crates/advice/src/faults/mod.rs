@@ -61,7 +61,8 @@ impl Fault {
         match self {
             Fault::Process => std::ptr::eq(victim, member),
             Fault::Host | Fault::HostCutOff => victim.host == member.host,
-            Fault::Zone | Fault::ZoneCutOff => victim.zone == member.zone,
+            // A member without a zone may be in any.
+            Fault::Zone | Fault::ZoneCutOff => victim.zone == member.zone || member.zone.is_empty(),
             Fault::Power => true,
         }
     }

@@ -177,6 +177,19 @@ impl<'a> Scene<'_, 'a> {
             _ if has_copy => self.lag(),
             _ => (Loss::All, "its disk is gone".to_owned()),
         };
+        // Without quorum commit, a leader falls back on such a replica.
+        let is_stale = |node: &&&Node| node.lapse == Some(Lapse::Disconnected) && !self.hits(&node.member);
+        let (loss, rest) =
+            match self.nodes.iter().find(is_stale).filter(|_| !has_copy && !self.has_quorum_commit()) {
+                Some(stale) => worse(
+                    (loss, rest),
+                    (
+                        Loss::Unlimited,
+                        format!("{} may still be promoted with its old data", stale.member.name),
+                    ),
+                ),
+                None => (loss, rest),
+            };
         let lacks_vote = self.needs_majority()
             && self.keeps_majority().is_err()
             && members > 1

@@ -157,7 +157,7 @@ fn isolated_primary(case: &Case<'_>, found: &mut Found) {
             ),
             true => Fix::set("quorum-commit", "yes"),
             false => Fix::text(
-                "With two replicas or more, give every node `CONFIG SET min-replicas-to-write 1 min-replicas-max-lag 1`.",
+                "With two replicas or more, give every node `CONFIG SET min-replicas-to-write 1 min-replicas-max-lag 1` and `CONFIG REWRITE`.",
             ),
         };
         found.at(&node.member, severity, "it has neither quorum commit nor min-replicas-to-write", fix);
@@ -227,7 +227,8 @@ fn weak_sync(case: &Case<'_>, found: &mut Found) {
 }
 
 fn store_evicts(case: &Case<'_>, found: &mut Found) {
-    for node in case.configured().filter(|node| node.evicts()) {
+    // `INFO` has these two settings, too.
+    for node in case.deployment.nodes.iter().filter(|node| node.evicts()) {
         let content = match node.state.as_ref().and_then(|state| state.queue) {
             Some(queue) => format!("it has the keys of {queue}"),
             None if case.needs.is_store() => "it is a store".to_owned(),
@@ -261,14 +262,20 @@ fn unsaved_settings(case: &Case<'_>, found: &mut Found) {
             found.at(
                 &node.member,
                 Critical,
-                "its file names another dir than the one that has its data",
-                Fix::Remedy,
+                "its file names another dir than the one that it uses",
+                Fix::text("Send `BGREWRITEAOF`, or `SAVE` if appendonly is no. When that has ended, send `CONFIG REWRITE`; earlier, the new dir may lack the data."),
             );
         }
-        for name in ["requirepass", "masterauth"].into_iter().filter(|name| file.seen.contains_key(name)) {
+        for name in ["requirepass", "masterauth"]
+            .into_iter()
+            .filter(|name| file.seen.contains_key(name) || state.was_reconfigured())
+        {
             if file.config.get(name) != node.config.get(name) {
                 found.at(&node.member, Warning, format!("{name} is not the one in its file"), Fix::Remedy);
             }
+        }
+        if case.would_follow_again(node) {
+            found.at(&node.member, Critical, "it is the primary, but its file has replicaof", Fix::Remedy);
         }
         for name in SAVED {
             let (saved, value) = (file.config.get(name).unwrap_or_default(), node.setting(name));

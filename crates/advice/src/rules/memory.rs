@@ -1,6 +1,7 @@
 //! The rules about memory, the kernel, and the habits of clients.
 
 use tanist_config::PercentOrBytes;
+use tanist_config::choice::MaxmemoryPolicy;
 
 use super::Severity::{Note, Warning};
 use super::{Fix, Found, Rule, Source};
@@ -57,10 +58,18 @@ fn memory_limit(case: &Case<'_>, found: &mut Found) {
     for node in case.configured() {
         let share = if node.member.is_tanist() { MAX_HOST_SHARE } else { MAX_FORKING_SHARE };
         let (limit, memory) = (Bytes(node.config.maxmemory), node.state.as_ref().and_then(available));
-        let fix = memory.map_or(Fix::Remedy, |memory| {
-            Fix::set("maxmemory", Bytes((memory.0 as f64 * share) as u64 >> 20 << 20).directive())
-        });
         let used = node.state.as_ref().map_or(0, |state| state.info.number("used_memory"));
+        let may_evict = node.config.maxmemory_policy != MaxmemoryPolicy::NoEviction && limit.0 == 0;
+        let fix = match memory.map(|memory| Bytes((memory.0 as f64 * share) as u64 >> 20 << 20)) {
+            None => Fix::Remedy,
+            Some(fitting) if fitting.0 <= used => Fix::text(
+                "Give it more memory first. A limit that fits now would evict keys, or stop the writes.",
+            ),
+            Some(fitting) if may_evict => Fix::text(format!(
+                "Make maxmemory-policy noeviction unless its keys may be lost, and then set maxmemory to {fitting}."
+            )),
+            Some(fitting) => Fix::set("maxmemory", fitting.directive()),
+        };
         // The kernel keeps some of a host's memory, so that a limit by its nominal size is slightly higher.
         let exceeds = |amount: u64| memory.filter(|memory| amount as f64 > memory.0 as f64 * (share + 0.05));
         if limit.0 == 0 {

@@ -41,7 +41,7 @@ fn open(case: &Case<'_>, found: &mut Found) {
                 node.setting("bind")
             );
             let fix = Fix::text(
-                "Send every node `CONFIG SET masterauth PASSWORD requirepass PASSWORD`, and give the password to the sentinels and clients.",
+                "Send every node `CONFIG SET masterauth PASSWORD requirepass PASSWORD` and `CONFIG REWRITE`, and give the password to the sentinels and clients.",
             );
             found.at(&node.member, Critical, evidence, fix);
         }

@@ -7,6 +7,7 @@ use super::sentinels::is_hidden;
 use super::{Fix, Found, Rule, Source};
 use crate::case::Case;
 use crate::deployment::{Lapse, Node, NodeState};
+use crate::requirements::Usage;
 use crate::units::counted;
 
 /// The directives whose change in a failover applications would notice. None of them is secret.
@@ -119,10 +120,19 @@ fn no_successor(case: &Case<'_>, found: &mut Found) {
 }
 
 fn cannot_rejoin(case: &Case<'_>, found: &mut Found) {
-    for node in case.replicated().filter(|node| node.config.masteruser.is_empty()) {
-        let own = &node.config.masterauth;
+    for node in case.replicated() {
+        let (user, own) = (&node.config.masteruser, &node.config.masterauth);
+        // A connected replica shows which password works for a named user.
+        let shows_other = |other: &Node| {
+            let is_connected = other.state.is_some() && !other.is_primary && other.is_in_sync();
+            is_connected
+                && node.is_primary
+                && other.config.masteruser == *user
+                && other.config.masterauth != *own
+        };
+        let objects = |other: &Node| if user.is_empty() { other.refuses(own) } else { shows_other(other) };
         let mut others = case.shards.iter().filter(|shard| shard[0].shard == node.shard).flatten();
-        if others.any(|other| !std::ptr::eq(*other, node) && other.member.is_up() && other.refuses(own)) {
+        if others.any(|other| !std::ptr::eq(*other, node) && other.member.is_up() && objects(other)) {
             let evidence =
                 if own.is_empty() { "it has no masterauth" } else { "its masterauth is another one" };
             found.at(
@@ -183,7 +193,8 @@ fn settings_differ(case: &Case<'_>, found: &mut Found) {
     for (primary, replica) in case.pairs().filter(is_compared) {
         for name in SHARED.into_iter().filter(|name| *name != "appendfsync" || primary.config.appendonly) {
             // The node with the safer value is the model, so that no fix gives up data.
-            let (node, model, role) = match safety(replica, name) > safety(primary, name) {
+            let is_cache_limit = name.starts_with("maxmemory") && case.needs.usage == Usage::Cache;
+            let (node, model, role) = match !is_cache_limit && safety(replica, name) > safety(primary, name) {
                 true => (primary, replica, "a replica"),
                 false => (replica, primary, "its primary"),
             };
@@ -208,6 +219,11 @@ fn safety(node: &Node, name: &str) -> u64 {
         ("appendfsync" | "maxmemory-policy", "always" | "noeviction") | ("maxmemory", "0") => u64::MAX,
         ("maxmemory-policy", policy) => u64::from(policy.starts_with("volatile")),
         ("min-replicas-max-lag", _) => 0,
+        ("save", _) => {
+            let pauses =
+                node.config.save.iter().filter(|point| point.changes <= 1).map(|point| point.seconds);
+            pauses.min().map_or(1, |seconds| u64::MAX - seconds)
+        }
         _ => value.parse().unwrap_or(1),
     }
 }
@@ -248,7 +264,9 @@ fn min_replicas_outage(case: &Case<'_>, found: &mut Found) {
             );
             let severity = if node.min_replicas() > replicas { Critical } else { Warning };
             let fix = match replicas {
-                0 => Fix::set("min-replicas-to-write", 0),
+                0 => Fix::text(
+                    "Bring its replicas back, and keep the setting until then: it may be cut off, with another primary elsewhere. Lower it only on a node that is meant to be alone.",
+                ),
                 1 => Fix::text(
                     "Add a replica. Without the setting, a primary that is cut off would lose writes without limit.",
                 ),

@@ -67,6 +67,9 @@ pub(super) fn persistence(from: &Source<'_>, f: &mut Fields) {
     if file.stage == Stage::Off && file.place.has_files(&file.manifest) {
         f.flag("tanist_aof_unused", true);
     }
+    if matches!(file.stage, Stage::Planned | Stage::First) {
+        f.flag("tanist_aof_incomplete", true);
+    }
     if let Some(bytes) = node.host.disk_free {
         f.put("tanist_disk_free", bytes);
     }
