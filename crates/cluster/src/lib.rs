@@ -36,7 +36,7 @@ pub use bus::{Action, Ends, Level, LinkId, Service};
 pub use cluster::{Cluster, Mates, Member, Place, Primary, Route, SaveId};
 pub use describe::{EndpointKind, Viewer};
 pub use moves::{Direction, Job, JobId, JobState, Progress, Store, Work};
-pub use nodes_file::{FileError, MAX_FILE_SIZE};
+pub use nodes_file::{FileError, MAX_FILE_SIZE, count_nodes};
 pub use record::{Address, Record};
 pub use settings::Settings;
 pub use shard::{Ticket, group_name, shard_of_group};

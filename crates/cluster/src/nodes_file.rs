@@ -138,6 +138,14 @@ pub(crate) fn parse(file: &[u8]) -> Result<Option<(Map, Author)>, FileError> {
     Ok(Some((map, author)))
 }
 
+/// Returns the number of nodes in a `cluster-config-file`.
+///
+/// # Errors
+/// Why a node would not start with it.
+pub fn count_nodes(file: &[u8]) -> Result<usize, FileError> {
+    Ok(parse(file)?.map_or(0, |(map, _)| map.records().count()))
+}
+
 /// Gives all nodes of a shard its lead and its claims.
 fn group_lines(lines: &mut [Line], stored: &BTreeMap<ShardId, (Revision, Lead)>, author: Author) {
     // The files of one cluster of Redis can disagree about the id of a shard, so all nodes derive it from the primary's.

@@ -39,6 +39,16 @@ fn invalid_files_are_reported() {
         ("t6.conf", "node a\nmember-directive a 26379 parallel-syncs x\n", Some("line 2")),
         ("t7.conf", "node a\nnode-directive user bob on +nosuch\n", Some("nosuch")),
         ("topology.conf", include_str!("../../../deploy/docker/topology.conf"), None),
+        (
+            "nodes.conf",
+            "0123456789012345678901234567890123456789 :1@2 myself,master - 0 0 1 connected 0-9\n",
+            None,
+        ),
+        (
+            "map",
+            "0123456789012345678901234567890123456789 :1@2 myself,master - 0 0 1 connected x\n",
+            Some("invalid slot"),
+        ),
         ("dump.rdb", "REDIS0011", Some("BAD")),
         ("empty.rdb", "", Some("BAD")),
     ];

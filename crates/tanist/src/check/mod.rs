@@ -99,6 +99,7 @@ enum Kind {
     State,
     Users,
     Topology,
+    ClusterMap,
     Sentinel,
     Node,
 }
@@ -124,6 +125,7 @@ fn check(path: &Path, repair: Repair, config: &ServerConfig) -> Result<Vec<Strin
         Kind::State => report::state(&durable::read_text(path)?),
         Kind::Users => report::users(path),
         Kind::Topology => topology::check(path),
+        Kind::ClusterMap => report::cluster_map(&durable::read_text(path)?),
         Kind::Sentinel => report::sentinel(path, &durable::read_text(path)?),
         Kind::Node => report::node(path, &durable::read_text(path)?),
     }
@@ -178,6 +180,9 @@ fn by_lines(path: &Path, text: &[u8]) -> Kind {
     }
     if file.statements().any(is("sentinel")) || path.file_name().is_some_and(|name| name == "sentinel.conf") {
         return Kind::Sentinel;
+    }
+    if file.statements().next().is_some_and(|first| first.name.parse::<tanist_types::NodeId>().is_ok()) {
+        return Kind::ClusterMap;
     }
     if file.statements().next().is_some() && file.statements().all(is("file")) {
         return Kind::Manifest;

@@ -37,6 +37,10 @@ pub(super) fn users(path: &Path) -> Result<Vec<String>> {
     }
 }
 
+pub(super) fn cluster_map(text: &[u8]) -> Result<Vec<String>> {
+    Ok(vec![format!("cluster-config-file with {} nodes, good", tanist_cluster::count_nodes(text)?)])
+}
+
 pub(super) fn state(bytes: &[u8]) -> Result<Vec<String>> {
     let state = decode_state(bytes)?;
     let role = match &state.role {

@@ -108,7 +108,12 @@ impl Transfer<'_, '_> {
         for Listed { address, .. } in map.nodes() {
             let mut node = self.worker.cluster.account.connect(address)?;
             if node.setting("appendonly")? == "no" && !node.setting("save")?.is_empty() {
-                // The next save point may be an hour away. A node that is saving already refuses.
+                // The next save point may be an hour away, and a running snapshot lacks the last keys.
+                while node.info("persistence")?.number("rdb_bgsave_in_progress") > 0
+                    && !self.worker.is_stopped()
+                {
+                    std::thread::sleep(crate::reshard::steps::POLL);
+                }
                 node.call(&["BGSAVE", "SCHEDULE"])?;
             }
         }
