@@ -68,6 +68,11 @@ fn worst_case_follows_from_the_settings_and_the_placement() {
             "1 s of writes, until repaired",
         ),
         ("node a; +appendonly yes; +appendfsync always", Fault::Process, "nothing, 3.01 s"),
+        (
+            "shards 3; node a 1; node a 2; node a 3; node b 1; node b 2; node b 3; node c",
+            Fault::HostCutOff,
+            "writes without limit, 550 ms",
+        ),
         (SIX, Fault::HostCutOff, "23.5 s of writes, 550 ms"),
         ("shards 2; node a; node b; node b 1; node a 1", Fault::Host, "1 s of writes, until repaired"),
     ] {

@@ -9,7 +9,7 @@ use tanist_topology::majority;
 use super::FAILOVER;
 use super::scene::Scene;
 use crate::case::Case;
-use crate::deployment::{Member, Node, Sentinel};
+use crate::deployment::{Member, Node, Sentinel, is_loopback};
 use crate::outcome::Fault;
 
 /// Time from the detection of a failure to the first write, with the sentinels or the cluster bus of Redis and Valkey.
@@ -162,6 +162,15 @@ impl<'a> Scene<'_, 'a> {
         if left().all(|sentinel| is_accepted(sentinel) < self.case.needed_votes()) {
             return Err("the sentinels cannot reach each other, or log in".to_owned());
         }
+        let is_misled = |Sentinel { member, watch, .. }: &Sentinel| {
+            let is_elsewhere = member.host != self.primary.member.host && !is_loopback(&member.host);
+            !member.is_tanist()
+                && is_elsewhere
+                && watch.primary.rsplit_once(':').is_some_and(|(host, _)| is_loopback(host))
+        };
+        if !self.case.deployment.is_running && left().all(is_misled) {
+            return Err("the sentinels look for the primary on their own hosts".to_owned());
+        }
         if self.has_quorum_commit() && !left().any(|sentinel| sentinel.member.is_tanist()) {
             return Err(
                 "the sentinels of Redis and Valkey cannot fail over a group with quorum commit".to_owned()
@@ -181,6 +190,13 @@ impl<'a> Scene<'_, 'a> {
         if self.count_votes(&voters, majority(voters.len()), "").is_err() {
             voters.extend(self.voters.witnesses(self.shard, self.nodes));
             self.count_votes(&voters, majority(voters.len()), "voters of its shard")?;
+            let mut others =
+                self.voters.pool.iter().map(|(_, member)| *member).filter(|member| !self.hits(member));
+            let first = others.next().filter(|_| self.fault != Fault::Process);
+            if first.is_some_and(|first| others.all(|other| self.fault.hits(first, other))) {
+                return Err("the cluster is in only two places, and most voters of a shard may be in either"
+                    .to_owned());
+            }
         }
         let config = &self.primary.config;
         let [silent_after, timeout] =

@@ -142,7 +142,10 @@ impl<'a> Scene<'_, 'a> {
         let beside = self.nodes.iter().filter(|node| self.hits(&node.member)).count() - 1;
         let by_replicas =
             (needed > beside).then(|| Duration::from_secs(config.min_replicas_max_lag.into()) + LAG);
-        let by_cluster = self.case.deployment.is_cluster.then(|| self.cluster_suspicion());
+        // With most primaries on its side, it may take the silent nodes for failed.
+        let cut_off = self.case.shards.iter().filter(|nodes| self.hits(&nodes[0].member)).count();
+        let notices = self.case.deployment.is_cluster && 2 * cut_off <= self.case.shards.len().max(2);
+        let by_cluster = notices.then(|| self.cluster_suspicion());
         match by_replicas.into_iter().chain(by_cluster).min().map(|limit| limit.saturating_add(LAG)) {
             Some(limit) => (
                 Loss::Writes(limit),
@@ -164,6 +167,14 @@ impl<'a> Scene<'_, 'a> {
     fn without_failover(&self, why: String) -> Effect {
         let (has_copy, (members, left)) = (self.survivors().next().is_some(), self.members());
         let (loss, rest) = match self.fault {
+            // Sentinels that do not reply to the observer may work all the same.
+            Fault::HostCutOff | Fault::ZoneCutOff
+                if has_copy
+                    && !self.has_quorum_commit()
+                    && self.case.deployment.sentinels.iter().any(|sentinel| !sentinel.member.is_up()) =>
+            {
+                self.isolated_writes()
+            }
             Fault::HostCutOff | Fault::ZoneCutOff => (Loss::None, "the primary keeps its role".to_owned()),
             _ if has_copy && self.has_quorum_commit() && members.saturating_sub(left) <= members / 2 => {
                 (Loss::None, "a remaining node has every acknowledged write".to_owned())
