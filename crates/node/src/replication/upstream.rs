@@ -8,6 +8,7 @@ use crate::clients::session::{Session, SessionId};
 use crate::input::Peer;
 use crate::log::Log;
 use crate::log::apply::{Applier, BATCH, LIMITS};
+use crate::log::file::Stage;
 use crate::output::{LogLevel, Output, Outputs};
 use std::time::Duration;
 use tanist_config::ServerConfig;
@@ -533,7 +534,10 @@ impl Repl {
     pub(crate) fn acknowledge(&mut self, log: &Log, always: bool, now: Now, outs: &mut Outputs) {
         let (end, fsynced, counted) = (log.end(), log.file.durable(), self.counted_on_disk(log));
         // A primary that syncs every entry would otherwise wait for a sync that does not come.
-        let counted = counted.or((self.settings.skips_syncs && log.has_members()).then_some(end));
+        let has_ended_file = || log.file.stage == Stage::Off && log.file.place.has_files(&log.file.manifest);
+        let counted = counted.or_else(|| {
+            (log.has_members() && (self.settings.skips_syncs || has_ended_file())).then_some(end)
+        });
         let epoch = self.election.epoch();
         // A node that copies its data back does not count as a replica.
         let is_closed = self.election.durable().closed;

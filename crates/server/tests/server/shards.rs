@@ -264,6 +264,15 @@ fn replica_that_has_never_connected_loses_to_the_snapshot_of_its_primary() {
 }
 
 #[test]
+fn replica_that_turns_its_file_off_stays_in_sync() {
+    let cluster = Cluster::start("--quorum-commit yes --appendonly yes --appendfsync always");
+    cluster.await_reply(0, "INFO replication", "tanist_quorum_in_sync:2");
+    assert_eq!(cluster.call(3, "CONFIG SET appendonly no"), "OK");
+    assert_eq!(cluster.call(0, &format!("INCR {TAG}n")), "2");
+    assert!(cluster.call(0, "INFO replication").contains("tanist_quorum_in_sync:2"));
+}
+
+#[test]
 fn only_takeover_replaces_a_primary_without_a_majority() {
     let mut cluster = Cluster::start("");
     for i in [1, 2, 4, 5, 0] {
