@@ -76,7 +76,7 @@ impl Node {
             _ if is_migrated && place.primary == Primary::Own => self.lead_unelected(now, outs),
             role => {
                 if self.repl.election.origin() != Origin::Group && place.primary == Primary::Own {
-                    self.begin_log_of_keys();
+                    self.begin_log_of_data();
                 }
                 self.repl.election.forget_primary();
                 self.repl.election.await_assignment();
@@ -96,12 +96,10 @@ impl Node {
         true
     }
 
-    /// B7: a primary that has never had a replica keeps no log. Its keys must still outrank an empty node in an election.
-    fn begin_log_of_keys(&mut self) {
-        if self.log.end() == LogPos::ZERO
-            && !self.repl.replicas.links.any_attached()
-            && self.data.total_keys() > 0
-        {
+    /// B7: a primary that has never had a replica keeps no log. Its data must still outrank an empty node in an election.
+    fn begin_log_of_data(&mut self) {
+        let has_data = || self.data.total_keys() > 0 || !self.library_codes().is_empty();
+        if self.log.end() == LogPos::ZERO && !self.repl.replicas.links.any_attached() && has_data() {
             self.keep_backlog();
             self.log.append_marker(self.repl.election.durable().group.as_deref());
         }
@@ -173,7 +171,7 @@ impl Node {
             self.repl.election.join_group(&group);
         }
         if !is_replica && !place.is_alone && !self.is_replica() {
-            self.begin_log_of_keys();
+            self.begin_log_of_data();
         }
         match &place.primary {
             // CL3: a later promise means that an election has replaced that primary, or is about to.
