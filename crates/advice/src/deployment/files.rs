@@ -372,7 +372,7 @@ impl Node {
             .as_ref()
             .is_some_and(|primary| primary.port == port || primary.port == own.replica_announce_port)
             && port != 0
-            && (!is_local || self.member.host == replica.member.host)
+            && (!is_local || self.member.host == replica.member.host || is_loopback(&replica.member.host))
             && !(theirs.masteruser.is_empty() && self.refuses(&theirs.masterauth))
     }
 }
