@@ -201,7 +201,8 @@ impl World {
     fn cut_off_primaries(&mut self) -> Result<(), Failure> {
         self.add_replicas()?;
         let shards = self.plan.shards;
-        self.begin_partition(|id| id.0 < shards)?;
+        self.cut_off_nodes(|id| id.0 < shards);
+        self.start_clients_after_timeout()?;
         self.await_writes_in_shard()?;
         self.end_partition()?;
 
@@ -213,12 +214,14 @@ impl World {
         self.await_writes_in_shard()
     }
 
-    /// Cuts these nodes off from the others, and then starts the clients.
-    fn begin_partition(&mut self, is_cut_off: impl Fn(&HostId) -> bool) -> Result<(), Failure> {
+    fn cut_off_nodes(&mut self, is_cut_off: impl Fn(&HostId) -> bool) {
         let (these, others): (Vec<_>, Vec<_>) = self.nodes().partition(is_cut_off);
         let pairs = these.iter().flat_map(|a| others.iter().flat_map(move |b| [(*a, *b), (*b, *a)]));
         pairs.for_each(|(from, to)| self.net.set_cut(self.now, from, to, true, &mut self.queue));
-        // The writes until the node timeout may be lost.
+    }
+
+    /// The writes until the node timeout may be lost.
+    fn start_clients_after_timeout(&mut self) -> Result<(), Failure> {
         self.run_for(ms(5_000))?;
         self.start_clients();
         Ok(())
@@ -243,8 +246,13 @@ impl World {
         self.wait_until("the replica follows again", ms(20_000), |w| w.leads_shard(FIRST))?;
         self.run_for(ms(3_000))?;
         self.pause_up_to(1_000)?;
+        // The target reports its copy only after the cut, when its replica has it.
+        _ = self.pause(targets_replica);
         let (target, _) = self.move_until_release()?;
-        self.begin_partition(|id| [FIRST, target, targets_replica].contains(id))?;
+        self.run_for(ms(20))?;
+        self.cut_off_nodes(|id| [FIRST, target, targets_replica].contains(id));
+        self.resume(targets_replica);
+        self.start_clients_after_timeout()?;
         // If the source has most of its voters on its side, the move ends, and the target may lack its own.
         self.run_for(ms(3_000))?;
         self.end_partition()
