@@ -111,6 +111,7 @@ impl Node {
         let stored = self.repl.election.durable();
         let is_own = |slot| self.cluster.as_ref().is_some_and(|cluster| cluster.core.is_in_own_shard(slot));
         stored.is_outsider
+            && stored.promised.epoch.max(stored.accepted) == Epoch::ZERO
             && stored.role != DurableRole::Primary
             && self.log.end() > LogPos::ZERO
             && !HashSlot::all().any(|slot| self.data.slot_len(slot) > 0 && is_own(slot))
