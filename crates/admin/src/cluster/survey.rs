@@ -150,7 +150,7 @@ impl Survey {
         let primary = node.primary.as_deref().and_then(|id| self.map.node(id));
         self.reading(node)
             .is_some_and(|own| !own.is_primary() && own.info.text("master_link_status") == "down")
-            && primary.is_some_and(|primary| self.leads(primary) && self.is_undisputed(primary))
+            && primary.is_some_and(|primary| self.is_undisputed(primary))
     }
 
     /// Returns the rest of a sentence about why a node has not replied.

@@ -268,7 +268,7 @@ impl Planner<'_> {
         if let Some(waiting) = self.survey.map.owners().find(|owner| !self.survey.leads(owner)) {
             bail!("{} waits for an election, and may need the data of a node that is down", waiting.address);
         }
-        let may_be_replaced = |owner: &&crate::cluster::Listed| {
+        let may_be_replaced = |owner: &&Listed| {
             !self.survey.is_undisputed(owner)
                 && self.survey.map.replicas(owner).any(|node| !self.survey.replies(node))
         };

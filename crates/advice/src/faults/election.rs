@@ -4,6 +4,7 @@ use std::cell::OnceCell;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use tanist_protocol::MAX_WITNESSES;
 use tanist_topology::majority;
 
 use super::FAILOVER;
@@ -14,8 +15,6 @@ use crate::outcome::Fault;
 
 /// Time from the detection of a failure to the first write, with the sentinels or the cluster bus of Redis and Valkey.
 const CLASSIC_FAILOVER: Duration = Duration::from_secs(3);
-/// Number of witnesses of two data nodes.
-const WITNESSES: usize = 3;
 /// Witnesses are sought in this many zones, and on this many hosts of each. More would not change the choice.
 const MAX_PLACES: usize = 8;
 
@@ -46,7 +45,7 @@ impl<'a> Voters<'a> {
             let others = self.pool.iter().filter(|(other, _)| *other != Some(nodes[0].shard));
             let mut candidates: Vec<&Member> = others.map(|(_, member)| *member).collect();
             let mut voters: Vec<&Member> = nodes.iter().map(|node| &node.member).collect();
-            for _ in 0..if candidates.len() >= WITNESSES { WITNESSES } else { 1 } {
+            for _ in 0..if candidates.len() >= MAX_WITNESSES { MAX_WITNESSES } else { 1 } {
                 let beside = |fault: Fault, at: usize| {
                     voters.iter().filter(|voter| fault.hits(voter, candidates[at])).count()
                 };
@@ -111,7 +110,7 @@ impl<'a> Scene<'_, 'a> {
             .state
             .as_ref()
             .map(|state| state.info.number("tanist_quorum_witnesses_connected") as usize);
-        let absent = connected.map_or(0, |connected| WITNESSES.saturating_sub(connected));
+        let absent = connected.map_or(0, |connected| MAX_WITNESSES.saturating_sub(connected));
         if self.case.deployment.is_cluster {
             let all = self.voters.witnesses(self.shard, self.nodes);
             return all.iter().filter(|witness| !self.hits(witness)).count() >= majority(all.len()) + absent;
@@ -119,8 +118,8 @@ impl<'a> Scene<'_, 'a> {
         // The primary may have chosen any three.
         let able =
             || self.case.sentinels().map(|sentinel| &sentinel.member).filter(|member| member.is_tanist());
-        (connected.is_some() || able().count() >= WITNESSES)
-            && absent + able().filter(|member| self.hits(member)).count() < majority(WITNESSES)
+        (connected.is_some() || able().count() >= MAX_WITNESSES)
+            && absent + able().filter(|member| self.hits(member)).count() < majority(MAX_WITNESSES)
     }
 
     /// Fails unless `needed` of these voters remain.
