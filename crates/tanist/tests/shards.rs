@@ -139,15 +139,62 @@ fn remove_promotes_no_replica_with_priority_zero_and_keeps_a_primary_that_is_dow
 
 /// Starts an empty node in a zone.
 fn spare(zone: &str, quorum_commit: &str) -> Server {
+    let options = format!("--availability-zone {zone} --appendonly yes --quorum-commit {quorum_commit}");
+    start_node(&options, Directory::new("spare").unwrap())
+}
+
+fn start_node(options: &str, dir: Directory) -> Server {
     let port = ports::free_block(2).unwrap();
-    let options = format!(
-        "server --port {port} --cluster-enabled yes --cluster-port {} --availability-zone {zone} \
-         --appendonly yes --quorum-commit {quorum_commit}",
-        port + 1
-    );
-    let (mut server, dir) = (command(), Directory::new("spare").unwrap());
+    let options = format!("server --port {port} --cluster-enabled yes --cluster-port {} {options}", port + 1);
+    let mut server = command();
     server.args(options.split(' ')).current_dir(&dir);
     Server::start(server, port, dir).unwrap()
+}
+
+#[test]
+fn add_refuses_a_node_without_files_and_copies_of_one_map() {
+    let cluster = Cluster::start("");
+    let add = |nodes: &[&Server], refusal: &str| {
+        let names: Vec<String> = nodes.iter().map(|node| node.addr.to_string()).collect();
+        cluster.expect(&format!("cluster add {} --cluster NODE --yes", names.join(" ")), 2, refusal);
+    };
+    let first = start_node("--save 60 1", Directory::new("spare").unwrap());
+    first.request("CLUSTER SAVECONFIG").unwrap();
+    let image = Directory::new("spare").unwrap();
+    std::fs::copy(first.dir.join("nodes.conf"), image.join("nodes.conf")).unwrap();
+    let second = start_node("--save 60 1", image);
+    add(&[&first, &second], "have the same node id");
+
+    support::connect(first.addr.port()).request(&["CONFIG", "SET", "save", ""]).unwrap();
+    add(&[&first], "neither save points nor an append-only file");
+
+    assert_eq!(first.request("CONFIG SET appendonly yes").unwrap(), "OK");
+    cluster.expect(&format!("cluster add {} --cluster NODE --yes", first.addr), 0, "done after");
+    cluster.expect(
+        &format!("cluster remove {} --cluster NODE --yes", second.addr),
+        2,
+        "have the same node id",
+    );
+    assert!(first.request("CLUSTER INFO").unwrap().contains("cluster_known_nodes:5"));
+}
+
+#[test]
+fn remove_refuses_to_fill_a_shard_that_cannot_evict_its_keys() {
+    let cluster = Cluster::start("");
+    assert_eq!(call(cluster.port, "SETRANGE {b}large 30000000 x"), "30000001");
+    let names = [0, 2].map(|i| ports::local(cluster.port + i).to_string()).join(" ");
+    let remove = format!("cluster remove {names} --cluster NODE --dry-run");
+    for (policy, status, text) in [
+        ("noeviction", 2, "its maxmemory leaves"),
+        ("volatile-lru", 2, "its maxmemory leaves"),
+        ("allkeys-lru", 0, "plan:"),
+    ] {
+        assert_eq!(
+            call(cluster.port + 1, &format!("CONFIG SET maxmemory 20mb maxmemory-policy {policy}")),
+            "OK"
+        );
+        cluster.expect(&remove, status, text);
+    }
 }
 
 #[test]

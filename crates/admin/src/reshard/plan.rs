@@ -1,6 +1,6 @@
 //! Compares a cluster with what the operator wants, and lists the steps that are missing.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::net::{TcpStream, ToSocketAddrs};
 use std::time::Duration;
@@ -139,9 +139,40 @@ impl Planner<'_> {
         let (address, theirs) = reading.with_context(|| format!("{name} has no address"))??;
         let own = theirs.own().with_context(|| format!("{name} does not list itself"))?;
         Ok(match self.survey.map.node(&own.id) {
-            Some(node) => Named::Member(self.site(node)),
+            Some(node) => {
+                self.require_one_process(&address, &node.address)?;
+                Named::Member(self.site(node))
+            }
             None => Named::Outside(self.site(&Listed { address, ..own.clone() }), theirs),
         })
+    }
+
+    /// Fails if two addresses with one node id lead to different processes.
+    fn require_one_process(&self, address: &str, other: &str) -> Result<()> {
+        let run_id = |address| {
+            Some(self.cluster.account.connect(address).ok()?.info("server").ok()?.text("run_id").to_owned())
+        };
+        let differ =
+            address != other && run_id(address).zip(run_id(other)).is_some_and(|(one, two)| one != two);
+        ensure!(
+            !differ,
+            "{address} and {other} have the same node id, probably from one copy of nodes.conf. Stop {address}, delete its \
+             nodes.conf and its .state file, and start it again"
+        );
+        Ok(())
+    }
+
+    /// Returns each node once, although it may have several names.
+    fn distinct(&self, found: Vec<Named>) -> Result<Vec<Named>> {
+        let (mut all, mut addresses) = (Vec::new(), BTreeMap::<String, String>::new());
+        for node in found {
+            let Site { id, address, .. } = node.site();
+            match addresses.insert(id.clone(), address.clone()) {
+                Some(earlier) => self.require_one_process(address, &earlier)?,
+                None => all.push(node),
+            }
+        }
+        Ok(all)
     }
 
     /// Like [`Planner::find`], but also by its id, and a member that is down comes first. Returns `None` for a node that
@@ -165,7 +196,7 @@ impl Planner<'_> {
     }
 
     pub(super) fn find_all(&self, names: &[String]) -> Result<Vec<Named>> {
-        distinct(names.iter().map(|name| self.find(name)))
+        self.distinct(names.iter().map(|name| self.find(name)).collect::<Result<_>>()?)
     }
 
     pub(super) fn rebalance(&self) -> Result<Plan> {
@@ -239,7 +270,7 @@ impl Planner<'_> {
                 None => plan.warnings.push(format!("{name} is not in this cluster")),
             }
         }
-        for node in distinct(found.into_iter().map(Ok))? {
+        for node in self.distinct(found)? {
             match node {
                 Named::Member(site) => leaving.push(site),
                 // An earlier run was interrupted before it has reset this node.
@@ -383,12 +414,6 @@ fn addresses(name: &str) -> Result<Vec<String>> {
 
 fn is_unreachable(address: &str) -> bool {
     address.parse().is_ok_and(|address| TcpStream::connect_timeout(&address, Duration::from_secs(1)).is_err())
-}
-
-fn distinct(found: impl Iterator<Item = Result<Named>>) -> Result<Vec<Named>> {
-    let (mut all, mut ids) = (found.collect::<Result<Vec<_>>>()?, BTreeSet::new());
-    all.retain(|node| ids.insert(node.site().id.clone()));
-    Ok(all)
 }
 
 /// Returns the step that adds a node, whose map is `theirs`.
