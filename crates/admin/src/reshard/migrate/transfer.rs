@@ -105,19 +105,27 @@ impl Transfer<'_, '_> {
         compared.and(self.to_old_primaries(&["CLIENT", "UNPAUSE"]))?;
         self.require_unchanged(map)?;
         self.source.require_closed()?;
-        for Listed { address, .. } in map.nodes() {
-            let mut node = self.worker.cluster.account.connect(address)?;
-            if node.setting("appendonly")? == "no" && !node.setting("save")?.is_empty() {
-                // The next save point may be an hour away, and a running snapshot lacks the last keys.
-                while node.info("persistence")?.number("rdb_bgsave_in_progress") > 0
-                    && !self.worker.is_stopped()
-                {
-                    std::thread::sleep(crate::reshard::steps::POLL);
-                }
-                node.call(&["BGSAVE", "SCHEDULE"])?;
-            }
-        }
+        map.nodes().iter().try_for_each(|node| self.begin_snapshot(&node.address))?;
         Ok(true)
+    }
+
+    /// Makes a node save the copy if it has only snapshots, because its next save point may be an hour away.
+    fn begin_snapshot(&self, address: &str) -> Result<()> {
+        let (mut node, start) = (self.worker.cluster.account.connect(address)?, Instant::now());
+        if node.setting("appendonly")? != "no" || node.setting("save")?.is_empty() {
+            return Ok(());
+        }
+        // A running snapshot lacks the last keys.
+        while node.info("persistence")?.number("rdb_bgsave_in_progress") > 0 {
+            if self.worker.is_stopped() || start.elapsed() >= self.worker.timeout {
+                print_stderr(format_args!(
+                    "warning: {address} is still saving an earlier snapshot. Send it BGSAVE when that has ended"
+                ));
+                return Ok(());
+            }
+            sleep(POLL);
+        }
+        Ok(node.call(&["BGSAVE", "SCHEDULE"]).map(drop)?)
     }
 
     /// Fails unless both clusters are in order, with the primaries that are being copied.
