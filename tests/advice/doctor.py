@@ -290,6 +290,14 @@ def most_sentinels_on_one_host(site):
     site.sentinel(0, port=26380)
 
 
+@case("memory-limit", tanist=True, classic=False, is_fixed=False)
+def limits_that_fit_only_one_by_one(site):
+    primary = site.nodes[0]
+    lines = [f"replicaof {primary.host} 6379", *LOGIN]
+    site.nodes.append(Process(site, site.host(1), 6380, [f"bind-source-addr {site.host(1)}", *lines], primary.command))
+    site.everywhere(f"CONFIG SET maxmemory {int(primary.info('total_system_memory')) * 6 // 10}")
+
+
 @case("copied-sentinel", tanist=True)
 def file_with_an_id(site):
     site.sentinel(3, f"sentinel myid {site.sentinels[1].call('SENTINEL', 'MYID')}")

@@ -70,7 +70,7 @@ impl Observer {
             if named.keys().all(|address| visits.contains_key(address))
                 && !std::mem::replace(&mut has_listened, true)
             {
-                named.extend(self.listen(&visits));
+                named.extend(self.listen(&visits)?);
             }
             listed.extend(named.keys().cloned());
             next.extend(
@@ -115,7 +115,7 @@ impl Observer {
     }
 
     /// Returns the sentinels that announce themselves on the primary, if more of them are subscribed there than were found.
-    fn listen(&mut self, visits: &BTreeMap<String, Visit>) -> Vec<(String, Kind)> {
+    fn listen(&mut self, visits: &BTreeMap<String, Visit>) -> Result<Vec<(String, Kind)>> {
         let known = visits.values().filter(|visit| matches!(visit, Visit::Sentinel(..))).count();
         let nodes = visits.iter().filter_map(|(address, visit)| match visit {
             Visit::Node(node) if node.subscribed_sentinels > known => {
@@ -123,15 +123,20 @@ impl Observer {
             }
             _ => None,
         });
-        let Some((count, address)) = nodes.max() else { return Vec::new() };
+        let Some((count, address)) = nodes.max() else { return Ok(Vec::new()) };
         let client: Result<Client> = self.node_account.connect(address);
         let hellos = client.map(|client| sentinel::hellos(client, count)).unwrap_or_default();
         self.name = self.name.take().or_else(|| hellos.values().next().cloned());
-        hellos
+        if let (0, Some(name), Some(other)) = (known, &self.name, hellos.values().next())
+            && hellos.values().all(|group| group != name)
+        {
+            bail!("the sentinels of {address} call the group {other}, not {name}");
+        }
+        Ok(hellos
             .into_iter()
             .filter(|(_, group)| Some(group) == self.name.as_ref())
             .map(|(address, _)| (address, Kind::Sentinel))
-            .collect()
+            .collect())
     }
 }
 

@@ -84,8 +84,24 @@ fn memory_limit(case: &Case<'_>, found: &mut Found) {
                 format!("maxmemory is {limit}, and the node may use {memory}"),
                 fix,
             );
+        } else if let Some((limits, total)) = crowded_host(case, node, share) {
+            let evidence =
+                format!("the limits of the nodes on its host add up to {limits}, and the host has {total}");
+            let fix =
+                Fix::text("Move a node to another host, or lower the limits as far as the data allows.");
+            found.at(&node.member, Warning.only_if(case.spans_hosts()), evidence, fix);
         }
     }
+}
+
+/// Returns the sum of the limits on the host of a node, and the memory of that host, if the sum exceeds it. Only one of
+/// the nodes is assumed to fork at a time.
+fn crowded_host(case: &Case<'_>, node: &Node, share: f64) -> Option<(Bytes, Bytes)> {
+    let total = node.state.as_ref()?.info.number("total_system_memory");
+    let neighbours = case.configured().filter(|other| other.member.host == node.member.host);
+    let limits = neighbours.map(|other| other.config.maxmemory).fold(0, u64::saturating_add);
+    let headroom = node.config.maxmemory as f64 * (1.0 / (share + 0.05) - 1.0);
+    (total > 0 && limits as f64 + headroom > total as f64).then_some((Bytes(limits), Bytes(total)))
 }
 
 fn nothing_to_evict(case: &Case<'_>, found: &mut Found) {
