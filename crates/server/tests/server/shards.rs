@@ -243,6 +243,20 @@ fn moved_replica_deletes_the_data_of_its_former_shard_also_after_a_crash() {
 
 #[test]
 fn replica_that_has_never_connected_loses_to_the_snapshot_of_its_primary() {
+    let cluster = restart_beside_a_replica_that_has_never_connected(&["SET", &format!("{TAG}n"), "1"]);
+    cluster.await_counter(0, "1");
+}
+
+#[test]
+fn replica_that_has_never_connected_loses_to_a_primary_with_only_functions() {
+    let library = "#!lua name=kept\nredis.register_function('f', function() return 7 end)";
+    let cluster = restart_beside_a_replica_that_has_never_connected(&["FUNCTION", "LOAD", library]);
+    cluster.await_reply(0, "ROLE", "master");
+    cluster.await_reply(0, "FUNCTION LIST", "kept");
+}
+
+/// Returns a shard of two nodes that has crashed and started again, after its primary has saved this write.
+fn restart_beside_a_replica_that_has_never_connected(write: &[&str]) -> Cluster {
     let port = ports::free_block(4).unwrap();
     let mut cluster =
         Cluster { nodes: Vec::new(), port, options: "--masteruser absent --masterauth wrong".to_owned() };
@@ -251,7 +265,7 @@ fn replica_that_has_never_connected_loses_to_the_snapshot_of_its_primary() {
     cluster.meet(1);
     cluster.await_reply(1, &format!("CLUSTER REPLICATE {}", cluster.call(0, "CLUSTER MYID")), "OK");
     cluster.await_reply(0, "CLUSTER NODES", "slave");
-    cluster.await_reply(0, &format!("SET {TAG}n 1"), "OK");
+    wait_until("the write", || cluster.nodes[0].connect().0.request(write).is_ok());
     // The ids that decide a tie are random, so the election alone would show little.
     let has_log = |cluster: &Cluster| !cluster.call(0, "INFO replication").contains("master_repl_offset:0\r");
     wait_until("the primary has a log", || has_log(&cluster));
@@ -260,7 +274,7 @@ fn replica_that_has_never_connected_loses_to_the_snapshot_of_its_primary() {
     cluster.restart(0);
     assert!(has_log(&cluster));
     cluster.restart(1);
-    cluster.await_counter(0, "1");
+    cluster
 }
 
 #[test]
