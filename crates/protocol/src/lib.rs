@@ -51,5 +51,8 @@ pub use status::{DiskCondition, LinkState, NodeRole, NodeStatus};
 pub use vote::{DownReply, DownRequest, SENTINEL_PREFIX, Vote, connection_name, is_connection_of};
 pub use witness::{MAX_WITNESSES, WitnessCall, WitnessFence, WitnessRecord};
 
+/// Maximum number of members of quorum commit.
+pub const MAX_MEMBERS: usize = 5;
+
 /// Maximum length in bytes of the name of a group.
 pub const MAX_GROUP_NAME: usize = 255;

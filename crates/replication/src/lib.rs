@@ -43,7 +43,7 @@ pub use election::{
 };
 pub use lease::Leases;
 pub use lineage::{BadLineage, Lineage, LogEnd, MAX_SEGMENTS, Relation, Segment};
-pub use members::{BadMembers, MAX_MEMBERS, Member, Members, MembersEntry, Reached};
+pub use members::{BadMembers, Member, Members, MembersEntry, Reached};
 pub use own_snapshots::OwnSnapshots;
 pub use peers::{KnownSentinel, Peers};
 pub use primary_link::{Handshake, Incoming, LinkAction, LinkFault, PrimaryLink};

@@ -9,12 +9,9 @@
 use crate::election::Address;
 use std::fmt;
 use std::str::FromStr;
-use tanist_protocol::MAX_WITNESSES;
+use tanist_protocol::{MAX_MEMBERS, MAX_WITNESSES};
 use tanist_resp::encode_command;
 use tanist_types::{LogPos, NodeId, WitnessId};
-
-/// Maximum number of members.
-pub const MAX_MEMBERS: usize = 5;
 
 /// Begins the argument of the `PING` that changes the members. Redis replicas ignore it.
 const PREFIX: &str = "TANIST-MEMBERS:";

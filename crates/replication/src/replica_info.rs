@@ -200,7 +200,7 @@ fn number<T: std::str::FromStr>(value: &[u8]) -> Result<T, BadReplconf> {
 
 /// Parses ids that are separated by `+`: at most the members and their primary.
 fn node_ids(value: &[u8]) -> Result<Vec<NodeId>, BadReplconf> {
-    let ids = value.splitn(crate::members::MAX_MEMBERS + 1, |byte| *byte == b'+');
+    let ids = value.splitn(tanist_protocol::MAX_MEMBERS + 1, |byte| *byte == b'+');
     ids.map(|id| NodeId::parse(id).map_err(|_| syntax())).collect()
 }
 

@@ -5,9 +5,10 @@
 //! file.
 
 use crate::election::{Address, ElectionState, PersistentState};
-use crate::members::{MAX_MEMBERS, Members};
+use crate::members::Members;
 use crate::state_file::{encode_address, parse_address};
 use std::fmt;
+use tanist_protocol::MAX_MEMBERS;
 use tanist_resp::encode_command;
 use tanist_types::{NodeId, Rng, Sighting};
 

@@ -5,7 +5,7 @@ use std::ops::RangeInclusive;
 use tanist_types::{HashSlot, SlotSet};
 
 /// Number of slots of a cluster.
-pub const SLOTS: u16 = 16_384;
+pub const SLOTS: u16 = HashSlot::COUNT as u16;
 
 /// A node in the map.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]

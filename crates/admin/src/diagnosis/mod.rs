@@ -49,8 +49,7 @@ pub struct Members<'a> {
     pub sentinel_account: &'a Account,
 }
 
-/// Quorum commit has at most this many members.
-pub const MAX_MEMBERS: usize = 5;
+pub use tanist_protocol::MAX_MEMBERS;
 
 /// A node that counts for quorum commit.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use tanist_protocol::MAX_MEMBERS;
+
 use super::election::Voters;
 use super::{Effect, FAILOVER, files};
 use crate::case::Case;
@@ -9,8 +11,6 @@ use crate::deployment::{LAG, Lapse, Member, Node};
 use crate::outcome::{Downtime, Fault, Loss};
 use crate::units::time;
 
-/// Maximum number of members of quorum commit.
-const MAX_MEMBERS: usize = 5;
 /// Time until a supervisor has started a process again, and its replicas have connected.
 const RESTART: Duration = Duration::from_secs(3);
 /// Time in which a restarted group waits for its nodes, and elects one.

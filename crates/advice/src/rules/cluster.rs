@@ -10,7 +10,7 @@ use crate::outcome::Fault;
 use crate::requirements::Input;
 use crate::units::{counted, time};
 
-const SLOTS: u64 = 16384;
+const SLOTS: u64 = tanist_types::HashSlot::COUNT as u64;
 
 pub(super) const RULES: &[Rule] = &[
     Rule::new(

@@ -278,8 +278,10 @@ impl Cluster {
         if import.handover.slots.overlaps(self.map.own_slots()) {
             return Err("an operator has assigned the slots to it".to_owned());
         }
-        let is_clear = |cluster: &Cluster| !cluster.ledger().stale.overlaps(&import.handover.slots);
-        if import.stage == Stage::Clearing && is_clear(self) && self.test_disk(now.mono) {
+        if import.stage == Stage::Clearing
+            && !self.ledger().stale.overlaps(&import.handover.slots)
+            && self.test_disk(now.mono)
+        {
             import.stage = Stage::Copying;
             self.send_transfer(import.link, Transfer::Accept(import.handover.generation));
         }

@@ -5,10 +5,10 @@ use std::net::IpAddr;
 use std::path::Path;
 
 use anyhow::{Context, Result};
+use tanist_admin::diagnosis::MAX_MEMBERS;
 use tanist_admin::environment::read_topology;
 use tanist_config::file::ConfigFile;
 use tanist_config::{Loaded, ServerConfig};
-use tanist_replication::MAX_MEMBERS;
 use tanist_topology::directives::words;
 use tanist_topology::hosts::canonical;
 use tanist_topology::{Endpoint, Kind, Topology, majority};

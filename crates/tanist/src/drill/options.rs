@@ -5,6 +5,7 @@ use std::sync::PoisonError;
 
 use anyhow::{Context, Result, bail};
 use clap::Args;
+use tanist_admin::diagnosis::MAX_MEMBERS;
 use tanist_config::ServerConfig;
 use tanist_lab::drill::full_disk::require_stored;
 use tanist_lab::drill::report::Run;
@@ -15,7 +16,6 @@ use tanist_lab::group::{GroupSpec, config};
 use tanist_lab::links::namespaces;
 use tanist_lab::ports;
 use tanist_lab::process::{Program, lock_starts};
-use tanist_replication::MAX_MEMBERS;
 use tanist_topology::{Directives, Network, Topology};
 
 use crate::configuration;
