@@ -132,6 +132,17 @@ impl NodeStatus {
             && ends.any(|(id, end)| Some(id) == other.history && other.log_end.pos <= end)
     }
 
+    /// Whether quorum commit was turned off after the end of this log: half of its members continue it without.
+    #[must_use]
+    pub fn has_missed_end_of_quorum(&self, others: &[&NodeStatus]) -> bool {
+        let Some(members) = &self.members else { return false };
+        let has_ended = |id: &&NodeId| {
+            let mut reports = others.iter().filter(|other| other.node_id == **id && !other.is_starting);
+            reports.any(|other| !other.quorum_commit && other.continues(self))
+        };
+        2 * members.iter().filter(has_ended).count() >= members.len()
+    }
+
     /// F5: whether this reply to a fence counts for no majority. A node that has not received the policy yet replies
     /// although its promise is not durable.
     #[must_use]

@@ -27,6 +27,18 @@ pub(crate) mod tests {
     use tanist_protocol::{LinkState, NodeRole, Promise};
     use tanist_types::{BootCount, Epoch, LogPos, NodeId, Rng, RunId};
 
+    #[test]
+    fn quorum_commit_has_ended_if_half_of_the_members_continue_the_log_without_it() {
+        let history = Some(tanist_types::ReplId::random(&mut Rng::from_seed(1)));
+        let members = Some([1, 2, 3].map(|seed| status(seed, 0, 0).node_id).to_vec());
+        let stale = NodeStatus { history, members, quorum_commit: true, ..status(1, 1, 50) };
+        let [second, third, stranger] = [2, 3, 4].map(|seed| NodeStatus { history, ..status(seed, 1, 60) });
+        let (member, unrelated) = (NodeStatus { quorum_commit: true, ..third.clone() }, status(3, 1, 60));
+        for (other, expected) in [(&third, true), (&stranger, false), (&member, false), (&unrelated, false)] {
+            assert_eq!(stale.has_missed_end_of_quorum(&[&stale, &second, other]), expected);
+        }
+    }
+
     pub(crate) fn status(seed: u64, epoch: u64, offset: u64) -> NodeStatus {
         let mut rng = Rng::from_seed(seed);
         NodeStatus {

@@ -107,7 +107,7 @@ pub(super) struct Rules<'a> {
     pub(super) witnesses: Witnesses<'a>,
     /// The primary that is being replaced.
     pub(super) primary: Option<NodeIx>,
-    /// The nodes that count, but must not be chosen.
+    /// The nodes that count, but are chosen only for data that the others lack.
     pub(super) barred: Vec<NodeIx>,
 }
 
@@ -164,7 +164,14 @@ pub(super) fn pick(
     let able = answers.iter().filter(able).filter(|c| !c.status.is_newcomer || is_alone(c));
     match rules.policy {
         PickPolicy::Majority => {
-            let best = able.filter(|c| c.is_safe(answers, rules)).min_by_key(|c| c.order(preferred))?;
+            let is_safe = |c: &&Candidate<'_>| c.is_safe(answers, rules);
+            let best = able.clone().filter(is_safe).min_by_key(|c| c.order(preferred)).or_else(|| {
+                // A barred node that is ahead would otherwise keep all others from being elected.
+                let is_ahead =
+                    |c: &&Candidate<'_>| able.clone().any(|other| c.status.continues(other.status));
+                let barred = answers.iter().filter(|c| rules.barred.contains(&c.ix) && c.status.voting);
+                barred.filter(is_ahead).filter(is_safe).min_by_key(|c| c.order(None))
+            })?;
             // With quorum commit, the entries that only a restarted node has were not acknowledged.
             let has_quorum_commit = answers.iter().any(|c| c.status.members.is_some());
             let restarted: Vec<_> =
@@ -584,6 +591,21 @@ mod tests {
                 expected,
                 "{floors:?}"
             );
+        }
+    }
+
+    #[test]
+    fn barred_member_is_picked_only_if_the_other_one_lacks_its_entries() {
+        let members = Some([1, 2, 3].map(|n| status(n, 0, 0).node_id).to_vec());
+        let history = Some(tanist_types::ReplId::random(&mut tanist_types::Rng::from_seed(1)));
+        let member =
+            |seed, offset| NodeStatus { members: members.clone(), history, ..status(seed, 1, offset) };
+        for (offset, barred, expected) in [(90, 1, Some(1)), (80, 1, Some(0)), (80, 2, None)] {
+            let nodes = [member(1, 90), member(2, offset)];
+            let answers: Vec<_> = (0..).zip(&nodes).map(|(i, s)| Candidate::new(NodeIx(i), s)).collect();
+            let rules =
+                Rules { barred: (0..barred).map(NodeIx).collect(), ..Rules::new(PickPolicy::Majority, 2) };
+            assert_eq!(pick(&answers, &rules, None), expected.map(NodeIx));
         }
     }
 

@@ -26,7 +26,7 @@ use crate::core::timing;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tanist_metrics::Failovers;
-use tanist_protocol::{NodeRole, PickPolicy};
+use tanist_protocol::{NodeRole, NodeStatus, PickPolicy};
 use tanist_types::{ConfigEpoch, Mono, RunId};
 
 /// Id of a group, in order of creation.
@@ -208,11 +208,14 @@ impl Group {
         self.quorum_commit
     }
 
-    /// Updates that after a report. It ends only under a working primary: the reports of restarted nodes may be missing.
+    /// Updates that after a report. It ends under a working primary, or if all nodes have reported: a missing report may be
+    /// that of a member.
     pub(crate) fn update_quorum_commit(&mut self, now: Mono) {
-        let is_reported =
-            self.nodes.values().filter_map(|n| n.report.as_ref()).any(|r| r.status.quorum_commit);
-        self.quorum_commit = is_reported || self.quorum_commit && !self.primary_is_up(now);
+        let reports: Vec<_> = self.nodes.values().filter_map(|n| Some(&n.report.as_ref()?.status)).collect();
+        let (outdated, current): (Vec<&NodeStatus>, Vec<_>) =
+            reports.iter().filter(|s| s.quorum_commit).partition(|s| s.has_missed_end_of_quorum(&reports));
+        let has_ended = self.primary_is_up(now) || !outdated.is_empty() && reports.len() == self.nodes.len();
+        self.quorum_commit = !current.is_empty() || self.quorum_commit && !has_ended;
     }
 
     /// Returns the policy in effect: quorum commit relies on the majority, whatever is configured here.
