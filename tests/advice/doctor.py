@@ -298,6 +298,14 @@ def limits_that_fit_only_one_by_one(site):
     site.everywhere(f"CONFIG SET maxmemory {int(primary.info('total_system_memory')) * 6 // 10}")
 
 
+@case("shared-files", tanist=True, is_fixed=False)
+def second_node_in_the_same_directory(site):
+    first, host = site.nodes[1], site.host(1)
+    site.everywhere('CONFIG SET appendonly no save "3600 1"')
+    lines = [f"dir {first.directory}", f"bind-source-addr {host}", f"replicaof {site.host(0)} 6379", *LOGIN]
+    site.nodes.append(Process(site, host, 6380, lines, first.command))
+
+
 @case("copied-sentinel", tanist=True)
 def file_with_an_id(site):
     site.sentinel(3, f"sentinel myid {site.sentinels[1].call('SENTINEL', 'MYID')}")

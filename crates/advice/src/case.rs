@@ -1,12 +1,13 @@
 //! A deployment together with its requirements, in the form in which predictions and rules read it.
 
 use std::cell::OnceCell;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use crate::capacity::{self, Capacity};
 use crate::deployment::{Deployment, Node, NodeState, Sentinel};
 use crate::faults::{self, Prediction};
+use crate::outcome::Fault;
 use crate::requirements::{Input, Requirements};
 use crate::units::Bytes;
 
@@ -17,6 +18,10 @@ pub(crate) struct Case<'a> {
     /// The nodes of each shard, the primary first. A group is one shard.
     pub(crate) shards: Vec<Vec<&'a Node>>,
     predictions: OnceCell<Vec<Prediction>>,
+    /// [`Case::is_spread_evenly`] for hosts and for zones.
+    is_even: [bool; 2],
+    /// The number of nodes with each [`Node::data_path`].
+    data_paths: BTreeMap<String, usize>,
 }
 
 impl<'a> Case<'a> {
@@ -28,7 +33,15 @@ impl<'a> Case<'a> {
         let mut nodes: Vec<&Node> = deployment.nodes.iter().collect();
         nodes.sort_by_key(|node| (node.shard, !node.is_primary));
         let shards = nodes.chunk_by(|a, b| a.shard == b.shard).map(<[_]>::to_vec).collect();
-        Case { deployment, needs, capacity, shards, predictions: OnceCell::new() }
+        let is_even = |place: fn(&Node) -> &str| {
+            let counts = tally(nodes.iter().map(|node| place(node)));
+            counts.len() >= 3
+                && !counts.contains_key("")
+                && counts.values().max() <= counts.values().min().map(|min| min + 1).as_ref()
+        };
+        let is_even = [is_even(|node| &node.member.host), is_even(|node| &node.member.zone)];
+        let data_paths = tally(nodes.iter().filter_map(|node| node.data_path()));
+        Case { deployment, needs, capacity, shards, predictions: OnceCell::new(), is_even, data_paths }
     }
 
     pub(crate) fn predictions(&self) -> &[Prediction] {
@@ -75,15 +88,26 @@ impl<'a> Case<'a> {
         self.deployment.members().all(|member| member.is_tanist() || !member.is_up())
     }
 
-    /// Whether a restart would make this primary copy the server that its file still names. Tanist's sentinels prevent that.
+    /// Whether a restart would make this primary copy the server that its file still names. An election by Tanist's sentinels
+    /// prevents that.
     pub(crate) fn would_follow_again(&self, node: &Node) -> bool {
-        let file = node.state.as_ref().and_then(|state| state.host.as_ref()?.file.as_ref());
-        let is_assigned =
-            node.member.is_tanist() && self.sentinels().any(|sentinel| sentinel.member.is_tanist());
+        let file = node.host().and_then(|host| host.file.as_ref());
+        let is_assigned = node.state.as_ref().is_some_and(|state| state.info.number("tanist_epoch") > 0)
+            && self.sentinels().any(|sentinel| sentinel.member.is_tanist());
         node.is_primary
             && !self.deployment.is_cluster
             && !is_assigned
             && file.is_some_and(|file| file.config.replicaof.is_some())
+    }
+
+    /// Whether the nodes are in three or more of the places that a fault hits, with about as many in each.
+    pub(crate) fn is_spread_evenly(&self, fault: Fault) -> bool {
+        self.is_even[usize::from(fault.word() == "zone")]
+    }
+
+    /// Whether another node on its host writes the same files.
+    pub(crate) fn shares_files(&self, node: &Node) -> bool {
+        node.data_path().is_some_and(|path| self.data_paths.get(&path).is_some_and(|users| *users > 1))
     }
 
     /// Whether it is a group with replicas, which sentinels should fail over.
@@ -110,4 +134,10 @@ impl<'a> Case<'a> {
             self.needs.checks(Input::Ops).then(|| capacity::log_rate(self.needs, self.shards.len()));
         required.max(primary.state.as_ref().map(|state| state.log_rate)).unwrap_or_default()
     }
+}
+
+fn tally<T: Ord>(items: impl Iterator<Item = T>) -> BTreeMap<T, usize> {
+    let mut counts = BTreeMap::new();
+    items.for_each(|item| *counts.entry(item).or_default() += 1);
+    counts
 }

@@ -16,7 +16,7 @@ use crate::rules::{Finding, Rule, Severity, Source};
 pub struct Report {
     /// Its kind and size in words.
     pub summary: String,
-    /// Whether it meets the requirements that were checked.
+    /// Whether it meets the requirements that were checked, and has no critical mistake that could undo that.
     pub meets_requirements: bool,
     /// The worst loss and downtime of each fault.
     pub faults: Vec<Prediction>,
@@ -69,7 +69,10 @@ pub fn examine(deployment: &Deployment, needs: &Requirements, capacity: &Capacit
     };
     Report {
         summary: summary(&case),
-        meets_requirements: findings.iter().all(|(_, finding)| finding.requirement.is_none()),
+        meets_requirements: findings.iter().all(|(rule, finding)| {
+            finding.requirement.is_none()
+                && !(finding.severity == Severity::Critical && rule.bears_on_faults())
+        }),
         faults: case.predictions().to_vec(),
         replicas: deployment.nodes.iter().filter(|node| !node.is_primary).map(successor).collect(),
         unchecked: deployment.gaps.iter().cloned().chain(unseen(&case)).collect(),

@@ -1,7 +1,7 @@
 //! The predictions agree with the guarantees in the manual, and files are read as their servers read them.
 
 use proptest::prelude::*;
-use tanist_advice::deployment::{MemberFile, Program};
+use tanist_advice::deployment::{Fields, Lapse, MemberFile, NodeHost, NodeState, Program};
 use tanist_advice::{Capacity, Deployment, Fault, Input, Report, Requirements, examine};
 use tanist_topology::Topology;
 
@@ -101,7 +101,7 @@ fn missed_requirement_has_the_story_of_the_failure() {
 fn primary_of_redis_without_files_empties_its_replicas() {
     let sentinel = "sentinel monitor g 10.0.0.1 6379 2; SENTINEL Down-After-Milliseconds g 5000";
     let group = files(&[
-        "save \"\"; replicaof 10.0.0.1 6379",
+        "save \"\"; replicaof 10.0.0.1 6379; protected-mode no",
         "save \"\"; from-a-later-version 1; protected-mode no",
         sentinel,
         sentinel,
@@ -117,7 +117,7 @@ fn files_that_form_no_working_group_have_no_failover() {
     let (primary, replica) =
         ("port 1; requirepass a; masterauth a", "requirepass a; masterauth a; replicaof h 1");
     let downtime = |second, password: &str| {
-        let sentinel = format!("sentinel monitor g h 1 2; sentinel auth-pass g {password}");
+        let sentinel = format!("sentinel monitor g 10.0.0.1 1 2; sentinel auth-pass g {password}");
         outcome(&files(&[primary, second, &sentinel, &sentinel, &sentinel]).unwrap(), Fault::Host)
     };
     let expected = ["1 s of writes, 33 s", "1 s of writes, until repaired", "all data, until repaired"];
@@ -127,8 +127,11 @@ fn files_that_form_no_working_group_have_no_failover() {
 #[test]
 fn sentinels_that_cannot_form_a_majority_promote_no_replica() {
     let downtime = |extra: [&str; 3]| {
-        let [a, b, c] = extra.map(|lines| format!("sentinel monitor g h 1 2; {lines}"));
-        outcome(&files(&["port 1; protected-mode no", "replicaof h 1", &a, &b, &c]).unwrap(), Fault::Host)
+        let [a, b, c] = extra.map(|lines| format!("sentinel monitor g 10.0.0.1 1 2; {lines}"));
+        outcome(
+            &files(&["port 1; protected-mode no", "replicaof h 1; protected-mode no", &a, &b, &c]).unwrap(),
+            Fault::Host,
+        )
     };
     let departed = ["sentinel known-sentinel g h 1 a"; 5].join("; ");
     assert_eq!(downtime(["requirepass a"; 3]), "1 s of writes, 33 s");
@@ -168,6 +171,97 @@ fn replica_that_its_files_keep_from_connecting_is_no_copy() {
     ] {
         assert!(loss(primary, replica).starts_with("all data"), "{primary} {replica}");
     }
+}
+
+#[test]
+fn failover_that_is_not_certain_counts_for_the_loss_but_not_for_the_downtime() {
+    for lines in ["shards 2; node a; node b; node b 1; node a 1", "node a; node b; sentinel a"] {
+        let seen = outcome(&topology(lines), Fault::HostCutOff);
+        assert_eq!(seen, "writes without limit, until repaired", "{lines}");
+    }
+}
+
+#[test]
+fn stale_replica_counts_if_it_can_be_promoted() {
+    let loss = |lines: &str, lapse, sentinels| {
+        let mut group = topology(lines);
+        (group.is_running, group.nodes[2].lapse) = (true, Some(lapse));
+        group.sentinels.iter_mut().for_each(|sentinel| sentinel.member.program = sentinels);
+        outcome(&group, Fault::Host).starts_with("writes without limit")
+    };
+    assert!(!loss("abc", Lapse::Disconnected, Program::Tanist));
+    assert!(loss("abc; member-directive c 6379 replica-priority 10", Lapse::Disconnected, Program::Tanist));
+    assert!(loss("abc; member-directive b 6379 replica-priority 0", Lapse::Disconnected, Program::Tanist));
+    assert!(!loss("abc; quorum-commit yes", Lapse::Outsider, Program::Tanist));
+    assert!(loss("abc; quorum-commit yes", Lapse::Outsider, Program::Valkey));
+}
+
+#[test]
+fn running_node_is_judged_by_what_its_next_start_would_load() {
+    let loss = |lines: &str, info: &[(&str, &str)], host: NodeHost| {
+        let mut group = topology(&format!("node a; {lines}"));
+        let info =
+            Fields(info.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect());
+        group.nodes[0].state = Some(NodeState { info, host: Some(host), ..NodeState::default() });
+        outcome(&group, Fault::Process).split(',').next().unwrap().to_owned()
+    };
+    let (always, saved) =
+        ("+appendonly yes; +appendfsync always", NodeHost { has_snapshot: true, ..NodeHost::default() });
+    assert_eq!(loss(always, &[], saved.clone()), "nothing");
+    for field in ["cmdstat_config|set", "cmdstat_config|resetstat"] {
+        assert_eq!(loss(always, &[(field, "calls=1")], saved.clone()), "writes without limit");
+    }
+    assert_eq!(loss(always, &[], NodeHost { has_read_only_dir: true, ..saved.clone() }), "all data");
+    assert_eq!(loss("+save 1 1", &[("rdb_current_bgsave_time_sec", "8")], saved), "17 s of writes");
+    assert_eq!(loss("+save 1 1", &[("db0", "keys=5")], NodeHost::default()), "writes without limit");
+}
+
+#[test]
+fn addresses_in_the_files_must_lead_to_the_members() {
+    let seen = |replica: &str, sentinel: &str| {
+        let node = |host, more| format!("bind 10.0.0.{host}; protected-mode no; {more}");
+        let replica = node(2, format!("replicaof 10.0.0.1 6379; {replica}"));
+        let [a, b, c] = [3, 4, 5].map(|host| {
+            format!("sentinel announce-ip 10.0.0.{host}; sentinel monitor g 10.0.0.1 6379 2; {sentinel}")
+        });
+        outcome(&files(&[&node(1, String::new()), &replica, &a, &b, &c]).unwrap(), Fault::Host)
+    };
+    assert_eq!(seen("", ""), "1 s of writes, 33 s");
+    for replica in ["replicaof 127.0.0.1 6379", "replicaof 10.0.0.9 6379", "masteruser absent"] {
+        assert_eq!(seen(replica, ""), "all data, until repaired", "{replica}");
+    }
+    assert_eq!(seen("replica-announce-ip 10.0.0.2; bind 127.0.0.1", ""), "1 s of writes, until repaired");
+    for sentinel in [
+        "bind 127.0.0.1",
+        "tls-replication yes",
+        "sentinel monitor g 10.0.0.9 6379 2",
+        "sentinel monitor g 10.0.0.1 7 2",
+        "sentinel monitor g name 6379 2",
+    ] {
+        assert_eq!(seen("", sentinel), "1 s of writes, until repaired", "{sentinel}");
+    }
+}
+
+#[test]
+fn directives_of_a_topology_count_as_they_do_for_its_nodes() {
+    assert!(outcome(&topology("abc; quorum-commit yes; +quorum-commit no"), Fault::Host).starts_with("1 s"));
+    assert!(outcome(&topology("abc; +bind 127.0.0.1"), Fault::Host).starts_with("all data"));
+    assert!(
+        outcome(&topology("abc; quorum-commit yes; +appendonly yes; +dir /dev/shm"), Fault::Power)
+            .starts_with("all data")
+    );
+    let included = Topology::parse(b"node a\nnode-directive include /x.conf\n", "t").unwrap();
+    assert!(Deployment::of_topology(&included).unwrap_err().contains("includes /x.conf"));
+}
+
+#[test]
+fn nodes_of_one_host_must_not_share_their_files() {
+    let loss = |dir: &str| {
+        let second = format!("bind 127.0.0.1; port 2; replicaof 127.0.0.1 6379; dir {dir}");
+        outcome(&files(&["bind 127.0.0.1; dir /data", &second]).unwrap(), Fault::Power)
+            .starts_with("all data")
+    };
+    assert_eq!(["/data/", "/other"].map(loss), [true, false]);
 }
 
 #[test]

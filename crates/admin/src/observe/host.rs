@@ -41,6 +41,24 @@ impl Process {
             .map_or_else(|| self.0.join("cwd").join(path), |rest| self.0.join("root").join(rest))
     }
 
+    /// Returns why it cannot create a file in a directory, as the rest of a sentence about that file.
+    fn obstacle_to_writing(&self, dir: &Path) -> Option<&'static str> {
+        let user = fs::metadata(&self.0).ok()?;
+        let may_write = |dir: fs::Metadata| {
+            let bit = match () {
+                () if dir.uid() == user.uid() => 0o200,
+                () if dir.gid() == user.gid() => 0o020,
+                () => 0o002,
+            };
+            user.uid() == 0 || dir.mode() & bit != 0
+        };
+        if statvfs(dir).is_ok_and(|disk| disk.f_flag.contains(StatVfsMountFlags::RDONLY)) {
+            return Some("is on a read-only file system");
+        }
+        (!fs::metadata(dir).is_ok_and(may_write))
+            .then_some("is in a directory that is missing, or that its user may not write")
+    }
+
     /// Returns the lowest memory limit of its control group and of those above it.
     fn memory_limit(&self) -> Option<Bytes> {
         let groups = fs::read_to_string(self.0.join("cgroup")).ok()?;
@@ -57,7 +75,7 @@ impl Process {
 }
 
 /// Returns `None` for a node on another host.
-pub(super) fn of_node(member: &Member, info: &Fields) -> Option<NodeHost> {
+pub(super) fn of_node(member: &Member, info: &Fields, dbfilename: &str) -> Option<NodeHost> {
     let (process, name) = (Process::of(member, info)?, info.text("config_file"));
     let text = Some(process.path(name))
         .filter(|path| path.is_file())
@@ -74,6 +92,9 @@ pub(super) fn of_node(member: &Member, info: &Fields) -> Option<NodeHost> {
     Some(NodeHost {
         file,
         has_left_dir: named_dir.is_some_and(|dir| dir.starts_with('/') && identity(&dir) != identity(".")),
+        dir_id: identity("."),
+        has_read_only_dir: process.obstacle_to_writing(&process.path(".")).is_some(),
+        has_snapshot: process.path(dbfilename).exists(),
         has_volatile_dir: statfs(process.path(".")).is_ok_and(|disk| disk.f_type == TMPFS),
         limits_commit: matches!(setting("/proc/sys/vm/overcommit_memory").trim(), "0" | "2"),
         has_huge_pages: setting("/sys/kernel/mm/transparent_hugepage/enabled").contains("[always]"),
@@ -84,26 +105,9 @@ pub(super) fn of_node(member: &Member, info: &Fields) -> Option<NodeHost> {
 /// Returns why a sentinel on this host cannot replace its configuration file.
 pub(super) fn file_problem(member: &Member, info: &Fields) -> Option<String> {
     let (process, name) = (Process::of(member, info)?, info.text("config_file"));
-    let (user, dir) = (fs::metadata(&process.0).ok()?, process.path(name).parent()?.to_owned());
     let mounts = fs::read_to_string(process.0.join("mountinfo")).unwrap_or_default();
-    let may_write = |dir: fs::Metadata| {
-        let bit = if dir.uid() == user.uid() {
-            0o200
-        } else if dir.gid() == user.gid() {
-            0o020
-        } else {
-            0o002
-        };
-        user.uid() == 0 || dir.mode() & bit != 0
-    };
-    let problem = if statvfs(&dir).is_ok_and(|disk| disk.f_flag.contains(StatVfsMountFlags::RDONLY)) {
-        "is on a read-only file system"
-    } else if mounts.lines().any(|line| line.split(' ').nth(4) == Some(&name.replace(' ', "\\040"))) {
-        "is mounted by itself, so it cannot be replaced"
-    } else if !fs::metadata(&dir).is_ok_and(may_write) {
-        "is in a directory that is missing, or that its user may not write"
-    } else {
-        return None;
-    };
+    let is_mounted = mounts.lines().any(|line| line.split(' ').nth(4) == Some(&name.replace(' ', "\\040")));
+    let problem = process.obstacle_to_writing(process.path(name).parent()?);
+    let problem = problem.or(is_mounted.then_some("is mounted by itself, so it cannot be replaced"))?;
     Some(format!("{name} {problem}"))
 }

@@ -252,6 +252,11 @@ fn assemble(
         .max_by_key(|map| map.nodes().len());
     let mut all = Deployment { name, is_cluster: map.is_some(), is_running: true, ..Deployment::default() };
     let mut primaries = Vec::new();
+    let subscribed = visits
+        .values_mut()
+        .filter_map(|visit| Some(visit.as_node()?.subscribed_sentinels))
+        .max()
+        .unwrap_or(0);
     for (address, visit) in visits {
         match visit {
             Visit::Node(node) => {
@@ -277,6 +282,10 @@ fn assemble(
                 }
             }
         }
+    }
+    if subscribed > all.sentinels.len() {
+        let found = all.sentinels.len();
+        all.gaps.push(format!("{subscribed} sentinels are connected to the nodes, but only {found} were found. Name one with --sentinel."));
     }
     // A group has one primary: that which most members name.
     primaries.extend(

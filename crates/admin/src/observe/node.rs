@@ -73,7 +73,8 @@ impl NodeVisit {
         // The nodes of a cluster are each other's sentinels, and log in without a user.
         let sentinel_user = visit.read_clients().filter(|_| visit.map.is_none());
         visit.read_commands(sentinel_user.as_deref());
-        visit.state.host = host::of_node(&visit.node.member, &visit.state.info);
+        visit.state.host =
+            host::of_node(&visit.node.member, &visit.state.info, &visit.node.config.dbfilename);
         // These come last, because they wait while the node has no majority.
         visit.read_slow_log();
         visit.find_queue();
@@ -259,16 +260,6 @@ impl NodeVisit {
                 .filter(|host| has_file && host.file.is_none())
                 .map(|_| "its configuration file".to_owned()),
         );
-        let has_fixed_dir = |file: &tanist_config::Loaded| file.config.dir.starts_with('/');
-        let may_have_moved = self
-            .state
-            .host
-            .as_ref()
-            .and_then(|host| host.file.as_ref())
-            .is_some_and(|file| !has_fixed_dir(file));
-        parts.extend((may_have_moved && self.state.was_reconfigured()).then(|| {
-            "whether a restart would find its files, because its file has no absolute dir".to_owned()
-        }));
         let defaults =
             if self.node.is_config_hidden { " The table of faults assumes its defaults." } else { "" };
         (!parts.is_empty())

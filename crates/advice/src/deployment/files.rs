@@ -193,6 +193,17 @@ impl Deployment {
     /// # Errors
     /// The first invalid directive.
     pub fn of_topology(topology: &Topology) -> Result<Deployment, String> {
+        Deployment::of_topology_with(topology, &mut |_| Err("that file is not available".to_owned()))
+    }
+
+    /// Like [`Deployment::of_topology`], with the files that its directives include.
+    ///
+    /// # Errors
+    /// The first invalid directive, or the first file that cannot be read.
+    pub fn of_topology_with(
+        topology: &Topology,
+        includes: &mut IncludeReader<'_>,
+    ) -> Result<Deployment, String> {
         let shards = usize::from(topology.shards);
         let mut all =
             Deployment { name: topology.name.clone(), is_cluster: shards > 0, ..Deployment::default() };
@@ -204,9 +215,8 @@ impl Deployment {
             let lines = topology.directives.lines(kind).iter().map(String::as_str);
             lines.chain(own.get(&(kind, index)).into_iter().flatten().copied()).collect::<Vec<_>>()
         };
-        let parse = |lines: &[&str]| {
-            MemberFile::parse("the directives", lines.join("\n").as_bytes(), &mut |_| Ok(Vec::new()))
-        };
+        let mut parse =
+            |lines: &[&str]| MemberFile::parse("the directives", lines.join("\n").as_bytes(), includes);
         let member = |at: &Endpoint, config: &ServerConfig| Member {
             name: at.to_string(),
             host: canonical(&at.host),
@@ -228,6 +238,11 @@ impl Deployment {
                 member: member(at, &config),
                 shard,
                 is_primary: index == shard,
+                has_own_disk: true,
+                // A topology sets the addresses and the roles itself.
+                lapse: (index != shard
+                    && (!listens_widely(&config) && !is_loopback(&at.host) || config.replicaof.is_some()))
+                .then_some(Lapse::Barred),
                 config,
                 ..Node::default()
             });
@@ -280,6 +295,7 @@ impl Deployment {
         }
         let name = group.or(groups.first().map(String::as_str)).unwrap_or(DEFAULT_NAME).to_owned();
         let (mut all, mut unplaced) = (Deployment { name, ..Deployment::default() }, Vec::new());
+        let mut sentinel_configs = Vec::new();
         for (index, file) in files.iter().enumerate() {
             let (loaded, unknown) = file.load()?;
             if let Some(line) = unknown.first().filter(|_| program == Program::Tanist) {
@@ -313,6 +329,11 @@ impl Deployment {
             } else {
                 let lacks_group = || format!("{} has no line 'sentinel monitor {}'", file.path, all.name);
                 all.sentinels.push(file.sentinel(member, &all.name, &loaded).ok_or_else(lacks_group)?);
+                let resolves_names = file.sentinel_lines().any(|words| {
+                    words[0] == "resolve-hostnames"
+                        && words.last().is_some_and(|value| value.eq_ignore_ascii_case("yes"))
+                });
+                sentinel_configs.push((loaded.config, resolves_names));
             }
         }
         if !unplaced.is_empty() && files.len() > 1 {
@@ -322,6 +343,7 @@ impl Deployment {
             ));
         }
         all.assign_roles(shards)?;
+        all.check_links(&sentinel_configs);
         all.share_zones();
         Ok(all)
     }
@@ -350,30 +372,7 @@ impl Deployment {
             node.lapse =
                 (!self.is_cluster && index > 0 && node.config.replicaof.is_none()).then_some(Lapse::Primary);
         }
-        for index in 1..self.nodes.len() {
-            let node = &self.nodes[index];
-            let can_follow = |other: &Node| !std::ptr::eq(node, other) && other.admits_replica(node);
-            if !self.is_cluster && node.lapse.is_none() && !self.nodes.iter().any(can_follow) {
-                self.nodes[index].lapse = Some(Lapse::Barred);
-            }
-        }
         Ok(())
-    }
-}
-
-impl Node {
-    /// Whether the files let a replica connect to this node. The name of the host in `replicaof` is not compared.
-    fn admits_replica(&self, replica: &Node) -> bool {
-        let (own, theirs) = (&self.config, &replica.config);
-        let port = if theirs.tls_replication { own.tls_port } else { own.port };
-        let is_local = !listens_widely(own) || own.protected_mode && lacks_password(own);
-        theirs
-            .replicaof
-            .as_ref()
-            .is_some_and(|primary| primary.port == port || primary.port == own.replica_announce_port)
-            && port != 0
-            && (!is_local || self.member.host == replica.member.host || is_loopback(&replica.member.host))
-            && !(theirs.masteruser.is_empty() && self.refuses(&theirs.masterauth))
     }
 }
 
@@ -383,7 +382,7 @@ fn as_in_container(
     topology: &Topology,
     heartbeat_ms: u64,
 ) -> ServerConfig {
-    config.quorum_commit |= topology.quorum_commit;
+    config.quorum_commit |= topology.quorum_commit && !seen.contains_key("quorum-commit");
     if topology.quorum_commit && !seen.contains_key("appendfsync") {
         config.appendfsync = tanist_config::choice::AppendFsync::Always;
     }

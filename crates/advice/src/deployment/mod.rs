@@ -1,6 +1,7 @@
 //! The members of a group or a cluster, where they run, and their settings.
 
 mod files;
+mod links;
 mod observed;
 mod standing;
 
@@ -55,6 +56,8 @@ pub struct Node {
     pub config: Arc<ServerConfig>,
     /// Whether it has refused `CONFIG GET`, so that `config` has the defaults where `INFO` shows no value.
     pub is_config_hidden: bool,
+    /// Whether it runs in a container, whose files no other node sees.
+    pub has_own_disk: bool,
     /// Why it does not count as a copy of its primary.
     pub lapse: Option<Lapse>,
     /// Whether most sentinels lack it, or take it for down.
@@ -80,6 +83,8 @@ pub struct Sentinel {
     pub own_password: Option<String>,
     /// Its password for the user `default` on the other sentinels, if its file shows that.
     pub peer_password: Option<String>,
+    /// Why its file keeps it from a failover, as the rest of a sentence about the sentinels.
+    pub obstacle: Option<&'static str>,
     /// The number of other sentinels in its file. It counts them for a majority, whether or not they still exist.
     pub saved_peers: usize,
     /// What it reports, if it runs.
@@ -203,6 +208,37 @@ impl Node {
         } else {
             None
         }
+    }
+
+    /// Returns what its host shows, if it runs on that of the observer.
+    pub(crate) fn host(&self) -> Option<&NodeHost> {
+        self.state.as_ref()?.host.as_ref()
+    }
+
+    /// Whether it relies on snapshots, and would look for one of another name after a restart.
+    pub(crate) fn has_left_snapshot(&self) -> bool {
+        let was_changed = self.state.as_ref().is_some_and(NodeState::was_reconfigured);
+        let file = self
+            .host()
+            .and_then(|host| host.file.as_ref())
+            .filter(|_| was_changed && !self.config.appendonly);
+        file.is_some_and(|file| file.config.dbfilename != self.config.dbfilename)
+    }
+
+    /// Returns its host and the place from which it loads its data, if it stores any and that is known.
+    pub(crate) fn data_path(&self) -> Option<String> {
+        let config = &self.config;
+        let name = match config.appendonly {
+            true => format!("{}/{}", config.appenddirname, config.appendfilename),
+            false => Some(config.dbfilename.clone()).filter(|_| !config.save.is_empty())?,
+        };
+        // Containers with one address can have the same path, but other directories.
+        let dir = match self.host().and_then(|host| host.dir_id) {
+            Some((device, inode)) => format!("{device}:{inode}"),
+            None => Some(config.dir.trim_end_matches('/').to_owned())
+                .filter(|dir| dir.starts_with('/') && !self.has_own_disk)?,
+        };
+        Some(format!("{} {dir}/{name}", self.member.host))
     }
 
     /// Returns the number of replicas without which it refuses writes.

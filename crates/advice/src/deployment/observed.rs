@@ -48,6 +48,12 @@ pub struct NodeHost {
     pub file: Option<Loaded>,
     /// Whether that file names another `dir` than the one that it uses.
     pub has_left_dir: bool,
+    /// The device and the inode of its `dir`.
+    pub dir_id: Option<(u64, u64)>,
+    /// Whether it cannot create files there.
+    pub has_read_only_dir: bool,
+    /// Whether its `dbfilename` exists.
+    pub has_snapshot: bool,
     /// Whether its `dir` is in memory, as on tmpfs.
     pub has_volatile_dir: bool,
     /// Whether `vm.overcommit_memory` is other than 1.

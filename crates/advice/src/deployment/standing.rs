@@ -101,10 +101,12 @@ fn lapse(node: &Node, primary: &Node, replicas: &BTreeSet<&str>) -> Option<Lapse
 }
 
 impl NodeState {
-    /// Whether this process has received `CONFIG SET`, so that it may start with other settings.
+    /// Whether this process may have received `CONFIG SET`, so that it may start with other settings.
     #[must_use]
     pub fn was_reconfigured(&self) -> bool {
-        !self.info.text("cmdstat_config|set").is_empty()
+        ["cmdstat_config|set", "cmdstat_config|resetstat"]
+            .iter()
+            .any(|field| !self.info.text(field).is_empty())
     }
 
     /// Returns the writes of this primary that its slowest replica lacks.

@@ -10,7 +10,7 @@ use tanist_topology::majority;
 use super::FAILOVER;
 use super::scene::Scene;
 use crate::case::Case;
-use crate::deployment::{Member, Node, Sentinel, is_loopback};
+use crate::deployment::{Member, Node, Sentinel};
 use crate::outcome::Fault;
 
 /// Time from the detection of a failure to the first write, with the sentinels or the cluster bus of Redis and Valkey.
@@ -152,6 +152,13 @@ impl<'a> Scene<'_, 'a> {
         }
         self.count_votes(&voters, self.case.needed_votes(), "sentinels")?;
         let left = || self.case.sentinels().filter(|sentinel| !self.hits(&sentinel.member));
+        let is_able = |sentinel: &&Sentinel| sentinel.obstacle.is_none();
+        if let Some(obstacle) = left()
+            .find_map(|sentinel| sentinel.obstacle)
+            .filter(|_| left().filter(is_able).count() < self.case.needed_votes())
+        {
+            return Err(format!("the sentinels {obstacle}"));
+        }
         if left().any(|sentinel| self.survivors().any(|node| sentinel.is_refused_by(node))) {
             return Err("the sentinels cannot log in to the nodes".to_owned());
         }
@@ -160,15 +167,6 @@ impl<'a> Scene<'_, 'a> {
         };
         if left().all(|sentinel| is_accepted(sentinel) < self.case.needed_votes()) {
             return Err("the sentinels cannot reach each other, or log in".to_owned());
-        }
-        let is_misled = |Sentinel { member, watch, .. }: &Sentinel| {
-            let is_elsewhere = member.host != self.primary.member.host && !is_loopback(&member.host);
-            !member.is_tanist()
-                && is_elsewhere
-                && watch.primary.rsplit_once(':').is_some_and(|(host, _)| is_loopback(host))
-        };
-        if !self.case.deployment.is_running && left().all(is_misled) {
-            return Err("the sentinels look for the primary on their own hosts".to_owned());
         }
         if self.has_quorum_commit() && !left().any(|sentinel| sentinel.member.is_tanist()) {
             return Err(

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tanist_config::choice::AppendFsync;
+use tanist_config::choice::{AppendFsync, ProtectedAction};
 
 use crate::case::Case;
 use crate::deployment::{Node, NodeState};
@@ -17,7 +17,7 @@ const UNFLUSHED: Duration = Duration::from_secs(35);
 pub(super) fn loss(case: &Case<'_>, node: &Node, is_power_lost: bool) -> (Loss, &'static str) {
     let config = &node.config;
     let has_failed = |field| node.state.as_ref().is_some_and(|state| state.info.text(field) == "err");
-    let host = node.state.as_ref().and_then(|state| state.host.as_ref());
+    let host = node.host();
     let was_changed = node.state.as_ref().is_some_and(NodeState::was_reconfigured);
     // Redis and Valkey do not show whether a rewrite is the first one after `CONFIG SET appendonly yes`.
     let is_first_rewrite =
@@ -32,13 +32,16 @@ pub(super) fn loss(case: &Case<'_>, node: &Node, is_power_lost: bool) -> (Loss, 
     let is_off_in_file = host
         .and_then(|host| host.file.as_ref())
         .is_some_and(|file| !file.config.appendonly && (was_changed || file.seen.contains_key("appendonly")));
+    let doubt = doubt_about_start(node);
     match (config.appendonly, config.appendfsync) {
-        _ if is_power_lost && host.is_some_and(|host| host.has_volatile_dir) => {
+        _ if is_power_lost && host.map_or(is_in_memory(&config.dir), |host| host.has_volatile_dir) => {
             (Loss::All, "its dir is in memory")
         }
+        _ if host.is_some_and(|host| host.has_read_only_dir) => (Loss::All, "it cannot write to its dir"),
+        _ if case.shares_files(node) => (Loss::All, "another node overwrites its files"),
         _ if case.would_follow_again(node) => (Loss::Unlimited, "its configuration file has replicaof"),
-        _ if host.is_some_and(|host| host.has_left_dir) => {
-            (Loss::Unlimited, "its configuration file names another dir")
+        _ if doubt.is_some() && (config.appendonly || !config.save.is_empty()) => {
+            (Loss::Unlimited, doubt.unwrap_or_default())
         }
         (false, _) if node.is_config_hidden => (Loss::All, "it does not show whether it has save points"),
         (true, _) if is_off_in_file => (Loss::Unlimited, "its configuration file lacks appendonly yes"),
@@ -59,13 +62,42 @@ pub(super) fn loss(case: &Case<'_>, node: &Node, is_power_lost: bool) -> (Loss, 
     }
 }
 
+fn is_in_memory(dir: &str) -> bool {
+    ["/dev/shm", "/run"].iter().any(|top| std::path::Path::new(dir).starts_with(top))
+}
+
+/// Returns why the next start of a running node may not load what it writes now.
+fn doubt_about_start(node: &Node) -> Option<&'static str> {
+    let (state, config) = (node.state.as_ref()?, &node.config);
+    let (host, was_changed) = (node.host(), state.was_reconfigured());
+    let file = host.and_then(|host| host.file.as_ref());
+    let may_move = was_changed && config.enable_protected_configs != ProtectedAction::No;
+    let unsaved = state.info.number("rdb_changes_since_last_save");
+    if host.is_some_and(|host| host.has_left_dir) || node.has_left_snapshot() {
+        Some("its configuration file names another dir or dbfilename")
+    } else if may_move && file.is_some_and(|file| !file.config.dir.starts_with('/')) {
+        Some("CONFIG SET may have changed its dir, which is not absolute in its configuration file")
+    } else if was_changed && state.info.text("config_file").is_empty() {
+        Some("it has received CONFIG SET, and has no configuration file that keeps the result")
+    } else if !config.appendonly
+        && host.is_some_and(|host| !host.has_snapshot)
+        && state.info.total("keys") > unsaved
+    {
+        Some("its snapshot file does not exist")
+    } else {
+        None
+    }
+}
+
 /// Returns the writes that the last snapshot of a node can lack. A save point that needs several changes does not count,
 /// because a quiet time may not reach it.
 pub(crate) fn snapshot_loss(case: &Case<'_>, node: &Node) -> Loss {
     let reached = node.config.save.iter().filter(|point| point.changes <= 1);
     let pause = reached.map(|point| Duration::from_secs(point.seconds)).min();
     // The pause begins when a snapshot is complete, and the next one counts only when that is, too.
-    pause.map_or(Loss::Unlimited, |pause| {
-        Loss::Writes(pause.saturating_add(case.load_time(node).saturating_mul(2)))
-    })
+    let fields = ["rdb_last_bgsave_time_sec", "rdb_current_bgsave_time_sec"];
+    let measured =
+        node.state.iter().flat_map(|state| fields.map(|field| Duration::from_secs(state.info.number(field))));
+    let duration = measured.fold(case.load_time(node), Duration::max);
+    pause.map_or(Loss::Unlimited, |pause| Loss::Writes(pause.saturating_add(duration.saturating_mul(2))))
 }

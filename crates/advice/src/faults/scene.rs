@@ -42,7 +42,10 @@ impl<'a> Scene<'_, 'a> {
             let downtime = self.obstacle().map_or_else(|| self.pause(), |why| self.until_return(why));
             Effect { downtime, ..Effect::harmless("the primary continues") }
         } else {
-            self.failover().map_or_else(|why| self.without_failover(why), |time| self.with_failover(time))
+            let Effect { loss, downtime } = self
+                .failover()
+                .map_or_else(|why| self.without_failover(why), |time| self.with_failover(time));
+            Effect { loss: self.stale_successor().into_iter().fold(loss, worse), downtime }
         }
     }
 
@@ -56,6 +59,50 @@ impl<'a> Scene<'_, 'a> {
 
     pub(super) fn has_quorum_commit(&self) -> bool {
         self.primary.config.quorum_commit && self.primary.member.is_tanist()
+    }
+
+    /// Whether the sentinels may promote a node that lacks acknowledged writes, although the group has quorum commit.
+    fn has_classic_sentinels(&self) -> bool {
+        self.case.sentinels().any(|sentinel| !sentinel.member.is_tanist())
+    }
+
+    /// Whether a restarted member of quorum commit finds no sentinel that could elect it.
+    fn lacks_electors(&self) -> bool {
+        self.has_quorum_commit()
+            && self.members().0 > 1
+            && !self.case.deployment.is_cluster
+            && self
+                .case
+                .deployment
+                .sentinels
+                .iter()
+                .all(|sentinel| sentinel.member.is_up() && !sentinel.member.is_tanist())
+    }
+
+    /// Returns the loss if a replica with old data is promoted. The priority counts before the data.
+    fn stale_successor(&self) -> Option<(Loss, String)> {
+        let rank = |node: &Node| node.config.replica_priority.checked_sub(1).unwrap_or(u32::MAX);
+        let best = self
+            .survivors()
+            .filter(|node| node.why_not_promoted(self.case.deployment).is_none())
+            .map(rank)
+            .min();
+        let may_win = |node: &&&Node| match node.lapse {
+            _ if !node.member.is_up() || self.hits(&node.member) => false,
+            Some(Lapse::Outsider) => self.has_classic_sentinels(),
+            Some(Lapse::Disconnected | Lapse::Foreign) if self.has_quorum_commit() => {
+                self.has_classic_sentinels() && !node.member.is_tanist()
+            }
+            Some(Lapse::Disconnected | Lapse::Foreign) => best.is_none_or(|best| rank(node) < best),
+            _ => false,
+        };
+        let stale = self.nodes.iter().find(may_win)?;
+        Some((Loss::Unlimited, format!("{} may be promoted with its old data", stale.member.name)))
+    }
+
+    /// Whether the primary continues with its files after a crash, so that its replicas copy those.
+    fn restarts_unchecked(&self) -> bool {
+        !self.case.is_only_tanist() || self.primary.host().is_some_and(|host| host.has_read_only_dir)
     }
 
     /// Returns the nodes that the fault leaves, and that have the data.
@@ -128,9 +175,7 @@ impl<'a> Scene<'_, 'a> {
                 (Loss::None, "the new primary has every acknowledged write".to_owned())
             }
             Fault::HostCutOff | Fault::ZoneCutOff => self.isolated_writes(),
-            Fault::Process if !self.case.is_only_tanist() => {
-                worse(self.lag(), self.restart_before_failover())
-            }
+            Fault::Process if self.restarts_unchecked() => worse(self.lag(), self.restart_before_failover()),
             _ => self.lag(),
         };
         Effect { loss, downtime }
@@ -142,9 +187,7 @@ impl<'a> Scene<'_, 'a> {
         let beside = self.nodes.iter().filter(|node| self.hits(&node.member)).count() - 1;
         let by_replicas =
             (needed > beside).then(|| Duration::from_secs(config.min_replicas_max_lag.into()) + LAG);
-        // With most primaries on its side, it may take the silent nodes for failed.
-        let cut_off = self.case.shards.iter().filter(|nodes| self.hits(&nodes[0].member)).count();
-        let notices = self.case.deployment.is_cluster && 2 * cut_off <= self.case.shards.len().max(2);
+        let notices = self.case.deployment.is_cluster && self.is_minority();
         let by_cluster = notices.then(|| self.cluster_suspicion());
         match by_replicas.into_iter().chain(by_cluster).min().map(|limit| limit.saturating_add(LAG)) {
             Some(limit) => (
@@ -158,7 +201,19 @@ impl<'a> Scene<'_, 'a> {
         }
     }
 
-    /// Among members of Redis or Valkey, a primary continues with its files, and its replicas copy that.
+    /// Whether the nodes of a cluster that are cut off find that they are the smaller part. With most primaries among them,
+    /// they may take the silent nodes for failed, unless most shards of Tanist have their voters beyond the cut.
+    fn is_minority(&self) -> bool {
+        let deployment = self.case.deployment;
+        // In files, any node can have become a primary.
+        let leads_there =
+            |node: &&Node| self.hits(&node.member) && (node.is_primary || !deployment.is_running);
+        let cut_off = self.case.shards.iter().filter(|nodes| nodes.iter().any(leads_there)).count();
+        2 * cut_off <= self.case.shards.len().max(2)
+            || self.case.is_spread_evenly(self.fault) && self.primary.member.is_tanist()
+            || !self.primary.member.is_tanist() && self.failover().is_ok()
+    }
+
     fn restart_before_failover(&self) -> (Loss, String) {
         let (loss, why) = files::loss(self.case, self.primary, false);
         (loss, format!("it restarts before a failover; {why}; its replicas copy that"))
@@ -167,19 +222,16 @@ impl<'a> Scene<'_, 'a> {
     fn without_failover(&self, why: String) -> Effect {
         let (has_copy, (members, left)) = (self.survivors().next().is_some(), self.members());
         let (loss, rest) = match self.fault {
-            // Sentinels that do not reply to the observer may work all the same.
-            Fault::HostCutOff | Fault::ZoneCutOff
-                if has_copy
-                    && !self.has_quorum_commit()
-                    && self.case.deployment.sentinels.iter().any(|sentinel| !sentinel.member.is_up()) =>
-            {
-                self.isolated_writes()
+            // A failover that is not certain to happen is not certain to stay away either.
+            Fault::HostCutOff | Fault::ZoneCutOff if has_copy && !self.has_quorum_commit() => {
+                let (loss, how) = self.isolated_writes();
+                (loss, format!("if a replica is promoted all the same, {how}"))
             }
             Fault::HostCutOff | Fault::ZoneCutOff => (Loss::None, "the primary keeps its role".to_owned()),
             _ if has_copy && self.has_quorum_commit() && members.saturating_sub(left) <= members / 2 => {
                 (Loss::None, "a remaining node has every acknowledged write".to_owned())
             }
-            Fault::Process if has_copy && self.case.is_only_tanist() => self.lag(),
+            Fault::Process if has_copy && !self.restarts_unchecked() => self.lag(),
             Fault::Process if has_copy => self.restart_before_failover(),
             Fault::Process => {
                 let (loss, why) = files::loss(self.case, self.primary, false);
@@ -188,24 +240,12 @@ impl<'a> Scene<'_, 'a> {
             _ if has_copy => self.lag(),
             _ => (Loss::All, "its disk is gone".to_owned()),
         };
-        // Without quorum commit, a leader falls back on such a replica.
-        let is_stale = |node: &&&Node| node.lapse == Some(Lapse::Disconnected) && !self.hits(&node.member);
-        let (loss, rest) =
-            match self.nodes.iter().find(is_stale).filter(|_| !has_copy && !self.has_quorum_commit()) {
-                Some(stale) => worse(
-                    (loss, rest),
-                    (
-                        Loss::Unlimited,
-                        format!("{} may still be promoted with its old data", stale.member.name),
-                    ),
-                ),
-                None => (loss, rest),
-            };
         let lacks_vote = self.needs_majority()
             && self.keeps_majority().is_err()
             && members > 1
             && !self.primary.syncs_each_write();
         let downtime = match lacks_vote && self.fault == Fault::Process {
+            _ if self.lacks_electors() => (Downtime::UntilRepair, why.clone()),
             true => (
                 Downtime::UntilRepair,
                 format!("{why}; it restarts without a vote; the group waits for an operator"),
@@ -233,7 +273,9 @@ impl<'a> Scene<'_, 'a> {
                 .filter(|node| node.syncs_each_write() && node.lapse != Some(Lapse::Outsider))
                 .count()
                 > members / 2;
-        let downtime = if is_replicated && self.needs_majority() && !has_votes {
+        let downtime = if self.lacks_electors() {
+            (Downtime::UntilRepair, "the members of quorum commit wait for a sentinel of Tanist".to_owned())
+        } else if is_replicated && self.needs_majority() && !has_votes {
             let why = "without quorum commit and appendfsync always, no node can prove that it has all writes; the group waits for an operator";
             (Downtime::UntilRepair, why.to_owned())
         } else {

@@ -5,14 +5,13 @@ use tanist_config::choice::AppendFsync;
 use super::Severity::{Critical, Note, Warning};
 use super::{Fix, Found, Rule, Source};
 use crate::case::Case;
-use crate::deployment::{Node, NodeState};
+use crate::deployment::{Node, NodeState, host_name};
 use crate::faults::snapshot_loss;
 use crate::outcome::{Fault, Loss};
 use crate::requirements::Input;
 
 /// The directives whose loss at a restart is a surprise. None of them is secret.
-const SAVED: [&str; 15] = [
-    "dbfilename",
+const SAVED: [&str; 14] = [
     "quorum-commit",
     "appendonly",
     "appendfsync",
@@ -78,6 +77,15 @@ pub(super) const RULES: &[Rule] = &[
     )
     .seen_in(Source::Members)
     .spoiling_replicas(),
+    Rule::new(
+        "shared-files",
+        shared_files,
+        [
+            "Nodes with the same directory and file names overwrite each other's data, and load that of another node.",
+            "Give each node a `dir` of its own. Send a running one `CONFIG SET dir`, `SAVE` and `CONFIG REWRITE` before it restarts.",
+            "operate/persistence.md#snapshots",
+        ],
+    ),
     Rule::new(
         "weak-sync",
         weak_sync,
@@ -155,7 +163,9 @@ fn isolated_primary(case: &Case<'_>, found: &mut Found) {
             true if case.deployment.is_running => Fix::text(
                 "Send the primary `CONFIG SET quorum-commit yes`, and then every node `CONFIG REWRITE`.",
             ),
-            true => Fix::set("quorum-commit", "yes"),
+            true => Fix::text(
+                "Send the primary `CONFIG SET quorum-commit yes` once the group runs, and only then add that line to the files.",
+            ),
             false => Fix::text(
                 "With two replicas or more, give every node `CONFIG SET min-replicas-to-write 1 min-replicas-max-lag 1` and `CONFIG REWRITE`.",
             ),
@@ -176,9 +186,8 @@ fn snapshots_only(case: &Case<'_>, found: &mut Found) {
 }
 
 fn append_only_not_active(case: &Case<'_>, found: &mut Found) {
-    for (node, state) in case.running().filter(|(_, state)| state.info.text("aof_enabled") == "0") {
-        if state.host.as_ref().and_then(|host| host.file.as_ref()).is_some_and(|file| file.config.appendonly)
-        {
+    for (node, _) in case.running().filter(|(_, state)| state.info.text("aof_enabled") == "0") {
+        if node.host().and_then(|host| host.file.as_ref()).is_some_and(|file| file.config.appendonly) {
             let severity = if node.member.is_tanist() { Warning } else { Critical };
             found.at(
                 &node.member,
@@ -199,6 +208,27 @@ fn saving_fails(case: &Case<'_>, found: &mut Found) {
         for field in fields.into_iter().filter(is_used).filter(|field| info.text(field) == "err") {
             found.at(&node.member, Critical, format!("{field} is err"), Fix::Remedy);
         }
+        if node.host().is_some_and(|host| host.has_read_only_dir) {
+            let needs_files =
+                node.member.is_tanist() || node.config.appendonly || !node.config.save.is_empty();
+            found.at(
+                &node.member,
+                Warning.only_if(needs_files),
+                "it cannot write to its dir",
+                Fix::text("Give it a `dir` that its user may write."),
+            );
+        }
+    }
+}
+
+fn shared_files(case: &Case<'_>, found: &mut Found) {
+    for node in case.configured().filter(|node| case.shares_files(node)) {
+        let evidence = format!(
+            "several nodes on {} store their data in {}",
+            host_name(&node.member.host),
+            node.config.dir
+        );
+        found.at(&node.member, Critical, evidence, Fix::Remedy);
     }
 }
 
@@ -258,6 +288,16 @@ fn unsaved_settings(case: &Case<'_>, found: &mut Found) {
             );
         }
         let Some(file) = state.host.as_ref().and_then(|host| host.file.as_ref()) else { continue };
+        if node.has_left_snapshot() {
+            let fix =
+                Fix::text("Send `SAVE`, and then `CONFIG REWRITE`; earlier, the new file may lack the data.");
+            found.at(
+                &node.member,
+                Critical,
+                "its file names another dbfilename than the one that it uses",
+                fix,
+            );
+        }
         if state.host.as_ref().is_some_and(|host| host.has_left_dir) {
             found.at(
                 &node.member,

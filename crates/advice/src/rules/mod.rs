@@ -142,6 +142,11 @@ impl Rule {
         Rule { spoils_replica: true, ..self }
     }
 
+    /// Whether a critical finding makes the predictions unreliable. Those about security do not.
+    pub(crate) fn bears_on_faults(&self) -> bool {
+        security::RULES.iter().all(|rule| rule.name != self.name)
+    }
+
     /// Returns all rules.
     pub fn all() -> impl Iterator<Item = &'static Rule> {
         TOPICS.iter().flat_map(|(_, rules)| *rules)
@@ -179,6 +184,11 @@ impl Found {
     /// Adds a finding about the whole deployment.
     fn add(&mut self, severity: Severity, evidence: impl ToString, fix: Fix) -> &mut Finding {
         let fix = match (fix, &self.running) {
+            (Fix::Set("appendonly", _), Some(_)) => {
+                "If the node has the current data, send `CONFIG SET appendonly yes` and `CONFIG REWRITE`. That replaces an \
+                 older append-only file; if that has the data instead, back it up, and restart the node with the directive."
+                    .to_owned()
+            }
             (Fix::Set(name, value), Some(_)) => {
                 format!("Send `CONFIG SET {name} {}` and `CONFIG REWRITE`.", quoted(&value))
             }

@@ -1,0 +1,99 @@
+//! Compares the configuration files of a group: which member can connect to which.
+
+use std::net::IpAddr;
+
+use tanist_config::ServerConfig;
+use tanist_topology::hosts::canonical;
+
+use super::{Deployment, Lapse, Member, Node, Sentinel, is_loopback, lacks_password, listens_widely};
+
+impl Deployment {
+    /// Marks the replicas and the sentinels that their files keep from working. `of_sentinels` has the directives of each
+    /// sentinel, and whether it resolves host names.
+    pub(super) fn check_links(&mut self, of_sentinels: &[(ServerConfig, bool)]) {
+        if self.is_cluster {
+            return;
+        }
+        for index in 1..self.nodes.len() {
+            let node = &self.nodes[index];
+            let can_follow = |other: &Node| !std::ptr::eq(node, other) && other.admits_replica(node);
+            let lapse = node.lapse.or((!self.nodes.iter().any(can_follow)).then_some(Lapse::Barred));
+            let reaching = self.sentinels.iter().filter(|sentinel| node.listens_to(&sentinel.member)).count();
+            (self.nodes[index].lapse, self.nodes[index].is_unseen) =
+                (lapse, 2 * reaching < self.sentinels.len());
+        }
+        for (index, (config, resolves_names)) in of_sentinels.iter().enumerate() {
+            self.sentinels[index].obstacle =
+                self.obstacle_of(&self.sentinels[index], config, *resolves_names);
+        }
+        if self.nodes.len() > 1 {
+            self.gaps.push("Whether the host names in the files lead to these members.".to_owned());
+        }
+    }
+
+    fn obstacle_of(
+        &self,
+        sentinel: &Sentinel,
+        config: &ServerConfig,
+        resolves_names: bool,
+    ) -> Option<&'static str> {
+        let (host, port) = sentinel.watch.primary.rsplit_once(':')?;
+        let is_monitored = |node: &Node| {
+            node.is_at(host, port.parse().unwrap_or(0), config.tls_replication, &sentinel.member)
+        };
+        let has_remote_peer = self.sentinels.iter().any(|other| other.member.host != sentinel.member.host);
+        if !sentinel.member.is_tanist() && !resolves_names && address(host).is_none() {
+            Some("do not start with a host name, because they lack resolve-hostnames yes")
+        } else if !self.nodes.iter().any(is_monitored) {
+            Some("find no node with the address and the TLS settings of their files")
+        } else {
+            (has_remote_peer && !listens_widely(config)).then_some("listen only on their own hosts")
+        }
+    }
+}
+
+fn address(host: &str) -> Option<IpAddr> {
+    canonical(host).trim_matches(['[', ']']).parse().ok()
+}
+
+impl Node {
+    /// Whether its `bind` and `protected-mode` let this member connect.
+    fn listens_to(&self, member: &Member) -> bool {
+        let is_local =
+            !listens_widely(&self.config) || self.config.protected_mode && lacks_password(&self.config);
+        !is_local || self.member.host == member.host || is_loopback(&member.host)
+    }
+
+    /// Whether a member may reach this node at an address. A host name can stand for any host.
+    fn is_at(&self, host: &str, port: u16, is_tls: bool, from: &Member) -> bool {
+        let own = &self.config;
+        let names = [&self.member.host, &own.replica_announce_ip].into_iter().chain(&own.bind);
+        let is_host = match address(host).filter(|_| address(&self.member.host).is_some()) {
+            _ if is_loopback(host) => self.member.host == from.host || is_loopback(&from.host),
+            Some(named) => names.filter_map(|name| address(name)).any(|known| known == named),
+            None => true,
+        };
+        let own_port = if is_tls { own.tls_port } else { own.port };
+        is_host && own_port != 0 && [own_port, own.replica_announce_port].contains(&port)
+    }
+
+    /// Whether the files let a replica connect to this node.
+    fn admits_replica(&self, replica: &Node) -> bool {
+        let (own, theirs) = (&self.config, &replica.config);
+        let has_user =
+            || {
+                !own.aclfile.is_empty()
+                    || own.lists.users.iter().any(|user| {
+                        user.args.first().is_some_and(|name| name == theirs.masteruser.as_bytes())
+                    })
+            };
+        let can_log_in = match theirs.masteruser.as_str() {
+            "" | "default" => !self.refuses(&theirs.masterauth),
+            _ => has_user(),
+        };
+        let names_it = |primary: &tanist_config::PrimaryAddr| {
+            self.is_at(&primary.host, primary.port, theirs.tls_replication, &replica.member)
+        };
+        theirs.replicaof.as_ref().is_some_and(names_it) && self.listens_to(&replica.member) && can_log_in
+    }
+}
