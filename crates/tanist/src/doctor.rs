@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, ensure};
 use clap::{ArgGroup, Args, ValueEnum};
 use tanist_admin::account::{Account, Users};
 use tanist_admin::client::TlsOptions;
@@ -92,7 +92,13 @@ impl Doctor {
             !given.contains(['@', '/', ',', '=']),
             "expected HOST:PORT instead of a URL; the password is read from REDISCLI_AUTH"
         );
-        let address = Endpoint::parse(given, kind.default_port())?;
+        // The argument is not repeated, because a mistaken one may contain a password.
+        let address = Endpoint::parse(given, kind.default_port()).ok().filter(|_| !given.contains(' '));
+        let address = address
+            .filter(|address| {
+                !address.host.contains(':') || address.host.parse::<std::net::Ipv6Addr>().is_ok()
+            })
+            .context("expected HOST:PORT")?;
         Observer::new(&self.tls, &self.users, self.name.clone())?.observe(&[(kind, address.to_string())])
     }
 }

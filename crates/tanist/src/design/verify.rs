@@ -63,7 +63,8 @@ impl Files {
                     file.path
                 );
                 crate::check::topology::check(path).map_err(|error| without_line(&error))?;
-                Deployment::of_topology(&topology)
+                let dir = ConfigDir::at(path.parent().unwrap_or(Path::new("")).to_owned());
+                Deployment::of_topology_with(&topology, &mut |pattern| dir.include(pattern))
             }
             (None, server) => {
                 let is_tanist =
@@ -97,7 +98,11 @@ fn read(argument: &str) -> Result<MemberFile> {
 fn without_line(error: &Error) -> Error {
     let text = format!("{error:#}");
     let parts = text.split_once(": '").and_then(|(place, rest)| Some((place, rest.rsplit_once("': ")?.1)));
-    Error::msg(parts.map_or(text.clone(), |(place, reason)| format!("{place}: {reason}")))
+    let without_word = |reason: &str| {
+        let rest = reason.strip_prefix('\'').and_then(|rest| Some(rest.rsplit_once("' ")?.1));
+        rest.map_or(reason.to_owned(), |rest| format!("a word {rest}"))
+    };
+    Error::msg(parts.map_or(text.clone(), |(place, reason)| format!("{place}: {}", without_word(reason))))
 }
 
 #[cfg(test)]
@@ -106,5 +111,7 @@ mod tests {
     fn error_keeps_its_place_and_its_reason() {
         let error = anyhow::anyhow!("f, line 2: 'requirepass a': b': expected 'group NAME'");
         assert_eq!(super::without_line(&error).to_string(), "f, line 2: expected 'group NAME'");
+        let error = anyhow::anyhow!("f, line 4: 'sentinel a secret': 'secret' is no port");
+        assert_eq!(super::without_line(&error).to_string(), "f, line 4: a word is no port");
     }
 }
