@@ -257,7 +257,7 @@ impl Cluster {
         };
         let (assigned, suspected, failed) =
             (owners.values().sum(), slots_in(Condition::Suspected), slots_in(Condition::Failed));
-        let counts: [(&str, usize); 12] = [
+        let counts: [(&str, usize); 13] = [
             ("cluster_slots_assigned", assigned),
             ("cluster_slots_ok", assigned - suspected - failed),
             ("cluster_slots_pfail", suspected),
@@ -270,6 +270,7 @@ impl Cluster {
             ("cluster_size", owners.len()),
             ("cluster_slots_moving", self.moving_slots().len()),
             ("cluster_slots_undecided", self.undecided_slots().len()),
+            ("cluster_awaits_witness", self.awaits_witness().into()),
         ];
         let numbers = [
             ("cluster_current_epoch", self.map.current_epoch.0),

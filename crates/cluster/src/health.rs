@@ -146,8 +146,8 @@ impl Health {
         };
         let may_be_beyond = |id| match self.condition(id) {
             Condition::Failed => {
-                owners.len() < 2
-                    || is_silent(id) && owners.keys().filter(may_be_led_beyond).count() >= majority
+                is_silent(id)
+                    && (owners.len() < 2 || owners.keys().filter(may_be_led_beyond).count() >= majority)
             }
             condition => condition == Condition::Suspected,
         };

@@ -229,9 +229,9 @@ impl Map {
         self.shards = members.iter().filter_map(shard).collect();
         let shard = &self.shards[&self.own.shard];
         self.own.lead.clone_from(&shard.lead);
-        if let Some(later) =
-            self.others.get(&shard.claimant).filter(|other| other.revision > self.own.revision)
-        {
+        // The files of Redis have no revisions, and may disagree.
+        let is_later = |other: &&Record| other.revision > self.own.revision || other.id == shard.lead.node;
+        if let Some(later) = self.others.get(&shard.claimant).filter(is_later) {
             (self.own.claims, self.own.revision) = (later.claims.clone(), later.revision);
         }
     }

@@ -1,7 +1,7 @@
 //! nodes.conf, in the format of Redis: a line for each node, and one with variables.
 //!
-//! Tanist adds variables, which Redis skips: `generations` of the slots, the revisions and leads of the `shards`, and
-//! `forgotten` ids.
+//! Tanist adds variables, which Redis skips: `generations` of the slots, the revisions and leads of the `shards`, the
+//! `claims` of each shard without a primary, and `forgotten` ids.
 
 use crate::claims::{Claims, Generation};
 use crate::map::{Ban, MAX_NODES, Map};
@@ -52,6 +52,7 @@ struct Variables {
     /// `None` in a file of Redis or Valkey.
     generations: Option<Claims>,
     shards: BTreeMap<ShardId, (Revision, Lead)>,
+    claims: BTreeMap<ShardId, Claims>,
     bans: BTreeMap<NodeId, Ban>,
 }
 
@@ -78,6 +79,11 @@ pub(crate) fn encode(map: &Map) -> String {
     for (i, (id, shard)) in map.shards().iter().enumerate() {
         let revision = map.record(shard.claimant).map(|record| record.revision).unwrap_or_default();
         let _ = write!(text, "{}{id}/{revision}/{}", if i == 0 { " shards " } else { "," }, shard.lead);
+    }
+    for (id, shard) in map.shards().iter().filter(|(_, shard)| shard.primary().is_none()) {
+        if let Some(Record { claims, .. }) = map.record(shard.claimant) {
+            let _ = write!(text, " claims {id}/{claims}");
+        }
     }
     for (i, (id, ban)) in map.bans.iter().enumerate() {
         let _ = write!(text, "{}{id}:{}", if i == 0 { " forgotten " } else { "," }, ban.0);
@@ -121,12 +127,12 @@ pub(crate) fn parse(file: &[u8]) -> Result<Option<(Map, Author)>, FileError> {
         return Ok(None);
     }
     let author = if variables.generations.is_some() { Author::Tanist } else { Author::Other };
-    let generations = variables.generations.unwrap_or_default();
+    let generations = variables.generations.take().unwrap_or_default();
     for Line { record, slots, .. } in lines.iter_mut().filter(|line| !line.slots.is_empty()) {
         let claim = |slot| (slot, generations.get(slot).or(Some(Generation::FIRST)));
         record.claims.change(slots.iter().flat_map(|range| range.slots()).map(claim));
     }
-    group_lines(&mut lines, &variables.shards, author);
+    group_lines(&mut lines, &variables, author);
     let own = lines.iter().position(|line| line.is_own).ok_or(FileError::NoOwnLine)?;
     let mut map = Map::new(lines.swap_remove(own).record);
     map.others = lines.into_iter().map(|line| (line.record.id, line.record)).collect();
@@ -147,7 +153,7 @@ pub fn count_nodes(file: &[u8]) -> Result<usize, FileError> {
 }
 
 /// Gives all nodes of a shard its lead and its claims.
-fn group_lines(lines: &mut [Line], stored: &BTreeMap<ShardId, (Revision, Lead)>, author: Author) {
+fn group_lines(lines: &mut [Line], stored: &Variables, author: Author) {
     // The files of one cluster of Redis can disagree about the id of a shard, so all nodes derive it from the primary's.
     if author == Author::Other && lines.iter().any(|line| line.primary.is_some()) {
         for Line { record, primary, .. } in lines.iter_mut() {
@@ -159,8 +165,9 @@ fn group_lines(lines: &mut [Line], stored: &BTreeMap<ShardId, (Revision, Lead)>,
         primaries.map(|line| (line.record.id, line.record.claims.clone())).collect();
     for Line { record, primary, .. } in lines {
         let first = || (Revision::default(), Lead::first(primary.unwrap_or(record.id)));
-        (record.revision, record.lead) = stored.get(&record.shard).cloned().unwrap_or_else(first);
-        record.claims = claims.get(&record.lead.node).cloned().unwrap_or_default();
+        (record.revision, record.lead) = stored.shards.get(&record.shard).cloned().unwrap_or_else(first);
+        let claims = stored.claims.get(&record.shard).or(claims.get(&record.lead.node));
+        record.claims = claims.cloned().unwrap_or_default();
     }
 }
 
@@ -202,6 +209,10 @@ fn parse_variables(words: &[&str]) -> Option<Variables> {
                         .shards
                         .insert(id.parse().ok()?, (Revision::parse(revision)?, Lead::parse(lead)?));
                 }
+            }
+            ["claims", claims] => {
+                let (shard, claims) = claims.split_once('/')?;
+                variables.claims.insert(shard.parse().ok()?, Claims::parse(claims)?);
             }
             ["forgotten", bans] => {
                 for ban in bans.split(',') {
@@ -266,6 +277,26 @@ mod tests {
         assert!(saved.contains(&file("shard-id=<a> myself,slave <a> 0 0 3 connected\n")), "{saved}");
         assert!(saved.contains(&file("shard-id=<a> master - 0 0 3 connected 0-16383\n")), "{saved}");
         assert_eq!(encode(&parse(saved.as_bytes()).unwrap().unwrap().0), saved);
+    }
+
+    const OF_REPLICA: &str = "<b> 10.0.0.2:7000@17000 myself,slave <a> 0 0 3 connected\n\
+        <a> 10.0.0.1:7000@17000 master - 0 0 3 connected 0-99\n";
+
+    #[test]
+    fn replica_keeps_the_claims_of_a_forgotten_primary() {
+        let (mut map, _) = parse(file(OF_REPLICA).as_bytes()).unwrap().unwrap();
+        map.merge_ban(map.own.lead.node, Ban(1));
+        map.assign_slots();
+        let (map, _) = parse(encode(&map).as_bytes()).unwrap().unwrap();
+        assert_eq!(map.own.claims.to_string(), "0-99:1");
+    }
+
+    #[test]
+    fn replica_with_an_outdated_file_of_redis_adopts_the_claims_of_its_primary() {
+        let (mut map, _) = parse(file(OF_REPLICA).as_bytes()).unwrap().unwrap();
+        map.others.values_mut().for_each(|primary| primary.claims = Claims::parse("0-109:1").unwrap());
+        map.assign_slots();
+        assert_eq!(map.own.claims.to_string(), "0-109:1");
     }
 
     #[test]

@@ -26,6 +26,20 @@ pub(crate) fn next_witnesses(map: &Map, is_alive: impl Fn(NodeId) -> bool) -> Ve
     next
 }
 
+/// Whether the shard of this node would survive the loss of a host or zone with the best witnesses, but not with its present
+/// ones. If it `needs_all`, as quorum commit does, a missing one counts too.
+pub(crate) fn lacks_witness(map: &Map, needs_all: bool, is_alive: impl Fn(NodeId) -> bool) -> bool {
+    let shard = map.own_shard();
+    let best = best_witnesses(map, shard, is_alive);
+    let survives = |witnesses: &[NodeId], place| {
+        let voters: Vec<&Record> =
+            shard.nodes.iter().chain(witnesses).filter_map(|id| map.record(*id)).collect();
+        survives_loss(&voters, place)
+    };
+    needs_all && shard.witnesses.len() < best.len()
+        || [zone, host].into_iter().any(|place| survives(&best, place) && !survives(&shard.witnesses, place))
+}
+
 fn best_witnesses(map: &Map, shard: &Shard, is_alive: impl Fn(NodeId) -> bool) -> Vec<NodeId> {
     let alive = shard.nodes.iter().filter(|id| is_alive(**id)).count();
     let mut voters: Vec<&Record> = shard.nodes.iter().filter_map(|id| map.record(*id)).collect();
@@ -130,6 +144,14 @@ mod tests {
         let nodes = [(0, "a"), (0, "a"), (0, "b"), (3, "b"), (4, "c"), (5, "c"), (6, "a")];
         assert_eq!(next(&nodes, &[], &[]), [3, 4, 5]);
         assert!(next(&nodes[..4], &[], &[]).is_empty());
+    }
+
+    #[test]
+    fn witness_is_lacking_until_the_shard_survives_each_host() {
+        let nodes = [(0, "a"), (0, "b"), (2, "a"), (3, "a"), (4, "b"), (5, "c")];
+        let lacks = |witnesses: &[u8], needs_all| lacks_witness(&map(&nodes, witnesses), needs_all, |_| true);
+        assert!(lacks(&[2, 3, 4], false) && lacks(&[5], true));
+        assert!(!lacks(&[2, 4, 5], true) && !lacks(&[5], false));
     }
 
     #[test]

@@ -37,6 +37,7 @@ pub(crate) const GAUGES: &[(&str, &str, &str)] = &[
     ("client_recent_max_output_buffer", "client_recent_max_output_buffer_bytes", "Largest recent output buffer of a client."),
     ("clients_in_timeout_table", "clients_in_timeout_table", "Blocked clients that have a timeout."),
     ("cluster_connections", "cluster_connections", "Connections of the cluster bus."),
+    ("cluster_awaits_witness", "cluster_awaits_witness", "1 while this primary needs another witness to survive the next failure."),
     ("cluster_current_epoch", "cluster_current_epoch", "Highest config epoch of the cluster."),
     ("cluster_enabled", "cluster_enabled", "1 in cluster mode."),
     ("cluster_known_nodes", "cluster_known_nodes", "Nodes in the map of the cluster."),

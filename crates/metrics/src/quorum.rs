@@ -136,6 +136,12 @@ impl QuorumStatus {
         }
     }
 
+    /// Whether the primary refuses commands, because it does not reach a majority.
+    #[must_use]
+    pub fn lacks_majority(&self) -> bool {
+        self.waits_for == "majority"
+    }
+
     /// Returns this state as whole lines.
     #[must_use]
     pub fn text(&self) -> String {

@@ -14,6 +14,7 @@ use crate::client::{Client, Fields, Lookup, fields, items, text};
 use crate::diagnosis::Findings;
 
 const OTHER_ID: &str = "has another id than";
+const REFUSED: &str = "Connection refused";
 
 /// What one node reports.
 #[derive(Clone, Debug)]
@@ -21,6 +22,8 @@ pub struct Reading {
     /// Its map.
     pub map: Map,
     is_up: bool,
+    /// Whether its shard needs another witness, which it is about to get.
+    awaits_witness: bool,
     /// `INFO replication`
     info: Fields,
     motion: Motion,
@@ -76,6 +79,7 @@ impl Reading {
         Ok(Reading {
             map,
             is_up: state.text("cluster_state") == "ok",
+            awaits_witness: state.text("cluster_awaits_witness") == "1",
             info: client.info("replication")?,
             motion,
         })
@@ -140,9 +144,14 @@ impl Survey {
     /// replaced without noticing.
     pub(crate) fn is_undisputed(&self, primary: &Listed) -> bool {
         let nodes = self.map.nodes();
-        let silent = nodes.iter().filter(|node| !self.replies(node) && !self.is_replaced(node)).count();
-        let serves = self.reading(primary).is_some_and(|reading| reading.is_primary() && reading.is_up);
-        self.leads(primary) && silent == 0 || serves && 2 * silent <= nodes.len()
+        let absent = || nodes.iter().filter(|node| !self.replies(node) && !self.is_replaced(node));
+        // A node whose host refuses connections is down, and not cut off.
+        let is_silent = |node: &&Listed| !self.failure(&node.id).is_some_and(|why| why.contains(REFUSED));
+        let serves = self.reading(primary).is_some_and(|reading| {
+            reading.is_up && reading.quorum().is_none_or(|quorum| !quorum.lacks_majority())
+        });
+        self.leads(primary)
+            && (absent().count() == 0 || serves && 2 * absent().filter(is_silent).count() < nodes.len())
     }
 
     /// Whether a replica replies, but has no link to a primary that serves its shard. It may never get in sync.
@@ -320,6 +329,12 @@ impl Survey {
                 }));
             }
         }
+        let awaits = |primary: &&Listed| self.reading(primary).is_some_and(|reading| reading.awaits_witness);
+        if let Some(Listed { address, .. }) = self.map.owners().find(awaits) {
+            findings
+                .missing
+                .push(format!("{address} is changing its witnesses, which takes up to half a minute"));
+        }
         let is_tanist =
             self.readings.values().flatten().any(|reading| reading.info.contains_key("tanist_role"));
         let (voters, kind) = match is_tanist {
@@ -430,21 +445,40 @@ mod tests {
             let role = if node.primary.is_some() { "slave" } else { "master" };
             let info = [("role", role), ("master_link_status", "up"), ("tanist_role", "")];
             let info = info.map(|(name, value)| (name.to_owned(), value.to_owned())).into();
-            let reading = Reading { map: Map::parse(&own, ""), is_up: true, info, motion: Motion::default() };
+            let reading = Reading {
+                map: Map::parse(&own, ""),
+                is_up: true,
+                awaits_witness: false,
+                info,
+                motion: Motion::default(),
+            };
             change(&node.id, reading)
         };
         Survey::new(map.clone(), map.nodes().iter().map(read))
     }
 
     #[test]
-    fn primary_is_disputed_if_it_serves_no_keys_or_most_nodes_are_silent() {
-        for (silent, is_up, expected) in [("b", true, true), ("b", false, false), ("bcd", true, false)] {
+    fn primary_is_disputed_if_it_serves_no_keys_or_half_of_the_nodes_are_silent() {
+        for (silent, is_up, expected) in [("b", true, true), ("b", false, false), ("bc", true, false)] {
             let survey = survey(MAP, |id, reading| match silent.contains(id) {
                 true => Err("does not reply".to_owned()),
                 false => Ok(Reading { is_up, ..reading }),
             });
             assert_eq!(survey.is_undisputed(&survey.map.nodes()[0]), expected, "{silent} {is_up}");
         }
+    }
+
+    #[test]
+    fn primary_is_undisputed_if_the_other_nodes_have_crashed() {
+        let refused = io::Error::from_raw_os_error(111).to_string();
+        let survey = survey(MAP, |id, reading| if id == "a" { Ok(reading) } else { Err(refused.clone()) });
+        assert!(survey.is_undisputed(&survey.map.nodes()[0]));
+    }
+
+    #[test]
+    fn cluster_is_not_healthy_while_a_primary_awaits_a_witness() {
+        let survey = survey(MAP, |id, reading| Ok(Reading { awaits_witness: id == "c", ..reading }));
+        assert!(survey.findings().missing[0].starts_with("h2:3 is changing its witnesses"));
     }
 
     #[test]

@@ -8,7 +8,7 @@ use crate::bus::{Action, Level};
 use crate::health::Condition;
 use crate::record::Record;
 use crate::shard::{Lead, Process, Ticket};
-use crate::witnesses::next_witnesses;
+use crate::witnesses::{lacks_witness, next_witnesses};
 use std::time::Duration;
 use tanist_protocol::Address;
 use tanist_types::{Epoch, LogPos, Mono, NodeId, Now, ShardId};
@@ -254,6 +254,18 @@ impl Cluster {
         }
     }
 
+    fn is_alive(&self, node: NodeId) -> bool {
+        self.health.condition(node) < Condition::Suspected
+    }
+
+    /// Whether this primary's shard needs another witness to survive the next failure, or quorum commit may not have it yet.
+    pub(crate) fn awaits_witness(&self) -> bool {
+        let is_recent = |(at, now): (Mono, Mono)| now.since(at) < WITNESS_CHANGES;
+        self.leads()
+            && (self.witness_retired.zip(self.last_tick).is_some_and(is_recent)
+                || lacks_witness(&self.map, self.member.relies_on_witnesses, |id| self.is_alive(id)))
+    }
+
     /// Changes a witness, if this node is a primary and a better list exists.
     pub(super) fn tend_witnesses(&mut self, now: Now) {
         let shard = self.map.own_shard();
@@ -278,7 +290,7 @@ impl Cluster {
             self.witnesses_surplus.take_if(|_| !is_early);
             return;
         }
-        let next = next_witnesses(&self.map, |id| self.health.condition(id) < Condition::Suspected);
+        let next = next_witnesses(&self.map, |id| self.is_alive(id));
         let has_no_use = shard.nodes.len() != 2 && next.len() < shard.witnesses.len();
         // A replica that has just returned may still take this node for down, and would be a majority without them.
         self.witnesses_surplus = has_no_use.then(|| self.witnesses_surplus.unwrap_or(now.mono));
@@ -295,6 +307,10 @@ impl Cluster {
             next.iter().filter_map(|id| self.map.record(*id)).map(Record::label).collect();
         let labels = if labels.is_empty() { "none".to_owned() } else { labels.join(", ") };
         self.bus.log(Level::Notice, format!("Witnesses of this shard: {labels}."));
+        let retires_one = shard.witnesses.iter().any(|id| !next.contains(id) && self.is_alive(*id));
+        if self.member.relies_on_witnesses && retires_one {
+            self.witness_retired = Some(now.mono);
+        }
         let lead = &mut self.map.own.lead;
         (lead.changes, lead.witnesses) = (lead.changes.saturating_add(1), next);
         self.witnesses_changed = Some(now.mono);

@@ -227,6 +227,7 @@ impl Node {
             }
             self.stats.dirty_since_save += self.data.total_keys() as u64;
             self.repl.copy.forget();
+            self.scripting.libraries.flush();
             self.save_after_flush(now, outs);
             self.discard_data(now, outs);
         }
