@@ -170,7 +170,9 @@ impl Backlog {
         let by_replica_max = end.saturating_sub(self.config.slow_replica_max.0);
         let needed = slowest.map_or(by_size, |pos| by_size.min(pos.0)).max(by_replica_max.min(by_size));
         blocks.drop_before(LogPos(needed).min(keep.unwrap_or(LogPos(needed))));
-        self.trim_at = LogPos(end + BLOCK as u64);
+        // A replica could otherwise resume from what was kept, exceed its limit at once, and repeat that.
+        let keeps_too_much = keep.is_some_and(|keep| keep.0 < needed.min(by_replica_max));
+        self.trim_at = LogPos(if keeps_too_much { end } else { end + BLOCK as u64 });
     }
 
     /// Returns the contiguous bytes at `pos`: empty at the end, `None` if `pos` is not in the backlog.
@@ -250,6 +252,17 @@ mod tests {
             assert!(held >= (3 * BLOCK as u64).min(log.end().0 - 100));
             assert!(held <= 5 * BLOCK as u64 + 100, "{held}");
         }
+    }
+
+    #[test]
+    fn large_entry_is_dropped_once_the_file_has_it() {
+        let mut log = backlog(BLOCK as u64, 2 * BLOCK as u64);
+        log.activate();
+        log.append(&vec![1; 8 * BLOCK]);
+        log.trim(None, Some(LogPos(100)));
+        assert!(log.holds(LogPos(100)) && log.needs_trim());
+        log.trim(None, Some(log.end()));
+        assert!(!log.holds(LogPos(100)) && !log.needs_trim());
     }
 
     /// I-BL2: unread bytes of a slow replica are kept up to the limit, not beyond.
