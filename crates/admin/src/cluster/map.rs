@@ -67,6 +67,12 @@ impl Listed {
         self.address.rsplit_once(':').map_or("", |(host, _)| host)
     }
 
+    /// Whether it has one of these addresses. `CLUSTER NODES` lists those of IPv6 without brackets.
+    pub(crate) fn is_at(&self, addresses: &[String]) -> bool {
+        let bare = |address: &str| address.replace(['[', ']'], "");
+        addresses.iter().any(|address| bare(address) == bare(&self.address))
+    }
+
     /// Its slots as a set.
     pub(crate) fn slot_set(&self) -> SlotSet {
         self.slots.iter().cloned().flatten().filter_map(HashSlot::new).collect()

@@ -44,7 +44,7 @@ fn forget_predecessors(worker: &mut Worker, names: &[String]) -> Result<()> {
     let addresses: Vec<String> =
         names.iter().map(|name| Ok(crate::remote::resolve(name)?.to_string())).collect::<Result<_>>()?;
     let former = |survey: &Survey| -> Vec<Listed> {
-        let is_replaced = |node: &&Listed| survey.is_replaced(node) && addresses.contains(&node.address);
+        let is_replaced = |node: &&Listed| survey.is_replaced(node) && node.is_at(&addresses);
         survey.map.nodes().iter().filter(is_replaced).cloned().collect()
     };
     let survey = worker.wait(|survey| {

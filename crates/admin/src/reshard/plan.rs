@@ -11,7 +11,7 @@ use tanist_types::{NodeId, SlotSet};
 
 use super::Balancing;
 use super::balance::{Holder, Shift, balance};
-use super::measure::Measure;
+use super::measure::{Measure, Measured};
 use super::placement::{Shard, Site, place};
 use super::steps::Step;
 use crate::client::{Client, Lookup, fields, flat};
@@ -184,7 +184,7 @@ impl Planner<'_> {
         }
         let addresses = addresses(name)?;
         let mut silent = map.nodes().iter().filter(|node| !self.survey.replies(node));
-        if let Some(node) = silent.clone().find(|node| addresses.contains(&node.address)) {
+        if let Some(node) = silent.clone().find(|node| node.is_at(&addresses)) {
             return Ok(Some(Named::Member(self.site(node))));
         }
         let is_down = || addresses.iter().all(|address| is_unreachable(address));
@@ -305,7 +305,8 @@ impl Planner<'_> {
         };
         if let Some(owner) = self.survey.map.owners().find(may_be_replaced) {
             bail!(
-                "{} may be cut off, and a replica that does not reply may have replaced it. Restore the network first",
+                "{} may be cut off, and a replica that does not reply may have replaced it. Restore the network first, or give up \
+                 the writes of that replica with `CLUSTER FORGET`",
                 owner.address
             );
         }
@@ -352,28 +353,36 @@ impl Planner<'_> {
         Ok(plan)
     }
 
-    /// Fails if the shards that remain cannot have all keys. Each attempt would fill them until they refuse writes.
-    fn require_room(&self, shards: &[Shard], leaves: impl Fn(&Shard) -> bool) -> Result<()> {
-        let read = |shard: &Shard| {
-            anyhow::Ok(self.cluster.account.connect(&shard.primary().address)?.info("memory")?)
-        };
-        let all = shards.iter().map(|shard| Ok((shard, read(shard)?))).collect::<Result<Vec<_>>>()?;
-        let (leaving, staying): (Vec<_>, Vec<_>) = all.iter().partition(|(shard, _)| leaves(shard));
-        let [moving, kept] = [&leaving, &staying]
-            .map(|part| part.iter().map(|(_, info)| info.number("used_memory_dataset")).sum::<usize>());
-        for (shard, info) in &staying {
-            // The plan makes the shards even, whatever their limits are.
-            let part = ((moving + kept) / staying.len()).saturating_sub(info.number("used_memory_dataset"));
-            let limit = info.number("maxmemory");
-            let [needed_mb, free_mb] =
-                [part.min(moving), limit.saturating_sub(info.number("used_memory"))].map(|bytes| bytes >> 20);
-            ensure!(
-                limit == 0 || info.text("maxmemory_policy").starts_with("allkeys") || needed_mb <= free_mb,
-                "{} would get about {needed_mb} MB of keys, but its maxmemory leaves {free_mb} MB",
-                shard.primary().address
+    /// Fails if a shard has no room for the keys that it would get. Each attempt would fill it until it refuses writes. Returns
+    /// warnings about shards that would not store them.
+    fn check_targets(&self, shards: &[Shard], shifts: &[Shift], measured: &Measured) -> Result<Vec<String>> {
+        let connect = |at: usize| self.cluster.account.connect(&shards[at].primary().address);
+        let (mut arriving, mut warnings) = (BTreeMap::<usize, usize>::new(), Vec::new());
+        for Shift { from, to, slots } in shifts {
+            let (mut source, mut target) = (connect(*from)?, connect(*to)?);
+            let bytes = source.info("memory")?.number("used_memory_dataset");
+            *arriving.entry(*to).or_default() +=
+                (bytes as f64 * measured.share(slots, &shards[*from].slots)) as usize;
+            let [from, to] = [from, to].map(|at| &*shards[*at].primary().address);
+            warnings.extend(
+                require_files((to, &mut target), (from, &mut source)).err().map(|why| why.to_string()),
             );
         }
-        Ok(())
+        for (to, bytes) in arriving {
+            let mut target = connect(to)?;
+            let (memory, log) = (target.info("memory")?, target.info("replication")?);
+            let backlog = log.number("repl_backlog_size").saturating_sub(log.number("repl_backlog_histlen"));
+            let backlog = if shards[to].nodes.len() > 1 { backlog.min(bytes) } else { 0 };
+            let limit = memory.number("maxmemory");
+            let [needed_mb, free_mb] = [bytes + backlog, limit.saturating_sub(memory.number("used_memory"))]
+                .map(|bytes| bytes >> 20);
+            ensure!(
+                limit == 0 || memory.text("maxmemory_policy").starts_with("allkeys") || needed_mb <= free_mb,
+                "{} would get about {needed_mb} MB of keys and backlog, but its maxmemory leaves {free_mb} MB",
+                shards[to].primary().address
+            );
+        }
+        Ok(warnings)
     }
 
     /// Adds the moves that reach an aim, and describes the result.
@@ -384,15 +393,14 @@ impl Planner<'_> {
             Aim::EvenWithout(leaving) => (true, leaving),
         };
         let leaves = |shard: &Shard| leaving.iter().any(|node| node.id == shard.primary().id);
-        if !leaving.is_empty() {
-            self.require_room(&shards, leaves)?;
-        }
         let measured =
             if moves { self.balancing.by } else { Measure::Slots }.take(self.cluster, &self.survey.map)?;
         let holders: Vec<Holder> =
             shards.iter().map(|shard| Holder { slots: shard.slots.clone(), leaves: leaves(shard) }).collect();
         let shifts = moves.then(|| balance(&holders, &measured.weights(), self.balancing.tolerance));
-        for Shift { from, to, slots } in shifts.unwrap_or_default() {
+        let shifts = shifts.unwrap_or_default();
+        plan.warnings.extend(self.check_targets(&shards, &shifts, &measured)?);
+        for Shift { from, to, slots } in shifts {
             (shards[from].slots, shards[to].slots) =
                 (shards[from].slots.without(&slots), shards[to].slots.union(&slots));
             let (from, to) = (shards[from].primary().clone(), shards[to].primary().clone());

@@ -99,9 +99,17 @@ impl Migrate {
             0 => self.rearrange(worker, &survey, &layout)?,
             _ => creation(worker, &self.nodes, &layout)?,
         };
-        let (new, old) = (&self.nodes[0], &source.map.nodes()[0].address);
-        plan.warnings
-            .extend(differences((new, &mut worker.connect(new)?), (old, &mut source.connect(old)?))?);
+        let old = &source.map.nodes()[0].address;
+        let members =
+            survey.map.nodes().iter().map(|node| &node.address).filter(|_| survey.map.unassigned() == 0);
+        let mut all: Vec<&String> = members.collect();
+        if all.is_empty() {
+            all.extend(&self.nodes);
+        }
+        for new in all {
+            plan.warnings
+                .extend(differences((new, &mut worker.connect(new)?), (old, &mut source.connect(old)?))?);
+        }
         Ok(plan)
     }
 
