@@ -211,21 +211,24 @@ impl Cluster {
 
     /// Sends what is committed, and repeats the notices that have had no reply.
     pub(super) fn send_decisions(&mut self, store: &dyn Store, now: Now) {
+        let (progress, written) = (store.progress(), self.moves.term.written);
         if self.has_committed_ledger(store) {
             for (to, notice) in std::mem::take(&mut self.moves.term.denials) {
                 self.send_notice(to, notice);
             }
             let is_stored = self.moves.term.unclaimed.is_none()
                 && self.has_published_claims()
-                && Some(store.progress().durable)
-                    >= self.moves.term.confirmation.as_ref().map(|(.., end)| *end);
+                && Some(progress.durable) >= self.moves.term.confirmation.as_ref().map(|(.., end)| *end)
+                && (store.has_quorum_commit() || Some(progress.durable_on_replicas) >= written);
             if let Some((to, notice, _)) = self.moves.term.confirmation.take_if(|_| is_stored) {
                 self.send_notice(to, notice);
             }
         } else if self.ledger().released.is_some() {
             return;
         }
-        if self.moves.term.next_reminder > now.mono {
+        // HO6: a source that restarts without its release would serve the slots beside the target.
+        let may_forget = self.ledger().released.is_some() && Some(progress.durable) < written;
+        if may_forget || self.moves.term.next_reminder > now.mono {
             return;
         }
         self.moves.term.next_reminder = now.mono + REMINDER;

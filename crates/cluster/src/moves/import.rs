@@ -203,19 +203,9 @@ impl Cluster {
                 "none of its replicas replies. Restart one, or remove them with CLUSTER FORGET".to_owned()
             })
         };
-        // HO9: it could be elected later, and would serve the slots without the keys that the source has deleted.
-        let absent = || {
-            let replica = self.map.own_shard().replicas().find(|id| !self.is_connected(*id));
-            let label = self.label(replica.filter(|_| !store.has_quorum_commit())?);
-            Some(format!("its replica {label} does not reply. Restart it, or remove it with CLUSTER FORGET"))
-        };
         // It would serve the slots, but could not claim them.
         let unsaved = || self.cannot_save().then(|| "it cannot write its cluster-config-file".to_owned());
-        self.obstacle(store)
-            .or_else(unsaved)
-            .or_else(alone)
-            .or_else(absent)
-            .or_else(|| store.obstacle_to_import())
+        self.obstacle(store).or_else(unsaved).or_else(alone).or_else(|| store.obstacle_to_import())
     }
 
     fn begin_import(&mut self, offered: Offered, store: &mut dyn Store, now: Now) {

@@ -177,6 +177,9 @@ impl Cluster {
         entry.gone.raise(&std::mem::take(&mut term.unlogged));
         term.written = entry.encode().map(|text| store.append(&text));
         term.asked.clear();
+        if entry.released.is_some() && store.has_file() {
+            store.request_sync();
+        }
         (term.next_reminder, term.purge) = (Mono::ZERO, Purge::default());
         store.request_acks();
         self.apply(entry, now);
@@ -379,7 +382,13 @@ impl Cluster {
 
     /// Returns why this node cannot begin or continue a hand-over.
     fn obstacle(&self, store: &dyn Store) -> Option<String> {
-        store.obstacle().or_else(|| {
+        // HO9: it could be elected later, and would serve the slots without their keys, or beside the target.
+        let absent = || {
+            let replica = self.map.own_shard().replicas().find(|id| !self.is_connected(*id));
+            let label = self.label(replica.filter(|_| !store.has_quorum_commit())?);
+            Some(format!("its replica {label} does not reply. Restart it, or remove it with CLUSTER FORGET"))
+        };
+        store.obstacle().or_else(absent).or_else(|| {
             let progress = store.progress();
             let lagging =
                 self.running_replicas_of_shard().find(|id| self.acknowledged(*id, &progress).is_none())?;

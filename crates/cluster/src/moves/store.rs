@@ -20,6 +20,8 @@ pub struct Progress {
     pub committed: LogPos,
     /// The end of what the append-only file has synced; without that file, the end of the log.
     pub durable: LogPos,
+    /// The same for the replica that has the least; one without that file counts with what it has received.
+    pub durable_on_replicas: LogPos,
     /// The replicas that receive the log, by their ids in the group, and what each has acknowledged.
     pub replicas: Vec<(NodeId, LogPos)>,
 }

@@ -87,6 +87,8 @@ pub(crate) struct AppendOnlyFile {
     requested: u64,
     /// When the last request was made.
     requested_at: Mono,
+    /// Whether the next tick is to sync the file.
+    is_sync_due: bool,
     /// Where the file begins or continues after a failure: the next entry must be preceded by the database.
     begins: Option<Point>,
     /// The segment of the log that the last header names; `None` if the next entry needs one.
@@ -191,6 +193,10 @@ impl AppendOnlyFile {
     /// Whether a start with the current directives would miss data that one with the former directives finds.
     pub(crate) fn would_mislead_start(&self) -> bool {
         self.place.hides_data() && self.stage != Stage::Off
+    }
+    /// Has the file synced soon, together with the entries that are just being applied.
+    pub(crate) fn sync_at_next_tick(&mut self) {
+        self.is_sync_due = true;
     }
 
     /// End of the durable log; `None` if it is not on disk as a whole.
@@ -400,6 +406,9 @@ impl Log {
         }
         if file.failure.as_ref().and_then(|failure| failure.retry).is_some_and(|retry| retry <= now.mono) {
             self.recover_file(config, saving, now, outs);
+        }
+        if self.file.accepts_tasks() && std::mem::take(&mut self.file.is_sync_due) {
+            self.sync_file(config, saving, now, outs);
         }
         let file = &self.file;
         let is_due = now.mono.since(file.requested_at) >= SYNC_PERIOD && !file.is_syncing();
